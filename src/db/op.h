@@ -35,8 +35,16 @@ enum command_flag {
     COMMAND_FREES = 1 << 18,     /* A write that adds no data: accepted on a full disk. */
     COMMAND_SINCE_0_3 = 1 << 19, /* With COMMAND_SINCE_0_2: not in 0.2.0 either; needs version 3. */
     COMMAND_IN_MULTI = 1 << 20,  /* Names no keys, but can be part of a transaction or script. */
-    COMMAND_LOCKS = 1 << 28,     /* Operations only: it may lock keys. */
-    COMMAND_PASSES_ID = 1 << 29, /* Operations only: its request id is that of another request. */
+    /* How the node routes an operation. */
+    COMMAND_OF_SHARD = 1 << 21,   /* Reads a shard as a whole, and no named key. */
+    COMMAND_OF_SLOT = 1 << 22,    /* Goes to the shard of the hash slot `a`. */
+    COMMAND_COUNTS = 1 << 23,     /* Counts keys, which may take several turns. */
+    COMMAND_POLLS = 1 << 24,      /* Waits for an event, and is answered at its deadline too. */
+    COMMAND_UNORDERED = 1 << 25,  /* Has no place in the order of a pipeline. */
+    COMMAND_UPKEEP = 1 << 26,     /* A write that keeps the shard going and is no client's data. */
+    COMMAND_MOVES_KEYS = 1 << 27, /* Changes which keys the shard has. */
+    COMMAND_LOCKS = 1 << 28,      /* Operations only: it may lock keys. */
+    COMMAND_PASSES_ID = 1 << 29,  /* Operations only: its request id is that of another request. */
     COMMAND_MAY_HAVE_SCRIPT = 1 << 30 /* Operations only. */
 };
 
@@ -66,9 +74,15 @@ struct op_info {
 /* By number. */
 extern const struct op_info op_infos[OP_LIMIT];
 
+/* Whether the operation has any of these flags. */
+static inline bool op_has(enum op op, unsigned flags)
+{
+    return (op_infos[op].flags & flags) != 0;
+}
+
 static inline bool op_writes(enum op op)
 {
-    return (op_infos[op].flags & COMMAND_WRITE) != 0;
+    return op_has(op, COMMAND_WRITE);
 }
 
 /* The cluster version that the operation needs. */

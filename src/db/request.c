@@ -137,6 +137,29 @@ void request_encode(const struct request *request, struct writer *w)
     }
 }
 
+void request_borrow_from(struct request *request, struct bytes encoded, struct bytes *args)
+{
+    const uint8_t *end = encoded.data + encoded.size;
+    if (request->arg_count == 0) {
+        args[0] = (struct bytes){0};
+    }
+    for (size_t i = request->arg_count; i > 0; i--) {
+        const size_t size = request->args[i - 1].size;
+        args[i - 1] = bytes_of(end - size, size);
+        end -= 4 + size;
+    }
+    request->args = args;
+    end -= 4 + (request->fingerprint != 0 ? 8 : 0) + (high_flags(request) != 0 ? 1 : 0);
+    if (request->token.size != 0) {
+        request->token.data = end - request->token.size;
+        end -= 2 + request->token.size;
+    }
+    if (request->request_id.size != 0) {
+        end -= middle_flags(request) != 0 ? 1 : 0;
+        request->request_id.data = end - request->request_id.size;
+    }
+}
+
 static bool restore_fits(const struct request *request)
 {
     if (request->b == RESTORE_FIELDS) {
@@ -210,6 +233,9 @@ static void read_present(struct reader *r, struct request *request, bool has_ori
         request->origin.sequence = read_u64(r);
         r->failed = r->failed || request->origin.process == 0;
     }
+    if (present == 0) {
+        return;
+    }
     if ((present & PRESENT_MAX_STALE) != 0) {
         request->max_stale_ms = read_u64(r);
     }
@@ -275,16 +301,27 @@ static int decode(struct bytes in, struct request *out_request, struct bytes *ar
     return Q_OK;
 }
 
+/* The commands of a transaction, or the rows of a script's effects. */
+static bool contents_fit(const struct request *request, struct bytes *scratch)
+{
+    const size_t room = REQUEST_ARGS_MAX - request->arg_count;
+    if (request->op == OP_EXEC) {
+        return transaction_is_sound(request, scratch, room);
+    }
+    return request->op != OP_EFFECTS || effects_are_sound(request, scratch, room);
+}
+
 int request_decode(struct bytes in, struct request *out_request, struct bytes *args)
 {
     const int err = decode(in, out_request, args, REQUEST_ARGS_MAX);
-    if (err != Q_OK || (out_request->op != OP_EXEC && out_request->op != OP_EFFECTS)) {
-        return err;
-    }
-    const size_t count = out_request->arg_count;
-    const bool is_sound = (out_request->op == OP_EXEC ? transaction_is_sound : effects_are_sound)(
-        out_request, args + count, REQUEST_ARGS_MAX - count);
-    return is_sound ? Q_OK : Q_EPROTO;
+    return err != Q_OK || contents_fit(out_request, args + out_request->arg_count) ? err : Q_EPROTO;
+}
+
+bool request_is_well_formed(const struct request *request, struct bytes *scratch)
+{
+    return request->level <= LEVEL_ALL &&
+           (request->fingerprint == 0 || request->request_id.size > 0) && args_fit_op(request) &&
+           versions_fit(request) && contents_fit(request, scratch);
 }
 
 int request_decode_inner(struct bytes in,

@@ -1,9 +1,9 @@
 /* The one request type behind every front door, and its encoding.
  *
  * A front fills a struct request whose arguments borrow from its input. The node encodes it once
- * into an owned block (request_encode); that same block is the payload of the log entry and the
- * body of a forwarded request, so bytes are copied once between socket and log. Every replica
- * decodes it again to apply it, hence: nothing in it may depend on the node that took it.
+ * (request_encode), and that encoding is the body of a forwarded request and the payload of the log
+ * entry. Every replica decodes it to apply it, so nothing in it may depend on the node that took
+ * it.
  */
 #ifndef Q_DB_REQUEST_H
 #define Q_DB_REQUEST_H
@@ -148,6 +148,12 @@ bool version_fits(hlc_time version, int64_t condition);
 
 size_t request_encoded_size(const struct request *request);
 void request_encode(const struct request *request, struct writer *w);
+/* Makes the request's id, token and arguments borrow from `encoded`, which is its encoding. `args`
+ * has room for the arguments, and for at least one. */
+void request_borrow_from(struct request *request, struct bytes encoded, struct bytes *args);
+/* Whether request_decode would accept its encoding. `scratch` has room for REQUEST_ARGS_MAX, and
+ * does not hold its arguments. */
+bool request_is_well_formed(const struct request *request, struct bytes *scratch);
 /* `args` has room for REQUEST_ARGS_MAX; they borrow from `in`. Q_OK or Q_EPROTO. */
 int request_decode(struct bytes in, struct request *out_request, struct bytes *args);
 /* The same of a command inside OP_EXEC, which is none itself and has no request id; `args` has room

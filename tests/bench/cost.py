@@ -34,7 +34,10 @@ COMMANDS = {
 }
 # A server is some 50 times slower under callgrind, which must not look like a failure.
 PATIENT = [DEFAULT_SHARDS, "--heartbeat-ms", 500, "--election-min-ms", 4000, "--election-max-ms",
-           8000, "--request-timeout-ms", 60000, "--prefer-leader-ms", 0]
+           8000, "--request-timeout-ms", 60000, "--prefer-leader-ms", 0,
+           "--slow-log-us", 60_000_000]
+# Reading an absent key from RocksDB makes the disk look slow for so long (src/store/disk_speed.c).
+SLOW_DISK_S = 5
 
 
 def under_callgrind(command, directory):

@@ -128,20 +128,14 @@ void copy_feed_wake(struct copy *copy)
 
 /* ---- answering ---- */
 
-static struct change_source decode(struct node *node,
-                                   const struct node_request *request,
-                                   struct request *out_asked)
+static struct change_source source_of(const struct request *asked)
 {
-    const int err = request_decode(payload_bytes(request->payload), out_asked, node->args);
-    Q_CHECK(err == Q_OK);
-    return out_asked->arg_count > 1 ? change_source_decode(out_asked->args[1])
-                                    : (struct change_source){0};
+    return asked->arg_count > 1 ? change_source_decode(asked->args[1]) : (struct change_source){0};
 }
 
 bool copy_feed_forward(struct node *node, struct node_request *request)
 {
-    struct request asked;
-    const struct peer *source = node_peer(node, decode(node, request, &asked).node);
+    const struct peer *source = node_peer(node, source_of(&request->request).node);
     if (source == NULL || request_is_remote(request) || request->attempts > 0 ||
         (source->asked_at_ms != 0 && node->now_ms >= source->asked_at_ms + SOURCE_PATIENCE_MS)) {
         return false;
@@ -159,8 +153,8 @@ void copy_feed_read(struct copy *copy, struct node_request *request)
         changes->source =
             (struct change_source){node->self, prng_between(&node->prng, 1, CHANGE_EPOCH_MAX)};
     }
-    struct request asked;
-    if (!change_source_is_same(decode(node, request, &asked), changes->source)) {
+    struct request asked = request->request;
+    if (!change_source_is_same(source_of(&asked), changes->source)) {
         Q_MARK_IF(CHANGES_SOURCE_GONE, asked.a > 0);
         asked.a = 0;
     }

@@ -219,14 +219,11 @@ static bool keeps_siblings(const struct round *round)
 /* The context of a REPLACE; NULL of any other write. */
 static const struct cells_context *context_of(const struct round *round, struct cells_context *out)
 {
-    struct node *node = round->node;
-    struct request decoded;
-    if (round->request->request.op != OP_REPLACE) {
+    const struct request *request = &round->request->request;
+    if (request->op != OP_REPLACE) {
         return NULL;
     }
-    const int err = request_decode(payload_bytes(round->request->payload), &decoded, node->args);
-    const bool is_sound = err == Q_OK && cells_context_parse(decoded.args[1], out);
-    if (!is_sound) {
+    if (!cells_context_parse(request->args[1], out)) {
         out->count = 0; /* Another node has let it pass. */
     }
     return out;
@@ -395,7 +392,7 @@ static bool change_elements(struct round *round,
                             struct dot dot,
                             struct writer *w)
 {
-    const struct request request = round_request(round);
+    const struct request request = round->request->request;
     struct cells_element *elements = heap_alloc_raw(request.arg_count * sizeof *elements);
     struct cover_gap gap;
     const struct cells_change change = {
@@ -433,7 +430,7 @@ static void restore_string(const struct round *round,
 /* Puts back what a backup holds: merges can leave any mix of types, of any size. */
 static void restore(struct round *round, const struct cells *held, struct dot dot, struct writer *w)
 {
-    const struct request request = round_request(round);
+    const struct request request = round->request->request;
     if (request.b > 0) {
         restore_string(round, held, dot, w);
         return;

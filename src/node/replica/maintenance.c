@@ -18,14 +18,14 @@ static bool may_switch(const struct replica *replica)
            node_has_version(replica->node, CLUSTER_VERSION_2);
 }
 
-struct payload *maintenance_entry(struct replica *replica, struct payload *write)
+struct payload *maintenance_entry(struct replica *replica,
+                                  const struct request *write,
+                                  struct payload *encoded)
 {
     if (!may_switch(replica)) {
-        return payload_ref(write);
+        return payload_ref(encoded);
     }
-    struct request request;
-    const int err = request_decode(payload_bytes(write), &request, replica->node->args);
-    Q_CHECK(err == Q_OK);
+    struct request request = *write;
     request.flags |= REQUEST_USE_TREES;
     struct payload *entry = payload_new(request_encoded_size(&request));
     struct writer w = writer_of(entry->data, entry->size);

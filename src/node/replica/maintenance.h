@@ -8,6 +8,7 @@
 struct node;
 struct payload;
 struct replica;
+struct request;
 
 struct maintenance {
     raft_term term;         /* In which `index` was proposed. */
@@ -19,7 +20,9 @@ struct maintenance {
 
 /* The log entry for an encoded write: the same, or a copy that switches the layout on. The caller
  * owns a reference. Uses node->args. */
-struct payload *maintenance_entry(struct replica *replica, struct payload *write);
+struct payload *maintenance_entry(struct replica *replica,
+                                  const struct request *write,
+                                  struct payload *encoded);
 
 /* The cluster is finalized, and the replica still has keys of release 0.1.0 to count or convert. */
 bool maintenance_is_converting(const struct replica *replica);

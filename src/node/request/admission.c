@@ -61,23 +61,19 @@ static bool op_adds_data(enum op op)
     return (op_infos[op].flags & (COMMAND_WRITE | COMMAND_FREES)) == COMMAND_WRITE;
 }
 
-static bool adds_data(struct node *node, const struct node_request *request)
+static bool adds_data(struct node *node, const struct request *request)
 {
-    const enum op op = request->request.op;
-    struct request decoded;
-    if ((op != OP_EXEC && op != OP_REPLACE) ||
-        request_decode(payload_bytes(request->payload), &decoded, node->args) != Q_OK) {
-        return op_adds_data(op);
+    if (request->op == OP_REPLACE) {
+        return request->arg_count == 3; /* Without a value it deletes. */
     }
-    if (op == OP_REPLACE) {
-        return decoded.arg_count == 3; /* Without a value it deletes. */
+    if (request->op != OP_EXEC) {
+        return op_adds_data(request->op);
     }
-    for (size_t i = 0; i < transaction_command_count(&decoded); i++) {
+    for (size_t i = 0; i < transaction_command_count(request); i++) {
         struct request command;
-        const int err = request_decode_inner(transaction_command(&decoded, i), &command,
-                                             node->args + decoded.arg_count,
-                                             REQUEST_ARGS_MAX - decoded.arg_count);
-        Q_CHECK(err == Q_OK); /* request_decode has looked. */
+        const int err = request_decode_inner(transaction_command(request, i), &command, node->args,
+                                             REQUEST_ARGS_MAX);
+        Q_CHECK(err == Q_OK); /* The request is well formed. */
         if (op_adds_data(command.op)) {
             return true;
         }
@@ -107,9 +103,7 @@ static bool is_overloaded(const struct node *node)
 /* False for entries that only keep the shard itself going. */
 static bool is_client_write(const struct node_request *request)
 {
-    const enum op op = request->request.op;
-    return request->group != CLUSTER_GROUP_ROOT && op != OP_OUTCOME && op != OP_RESOLVE &&
-           op != OP_TICK && op != OP_HAND_OVER && op != OP_TAKE;
+    return request->group != CLUSTER_GROUP_ROOT && !op_has(request->request.op, COMMAND_UPKEEP);
 }
 
 bool admission_takes_write(struct node *node, struct node_request *request)
@@ -121,7 +115,7 @@ bool admission_takes_write(struct node *node, struct node_request *request)
         return false;
     }
     char why[DISK_REFUSAL_SIZE];
-    if (disk_space_is_short(node, request->group, why) && adds_data(node, request)) {
+    if (disk_space_is_short(node, request->group, why) && adds_data(node, &request->request)) {
         disk_space_count_refusal(node);
         request_refuse(node, request, "NOSPACE", why);
         return false;

@@ -13,6 +13,7 @@
 #include "node/request/cross_shard/adapter.h"
 #include "node/request/pipeline_lanes.h"
 #include "node/request/private.h"
+#include "node/request/request_body.h"
 #include "node/request/requests.h"
 #include "node/request/resolver.h"
 
@@ -38,11 +39,10 @@ void request_unlink(struct node *node, struct node_request *request)
     }
     request_unlink_state(node, request);
     list_remove(&request->deadline_link);
-    Q_CHECK(node->requests->request_count > 0 &&
-            node->requests->request_bytes >= request->payload->size);
-    node->requests->request_bytes -= request->payload->size;
-    payload_unref(request->payload);
-    request->payload = NULL;
+    const size_t size = request_body_size(request);
+    Q_CHECK(node->requests->request_count > 0 && node->requests->request_bytes >= size);
+    node->requests->request_bytes -= size;
+    request_body_release(request);
     request_move(request, REQUEST_DONE);
     node->requests->request_count--;
 }

@@ -47,7 +47,7 @@ static struct list *bucket_of(struct node *node, raft_index index)
 bool attached_reads_accept(const struct node_request *read)
 {
     const enum op op = read->request.op;
-    return read->state == REQUEST_HELD && !op_writes(op) && op != OP_SCRIPT_RO &&
+    return read->state == REQUEST_HELD && !op_has(op, COMMAND_WRITE | COMMAND_MAY_HAVE_SCRIPT) &&
            transaction_takes(op) && !read->is_part &&
            (read->request.level == LEVEL_DEFAULT || read->request.level == LEVEL_LINEARIZABLE);
 }
@@ -67,7 +67,7 @@ bool attached_reads_fit(const struct node *node, const struct node_request *writ
 {
     const struct replica *replica = node_replica(node, write->group);
     /* It must have exactly one entry: a script may have none, a repeated write several. */
-    const bool has_one_entry = write->request.op != OP_SCRIPT && write->request.op != OP_EXEC &&
+    const bool has_one_entry = !op_has(write->request.op, COMMAND_MAY_HAVE_SCRIPT) &&
                                write->request.request_id.size == 0 && write->turned_away == 0;
     /* A halt must stop the write if the read fails. */
     if (!has_one_entry || write->pipeline->halts_on_error || replica == NULL ||
@@ -171,11 +171,9 @@ bool attached_reads_serve(struct replica *replica,
         return false;
     }
     Q_MARK_IF(ATTACHED_READ_AT_FOLLOWER, read->term == TERM_OF_FORWARD);
-    struct request decoded;
-    const int err = request_decode(payload_bytes(read->payload), &decoded, node->args);
-    Q_CHECK(err == Q_OK);
+    const struct request *asked = &read->request;
     const size_t start = buf_size(replies);
-    if (!replica_read_before(replica, entry, &decoded, replies)) {
+    if (!replica_read_before(replica, entry, asked, replies)) {
         return false;
     }
     struct reply_elsewhere elsewhere;

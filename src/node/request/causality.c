@@ -34,7 +34,7 @@ struct bytes causality_to_send(const struct node *node,
                                uint8_t memory[TOKEN_SIZE_MAX])
 {
     const struct token *of = request->token;
-    if (of == NULL || request_is_remote(request)) {
+    if (of == NULL) {
         return request->request.token;
     }
     const hlc_time stable = node->leaderless->stable_time(node);

@@ -56,8 +56,7 @@ static bool find_group(struct finder *finder, const struct request *request)
     const struct node *node = finder->node;
     const bool has_slots =
         view_placement(&node->view, finder->keyspace)->kind == CLUSTER_PLACEMENT_SLOTS;
-    if (has_slots &&
-        (request->op == OP_SCAN || request->op == OP_SLOT_COUNT || request->op == OP_SLOT_KEYS)) {
+    if (has_slots && (request->op == OP_SCAN || op_has(request->op, COMMAND_OF_SLOT))) {
         const uint64_t slot = request->op == OP_SCAN ? (uint64_t)request->a >> KEY_PLACE_HASH_BITS
                                                      : (uint64_t)request->a;
         finder->group = view_group_of_slot(&node->view, finder->keyspace, (uint16_t)slot);
@@ -90,21 +89,23 @@ static void wait_a_moment(struct node *node, struct node_request *request)
 }
 
 /* Its keys have been parted: each group gets its own. */
-static void part(struct node *node, struct node_request *request, struct request *decoded)
+static void part(struct node *node, struct node_request *request)
 {
-    if (!request_splits(decoded)) {
+    struct request whole = request->request;
+    if (!request_splits(&whole)) {
         request_fail(node, request, "CROSSSLOT",
                      "the keys of this %s have been moved to different shards; nothing was done",
-                     decoded->op == OP_EXEC ? "transaction" : "command");
+                     whole.op == OP_EXEC ? "transaction" : "command");
         return;
     }
     Q_MARK(ELSEWHERE_PARTED);
-    struct payload *payload = payload_ref(request->payload); /* It holds the arguments. */
+    /* The arguments must outlive the request's body. */
+    struct payload *payload = payload_ref(request->payload);
+    request_borrow_from(&whole, payload_bytes(payload), node->args);
     const uint64_t left_ms =
         request->deadline_ms > node->now_ms ? request->deadline_ms - node->now_ms : 1;
     request_unlink(node, request);
-    decoded->keyspace = request->request.keyspace;
-    request->request = *decoded;
+    request->request = whole;
     request->timeout_ms = (uint32_t)left_ms;
     const bool is_scattered = scatter_submit(node, request);
     Q_CHECK(is_scattered);
@@ -117,9 +118,7 @@ void request_regroup(struct node *node, struct node_request *request)
         return;
     }
     struct finder finder = {.node = node, .keyspace = request->request.keyspace};
-    struct request decoded;
-    const int err = request_decode(payload_bytes(request->payload), &decoded, node->args);
-    Q_CHECK(err == Q_OK);
+    const struct request *asked = &request->request;
     if (view_placement(&node->view, finder.keyspace) == NULL) {
         request_refuse_gone(node, request);
         return;
@@ -131,12 +130,12 @@ void request_regroup(struct node *node, struct node_request *request)
         return;
     }
     const bool is_one =
-        !(spans && cross_shard_can_take(node, request)) && find_group(&finder, &decoded);
+        !(spans && cross_shard_can_take(node, request)) && find_group(&finder, asked);
     if (!is_one && cross_shard_can_take(node, request)) {
         cross_shard_take(node->requests->cross_shard, request);
         return;
     }
-    const bool stays = decoded.op == OP_SCAN || request_has_script(&decoded);
+    const bool stays = asked->op == OP_SCAN || request_has_script(asked);
     if (stays && !finder.has_group) {
         finder.group = request->group;
         finder.has_group = cluster_map_shard(node->view.map, request->group) != NULL;
@@ -148,7 +147,7 @@ void request_regroup(struct node *node, struct node_request *request)
     } else if (!is_one && request->maybe_executed) {
         request_say_unknown(node, request);
     } else if (!is_one) {
-        part(node, request, &decoded);
+        part(node, request);
     } else if (finder.group == request->group || request->turned_away > HOPS_MAX) {
         request->group = finder.group;
         wait_a_moment(node, request);
@@ -187,10 +186,9 @@ bool elsewhere_turns_away(struct replica *replica, struct node_request *request)
         return false;
     }
     /* The log would say the same, with an entry for each try. */
-    struct request decoded;
     struct buf reply = {0};
-    const int err = request_decode(payload_bytes(request->payload), &decoded, machine->args);
-    const bool is_away = err == Q_OK && !machine_has_keys(machine, &decoded, &reply);
+    const bool is_away = request_is_well_formed(&request->request, machine->args) &&
+                         !machine_has_keys(machine, &request->request, &reply);
     if (is_away) {
         request_finish(replica->node, request, buf_bytes(&reply));
     }

@@ -108,14 +108,10 @@ static bool warm_key(void *context, struct bytes key)
 }
 
 /* Starts fetching those that are not in memory. Returns the fetch that was started last. */
-static struct job *warm_keys(struct warming warming, struct bytes encoded)
+static struct job *warm_keys(struct warming warming, const struct request *request)
 {
-    struct bytes *args = warming.node->args;
-    struct request decoded;
-    if (request_decode(encoded, &decoded, args) == Q_OK) {
-        (void)request_all_keys(&decoded, args + decoded.arg_count,
-                               REQUEST_ARGS_MAX - decoded.arg_count, warm_key, &warming);
-    }
+    (void)request_all_keys(request, warming.node->args + request->arg_count,
+                           REQUEST_ARGS_MAX - request->arg_count, warm_key, &warming);
     return warming.last;
 }
 
@@ -181,8 +177,7 @@ bool fetching_follows(struct replica *replica, struct node_request *request)
     Q_MARK(FETCH_FOLLOWED);
     if (request->attempt.misses == 0 && is_worth_warming(node)) {
         request->attempt.misses++;
-        (void)warm_keys((struct warming){node, request->group, NULL},
-                        payload_bytes(request->payload));
+        (void)warm_keys((struct warming){node, request->group, NULL}, &request->request);
     }
     request->index = replica->raft.applied_index;
     wait_before(previous->link.next, request);
@@ -210,8 +205,7 @@ bool fetching_end_read(struct replica *replica, struct node_request *request)
     Q_MARK_IF(FETCH_FOR_SCAN, miss.is_scan);
     struct job *job = start_job(node, &miss, ahead_of(request, &miss));
     if (request->attempt.misses++ == 0) {
-        job =
-            warm_keys((struct warming){node, request->group, job}, payload_bytes(request->payload));
+        job = warm_keys((struct warming){node, request->group, job}, &request->request);
     }
     request->index = replica->raft.applied_index;
     wait_before(&job->reads, request);
@@ -225,8 +219,7 @@ bool fetching_awaits_key(struct node *node, struct node_request *request)
         node_copy(node, request->group) == NULL) {
         return false;
     }
-    struct job *job =
-        warm_keys((struct warming){node, request->group, NULL}, payload_bytes(request->payload));
+    struct job *job = warm_keys((struct warming){node, request->group, NULL}, &request->request);
     if (job == NULL) {
         return false;
     }
@@ -240,8 +233,10 @@ void fetching_warm_entries(struct replica *replica, raft_index first, raft_index
     struct node *node = replica->node;
     for (raft_index i = first; i <= last && is_worth_warming(node); i++) {
         const struct raft_entry *entry = raft_log_at(&replica->raft.log, i);
-        if (entry->kind == RAFT_ENTRY_COMMAND) {
-            (void)warm_keys((struct warming){node, replica->group, NULL}, entry->payload);
+        struct request write;
+        if (entry->kind == RAFT_ENTRY_COMMAND &&
+            request_decode(entry->payload, &write, node->args) == Q_OK) {
+            (void)warm_keys((struct warming){node, replica->group, NULL}, &write);
         }
     }
 }

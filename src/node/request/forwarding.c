@@ -29,6 +29,7 @@
 #include "node/request/forward_check.h"
 #include "node/request/pipeline_lanes.h"
 #include "node/request/private.h"
+#include "node/request/request_body.h"
 #include "node/request/requests.h"
 #include "node/request/resolver.h"
 
@@ -693,5 +694,6 @@ void forward_receive(struct node *node,
     if (remote->base.request.token.size > 0 || !group_is_leaderless(node, group)) {
         remote->base.token = &remote->token;
     }
+    request_body_copy(&remote->base, body);
     request_submit(node, &remote->base, group);
 }

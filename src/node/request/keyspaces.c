@@ -166,8 +166,9 @@ bool keyspace_is_leaderless(const struct node *node, keyspace_id id)
 /* In the log of a leaderless shard, a record without a key is not a write. */
 static bool writes_empty_key(const struct request *request)
 {
-    const bool has_several = request->op == OP_DEL || request->op == OP_MSET;
-    const size_t step = request->op == OP_MSET ? 2 : 1;
+    const struct key_spec *keys = &op_infos[request->op].keys;
+    const bool has_several = key_spec_has_many(keys);
+    const size_t step = keys->step > 1 ? (size_t)keys->step : 1;
     for (size_t i = 0; i < request->arg_count && (i == 0 || has_several); i += step) {
         if (request->args[i].size == 0) {
             return op_writes(request->op);
@@ -239,7 +240,7 @@ bool keyspace_admits(struct node *node, struct node_request *request)
         return false;
     }
     const bool has_slots = placement->kind == CLUSTER_PLACEMENT_SLOTS;
-    if ((op == OP_SLOT_COUNT || op == OP_SLOT_KEYS) && !has_slots) {
+    if (op_has(op, COMMAND_OF_SLOT) && !has_slots) {
         request_refuse_unsubmitted(request, "ERR",
                                    "this keyspace is not placed by hash slots: ask for a keyspace "
                                    "that is, or use SCAN");
@@ -255,7 +256,7 @@ group_id keyspace_group_of(const struct node *node, const struct request *reques
         Q_CHECK(node->view.map->shard_count > 0);
         return node->view.map->shards[0].group;
     }
-    if (request->op == OP_SLOT_COUNT || request->op == OP_SLOT_KEYS) {
+    if (op_has(request->op, COMMAND_OF_SLOT)) {
         return node_group_of_slot(node, request->keyspace, (uint16_t)request->a);
     }
     if (request->arg_count > 0 && request->op != OP_SCAN) {

@@ -12,9 +12,7 @@
  * costs no more than a stale read; and who walks or polls counts on a pause between two answers. */
 static bool may_use_lease(const struct node_request *request)
 {
-    const enum op op = request->request.op;
-    return op != OP_NOTHING && op != OP_CHANGES && op != OP_ACKNOWLEDGED && op != OP_SCAN &&
-           op != OP_DBSIZE && op != OP_SLOT_COUNT && op != OP_SLOT_KEYS;
+    return !op_has(request->request.op, COMMAND_OF_SHARD);
 }
 
 /* A renewal is a write to every disk: in vain when reads are further apart than it lasts. */

@@ -10,9 +10,11 @@
 #include "node/request/pipeline.h"
 #include "node/request/request_state.h"
 
+#define REQUEST_INLINE_ARGS 3
+
 /* One request in flight. The caller owns it and keeps it until `done` or node_cancel. */
 struct node_request {
-    struct request request; /* In: borrowed during node_submit only. */
+    struct request request; /* In: its bytes are copied during node_submit (request_body.h). */
     uint32_t timeout_ms;    /* In: 0 = the node's default. */
     /* In: called exactly once, maybe from within node_submit; `reply` (db/reply.h) is borrowed
      * during the call. */
@@ -47,6 +49,8 @@ struct node_request {
     uint64_t deadline_ms;
     group_id group;          /* Whose keys it is about. */
     struct payload *payload; /* Encoded request, one reference. */
+    struct bytes *heap_args; /* Owned: request.args, unless they fit in `inline_args`. */
+    struct bytes inline_args[REQUEST_INLINE_ARGS];
     raft_index index;
     raft_term term;
     uint64_t read_context;

@@ -55,15 +55,12 @@ static uint64_t lane_of(const struct node *node,
         !request->order.is_in_backlog) {
         return request->group;
     }
-    struct request decoded;
-    const int err = request_decode(payload_bytes(request->payload), &decoded, node->args);
-    Q_CHECK(err == Q_OK);
+    const struct request *asked = &request->request;
     if (keyspace->engine == CLUSTER_ENGINE_LEADERLESS) {
-        return hash_bytes(decoded.args[0]) | LANE_KEY_BIT;
+        return hash_bytes(asked->args[0]) | LANE_KEY_BIT;
     }
     struct lane_finder finder = {.node = node, .keyspace = keyspace->id};
-    (void)request_all_keys(&decoded, node->args + decoded.arg_count,
-                           REQUEST_ARGS_MAX - decoded.arg_count, add_key, &finder);
+    (void)request_all_keys(asked, node->args, REQUEST_ARGS_MAX, add_key, &finder);
     return finder.lane;
 }
 
@@ -72,19 +69,10 @@ static bool may_leave_lane(const struct node *node,
                            const struct node_request *request,
                            const struct cluster_keyspace *keyspace)
 {
-    struct request decoded;
-    return (op_infos[request->request.op].flags & COMMAND_MAY_HAVE_SCRIPT) != 0 &&
+    return op_has(request->request.op, COMMAND_MAY_HAVE_SCRIPT) &&
            keyspace_crosses_shards(node, keyspace) && keyspace_has_several_shards(keyspace) &&
-           request_decode(payload_bytes(request->payload), &decoded, node->args) == Q_OK &&
-           request_has_script(&decoded);
-}
-
-/* Requests about a whole shard or a single replica have no place in a lane. */
-static bool names_keys(enum op op)
-{
-    return op != OP_SCAN && op != OP_DBSIZE && op != OP_SLOT_COUNT && op != OP_SLOT_KEYS &&
-           op != OP_NOTHING && op != OP_INSPECT && op != OP_CHANGES && op != OP_ACKNOWLEDGED &&
-           op != OP_TICK;
+           request_is_well_formed(&request->request, node->args) &&
+           request_has_script(&request->request);
 }
 
 /* ---- lanes ---- */
@@ -390,7 +378,8 @@ bool lanes_enter(struct node *node, struct node_request *request)
         pipeline->window = WINDOW_MAX;
         list_init(&pipeline->backlog);
     }
-    if (request->order.is_exempt || !names_keys(request->request.op)) {
+    if (request->order.is_exempt ||
+        op_has(request->request.op, COMMAND_OF_SHARD | COMMAND_UNORDERED)) {
         return true;
     }
     request->order = (struct pipeline_place){0};

@@ -57,22 +57,20 @@ void request_read_again(struct replica *replica, struct node_request *request)
     if (!is_own_answer(request) && request->read_now_ms == 0) {
         request->read_now_ms = expiring_clock_ms(replica);
     }
-    struct request decoded;
-    const int err = request_decode(payload_bytes(request->payload), &decoded, node->args);
-    Q_CHECK(err == Q_OK);
-    if (decoded.op == OP_CHANGES || decoded.op == OP_ACKNOWLEDGED) {
-        const bool is_watch = decoded.op == OP_CHANGES;
-        (is_watch ? changes_read : acknowledged_read)(replica, request, &decoded);
+    const struct request *asked = &request->request;
+    if (op_has(asked->op, COMMAND_POLLS)) {
+        const bool is_watch = asked->op == OP_CHANGES;
+        (is_watch ? changes_read : acknowledged_read)(replica, request, asked);
         return;
     }
-    if (decoded.op == OP_SCRIPT_RO) {
-        scripting_read(replica, request, &decoded);
+    if (op_has(asked->op, COMMAND_MAY_HAVE_SCRIPT)) {
+        scripting_read(replica, request, asked);
         return;
     }
     /* Taken away, not shared: whoever is answered may read again at once. */
     struct buf reply = buf_take_spare(&node->requests->spare_reply);
-    if (decoded.op == OP_DBSIZE || decoded.op == OP_SLOT_COUNT) {
-        if (machine_admits(&replica->machine, &decoded, &reply)) {
+    if (op_has(asked->op, COMMAND_COUNTS)) {
+        if (machine_admits(&replica->machine, asked, &reply)) {
             counting_start(replica, request);
         } else {
             request_finish(node, request, buf_bytes(&reply));
@@ -84,7 +82,7 @@ void request_read_again(struct replica *replica, struct node_request *request)
     const uint64_t began_ms = node->env->monotonic_ms(node->env->context);
     fetching_begin_read(node, request);
     const int read_err =
-        machine_read_at(&replica->machine, &decoded, request->read_now_ms, &reply, &due_ms);
+        machine_read_at(&replica->machine, asked, request->read_now_ms, &reply, &due_ms);
     request->version = (struct dot){replica->machine.met_hlc, ORIGIN_RAFT};
     node->requests->read_bytes += buf_size(&reply);
     node->requests->read_ms += node->env->monotonic_ms(node->env->context) - began_ms;
@@ -198,7 +196,8 @@ static size_t prepare_reads(struct replica *replica)
          item(link)->index <= replica->raft.applied_index;
          link = link->next) {
         struct node_request *request = item(link);
-        keys[count++] = request_peek_key(payload_bytes(request->payload));
+        const bool has_key = key_spec_has_keys(&op_infos[request->request.op].keys);
+        keys[count++] = has_key ? request->request.args[0] : bytes_of(NULL, 0);
         if (!is_own_answer(request) && request->read_now_ms == 0) {
             request->read_now_ms = now_ms;
         }

@@ -34,8 +34,8 @@ static void doubt_hint(struct node *node, const struct node_request *request)
 static bool waits_for_busy_node(struct node *node, struct node_request *request)
 {
     const enum op op = request->request.op;
-    if ((request->timeout_ms > 0 && !request_is_remote(request)) || op == OP_CHANGES ||
-        op == OP_ACKNOWLEDGED || request->extended_ms >= 4 * scripting_time_limit_ms(node) ||
+    if ((request->timeout_ms > 0 && !request_is_remote(request)) || op_has(op, COMMAND_POLLS) ||
+        request->extended_ms >= 4 * scripting_time_limit_ms(node) ||
         !busy_holds_up_group(node, request->group)) {
         return false;
     }

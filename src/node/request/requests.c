@@ -23,6 +23,7 @@
 #include "node/request/forward_check.h"
 #include "node/request/pipeline_lanes.h"
 #include "node/request/private.h"
+#include "node/request/request_body.h"
 #include "node/request/resolver.h"
 #include "node/request/scripting.h"
 
@@ -98,11 +99,11 @@ bool request_keys_stay(const struct replica *replica)
 
 static void note_proposed(struct replica *replica, struct node_request *request)
 {
-    if (request->request.op == OP_TAKE || request->request.op == OP_HAND_OVER) {
+    if (op_has(request->request.op, COMMAND_MOVES_KEYS)) {
         replica->handover_index = request->index;
     }
     const struct bytes entry = raft_log_at(&replica->raft.log, request->index)->payload;
-    if ((op_infos[request->request.op].flags & COMMAND_LOCKS) != 0) {
+    if (op_has(request->request.op, COMMAND_LOCKS)) {
         locks_note_proposed(&replica->machine, entry, request->index);
     }
     request->order.term = request->term;
@@ -117,11 +118,8 @@ static void note_proposed(struct replica *replica, struct node_request *request)
 static void propose(struct replica *replica, struct node_request *request)
 {
     struct node *node = replica->node;
-    /* Once committed, it would stop every replica. A forwarded request was decoded on arrival. */
-    const bool may_have_script = request->request.op == OP_SCRIPT || request->request.op == OP_EXEC;
-    struct request decoded;
-    if ((may_have_script || !request_is_remote(request)) &&
-        request_decode(payload_bytes(request->payload), &decoded, node->args) != Q_OK) {
+    /* Once committed, it would stop every replica. A forwarded request was checked on arrival. */
+    if (!request_is_remote(request) && !request_is_well_formed(&request->request, node->args)) {
         request_refuse(node, request, "ERR", "this request is malformed; nothing was done");
         return;
     }
@@ -136,9 +134,10 @@ static void propose(struct replica *replica, struct node_request *request)
         shard_clock_observe_giver(replica, &request->request);
     }
     hlc_time hlc = shard_clock_stamp(replica);
-    struct payload *entry = may_have_script && request_needs_evaluation(&decoded)
-                                ? scripting_evaluate(replica, request, &decoded, &hlc)
-                                : maintenance_entry(replica, request->payload);
+    struct payload *entry = op_has(request->request.op, COMMAND_MAY_HAVE_SCRIPT) &&
+                                    request_needs_evaluation(&request->request)
+                                ? scripting_evaluate(replica, request, &hlc)
+                                : maintenance_entry(replica, &request->request, request->payload);
     if (entry == NULL) {
         return;
     }
@@ -317,45 +316,30 @@ static bool is_full(const struct node *node)
            (node->requests->request_bytes > bytes_max && node->requests->request_count > 1);
 }
 
-static struct payload *encoding_of(const struct request *request)
-{
-    const size_t size = request_encoded_size(request);
-    struct payload *payload = payload_new(size);
-    struct writer w = writer_of(payload->data, size);
-    request_encode(request, &w);
-    Q_CHECK(!w.failed && writer_size(&w) == size);
-    return payload;
-}
-
 void request_encode_token(struct node *node, struct node_request *request)
 {
     uint8_t token[TOKEN_SIZE_MAX];
     struct writer w = writer_of(token, sizeof token);
     token_encode(request->token, &w);
-    struct payload *old = request->payload;
-    struct request decoded;
-    const int err = request_decode(payload_bytes(old), &decoded, node->args);
-    Q_CHECK(err == Q_OK);
-    decoded.token = bytes_of(token, writer_size(&w));
-    request->payload = encoding_of(&decoded);
-    node->requests->request_bytes =
-        node->requests->request_bytes - old->size + request->payload->size;
-    payload_unref(old);
+    request->request.token = bytes_of(token, writer_size(&w));
+    node->requests->request_bytes -= request_body_size(request);
+    request_body_encode(request);
+    node->requests->request_bytes += request_body_size(request);
 }
 
-/* Takes the caller's bytes, which are borrowed only now: from here on the encoding speaks. */
-static void encode(struct node *node, struct node_request *request)
+/* Copies the caller's bytes. A forwarded request has its body already. */
+static void take_body(struct node *node, struct node_request *request)
 {
-    uint8_t token[TOKEN_SIZE_MAX];
-    request->request.token = causality_to_send(node, request, token);
-    request->request.origin = resolver_origin(node, request);
-    request->payload = encoding_of(&request->request);
-    /* The flag that an idempotency id is there must outlive the arguments. */
-    request->request.args = NULL;
-    request->request.arg_count = 0;
-    request->request.token = bytes_of(NULL, 0);
+    if (!request_is_remote(request)) {
+        uint8_t token[TOKEN_SIZE_MAX];
+        request->request.token = causality_to_send(node, request, token);
+        request->request.origin = resolver_origin(node, request);
+        request->payload = NULL;
+        request->heap_args = NULL;
+        request_body_encode(request);
+    }
     node->requests->request_count++;
-    node->requests->request_bytes += request->payload->size;
+    node->requests->request_bytes += request_body_size(request);
 }
 
 void request_submit(struct node *node, struct node_request *request, group_id group)
@@ -389,7 +373,7 @@ void request_submit(struct node *node, struct node_request *request, group_id gr
         request->timeout_ms > 0 ? request->timeout_ms : node->options.request_timeout_ms;
     request->deadline_ms = node->now_ms + timeout;
     request_move(request, REQUEST_SUBMITTED);
-    encode(node, request);
+    take_body(node, request);
     request_link_deadline(node, request);
     struct route *route = node_route(node, group);
     if (route != NULL && !request_is_remote(request)) {
@@ -422,8 +406,7 @@ void request_refuse_unsubmitted(struct node_request *request, const char *prefix
 void node_submit(struct node *node, struct node_request *request)
 {
     if (request->only_group != CLUSTER_GROUP_ROOT) {
-        const enum op op = request->request.op;
-        Q_CHECK(op == OP_DBSIZE || op == OP_CHANGES || op == OP_ACKNOWLEDGED);
+        Q_CHECK(op_has(request->request.op, COMMAND_OF_SHARD));
         request->is_part = false;
         if (!keyspace_admits(node, request)) {
             return;

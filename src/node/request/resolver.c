@@ -58,9 +58,6 @@ uint64_t resolver_process(const struct node *node)
 
 struct request_origin resolver_origin(const struct node *node, const struct node_request *request)
 {
-    if (request_is_remote(request)) {
-        return request->request.origin;
-    }
     /* Only a pipeline's writes are bound to a term. One with an id is simply repeated. */
     const bool can_resolve = request->pipeline != NULL && request != request->pipeline->barrier &&
                              request_is_write(request) && request->request.request_id.size == 0 &&
@@ -469,18 +466,16 @@ void resolver_deinit(struct node *node)
 void resolver_answer(struct replica *replica, struct node_request *request)
 {
     struct node *node = replica->node;
-    struct request resolve;
-    const int err = request_decode(payload_bytes(request->payload), &resolve, node->args);
-    Q_CHECK(err == Q_OK);
-    struct reader r = reader_of(resolve.args[0]);
-    const size_t asked = resolve.args[0].size / QUESTION_SIZE;
+    const struct bytes questions = request->request.args[0];
+    struct reader r = reader_of(questions);
+    const size_t asked = questions.size / QUESTION_SIZE;
     const size_t count = asked < OUTCOME_ROWS_MAX ? asked : OUTCOME_ROWS_MAX;
     struct outcome_lookup *outcomes = heap_alloc((count + 1) * sizeof *outcomes);
     for (size_t i = 0; i < count; i++) {
         outcomes[i].sequence = read_u64(&r);
         outcomes[i].after = read_u64(&r);
     }
-    outcomes_find(replica, (uint64_t)resolve.a, outcomes, count);
+    outcomes_find(replica, (uint64_t)request->request.a, outcomes, count);
     struct buf reply = {0};
     reply_array(&reply, count);
     for (size_t i = 0; i < count; i++) {

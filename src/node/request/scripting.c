@@ -461,23 +461,15 @@ static int speculate(struct replica *replica, struct speculation **out_speculati
     return err;
 }
 
-static void decode(struct node *node, const struct node_request *request, struct request *out)
-{
-    const int err = request_decode(payload_bytes(request->payload), out, node->args);
-    Q_CHECK(err == Q_OK);
-}
-
 /* NULL when a replica could not decode it. */
 static struct payload *encode_entry(struct node *node, const struct request *entry)
 {
+    if (!request_is_well_formed(entry, node->args)) {
+        return NULL;
+    }
     struct payload *payload = payload_new(request_encoded_size(entry));
     struct writer w = writer_of(payload->data, payload->size);
     request_encode(entry, &w);
-    struct request decoded;
-    if (request_decode(payload_bytes(payload), &decoded, node->args) != Q_OK) {
-        payload_unref(payload);
-        return NULL;
-    }
     return payload;
 }
 
@@ -495,10 +487,10 @@ static void note_evaluation(struct node *node, const struct evaluation *evaluati
 
 struct payload *scripting_evaluate(struct replica *replica,
                                    struct node_request *request,
-                                   const struct request *decoded,
                                    hlc_time *stamp)
 {
     struct node *node = replica->node;
+    const struct request *decoded = &request->request;
     if (!may_run(node, request, decoded)) {
         return NULL;
     }
@@ -511,11 +503,9 @@ struct payload *scripting_evaluate(struct replica *replica,
         const struct evaluation_host host = host_of(&asking, &request->request);
         struct evaluation evaluation = {
             .sandbox = sandbox, .machine = &speculation->machine, .host = &host};
-        struct request again; /* Catching up has used the room of its arguments. */
         struct request entry;
         *stamp = *stamp > replica->raft.last_hlc ? *stamp : replica->raft.last_hlc + 1;
-        decode(node, request, &again);
-        err = evaluate_write(&evaluation, &again, *stamp, &entry);
+        err = evaluate_write(&evaluation, decoded, *stamp, &entry);
         const bool is_turned_away = err == Q_OK && evaluation.is_turned_away;
         payload = err == Q_OK && !is_turned_away ? encode_entry(node, &entry) : NULL;
         note_evaluation(node, &evaluation);

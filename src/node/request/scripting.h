@@ -25,7 +25,6 @@ bool scripting_submit(struct node *node, struct node_request *request);
  * may be raised. The caller owns it. NULL: the request was refused, or will be tried again. */
 struct payload *scripting_evaluate(struct replica *replica,
                                    struct node_request *request,
-                                   const struct request *decoded,
                                    hlc_time *stamp);
 /* Serves OP_SCRIPT_RO from the applied state, or has it tried again. */
 void scripting_read(struct replica *replica,

@@ -2,6 +2,7 @@
  * and nothing malformed is believed. */
 #include "base/err.h"
 #include "base/os/heap.h"
+#include "base/prng.h"
 #include "db/reply.h"
 #include "db/request.h"
 #include "harness/test.h"
@@ -52,6 +53,63 @@ TEST(a_request_comes_back_as_it_was)
 }
 
 /* The encoding is what logs on disk hold: it is pinned. */
+static struct bytes random_text(struct prng *prng)
+{
+    static const char LETTERS[] = "abcdefghijklmnopqrstuvwxyz";
+    return bytes_of(LETTERS + prng_below(prng, 13), prng_below(prng, 2) * prng_below(prng, 13));
+}
+
+static struct request random_request(struct prng *prng)
+{
+    static const enum op OPS[] = {OP_GET, OP_SET, OP_MSET, OP_DBSIZE, OP_EXEC, OP_KEY_IMPORT};
+    struct request request = {.op = OPS[prng_below(prng, sizeof OPS / sizeof OPS[0])]};
+    request.flags = (uint32_t)(prng_below(prng, 2) << prng_below(prng, 24));
+    request.flags |= (uint32_t)(prng_below(prng, 2) << prng_below(prng, 24));
+    request.a = (int64_t)prng_below(prng, 2);
+    request.origin.process = prng_below(prng, 2);
+    request.fingerprint = prng_below(prng, 2);
+    request.request_id = random_text(prng);
+    request.token = random_text(prng);
+    request.args = args_in;
+    request.arg_count = prng_below(prng, 5);
+    for (size_t i = 0; i < request.arg_count; i++) {
+        args_in[i] = random_text(prng);
+    }
+    return request;
+}
+
+static bool is_same_memory(struct bytes a, struct bytes b)
+{
+    return a.size == b.size && (a.size == 0 || a.data == b.data);
+}
+
+TEST(borrowing_from_the_encoding_gives_what_decoding_gives)
+{
+    struct prng prng;
+    prng_init(&prng, 1);
+    size_t accepted = 0;
+    for (size_t round = 0; round < 5000; round++) {
+        struct request request = random_request(&prng);
+        uint8_t memory[256];
+        const struct bytes encoding = bytes_of(memory, encoded(&request, memory, sizeof memory));
+        const bool is_well_formed = request_is_well_formed(&request, args_out);
+        struct request decoded;
+        REQUIRE(is_well_formed == (request_decode(encoding, &decoded, args_out) == Q_OK));
+        if (!is_well_formed) {
+            continue;
+        }
+        accepted++;
+        struct bytes args[5];
+        request_borrow_from(&request, encoding, args);
+        EXPECT(is_same_memory(request.request_id, decoded.request_id));
+        EXPECT(is_same_memory(request.token, decoded.token));
+        for (size_t i = 0; i < request.arg_count; i++) {
+            EXPECT(is_same_memory(request.args[i], decoded.args[i]));
+        }
+    }
+    EXPECT(accepted > 500);
+}
+
 TEST(a_request_without_arguments_shows_none_of_an_earlier_one)
 {
     uint8_t memory[32];
@@ -269,6 +327,7 @@ TEST(a_malformed_reply_is_noticed)
 }
 
 TEST_MAIN(CASE(a_request_comes_back_as_it_was),
+          CASE(borrowing_from_the_encoding_gives_what_decoding_gives),
           CASE(a_request_without_arguments_shows_none_of_an_earlier_one),
           CASE(the_plain_request_has_its_documented_bytes),
           CASE(every_proper_prefix_and_every_extension_is_refused),

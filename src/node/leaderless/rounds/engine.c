@@ -51,11 +51,8 @@ static void describe_copy(const struct copy *copy,
 static void answer_from_copy(struct copy *copy, struct node_request *request)
 {
     struct node *node = copy->node;
-    struct request decoded;
     struct stored_version stored;
-    int err = request_decode(payload_bytes(request->payload), &decoded, node->args);
-    Q_CHECK(err == Q_OK);
-    err = stored_read(&copy->machine, decoded.args[0], &stored);
+    const int err = stored_read(&copy->machine, request->request.args[0], &stored);
     if (err != Q_OK) {
         request_fail(node, request, "ERR", "storage: %s", err_text(err));
         node_judge_read(node, err);

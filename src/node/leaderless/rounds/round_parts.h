@@ -73,8 +73,6 @@ void round_take_past(struct round *round, node_id from, const struct leaderless_
 /* True when the client may have seen writes to merged values that the copy still lacks. */
 bool round_find_gap(const struct round *round, const struct copy *copy, struct cover_gap *out_gap);
 
-/* With its arguments, which are in node->args until the next request is decoded. */
-struct request round_request(const struct round *round);
 /* The write has its stamp: receipts find the round by that. */
 void round_await_receipts(struct round *round);
 /* The copy that coordinates, which may have gone meanwhile. */

@@ -104,7 +104,7 @@ void round_reply(const struct round *round,
     } else if (op == OP_SIBLINGS) {
         reply_siblings(found, &view, text, hlc_from_ms(now_ms), reply);
     } else if (merging_kind_for(op) != CELLS_STRING) {
-        const struct request whole = round_request(round);
+        const struct request whole = round->request->request;
         const struct cells cells = cells_in(found);
         round_reply_elements(&whole, cells_parts_of(&cells, &view, hlc_from_ms(now_ms)), reply);
     } else {

@@ -104,7 +104,7 @@ static void ask(struct round *round)
 static void ask_for_pages(struct round *round, size_t replica_count)
 {
     struct round_scan *scan = heap_alloc(sizeof *scan);
-    struct request request = round_request(round);
+    struct request request = round->request->request;
     const struct bytes pattern = request.arg_count > 0 ? request.args[0] : bytes_of(NULL, 0);
     request.args = &pattern;
     request.level = LEVEL_LOCAL;

@@ -98,15 +98,6 @@ void round_move_on(struct round *round)
     request_route(node, request);
 }
 
-struct request round_request(const struct round *round)
-{
-    struct request decoded;
-    const int err =
-        request_decode(payload_bytes(round->request->payload), &decoded, round->node->args);
-    Q_CHECK(err == Q_OK);
-    return decoded;
-}
-
 struct copy *round_copy(const struct round *round)
 {
     return node_copy(round->node, round->request->group);
@@ -191,11 +182,10 @@ static void take_number(struct round *round)
 static struct round *round_new(struct node *node, struct node_request *request)
 {
     struct rounds *rounds = node->copies->rounds;
-    struct request decoded;
-    const int err = request_decode(payload_bytes(request->payload), &decoded, node->args);
-    Q_CHECK(err == Q_OK && (decoded.arg_count > 0 || decoded.op == OP_SCAN));
+    const struct request *asked = &request->request;
+    Q_CHECK(asked->arg_count > 0 || asked->op == OP_SCAN);
     const size_t write_size = offsetof(struct round, past) + sizeof(struct past_round);
-    struct round *round = heap_alloc_raw(op_writes(decoded.op) ? write_size : sizeof *round);
+    struct round *round = heap_alloc_raw(op_writes(asked->op) ? write_size : sizeof *round);
     memset(round, 0, offsetof(struct round, read));
     list_init(&round->id_link);
     list_init(&round->time_link);
@@ -203,22 +193,21 @@ static struct round *round_new(struct node *node, struct node_request *request)
     round->request = request;
     take_number(round);
     /* A SCAN reads any key, to find replicas that suffice. */
-    round->key = decoded.op == OP_SCAN ? bytes_of("", 1) : decoded.args[0];
+    round->key = asked->op == OP_SCAN ? bytes_of("", 1) : asked->args[0];
     /* The empty key cannot be written, so every replica knows the answer; peers refuse to be asked
      * for it. */
     round->level = round->key.size > 0 ? level_of(node, request) : LEADERLESS_ONE;
-    round->is_write = op_writes(decoded.op);
+    round->is_write = op_writes(asked->op);
     if (node->options.own_copy_ms > 0 && round->level == LEADERLESS_CAUSAL) {
         round->alone_until_ms = node->now_ms + node->options.own_copy_ms;
     }
-    if (decoded.op == OP_SET || decoded.op == OP_MSET || decoded.op == OP_RESTORE) {
-        round->value = decoded.args[1];
+    if (asked->op == OP_SET || asked->op == OP_MSET || asked->op == OP_RESTORE) {
+        round->value = asked->args[1];
     }
-    if (decoded.op == OP_REPLACE && decoded.arg_count == 3) {
-        round->value = decoded.args[2];
+    if (asked->op == OP_REPLACE && asked->arg_count == 3) {
+        round->value = asked->args[2];
     }
-    round->is_deletion =
-        decoded.op == OP_DEL || (decoded.op == OP_REPLACE && decoded.arg_count == 2);
+    round->is_deletion = asked->op == OP_DEL || (asked->op == OP_REPLACE && asked->arg_count == 2);
     if (request->token != NULL) {
         round->token = *request->token;
     }
@@ -308,17 +297,13 @@ static void go_on(struct round *round)
 void rounds_read_here(struct copy *copy, struct node_request *request)
 {
     struct node *node = copy->node;
-    const enum op op = request->request.op;
     copy->machine.meta.shard_time = hlc_from_ms(copies_wall_ms(node));
-    if (op == OP_DBSIZE || op == OP_SLOT_COUNT) {
+    if (op_has(request->request.op, COMMAND_COUNTS)) {
         counting_begin(node, &copy->machine, request);
         return;
     }
-    struct request decoded;
     struct buf reply = {0};
-    int err = request_decode(payload_bytes(request->payload), &decoded, node->args);
-    Q_CHECK(err == Q_OK);
-    err = machine_read(&copy->machine, &decoded, &reply);
+    const int err = machine_read(&copy->machine, &request->request, &reply);
     request_finish(node, request, buf_bytes(&reply));
     buf_deinit(&reply);
     node_judge_read(node, err);
@@ -330,7 +315,7 @@ static bool needs_round(const struct node *node, const struct node_request *requ
     if (op == OP_SCAN) {
         return level_of(node, request) != LEADERLESS_ONE;
     }
-    return op != OP_DBSIZE && op != OP_SLOT_COUNT && op != OP_SLOT_KEYS && op != OP_NOTHING;
+    return !op_has(op, COMMAND_OF_SHARD);
 }
 
 /* A SCAN at LEVEL_LOCAL is the question of a round to one replica (round_scan.c), which answers
@@ -559,7 +544,7 @@ void rounds_answered(struct node *node, node_id from, const struct leaderless_me
     struct leaderless_record record = {.is_head = true};
     if (message->record.size > 0) {
         const int err = leaderless_record_decode(message->record, &record);
-        Q_CHECK(err == Q_OK); /* The message was decoded. */
+        Q_CHECK(err == Q_OK); /* The message was asked-> */
     }
     if (round->level >= LEADERLESS_QUORUM && is_from_the_future(node, &record.version)) {
         return;

@@ -373,8 +373,7 @@ void cross_shard_take(struct cross_shard *cross_shard, struct node_request *requ
         request_refuse(node, request, "BUSY", "too many transactions are in flight on this node");
         return;
     }
-    struct request decoded;
-    if (request_decode(payload_bytes(request->payload), &decoded, node->args) != Q_OK) {
+    if (!request_is_well_formed(&request->request, node->args)) {
         request_refuse(node, request, "ERR", "this request is malformed; nothing was done");
         return;
     }
@@ -382,7 +381,7 @@ void cross_shard_take(struct cross_shard *cross_shard, struct node_request *requ
                       &(struct transaction_order){
                           .keyspace = node_keyspace(node, request->request.keyspace)->id,
                           .request = payload_bytes(request->payload),
-                          .request_id = decoded.request_id,
+                          .request_id = request->request.request_id,
                           .deadline_ms = request->deadline_ms,
                           .waited_ms = request->turned_away >= LOCKED_TRIES_MAX ? WAITED_MS : 0,
                           .token = request->token,

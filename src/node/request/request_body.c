@@ -1,0 +1,53 @@
+#include "node/request/request_body.h"
+
+#include "base/check.h"
+#include "base/os/heap.h"
+#include "node/context/payload.h"
+
+static void replace_payload(struct node_request *request, struct payload *payload)
+{
+    const size_t count = request->request.arg_count;
+    if (count > REQUEST_INLINE_ARGS && request->heap_args == NULL) {
+        request->heap_args = heap_alloc_raw(count * sizeof *request->heap_args);
+    }
+    request_borrow_from(&request->request, payload_bytes(payload),
+                        count > REQUEST_INLINE_ARGS ? request->heap_args : request->inline_args);
+    payload_unref(request->payload);
+    request->payload = payload;
+}
+
+void request_body_encode(struct node_request *request)
+{
+    struct payload *payload = payload_new(request_encoded_size(&request->request));
+    struct writer w = writer_of(payload->data, payload->size);
+    request_encode(&request->request, &w);
+    Q_CHECK(!w.failed && writer_size(&w) == payload->size);
+    replace_payload(request, payload);
+}
+
+void request_body_copy(struct node_request *request, struct bytes encoded)
+{
+    struct payload *payload = payload_new(encoded.size);
+    memcpy(payload->data, encoded.data, encoded.size);
+    replace_payload(request, payload);
+}
+
+void request_body_release(struct node_request *request)
+{
+    payload_unref(request->payload);
+    request->payload = NULL;
+    if (request->heap_args != NULL) {
+        heap_free(request->heap_args);
+        request->heap_args = NULL;
+    }
+    request->request.args = NULL;
+    request->request.arg_count = 0;
+    request->request.token = bytes_of(NULL, 0);
+    request->request.request_id.data = NULL;
+}
+
+size_t request_body_size(const struct node_request *request)
+{
+    const size_t count = request->heap_args != NULL ? request->request.arg_count : 0;
+    return request->payload->size + count * sizeof *request->heap_args;
+}
