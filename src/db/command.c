@@ -95,22 +95,24 @@ static bool has_name(const struct command *command, struct bytes name)
 
 /* Few names share their size and their first and last letters, whatever the case. */
 #define SIGNATURE(name, size)                                                                      \
-    ((uint32_t)(size) << 16 | ((uint32_t)(name)[0] & 0x1f) << 8 |                                  \
-     ((uint32_t)(name)[(size)-1] & 0x1f))
+    ((uint8_t)((size_t)(size)*73 + ((size_t)(name)[0] & 0x1f) * 11 +                               \
+               ((size_t)(name)[(size)-1] & 0x1f)))
 
 const struct command *commands_find(struct bytes name)
 {
-    static const uint32_t signatures[CMD_LIMIT] = {
+    static const uint8_t signatures[CMD_LIMIT] = {
 #define COMMAND(id, name, ...) SIGNATURE(name, sizeof(name) - 1),
 #define ENCODED                COMMAND
 #define SERVER                 COMMAND
 #define PARENT                 COMMAND
 #include "db/commands.def"
     };
-    const uint32_t wanted = name.size > 0 ? SIGNATURE(name.data, name.size) : 0;
-    for (size_t i = 0; i < CMD_FIRST_SUBCOMMAND; i++) {
-        if (signatures[i] == wanted && has_name(&command_rows[i], name)) {
-            return &command_rows[i];
+    const uint8_t wanted = name.size > 0 ? SIGNATURE(name.data, name.size) : 0;
+    const uint8_t *end = signatures + CMD_FIRST_SUBCOMMAND;
+    for (const uint8_t *at = memchr(signatures, wanted, CMD_FIRST_SUBCOMMAND); at != NULL;
+         at = memchr(at + 1, wanted, (size_t)(end - at - 1))) {
+        if (has_name(&command_rows[at - signatures], name)) {
+            return &command_rows[at - signatures];
         }
     }
     return NULL;

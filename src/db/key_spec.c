@@ -99,6 +99,9 @@ bool key_spec_each(const struct key_spec *spec,
                    key_visit_fn visit,
                    void *context)
 {
+    if (spec->first > 0 && !key_spec_has_many(spec)) {
+        return (size_t)spec->first > arg_count || visit(context, args[spec->first - 1]);
+    }
     const struct key_words words = {.list = args, .count = arg_count, .at = arg_at};
     const struct key_ranges keys = key_spec_locate(spec, &words);
     for (size_t i = 0; i < KEY_RANGE_COUNT; i++) {

@@ -6,25 +6,26 @@
 #include <stdio.h>
 
 #define ERROR_TEXT_MAX 512
+#define HEAD_SIZE      5 /* A kind, and a size or count. */
 
 static void put_kind(struct buf *out, enum reply_kind kind)
 {
     buf_append_uint(out, (uint64_t)kind, 1);
 }
 
-static void put_sized(struct buf *out, enum reply_kind kind, struct bytes bytes)
-{
-    Q_CHECK(bytes.size <= UINT32_MAX);
-    put_kind(out, kind);
-    buf_append_uint(out, bytes.size, 4);
-    buf_append(out, bytes);
-}
-
 static void put_counted(struct buf *out, enum reply_kind kind, uint64_t count)
 {
     Q_CHECK(count <= UINT32_MAX);
-    put_kind(out, kind);
-    buf_append_uint(out, count, 4);
+    struct writer w = writer_of(buf_reserve(out, HEAD_SIZE), HEAD_SIZE);
+    write_u8(&w, (uint8_t)kind);
+    write_u32(&w, (uint32_t)count);
+    buf_added(out, HEAD_SIZE);
+}
+
+static void put_sized(struct buf *out, enum reply_kind kind, struct bytes bytes)
+{
+    put_counted(out, kind, bytes.size);
+    buf_append(out, bytes);
 }
 
 void reply_nil(struct buf *out)

@@ -177,6 +177,21 @@ struct row_slot *row_cache_find(const struct row_cache *cache, uint64_t hash, st
     }
 }
 
+struct row *row_cache_find_to_read(const struct row_cache *cache, uint64_t hash, struct bytes key)
+{
+    for (uint64_t at = hash; slot_at(cache, at)->row != NULL; at++) {
+        const struct row_slot *slot = slot_at(cache, at);
+        if (slot->hash != (uint32_t)hash) {
+            continue;
+        }
+        prefetch_row(slot);
+        if (bytes_equal(row_key(slot->row), key)) {
+            return slot->row;
+        }
+    }
+    return NULL;
+}
+
 bool row_cache_is_crowded(const struct row_cache *cache, size_t more)
 {
     return cache->key_count + more > cache->slot_count / 4 * 3;

@@ -55,6 +55,8 @@ void row_unpin(struct row *row);
 uint64_t row_cache_hash(const struct row_cache *cache, struct bytes key);
 /* The slot of the key, or the free one where it would be. Valid until a key is added or removed. */
 struct row_slot *row_cache_find(const struct row_cache *cache, uint64_t hash, struct bytes key);
+/* The key's row, or NULL. Its value is prefetched while the key is compared. */
+struct row *row_cache_find_to_read(const struct row_cache *cache, uint64_t hash, struct bytes key);
 /* Whether adding so many keys would make the hash grow, ... */
 bool row_cache_is_crowded(const struct row_cache *cache, size_t more);
 /* ... which this does. */

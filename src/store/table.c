@@ -435,8 +435,7 @@ static int table_get(struct engine *engine, struct bytes key, struct engine_valu
 {
     struct table *table = table_of(engine);
     const uint64_t hash = row_cache_hash(&table->cache, key);
-    row_cache_prefetch(&table->cache, &hash, 1); /* The value, while the key is compared. */
-    struct row *row = row_cache_find(&table->cache, hash, key)->row;
+    struct row *row = row_cache_find_to_read(&table->cache, hash, key);
     if (row == NULL && !is_hidden(table, key, NULL)) {
         return get_from_below(table, hash, key, out_value);
     }

@@ -36,6 +36,22 @@ static const struct count_texts bulk_texts = {
     "ERR Protocol error: too big bulk count string",
 };
 
+/* The usual count: a whole line of one to six digits, without a leading zero. Returns the size of
+ * the line, or 0 for any other input. */
+static inline size_t read_short_count(const uint8_t *line, size_t left, int64_t *out_value)
+{
+    const size_t limit = left < 8 ? left : 8;
+    size_t length = 0;
+    int64_t value = 0;
+    while (length + 2 < limit && line[length] >= '0' && line[length] <= '9') {
+        value = value * 10 + (line[length++] - '0');
+    }
+    *out_value = value;
+    const bool is_whole =
+        length > 0 && line[0] != '0' && line[length] == '\r' && line[length + 1] == '\n';
+    return is_whole ? length + 2 : 0;
+}
+
 /* Reads "<sign>digits CR LF" behind the type byte at parser->at, and moves parser->at past it. */
 static int read_count(struct resp_parser *parser,
                       struct bytes in,
@@ -44,6 +60,11 @@ static int read_count(struct resp_parser *parser,
 {
     const uint8_t *line = in.data + parser->at + 1;
     const size_t left = in.size - parser->at - 1;
+    const size_t short_size = read_short_count(line, left, out_value);
+    if (short_size > 0) {
+        parser->at += 1 + short_size;
+        return Q_OK;
+    }
     const size_t limit = left < RESP_COUNT_LINE_MAX ? left : RESP_COUNT_LINE_MAX;
     size_t length = 0;
     while (length < limit && line[length] != '\r') {

@@ -185,10 +185,8 @@ void storage_key_field_expiry(struct storage_key *out,
 static uint64_t uint_at(const uint8_t *at)
 {
     uint64_t value = 0;
-    for (size_t i = 0; i < 8; i++) {
-        value = value << 8 | at[i];
-    }
-    return value;
+    memcpy(&value, at, sizeof value);
+    return be64toh(value);
 }
 
 bool storage_key_split(struct bytes storage_key, uint64_t *out_place, struct bytes *out_key)

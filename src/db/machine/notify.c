@@ -394,7 +394,9 @@ size_t notify_begin(struct machine *machine)
     if (all->covered == 0) {
         clear(&all->records);
     }
-    (void)add_expired(machine); /* Those that the entry has purged. */
+    if (first_uncovered(machine) < machine->overlay.operation_count) {
+        (void)add_expired(machine); /* Those that the entry has purged. */
+    }
     all->covered = machine->overlay.operation_count;
     all->last = SIZE_MAX;
     return buf_size(&all->records);

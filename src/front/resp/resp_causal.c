@@ -104,7 +104,9 @@ enum cluster_level resp_session_level(const struct resp_session *resp)
 {
     static const char SUFFIX[] = ";level=";
     enum cluster_level level = 0;
-    const char *found = resp->level == 0 ? strstr(client_name_text(&resp->name), SUFFIX) : NULL;
+    const char *found = resp->level == 0 && resp->name.size > 0
+                            ? strstr(client_name_text(&resp->name), SUFFIX)
+                            : NULL;
     if (found != NULL) {
         (void)cluster_level_parse(bytes_of_text(found + sizeof SUFFIX - 1), &level);
     }
