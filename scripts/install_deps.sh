@@ -39,7 +39,7 @@ test_packages=(
     python3 python3-redis python3-thrift thrift-compiler
     redis-server redis-tools libhiredis-dev nodejs npm curl openssl
     ruby-redis libredis-perl php-cli php-redis
-    strace iproute2 e2fsprogs util-linux mount procps python3-yaml systemd
+    strace iproute2 e2fsprogs util-linux mount procps python3-yaml systemd valgrind
     nginx haproxy python3-celery python3-rq ruby-sidekiq prometheus-redis-exporter
     libinih-dev # Release 0.1.0 needs it; the upgrade tests build that release.
 )

@@ -15,6 +15,7 @@ import pathlib
 import re
 import shutil
 import sys
+import time
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 sys.path[:0] = [str(ROOT / "tests" / "e2e")]
@@ -75,7 +76,11 @@ class Counter:
         with Resp(self.port, LIMIT_S) as client:
             equal(client.ok("SCRIPT", "LOAD", SCRIPT).decode(), SCRIPT_SHA)
             client.ok("SET", "expires", 1, "EX", 100000)
-        self.load(COMMANDS["SET"], 4 * KEYS)
+            for key in range(0, KEYS, 100):
+                client.ok("MSET", *(word for i in range(key, key + 100)
+                                    for word in (f"key:{i:012}", VALUE)))
+        self.load(COMMANDS["SET"], KEYS)
+        time.sleep(SLOW_DISK_S)
         self.control("--instr=on")
 
     def take_dump(self, role, row):
@@ -149,14 +154,18 @@ def measure_leaderless(rows, options):
 SETUPS = {"one": measure_one, "three": measure_three, "leaderless": measure_leaderless}
 
 
-def main():
+def options_of(words):
     parser = argparse.ArgumentParser(description=__doc__,
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--setups", nargs="+", choices=SETUPS, default=list(SETUPS))
     parser.add_argument("--commands", nargs="+", choices=COMMANDS, default=list(COMMANDS))
     parser.add_argument("--requests", type=int, default=16000)
     parser.add_argument("--profiles", type=pathlib.Path)
-    options = parser.parse_args()
+    return parser.parse_args(words)
+
+
+def main():
+    options = options_of(sys.argv[1:])
     if options.profiles:
         options.profiles.mkdir(parents=True, exist_ok=True)
     peer = measure_redis(options.commands, options)
