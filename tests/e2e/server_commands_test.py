@@ -62,7 +62,7 @@ def restore_limit():
         client.ok("FLUSHDB")
 
 
-@case("an XREADGROUP whose reply is too large is refused, and delivers from no stream")
+@case("XREADGROUP drains a backlog that is too large for one reply, and loses no entry")
 def large_delivery():
     with connect(1) as client:
         for key, count in ("a", 1), ("b", 16):
@@ -70,11 +70,9 @@ def large_delivery():
             for _ in range(count):
                 client.ok("XADD", key, "*", "f", b"x" * (2 << 20))
         read = ("XREADGROUP", "GROUP", "g", "c")
-        refused(client, "COUNT", *read, "STREAMS", "b", ">")
-        refused(client, "COUNT", *read, "STREAMS", "a", "b", ">", ">")
-        equal([client.ok("XPENDING", key, "g")[0] for key in "ab"], [0, 0])
-        reply = client.ok(*read, "COUNT", 2, "STREAMS", "a", "b", ">", ">")
-        equal([len(entries) for _, entries in reply], [1, 2])
+        replies = [client.ok(*read, "STREAMS", "a", "b", ">", ">") for _ in range(2)]
+        equal(sum(len(entries) for reply in replies for _, entries in reply), 17)
+        equal([client.ok("XPENDING", key, "g")[0] for key in "ab"], [1, 16])
         client.ok("FLUSHDB")
 
 

@@ -5,7 +5,6 @@
 #include "db/parse.h"
 #include "db/timeout.h"
 #include "db/types/stream_group.h"
-#include "db/types/work.h"
 
 struct reading {
     struct stream_group group;
@@ -19,7 +18,6 @@ struct reading {
     bool is_for_group;
     bool reads_batches; /* As before cluster version 3. */
     bool is_full;       /* An entry had no room in the reply. */
-    bool is_trial;      /* The reply is only measured: no change is kept. */
     bool has_group;
     bool skips_pending; /* NOACK. */
 };
@@ -181,7 +179,7 @@ static void deliver_new(struct stream *stream, struct reading *reading, struct b
            add_entry(stream, reading, &entry, batch)) {
         batch->count++;
         stream_group_advance(stream, first_id, entry.id, group);
-        if (!reading->skips_pending && !reading->is_trial) {
+        if (!reading->skips_pending) {
             pending.id = entry.id;
             stream_pending_put(stream, group, &pending);
         }
@@ -231,18 +229,17 @@ static void serve(struct stream *stream, struct reading *reading, stream_id afte
     } else {
         read_after(stream, reading, after, &batch);
     }
-    if ((batch.count > 0 || is_history) && !reading->is_full) {
+    if (batch.count > 0 || (is_history && !reading->is_full)) {
         reply_entry(&reading->served);
         reply_bulk(&reading->served, stream->key);
         reply_array(&reading->served, batch.count);
         buf_append(&reading->served, buf_bytes(&batch.entries));
         reading->served_count++;
         reading->delivered += batch.count;
-        if (reading->is_for_group && !reading->is_trial) {
+        if (reading->is_for_group) {
             stream_consumer_touch(stream, &reading->group, &reading->consumer);
         }
     }
-    stream->is_changed &= !reading->is_trial && !reading->is_full;
     buf_deinit(&batch.entries);
 }
 
@@ -263,12 +260,6 @@ static int visit_streams(struct machine *machine,
             serves && parse_after(reading, i, &after, reply)) {
             serve(&stream, reading, after);
         }
-        if (reading->is_full) {
-            work_add(machine, 0, 4 * STREAM_DELIVERY_BYTES);
-            reply_error(reply, "TOOBIG",
-                        "the reply would exceed 30 MiB; nothing was delivered: ask for fewer "
-                        "entries with COUNT");
-        }
         err = stream_close(&stream);
     }
     return err;
@@ -285,12 +276,8 @@ int stream_read(struct machine *machine, const struct request *request, struct b
     int err = Q_OK;
     if (reading.is_for_group) {
         notify_no_event(machine);
-        /* Nothing may be delivered from one stream if another one is refused, or has no room. */
-        struct reading trial = reading;
-        trial.is_trial = true;
-        err = reading.key_count > 1 ? visit_streams(machine, &trial, !reading.reads_batches, reply)
-                                    : Q_OK;
-        buf_deinit(&trial.served);
+        /* Nothing may be delivered from one stream if another one is refused. */
+        err = reading.key_count > 1 ? visit_streams(machine, &reading, false, reply) : Q_OK;
     }
     if (err == Q_OK && buf_size(reply) == start) {
         err = visit_streams(machine, &reading, true, reply);
