@@ -77,13 +77,13 @@ struct client_pause {
     bool holds_all; /* Else only writes. */
 };
 
-/* What all sessions of a server share. The caller owns it and fills it before the first session. */
 /* SWAPDB on this node (front/resp/swap_gate.h). Zeroed at first. */
 struct swapping {
-    struct swap *own;         /* That a client of this node has begun; NULL = none. */
-    uint64_t client;          /* For which the gate is closed, ... */
-    uint64_t closed_until_ms; /* ... at most until then; 0 = it is open. */
-    uint64_t map_version;     /* Of the keyspaces below. */
+    struct swap *own;          /* That a client of this node has begun; NULL = none. */
+    uint64_t client;           /* For which the gate is closed, ... */
+    uint64_t closed_until_ms;  /* ... at most until then; 0 = it is open. */
+    uint64_t opens_at_version; /* It opens with this map; 0 = not known yet. */
+    uint64_t map_version;      /* Of the keyspaces below. */
     size_t known_count;
     struct known_database {
         keyspace_id id;
@@ -92,6 +92,7 @@ struct swapping {
     } known[CLUSTER_KEYSPACES_MAX];
 };
 
+/* What all sessions of a server share. The caller owns it and fills it before the first session. */
 struct front {
     struct node *node; /* NULL: there are only HTTP sessions, of a dialect that needs none. */
     const struct env *env;

@@ -10,6 +10,8 @@
 #include "base/prng.h"
 #include "db/reply.h"
 #include "db/transaction.h"
+#include "front/resp/resp_swap.h"
+#include "front/resp/resp_transfer.h"
 #include "front/session.h"
 #include "harness/cluster_maps.h"
 #include "harness/fake_claims.h"
@@ -731,6 +733,8 @@ static void converse(struct node *node,
     while (turn(node, session, written) || end_waits(&front, session)) {
     }
     session_free(session);
+    swap_stop(&front);
+    transfers_stop(&front);
     Q_CHECK(node->open_count == 0 && front.session_count == 0);
 }
 

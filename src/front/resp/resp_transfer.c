@@ -295,6 +295,18 @@ static void run(struct resp_errand *base)
     go_on(transfer);
 }
 
+bool transfers_use(const struct front *front, keyspace_id keyspace)
+{
+    const struct list *end = &front->transfers;
+    for (struct list *at = end->next; at != NULL && at != end; at = at->next) {
+        const struct transfer *transfer = LIST_ITEM(at, struct transfer, link);
+        if (transfer->source == keyspace || transfer->target == keyspace) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* ---- repeating a step ---- */
 
 static void release_client(struct transfer *transfer)

@@ -17,6 +17,8 @@ struct resp_errand *start_transfer(struct call *call);
 
 struct front;
 
+/* Whether one under way reads or writes the keyspace, even if its client has gone. */
+bool transfers_use(const struct front *front, keyspace_id keyspace);
 /* Repeats the steps of MOVEs whose outcome is open. */
 void transfers_turn(struct front *front, uint64_t now_ms);
 /* UINT64_MAX = none. */

@@ -1,6 +1,7 @@
 #include "front/resp/swap_gate.h"
 
 #include "front/resp/resp_session.h"
+#include "front/resp/resp_transfer.h"
 #include "front/tracking/tracking.h"
 
 /* Longer than the coordinator takes to drain the nodes and to change the map. */
@@ -115,7 +116,8 @@ static enum swap_answer close_gate(struct front *front, uint64_t client, const k
     }
     swapping->client = client;
     swapping->closed_until_ms = front->env->monotonic_ms(front->env->context) + CLOSED_MS_MAX;
-    bool has_busy = false;
+    swapping->opens_at_version = 0;
+    bool has_busy = transfers_use(front, ids[0]) || transfers_use(front, ids[1]);
     const struct list *end = &front->sessions;
     for (struct list *at = end->next; at != NULL && at != end; at = at->next) {
         has_busy |= resp_at(at) != NULL && is_busy(resp_at(at), ids);
@@ -136,6 +138,9 @@ void swap_gate_wake(struct front *front)
 static enum swap_answer open_gate(struct front *front, uint64_t client, uint64_t version)
 {
     if (front->swapping.map_version < version) {
+        if (front->swapping.client == client) {
+            front->swapping.opens_at_version = version;
+        }
         return SWAP_NOT_YET;
     }
     if (front->swapping.client == client) {
@@ -176,7 +181,10 @@ bool swap_gate_holds(const struct call *call)
 void swap_gate_turn(struct front *front, uint64_t now_ms)
 {
     follow_map(front);
-    if (front->swapping.closed_until_ms != 0 && now_ms >= front->swapping.closed_until_ms) {
+    const struct swapping *swapping = &front->swapping;
+    const bool has_map =
+        swapping->opens_at_version != 0 && swapping->map_version >= swapping->opens_at_version;
+    if (swapping->closed_until_ms != 0 && (has_map || now_ms >= swapping->closed_until_ms)) {
         (void)open_gate(front, front->swapping.client, 0);
     }
 }
