@@ -19,7 +19,7 @@ struct maintenance {
 };
 
 /* The log entry for an encoded write: the same, or a copy that switches the layout on. The caller
- * owns a reference. Uses node->args. */
+ * owns a reference. */
 struct payload *maintenance_entry(struct replica *replica,
                                   const struct request *write,
                                   struct payload *encoded);

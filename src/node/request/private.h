@@ -164,7 +164,7 @@ void acknowledged_time_is_up(struct node *node, struct node_request *request);
 
 /* watching.c */
 /* Answers OP_CHANGES, at once or when there is something. The request is in no list but
- * `deadlines`; its payload was decoded into `asked`. */
+ * `deadlines`. */
 void changes_read(struct replica *replica,
                   struct node_request *request,
                   const struct request *asked);

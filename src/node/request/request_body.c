@@ -18,6 +18,7 @@ static void replace_payload(struct node_request *request, struct payload *payloa
 
 void request_body_encode(struct node_request *request)
 {
+    Q_CHECK(request->request.request_id.size == 0 || request->request.request_id.data != NULL);
     struct payload *payload = payload_new(request_encoded_size(&request->request));
     struct writer w = writer_of(payload->data, payload->size);
     request_encode(&request->request, &w);

@@ -12,7 +12,8 @@
 void request_body_encode(struct node_request *request);
 /* Copies the bytes from which request->request was decoded. */
 void request_body_copy(struct node_request *request, struct bytes encoded);
-/* Leaves request->request without arguments and token. Of its id only the size stays. */
+/* Leaves request->request without arguments and token. Of its id only the size stays: an owner that
+ * submits the request again sets the id again. */
 void request_body_release(struct node_request *request);
 /* The bytes that the body counts for among those in flight. */
 size_t request_body_size(const struct node_request *request);

@@ -52,7 +52,6 @@ TEST(a_request_comes_back_as_it_was)
     EXPECT(bytes_equal(back.args[1], bytes_of_text("value")) && back.args[2].size == 0);
 }
 
-/* The encoding is what logs on disk hold: it is pinned. */
 static struct bytes random_text(struct prng *prng)
 {
     static const char LETTERS[] = "abcdefghijklmnopqrstuvwxyz";
@@ -120,6 +119,7 @@ TEST(a_request_without_arguments_shows_none_of_an_earlier_one)
     EXPECT(request.arg_count == 0 && request.args[0].size == 0);
 }
 
+/* The encoding is what logs on disk hold: it is pinned. */
 TEST(the_plain_request_has_its_documented_bytes)
 {
     args_in[0] = bytes_of_text("k");

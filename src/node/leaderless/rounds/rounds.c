@@ -544,7 +544,7 @@ void rounds_answered(struct node *node, node_id from, const struct leaderless_me
     struct leaderless_record record = {.is_head = true};
     if (message->record.size > 0) {
         const int err = leaderless_record_decode(message->record, &record);
-        Q_CHECK(err == Q_OK); /* The message was asked-> */
+        Q_CHECK(err == Q_OK); /* The message was decoded. */
     }
     if (round->level >= LEADERLESS_QUORUM && is_from_the_future(node, &record.version)) {
         return;
