@@ -46,7 +46,10 @@ struct slot_check {
 
 static uint64_t slot_of(const struct call *call, struct bytes key)
 {
-    return node_point_of_key(call->resp->session->front->node, call->keyspace->id, key);
+    const struct node *node = call->resp->session->front->node;
+    return keyspace_has_slot_rule(node, call->keyspace)
+               ? node_point_of_key(node, call->keyspace->id, key)
+               : 0;
 }
 
 static bool check_slot(void *context, struct bytes key)

@@ -105,7 +105,7 @@ bool keyspace_has_slot_rule(const struct node *node, const struct cluster_keyspa
 
 uint64_t node_point_of_key(const struct node *node, keyspace_id keyspace, struct bytes key)
 {
-    return keyspace_has_slot_rule(node, node_keyspace(node, keyspace))
+    return keyspace_has_several_shards(node_keyspace(node, keyspace))
                ? placement_point_of_key(placement_of(node, keyspace), key)
                : 0;
 }

@@ -35,7 +35,7 @@ group_id node_group_of_key(const struct node *node, keyspace_id keyspace, struct
 group_id node_group_of_slot(const struct node *node, keyspace_id keyspace, uint16_t slot);
 /* Where the key stands in the placement (core/cluster/placement): keys with the same point are in
  * the same group, whatever shards come and go, and may be in one transaction. In slots it is the
- * slot; without a slot rule it is 0. The keyspace is there. */
+ * slot; with one shard it is 0. The keyspace is there. */
 uint64_t node_point_of_key(const struct node *node, keyspace_id keyspace, struct bytes key);
 
 /* Now, or when its reshard is over. */

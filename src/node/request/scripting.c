@@ -170,8 +170,9 @@ static bool are_together(void *context, struct bytes key, struct bytes other)
     const struct asking *asking = context;
     const struct node *node = asking->node;
     return asking->keyspace != KEYSPACE_NONE &&
-           node_point_of_key(node, asking->keyspace, key) ==
-               node_point_of_key(node, asking->keyspace, other);
+           (!keyspace_has_slot_rule(node, node_keyspace(node, asking->keyspace)) ||
+            node_point_of_key(node, asking->keyspace, key) ==
+                node_point_of_key(node, asking->keyspace, other));
 }
 
 static bool is_in_shard(void *context, struct bytes key)

@@ -61,7 +61,7 @@ static json_t *make_location(const struct node *node,
         (void)json_array_append_new(replicas, http_json_of_count(shard->replicas.nodes[i]));
     }
     json_t *point =
-        keyspace_has_slot_rule(node, keyspace)
+        keyspace_has_several_shards(keyspace)
             ? json_sprintf("%llu", (unsigned long long)node_point_of_key(node, keyspace->id, key))
             : json_null();
     return json_pack("{s:o,s:o,s:o,s:o}", "shard", http_json_of_count(group), "point", point,

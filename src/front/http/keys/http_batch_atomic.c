@@ -136,7 +136,8 @@ static bool are_together(struct atomic *atomic, const struct cluster_keyspace *k
         atomic->ask.request.request_id.size > 0 && !keyspace_crosses_shards(node, keyspace);
     for (size_t i = 1; i < batch->count; i++) {
         const struct bytes key = batch->operations[i].key;
-        if (node_point_of_key(node, keyspace->id, key) != point ||
+        if ((keyspace_has_slot_rule(node, keyspace) &&
+             node_point_of_key(node, keyspace->id, key) != point) ||
             (has_id && slot_of_key(key) != slot_of_key(first))) {
             char detail[40];
             (void)snprintf(detail, sizeof detail, "operations[%zu]", i);
