@@ -166,7 +166,8 @@ WITHOUT_KEY_NAMES = {"dbsize", "exec", "wait", "waitaof", "cluster|countkeysinsl
 LINES = {"xread": "STREAMS 1 0", "xreadgroup": "GROUP g c STREAMS 1 >", "q.explain": "GET 1",
          "q.with": "LEVEL", "select": "0", "auth": "root any"}
 LINES |= dict.fromkeys(["eval", "eval_ro", "evalsha", "evalsha_ro", "fcall", "fcall_ro"], "1 1 1")
-NOT_FOR_TENANTS = {"flushall", "select", "function|load", "function|delete", "function|restore"}
+NOT_FOR_TENANTS = {"flushall", "swapdb", "select",
+                   "function|load", "function|delete", "function|restore"}
 
 
 def all_commands():
@@ -236,7 +237,8 @@ COMMANDS_ROUTE = "/v1/cluster/keyspaces/{name}/commands"
 KEY_ROUTES = {"/v1/{keyspace}", "/v1/{keyspace}/{key}", "/v1/cluster/keyspaces/{name}/changes",
               COMMANDS_ROUTE}
 BACKUP_ROUTES = {"/v1/cluster/shards/{shard}/cut", "/v1/cluster/cuts/{cut}",
-                 "/v1/cluster/cuts/{cut}/records", "/v1/cluster/cuts/{cut}/slots"}
+                 "/v1/cluster/cuts/{cut}/records", "/v1/cluster/cuts/{cut}/slots",
+                 "/v1/cluster/shards/{shard}/pauses", "/v1/cluster/shards/{shard}/pauses/{pause}"}
 BODIES = {"/v1/{keyspace}": b'[{"op": "get", "key": "99"}]', "/v1/{keyspace}/{key}": b"1",
           "/v1/cluster/shards/{shard}/cut": None, COMMANDS_ROUTE: b'[["SET", "99", "1"]]'}
 

@@ -21,8 +21,8 @@ STATUS_LIMIT_S = 15
 LINE_LIMIT_S = 60
 # deployment_test.py and package_test.py cover these.
 NEED_OTHER_HOSTS = ("deployment.md", "installing.md", "kubernetes.md")
-WITHOUT_SHELL_BLOCKS = ("containers.md", "import.md", "load-balancers.md", "recovery.md",
-                        "troubleshooting.md")
+WITHOUT_SHELL_BLOCKS = ("containers.md", "growing.md", "import.md", "load-balancers.md",
+                        "recovery.md", "troubleshooting.md")
 
 
 class Page:
