@@ -41,7 +41,7 @@ enum command_flag {
     COMMAND_COUNTS = 1 << 23,     /* Counts keys, which may take several turns. */
     COMMAND_POLLS = 1 << 24,      /* Waits for an event, and is answered at its deadline too. */
     COMMAND_UNORDERED = 1 << 25,  /* Has no place in the order of a pipeline. */
-    COMMAND_UPKEEP = 1 << 26,     /* A write that keeps the shard going and is no client's data. */
+    COMMAND_UPKEEP = 1 << 26,     /* A write that keeps the shard going, or ends work begun. */
     COMMAND_MOVES_KEYS = 1 << 27, /* Changes which keys the shard has. */
     COMMAND_LOCKS = 1 << 28,      /* Operations only: it may lock keys. */
     COMMAND_PASSES_ID = 1 << 29,  /* Operations only: its request id is that of another request. */

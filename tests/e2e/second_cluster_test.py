@@ -73,6 +73,8 @@ class Grown(Serve):
         self.start(1)
         self.wait_ready([1])
         equal(settled(self.resp(1), "SET", "k", "new"), "OK")
+        # A backup pauses the writes of a keyspace with several shards.
+        equal(tool(self, 1, "keyspace", "create", "wide", "--rf", "1", "--shards", "2")[0], 0)
         self.signal_joiners(signal.SIGCONT)
         wait_until(lambda: not self.is_ready(1), SETTLE_S, "the second cluster is not ready")
         return old, self.status(1)["cluster_id"]

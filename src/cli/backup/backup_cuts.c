@@ -199,10 +199,10 @@ static int cut_keyspace(struct backup *backup, size_t *at)
     const struct backup_shard *first = &backup->shards[*at];
     const bool pauses = needs_pause(backup, first->keyspace);
     struct cut_pause pause;
-    if (pauses && !cut_pause_begin(&backup->cuts, first->id, &pause)) {
-        return Q_ESTALE;
+    int result = pauses ? cut_pause_begin(&backup->cuts, first->id, &pause) : Q_OK;
+    if (result != Q_OK) {
+        return result;
     }
-    int result = Q_OK;
     for (; result == Q_OK && *at < backup->shard_count &&
            backup->shards[*at].keyspace == first->keyspace;
          ++*at) {

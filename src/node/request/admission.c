@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/os/pages.h"
+#include "db/cross_shard/messages.h"
 #include "db/transaction.h"
 #include "node/context/context.h"
 #include "node/replica/disk_space.h"
@@ -100,10 +101,18 @@ static bool is_overloaded(const struct node *node)
     return false;
 }
 
+/* The lock with which a backup pauses writes. */
+static bool is_pause(const struct request *request)
+{
+    struct reader head = reader_of(request->args[0]);
+    return op_has(request->op, COMMAND_LOCKS) && lock_head_read(&head).scope == LOCK_WRITES;
+}
+
 /* False for entries that only keep the shard itself going. */
 static bool is_client_write(const struct node_request *request)
 {
-    return request->group != CLUSTER_GROUP_ROOT && !op_has(request->request.op, COMMAND_UPKEEP);
+    return request->group != CLUSTER_GROUP_ROOT && !op_has(request->request.op, COMMAND_UPKEEP) &&
+           !is_pause(&request->request);
 }
 
 bool admission_takes_write(struct node *node, struct node_request *request)
