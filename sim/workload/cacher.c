@@ -65,15 +65,6 @@ static bool has_work(const struct actor *actor)
     return actor->is_greeted && find_open_key(actor) < CACHED_KEYS;
 }
 
-/* NEEDSWORK: BCAST follows leaderless keyspaces too, and copy_feed_deinit leaves a waiting feed in
- * no list, which requests_check rejects. So BCAST is not simulated beside such keyspaces. */
-static bool may_broadcast(const struct actor *actor)
-{
-    const struct sim_options *options = &actor->world->options;
-    return options->rover_count == 0 && options->contender_count == 0 &&
-           options->steward_every_us == 0;
-}
-
 static void act(struct actor *actor)
 {
     struct cacher *cacher = cacher_of(actor);
@@ -81,8 +72,7 @@ static void act(struct actor *actor)
         *cacher = (struct cacher){.asked = CACHED_KEYS};
         actor_say(actor, "HELLO 3");
         actor_say(actor, "CLIENT TRACKING ON%s",
-                  may_broadcast(actor) && prng_chance(&actor->prng, 1, 4) ? " BCAST PREFIX cached"
-                                                                          : "");
+                  prng_chance(&actor->prng, 1, 4) ? " BCAST PREFIX cached" : "");
         return;
     }
     cacher->asked = actor->world->phase == PHASE_FIRE ? draw_key(actor) : find_open_key(actor);
