@@ -64,8 +64,8 @@ const checks = {
         await far.set('{io}t', 'changed');
         assert.strictEqual(await client.multi().set('{io}t', 3).exec(), null);
         assert.strictEqual(await far.get('{io}t'), 'changed');
-        await assert.rejects(client.multi().set('{io}t', 3).set('io:elsewhere', 3).exec(),
-                             /EXECABORT/);
+        assert.deepStrictEqual(await client.multi().set('{io}t', 3).set('io:elsewhere', 3).exec(),
+                               [[null, 'OK'], [null, 'OK']]);
         const mixed = await client.multi().rpush('{io}t', 'x').set('{io}u', 1).exec();
         assert.match(String(mixed[0][0]), /WRONGTYPE/);
         assert.strictEqual(mixed[1][1], 'OK');

@@ -274,6 +274,7 @@ def nodes():
 
 @case("administration: leaders")
 def leaders():
+    wait_for_members(1)  # Until its removal ends, node 3 may have the shard.
     pin, eviction = "/v1/cluster/shards/{}/leader", "/v1/cluster/nodes/{}/eviction"
     for path, body in ((pin, '{"node": 1}'), (eviction, "{}")):
         ask(200, "PUT", path.format(1), JSON, body)
