@@ -131,6 +131,28 @@ def order():
         equal([client.read() for _ in range(40)], list(range(1, 41)))
 
 
+@case("a repeated DEL deletes nothing again, also where a slot lies in several shards")
+def repeated_delete():
+    keys = [f"key{i}" for i in range(2000)]
+    request_id = f"{int(time.time() * 1000)}-delete"
+    with connect() as client:
+        tool("keyspace", "create", "ring", "--number", 9, "--placement", "ring", "--shards", 4)
+        wait_until(lambda: client.command("SELECT", 9) == "OK", 10, "the keyspace is there")
+        for _ in range(2):
+            client.ok("MSET", *(word for key in keys for word in (key, 1)))
+            equal(client.ok("Q.WITH", "REQID", request_id, "DEL", *keys), len(keys))
+        equal(client.ok("EXISTS", *keys), len(keys))
+    tool("keyspace", "drop", "ring", "--yes")
+
+
+@case("a DEL that is too large for one transaction is split", long_only=True)
+def oversized_delete():
+    keys = [f"{i:01000}" for i in range(20000)]
+    with connect() as client:
+        client.ok("MSET", *(word for key in keys for word in (key, 1)))
+        equal(client.ok("DEL", *keys), len(keys))
+
+
 @case("blocking commands wait for keys of several shards, and their writes cause events")
 def blocking():
     keys = [f"jobs{i}" for i in range(6)]

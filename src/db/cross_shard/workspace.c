@@ -121,7 +121,7 @@ struct workspace_key *workspace_key_of(struct workspace *workspace, struct bytes
     return key;
 }
 
-/* Rows of request ids are read and written in the order of the keys, so the search goes on from
+/* Rows of request ids are read in the order of the keys, so the search goes on from
  * the last one. */
 struct workspace_key *workspace_key_in_slot(const struct workspace *workspace,
                                             uint16_t slot,

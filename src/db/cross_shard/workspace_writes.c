@@ -5,6 +5,7 @@
  */
 #include "base/err.h"
 #include "base/os/heap.h"
+#include "core/cluster/slot.h"
 #include "db/collection/rows.h"
 #include "db/cross_shard/workspace_private.h"
 #include "db/machine/notify.h"
@@ -27,7 +28,7 @@ struct collector {
     struct buf row;
     struct buf pages;
     struct buf garbage;
-    size_t id_search_from;
+    struct bytes request_id; /* Empty = the run has written no row of it. */
 };
 
 /* Whether operation `i` of the overlay is the last one on its row. */
@@ -171,17 +172,26 @@ static int add_change(struct collector *collector,
     return err;
 }
 
-static int add_id(struct collector *collector, const struct row_name *name, struct bytes row)
+/* Only placement by slots keeps a slot in one shard, so each shard gets the row of every slot in
+ * which it has a key. */
+static void add_ids(const struct collector *collector, struct workspace_shard *shard)
 {
-    const struct workspace_key *key = workspace_key_in_slot(
-        collector->workspace, (uint16_t)name->number, &collector->id_search_from);
-    if (key == NULL) {
-        return Q_ECORRUPT;
+    uint8_t is_added[SLOT_COUNT / 8] = {0};
+    for (const struct workspace_key *key = shard->keys; key != NULL; key = key->next) {
+        const uint16_t slot = slot_of_key(key->name);
+        const uint8_t bit = (uint8_t)(1U << slot % 8);
+        struct storage_key name;
+        struct bytes row;
+        storage_key_id(&name, collector->machine->group, slot, collector->request_id);
+        if ((is_added[slot / 8] & bit) == 0 &&
+            overlay_get(&collector->machine->overlay, storage_key_bytes(&name), &row) ==
+                OVERLAY_VALUE) {
+            is_added[slot / 8] |= bit;
+            buf_append_uint(&shard->ids, slot, 2);
+            buf_append_sized(&shard->ids, collector->request_id);
+            buf_append_sized(&shard->ids, row);
+        }
     }
-    buf_append_uint(&key->shard->ids, name->number, 2);
-    buf_append_sized(&key->shard->ids, name->text);
-    buf_append_sized(&key->shard->ids, row);
-    return Q_OK;
 }
 
 static int add_rows(struct collector *collector, size_t first)
@@ -198,8 +208,12 @@ static int add_rows(struct collector *collector, size_t first)
         if (name.space == SPACE_KEY) {
             err = add_change(collector, name.text, operation->value, tag);
         } else if (name.space == SPACE_ID) {
-            err = add_id(collector, &name, operation->value);
+            collector->request_id = name.text;
         }
+    }
+    for (size_t i = 0; collector->request_id.size > 0 && i < collector->workspace->shard_count;
+         i++) {
+        add_ids(collector, collector->workspace->shards[i]);
     }
     return err;
 }

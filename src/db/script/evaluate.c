@@ -5,6 +5,7 @@
 #include "db/collection/rows.h"
 #include "db/computed.h"
 #include "db/machine/machine_private.h"
+#include "db/machine/notify.h"
 #include "db/parse.h"
 #include "db/publication.h"
 #include "db/script/calls.h"
@@ -293,6 +294,9 @@ int evaluate_in_place(struct evaluation *evaluation,
     if (!run_request(&calls, request, reply)) {
         machine->meta = meta;
         overlay_rewind(&machine->overlay, 0);
+        if (machine->notifications != NULL) {
+            (void)notifications_take(machine); /* The events of the undone writes. */
+        }
     }
     calls_deinit(&calls);
     return calls.err;

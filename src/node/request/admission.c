@@ -104,8 +104,11 @@ static bool is_overloaded(const struct node *node)
 /* The lock with which a backup pauses writes. */
 static bool is_pause(const struct request *request)
 {
+    if (!op_has(request->op, COMMAND_LOCKS)) {
+        return false;
+    }
     struct reader head = reader_of(request->args[0]);
-    return op_has(request->op, COMMAND_LOCKS) && lock_head_read(&head).scope == LOCK_WRITES;
+    return lock_head_read(&head).scope == LOCK_WRITES;
 }
 
 /* False for entries that only keep the shard itself going. */

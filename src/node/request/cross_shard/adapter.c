@@ -273,6 +273,9 @@ struct cross_shard_stats node_cross_shard_stats(const struct node *node)
 
 /* ---- which requests ---- */
 
+/* Bytes of a write set for each key, beyond its name and value. */
+#define KEY_CHANGE_OVERHEAD 48
+
 struct spread {
     const struct node *node;
     keyspace_id keyspace;
@@ -288,6 +291,18 @@ static bool is_in_same_shard(void *context, struct bytes key)
     return is_same;
 }
 
+/* An MSET or DEL whose rows may not fit into one transaction. Release 0.2.0 split these. */
+static bool is_oversized(const struct request *request)
+{
+    const size_t step = (size_t)op_infos[request->op].keys.step;
+    size_t size = 0;
+    for (size_t i = 0; i < request->arg_count; i++) {
+        size +=
+            i % step == 0 ? 2 * request->args[i].size + KEY_CHANGE_OVERHEAD : request->args[i].size;
+    }
+    return size > CROSS_SHARD_MESSAGE_MAX;
+}
+
 /* What is about keys and may be part of a transaction. A weak read of several keys promises no
  * snapshot, and is split instead. */
 static bool can_run_across(const struct node *node, const struct request *request)
@@ -298,7 +313,9 @@ static bool can_run_across(const struct node *node, const struct request *reques
     const bool is_about_keys = (flags & COMMAND_MAY_HAVE_SCRIPT) != 0 ||
                                request->op == flush_op() ||
                                ((flags & COMMAND_IN_MULTI) == 0 && transaction_takes(request->op));
-    return is_about_keys && !is_weak_read &&
+    const bool is_split_write = request_splits(request) && op_writes(request->op) &&
+                                request->arg_count > 1 && is_oversized(request);
+    return is_about_keys && !is_weak_read && !is_split_write &&
            keyspace_crosses_shards(node, node_keyspace(node, request->keyspace));
 }
 
