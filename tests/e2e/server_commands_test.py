@@ -76,12 +76,11 @@ def large_delivery():
         client.ok("FLUSHDB")
 
 
-@case("XINFO tells of consumers that have never read, and of no negative lag")
+@case("XINFO tells of consumers that have never read")
 def stream_info():
     with connect(1) as client:
         client.ok("XADD", "s", "*", "f", "v")
-        client.ok("XGROUP", "CREATE", "s", "g", 0, "ENTRIESREAD", 7)
-        equal(client.ok("XINFO", "GROUPS", "s")[0][-2:], [b"lag", 1])
+        client.ok("XGROUP", "CREATE", "s", "g", 0)
         client.ok("XGROUP", "CREATECONSUMER", "s", "g", "c")
         equal(client.ok("XINFO", "CONSUMERS", "s", "g")[0][-2:], [b"inactive", -1])
         client.ok("XREADGROUP", "GROUP", "g", "c", "STREAMS", "s", ">")

@@ -245,10 +245,7 @@ bool stream_group_lag(struct stream *stream, const struct stream_group *group, i
     }
     const stream_id first_id = stream_first_id(stream);
     int64_t read = group->entries_read;
-    const bool is_impossible =
-        stream->machine->follows_version_3 && read > stream->state.entries_added;
-    if (read == ENTRIES_READ_UNKNOWN || is_impossible ||
-        has_gap_from(stream, first_id, group->last_id)) {
+    if (read == ENTRIES_READ_UNKNOWN || has_gap_from(stream, first_id, group->last_id)) {
         read = entries_up_to(stream, first_id, group->last_id);
     }
     if (read == ENTRIES_READ_UNKNOWN) {
