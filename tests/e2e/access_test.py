@@ -474,7 +474,7 @@ def backup_by_tenant():
     tenant = {"QUORATE_USER": "tenant"}
     contains(quorate(tenant, "backup", files / "refused", code=1), "limited to keyspaces")
     contains(quorate(tenant, "backup", files / "refused", "--keyspace", "default", code=1),
-             "no permissions to access the keyspace")
+             "@admin")
     quorate(tenant, "backup", files / "shop", "--keyspace", "shop")
     expect('"users"' not in (files / "shop" / "manifest.json").read_text())
 

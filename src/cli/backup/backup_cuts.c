@@ -199,16 +199,15 @@ static int cut_keyspace(struct backup *backup, size_t *at)
     const struct backup_shard *first = &backup->shards[*at];
     const bool pauses = needs_pause(backup, first->keyspace);
     struct cut_pause pause;
-    int result = pauses ? cut_pause_begin(&backup->cuts, first->id, &pause) : Q_OK;
-    if (result != Q_OK) {
-        return result;
-    }
+    /* Without the pause the cuts are of no use, but their errors name the cause. */
+    const bool is_paused = pauses && cut_pause_begin(&backup->cuts, first->id, &pause);
+    int result = Q_OK;
     for (; result == Q_OK && *at < backup->shard_count &&
            backup->shards[*at].keyspace == first->keyspace;
          ++*at) {
         result = open_cut(backup, &backup->shards[*at]);
     }
-    const bool is_one_point = !pauses || cut_pause_end(&backup->cuts, &pause);
+    const bool is_one_point = !pauses || (is_paused && cut_pause_end(&backup->cuts, &pause));
     return result == Q_OK && !is_one_point ? Q_ESTALE : result;
 }
 

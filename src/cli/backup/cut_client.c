@@ -430,15 +430,12 @@ static int ask_about_pause(const struct cut_client *cuts,
     client.http = pause->address;
     json_t *answer = NULL;
     const int status = cluster_ask(&client, method, pause->path, NULL, &answer);
-    if (status == 401 || status == 403) {
-        (void)cluster_complain_of(&client, status, answer);
-    }
     *out_number = cluster_number(answer, "pause");
     json_decref(answer);
     return status;
 }
 
-int cut_pause_begin(struct cut_client *cuts, int64_t shard, struct cut_pause *out_pause)
+bool cut_pause_begin(struct cut_client *cuts, int64_t shard, struct cut_pause *out_pause)
 {
     const json_t *nodes = json_object_get(cuts->cluster, "nodes");
     const size_t size = (size_t)snprintf(out_pause->path, sizeof out_pause->path,
@@ -455,10 +452,7 @@ int cut_pause_begin(struct cut_client *cuts, int64_t shard, struct cut_pause *ou
         }
     }
     (void)snprintf(out_pause->path + size, sizeof out_pause->path - size, "/%" PRId64, number);
-    if (status == 401 || status == 403) {
-        return Q_EPROTO;
-    }
-    return status == 200 ? Q_OK : Q_ESTALE;
+    return status == 200;
 }
 
 bool cut_pause_end(const struct cut_client *cuts, const struct cut_pause *pause)
