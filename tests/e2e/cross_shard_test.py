@@ -133,7 +133,7 @@ def order():
 
 @case("a repeated DEL deletes nothing again, also where a slot lies in several shards")
 def repeated_delete():
-    keys = [f"key{i}" for i in range(2000)]
+    keys = [random.randbytes(8).hex() for _ in range(2000)]
     request_id = f"{int(time.time() * 1000)}-delete"
     with connect() as client:
         tool("keyspace", "create", "ring", "--number", 9, "--placement", "ring", "--shards", 4)
@@ -142,7 +142,7 @@ def repeated_delete():
             client.ok("MSET", *(word for key in keys for word in (key, 1)))
             equal(client.ok("Q.WITH", "REQID", request_id, "DEL", *keys), len(keys))
         equal(client.ok("EXISTS", *keys), len(keys))
-    tool("keyspace", "drop", "ring", "--yes")
+    tool("keyspace", "drop", "ring", "--force")
 
 
 @case("a DEL that is too large for one transaction is split", long_only=True)
