@@ -22,7 +22,7 @@ struct parse {
     /* For COPY ... DB and the patterns of SORT, which are refused if these are left zero. */
     const struct cluster_keyspace *keyspace;
     bool may_read_any_key;
-    bool may_cross_shards; /* The keyspace has transactions across shards. */
+    bool may_cross_shards;   /* The keyspace has transactions across shards. */
     bool is_run_at_once;     /* So the errors that its function finds in the arguments can wait. */
     uint64_t value_size_max; /* For the values in the payload of RESTORE; 0 = the largest. */
     bool has_newer_replies;  /* XINFO has the fields that Redis 7.2 added. Cluster version 3. */
