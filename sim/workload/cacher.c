@@ -7,7 +7,7 @@
 /* By then a feed has either delivered the change, or was given up with a flush. */
 #define DEBT_US ((uint64_t)2 * TRACKING_SILENCE_MS * MILLISECOND)
 
-static const char PUSH_HEAD[] = "invalidate,";
+#define PUSH_HEAD "invalidate,"
 static const char KEY_HEAD[] = "invalidate,cached";
 
 static struct cacher *cacher_of(const struct actor *actor)

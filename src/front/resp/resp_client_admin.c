@@ -454,7 +454,6 @@ struct resp_errand *start_client_admin(struct call *call)
     survey->base = (struct resp_errand){.run = run, .abandon = abandon, .runs_alone = true};
     survey->broadcast = (struct broadcast){.answered = on_answer, .done = on_done};
     survey->form = form_of(call);
-    survey->names_one = order.id_count == 1 || order.address != NULL;
     buf_append_uint(&survey->message, CLIENT_ADMIN_TAG, 1);
     buf_append_uint(&survey->message, order.is_as_redis ? AS_REDIS : 0, 1);
     buf_append_uint(&survey->message, order.caller, 8);
@@ -463,6 +462,7 @@ struct resp_errand *start_client_admin(struct call *call)
         buf_append_uint(&survey->message, call->args[i].size, 4);
         buf_append(&survey->message, call->args[i]);
     }
+    survey->names_one = order.id_count == 1 || order.address != NULL;
     if (!call_can_broadcast(call, buf_size(&survey->message))) {
         free_survey(survey);
         return NULL;

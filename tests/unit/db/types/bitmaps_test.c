@@ -2,7 +2,7 @@
 #include "base/prng.h"
 #include "unit/db/rows.h"
 
-#define TOO_BIG "-TOOBIG the value would exceed 16777216 bytes"
+#define TOO_BIG "-TOOBIG the value would exceed 16777216 bytes (the largest value-size-max)"
 
 TEST(bits_are_set_counted_found_and_combined)
 {

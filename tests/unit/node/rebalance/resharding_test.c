@@ -346,15 +346,13 @@ TEST(leaders_may_go_away_at_any_step)
     world_close(&world);
 }
 
-/* Keys that were in one shard may be parted under a command that cannot be: it is refused, or done.
- */
-TEST(a_rename_that_meets_the_move_is_done_or_refused)
+/* Keys that were in one shard may be parted under a command, which then crosses shards. */
+TEST(a_rename_that_meets_the_move_is_not_refused)
 {
     open_world(1);
     const keyspace_id id = create(CLUSTER_PLACEMENT_MOD, 1);
     fill(id);
     ask_for(id, 3, (struct bytes){0});
-    int refused = 0;
     for (int i = 0; i < 2000; i++) {
         char from[16];
         char to[16];
@@ -365,11 +363,10 @@ TEST(a_rename_that_meets_the_move_is_done_or_refused)
             .op = OP_RENAME, .flags = REQUEST_NX, .keyspace = id, .args = args, .arg_count = 2};
         struct answer answer = {0};
         const struct reply_item item = run(1, &answer, rename);
-        refused += item.kind == REPLY_ERROR;
-        REQUIRE(item.kind == REPLY_ERROR || item.kind == REPLY_NIL);
+        REQUIRE(item.kind == REPLY_NIL);
         answer_deinit(&answer);
     }
-    EXPECT(refused > 0 && is_over(id));
+    EXPECT(is_over(id));
     look_at_all(id);
     world_close(&world);
 }
@@ -472,7 +469,7 @@ TEST_MAIN(CASE(keys_in_slots_go_where_they_are_to_be),
           CASE(writes_that_wait_for_another_shard_do_not_fill_the_log),
           CASE(a_reshard_is_not_over_before_all_that_has_gone_is_deleted),
           CASE(leaders_may_go_away_at_any_step),
-          CASE(a_rename_that_meets_the_move_is_done_or_refused),
+          CASE(a_rename_that_meets_the_move_is_not_refused),
           CASE(requests_that_meet_the_move_are_answered_once_and_right),
           CASE(a_request_id_is_known_where_its_key_has_gone),
           CASE(a_reshard_that_was_called_off_leaves_no_trace))

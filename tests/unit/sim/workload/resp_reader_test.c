@@ -45,7 +45,7 @@ TEST(an_array_may_hold_anything_but_what_is_no_reply)
     size_t consumed = 0;
     EXPECT(read_text("*3\r\n+OK\r\n:-1\r\n-ERR x\r\n", &joined, &reply, &consumed) == Q_OK);
     EXPECT(bytes_equal(reply.text, bytes_of_text("OK,-1,ERR x")));
-    EXPECT(read_text("*1\r\n%1\r\n", &joined, &reply, &consumed) == Q_EPROTO);
+    EXPECT(read_text("*1\r\n?1\r\n", &joined, &reply, &consumed) == Q_EPROTO);
     buf_deinit(&joined);
 }
 
