@@ -72,7 +72,7 @@ const checks = {
         await client.multi({pipeline: false});
         assert.strictEqual(await client.set('{io}t', 5), 'QUEUED');
         assert.strictEqual(await client.discard(), 'OK');
-        assert.strictEqual(await client.get('{io}t'), 'changed');
+        assert.strictEqual(await client.get('{io}t'), '3');
     },
     'ioredis counts by WATCH in many connections': async (client) => {
         await client.del('io:cas');
