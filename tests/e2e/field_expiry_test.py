@@ -41,9 +41,13 @@ def events():
                              ("b", [b"hexpire", b"hexpired", b"del"])):
             equal(client.ok("HPEXPIRE", "session", 50, "FIELDS", 1, name), [1])
             equal([subscriber.read()[2] for _ in wanted], wanted)
-        changes = client.ok("Q.WATCH", "session", "FROM", position)[1]
-        equal([change[1] for change in changes],
-              [b"hset", b"hpexpire", b"hexpired", b"hpexpire", b"del"])
+        # Node 1 serves the feed from its own replica, which may apply the expiry after node 2.
+        changes = []
+        while len(changes) < 5:
+            position, page, _ = client.ok("Q.WATCH", "session", "FROM", position, "WAIT", 10000)
+            assert page, f"the feed ends after {changes}"
+            changes += [change[1] for change in page]
+        equal(changes, [b"hset", b"hpexpire", b"hexpired", b"hpexpire", b"del"])
     for node in dev.all_nodes():
         with Resp(dev.resp(node)) as client:
             wait_until(lambda c=client: c.ok("Q.WITH", "LEVEL", "local", "EXISTS", "session") == 0,
