@@ -17,6 +17,8 @@ from ring_servers import SERVERS, Ring, generate  # noqa: E402
 from view_cluster import SETTLE_S, Client, Partitioned, Sharded  # noqa: E402
 
 RACES = 20 if LONG else 1
+# On a busy machine the added node may be stalled for longer than a founder on loopback waits.
+PATIENT = [] if LONG else ["--founding-wait-ms", 20000]
 
 
 def restart_first_view(cluster):
@@ -24,8 +26,8 @@ def restart_first_view(cluster):
     for _ in range(RACES):
         cluster.wait_until_stable([1, 2, 3])
         cluster.kill(1, 2)
-        cluster.start(1, is_empty=True)
-        cluster.start(2, is_empty=True)
+        cluster.start(1, is_empty=True, flags=PATIENT)
+        cluster.start(2, is_empty=True, flags=PATIENT)
         for node in (1, 2):
             status, answer = Client(cluster).ask(node, "GET", "x")
             equal(status, 200, f"node {node}: {answer}")

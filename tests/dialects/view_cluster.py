@@ -56,14 +56,14 @@ class Cluster:
     def node_at(self, address):
         return int(address.split(":")[0].split(".")[3]) - 1
 
-    def start(self, node, is_empty=False, program=QUORATE):
+    def start(self, node, is_empty=False, program=QUORATE, flags=()):
         data = self.directory / f"data{node}"
         if is_empty:
             shutil.rmtree(data, ignore_errors=True)
         self.starts += 1
         self.processes[node] = Process(
             [program, "serve", "--profile", self.profile, "--data-dir", data,
-             "--http", f"{host_of(node)}:{self.port + 1}"],
+             "--http", f"{host_of(node)}:{self.port + 1}", *flags],
             self.directory, f"node{node}-start{self.starts}", env=self.environment(node))
 
     def form(self, program=QUORATE):

@@ -1,9 +1,24 @@
 #!/usr/bin/python3
 """A node whose data directory disappears while it runs."""
 import contextlib
+import pathlib
 import shutil
+import signal
 
-from harness import QUORATE, Resp, Serve, case, contains, equal, expect, main, run, settled
+from harness import (QUORATE, Resp, Serve, case, contains, equal, expect, main, run, settled,
+                     wait_until)
+
+
+@contextlib.contextmanager
+def paused(process):
+    """A running node creates and deletes files, which would make copying and removing fail."""
+    def is_stopped():
+        threads = pathlib.Path(f"/proc/{process.pid}/task").glob("*/stat")
+        return all(path.read_text().rpartition(")")[2].split()[0] == "T" for path in threads)
+    process.send_signal(signal.SIGSTOP)
+    wait_until(is_stopped, 30, "every thread is stopped")
+    yield
+    process.send_signal(signal.SIGCONT)
 
 
 def expect_failed(process):
@@ -17,7 +32,8 @@ def no_write():
         server.start_all()
         with Resp(server.resp(1)) as client:
             client.ok("SET", "a", 1)
-            shutil.rmtree(server.data_directory(1))
+            with paused(server.processes[1]):
+                shutil.rmtree(server.data_directory(1))
             with contextlib.suppress(EOFError, OSError):
                 expect(client.command("SET", "a", 2) != "OK", "a write to deleted files")
         expect_failed(server.processes[1])
@@ -34,7 +50,8 @@ def idle():
                    lambda path: shutil.rmtree(path / "db")):
         with Serve(1, ["--shards", "1"]) as server:
             server.start_all()
-            damage(server.data_directory(1))
+            with paused(server.processes[1]):
+                damage(server.data_directory(1))
             expect_failed(server.processes[1])
 
 
@@ -42,11 +59,12 @@ def idle():
 def doctor():
     with Serve(3, ["--shards", "1"]) as cluster:
         cluster.start_all()
-        shutil.rmtree(cluster.data_directory(3))
+        with paused(cluster.processes[3]):
+            shutil.rmtree(cluster.data_directory(3))
         expect_failed(cluster.processes[3])
         equal(settled(cluster.resp(1), "SET", "a", 1), "OK")
-        code, out, _ = run([QUORATE, "doctor", "--http", f"127.0.0.1:{cluster.http(1)}"])
-        equal(code, 1, out)
+        doctor = [QUORATE, "doctor", "--http", f"127.0.0.1:{cluster.http(1)}"]
+        wait_until(lambda: run(doctor)[0] == 1, 30, "doctor reports it")
 
 
 if __name__ == "__main__":

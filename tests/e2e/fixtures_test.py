@@ -38,11 +38,11 @@ def data_directory():
         address = ["--http", f"127.0.0.1:{server.http(1)}"]
         contains(run([QUORATE, "upgrade", "finalize", *address])[2], "every backup job")
         status = [QUORATE, "upgrade", "status", "-o", "json", *address]
-        wait_until(lambda: json.loads(run(status)[1])["nodes"][0]["converting"] == 0, 60,
+        wait_until(lambda: "event=conversion_done" in server.processes[1].stderr()
+                   and json.loads(run(status)[1])["nodes"][0]["converting"] == 0, 60,
                    "the conversion is done")
         expect(all(new < old for new, old in zip(collection_sizes(server), before)))
         contains(http_get(server.http(1), "/metrics")[2], "\nquorate_converting_shards 0\n")
-        contains(server.processes[1].stderr(), "event=conversion_done")
         equal(server.data_version(1), "quorate-data 3")
         released.check(server.resp(1))
         for how in (signal.SIGKILL, signal.SIGTERM):

@@ -107,6 +107,7 @@ def backup():
     hashes = [ask(1, "SCRIPT", "LOAD", script) for script in large]
     equal(ask(1, "EVAL", "return 1", "0"), 1)
     hashes.append("e0e1f9fabfc9d4800c877a703b823ac0578ff8db")
+    wait_until(lambda: ask(2, "SCRIPT", "EXISTS", hashes[-1]) == [1], WAIT_S, "it is stored")
     directory = os.path.join(new_directory(), "backup")
     run(cluster, "backup", directory)
     other = Serve(3)

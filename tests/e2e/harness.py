@@ -9,6 +9,7 @@ The program under test is build/release/quorate or $QUORATE_BIN. Every process s
 with the test (PR_SET_PDEATHSIG, and a group kill at the end); nothing else is ever killed.
 """
 import atexit
+import collections
 import contextlib
 import ctypes
 import http.client
@@ -45,6 +46,7 @@ _cases = []
 _processes = []
 _directories = []
 _reported = set()
+_recent_ports = collections.deque(maxlen=100)  # Given out, and perhaps not bound yet.
 _libc = ctypes.CDLL(None, use_errno=True)
 
 
@@ -139,10 +141,10 @@ def wait_until(predicate, limit_s, what):
             if result:
                 return result
             problem = None
-        except (OSError, http.client.HTTPException, ValueError, EOFError) as error:
+        except (OSError, http.client.HTTPException, ValueError, EOFError, KeyError) as error:
             problem = error
         time.sleep(0.02)
-    raise AssertionError(f"not within {limit_s} s: {what}" + (f" ({problem})" if problem else ""))
+    raise AssertionError(f"not within {limit_s} s: {what}" + (f" ({problem!r})" if problem else ""))
 
 
 # --- Processes ----------------------------------------------------------------------------------
@@ -287,8 +289,11 @@ def free_base_port(nodes=3):
     for _ in range(200):
         # Not from the seed: tests that run at the same time would pick the same ports.
         base = random.SystemRandom().randrange(11000, 21000, 10)
-        if all(is_free(base + 10 * node + k + above)
-               for node in range(nodes) for k in range(5) for above in (0, 10000)):
+        firsts = range(base, base + 10 * nodes, 10)
+        if set(firsts).isdisjoint(_recent_ports) and all(
+                is_free(first + k + above)
+                for first in firsts for k in range(5) for above in (0, 10000)):
+            _recent_ports.extend(firsts)
             return base
     raise AssertionError("no free ports")
 

@@ -46,7 +46,7 @@ def evict():
     counter = Counter()
     counter.start()
     contains(fine("leader", "evict", 2), "node 2 leads no shard")
-    equal(led_by(2), set())
+    wait_until(lambda: not led_by(2), LIMIT_S, "node 2 knows that it leads nothing")
     counter.stops = True
     counter.join(LIMIT_S)
     equal(counter.replies, [i // 20 + 1 for i in range(len(counter.replies))])
@@ -74,12 +74,13 @@ def move():
     contains(fine("status"), f"shard 1 is pinned to node {other}")
     cluster.processes[other].kill()
     equal(settled(cluster.resp(preferred), "SET", "b", 1), "OK")
-    wait_until(lambda: cluster.status(preferred)["shards"][0]["leader"] not in (None, other),
-               LIMIT_S, "another replica leads")
+    wait_until(lambda: {0, 1} <= set().union(*map(led_by, {1, 2, 3} - {other})), LIMIT_S,
+               "other replicas lead")
     code, _, err = quorate("leader", "move", 2, other, "--wait-s", 1, node=preferred)
     equal(code, 1, err)
     contains(err, "does not lead shard 2 yet")
     cluster.start(other)
+    cluster.wait_ready()
     wait_until(lambda: {0, 1, 2} <= led_by(other), LIMIT_S, "the pinned shards return")
     contains(fine("leader", "move", 1, "--undo"), "shard 1 is not pinned")
     wait_until(lambda: 1 in led_by(preferred), LIMIT_S, "the preferred node leads again")

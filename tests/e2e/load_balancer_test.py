@@ -284,8 +284,9 @@ def single_replica():
             expect(not re.search(r"node[12] is DOWN", proxy.stderr()), proxy.stderr)
             wait_for_progress([counter])
             counter.finish()
-            equal(resp(port + 1, "GET", "counter"), str(counter.steps).encode())
-            equal(http_get(port, "/readyz/cache")[0], 503)
+            equal(wait_until(lambda: resp(port + 1, "GET", "counter"), LIMIT_S, "a read"),
+                  str(counter.steps).encode())
+            wait_until(lambda: http_get(port, "/readyz/cache")[0] == 503, LIMIT_S, "it is missed")
         finally:
             proxy.kill()
 

@@ -8,7 +8,8 @@ from harness import Resp, Serve, case, contains, encode, equal, main
 
 WAIT_S = 120
 cluster = Serve(3, options=["--shards", "1", "--script-time-ms", "2500",
-                            "--request-timeout-ms", "1500"])
+                            "--request-timeout-ms", "1500", "--prefer-leader-ms", "0",
+                            "--election-min-ms", "1200", "--election-max-ms", "1500"])
 
 
 def term():

@@ -135,7 +135,9 @@ def shards_down():
         expect("Nothing is wrong" not in out and "keyspace two has one" not in out, out)
         cluster.processes[3].kill()
         wait_until(lambda: cluster.status(1)["verdict"].startswith("2/3"), 20, "node 3 is missed")
-        cluster.wait_ready([1, 2])
+        for node in (1, 2):
+            wait_until(lambda n=node: probe(cluster, n) == probe(cluster, n, "/default") == 200,
+                       20, f"node {node} knows the new leaders")
         equal([probe(cluster, 2, rest) for rest in ("?level=local", "/default", "/none")],
               [200, 200, 404])
         equal([probe(cluster, 1, f"/{name}") for name in ("one", "two", "copy", "all")], [503] * 4)
@@ -163,7 +165,8 @@ def lost_shard():
         create(cluster, "one", "--rf", 1)
         wipe(cluster, 3)
         cluster.wait_ready()
-        equal([probe(cluster, 3, rest) for rest in ("/default", "/one")], [200, 503])
+        wait_until(lambda: [probe(cluster, 3, rest) for rest in ("/default", "/one")] == [200, 503],
+                   20, "only the keyspace with one replica is unavailable")
 
 
 @case("all of three and of five nodes are replaced, then restarted, one after the other",

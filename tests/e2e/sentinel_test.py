@@ -13,8 +13,9 @@ import time
 import urllib.parse
 
 import node_packages
-from harness import (DEFAULT_SHARDS, LONG, ROOT, Dev, Error, Process, Resp, Serve, case, contains,
-                     encode, equal, expect, main, need, new_directory, note, wait_until)
+from harness import (DEFAULT_SHARDS, LONG, ROOT, STEADY_LEADERS, Dev, Error, Process, Resp, Serve,
+                     case, contains, encode, equal, expect, main, need, new_directory, note,
+                     wait_until)
 from tls_harness import TlsResp, context
 
 LIMIT_S = 60
@@ -224,6 +225,7 @@ def reserved():
     with started().client(1) as listener, cluster.client(2) as client:
         listener.ok("SUBSCRIBE", "+switch-master", "end")
         listener.read()
+        wait_until(lambda: client.ok("PUBLISH", "end", "not yet") == 1, LIMIT_S, "a link")
         forged = ("+switch-master", "mymaster a 1 b 2")
         contains(str(client.command("PUBLISH", *forged)), "reserved")
         client.ok("MULTI")
@@ -237,7 +239,7 @@ def reserved():
 
 @case("a sentinel listener says that it is one, names the stand-alone port, and serves no data")
 def sentinel_listener():
-    with Serve(3, [DEFAULT_SHARDS]) as nodes:
+    with Serve(3, [DEFAULT_SHARDS, *STEADY_LEADERS]) as nodes:
         for node in nodes.all_nodes():
             port = nodes.standalone(node)
             nodes.start(node, listener=f"name=watch,listen=127.0.0.1:{port + 1},mode=sentinel "

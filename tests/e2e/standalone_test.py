@@ -236,7 +236,8 @@ def latency():
         client.ok("EVAL", "for i = 1, 1000000 do end", 0)
         client.ok("CONFIG", "SET", "latency-monitor-threshold", 0)
         (_, moment, latest, _), = client.ok("LATENCY", "LATEST")
-        equal(client.ok("LATENCY", "HISTORY", "command"), [[moment, latest]])
+        # A CONFIG SET may have been slow too, in the second before.
+        equal(client.ok("LATENCY", "HISTORY", "command")[-1:], [[moment, latest]])
 
 
 @case("ACL DRYRUN says whether a command of that user would be refused")

@@ -125,12 +125,11 @@ def across_nodes():
             client.ok("PING")
             equal(client.pushes, [[b"invalidate", [key]]], f"after its own write at node {node}")
             client.pushes.clear()
+            client.ok("GET", "weak", "LEVEL", "local")
+            equal(client.invalidated(), [b"weak"])
             client.ok("SET", key, 4, "PX", 300)
             if client.ok("GET", key) is not None:
                 equal(client.invalidated(), [key])
-            client.pushes.clear()
-            client.ok("GET", "weak", "LEVEL", "local")
-            equal(client.invalidated(), [b"weak"])
     clients = [connect(node, "on") for node in cluster.all_nodes()]
     for client in clients:
         client.ok("GET", "flushed")
