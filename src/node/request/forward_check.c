@@ -68,6 +68,13 @@ static bool is_silent(const struct node *node, const struct peer *peer)
            (path->asked_at_ms != 0 && node->now_ms >= path->asked_at_ms + patience_ms(node) / 2);
 }
 
+/* No probe has been answered for a whole election timeout, directly or through a relay. */
+static bool is_unreachable(const struct node *node, const struct peer *peer)
+{
+    const uint64_t asked_ms = peer->path.asked_at_ms;
+    return asked_ms != 0 && node->now_ms >= asked_ms + patience_ms(node);
+}
+
 static void ask_through_others(struct node *node,
                                struct peer *peer,
                                const struct check_message *question)
@@ -303,17 +310,21 @@ static bool has_waited_too_long(const struct node *node,
                                 const void *context)
 {
     const struct route *route = context;
-    if (!is_repeatable(request) || request->pipeline == NULL ||
-        (!request_is_write(request) && !request->order.is_queued)) {
+    if (!is_repeatable(request)) {
         return false;
     }
     const uint64_t sent_ms = request->attempt.sent_ms;
     const struct peer *peer = node_peer(node, request->forwarded_to);
-    if (!route_knows_leader(route) && node->now_ms >= sent_ms + node->options.election_max_ms &&
-        (peer == NULL || !peer_answers(node, peer))) {
+    const bool is_command =
+        request->pipeline != NULL && (request_is_write(request) || request->order.is_queued);
+    /* Other requests, such as polls and counts, may take long at a peer that works. */
+    const bool is_unanswered =
+        peer == NULL || (is_command ? !peer_answers(node, peer) : is_unreachable(node, peer));
+    if (is_unanswered && !route_knows_leader(route) &&
+        node->now_ms >= sent_ms + node->options.election_max_ms) {
         return true;
     }
-    return resolver_covers(request) &&
+    return is_command && resolver_covers(request) &&
            node->now_ms >= sent_ms + node->options.request_timeout_ms / 2;
 }
 
