@@ -1,4 +1,5 @@
 /* docs/reference/configuration.md, made from the tables of settings. */
+#include "base/check.h"
 #include "base/quantity.h"
 #include "server/commands/command_table.h"
 #include "server/commands/commands.h"
@@ -6,23 +7,24 @@
 
 #include <string.h>
 
+/* A flag that so many commands have in the same form is described once. */
+#define SHARED_USES_MIN 3
+
 static const char *const introduction =
-    "# Configuration\n\n"
-    "Made from the tables of settings by a test; do not edit "
-    "(`src/server/commands/command_table.c` has "
-    "them all).\n\n"
+    "# Configuration\n"
+    "\n"
+    "Generated from `src/server/commands/command_table.c`; do not edit.\n"
+    "\n"
     "A setting of `quorate serve` has one name everywhere: `--heartbeat-ms 50` or\n"
     "`--heartbeat-ms=50` on the command line, `QUORATE_HEARTBEAT_MS=50` in the environment,\n"
-    "`heartbeat-ms = 50` in the file that `--config` (or `QUORATE_CONFIG`) names. A flag wins "
-    "over\n"
-    "the environment, that over the file, that over the default; `--print-config` shows every "
-    "value\n"
-    "and where it came from, in the form of a file. `--check-config` checks and stops.\n\n"
-    "Nothing is ignored or clamped: an unknown flag or key, a malformed value, one out of range, "
-    "a\n"
-    "setting given twice in the same place end the program with exit code 2 and a line that names\n"
-    "the place. An unknown `QUORATE_` variable is only a warning, and so is a setting that has no\n"
-    "effect beside the others, such as `token` without the profile `replicas`.\n\n"
+    "`heartbeat-ms = 50` in the file that `--config` names. A flag wins over the environment, and\n"
+    "that over the file; `--print-config` shows every value and its origin.\n"
+    "\n"
+    "An unknown flag or key, a malformed value, one out of range, or a setting given twice in one\n"
+    "place ends the program with exit code 2. An unknown `QUORATE_` variable is only a warning, "
+    "and\n"
+    "so is a setting without effect, such as `token` without the profile `replicas`.\n"
+    "\n"
     "- The file has one `name = value` a line, of at most 4,094 bytes, and no sections. It may be\n"
     "  UTF-8 or UTF-16, with any line ends. A comment begins with `#` or `;`, at the start of a\n"
     "  line or after a blank. Put a value in quotes to keep ` #`, ` ;` or blanks at its ends.\n"
@@ -64,15 +66,6 @@ static const char *const introduction =
     "exactly as it stands there, no address twice, 128 at most. Every node of a cluster has the\n"
     "same `cluster` list and should have the same times and `value-size-max`.\n";
 
-static void write_variable(const char *name, FILE *out)
-{
-    (void)fputs("QUORATE_", out);
-    for (const char *at = name; *at != '\0'; at++) {
-        const char c = *at;
-        (void)fputc(c == '-' ? '_' : c >= 'a' && c <= 'z' ? c - 'a' + 'A' : c, out);
-    }
-}
-
 static void write_size(uint64_t value, FILE *out)
 {
     char text[QUANTITY_TEXT_SIZE];
@@ -112,15 +105,9 @@ static void write_kind(const struct option_spec *spec, FILE *out)
     }
 }
 
-static void write_row(const struct option_table *table, const struct option_spec *spec, FILE *out)
+static void write_row(const struct option_spec *spec, bool is_setting, FILE *out)
 {
     (void)fprintf(out, "| `--%s` | ", spec->name);
-    if (!table->flags_only) {
-        (void)fputc('`', out);
-        write_variable(spec->name, out);
-        (void)fprintf(out, "` | %s%s%s | ", spec->not_in_file ? "-" : "`",
-                      spec->not_in_file ? "" : spec->name, spec->not_in_file ? "" : "`");
-    }
     if (spec->fallback[0] != '\0') {
         (void)fprintf(out, "`%s` | ", spec->fallback);
     } else {
@@ -129,8 +116,51 @@ static void write_row(const struct option_table *table, const struct option_spec
     write_kind(spec, out);
     (void)fputs(" | ", out);
     write_cell(spec->help, out);
-    (void)fputs(" |\n", out);
+    (void)fputs(is_setting && spec->not_in_file ? "; not in the file |\n" : " |\n", out);
 }
+
+static bool is_same(const struct option_spec *a, const struct option_spec *b)
+{
+    return strcmp(a->name, b->name) == 0 && a->kind == b->kind && a->min == b->min &&
+           a->max == b->max && strcmp(a->fallback, b->fallback) == 0 &&
+           strcmp(a->help, b->help) == 0 &&
+           (a->kind != OPTION_CHOICE || strcmp(a->choices, b->choices) == 0);
+}
+
+struct search {
+    const struct option_spec *spec;
+    size_t uses;
+};
+
+static void count_uses(void *context, const struct option_table *table)
+{
+    struct search *search = context;
+    for (size_t i = 0; i < table->count; i++) {
+        search->uses += is_same(search->spec, &table->specs[i]) ? 1 : 0;
+    }
+}
+
+/* Moves the search to the most used form of its flag. */
+static void find_usual_form(void *context, const struct option_table *table)
+{
+    struct search *best = context;
+    for (size_t i = 0; i < table->count; i++) {
+        struct search form = {.spec = &table->specs[i]};
+        if (strcmp(form.spec->name, best->spec->name) == 0) {
+            program_each_table(count_uses, &form);
+            *best = form.uses > best->uses ? form : *best;
+        }
+    }
+}
+
+static bool is_shared(const struct option_spec *spec)
+{
+    struct search usual = {.spec = spec};
+    program_each_table(find_usual_form, &usual);
+    return usual.uses >= SHARED_USES_MIN && is_same(usual.spec, spec);
+}
+
+static const char *const table_head = "\n| flag | default | values | what |\n|---|---|---|---|\n";
 
 static void write_table(void *context, const struct option_table *table)
 {
@@ -138,13 +168,43 @@ static void write_table(void *context, const struct option_table *table)
     if (table->count == 0) {
         return;
     }
-    (void)fprintf(out, "\n## quorate %s\n\n%s\n\n", table->command, table->purpose);
-    (void)fputs(table->flags_only ? "| flag | default | values | what |\n|---|---|---|---|\n"
-                                  : "| flag | environment | file | default | values | what |\n"
-                                    "|---|---|---|---|---|---|\n",
-                out);
+    (void)fprintf(out, "\n## quorate %s\n\n%s\n", table->command, table->purpose);
+    size_t shared = 0;
     for (size_t i = 0; i < table->count; i++) {
-        write_row(table, &table->specs[i], out);
+        if (is_shared(&table->specs[i])) {
+            (void)fprintf(out, "%s `--%s`", shared == 0 ? "\n[Shared](#shared-flags):" : ",",
+                          table->specs[i].name);
+            shared++;
+        }
+    }
+    (void)fprintf(out, "%s%s", shared > 0 ? ".\n" : "", shared < table->count ? table_head : "");
+    for (size_t i = 0; i < table->count; i++) {
+        if (!is_shared(&table->specs[i])) {
+            write_row(&table->specs[i], !table->flags_only, out);
+        }
+    }
+}
+
+struct shared_rows {
+    FILE *out;
+    const char *written[64]; /* Their names. */
+    size_t count;
+};
+
+static void write_shared_rows(void *context, const struct option_table *table)
+{
+    struct shared_rows *rows = context;
+    for (size_t i = 0; i < table->count; i++) {
+        const struct option_spec *spec = &table->specs[i];
+        size_t at = 0;
+        while (at < rows->count && strcmp(rows->written[at], spec->name) != 0) {
+            at++;
+        }
+        if (at == rows->count && is_shared(spec)) {
+            Q_CHECK(at < sizeof rows->written / sizeof rows->written[0]);
+            rows->written[rows->count++] = spec->name;
+            write_row(spec, false, rows->out);
+        }
     }
 }
 
@@ -152,4 +212,6 @@ void options_write_reference(FILE *out)
 {
     (void)fputs(introduction, out);
     program_each_table(write_table, out);
+    (void)fprintf(out, "\n## Shared flags\n%s", table_head);
+    program_each_table(write_shared_rows, &(struct shared_rows){.out = out});
 }
