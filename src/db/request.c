@@ -215,7 +215,7 @@ bool request_takes_version(const struct request *request)
 {
     const enum op op = request->op;
     return op == OP_GET || op == OP_SET || op == OP_APPEND || op == OP_INCRBY ||
-           (op == OP_DEL && request->arg_count == 1);
+           op == OP_MOVE_FROM || (op == OP_DEL && request->arg_count == 1);
 }
 
 static bool versions_fit(const struct request *request)

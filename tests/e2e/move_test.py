@@ -5,7 +5,7 @@ import concurrent.futures
 import json
 
 from harness import (STEADY_LEADERS, Dev, Error, Resp, case, contains, equal, expect, http_get,
-                     main)
+                     main, wait_until)
 
 WAIT_S = 60
 dev = Dev(3, options=["--", *STEADY_LEADERS])
@@ -31,6 +31,31 @@ def moves():
             target.send(b"BLPOP l 0\r\n")
             equal(source.ok("MOVE", "l", 1), 1)
             equal(target.read(), [b"l", b"job"])
+
+
+@case("MOVE and COPY send Redis's keyspace events in both databases")
+def events():
+    heard = []
+
+    def channels_of(*keys):
+        listener.send(b"PING\r\n")
+        while (message := listener.read())[0] != b"pong":
+            heard.append(message[2:])
+        return sorted(channel for channel, key in heard if key in keys)
+
+    def feeds_have_begun():
+        for client in (source, target):
+            client.ok("SET", "mark", 1)
+        return len(set(channels_of(b"mark"))) == 2
+
+    with connect(1, 0) as source, connect(1, 1) as target, connect(1, 0) as listener:
+        listener.ok("PSUBSCRIBE", "__keyevent@*")
+        wait_until(feeds_have_begun, WAIT_S, "events of both databases arrive")
+        source.ok("SET", "told", "v")
+        equal([source.ok("COPY", "told", "copy", "DB", 1), source.ok("MOVE", "told", 1)], [1, 1])
+        wait_until(lambda: len(channels_of(b"told", b"copy")) >= 4, WAIT_S, "four events")
+        equal(channels_of(b"told", b"copy"), [b"__keyevent@0__:move_from", b"__keyevent@0__:set",
+                                              b"__keyevent@1__:copy_to", b"__keyevent@1__:move_to"])
 
 
 @case("of clients that move one key to different databases, exactly one succeeds")

@@ -5,7 +5,7 @@
 #include "db/machine/machine.h"
 
 /* The number of an event is its place in EVENTS, and is logged by transactions across shards: new
- * events go to the end. These are the first ones. */
+ * events go to the end. The code below refers to these. */
 enum {
     EVENT_NONE,
     EVENT_SET,
@@ -18,7 +18,8 @@ enum {
     EVENT_RENAME_TO,
     EVENT_CHANGED,
     EVENT_COPY_TO,
-    EVENT_RESTORE
+    EVENT_RESTORE,
+    EVENT_MOVE_FROM = 63
 };
 
 static const struct event {
@@ -89,6 +90,8 @@ static const struct event {
     {"hexpire", 'h', false},
     {"hexpired", 'h', true},
     {"hpersist", 'h', false},
+    [EVENT_MOVE_FROM] = {"move_from", 'g', false},
+    {"move_to", 'g', false},
 };
 
 #define EVENT_COUNT (sizeof EVENTS / sizeof EVENTS[0])
@@ -144,7 +147,7 @@ static uint8_t default_of(size_t op)
 
 static event_list events_around(uint8_t event, bool is_gone)
 {
-    if (!is_gone) {
+    if (!is_gone || event == EVENT_MOVE_FROM) {
         return event;
     }
     return EVENTS[event].precedes_del ? event | (event_list)EVENT_DEL << 8 : EVENT_DEL;

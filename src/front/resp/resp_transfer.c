@@ -132,7 +132,7 @@ static void write_target(struct transfer *transfer)
         bytes_of(time, bytes_from_int64(expires_ms > 0 ? expires_ms : 0, time)),
         buf_bytes(&transfer->payload), bytes_of_text("ABSTTL"), bytes_of_text("REPLACE")};
     submit(transfer, STAGE_WRITE,
-           (struct request){.op = OP_KEY_IMPORT,
+           (struct request){.op = transfer->moves ? OP_MOVE_TO : OP_KEY_IMPORT,
                             .a = (int64_t)transfer->value_size_max,
                             .args = args,
                             .arg_count = transfer->replaces ? 5 : 4});
@@ -143,7 +143,7 @@ static void delete_version(struct transfer *transfer, enum stage stage, int64_t 
 {
     const struct bytes key = buf_bytes(&transfer->from);
     submit(transfer, stage,
-           (struct request){.op = OP_DEL,
+           (struct request){.op = stage == STAGE_DELETE ? OP_MOVE_FROM : OP_DEL,
                             .flags = REQUEST_IF_VERSION | REQUEST_SAY_VERSION,
                             .b = version,
                             .args = &key,
