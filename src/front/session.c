@@ -264,7 +264,7 @@ bool session_is_busy(const struct session *session)
         return session->resp->slot_count > 0 || session->resp->is_paused ||
                (!session->is_finishing &&
                 (subscriptions_are_there(session->resp) || monitor_is_on(session->resp)));
-    case SESSION_HTTP: return session->http->is_waiting;
+    case SESSION_HTTP: return session->http->is_waiting || session->http->awaits_swap;
     case SESSION_RING: return session->ring->is_waiting;
     }
     return false;

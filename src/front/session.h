@@ -83,6 +83,7 @@ struct swapping {
     uint64_t client;           /* For which the gate is closed, ... */
     uint64_t closed_until_ms;  /* ... at most until then; 0 = it is open. */
     uint64_t opens_at_version; /* It opens with this map; 0 = not known yet. */
+    keyspace_id ids[2];        /* For which it is closed. */
     uint64_t map_version;      /* Of the keyspaces below. */
     size_t known_count;
     struct known_database {

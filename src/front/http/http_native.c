@@ -243,6 +243,14 @@ static void answer_method(struct http_session *http, size_t first)
     buf_deinit(&allow);
 }
 
+static bool awaits_swap(struct http_session *http,
+                        const struct http_route *route,
+                        const struct http_words *words)
+{
+    return route->need == HTTP_NEED_KEYS && words->count > 0 &&
+           http_awaits_swap(http, node_keyspace_by_name(http->session->front->node, words->at[0]));
+}
+
 static void serve(struct http_session *http)
 {
     if (!http_origin_share(http)) {
@@ -270,7 +278,8 @@ static void serve(struct http_session *http)
     for (size_t i = first; i < ROUTE_COUNT && strcmp(routes[i].path, routes[first].path) == 0;
          i++) {
         if (routes[i].method == method) {
-            if (http_access_admits(http, routes[i].need) &&
+            if (!awaits_swap(http, &routes[i], &words) &&
+                http_access_admits(http, routes[i].need) &&
                 (method == HTTP_METHOD_GET || http_origin_may_change(http)) &&
                 http_inputs_admit(http, routes[i].inputs)) {
                 routes[i].serve(http, &words);

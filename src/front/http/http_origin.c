@@ -164,7 +164,7 @@ bool http_origin_allow(struct http_session *http, struct bytes origin)
 bool http_origin_share(struct http_session *http)
 {
     struct bytes origin = {0};
-    /* A request that was held for its login has its headers from the first time. */
+    /* A request that was held has its headers from the first time. */
     if (http->held.data != NULL || !http_header_find(&http->request, "ORIGIN", &origin) ||
         !is_member(http->session->front->node, origin)) {
         return true;

@@ -10,6 +10,7 @@
 #include "front/http/keys/http_changes.h"
 #include "front/metrics.h"
 #include "front/request_level.h"
+#include "front/resp/swap_gate.h"
 
 #include <jansson.h>
 
@@ -149,9 +150,24 @@ static void hold_request(struct http_session *http, size_t size)
     buf_append(input, bytes_of(all.data + size, all.size - size));
 }
 
+bool http_awaits_swap(struct http_session *http, const struct cluster_keyspace *keyspace)
+{
+    swap_gate_follow_map(http->session->front);
+    http->awaits_swap = keyspace != NULL && swap_gate_is_closed(http->session->front, keyspace->id);
+    return http->awaits_swap;
+}
+
+static bool must_hold(const struct http_session *http)
+{
+    return http->session->login.is_waiting || http->awaits_swap;
+}
+
 static void serve(struct http_session *http)
 {
-    if (http->dialect == &http_native || http_access_admits_dialect(http)) {
+    /* The requests of other dialects name no keyspace, so they wait for any SWAPDB. */
+    const bool is_native = http->dialect == &http_native;
+    http->awaits_swap = !is_native && http->session->front->swapping.closed_until_ms != 0;
+    if (is_native || (!http->awaits_swap && http_access_admits_dialect(http))) {
         http->dialect->serve(http);
     }
 }
@@ -159,7 +175,7 @@ static void serve(struct http_session *http)
 static void serve_held(struct http_session *http)
 {
     serve(http);
-    if (!http->session->login.is_waiting) {
+    if (!must_hold(http)) {
         buf_deinit(&http->held);
     }
 }
@@ -203,7 +219,7 @@ void http_session_process(struct http_session *http)
         if (http_overflow_admits(http)) {
             serve(http);
         }
-        if (http->session->login.is_waiting) {
+        if (must_hold(http)) {
             hold_request(http, consumed);
         } else {
             buf_trim(input, consumed);

@@ -20,6 +20,8 @@ struct http_errand {
     /* Output was written: there may be room for more of a stream. NULL = it answers at once. */
     void (*go_on)(struct http_errand *errand);
     size_t memory; /* That it holds for its client now. */
+    /* That it reads or writes, so that SWAPDB waits for it; KEYSPACE_NONE = none. */
+    keyspace_id keyspace;
 };
 
 struct http_session {
@@ -38,18 +40,19 @@ struct http_session {
     bool tells_token;           /* This one has. */
     struct buf headers;         /* Of the next answer, beside the usual ones. */
     struct buf kept;            /* Of the request, by its dialect, until it is answered. */
-    struct buf held;            /* The bytes of `request` while it waits for its login. */
-    bool is_waiting;            /* For the node, or the errand. */
-    enum http_framing stream;   /* Of the answer that http_stream_begin began. */
-    bool is_head;               /* Of the request being answered: no body. */
-    bool close_after;           /* Close when it is answered. */
-    bool is_closing;            /* Answered with close: read nothing more. */
-    bool is_last;               /* The server wants to close: say so, unless the head has left. */
-    bool is_event_source;       /* Of the request being answered; see http_answer_error. */
-    bool is_overflow;           /* front/http/http_overflow.h */
-    bool is_overflow_counted;   /* In front->overflow_requests. */
-    bool is_older;              /* The dialect `sharded`: the request is in older words. */
-    uint64_t began_us;          /* By metrics_begin. */
+    struct buf held;  /* The bytes of `request` while it waits for its login or for SWAPDB. */
+    bool awaits_swap; /* `request` is held until SWAPDB ends. */
+    bool is_waiting;  /* For the node, or the errand. */
+    enum http_framing stream; /* Of the answer that http_stream_begin began. */
+    bool is_head;             /* Of the request being answered: no body. */
+    bool close_after;         /* Close when it is answered. */
+    bool is_closing;          /* Answered with close: read nothing more. */
+    bool is_last;             /* The server wants to close: say so, unless the head has left. */
+    bool is_event_source;     /* Of the request being answered; see http_answer_error. */
+    bool is_overflow;         /* front/http/http_overflow.h */
+    bool is_overflow_counted; /* In front->overflow_requests. */
+    bool is_older;            /* The dialect `sharded`: the request is in older words. */
+    uint64_t began_us;        /* By metrics_begin. */
 };
 
 /* The caller owns the result; it belongs to `session`. */
@@ -60,6 +63,9 @@ void http_session_free(struct http_session *http);
 void http_session_process(struct http_session *http);
 /* An answer is about to be given before its request is whole: the connection ends with it. */
 void http_begin_early_answer(struct http_session *http);
+/* Whether the request being served must wait for a SWAPDB of that keyspace. It is then served
+ * again. NULL = there is no such keyspace. */
+bool http_awaits_swap(struct http_session *http, const struct cluster_keyspace *keyspace);
 /* As session_probe. False: there are no such words now. */
 bool http_session_probe(struct http_session *http);
 /* What it holds beside the session's input and output. */

@@ -497,6 +497,7 @@ static void serve_by_errand(struct call *call)
     slot->errand = errand;
     errand->slot = slot;
     slot->command = call->command;
+    slot->node_request.request.keyspace = call->request.keyspace; /* For the gate of SWAPDB. */
     slot->began_us = metrics_begin(resp->session->front->metrics);
     resp->run = errand->runs_alone ? RUN_ALONE : RUN_READS;
     resp->lane_keyspace = KEYSPACE_NONE;

@@ -13,8 +13,6 @@
 /* For all nodes to drain, and again for all to get the map. */
 #define STAGE_MS     3000
 #define ASK_EVERY_MS 5
-/* For the change of the map, with its repeats. The gates stay closed for longer. */
-#define CHANGE_MS 8000
 
 enum stage { STAGE_CLOSE, STAGE_CHANGE, STAGE_OPEN };
 
@@ -24,7 +22,6 @@ struct swap {
     struct front *front;
     struct broadcast broadcast;
     struct map_change change;
-    struct cluster_command command;
     struct buf error; /* Owned, printed: the first one. */
     uint64_t client;
     uint64_t version;    /* Of the map with the swap; 0 = none is known. */
@@ -35,7 +32,6 @@ struct swap {
     enum stage stage;
     bool is_ready; /* All nodes have said so to the last broadcast. */
     bool is_occupied;
-    bool is_in_doubt; /* An attempt to change the map may yet take effect. */
     bool has_client;
 };
 
@@ -71,21 +67,11 @@ static void on_changed(struct map_change *change)
     swap->step_at_ms = 0;
     if (change->result == Q_OK) {
         swap->version = change->version;
-        swap->is_in_doubt = false;
-    } else if (swap->is_in_doubt || change->result == Q_EUNKNOWN) {
-        swap->is_in_doubt = true;
-        swap->step_at_ms = now_of(swap) + ASK_EVERY_MS;
+    } else if (change->result == Q_EUNKNOWN) {
+        fail(swap, "OUTCOMEUNKNOWN", "- the databases may or may not be swapped");
     } else {
         fail(swap, change->result == Q_EINVAL ? "ERR" : "TRYAGAIN", change->text);
     }
-}
-
-/* The command has no effect when it is repeated. */
-static void submit_change(struct swap *swap, uint64_t timeout_ms)
-{
-    swap->step_at_ms = UINT64_MAX;
-    swap->change = (struct map_change){.done = on_changed, .owner = swap};
-    node_change_map(swap->front->node, &swap->change, &swap->command, (uint32_t)timeout_ms);
 }
 
 static void ask_nodes(struct swap *swap)
@@ -122,14 +108,15 @@ static void change_map(struct swap *swap)
         enter(swap, STAGE_OPEN);
         return;
     }
-    swap->command = (struct cluster_command){
+    const struct cluster_command command = {
         .kind = CLUSTER_COMMAND_SWAP,
         .made_for = first->changed > second->changed ? first->changed : second->changed,
         .keyspace = {.id = first->id, .number = second->number},
         .partner = second->id};
     swap->stage = STAGE_CHANGE;
-    swap->until_ms = now_of(swap) + CHANGE_MS;
-    submit_change(swap, CHANGE_MS);
+    swap->step_at_ms = UINT64_MAX;
+    swap->change = (struct map_change){.done = on_changed, .owner = swap};
+    node_change_map(node, &swap->change, &command, 0);
 }
 
 static void free_swap(struct swap *swap)
@@ -161,16 +148,11 @@ void swap_turn(struct front *front, uint64_t now_ms)
         return;
     }
     const bool is_late = now_ms >= swap->until_ms;
-    if (swap->stage == STAGE_CHANGE && swap->is_in_doubt && !is_late) {
-        submit_change(swap, swap->until_ms - now_ms);
-    } else if (swap->stage == STAGE_CHANGE) {
-        if (swap->is_in_doubt) {
-            fail(swap, "OUTCOMEUNKNOWN", "- the databases may or may not be swapped");
-        }
+    if (swap->stage == STAGE_CHANGE) {
         enter(swap, STAGE_OPEN);
     } else if (swap->stage == STAGE_OPEN) {
         (swap->is_ready || is_late || swap->version == 0 ? finish : ask_nodes)(swap);
-    } else if (swap->is_ready) {
+    } else if (swap->is_ready && !is_late) { /* Else a gate might open before the change ends. */
         change_map(swap);
     } else if (swap->is_occupied || is_late) {
         fail(swap, "TRYAGAIN",

@@ -1,17 +1,16 @@
 #include "front/resp/swap_gate.h"
 
+#include "front/http/http_session.h"
 #include "front/resp/resp_session.h"
 #include "front/resp/resp_transfer.h"
 #include "front/tracking/tracking.h"
 
-/* Longer than the coordinator takes to drain the nodes and to change the map. */
-#define CLOSED_MS_MAX 10000
 /* No key has this version, so a watch that has it fails. */
 #define VERSION_OF_NO_KEY 1
 
-static struct resp_session *resp_at(struct list *link)
+static struct session *session_at(struct list *link)
 {
-    return LIST_ITEM(link, struct session, link)->resp;
+    return LIST_ITEM(link, struct session, link);
 }
 
 /* ---- following the map ---- */
@@ -58,7 +57,7 @@ static void move_session(const struct front *front, struct resp_session *resp)
     tracking_flush_client(resp);
 }
 
-static void follow_map(struct front *front)
+void swap_gate_follow_map(struct front *front)
 {
     struct swapping *swapping = &front->swapping;
     const struct cluster_map *map = node_map(front->node);
@@ -71,8 +70,8 @@ static void follow_map(struct front *front)
     }
     const struct list *end = &front->sessions;
     for (struct list *at = end->next; has_swap && at != NULL && at != end; at = at->next) {
-        if (resp_at(at) != NULL) {
-            move_session(front, resp_at(at));
+        if (session_at(at)->resp != NULL) {
+            move_session(front, session_at(at)->resp);
         }
     }
     swapping->map_version = map->version;
@@ -86,26 +85,58 @@ static void follow_map(struct front *front)
 
 /* ---- the gate ---- */
 
-/* Whether it has a command in flight that may still read or write either keyspace. */
-static bool is_busy(struct resp_session *resp, const keyspace_id ids[2])
+bool swap_gate_is_closed(const struct front *front, keyspace_id id)
 {
+    const struct swapping *swapping = &front->swapping;
+    const struct cluster_keyspace *keyspace =
+        swapping->closed_until_ms != 0 ? node_keyspace(front->node, id) : NULL;
+    return keyspace != NULL &&
+           (keyspace->id == swapping->ids[0] || keyspace->id == swapping->ids[1]);
+}
+
+static bool is_on_data(const struct command *command)
+{
+    return command_takes_options(command) ||
+           (command->flags & (COMMAND_READONLY | COMMAND_WRITE)) != 0;
+}
+
+/* Whether a command in flight may still read or write either keyspace. A transaction's deferred
+ * commands may include FLUSHALL. */
+static bool slot_is_busy(const struct front *front, const struct slot *slot)
+{
+    const struct deferred *deferred = slot->resp->deferred;
+    if (slot->is_done || slot->command->id == CMD_SWAPDB || !is_on_data(slot->command) ||
+        (slot->errand != NULL && slot->errand->watches_keys)) {
+        return false;
+    }
+    return slot->command->id == CMD_FLUSHALL ||
+           (slot->command->id == CMD_EXEC && deferred != NULL) ||
+           swap_gate_is_closed(front, slot->node_request.request.keyspace);
+}
+
+/* Also ends its blocking command, which might never end by itself. */
+static bool resp_is_busy(const struct front *front, struct resp_session *resp)
+{
+    if (resp->blocking.slot != NULL && slot_is_busy(front, resp->blocking.slot)) {
+        (void)resp_blocking_refuse(resp, "UNBLOCKED",
+                                   "the database is being swapped; nothing was done");
+    }
     for (size_t i = 0; i < resp->slot_count; i++) {
-        const struct slot *slot = slot_at(resp, i);
-        if (slot->is_done) {
-            continue;
-        }
-        const keyspace_id id = slot->node_request.request.keyspace;
-        if (slot->errand != NULL
-                ? slot->command->id != CMD_SWAPDB &&
-                      (slot->command->flags & (COMMAND_READONLY | COMMAND_WRITE)) != 0 &&
-                      !slot->errand->watches_keys
-                : id == ids[0] || id == ids[1]) {
-            (void)resp_blocking_refuse(resp, "UNBLOCKED",
-                                       "the database is being swapped; nothing was done");
+        if (slot_is_busy(front, slot_at(resp, i))) {
             return true;
         }
     }
     return false;
+}
+
+static bool http_is_busy(const struct front *front, const struct http_session *http)
+{
+    if (http->errand != NULL) {
+        return http->errand->keyspace != KEYSPACE_NONE &&
+               swap_gate_is_closed(front, http->errand->keyspace);
+    }
+    return http->is_waiting && http->change == NULL && http->cut == NULL &&
+           swap_gate_is_closed(front, http->node_request.request.keyspace);
 }
 
 static enum swap_answer close_gate(struct front *front, uint64_t client, const keyspace_id ids[2])
@@ -115,12 +146,16 @@ static enum swap_answer close_gate(struct front *front, uint64_t client, const k
         return SWAP_OCCUPIED;
     }
     swapping->client = client;
-    swapping->closed_until_ms = front->env->monotonic_ms(front->env->context) + CLOSED_MS_MAX;
+    swapping->closed_until_ms = front->env->monotonic_ms(front->env->context) + SWAP_CLOSED_MS_MAX;
     swapping->opens_at_version = 0;
+    swapping->ids[0] = ids[0];
+    swapping->ids[1] = ids[1];
     bool has_busy = transfers_use(front, ids[0]) || transfers_use(front, ids[1]);
     const struct list *end = &front->sessions;
     for (struct list *at = end->next; at != NULL && at != end; at = at->next) {
-        has_busy |= resp_at(at) != NULL && is_busy(resp_at(at), ids);
+        const struct session *session = session_at(at);
+        has_busy |= (session->resp != NULL && resp_is_busy(front, session->resp)) ||
+                    (session->http != NULL && http_is_busy(front, session->http));
     }
     return has_busy ? SWAP_NOT_YET : SWAP_READY;
 }
@@ -129,8 +164,10 @@ void swap_gate_wake(struct front *front)
 {
     const struct list *end = &front->sessions;
     for (struct list *at = end->next; at != NULL && at != end; at = at->next) {
-        if (resp_at(at) != NULL && resp_at(at)->is_held) {
-            session_wake(resp_at(at)->session);
+        struct session *session = session_at(at);
+        if ((session->resp != NULL && session->resp->is_held) ||
+            (session->http != NULL && session->http->awaits_swap)) {
+            session_wake(session);
         }
     }
 }
@@ -161,26 +198,36 @@ void swap_gate_receive(struct front *front, struct bytes message, struct buf *an
     if (!reader_is_done(&r) || (kind != SWAP_CLOSE && kind != SWAP_OPEN)) {
         return;
     }
-    follow_map(front);
+    swap_gate_follow_map(front);
     buf_append_uint(
         answer,
         kind == SWAP_CLOSE ? close_gate(front, client, ids) : open_gate(front, client, operand), 1);
 }
 
+static bool reaches_other_databases(const struct call *call)
+{
+    const enum command_id id = call->command->id;
+    int64_t number = 0;
+    return id == CMD_SWAPDB || id == CMD_FLUSHALL || transfer_names_database(call, &number) ||
+           (id == CMD_EXEC && buf_size(&call->resp->transaction.deferred) > 0);
+}
+
 bool swap_gate_holds(const struct call *call)
 {
-    const struct swapping *swapping = &call->resp->session->front->swapping;
-    const struct command *command = call->command;
-    if (swapping->closed_until_ms == 0) {
-        return command->id == CMD_SWAPDB && swapping->own != NULL;
+    const struct resp_session *resp = call->resp;
+    struct front *front = resp->session->front;
+    swap_gate_follow_map(front);
+    if (front->swapping.closed_until_ms == 0) {
+        return call->command->id == CMD_SWAPDB && front->swapping.own != NULL;
     }
-    return command_takes_options(command) ||
-           (command->flags & (COMMAND_READONLY | COMMAND_WRITE)) != 0;
+    return is_on_data(call->command) &&
+           (swap_gate_is_closed(front, resp->keyspace) || reaches_other_databases(call) ||
+            (resp->transaction.has_key && swap_gate_is_closed(front, resp->transaction.keyspace)));
 }
 
 void swap_gate_turn(struct front *front, uint64_t now_ms)
 {
-    follow_map(front);
+    swap_gate_follow_map(front);
     const struct swapping *swapping = &front->swapping;
     const bool has_map =
         swapping->opens_at_version != 0 && swapping->map_version >= swapping->opens_at_version;

@@ -304,7 +304,8 @@ void http_batch_post(struct http_session *http, const struct http_words *words)
     struct run *run = heap_alloc(sizeof *run);
     run->http = http;
     run->batch = batch;
-    run->errand = (struct http_errand){.abandon = abandon, .memory = batch.size};
+    run->errand =
+        (struct http_errand){.abandon = abandon, .memory = batch.size, .keyspace = keyspace->id};
     if (!take_options(run, keyspace)) {
         run_free(run);
         return;

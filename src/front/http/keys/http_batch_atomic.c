@@ -241,7 +241,8 @@ void batch_begin_atomic(struct http_session *http,
     struct atomic *atomic = heap_alloc(sizeof *atomic);
     atomic->http = http;
     atomic->batch = *batch;
-    atomic->errand = (struct http_errand){.abandon = abandon, .memory = batch->size};
+    atomic->errand =
+        (struct http_errand){.abandon = abandon, .memory = batch->size, .keyspace = keyspace->id};
     atomic->ask =
         (struct node_request){.request = {.op = OP_EXEC}, .done = on_reply, .owner = atomic};
     if (keyspace->engine == CLUSTER_ENGINE_LEADERLESS) {

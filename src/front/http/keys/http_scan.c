@@ -451,7 +451,8 @@ void http_scan_read(struct http_session *http, const struct http_words *words)
     }
     struct scan *scan = heap_alloc(sizeof *scan);
     scan->http = http;
-    scan->errand = (struct http_errand){.abandon = abandon, .go_on = go_on};
+    scan->errand =
+        (struct http_errand){.abandon = abandon, .go_on = go_on, .keyspace = keyspace->id};
     scan->ask.request.op = OP_SCAN;
     scan->request.keyspace = keyspace->id;
     if (!take_query(scan)) {
