@@ -85,6 +85,12 @@ static inline bool op_writes(enum op op)
     return op_has(op, COMMAND_WRITE);
 }
 
+/* Whether it is a write that a full disk or a memory limit refuses. */
+static inline bool op_adds_data(enum op op)
+{
+    return op_writes(op) && !op_has(op, COMMAND_FREES);
+}
+
 /* The cluster version that the operation needs. */
 static inline uint16_t op_cluster_version(enum op op)
 {

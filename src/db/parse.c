@@ -113,8 +113,7 @@ bool command_word_is_value(const struct command *command, size_t place)
 
 bool command_adds_data(const struct command *command)
 {
-    return (op_infos[command->op].flags & (COMMAND_WRITE | COMMAND_FREES)) == COMMAND_WRITE &&
-           command->op != OP_SCRIPT && command->op != OP_EXEC;
+    return op_adds_data(command->op) && command->op != OP_SCRIPT && command->op != OP_EXEC;
 }
 
 uint32_t command_request_flags(const struct command *command)

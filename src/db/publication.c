@@ -22,8 +22,7 @@ void publication_encode(const struct publication *publication, struct buf *out)
                         (publication->is_repeat ? FLAG_REPEAT : 0) |
                         (publication->is_trace ? FLAG_TRACE : 0),
                     1);
-    buf_append_uint(out, publication->channel.size, 4);
-    buf_append(out, publication->channel);
+    buf_append_sized(out, publication->channel);
     buf_append(out, publication->message);
 }
 
@@ -57,8 +56,7 @@ void trace_append(struct buf *trace, const struct bytes *words, size_t count)
 {
     buf_append_uint(trace, count, 4);
     for (size_t i = 0; i < count; i++) {
-        buf_append_uint(trace, words[i].size, 4);
-        buf_append(trace, words[i]);
+        buf_append_sized(trace, words[i]);
     }
 }
 

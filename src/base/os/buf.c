@@ -99,6 +99,12 @@ void buf_append_uint(struct buf *buf, uint64_t value, size_t width)
     buf_added(buf, width);
 }
 
+void buf_append_sized(struct buf *buf, struct bytes bytes)
+{
+    buf_append_uint(buf, bytes.size, 4);
+    buf_append(buf, bytes);
+}
+
 void buf_trim(struct buf *buf, size_t size)
 {
     Q_CHECK(size <= buf_size(buf));

@@ -46,6 +46,8 @@ void buf_append_text(struct buf *buf, const char *text);
 void buf_append_format(struct buf *buf, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 void buf_append_uint(struct buf *buf, uint64_t value, size_t width); /* Little endian. */
+/* The size as a u32, then the bytes: what read_sized (base/cursor.h) reads. */
+void buf_append_sized(struct buf *buf, struct bytes bytes);
 
 /* Drops `size` bytes from the front; size <= buf_size(buf). */
 void buf_trim(struct buf *buf, size_t size);

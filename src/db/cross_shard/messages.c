@@ -6,13 +6,6 @@
 
 enum { CHANGE_KEEPS_OLD_PAGES = 1, CHANGE_NEEDS_ID = 2 };
 
-void buf_append_sized(struct buf *out, struct bytes bytes)
-{
-    struct writer w = writer_of(buf_reserve(out, 4 + bytes.size), 4 + bytes.size);
-    write_sized(&w, bytes);
-    buf_added(out, 4 + bytes.size);
-}
-
 void attempt_id_write(struct buf *out, struct attempt_id id)
 {
     buf_append_uint(out, id.number, 8);

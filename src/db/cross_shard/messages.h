@@ -97,7 +97,6 @@ static inline bool attempt_id_equal(struct attempt_id a, struct attempt_id b)
     return a.number == b.number && a.process == b.process;
 }
 
-void buf_append_sized(struct buf *out, struct bytes bytes);
 void attempt_id_write(struct buf *out, struct attempt_id id);
 struct attempt_id attempt_id_read(struct reader *r);
 void lock_head_write(struct buf *out, const struct lock_head *head);

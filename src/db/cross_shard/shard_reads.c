@@ -201,9 +201,7 @@ static int append_key(struct machine *machine, struct bytes key, bool with_value
     if (value.exists) {
         const struct value_header header = {value.type, value.hlc, value.expires_ms,
                                             value.field_times};
-        struct writer w = writer_of(buf_reserve(out, VALUE_HEADER_SIZE_MAX), VALUE_HEADER_SIZE_MAX);
-        value_header_write(&w, &header);
-        buf_added(out, writer_size(&w));
+        value_header_append(out, &header);
         buf_append(out,
                    with_value || value.type != VALUE_STRING ? value.contents : bytes_of("", 0));
         /* A leader's read waits here for keys that its clock has passed. */

@@ -69,9 +69,8 @@ static bool add_key(void *workspace, struct bytes key)
 static void note_command(struct workspace *workspace, const struct request *command)
 {
     const enum op op = command->op;
-    const unsigned flags = op_infos[op].flags;
     workspace->is_read_only &= !op_writes(op);
-    workspace->adds_data |= (flags & (COMMAND_WRITE | COMMAND_FREES)) == COMMAND_WRITE;
+    workspace->adds_data |= op_adds_data(op);
     workspace->needs_values |= op != OP_MSET && op != OP_DEL && op != OP_EXISTS;
 }
 

@@ -21,9 +21,7 @@ static void put_key(struct machine *machine,
 {
     struct buf *row = &machine->value;
     buf_clear(row);
-    struct writer w = writer_of(buf_reserve(row, VALUE_HEADER_SIZE_MAX), VALUE_HEADER_SIZE_MAX);
-    value_header_write(&w, header);
-    buf_added(row, writer_size(&w));
+    value_header_append(row, header);
     uint64_t id = value_is_tree(header->type) ? collection_id(contents) : 0;
     if (change->needs_id) {
         id = ++machine->meta.layout.last_id;

@@ -61,8 +61,7 @@ static void store(struct machine *machine)
     buf_append_uint(row, handover->frozen, 2);
     buf_append_uint(row, handover->cleaned, 8);
     const struct bytes plan = buf_bytes(&handover->tables->plan);
-    buf_append_uint(row, plan.size, 4);
-    buf_append(row, plan);
+    buf_append_sized(row, plan);
     const size_t shards = handover->tables->before.shard_count;
     size_t count = 0;
     for (size_t i = 0; i < shards; i++) {
@@ -462,8 +461,7 @@ static void append_page(void *context, uint64_t number, struct bytes page)
     buf_append_uint(copy->out, SPACE_PAGE, 1);
     buf_append_uint(copy->out, number, 8);
     buf_append(copy->out, copy->key);
-    buf_append_uint(copy->out, page.size, 4);
-    buf_append(copy->out, page);
+    buf_append_sized(copy->out, page);
 }
 
 /* Appends pages of a key, if it has any. cursor->is_in_key tells whether some are left. */
@@ -517,8 +515,7 @@ static int copy_row(struct machine *machine,
     if (!cursor->is_in_key) {
         buf_append_uint(out, row.size - 4, 4);
         buf_append(out, bytes_of(row.data + 4, row.size - 4));
-        buf_append_uint(out, value.size, 4);
-        buf_append(out, value);
+        buf_append_sized(out, value);
     }
     return cursor->space == SPACE_KEY ? copy_pages(machine, &copy, value, size_max, cursor) : Q_OK;
 }

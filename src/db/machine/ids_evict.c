@@ -40,8 +40,7 @@ int ids_read_ahead(struct machine *machine)
         id_store_weigh(order, ops->iterator_value(iterator), &count, &size);
         buf_append_uint(&oldest->rows, count, 4);
         buf_append_uint(&oldest->rows, size, 4);
-        buf_append_uint(&oldest->rows, order.size, 4);
-        buf_append(&oldest->rows, order);
+        buf_append_sized(&oldest->rows, order);
         oldest->last_ms = storage_key_id_order_ms(order);
     }
     const int err = ops->iterator_error(iterator);

@@ -267,6 +267,13 @@ void value_header_write(struct writer *w, const struct value_header *header)
     }
 }
 
+void value_header_append(struct buf *out, const struct value_header *header)
+{
+    struct writer w = writer_of(buf_reserve(out, VALUE_HEADER_SIZE_MAX), VALUE_HEADER_SIZE_MAX);
+    value_header_write(&w, header);
+    buf_added(out, writer_size(&w));
+}
+
 void value_header_read(struct reader *r, struct value_header *out_header)
 {
     *out_header = (struct value_header){.type = read_u8(r)};

@@ -26,6 +26,7 @@
 #include "base/cursor.h"
 #include "base/ids.h"
 #include "base/limits.h"
+#include "base/os/buf.h"
 
 #include <stdbool.h>
 
@@ -181,6 +182,7 @@ static inline uint64_t key_own_expiry(uint64_t expires_ms, const struct field_ti
 }
 
 void value_header_write(struct writer *w, const struct value_header *header);
+void value_header_append(struct buf *out, const struct value_header *header);
 /* Fails `r` when it is none. */
 void value_header_read(struct reader *r, struct value_header *out_header);
 

@@ -8,25 +8,19 @@
 const char *const function_flag_names[FUNCTION_FLAG_COUNT] = {
     "no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys"};
 
-static void append_sized(struct buf *out, struct bytes bytes)
-{
-    buf_append_uint(out, bytes.size, 4);
-    buf_append(out, bytes);
-}
-
 void catalog_write_library(struct buf *out, const struct catalog_library *library)
 {
-    append_sized(out, library->name);
+    buf_append_sized(out, library->name);
     buf_append(out, library->sha);
     buf_append_uint(out, library->text_size, 4);
-    append_sized(out, library->functions);
+    buf_append_sized(out, library->functions);
 }
 
 void catalog_write_function(struct buf *out, const struct catalog_function *function)
 {
-    append_sized(out, function->name);
+    buf_append_sized(out, function->name);
     buf_append_uint(out, function->flags, 1);
-    append_sized(out, function->description);
+    buf_append_sized(out, function->description);
 }
 
 bool catalog_read_library(struct reader *r, struct catalog_library *out_library)

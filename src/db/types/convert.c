@@ -56,8 +56,7 @@ static void conversion_store(struct conversion *conversion, struct machine *mach
         return;
     }
     struct buf row = {0};
-    buf_append_uint(&row, conversion->key.size, 4);
-    buf_append(&row, conversion->key);
+    buf_append_sized(&row, conversion->key);
     buf_append_uint(&row, conversion->tag, 1);
     buf_append_uint(&row, conversion->from, 8);
     buf_append_uint(&row, conversion->end, 8);
@@ -174,9 +173,7 @@ static int finish(struct conversion *conversion, struct machine *machine, const 
     const struct value_header header = {
         .type = type_of(old->type)->tree_tag, .hlc = old->hlc, .expires_ms = old->expires_ms};
     struct buf row = {0};
-    struct writer w = writer_of(buf_reserve(&row, VALUE_HEADER_SIZE_MAX), VALUE_HEADER_SIZE_MAX);
-    value_header_write(&w, &header);
-    buf_added(&row, writer_size(&w));
+    value_header_append(&row, &header);
     collection_write_pages(&conversion->copy, &row);
     (void)key_row_put(machine, conversion->key, buf_bytes(&row));
     buf_deinit(&row);

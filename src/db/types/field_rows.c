@@ -75,10 +75,8 @@ static bool next_in_row(struct reader *r, struct bytes *out_name, struct bytes *
 
 static void add_to_row(struct buf *row, struct bytes name, struct bytes value)
 {
-    buf_append_uint(row, name.size, 4);
-    buf_append(row, name);
-    buf_append_uint(row, value.size, 4);
-    buf_append(row, value);
+    buf_append_sized(row, name);
+    buf_append_sized(row, value);
 }
 
 bool field_rows_get(struct fields *fields, struct bytes name, struct bytes *out_value)

@@ -236,8 +236,7 @@ static void add_entry(struct stream *stream, const struct addition *addition, st
     }
     struct buf fields = {0};
     for (size_t i = 0; i < addition->field_count; i++) {
-        buf_append_uint(&fields, addition->fields[i].size, 4);
-        buf_append(&fields, addition->fields[i]);
+        buf_append_sized(&fields, addition->fields[i]);
     }
     entry.fields = buf_bytes(&fields);
     stream_entry_put(stream, &entry);

@@ -24,11 +24,7 @@ static void write_value(struct machine *machine,
 {
     struct buf *value = &machine->value;
     buf_clear(value);
-    uint8_t head[VALUE_HEADER_SIZE_MAX];
-    struct writer w = writer_of(head, sizeof head);
-    value_header_write(&w, header);
-    Q_CHECK(!w.failed);
-    buf_append(value, bytes_of(head, writer_size(&w)));
+    value_header_append(value, header);
     buf_append(value, contents);
     if (key_row_put(machine, key, buf_bytes(value))) {
         notify_created(machine, key);

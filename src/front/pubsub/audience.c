@@ -171,8 +171,7 @@ void audience_note(struct front *front, enum topic_kind kind, struct bytes name,
     }
     buf_append_uint(&audience->changes, kind, 1);
     buf_append_uint(&audience->changes, count, 4);
-    buf_append_uint(&audience->changes, name.size, 4);
-    buf_append(&audience->changes, name);
+    buf_append_sized(&audience->changes, name);
 }
 
 static void on_answer(struct broadcast *broadcast, struct bytes answer)

@@ -305,8 +305,7 @@ static void answer_names(const struct list *topics,
          at = at->next) {
         const struct bytes name = name_of(LIST_ITEM(at, struct topic, link));
         if (glob_matches(pattern, name, GLOB_EXACT)) {
-            buf_append_uint(answer, name.size, 4);
-            buf_append(answer, name);
+            buf_append_sized(answer, name);
         }
     }
 }

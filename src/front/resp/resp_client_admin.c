@@ -459,8 +459,7 @@ struct resp_errand *start_client_admin(struct call *call)
     buf_append_uint(&survey->message, order.caller, 8);
     buf_append_uint(&survey->message, call->arg_count, 4);
     for (size_t i = 0; i < call->arg_count; i++) {
-        buf_append_uint(&survey->message, call->args[i].size, 4);
-        buf_append(&survey->message, call->args[i]);
+        buf_append_sized(&survey->message, call->args[i]);
     }
     survey->names_one = order.id_count == 1 || order.address != NULL;
     if (!call_can_broadcast(call, buf_size(&survey->message))) {

@@ -36,8 +36,7 @@ void deferred_add(struct buf *lines, size_t place, const struct call *call)
     buf_append_uint(lines, place, 4);
     buf_append_uint(lines, call->arg_count, 4);
     for (size_t i = 0; i < call->arg_count; i++) {
-        buf_append_uint(lines, call->args[i].size, 4);
-        buf_append(lines, call->args[i]);
+        buf_append_sized(lines, call->args[i]);
     }
 }
 

@@ -147,8 +147,7 @@ struct resp_errand *start_pubsub_numsub(struct call *call)
     survey->name_count = call->arg_count - 2;
     survey->counts = heap_alloc(call->arg_count * sizeof *survey->counts);
     for (size_t i = 2; i < call->arg_count; i++) {
-        buf_append_uint(&survey->question, call->args[i].size, 4);
-        buf_append(&survey->question, call->args[i]);
+        buf_append_sized(&survey->question, call->args[i]);
     }
     return admit(call, survey);
 }

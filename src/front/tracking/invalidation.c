@@ -15,8 +15,7 @@ enum { ANSWER_NONE, ANSWER_DELIVERED, ANSWER_GONE };
 
 void key_list_add(struct key_list *list, struct bytes key)
 {
-    buf_append_uint(&list->keys, key.size, 4);
-    buf_append(&list->keys, key);
+    buf_append_sized(&list->keys, key);
     list->count++;
 }
 

@@ -57,11 +57,6 @@ bool admission_takes_arguments(struct node *node, struct node_request *request)
     return true;
 }
 
-static bool op_adds_data(enum op op)
-{
-    return (op_infos[op].flags & (COMMAND_WRITE | COMMAND_FREES)) == COMMAND_WRITE;
-}
-
 static bool adds_data(struct node *node, const struct request *request)
 {
     if (request->op == OP_REPLACE) {

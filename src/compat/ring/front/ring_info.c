@@ -62,8 +62,7 @@ static bool is_text(struct bytes bytes)
 static void pickle_string(struct buf *out, struct bytes value)
 {
     buf_append_text(out, is_text(value) ? "X" : "B");
-    buf_append_uint(out, value.size, 4);
-    buf_append(out, value);
+    buf_append_sized(out, value);
 }
 
 static void pickle_number(struct buf *out, int32_t value)

@@ -308,8 +308,7 @@ static void ask(struct http_session *http, enum op op, struct bytes key, struct 
         return;
     }
     buf_clear(&http->kept);
-    buf_append_uint(&http->kept, key.size, 4);
-    buf_append(&http->kept, key);
+    buf_append_sized(&http->kept, key);
     buf_append(&http->kept, value);
     submit(http, op, TIMEOUT_MS);
 }
