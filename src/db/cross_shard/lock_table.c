@@ -30,10 +30,10 @@ static struct bytes key_of(const struct key_claim *claim)
 }
 
 /* The first claim on the key from `link` on. */
-static const struct key_claim *claim_from(const struct hash_link *link, struct bytes key)
+static const struct key_claim *claim_from(const struct hash_entry *link, struct bytes key)
 {
     while (link != NULL && !bytes_equal(key_of((const struct key_claim *)link), key)) {
-        link = hash_index_next(link);
+        link = link->next;
     }
     return (const struct key_claim *)link;
 }
@@ -42,17 +42,17 @@ static const struct key_claim *first_claim(const struct lock_table *table,
                                            struct bytes key,
                                            uint64_t hash)
 {
-    return claim_from(hash_index_first(&table->by_key, hash), key);
+    return claim_from(hash_table_chain(&table->by_key, hash), key);
 }
 
 static const struct key_claim *next_claim(const struct key_claim *claim)
 {
-    return claim_from(hash_index_next(&claim->link), key_of(claim));
+    return claim_from(claim->link.next, key_of(claim));
 }
 
 static void claim_key(struct lock_table *table, struct lock_owner *owner, struct bytes key)
 {
-    const uint64_t hash = hash_bytes(key);
+    const uint64_t hash = hash_bytes_seeded(key, table->seed);
     for (const struct key_claim *at = first_claim(table, key, hash); at != NULL;
          at = next_claim(at)) {
         if (at->owner == owner) {
@@ -62,7 +62,7 @@ static void claim_key(struct lock_table *table, struct lock_owner *owner, struct
     struct key_claim *claim = heap_alloc_raw(sizeof *claim + key.size);
     *claim = (struct key_claim){.owner = owner, .size = key.size};
     memcpy(claim->key, key.data, key.size);
-    hash_index_add(&table->by_key, &claim->link, hash);
+    hash_table_add(&table->by_key, &claim->link, hash);
     *(owner->claims != NULL ? &owner->last_claim->next : &owner->claims) = claim;
     owner->last_claim = claim;
 }
@@ -72,7 +72,7 @@ static void drop_claims(struct lock_table *table, struct lock_owner *owner)
     while (owner->claims != NULL) {
         struct key_claim *claim = owner->claims;
         owner->claims = claim->next;
-        hash_index_remove(&table->by_key, &claim->link);
+        hash_table_remove(&table->by_key, &claim->link);
         heap_free(claim);
     }
 }
@@ -93,7 +93,7 @@ const struct lock_owner *lock_holder_of(const struct machine *machine, struct by
     if (locks_hold_shard(machine)) {
         return table->wide_holder;
     }
-    const struct key_claim *claim = first_claim(table, key, hash_bytes(key));
+    const struct key_claim *claim = first_claim(table, key, hash_bytes_seeded(key, table->seed));
     while (claim != NULL && claim->owner->state != LOCK_HELD) {
         claim = next_claim(claim);
     }
@@ -104,10 +104,10 @@ const struct lock_owner *lock_holder_of(const struct machine *machine, struct by
 
 struct lock_owner *lock_owner_find(const struct machine *machine, struct attempt_id id)
 {
-    struct hash_link *link =
-        machine->locks != NULL ? hash_index_first(&machine->locks->by_id, hash_of_id(id)) : NULL;
+    struct hash_entry *link =
+        machine->locks != NULL ? hash_table_chain(&machine->locks->by_id, hash_of_id(id)) : NULL;
     while (link != NULL && !attempt_id_equal(((struct lock_owner *)link)->head.id, id)) {
-        link = hash_index_next(link);
+        link = link->next;
     }
     return (struct lock_owner *)link;
 }
@@ -128,12 +128,15 @@ static struct lock_owner *add_at(struct lock_table *table, const struct lock_hea
             table->owners[table->capacity++] = NULL;
         }
     }
+    if (table->by_key.count == 0) {
+        table->seed = hash_of_id(head->id);
+    }
     struct lock_owner *owner = heap_alloc(sizeof *owner);
     owner->head = *head;
     owner->head.scope = LOCK_KEYS;
     owner->row = row;
     table->owners[row] = owner;
-    hash_index_add(&table->by_id, &owner->link, hash_of_id(head->id));
+    hash_table_add(&table->by_id, &owner->link, hash_of_id(head->id));
     return owner;
 }
 
@@ -239,7 +242,7 @@ static void free_owner(struct machine *machine, struct lock_owner *owner)
 {
     struct lock_table *table = machine->locks;
     lock_owner_set(machine, owner, LOCK_COMMITTED, LOCK_KEYS);
-    hash_index_remove(&table->by_id, &owner->link);
+    hash_table_remove(&table->by_id, &owner->link);
     table->owners[owner->row] = NULL;
     table->first_free = owner->row < table->first_free ? owner->row : table->first_free;
     buf_deinit(&owner->deliveries);
@@ -311,8 +314,6 @@ void locks_free(struct machine *machine)
             free_owner(machine, table->owners[row]);
         }
     }
-    hash_index_deinit(&table->by_id);
-    hash_index_deinit(&table->by_key);
     heap_free((void *)table->owners);
     heap_free(table->proposed);
     heap_free(table);

@@ -6,7 +6,7 @@
 #ifndef Q_DB_CROSS_SHARD_LOCK_TABLE_H
 #define Q_DB_CROSS_SHARD_LOCK_TABLE_H
 
-#include "db/cross_shard/hash_index.h"
+#include "base/os/hash_table.h"
 #include "db/cross_shard/locks.h"
 #include "db/cross_shard/messages.h"
 
@@ -20,7 +20,7 @@ enum lock_state {
 
 /* A key that a transaction holds or waits for. */
 struct key_claim {
-    struct hash_link link;
+    struct hash_entry link;
     struct lock_owner *owner;
     struct key_claim *next; /* Of the same owner, in the order in which they were asked for. */
     size_t size;
@@ -28,7 +28,7 @@ struct key_claim {
 };
 
 struct lock_owner {
-    struct hash_link link;
+    struct hash_entry link;
     struct lock_head head;
     enum lock_state state;
     hlc_time stamp;           /* Of the last grant. */
@@ -45,8 +45,9 @@ struct lock_table {
     struct lock_owner **owners; /* Owned: by row; NULL = free. */
     size_t capacity;
     size_t first_free; /* No row below it is free. */
-    struct hash_index by_id;
-    struct hash_index by_key;
+    struct hash_table by_id;
+    struct hash_table by_key;
+    uint64_t seed; /* Of by_key: clients choose the keys, so they must not know the hashes. */
     size_t holder_count;
     size_t wide_count;              /* Of those that hold or wait for more than keys. */
     struct lock_owner *wide_holder; /* NULL = none. */

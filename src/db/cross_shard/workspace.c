@@ -61,7 +61,7 @@ void workspace_deinit(struct workspace *workspace)
 {
     for (size_t i = 0; i < workspace->shard_count; i++) {
         struct workspace_shard *shard = workspace->shards[i];
-        hash_index_deinit(&shard->pages);
+        hash_table_deinit(&shard->pages);
         free_blocks(&shard->blocks);
         buf_deinit(&shard->writes);
         buf_deinit(&shard->changes);
@@ -71,7 +71,7 @@ void workspace_deinit(struct workspace *workspace)
     }
     heap_free((void *)workspace->shards);
     heap_free((void *)workspace->keys);
-    hash_index_deinit(&workspace->by_name);
+    hash_table_deinit(&workspace->by_name);
     free_blocks(&workspace->blocks);
     buf_deinit(&workspace->reply);
     *workspace = (struct workspace){0};
@@ -96,10 +96,10 @@ struct workspace_shard *workspace_shard_of(struct workspace *workspace, group_id
 
 struct workspace_key *workspace_key_of(struct workspace *workspace, struct bytes name)
 {
-    const uint64_t hash = hash_bytes(name);
-    for (struct hash_link *link = hash_index_first(&workspace->by_name, hash); link != NULL;
-         link = hash_index_next(link)) {
-        if (bytes_equal(((struct workspace_key *)link)->name, name)) {
+    const uint64_t hash = hash_bytes_seeded(name, workspace->seed);
+    for (struct hash_entry *link = hash_table_chain(&workspace->by_name, hash); link != NULL;
+         link = link->next) {
+        if (link->hash == hash && bytes_equal(((struct workspace_key *)link)->name, name)) {
             return (struct workspace_key *)link;
         }
     }
@@ -114,7 +114,7 @@ struct workspace_key *workspace_key_of(struct workspace *workspace, struct bytes
     workspace->keys[workspace->key_count++] = key;
     *key = (struct workspace_key){
         .name = keep(&workspace->blocks, name), .shard = shard, .number = workspace->key_count};
-    hash_index_add(&workspace->by_name, &key->link, hash);
+    hash_table_add(&workspace->by_name, &key->link, hash);
     *(shard->keys != NULL ? &shard->last_key->next : &shard->keys) = key;
     shard->last_key = key;
     shard->first_missing = shard->first_missing != NULL ? shard->first_missing : key;
@@ -168,10 +168,10 @@ static uint64_t hash_of_page(const struct workspace_key *key, uint64_t number)
 
 static struct workspace_page *find_page(const struct workspace_key *key, uint64_t number)
 {
-    struct hash_link *link = hash_index_first(&key->shard->pages, hash_of_page(key, number));
+    struct hash_entry *link = hash_table_chain(&key->shard->pages, hash_of_page(key, number));
     while (link != NULL && (((struct workspace_page *)link)->key != key ||
                             ((struct workspace_page *)link)->number != number)) {
-        link = hash_index_next(link);
+        link = link->next;
     }
     return (struct workspace_page *)link;
 }
@@ -188,7 +188,7 @@ static void add_children(struct workspace_key *key, const struct page *parent)
                                               .number = page_child_number(parent, i),
                                               .place = (uint32_t)i,
                                               .sibling_count = (uint32_t)parent->count};
-        hash_index_add(&key->shard->pages, &children[i].link,
+        hash_table_add(&key->shard->pages, &children[i].link,
                        hash_of_page(key, children[i].number));
     }
 }
@@ -277,7 +277,7 @@ void workspace_unload(struct workspace *workspace, struct workspace_shard *shard
                                       .next = key->next,
                                       .number = key->number};
     }
-    hash_index_deinit(&shard->pages);
+    hash_table_deinit(&shard->pages);
     free_blocks(&shard->blocks);
     shard->first_missing = shard->keys;
     shard->is_loaded = false;

@@ -7,7 +7,7 @@
 #ifndef Q_DB_CROSS_SHARD_WORKSPACE_H
 #define Q_DB_CROSS_SHARD_WORKSPACE_H
 
-#include "db/cross_shard/hash_index.h"
+#include "base/os/hash_table.h"
 #include "db/cross_shard/messages.h"
 #include "db/script/evaluate.h"
 
@@ -25,7 +25,7 @@ struct workspace_shard {
     struct workspace_key *keys; /* In the order in which they were added. */
     struct workspace_key *last_key;
     struct workspace_key *first_missing; /* The keys from here on are not loaded. */
-    struct hash_index pages;
+    struct hash_table pages;
     struct workspace_block *blocks; /* Owned: what its rows and pages point into. */
     size_t bytes;
     struct buf changes;
@@ -49,6 +49,7 @@ struct workspace {
     struct bytes *args;   /* Scratch of REQUEST_ARGS_MAX, good within one call. */
     group_id (*locate)(void *context, struct bytes key);
     void *context;
+    uint64_t seed;       /* For the hashes of keys; clients must not know it. */
     bool has_all_shards; /* They are locked as wholes. */
     bool has_watch_failed;
 
@@ -66,7 +67,7 @@ struct workspace {
     struct workspace_key **keys; /* Owned. */
     size_t key_count;
     size_t key_capacity;
-    struct hash_index by_name;
+    struct hash_table by_name;
     struct workspace_block *blocks; /* Owned: the keys. */
     struct workspace_page *missed_page;
     size_t missed_count; /* Reads of missing keys in this run. */

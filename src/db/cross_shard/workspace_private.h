@@ -10,7 +10,7 @@
 #define WORKSPACE_NEW_IDS ((uint64_t)1 << 32)
 
 struct workspace_key {
-    struct hash_link link;
+    struct hash_entry link;
     struct bytes name;
     struct workspace_shard *shard;
     struct workspace_key *next; /* Of its shard. */
@@ -27,7 +27,7 @@ struct workspace_key {
 
 /* A page that is loaded, or that a loaded one refers to. */
 struct workspace_page {
-    struct hash_link link;
+    struct hash_entry link;
     struct workspace_key *key;
     uint64_t number;
     struct bytes bytes; /* Empty = it is not loaded. */

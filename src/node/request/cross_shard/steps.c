@@ -154,7 +154,8 @@ static void begin_attempt(struct coordination *transaction)
     *workspace = (struct workspace){.request = buf_bytes(&transaction->request),
                                     .args = host->args,
                                     .locate = locate,
-                                    .context = transaction};
+                                    .context = transaction,
+                                    .seed = transaction->head.age ^ host->process(host->context)};
     if (!is_pause(transaction)) {
         workspace_init(workspace);
     }

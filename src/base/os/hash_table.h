@@ -1,6 +1,6 @@
 /* An intrusive chained hash table. Its users compute the hashes and compare the keys. */
-#ifndef Q_FRONT_HASH_TABLE_H
-#define Q_FRONT_HASH_TABLE_H
+#ifndef Q_BASE_OS_HASH_TABLE_H
+#define Q_BASE_OS_HASH_TABLE_H
 
 #include <stddef.h>
 #include <stdint.h>
@@ -18,6 +18,8 @@ struct hash_table {
     size_t count;
 };
 
+/* Does not free the entries. */
+void hash_table_deinit(struct hash_table *table);
 void hash_table_add(struct hash_table *table, struct hash_entry *entry, uint64_t hash);
 /* The entry must be in the table. */
 void hash_table_remove(struct hash_table *table, const struct hash_entry *entry);

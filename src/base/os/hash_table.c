@@ -1,4 +1,4 @@
-#include "front/hash_table.h"
+#include "base/os/hash_table.h"
 
 #include "base/os/heap.h"
 
@@ -25,6 +25,12 @@ static void resize(struct hash_table *table, size_t bucket_count)
     heap_free(old.buckets);
 }
 
+void hash_table_deinit(struct hash_table *table)
+{
+    heap_free(table->buckets);
+    *table = (struct hash_table){0};
+}
+
 void hash_table_add(struct hash_table *table, struct hash_entry *entry, uint64_t hash)
 {
     if (table->count++ == table->bucket_count) {
@@ -43,8 +49,7 @@ void hash_table_remove(struct hash_table *table, const struct hash_entry *entry)
     *at = entry->next;
     table->count--;
     if (table->count == 0) {
-        heap_free(table->buckets);
-        *table = (struct hash_table){0};
+        hash_table_deinit(table);
     } else if (table->bucket_count > BUCKETS_FIRST && table->count < table->bucket_count / 8) {
         resize(table, table->bucket_count / 2);
     }
