@@ -60,6 +60,7 @@ struct backup {
     unsigned format; /* Of the manifest. */
     int directory_fd;
     uint32_t next_file;
+    unsigned lost_pauses; /* That ended before all shards were cut; each doubles the next limit. */
     uint64_t renew_at_ms; /* Cuts that wait are asked for then. */
     uint64_t began_ms;    /* Since 1970: before the first cut ... */
     uint64_t cut_ms;      /* ... and behind the last one. */

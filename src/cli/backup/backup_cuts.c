@@ -200,7 +200,8 @@ static int cut_keyspace(struct backup *backup, size_t *at)
     const bool pauses = needs_pause(backup, first->keyspace);
     struct cut_pause pause;
     /* Without the pause the cuts are of no use, but their errors name the cause. */
-    const bool is_paused = pauses && cut_pause_begin(&backup->cuts, first->id, &pause);
+    const bool is_paused =
+        pauses && cut_pause_begin(&backup->cuts, first->id, 1U << backup->lost_pauses, &pause);
     int result = Q_OK;
     for (; result == Q_OK && *at < backup->shard_count &&
            backup->shards[*at].keyspace == first->keyspace;
@@ -208,6 +209,7 @@ static int cut_keyspace(struct backup *backup, size_t *at)
         result = open_cut(backup, &backup->shards[*at]);
     }
     const bool is_one_point = !pauses || (is_paused && cut_pause_end(&backup->cuts, &pause));
+    backup->lost_pauses += is_paused && !is_one_point;
     return result == Q_OK && !is_one_point ? Q_ESTALE : result;
 }
 

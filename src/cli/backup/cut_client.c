@@ -435,11 +435,15 @@ static int ask_about_pause(const struct cut_client *cuts,
     return status;
 }
 
-bool cut_pause_begin(struct cut_client *cuts, int64_t shard, struct cut_pause *out_pause)
+bool cut_pause_begin(struct cut_client *cuts,
+                     int64_t shard,
+                     unsigned factor,
+                     struct cut_pause *out_pause)
 {
     const json_t *nodes = json_object_get(cuts->cluster, "nodes");
     const size_t size = (size_t)snprintf(out_pause->path, sizeof out_pause->path,
                                          "/v1/cluster/shards/%" PRId64 "/pauses", shard);
+    (void)snprintf(out_pause->path + size, sizeof out_pause->path - size, "?factor=%u", factor);
     int status = Q_EUNAVAILABLE;
     int64_t number = 0;
     /* The node that was named, and then the others, until one answers. */

@@ -81,8 +81,12 @@ struct cut_pause {
     char path[96];
 };
 
-/* Of the keyspace of that shard. False: no node could begin one. */
-bool cut_pause_begin(struct cut_client *cuts, int64_t shard, struct cut_pause *out_pause);
+/* Of the keyspace of that shard, with `factor` times the usual limit. False: no node could begin
+ * one. */
+bool cut_pause_begin(struct cut_client *cuts,
+                     int64_t shard,
+                     unsigned factor,
+                     struct cut_pause *out_pause);
 /* False: it may not have lasted until now. */
 bool cut_pause_end(const struct cut_client *cuts, const struct cut_pause *pause);
 

@@ -13,9 +13,11 @@
 #include "node/request/cross_shard/pause.h"
 #include "node/request/keyspaces.h"
 
-/* A pause lasts at most so long, and so much longer for each shard that is to be cut. */
+/* A pause lasts at most so long, and so much longer for each shard that is to be cut. Its caller
+ * may multiply that. */
 #define PAUSE_MS           3000
 #define PAUSE_MS_PER_SHARD 20
+#define PAUSE_FACTOR_MAX   16
 
 /* What a connection waits for: one of the three. */
 struct http_cut {
@@ -264,10 +266,11 @@ static bool take_number(struct http_session *http,
         return true;
     }
     if (!bytes_to_int64(text, &number) || number < 0 || (uint64_t)number > max) {
-        http_answer_error(http, 400, "bad_field",
-                          "page, from, to, alive and format are numbers; slots are from 0 to "
-                          "16384, and the format is 1 or 2",
-                          bytes_of_text(name));
+        http_answer_error(
+            http, 400, "bad_field",
+            "page, from, to, alive, format and factor are numbers; slots are from 0 to "
+            "16384, the format is 1 or 2, and the factor is at most 16",
+            bytes_of_text(name));
         return false;
     }
     *out_number = (uint64_t)number;
@@ -354,14 +357,16 @@ static const struct cluster_keyspace *read_pausable(struct http_session *http, s
 void http_cut_pause(struct http_session *http, const struct http_words *words)
 {
     const struct cluster_keyspace *keyspace = read_pausable(http, words->at[0]);
-    if (keyspace == NULL) {
+    uint64_t factor = 1;
+    if (keyspace == NULL || !take_number(http, "factor", PAUSE_FACTOR_MAX, &factor)) {
         return;
     }
+    const size_t shards = (size_t)keyspace->shard_count + keyspace->next_count;
     struct http_cut *cut = begin(http, false);
     cut->pause = (struct write_pause){.done = on_paused, .owner = cut};
-    node_pause_begin(http->session->front->node, &cut->pause, keyspace->id,
-                     PAUSE_MS + PAUSE_MS_PER_SHARD *
-                                    (uint32_t)(keyspace->shard_count + keyspace->next_count));
+    node_pause_begin(
+        http->session->front->node, &cut->pause, keyspace->id,
+        (uint32_t)((factor > 0 ? factor : 1) * (PAUSE_MS + PAUSE_MS_PER_SHARD * shards)));
 }
 
 void http_cut_resume(struct http_session *http, const struct http_words *words)
