@@ -1,6 +1,5 @@
 #include "db/cross_shard/lock_table.h"
 
-#include "base/check.h"
 #include "base/err.h"
 #include "base/hash.h"
 #include "base/os/heap.h"
@@ -381,20 +380,17 @@ bool locks_admit(const struct machine *machine, const struct request *request, s
     return false;
 }
 
-void locks_note_proposed(struct machine *machine, struct bytes entry, raft_index index)
+void locks_note_proposed(struct machine *machine, const struct request *lock, raft_index index)
 {
     struct lock_table *table = table_of(machine);
-    struct request lock;
-    const int err = request_decode(entry, &lock, machine->args);
-    Q_CHECK(err == Q_OK);
     if (table->proposed == NULL) {
         table->proposed = heap_alloc(PENDING_LOCK_BUCKETS * sizeof *table->proposed);
     }
-    struct reader head = reader_of(lock.args[0]);
+    struct reader head = reader_of(lock->args[0]);
     if (lock_head_read(&head).scope != LOCK_KEYS) {
         table->proposed_wide = index;
     }
-    for (struct reader r = reader_of(lock.args[1]); !r.failed && reader_left(&r) > 0;) {
+    for (struct reader r = reader_of(lock->args[1]); !r.failed && reader_left(&r) > 0;) {
         table->proposed[hash_bytes(read_sized(&r)) % PENDING_LOCK_BUCKETS] = index;
     }
     machine->last_lock_index = index;
@@ -409,12 +405,12 @@ static bool stays_unlocked(void *context, struct bytes key)
             proposed[hash_bytes(key) % PENDING_LOCK_BUCKETS] <= visit->machine->meta.applied_index);
 }
 
-bool locks_may_stop_entry(const struct machine *machine, struct bytes entry)
+bool locks_may_stop_write(const struct machine *machine, const struct request *write)
 {
     const struct lock_table *table = machine->locks;
     struct visit visit = {machine, table->wide_holder != NULL ||
                                        table->proposed_wide > machine->meta.applied_index};
-    struct request write;
-    return request_decode(entry, &write, machine->args) != Q_OK ||
-           !all_keys(&visit, &write, stays_unlocked);
+    /* A script is logged as its effects, under its first key. */
+    return write->op == OP_SCRIPT ? !stays_unlocked(&visit, request_first_key(write))
+                                  : !all_keys(&visit, write, stays_unlocked);
 }

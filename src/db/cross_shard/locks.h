@@ -17,15 +17,15 @@ bool locks_hold_shard(const struct machine *machine);
 /* Whether a transaction may yet write a key that is frozen for another shard. */
 bool locks_hold_frozen_keys(const struct machine *machine);
 
-/* A leader has proposed this LOCK entry. */
-void locks_note_proposed(struct machine *machine, struct bytes entry, raft_index index);
-bool locks_may_stop_entry(const struct machine *machine, struct bytes entry);
+/* A leader has proposed this LOCK. */
+void locks_note_proposed(struct machine *machine, const struct request *lock, raft_index index);
+bool locks_may_stop_write(const struct machine *machine, const struct request *write);
 /* Whether a write that a leader proposes now may find a key locked when it is applied. The leader
  * has applied the entries of earlier terms. */
-static inline bool locks_may_stop(const struct machine *machine, struct bytes entry)
+static inline bool locks_may_stop(const struct machine *machine, const struct request *write)
 {
     return (machine->has_locks | (machine->last_lock_index > machine->meta.applied_index)) &&
-           locks_may_stop_entry(machine, entry);
+           locks_may_stop_write(machine, write);
 }
 
 #endif

@@ -102,13 +102,12 @@ static void note_proposed(struct replica *replica, struct node_request *request)
     if (op_has(request->request.op, COMMAND_MOVES_KEYS)) {
         replica->handover_index = request->index;
     }
-    const struct bytes entry = raft_log_at(&replica->raft.log, request->index)->payload;
     if (op_has(request->request.op, COMMAND_LOCKS)) {
-        locks_note_proposed(&replica->machine, entry, request->index);
+        locks_note_proposed(&replica->machine, &request->request, request->index);
     }
     request->order.term = request->term;
     request->order.is_chainable =
-        request_keys_stay(replica) && !locks_may_stop(&replica->machine, entry);
+        request_keys_stay(replica) && !locks_may_stop(&replica->machine, &request->request);
     (void)attached_reads_add(replica->node, request);
     if (request->order.is_chainable && request_is_remote(request)) {
         forward_note_chainable(replica->node, request);
