@@ -26,6 +26,8 @@ static const char RENAME_SCRIPT[] =
 static const char COUNT_SCRIPT[] = "local\tn=0\tfor\ti=0,2\tdo\t"
                                    "n=n+#redis.call('SMEMBERS','xs'..i)\tend\treturn\tn";
 
+static const char SUM_SCRIPT[] = "return\tredis.call('MGET','xa',unpack(redis.call('KEYS','xa?')))";
+
 static struct crosser *crosser_of(const struct actor *actor)
 {
     return &actor->world->crossers.all[actor->number];
@@ -146,12 +148,24 @@ static void say_plain(struct actor *actor, const struct crosser *crosser)
 static void say_transfer(struct actor *actor)
 {
     const unsigned amount = (unsigned)prng_between(&actor->prng, 1, 1000);
+    if (prng_chance(&actor->prng, 1, 4)) {
+        actor_say(actor, "WATCH xa0 xa1");
+    }
     actor_say(actor, "MULTI");
     actor_say(actor, "DECRBY xa%u %u", (unsigned)prng_below(&actor->prng, CROSSER_ACCOUNTS),
               amount);
     actor_say(actor, "INCRBY xa%u %u", (unsigned)prng_below(&actor->prng, CROSSER_ACCOUNTS),
               amount);
     actor_say(actor, "EXEC");
+}
+
+static void say_audit(struct actor *actor)
+{
+    if (prng_chance(&actor->prng, 1, 5)) {
+        actor_say(actor, "EVAL_RO %s 0", SUM_SCRIPT);
+    } else {
+        actor_say(actor, "MGET xa0 xa1 xa2 xa3 xa4");
+    }
 }
 
 /* The last read begins when all other transactions are over. */
@@ -196,7 +210,7 @@ static void act(struct actor *actor)
     case CROSSING_SCRIPT: say_script(actor, crosser); return;
     case CROSSING_PLAIN: say_plain(actor, crosser); return;
     case CROSSING_TRANSFER: say_transfer(actor); return;
-    case CROSSING_AUDIT: actor_say(actor, "MGET xa0 xa1 xa2 xa3 xa4"); return;
+    case CROSSING_AUDIT: say_audit(actor); return;
     case CROSSING_RENAME:
         actor_say(actor, "EVAL %s 1 xs%u %d n%llu", RENAME_SCRIPT,
                   (unsigned)prng_below(&actor->prng, 3), SET_SIZE,
@@ -268,7 +282,8 @@ static void hear_error(struct actor *actor, const struct resp_reply *reply)
 {
     struct crosser *crosser = crosser_of(actor);
     const bool is_refused = resp_is_refusal(reply) || resp_is_error(reply, "REQIDEXPIRED ") ||
-                            resp_is_error(reply, "NOSPACE ");
+                            resp_is_error(reply, "NOSPACE ") ||
+                            (crosser->has_watch_failed && resp_is_error(reply, "EXECABORT "));
     if (resp_is_error(reply, "OUTCOMEUNKNOWN") || (is_refused && crosser->repeat_count > 0)) {
         lose(actor);
     } else if (!is_refused) {
@@ -283,7 +298,9 @@ static void hear(struct actor *actor, uint32_t at, const struct resp_reply *repl
     struct crosser *crosser = crosser_of(actor);
     struct violation *violation = &actor->world->violation;
     if (at + 1 < actor->reply_count) {
-        if (reply->kind != RESP_STATUS) {
+        if (at == 0 && crosser->kind == CROSSING_TRANSFER && resp_is_refusal(reply)) {
+            crosser->has_watch_failed = true;
+        } else if (reply->kind != RESP_STATUS) {
             actor_complain(actor, reply);
         }
         return;

@@ -1,9 +1,9 @@
 /* Clients that use keys of different shards together, in MULTI, scripts and single commands.
  *
  * They append to lists and read them, which sim/check/models/serial.h judges. They transfer amounts
- * between accounts, whose sum every read must find to be 0. They rename a set of many pages, which
- * must always be whole and in one place. One more client reads the accounts one by one while writes
- * are paused, as a backup reads shards.
+ * between accounts, whose sum every read must find to be 0, also one that lists them with KEYS.
+ * They rename a set of many pages, which must always be whole and in one place. One more client
+ * reads the accounts one by one while writes are paused, as a backup reads shards.
  */
 #ifndef Q_SIM_WORKLOAD_CROSSER_H
 #define Q_SIM_WORKLOAD_CROSSER_H
@@ -34,6 +34,7 @@ struct crosser {
     uint32_t hidden;       /* How many of a script's keys it does not declare. */
     char request_id[48];   /* Empty = none. */
     bool is_closing;
+    bool has_watch_failed; /* It was refused, so EXEC is too. */
 };
 
 enum pause_step { PAUSE_NONE, PAUSE_BEGINNING, PAUSE_READING, PAUSE_ENDING };

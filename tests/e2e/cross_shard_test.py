@@ -145,12 +145,52 @@ def repeated_delete():
     tool("keyspace", "drop", "ring", "--force")
 
 
+@case("scripts list and count the keys of all shards, with their own writes")
+def listing():
+    keys = [f"cache:{i}".encode() for i in range(12000)]
+    scan = """local found, cursor = {}, '0'
+              repeat
+                local page = redis.call('SCAN', cursor, 'MATCH', 'cache:7*', 'COUNT', 500)
+                cursor = page[1]
+                for _, key in ipairs(page[2]) do found[#found + 1] = key end
+              until cursor == '0'
+              return found"""
+    clear = """redis.call('SADD', 'cache:1new', 1)
+               for _, key in ipairs(redis.call('KEYS', 'cache:1*')) do redis.call('DEL', key) end
+               return {redis.call('DBSIZE'), #redis.call('KEYS', '*')}"""
+    with connect() as client:
+        client.ok("FLUSHDB")
+        equal(client.ok("EVAL", "return redis.call('RANDOMKEY')", 0), None)
+        client.ok("MSET", *(word for key in keys for word in (key, key)))
+        equal(sorted(client.ok("EVAL_RO", scan, 0)),
+              sorted(key for key in keys if key.startswith(b"cache:7")))
+        expect(client.ok("EVAL", "return redis.call('GET', redis.call('RANDOMKEY'))", 0) in keys)
+        left = sum(not key.startswith(b"cache:1") for key in keys)
+        equal(client.ok("EVAL", clear, 0), [left, left])
+        equal(client.ok("DBSIZE"), left)
+        client.ok("FLUSHDB")
+
+
+@case("MGET takes more from one shard than fits into one message, and edited strings")
+def large_read():
+    values = {f"{{a}}{i}": bytes([i]) * (25 << 19) for i in range(3)}
+    with connect() as client:
+        for key, value in values.items():
+            client.ok("SET", key, value)
+        client.ok("SETRANGE", "{b}edited", 1 << 20, "end")
+        client.ok("HSET", "{b}hash", "field", 1)
+        expect(client.ok("MGET", *values, "{b}edited", "{b}hash") ==
+               [*values.values(), bytes(1 << 20) + b"end", None])
+        equal(client.ok("DEL", *values, "{b}edited", "{b}hash"), 5)
+
+
 @case("a DEL that is too large for one transaction is split", long_only=True)
 def oversized_delete():
     keys = [f"{i:01000}" for i in range(20000)]
     with connect() as client:
         client.ok("MSET", *(word for key in keys for word in (key, 1)))
         equal(client.ok("DEL", *keys), len(keys))
+        equal(client.ok("DEL", *range(1000000)), 0)
 
 
 @case("blocking commands wait for keys of several shards, and their writes cause events")
@@ -227,10 +267,17 @@ def many_faults():
 
 @case("a keyspace can refuse what crosses hash slots")
 def refusing():
-    tool("keyspace", "alter", "default", "--cross-shard", "refuse")
-    equal(json.loads(tool("keyspace", "list", "-o", "json"))[0].get("cross_shard"), "refuse")
-    with connect() as client:
-        contains(str(client.command("RENAME", "x", "y")), "CROSSSLOT")
+    numbers = range(20)
+    with connect() as client, connect() as earlier:
+        client.ok("RPUSH", "numbers", *numbers)
+        client.ok("MSET", *(word for i in numbers for word in (f"weight{i}", -i)))
+        earlier.ok("MULTI")
+        earlier.ok("SORT", "numbers", "BY", "weight*")
+        tool("keyspace", "alter", "default", "--cross-shard", "refuse")
+        equal(json.loads(tool("keyspace", "list", "-o", "json"))[0].get("cross_shard"), "refuse")
+        wait_until(lambda: "CROSSSLOT" in str(client.command("SUNION", "x", "y")), 10,
+                   "the node knows the rule")
+        equal(earlier.ok("EXEC"), [[b"%d" % i for i in reversed(numbers)]])
         contains(str(client.command("EVAL", TRANSFER, 1, "x", "y")), "CROSSSLOT")
         client.ok("MSET", "{t}a", 1, "b", 2)
         client.ok("RENAME", "{t}a", "{t}b")

@@ -51,6 +51,7 @@ void shard_state_write(struct buf *out, const struct shard_state *state)
     buf_append_uint(out, state->applied_index, 8);
     buf_append_uint(out, state->reshard, 8);
     buf_append_uint(out, state->expiry_held_ms, 8);
+    buf_append_uint(out, state->key_count, 8);
     buf_append_uint(out, state->admits_id, 1);
 }
 
@@ -61,6 +62,7 @@ struct shard_state shard_state_read(struct reader *r)
     state.applied_index = read_u64(r);
     state.reshard = read_u64(r);
     state.expiry_held_ms = read_u64(r);
+    state.key_count = read_u64(r);
     state.admits_id = read_u8(r) != 0;
     return state;
 }

@@ -38,8 +38,16 @@ struct lock_head {
     enum lock_scope scope;
 };
 
-/* As `a` of LOCK and READ_KEYS: values may be left out, because no command looks at them. */
-#define ROWS_WITHOUT_VALUES 1
+/* As `a` of LOCK and READ_KEYS: how much of the values the commands look at. What is left out is
+ * sent as an empty value of its type. */
+enum row_detail {
+    ROWS_WHOLE,
+    ROWS_WITHOUT_VALUES,
+    ROWS_WITH_STRINGS /* One that is stored in chunks comes in one piece. */
+};
+
+/* As key_count of a shard_state. */
+#define KEY_COUNT_UNKNOWN UINT64_MAX
 
 enum shard_answer {
     ANSWER_OK,
@@ -59,6 +67,7 @@ struct shard_state {
     uint64_t applied_index;
     uint64_t reshard;
     uint64_t expiry_held_ms;
+    uint64_t key_count;
     bool admits_id; /* The request id is within the window that the shard remembers. */
 };
 

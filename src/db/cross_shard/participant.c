@@ -3,6 +3,7 @@
 
 #include "base/err.h"
 #include "base/mark.h"
+#include "db/types/convert.h"
 #include "db/types/fields.h"
 
 /* Expired fields that one LOCK removes from a hash. */
@@ -25,9 +26,12 @@ static int answer_aborted(const struct machine *machine, struct buf *reply)
 
 /* ---- LOCK ---- */
 
-/* Removes what has expired of a key, so that it cannot come back at the transaction's time. A key
- * in the layout of 0.1.0 is not ready until it is converted. */
-static int make_ready(struct machine *machine, struct bytes key, bool *out_is_ready)
+/* Removes what has expired of a key, so that it cannot come back at the transaction's time. A
+ * collection of 0.1.0 whose elements are needed is converted, by one step in each round. */
+static int make_ready(struct machine *machine,
+                      struct bytes key,
+                      enum row_detail detail,
+                      bool *out_is_ready)
 {
     struct value value;
     int err = value_read(machine, key, &value);
@@ -35,8 +39,11 @@ static int make_ready(struct machine *machine, struct bytes key, bool *out_is_re
         return err;
     }
     const bool has_due_fields = expiry_is_over(machine, value.field_times.due_ms);
-    *out_is_ready = !has_due_fields && !(value.exists && value_has_elements(value.type));
+    *out_is_ready = detail != ROWS_WHOLE || !value.exists || !value_has_elements(value.type);
     value_release(machine, &value);
+    if (!*out_is_ready) {
+        return convert_step_at(machine, key);
+    }
     if (has_due_fields) {
         const uint16_t tag = machine->overlay.tag;
         uint64_t removed = 0;
@@ -48,15 +55,16 @@ static int make_ready(struct machine *machine, struct bytes key, bool *out_is_re
     return err;
 }
 
-static int make_all_ready(struct machine *machine, struct bytes keys, bool *out_are_ready)
+static int make_all_ready(struct machine *machine, const struct request *lock, bool *out_are_ready)
 {
     int err = Q_OK;
     *out_are_ready = true;
     if (machine->meta.list_count == 0 && machine->meta.expiring_count == 0) {
         return Q_OK;
     }
-    for (struct reader r = reader_of(keys); err == Q_OK && *out_are_ready && reader_left(&r) > 0;) {
-        err = make_ready(machine, read_sized(&r), out_are_ready);
+    for (struct reader r = reader_of(lock->args[1]);
+         err == Q_OK && *out_are_ready && reader_left(&r) > 0;) {
+        err = make_ready(machine, read_sized(&r), row_detail_of(lock), out_are_ready);
     }
     return err;
 }
@@ -73,14 +81,14 @@ static bool has_scope(const struct machine *machine, const struct lock_head *hea
 static int begin_round(struct machine *machine,
                        struct lock_owner *owner,
                        const struct lock_head *head,
-                       struct bytes keys,
+                       const struct request *lock,
                        uint32_t *out_ahead)
 {
     lock_owner_set(machine, owner, LOCK_WAITING, head->scope);
     owner->head = *head;
-    lock_owner_claim(machine, owner, keys);
+    lock_owner_claim(machine, owner, lock->args[1]);
     bool is_granted = !lock_owner_is_blocked(machine, owner, out_ahead);
-    const int err = is_granted ? make_all_ready(machine, keys, &is_granted) : Q_OK;
+    const int err = is_granted ? make_all_ready(machine, lock, &is_granted) : Q_OK;
     Q_MARK_IF(LOCK_QUEUED, !is_granted);
     if (is_granted) {
         lock_owner_set(machine, owner, LOCK_HELD, head->scope);
@@ -111,7 +119,7 @@ int cross_shard_lock(struct machine *machine, const struct request *request, str
     /* An earlier round must not take away what a later one has granted. */
     if (owner == NULL || head.round > owner->head.round) {
         owner = owner != NULL ? owner : lock_owner_add(machine, &head);
-        const int err = begin_round(machine, owner, &head, keys, &ahead);
+        const int err = begin_round(machine, owner, &head, request, &ahead);
         if (err != Q_OK) {
             return err;
         }

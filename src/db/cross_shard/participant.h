@@ -17,7 +17,12 @@ int answer_with(struct buf *reply, enum shard_answer answer, uint64_t number, si
 int answer_moved(const struct machine *machine, struct buf *reply);
 /* Whether all keys of a sound list are here, and none is frozen. */
 bool shard_has_keys(const struct machine *machine, struct bytes keys);
-/* Answers LOCK or READ_KEYS with the rows of the keys in its last argument. */
+static inline enum row_detail row_detail_of(const struct request *request)
+{
+    return (uint64_t)request->a <= ROWS_WITH_STRINGS ? (enum row_detail)request->a : ROWS_WHOLE;
+}
+/* Answers LOCK or READ_KEYS with the rows of the keys in its last argument, or of as many of the
+ * first ones as fit. */
 int answer_rows(struct machine *machine,
                 const struct request *request,
                 hlc_time stamp,

@@ -1,14 +1,17 @@
-/* What a shard shows to a coordinator: the rows of keys, the pages of collections, and whether keys
- * have changed since they were read. */
+/* What a shard shows to a coordinator: the rows of keys, the pages of collections, the list of its
+ * keys, and whether keys have changed since they were read. */
 #include "base/err.h"
 #include "core/cluster/slot.h"
 #include "core/hlc/hlc.h"
 #include "db/collection/page.h"
 #include "db/collection/rows.h"
 #include "db/cross_shard/participant.h"
+#include "db/types/chunks.h"
 
 /* Of the first and last pages of a collection, which come with its key unasked. */
 #define EDGE_BYTES_MAX ((size_t)12 * 1024)
+/* Of one answer to LIST_KEYS. */
+#define LISTING_BYTES_MAX ((size_t)4 * 1024 * 1024)
 
 /* ---- answers ---- */
 
@@ -189,8 +192,35 @@ int cross_shard_read_pages(struct machine *machine,
 
 /* ---- keys ---- */
 
+static int append_row(struct machine *machine,
+                      const struct value *value,
+                      enum row_detail detail,
+                      struct buf *out)
+{
+    const bool is_string = type_of(value->type) == &type_string;
+    struct value_header header = {value->type, value->hlc, value->expires_ms, value->field_times};
+    if (detail != ROWS_WHOLE) {
+        header.type = is_string ? VALUE_STRING : type_of(value->type)->tree_tag;
+    }
+    value_header_append(out, &header);
+    if (detail == ROWS_WHOLE || (detail == ROWS_WITH_STRINGS && value->type == VALUE_STRING)) {
+        buf_append(out, value->contents);
+    } else if (!is_string) {
+        buf_append_uint(out, 0, 1); /* The id of a collection without pages. */
+    } else if (detail == ROWS_WITH_STRINGS) {
+        struct chunks chunks = {0};
+        collection_open_contents(&chunks.collection, machine, value->contents);
+        chunks_read(&chunks, 0, chunks_size(&chunks.collection), out);
+        return chunks_close(&chunks);
+    }
+    return Q_OK;
+}
+
 /* Its row and its first pages, each with a size u32. */
-static int append_key(struct machine *machine, struct bytes key, bool with_value, struct buf *out)
+static int append_key(struct machine *machine,
+                      struct bytes key,
+                      enum row_detail detail,
+                      struct buf *out)
 {
     struct value value;
     int err = value_read_stored(machine, key, &value);
@@ -199,17 +229,14 @@ static int append_key(struct machine *machine, struct bytes key, bool with_value
     }
     size_t start = begin_sized(out);
     if (value.exists) {
-        const struct value_header header = {value.type, value.hlc, value.expires_ms,
-                                            value.field_times};
-        value_header_append(out, &header);
-        buf_append(out,
-                   with_value || value.type != VALUE_STRING ? value.contents : bytes_of("", 0));
+        err = append_row(machine, &value, detail, out);
         /* A leader's read waits here for keys that its clock has passed. */
         (void)expiry_is_over(machine, value.expires_ms);
     }
     end_sized(out, start);
     start = begin_sized(out);
-    if (with_value && value_is_tree(value.type) && collection_id(value.contents) != 0) {
+    if (err == Q_OK && detail == ROWS_WHOLE && value_is_tree(value.type) &&
+        collection_id(value.contents) != 0) {
         err = append_edges(machine, &value, out);
     }
     end_sized(out, start);
@@ -245,20 +272,30 @@ int answer_rows(struct machine *machine,
                 struct buf *reply)
 {
     const struct id_key id = id_key_of(0, request->request_id);
+    const struct layout *layout = &machine->meta.layout;
+    const enum row_detail detail = row_detail_of(request);
     const size_t start = answer_begin(reply, ANSWER_OK);
-    shard_state_write(reply,
-                      &(struct shard_state){.stamp = stamp,
-                                            .time = time_of(machine),
-                                            .applied_index = machine->meta.applied_index,
-                                            .reshard = handover_job(&machine->handover),
-                                            .expiry_held_ms = machine->meta.layout.expiry_held_ms,
-                                            .admits_id = ids_window_has(machine, &id)});
+    shard_state_write(reply, &(struct shard_state){.stamp = stamp,
+                                                   .time = time_of(machine),
+                                                   .applied_index = machine->meta.applied_index,
+                                                   .reshard = handover_job(&machine->handover),
+                                                   .expiry_held_ms = layout->expiry_held_ms,
+                                                   .key_count = layout->counted_to == KEY_PLACE_END
+                                                                    ? layout->key_count
+                                                                    : KEY_COUNT_UNKNOWN,
+                                                   .admits_id = ids_window_has(machine, &id)});
+    const size_t first_row = buf_size(reply);
     int err = Q_OK;
     for (struct reader r = reader_of(request->args[request->arg_count - 1]);
-         err == Q_OK && reader_left(&r) > 0 && !is_too_big(reply, start);) {
+         err == Q_OK && reader_left(&r) > 0;) {
         const struct bytes key = read_sized(&r);
-        err = append_key(machine, key, request->a != ROWS_WITHOUT_VALUES, reply);
+        const size_t row = buf_size(reply);
+        err = append_key(machine, key, detail, reply);
         err = err == Q_OK ? append_id(machine, key, request->request_id, reply) : err;
+        if (is_too_big(reply, start)) {
+            buf_chop_to(reply, row > first_row ? row : buf_size(reply));
+            break;
+        }
     }
     answer_end(reply, start);
     return err;
@@ -279,6 +316,40 @@ int cross_shard_read_keys(struct machine *machine, const struct request *request
         }
     }
     return answer_rows(machine, request, 0, reply);
+}
+
+/* a = the first place, b = how many keys. Only for one who has locked the whole shard. */
+int cross_shard_list_keys(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    if ((uint64_t)request->a >= KEY_PLACE_END) {
+        return answer_with(reply, ANSWER_MALFORMED, 0, 0);
+    }
+    struct buf keys = {0};
+    uint64_t place = (uint64_t)request->a;
+    int64_t count = 0;
+    int err = Q_OK;
+    do {
+        struct key_walk walk;
+        key_walk_begin(&walk, machine, place);
+        for (; key_walk_next(&walk); count++) {
+            struct reader row = reader_of(machine->engine->ops->iterator_value(walk.iterator));
+            struct value_header header;
+            value_header_read(&row, &header);
+            buf_append_sized(&keys, walk.key);
+            const size_t start = begin_sized(&keys);
+            value_header_append(&keys, &header);
+            end_sized(&keys, start);
+        }
+        place = walk.place;
+        err = key_walk_end(&walk);
+    } while (err == Q_OK && place < KEY_PLACE_END && count < request->b &&
+             buf_size(&keys) < LISTING_BYTES_MAX);
+    const size_t start = answer_begin(reply, ANSWER_OK);
+    buf_append_uint(reply, place, 8);
+    buf_append(reply, buf_bytes(&keys));
+    answer_end(reply, start);
+    buf_deinit(&keys);
+    return err;
 }
 
 /* Arguments: the attempt and the reshard that the shard knew of, and a list of keys, each behind

@@ -57,8 +57,24 @@ static void free_blocks(struct workspace_block **blocks)
     }
 }
 
+size_t workspace_bytes(const struct workspace *workspace)
+{
+    size_t bytes = 0;
+    for (size_t i = 0; i < workspace->shard_count; i++) {
+        bytes += workspace->shards[i]->bytes;
+    }
+    return bytes;
+}
+
+bool workspace_is_too_big(const struct workspace *workspace)
+{
+    return workspace_bytes(workspace) > WORKSPACE_BYTES_MAX ||
+           workspace->key_count > REQUEST_ARGS_MAX;
+}
+
 void workspace_deinit(struct workspace *workspace)
 {
+    workspace_forget_listing(workspace);
     for (size_t i = 0; i < workspace->shard_count; i++) {
         struct workspace_shard *shard = workspace->shards[i];
         hash_table_deinit(&shard->pages);
@@ -259,11 +275,12 @@ bool workspace_load(struct workspace *workspace, struct workspace_shard *shard, 
     shard->state.reshard = is_later_read ? first.reshard : state.reshard;
     shard->is_loaded = true;
     shard->bytes += answer.size;
-    for (; shard->first_missing != NULL; shard->first_missing = shard->first_missing->next) {
+    while (shard->first_missing != NULL && reader_left(&r) > 0) {
         if (!load_key(shard->first_missing, &r)) {
             return false;
         }
         workspace->has_id_rows |= shard->first_missing->id_row.size > 0;
+        shard->first_missing = shard->first_missing->next;
     }
     return reader_is_done(&r);
 }
@@ -279,6 +296,9 @@ void workspace_unload(struct workspace *workspace, struct workspace_shard *shard
     }
     hash_table_deinit(&shard->pages);
     free_blocks(&shard->blocks);
+    if (workspace->listing != NULL) {
+        workspace_forget_listing(workspace);
+    }
     shard->first_missing = shard->keys;
     shard->is_loaded = false;
     shard->bytes = 0;
@@ -316,12 +336,13 @@ struct workspace_shard *workspace_ask_pages(struct workspace *workspace,
     return key->shard;
 }
 
-bool workspace_load_pages(struct workspace *workspace, struct bytes answer)
+bool workspace_load_pages(struct workspace *workspace,
+                          struct workspace_shard *shard,
+                          struct bytes answer)
 {
     struct workspace_key *key = workspace->missed_page->key;
-    key->shard->bytes += answer.size;
-    return add_pages(key, keep(&key->shard->blocks, answer)) &&
-           workspace->missed_page->bytes.size > 0;
+    shard->bytes += answer.size;
+    return add_pages(key, keep(&shard->blocks, answer)) && workspace->missed_page->bytes.size > 0;
 }
 
 /* ---- the engine ---- */
@@ -401,9 +422,10 @@ static void release(struct engine_value *value)
     *value = (struct engine_value){0};
 }
 
-static const struct engine_ops OPS = {.get = get, .value_release = release};
-
-struct workspace_engine workspace_engine_of(struct workspace *workspace)
+void workspace_engine_init(struct workspace_engine *engine, struct workspace *workspace)
 {
-    return (struct workspace_engine){.engine = {&OPS}, .workspace = workspace};
+    *engine = (struct workspace_engine){.engine = {&engine->ops},
+                                        .ops = {.get = get, .value_release = release},
+                                        .workspace = workspace};
+    workspace_add_iterators(&engine->ops);
 }

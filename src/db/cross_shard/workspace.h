@@ -28,6 +28,7 @@ struct workspace_shard {
     struct hash_table pages;
     struct workspace_block *blocks; /* Owned: what its rows and pages point into. */
     size_t bytes;
+    struct buf listed; /* The ranges of places whose keys are known: struct place_range. */
     struct buf changes;
     struct buf ids;
     struct buf events;
@@ -35,11 +36,12 @@ struct workspace_shard {
 
 enum run_result {
     RUN_COMPLETE,
-    RUN_NEEDS_KEYS,   /* Some shards have missing keys. */
-    RUN_NEEDS_PAGES,  /* See workspace_ask_pages. */
-    RUN_NEEDS_SHARDS, /* It changes all keys, so all shards must be locked. */
-    RUN_NEEDS_WATCH,  /* See workspace_ask_watches. */
-    RUN_IS_STALE,     /* The rows do not fit together: it has to begin again. */
+    RUN_NEEDS_KEYS,    /* Some shards have missing keys. */
+    RUN_NEEDS_PAGES,   /* See workspace_ask_pages. */
+    RUN_NEEDS_SHARDS,  /* It reads or changes all keys, so all shards must be locked. */
+    RUN_NEEDS_LISTING, /* See workspace_ask_listing. */
+    RUN_NEEDS_WATCH,   /* See workspace_ask_watches. */
+    RUN_IS_STALE,      /* The rows do not fit together: it has to begin again. */
     RUN_TOO_BIG
 };
 
@@ -59,7 +61,7 @@ struct workspace {
     struct buf reply;
     hlc_time version;  /* That a write gives its first key, or that a read has met last. */
     bool is_read_only; /* It cannot write, and needs no locks. */
-    bool needs_values;
+    enum row_detail detail;
     bool adds_data;
     bool has_script;
 
@@ -70,7 +72,10 @@ struct workspace {
     struct hash_table by_name;
     struct workspace_block *blocks; /* Owned: the keys. */
     struct workspace_page *missed_page;
-    size_t missed_count; /* Reads of missing keys in this run. */
+    struct engine *listing; /* Owned: the headers of listed keys; NULL = there are none. */
+    uint64_t missed_place;  /* Where this run has left them; KEY_PLACE_END = it has not. */
+    uint32_t listing_count; /* Runs that did. */
+    size_t missed_count;    /* Reads of missing keys in this run. */
     bool has_checked_watches;
     bool has_id_rows;
 };
@@ -92,12 +97,17 @@ static inline bool workspace_needs_rows(const struct workspace_shard *shard)
 {
     return !shard->is_loaded || shard->first_missing != NULL;
 }
-/* Takes the ANSWER_OK to that list. False: it is malformed, or has a key that is not converted. */
+/* Takes the ANSWER_OK to that list; keys beyond its end stay missing. False: it is malformed, or
+ * has a key that is not converted. */
 bool workspace_load(struct workspace *workspace,
                     struct workspace_shard *shard,
                     struct bytes answer);
 /* Forgets its rows, and keeps its keys. */
 void workspace_unload(struct workspace *workspace, struct workspace_shard *shard);
+
+/* Of its rows, pages and listings. */
+size_t workspace_bytes(const struct workspace *workspace);
+bool workspace_is_too_big(const struct workspace *workspace);
 
 /* Memory that runs share. Zeroed at first. */
 struct workspace_scratch {
@@ -117,7 +127,17 @@ struct workspace_shard *workspace_ask_pages(struct workspace *workspace,
                                             struct request *out_request,
                                             struct bytes args[2],
                                             struct buf *room);
-bool workspace_load_pages(struct workspace *workspace, struct bytes answer);
+bool workspace_load_pages(struct workspace *workspace,
+                          struct workspace_shard *shard,
+                          struct bytes answer);
+
+/* The LIST_KEYS for the place that the last run missed. False: the shard has listed it already. */
+bool workspace_ask_listing(const struct workspace *workspace,
+                           const struct workspace_shard *shard,
+                           struct request *out_request);
+bool workspace_load_listing(struct workspace *workspace,
+                            struct workspace_shard *shard,
+                            struct bytes answer);
 
 /* Appends the list for a VALIDATE of all keys of the shard. Returns the earliest time at which one
  * of them, or a field, expires; 0 = never. */

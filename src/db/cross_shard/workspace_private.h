@@ -5,6 +5,8 @@
 #include "db/cross_shard/workspace.h"
 #include "db/machine/machine_private.h"
 
+/* Any group but that of the cluster map. */
+#define WORKSPACE_GROUP 1
 /* The ids of collections are local to their shards. In a workspace, a loaded collection has the
  * number of its key, from 1, and a new one a number above this. */
 #define WORKSPACE_NEW_IDS ((uint64_t)1 << 32)
@@ -38,6 +40,7 @@ struct workspace_page {
 
 struct workspace_engine {
     struct engine engine;
+    struct engine_ops ops;
     struct workspace *workspace;
     size_t id_search_from;
 };
@@ -54,9 +57,13 @@ struct row_name workspace_row_name(struct bytes storage_key);
 
 /* Adds it, as missing, if it is new. */
 struct workspace_key *workspace_key_of(struct workspace *workspace, struct bytes name);
-/* It only has point reads. One of a missing page fails with Q_EAGAIN. A missing key is absent, so
- * that one run can find many. */
-struct workspace_engine workspace_engine_of(struct workspace *workspace);
+/* The read of a missing page fails with Q_EAGAIN. A missing key is absent, so that one run can find
+ * many. */
+void workspace_engine_init(struct workspace_engine *engine, struct workspace *workspace);
+/* Sets the iterator functions. An iterator finds only keys, each with its header alone, and fails
+ * with Q_EAGAIN at a place that some shard has not listed. */
+void workspace_add_iterators(struct engine_ops *ops);
+void workspace_forget_listing(struct workspace *workspace);
 /* The next key in a hash slot from index *from on, round the end; NULL = there is none. */
 struct workspace_key *workspace_key_in_slot(const struct workspace *workspace,
                                             uint16_t slot,

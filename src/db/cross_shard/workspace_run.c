@@ -8,8 +8,6 @@
 #include "db/machine/notify.h"
 #include "db/transaction.h"
 
-/* Any group but that of the cluster map. */
-#define WORKSPACE_GROUP 1
 /* For counts of which the workspace knows nothing: they never reach 0. */
 #define MANY ((uint64_t)1 << 40)
 /* In a version that stands for the stamp of the key's shard. No stamp has this bit. */
@@ -71,7 +69,12 @@ static void note_command(struct workspace *workspace, const struct request *comm
     const enum op op = command->op;
     workspace->is_read_only &= !op_writes(op);
     workspace->adds_data |= op_adds_data(op);
-    workspace->needs_values |= op != OP_MSET && op != OP_DEL && op != OP_EXISTS;
+    if (op == OP_MGET && workspace->detail == ROWS_WITHOUT_VALUES) {
+        workspace->detail = ROWS_WITH_STRINGS;
+    } else if (op != OP_MGET && op != OP_MSET && op != OP_DEL && op != OP_EXISTS &&
+               op != OP_VERSIONS && op != OP_OUTCOME) {
+        workspace->detail = ROWS_WHOLE;
+    }
 }
 
 static bool watches_absent_keys(const struct request *request)
@@ -91,6 +94,7 @@ void workspace_init(struct workspace *workspace)
     (void)request_all_keys(&request, workspace->args + request.arg_count,
                            REQUEST_ARGS_MAX - request.arg_count, add_key, workspace);
     workspace->has_script = request_has_script(&request);
+    workspace->detail = ROWS_WITHOUT_VALUES;
     workspace->is_read_only = request.request_id.size == 0 && !watches_absent_keys(&request);
     if (request.op != OP_EXEC) {
         note_command(workspace, &request);
@@ -196,6 +200,25 @@ static void settle_versions(struct workspace *workspace,
     }
 }
 
+/* WATCH dates the absence of a key by the log of its own shard. */
+static void settle_absences(struct workspace *workspace, const struct request *watch)
+{
+    struct buf *reply = &workspace->reply;
+    struct buf settled = {0};
+    struct reader r = reader_of(buf_bytes(reply));
+    struct reply_item item = {0};
+    (void)reply_read(&r, &item); /* The array. */
+    reply_array(&settled, watch->arg_count);
+    for (size_t i = 0; i < watch->arg_count && reply_read(&r, &item); i++) {
+        const struct workspace_shard *shard = workspace_key_of(workspace, watch->args[i])->shard;
+        const uint64_t absent = version_absent_since(shard->group, shard->state.applied_index);
+        reply_integer(&settled, version_is_absent_since((uint64_t)item.integer) ? (int64_t)absent
+                                                                                : item.integer);
+    }
+    buf_deinit(reply);
+    *reply = settled;
+}
+
 /* The shards have said whether keys that were watched as absent have existed since. */
 static void resolve_watches(const struct workspace *workspace, const struct request *exec)
 {
@@ -224,6 +247,8 @@ static int operate(struct workspace *workspace,
     const int err = machine_operate(machine, request, &workspace->reply);
     if (err == Q_OK && request->op == OP_EXEC) {
         settle_versions(workspace, request, machine->entry_hlc);
+    } else if (err == Q_OK && request->op == OP_VERSIONS) {
+        settle_absences(workspace, request);
     }
     return err;
 }
@@ -238,6 +263,9 @@ static int execute(struct workspace *workspace,
     if (request->request_id.size == 0) {
         return operate(workspace, evaluation, request);
     }
+    if (request->op == OP_OUTCOME) {
+        return ids_tell_outcome(machine, request, reply);
+    }
     if (ids_are_many(request)) {
         return ids_apply_many(machine, request, reply);
     }
@@ -248,6 +276,16 @@ static int execute(struct workspace *workspace,
     }
     err = operate(workspace, evaluation, request);
     return err == Q_OK ? ids_remember_reply(machine, request, buf_bytes(reply)) : err;
+}
+
+static void count_keys(const struct workspace *workspace, struct layout *layout)
+{
+    layout->key_count = 0;
+    for (size_t i = 0; i < workspace->shard_count; i++) {
+        const uint64_t count = workspace->shards[i]->state.key_count;
+        layout->key_count += count != KEY_COUNT_UNKNOWN ? count : 0;
+        layout->counted_to = count != KEY_COUNT_UNKNOWN ? layout->counted_to : 0;
+    }
 }
 
 static void machine_begin(struct machine *machine,
@@ -272,28 +310,27 @@ static void machine_begin(struct machine *machine,
             machine->meta.id_evicted_ms = UINT64_MAX;
         }
     }
-}
-
-static bool is_too_big(const struct workspace *workspace)
-{
-    size_t bytes = 0;
-    for (size_t i = 0; i < workspace->shard_count; i++) {
-        bytes += workspace->shards[i]->bytes;
+    if (workspace->has_all_shards) {
+        count_keys(workspace, &machine->meta.layout);
     }
-    return bytes > WORKSPACE_BYTES_MAX || workspace->key_count > REQUEST_ARGS_MAX;
 }
 
 static enum run_result finish(struct workspace *workspace,
-                              struct machine *machine,
-                              uint64_t held_ms,
-                              int err)
+                              const struct evaluation *evaluation,
+                              uint64_t held_ms)
 {
+    struct machine *machine = evaluation->machine;
+    int err = machine->failure;
+    if (workspace->missed_place < KEY_PLACE_END) {
+        workspace->listing_count++;
+        return RUN_NEEDS_LISTING;
+    }
     if (workspace->missed_count > 0) {
         return RUN_NEEDS_KEYS;
     }
     const bool changes_all =
         machine->overlay.hidden[0] > 0 || machine->meta.layout.expiry_held_ms != held_ms;
-    if (changes_all && !workspace->has_all_shards) {
+    if ((changes_all || evaluation->is_turned_away) && !workspace->has_all_shards) {
         return RUN_NEEDS_SHARDS;
     }
     if (err == Q_OK && workspace->missed_page == NULL && !workspace->is_read_only) {
@@ -313,13 +350,14 @@ enum run_result workspace_run(struct workspace *workspace,
                               struct workspace_scratch *scratch)
 {
     struct request request = decode(workspace);
-    if (is_too_big(workspace)) {
+    if (workspace_is_too_big(workspace)) {
         return RUN_TOO_BIG;
     }
     if (!workspace->has_checked_watches && watches_absent_keys(&request)) {
         return RUN_NEEDS_WATCH;
     }
-    struct workspace_engine engine = workspace_engine_of(workspace);
+    struct workspace_engine engine;
+    workspace_engine_init(&engine, workspace);
     struct machine machine;
     machine_begin(&machine, workspace, &engine.engine);
     if (!choose_time(workspace, &machine.meta)) {
@@ -332,14 +370,16 @@ enum run_result workspace_run(struct workspace *workspace,
     machine.notifications = scratch->notifications;
     machine_borrow(&machine, &scratch->memory);
     evaluation->machine = &machine;
+    evaluation->has_all_shards = workspace->has_all_shards;
     request.flags &= ~(uint32_t)REQUEST_PACK_ID;
     buf_clear(&workspace->reply);
     workspace->missed_count = 0;
     workspace->missed_page = NULL;
+    workspace->missed_place = KEY_PLACE_END;
     machine_fail(&machine, execute(workspace, evaluation, &request));
     workspace->version =
         op_writes(request.op) ? workspace->shards[0]->state.stamp : machine.met_hlc;
-    const enum run_result result = finish(workspace, &machine, held_ms, machine.failure);
+    const enum run_result result = finish(workspace, evaluation, held_ms);
     (void)notifications_take(&machine); /* Leaves them empty for the next run. */
     page_cache_clear(&machine);
     overlay_clear(&machine.overlay);

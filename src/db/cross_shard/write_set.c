@@ -48,8 +48,8 @@ static int apply_change(struct machine *machine, const struct key_change *change
         header.hlc = stamp;
     }
     machine->overlay.tag = change->op;
-    if (value_is_tree(old.type) && !change->keeps_old_pages) {
-        err = collection_discard(machine, old.contents);
+    if (old.exists && !change->keeps_old_pages) {
+        err = key_free_elements(machine, change->key, &old);
     }
     expiry_move(machine, change->key, old.expires_ms, header.expires_ms);
     field_expiry_move(machine, change->key, old.field_times.due_ms, header.field_times.due_ms);

@@ -316,8 +316,10 @@ static bool begins_layout(const struct machine *machine, const struct request *r
 static bool walks_keys(const struct machine *machine, const struct request *request)
 {
     return machine->overlay.hidden[0] > 0 ||
-           (request != NULL && (request->op == OP_HAND_OVER || request->op == OP_MAINTAIN ||
-                                begins_layout(machine, request)));
+           (request != NULL &&
+            (request->op == OP_HAND_OVER || request->op == OP_MAINTAIN ||
+             begins_layout(machine, request) ||
+             (machine->meta.list_count > 0 && op_has(request->op, COMMAND_LOCKS))));
 }
 
 /* Reading old ids, and removing keys whose time has come or that have gone to another shard, walks

@@ -79,6 +79,8 @@ int key_delete_one(struct machine *machine, struct bytes key, int64_t *out_remov
  * error.
  */
 int key_remove(struct machine *machine, struct bytes key, const struct value *value);
+/* The part of that which removes what the key stores outside its row. */
+int key_free_elements(struct machine *machine, struct bytes key, const struct value *value);
 void reply_wrong_type(struct buf *reply);
 
 /* Reads the map of group 0. Q_OK, also when there is none yet; Q_ECORRUPT or the engine's error. */

@@ -37,12 +37,16 @@ static bool is_about_subscriptions(enum command_id id)
            id == CMD_PUBSUB_SHARDCHANNELS || id == CMD_PUBSUB_SHARDNUMSUB;
 }
 
+static bool walks_keys(enum command_id id)
+{
+    return id == CMD_KEYS || id == CMD_RANDOMKEY || id == CMD_DBSIZE || id == CMD_SCAN;
+}
+
 static bool is_served_here(const struct command *command)
 {
     const enum command_id id = command->id;
     return id == CMD_PING || id == CMD_ECHO || id == CMD_TIME || id == CMD_INFO ||
-           id == CMD_SELECT || id == CMD_KEYS || id == CMD_RANDOMKEY || id == CMD_DBSIZE ||
-           id == CMD_SCAN || is_about_subscriptions(id);
+           id == CMD_SELECT || walks_keys(id) || is_about_subscriptions(id);
 }
 
 static bool is_callable(struct calls *calls, const struct command *command, size_t arg_count)
@@ -115,8 +119,7 @@ static bool is_permitted(struct calls *calls,
         return false;
     }
     const struct evaluation_host *host = calls->evaluation->host;
-    const bool walks_shards = host->has_several_shards && !op_writes(command->op);
-    if (command_is_about_all_keys(command) && (host->are_together != NULL || walks_shards)) {
+    if (command_is_about_all_keys(command) && host->are_together != NULL) {
         reply_error(&calls->reply, "ERR", "'%s' in a script needs a keyspace of one shard",
                     command->name);
         return false;
@@ -371,6 +374,12 @@ static bool is_admitted(struct calls *calls, const struct request *command)
 static bool execute(struct calls *calls, struct parse *parse)
 {
     const enum command_id id = parse->command->id;
+    struct evaluation *evaluation = calls->evaluation;
+    if (evaluation->host->has_several_shards && !evaluation->has_all_shards && walks_keys(id)) {
+        evaluation->is_turned_away = true;
+        reply_elsewhere(&calls->reply, (struct reply_elsewhere){.cause = ELSEWHERE_SPANS});
+        return false;
+    }
     if (is_served_here(parse->command) && id != CMD_SCAN) {
         serve_here(calls, id, parse->args, parse->arg_count);
         return calls->err == Q_OK;

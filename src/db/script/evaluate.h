@@ -55,11 +55,12 @@ struct evaluation_host {
     const struct cluster_keyspace *keyspace; /* NULL = it was dropped. */
 };
 
-/* One request. The caller fills the first three fields, and zeroes the rest. */
+/* One request. The caller fills the first four fields, and zeroes the rest. */
 struct evaluation {
     struct sandbox *sandbox; /* May be NULL if the request has no script. */
     struct machine *machine; /* With an empty overlay; the request was decoded into its `args`. */
     const struct evaluation_host *host;
+    bool has_all_shards; /* The machine shows the keys of all of several shards. */
 
     /* Results. */
     struct script_usage usage;

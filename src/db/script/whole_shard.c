@@ -1,5 +1,5 @@
 /* Commands about all keys, inside a script. The front serves them with many requests; here the
- * shard is the whole keyspace, and is walked at once. */
+ * machine has the whole keyspace, which is walked at once. */
 #include "base/err.h"
 #include "db/key_cursor.h"
 #include "db/machine/layered.h"

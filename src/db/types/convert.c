@@ -231,6 +231,21 @@ int convert_step(struct machine *machine)
     return err != Q_OK ? err : walked;
 }
 
+int convert_step_at(struct machine *machine, struct bytes key)
+{
+    if (!machine_keys_are_in_place(machine)) {
+        return Q_OK;
+    }
+    if (!machine->meta.layout.is_converting) {
+        machine->meta.layout.convert_place = key_place(key);
+    }
+    const uint16_t tag = machine->overlay.tag;
+    machine->overlay.tag = OP_MAINTAIN; /* Change feeds leave it out. */
+    const int err = convert_step(machine);
+    machine->overlay.tag = tag;
+    return err;
+}
+
 /* ---- commands on the key meanwhile ---- */
 
 static bool may_be_converted(const struct machine *machine, struct bytes key)

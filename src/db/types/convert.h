@@ -11,6 +11,8 @@
 
 /* The engine must hold the rows of all earlier entries. Q_OK, Q_ECORRUPT or the engine's error. */
 int convert_step(struct machine *machine);
+/* The same, but this key comes next once the current one is done. Does nothing while keys move. */
+int convert_step_at(struct machine *machine, struct bytes key);
 
 /* For elements.c. Both do nothing unless the key is being converted; errors go to machine_fail. */
 

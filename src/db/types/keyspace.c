@@ -12,16 +12,19 @@
 
 #define SCAN_COUNT_DEFAULT 10
 
+int key_free_elements(struct machine *machine, struct bytes key, const struct value *value)
+{
+    if (value_has_elements(value->type)) {
+        machine->meta.list_count--;
+        return elements_delete(machine, key, value_extent(value->type, value->contents).count);
+    }
+    return value_is_tree(value->type) ? collection_discard(machine, value->contents) : Q_OK;
+}
+
 int key_remove(struct machine *machine, struct bytes key, const struct value *value)
 {
     Q_CHECK(value->exists);
-    int err = Q_OK;
-    if (value_has_elements(value->type)) {
-        machine->meta.list_count--;
-        err = elements_delete(machine, key, value_extent(value->type, value->contents).count);
-    } else if (value_is_tree(value->type)) {
-        err = collection_discard(machine, value->contents);
-    }
+    const int err = key_free_elements(machine, key, value);
     key_row_delete(machine, key);
     expiry_move(machine, key, value->expires_ms, 0);
     field_expiry_move(machine, key, value->field_times.due_ms, 0);

@@ -135,6 +135,12 @@ void request_regroup(struct node *node, struct node_request *request)
         cross_shard_take(node->requests->cross_shard, request);
         return;
     }
+    if (spans && cross_shard_is_only_way(node, asked)) {
+        request_refuse(node, request, "ERR",
+                       "with several shards this needs cluster version 3: run `quorate upgrade "
+                       "finalize` first; nothing was done");
+        return;
+    }
     const bool stays = asked->op == OP_SCAN || request_has_script(asked);
     if (stays && !finder.has_group) {
         finder.group = request->group;
@@ -168,7 +174,7 @@ void request_elsewhere(struct node *node,
         view_learn(&node->view, request->group, elsewhere->job, elsewhere->passed);
     }
     request_unlink_state(node, request);
-    if (cross_shard_takes_over(node, request, elsewhere)) {
+    if (cross_shard_takes_over(request, elsewhere)) {
         request->group = GROUP_SEVERAL;
     }
     request->index = 0;

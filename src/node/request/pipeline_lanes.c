@@ -497,6 +497,28 @@ static void note_write(struct pipeline *pipeline, const struct node_request *req
     token_need(pipeline->raft_writes, request->group, version);
 }
 
+static inline void note_reply(struct node *node,
+                              const struct node_request *request,
+                              struct bytes reply)
+{
+    struct pipeline *pipeline = request->pipeline;
+    const struct node_request *next = request->order.next;
+    const struct bytes error = reply_error_text(reply);
+    if (pipeline_is_retried(error)) {
+        pipeline_note_error(pipeline, error);
+        if (reply_is_error(reply, "OUTCOMEUNKNOWN")) {
+            note_doubt(node, request);
+        }
+        return;
+    }
+    if (request->state == REQUEST_SCATTERED || (next != NULL && next->state == REQUEST_HELD)) {
+        pipeline->progress_ms = node->now_ms;
+    }
+    if (pipeline->keeps_writes && request_is_write(request) && request->version.hlc != 0) {
+        note_write(pipeline, request);
+    }
+}
+
 bool lanes_accept_reply(struct node *node, struct node_request *request, struct bytes reply)
 {
     struct pipeline *pipeline = request->pipeline;
@@ -504,17 +526,10 @@ bool lanes_accept_reply(struct node *node, struct node_request *request, struct 
     if (pipeline == NULL || request == pipeline->barrier) {
         return true;
     }
-    const struct bytes error = reply_error_text(reply);
-    if (pipeline_is_retried(error)) {
-        pipeline_note_error(pipeline, error);
-        if (reply_is_error(reply, "OUTCOMEUNKNOWN")) {
-            note_doubt(node, request);
-        }
-        return true;
-    }
     const bool is_early =
         place->previous != NULL || place->is_stale || (place->is_queued && pipeline->is_halted);
-    if (is_early && !request_is_write(request) && !request->refused && place->carrier == 0) {
+    if (is_early && !request_is_write(request) && !request->refused && place->carrier == 0 &&
+        !pipeline_is_retried(reply_error_text(reply))) {
         request_unlink_state(node, request);
         if (!lanes_take_back(node, request)) {
             request_move(request, REQUEST_HELD);
@@ -522,13 +537,17 @@ bool lanes_accept_reply(struct node *node, struct node_request *request, struct 
         }
         return false;
     }
-    if (place->next != NULL && place->next->state == REQUEST_HELD) {
-        pipeline->progress_ms = node->now_ms;
-    }
-    if (pipeline->keeps_writes && request_is_write(request) && request->version.hlc != 0) {
-        note_write(pipeline, request);
-    }
+    note_reply(node, request, reply);
     return true;
+}
+
+void lanes_end_transaction(struct node *node, struct node_request *request, struct bytes reply)
+{
+    if (request->pipeline != NULL) {
+        note_reply(node, request, reply);
+    }
+    request_move(request, REQUEST_DONE);
+    lanes_leave(node, request);
 }
 
 bool lanes_extend_deadline(struct node *node, struct node_request *request)

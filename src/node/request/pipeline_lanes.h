@@ -36,6 +36,8 @@ bool lanes_may_send(const struct node_request *request, node_id to, raft_term te
 /* It is about to end with this reply. False: the reply is out of order and must be dropped; the
  * request was taken back. */
 bool lanes_accept_reply(struct node *node, struct node_request *request, struct bytes reply);
+/* The same and lanes_leave, for a request that ran as a transaction. Its reply always stands. */
+void lanes_end_transaction(struct node *node, struct node_request *request, struct bytes reply);
 /* Moves the deadline of a held request if its pipeline makes progress. True: it has more time. */
 bool lanes_extend_deadline(struct node *node, struct node_request *request);
 

@@ -275,6 +275,7 @@ struct cross_shard_stats node_cross_shard_stats(const struct node *node)
 
 /* Bytes of a write set for each key, beyond its name and value. */
 #define KEY_CHANGE_OVERHEAD 48
+#define ATOMIC_KEYS_MAX     100000
 
 struct spread {
     const struct node *node;
@@ -291,16 +292,21 @@ static bool is_in_same_shard(void *context, struct bytes key)
     return is_same;
 }
 
-/* An MSET or DEL whose rows may not fit into one transaction. Release 0.2.0 split these. */
-static bool is_oversized(const struct request *request)
+/* Release 0.2.0 split MSET, DEL, MGET and EXISTS by shard, at any size. That stays so where one
+ * transaction would outlast the request timeout, or its rows and those of its request id might not
+ * fit. The rule looks at the request alone, so that a client can know it. */
+static bool stays_split(const struct request *request)
 {
+    if (!request_splits(request)) {
+        return false;
+    }
     const size_t step = (size_t)op_infos[request->op].keys.step;
     size_t size = 0;
-    for (size_t i = 0; i < request->arg_count; i++) {
+    for (size_t i = 0; op_writes(request->op) && i < request->arg_count; i++) {
         size +=
             i % step == 0 ? 2 * request->args[i].size + KEY_CHANGE_OVERHEAD : request->args[i].size;
     }
-    return size > CROSS_SHARD_MESSAGE_MAX;
+    return size > REQUEST_SIZE_MAX || request->arg_count / step > ATOMIC_KEYS_MAX;
 }
 
 /* What is about keys and may be part of a transaction. A weak read of several keys promises no
@@ -313,42 +319,48 @@ static bool can_run_across(const struct node *node, const struct request *reques
     const bool is_about_keys = (flags & COMMAND_MAY_HAVE_SCRIPT) != 0 ||
                                request->op == flush_op() ||
                                ((flags & COMMAND_IN_MULTI) == 0 && transaction_takes(request->op));
-    const bool is_split_write = request_splits(request) && op_writes(request->op) &&
-                                request->arg_count > 1 && is_oversized(request);
-    return is_about_keys && !is_weak_read && !is_split_write &&
+    return is_about_keys && !is_weak_read && !stays_split(request) &&
            keyspace_crosses_shards(node, node_keyspace(node, request->keyspace));
+}
+
+bool cross_shard_is_only_way(const struct node *node, const struct request *request)
+{
+    const bool may_reach = request->op == OP_EXEC || request->a == SORT_READS_ANY_KEY;
+    return may_reach && !op_has(request->op, COMMAND_IN_MULTI) &&
+           request_may_reach_all_keys(request, node->args) &&
+           keyspace_has_several_shards(node_keyspace(node, request->keyspace));
 }
 
 bool cross_shard_is_needed(const struct node *node, const struct request *request)
 {
-    const struct op_info *info = &op_infos[request->op];
-    const bool has_one_key =
-        key_spec_has_keys(&info->keys) && !key_spec_has_many(&info->keys) &&
-        (request->a != SORT_READS_ANY_KEY || !request_reaches_all_keys(request));
-    if (has_one_key || !can_run_across(node, request) ||
+    const struct key_spec *keys = &op_infos[request->op].keys;
+    const bool has_one_key = key_spec_has_keys(keys) && !key_spec_has_many(keys);
+    if ((has_one_key && request->a != SORT_READS_ANY_KEY) ||
         !keyspace_has_several_shards(node_keyspace(node, request->keyspace))) {
         return false;
     }
     struct spread spread = {node, request->keyspace, 0};
-    return request_may_reach_all_keys(request, node->args) ||
-           !request_all_keys(request, node->args, REQUEST_ARGS_MAX, is_in_same_shard, &spread);
+    return cross_shard_is_only_way(node, request) ||
+           (can_run_across(node, request) &&
+            (request->op == flush_op() ||
+             !request_all_keys(request, node->args, REQUEST_ARGS_MAX, is_in_same_shard, &spread)));
 }
 
 bool cross_shard_can_take(const struct node *node, const struct node_request *request)
 {
-    return !request->is_part && node_has_version(node, CLUSTER_VERSION_3) &&
-           (request->group == GROUP_SEVERAL || can_run_across(node, &request->request)) &&
+    return node_has_version(node, CLUSTER_VERSION_3) &&
+           (request->group == GROUP_SEVERAL ||
+            (!request->is_part && can_run_across(node, &request->request))) &&
            node_keyspace(node, request->request.keyspace) != NULL;
 }
 
-bool cross_shard_takes_over(const struct node *node,
-                            const struct node_request *request,
+/* Whatever a lock can turn away may queue for it, also WATCH and a part of a split request. */
+bool cross_shard_takes_over(const struct node_request *request,
                             const struct reply_elsewhere *elsewhere)
 {
-    const bool has_waited =
-        elsewhere->cause == ELSEWHERE_LOCKED && request->turned_away >= LOCKED_TRIES_MAX;
     return elsewhere->cause == ELSEWHERE_SPANS ||
-           (has_waited && cross_shard_can_take(node, request));
+           (elsewhere->cause == ELSEWHERE_LOCKED && request->turned_away >= LOCKED_TRIES_MAX &&
+            !stays_split(&request->request));
 }
 
 /* ---- requests ---- */
@@ -369,12 +381,7 @@ static void transaction_done(void *owner, const struct transaction_end *end)
     request->group = end->home;
     request->version = (struct dot){end->version, ORIGIN_RAFT};
     request->refused = end->outcome == TRANSACTION_REFUSED && !request->maybe_executed;
-    if (request->pipeline != NULL) {
-        request->pipeline->progress_ms = node->now_ms;
-        pipeline_note_error(request->pipeline, reply_error_text(reply));
-    }
-    request_move(request, REQUEST_DONE);
-    lanes_leave(node, request);
+    lanes_end_transaction(node, request, reply);
     request->done(request, reply);
     buf_deinit(&doubt);
 }

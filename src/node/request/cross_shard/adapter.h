@@ -23,9 +23,11 @@ void cross_shard_watch(struct cross_shard *cross_shard);
 
 /* Whether a request that is being submitted must run as a transaction. */
 bool cross_shard_is_needed(const struct node *node, const struct request *request);
+/* Whether one shard alone would give it a wrong answer, and it cannot be split: it has a SORT with
+ * patterns, or a command on all keys inside MULTI. */
+bool cross_shard_is_only_way(const struct node *node, const struct request *request);
 /* Whether a request that was turned away for this reason is to run as one. */
-bool cross_shard_takes_over(const struct node *node,
-                            const struct node_request *request,
+bool cross_shard_takes_over(const struct node_request *request,
                             const struct reply_elsewhere *elsewhere);
 /* Whether one that was submitted can. */
 bool cross_shard_can_take(const struct node *node, const struct node_request *request);

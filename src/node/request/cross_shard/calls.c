@@ -15,6 +15,13 @@ void coordination_fail(struct coordination *transaction, const char *prefix, con
     conclude(transaction, VERDICT_FAIL);
 }
 
+void coordination_fail_too_big(struct coordination *transaction)
+{
+    coordination_fail(transaction, "TOOBIG",
+                      "a transaction across shards may read 128 MiB, write 36 MiB and reply with "
+                      "64 MiB");
+}
+
 /* A call that must be repeated until it succeeds may take all the time that is left. */
 static void send(struct coordination *transaction,
                  struct workspace_shard *shard,
@@ -91,7 +98,7 @@ static void take_setback(struct coordination *transaction,
         take_abort(transaction, &r);
     } else if (result->answer == ANSWER_TOO_BIG) {
         coordination_fail(transaction, "TOOBIG",
-                          "a transaction across shards may read 36 MiB at once from one shard");
+                          "the row of one key and of its request id exceed 36 MiB");
     } else {
         conclude(transaction, VERDICT_RESTART);
     }
@@ -102,15 +109,28 @@ static bool is_ok(const struct call_result *result)
     return result->outcome == CALL_ANSWERED && result->answer == ANSWER_OK;
 }
 
-static void rows_answered(void *owner, void *shard, const struct call_result *result)
+typedef bool (*load_fn)(struct workspace *, struct workspace_shard *, struct bytes answer);
+
+static void take_answer(struct coordination *transaction,
+                        struct workspace_shard *shard,
+                        const struct call_result *result,
+                        load_fn load)
 {
-    struct coordination *transaction = owner;
+    struct workspace *workspace = &transaction->workspace;
     if (!is_ok(result)) {
         take_setback(transaction, shard, result);
-    } else if (!workspace_load(&transaction->workspace, shard, result->rest)) {
+    } else if (workspace_is_too_big(workspace)) {
+        coordination_fail_too_big(transaction);
+    } else if (!coordination_has_room(transaction, result->rest.size) ||
+               !load(workspace, shard, result->rest)) {
         conclude(transaction, VERDICT_RESTART);
     }
     coordination_answered(transaction);
+}
+
+static void rows_answered(void *owner, void *shard, const struct call_result *result)
+{
+    take_answer(owner, shard, result, workspace_load);
 }
 
 void call_for_rows(struct coordination *transaction, struct workspace_shard *shard)
@@ -130,7 +150,7 @@ void call_for_rows(struct coordination *transaction, struct workspace_shard *sha
     transaction->may_hold_locks |= locks;
     send(transaction, shard,
          &(struct request){.op = locks ? lock : OP_READ_KEYS,
-                           .a = workspace->needs_values ? 0 : ROWS_WITHOUT_VALUES,
+                           .a = workspace->detail,
                            .request_id = buf_bytes(&transaction->request_id),
                            .args = locks ? args : args + 1,
                            .arg_count = locks ? 2 : 1},
@@ -139,13 +159,7 @@ void call_for_rows(struct coordination *transaction, struct workspace_shard *sha
 
 static void pages_answered(void *owner, void *shard, const struct call_result *result)
 {
-    struct coordination *transaction = owner;
-    if (!is_ok(result)) {
-        take_setback(transaction, shard, result);
-    } else if (!workspace_load_pages(&transaction->workspace, result->rest)) {
-        conclude(transaction, VERDICT_RESTART);
-    }
-    coordination_answered(transaction);
+    take_answer(owner, shard, result, workspace_load_pages);
 }
 
 void call_for_pages(struct coordination *transaction)
@@ -155,6 +169,19 @@ void call_for_pages(struct coordination *transaction)
     struct workspace_shard *shard =
         workspace_ask_pages(&transaction->workspace, &request, args, begin_body(transaction));
     send(transaction, shard, &request, pages_answered);
+}
+
+static void listing_answered(void *owner, void *shard, const struct call_result *result)
+{
+    take_answer(owner, shard, result, workspace_load_listing);
+}
+
+void call_for_listing(struct coordination *transaction, struct workspace_shard *shard)
+{
+    struct request request;
+    if (workspace_ask_listing(&transaction->workspace, shard, &request)) {
+        send(transaction, shard, &request, listing_answered);
+    }
 }
 
 static void validation_answered(void *owner, void *shard, const struct call_result *result)

@@ -45,6 +45,7 @@ struct coordination {
     struct buf error;
     uint64_t due_ms;
     size_t open_count;
+    size_t row_bytes;   /* Of its workspace, as counted in the coordinator. */
     group_id unreached; /* The shard that the last attempt did not reach; 0 = none. */
     uint32_t attempt_count;
     uint32_t ahead;      /* Of it in the longest queue, by the last round, ... */
@@ -61,8 +62,9 @@ struct coordination {
 struct coordinator {
     const struct cross_shard_host *host;
     struct list all;
-    struct list due; /* By due_ms. */
-    size_t bytes;
+    struct list due;  /* By due_ms. */
+    size_t bytes;     /* Of the requests. */
+    size_t row_bytes; /* Of the workspaces. */
     uint64_t last_number;
     struct buf finished;   /* Decisions to be forgotten: struct finished. */
     uint64_t forget_at_ms; /* UINT64_MAX = there are none. */
@@ -77,6 +79,9 @@ struct coordinator {
 void coordination_wait(struct coordination *transaction, enum phase phase, uint64_t delay_ms);
 /* The call is answered, and has been noted. */
 void coordination_answered(struct coordination *transaction);
+/* Whether it may keep an answer of that size. Where the rows of all transactions would exceed
+ * WAITING_BYTES_MAX, only the oldest may. */
+bool coordination_has_room(const struct coordination *transaction, size_t size);
 /* Answers its owner, who hears nothing more. */
 void coordination_answer(struct coordination *transaction,
                          enum transaction_outcome outcome,
@@ -96,6 +101,7 @@ void coordination_stop(struct coordination *transaction);
 
 void call_for_rows(struct coordination *transaction, struct workspace_shard *shard);
 void call_for_pages(struct coordination *transaction);
+void call_for_listing(struct coordination *transaction, struct workspace_shard *shard);
 void call_to_validate(struct coordination *transaction, struct workspace_shard *shard);
 void call_to_check_watches(struct coordination *transaction, struct workspace_shard *shard);
 void call_to_decide(struct coordination *transaction);
@@ -104,5 +110,6 @@ void call_to_commit(struct coordination *transaction, struct workspace_shard *sh
 /* Nobody waits for the answer. */
 void call_to_release(struct coordination *transaction, const struct workspace_shard *shard);
 void coordination_fail(struct coordination *transaction, const char *prefix, const char *text);
+void coordination_fail_too_big(struct coordination *transaction);
 
 #endif

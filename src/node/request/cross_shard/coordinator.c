@@ -7,6 +7,8 @@
 
 /* Decisions are forgotten in batches, one entry for each home. */
 #define FORGET_AFTER_MS 20
+/* An answer up to this size is kept however much the other transactions hold. */
+#define SMALL_ANSWER_MAX ((size_t)16 * 1024)
 
 struct finished {
     group_id home;
@@ -61,8 +63,22 @@ size_t coordinator_bytes(const struct coordinator *coordinator)
 
 /* ---- turns ---- */
 
+static void count_rows(struct coordination *transaction, size_t bytes)
+{
+    transaction->coordinator->row_bytes += bytes - transaction->row_bytes;
+    transaction->row_bytes = bytes;
+}
+
+bool coordination_has_room(const struct coordination *transaction, size_t size)
+{
+    const struct coordinator *coordinator = transaction->coordinator;
+    return coordinator->row_bytes + size <= WAITING_BYTES_MAX || size <= SMALL_ANSWER_MAX ||
+           coordinator->all.next == &transaction->link;
+}
+
 static void schedule(struct coordination *transaction)
 {
+    count_rows(transaction, workspace_bytes(&transaction->workspace));
     list_remove(&transaction->due_link);
     if (transaction->open_count > 0) {
         return;
@@ -264,6 +280,7 @@ void coordination_free(struct coordination *transaction)
 {
     Q_CHECK(transaction->open_count == 0);
     transaction->coordinator->bytes -= sizeof *transaction + buf_size(&transaction->request);
+    count_rows(transaction, 0);
     list_remove(&transaction->link);
     list_remove(&transaction->due_link);
     workspace_deinit(&transaction->workspace);

@@ -1,8 +1,8 @@
 /* The coordinator of transactions across shards (docs/decisions/0110).
  *
- *   READING -> run -> VALIDATING -> reply               without writes; a conflict goes on with
- * locks LOCKING -> run -> DECIDING -> COMMITTING -> reply |  ^ v  |   LOCKING or READING more keys,
- * FETCHING pages, WATCHING
+ * Without writes the phases are READING, a run, and VALIDATING; after two conflicts it takes locks.
+ * With writes they are LOCKING, a run, DECIDING and COMMITTING. A run that lacks something is
+ * repeated after more READING or LOCKING, FETCHING of pages or listings, or WATCHING.
  *
  * Each step sends requests to some shards and waits for all their answers. An answer is only noted:
  * the next step begins in coordinator_turn. Until DECIDE is sent, an attempt can be given up at any

@@ -150,7 +150,6 @@ static void begin_attempt(struct coordination *transaction)
         refuse(transaction);
         return;
     }
-    workspace_deinit(workspace);
     *workspace = (struct workspace){.request = buf_bytes(&transaction->request),
                                     .args = host->args,
                                     .locate = locate,
@@ -176,6 +175,7 @@ static void begin_attempt(struct coordination *transaction)
 static void restart(struct coordination *transaction)
 {
     release(transaction);
+    workspace_deinit(&transaction->workspace);
     const uint32_t count = transaction->attempt_count++;
     transaction->coordinator->stats.restarts++;
     /* A read tries twice without locks: most conflicts are over by then. */
@@ -227,16 +227,16 @@ static void act_on(struct coordination *transaction, enum run_result result)
         call_for_pages(transaction);
         coordination_wait(transaction, PHASE_FETCHING, 0);
         return;
+    case RUN_NEEDS_LISTING: call_each(transaction, call_for_listing, PHASE_FETCHING); return;
     case RUN_NEEDS_WATCH: call_each(transaction, call_to_check_watches, PHASE_WATCHING); return;
     case RUN_NEEDS_SHARDS:
         transaction->head.scope = LOCK_SHARD;
+        transaction->takes_locks = true;
         restart(transaction);
         return;
     case RUN_IS_STALE: restart(transaction); return;
     case RUN_TOO_BIG:
-        coordination_fail(transaction, "TOOBIG",
-                          "a transaction across shards may read 128 MiB, write 36 MiB and reply "
-                          "with 64 MiB");
+        coordination_fail_too_big(transaction);
         refuse(transaction);
         return;
     }

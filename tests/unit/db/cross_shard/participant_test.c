@@ -9,6 +9,8 @@
 struct shard {
     struct machine machine;
     struct buf reply;
+    bool is_of_0_1; /* Its writes keep the layout of that release. */
+    enum row_detail detail;
 };
 
 static void shard_open(struct shard *shard)
@@ -35,8 +37,11 @@ static void restart(struct shard *shard)
 /* Returns the first byte of a bulk, or -1. */
 static int apply(struct shard *shard, enum op op, int64_t a, const struct bytes *args, size_t count)
 {
-    const struct request request = {
-        .op = op, .flags = REQUEST_USE_TREES, .a = a, .args = args, .arg_count = count};
+    const struct request request = {.op = op,
+                                    .flags = shard->is_of_0_1 ? 0 : REQUEST_USE_TREES,
+                                    .a = a,
+                                    .args = args,
+                                    .arg_count = count};
     uint8_t room[512];
     struct writer w = writer_of(room, sizeof room);
     request_encode(&request, &w);
@@ -60,7 +65,7 @@ static int lock(struct shard *shard, uint64_t number, uint32_t round)
     lock_head_write(&head, &(struct lock_head){
                                .id = {number, 1}, .age = number, .home = GROUP, .round = round});
     const struct bytes args[] = {buf_bytes(&head), bytes_of("\1\0\0\0k", 5)};
-    const int answer = apply(shard, OP_LOCK, 0, args, 2);
+    const int answer = apply(shard, OP_LOCK, shard->detail, args, 2);
     buf_deinit(&head);
     return answer;
 }
@@ -154,6 +159,46 @@ TEST(a_commit_that_is_repeated_behind_a_late_lock_writes_nothing)
     shard_close(&shard);
 }
 
+/* With a list "k" of release 0.1.0 that takes three steps to convert. */
+static void shard_open_with_old_list(struct shard *shard)
+{
+    const struct bytes push[] = {bytes_of("k", 1), bytes_of("x", 1)};
+    shard_open(shard);
+    shard->is_of_0_1 = true;
+    for (size_t i = 0; i < 6; i++) {
+        (void)apply(shard, OP_RPUSH, 0, push, 2);
+    }
+    shard->is_of_0_1 = false;
+    shard->machine.purge_max = 2;
+    REQUIRE(shard->machine.meta.list_count == 1);
+}
+
+TEST(an_old_collection_is_overwritten_without_being_converted)
+{
+    struct shard shard;
+    struct buf writes = {0};
+    const struct bytes key = bytes_of("k", 1);
+    shard_open_with_old_list(&shard);
+    write_k(&writes);
+    shard.detail = ROWS_WITHOUT_VALUES;
+    EXPECT(lock(&shard, 10, 1) == ANSWER_OK);
+    EXPECT(conclude(&shard, OP_COMMIT, 10, last_stamp(&shard), buf_bytes(&writes)) == ANSWER_OK);
+    EXPECT(shard.machine.meta.list_count == 0 && apply(&shard, OP_GETDEL, 0, &key, 1) == 'v');
+    buf_deinit(&writes);
+    shard_close(&shard);
+}
+
+TEST(a_lock_converts_an_old_collection_whose_elements_it_needs)
+{
+    struct shard shard;
+    shard_open_with_old_list(&shard);
+    for (uint32_t round = 1; round <= 3; round++) {
+        EXPECT(lock(&shard, 10, round) == ANSWER_WAIT);
+    }
+    EXPECT(lock(&shard, 10, 4) == ANSWER_OK && shard.machine.meta.list_count == 0);
+    shard_close(&shard);
+}
+
 TEST(a_damaged_write_set_is_refused_whole_or_applied_whole)
 {
     size_t refused = 0;
@@ -182,4 +227,6 @@ TEST(a_damaged_write_set_is_refused_whole_or_applied_whole)
 TEST_MAIN(CASE(a_waiting_holder_yields_to_an_older_transaction_also_after_a_restart),
           CASE(a_home_never_commits_what_it_has_aborted_and_never_denies_a_commit),
           CASE(a_commit_that_is_repeated_behind_a_late_lock_writes_nothing),
+          CASE(an_old_collection_is_overwritten_without_being_converted),
+          CASE(a_lock_converts_an_old_collection_whose_elements_it_needs),
           CASE(a_damaged_write_set_is_refused_whole_or_applied_whole))
