@@ -1,13 +1,13 @@
 #!/usr/bin/python3
 """`make bench-failover`: job queues while the leader is killed, beside Redis with Sentinel.
 
-usage: tests/bench/failover.py [--jobs N] [--kills N] [--queue NAME] [--system NAME]
+usage: tests/bench/failover.py [--jobs N] [--kills N] [--shards N] [--queue NAME] [--system NAME]
 
 The programs of examples/applications add and run the jobs. The leader (the master) is killed and
 restarted at even steps of the producer's progress, and then cut off from the other nodes for 5 s
-while clients still reach it. The producer is paused while a node recovers, and from 0.2 s into the
-partition. Needs root. Prints Markdown; exits 1 if Quorate loses a job of clients on a surviving
-node.
+while clients still reach it. With several shards that is the leader of the first one. The producer
+is paused while a node recovers, and from 0.2 s into the partition. Needs root. Prints Markdown;
+exits 1 if Quorate loses a job of clients on a surviving node.
 """
 import argparse
 import pathlib
@@ -31,8 +31,8 @@ SURVIVOR = "Quorate, clients on a surviving node"
 class Quorate(SwitchedCluster):
     port = RESP_PORT
 
-    def __init__(self, count=3):
-        super().__init__(count, [DEFAULT_SHARDS])
+    def __init__(self, options, count=3):
+        super().__init__(count, options)
 
     def client_addresses(self):
         return [f"{address(node)}:{self.port}" for node in self.nodes]
@@ -52,10 +52,10 @@ class Quorate(SwitchedCluster):
 
 
 class QuorateWithSurvivor(Quorate):
-    """The fourth node holds no replica, so it is never the one that is killed."""
+    """The fourth node holds no replica of the first shard, so it is never the one that is killed."""
 
-    def __init__(self):
-        super().__init__(4)
+    def __init__(self, options):
+        super().__init__(options, 4)
 
     def client_addresses(self):
         return [f"{address(4)}:{RESP_PORT}"]
@@ -133,9 +133,9 @@ def drain(queue):
         time.sleep(0.2)
 
 
-def measure(system_name, queue_name, jobs, kills):
+def measure(system_name, queue_name, jobs, kills, shards):
     faults = [kill_leader] * kills + [cut_off_leader]
-    with SYSTEMS[system_name]() as system, \
+    with SYSTEMS[system_name](["--shards", shards] if shards else [DEFAULT_SHARDS]) as system, \
             job_queues.JobQueue(queue_name, system.client_addresses()) as queue:
         queue.add(jobs)
         during_load = 0
@@ -157,6 +157,7 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--jobs", type=int, default=20000)
     parser.add_argument("--kills", type=int, default=10)
+    parser.add_argument("--shards", type=int)
     parser.add_argument("--queue", default="", help="part of a name")
     parser.add_argument("--system", default="", help="part of a name")
     arguments = parser.parse_args()
@@ -165,7 +166,7 @@ def main():
     chaos.enter_own_network("the failover benchmark")
     print(f"{hardware}\n\n| queue | store | faults under load | acknowledged | lost | ran twice |\n"
           "|---|---|---|---|---|---|")
-    results = [measure(system, queue, arguments.jobs, arguments.kills)
+    results = [measure(system, queue, arguments.jobs, arguments.kills, arguments.shards)
                for queue in job_queues.NAMES if arguments.queue in queue
                for system in SYSTEMS if arguments.system in system]
     sys.exit(0 if all(results) else 1)

@@ -3,7 +3,8 @@
 
 What differs on purpose is in the table DIFFERENCES, with the reason. The random part draws from
 every command with arguments of every kind; its seed is printed. The commands are in differential/,
-one module for each family. FAMILY=name in the environment runs only that one.
+one module for each family. FAMILY=name in the environment runs only that one. SHARDS=8
+runs the families on that many shards, also those that otherwise have one.
 """
 # time limit: 300 s
 import contextlib
@@ -15,7 +16,8 @@ from differential import Draw, families
 from harness import (IO_LIMIT_S, LONG, STEADY_LEADERS, Dev, Error, Process, Resp, case, encode,
                      equal, expect, is_free, main, need, new_directory, note, wait_until)
 
-dev = Dev(3, options=["--", *STEADY_LEADERS])
+SHARDS = ["--shards", os.environ["SHARDS"]] if "SHARDS" in os.environ else []
+dev = Dev(3, options=["--", *STEADY_LEADERS, *SHARDS])
 servers = {}
 FAMILIES = {**families(), **families("valkey-server")}
 CHOSEN, OF_VALKEY = ([name for name in families(peer) if os.environ.get("FAMILY", name) == name]
@@ -73,7 +75,7 @@ def needs_one_shard(name):
 @contextlib.contextmanager
 def database_of(name):
     for connection in servers.values():
-        connection.ok("SELECT", "1" if needs_one_shard(name) else "0")
+        connection.ok("SELECT", "1" if needs_one_shard(name) and not SHARDS else "0")
     try:
         yield
     finally:
