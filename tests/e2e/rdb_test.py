@@ -227,6 +227,41 @@ def prune():
         equal(ours.ok("DBSIZE"), 0)
 
 
+@case("--prune with the file of a cluster's master keeps the keys of the other masters")
+def prune_one_master():
+    with emptied() as ours, Peer(options=["--cluster-enabled", "yes"]) as master:
+        keys = [f"key:{i}" for i in range(300)]
+        pipeline(ours, [("SET", key, 1) for key in keys])
+        master.ok("CLUSTER", "ADDSLOTS", *range(16384))
+        wait_until(lambda: b"cluster_state:ok" in master.ok("CLUSTER", "INFO"), 30, "a cluster")
+        stale, *own = [key for key in keys if master.ok("CLUSTER", "KEYSLOT", key) < 11000]
+        pipeline(master, [("SET", key, 2) for key in own])
+        words = ("import", "rdb", master.save(), "--replace", "--prune")
+        for flags in (), ("--force",):
+            contains(quorate(*words, *flags, code=6), "one master of a Redis Cluster")
+        contains(quorate(*words, "--slots", "11000-16383", code=2), "which --slots lacks")
+        for slots in "5-4", "-1", "3-", "0-16384", "1,,2", "all":
+            contains(quorate(*words, "--slots", slots, code=2), "--slots")
+        equal(set(ours.ok("MGET", *keys)), {b"1"})
+        contains(quorate(*words, "--slots", "0-99,100,101-10999"), "deleted 1 keys")
+        contains(quorate("import", "rdb", "-", *words[3:], "--force", code=6,
+                         stdin=master.file_path.read_bytes()), "were not deleted")
+        equal(ours.ok("MGET", *keys),
+              [None if key == stale else b"2" if key in own else b"1" for key in keys])
+
+
+@case("--prune trusts no empty slot if the file says that it is of a cluster")
+def prune_marked():
+    # The slot of "g", 7233, lies in a short gap between those of "b" and "c".
+    keys = [b"\x00\x01%c\x01v" % name for name in b"abcdf"]
+    with emptied() as ours:
+        for mark, code in (b"\xf4\x00\x01\x00", 6), (b"\xfa\x09slot-info\x050,1,0", 6), (b"", 0):
+            ours.ok("SET", "g", 1)
+            quorate("import", "rdb", "-", "--replace", "--prune", "--force", code=code,
+                    stdin=file_of(mark, *keys))
+            equal(ours.ok("EXISTS", "g"), int(code != 0))
+
+
 @case("a backup is exported without a cluster, and leaderless keys as they are read")
 def from_backup():
     with emptied() as ours:

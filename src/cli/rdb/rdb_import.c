@@ -153,8 +153,8 @@ static enum cli_exit run_pass(struct importing *importing, bool is_dry)
                        " cannot be read. Let a Redis server load it, and SAVE",
                        loader->size);
     } else if (err == Q_OK) {
-        const bool scans = request->prunes && !(is_dry && request->is_forced);
-        return scans ? rdb_prune(&importing->pruning, is_dry) : CLI_OK;
+        importing->pruning.is_of_cluster = loader->is_of_cluster;
+        return request->prunes ? rdb_prune(&importing->pruning, is_dry) : CLI_OK;
     }
     if (importing->refusal == CLI_OK) {
         const bool is_module = loader->module_keys > 0 && !request->skips_modules;

@@ -18,6 +18,8 @@ struct rdb_import_request {
     bool replaces;
     bool prunes;    /* With `replaces`: keys that the file lacks are deleted, ... */
     bool is_forced; /* ... even if they are most of a keyspace. */
+    /* With `prunes`: for each slot, whether the file's server had it. NULL: it is not known. */
+    const bool *slots;
     bool skips_modules;
     bool skips_functions;
 };

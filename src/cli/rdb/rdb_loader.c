@@ -202,6 +202,8 @@ static int take_record(struct loading *loading, const struct rdb_record *record)
     case RDB_RECORD_MODULE_KEY: return take_key(loading, record);
     case RDB_RECORD_FUNCTION: return load_function(loading, record->value);
     case RDB_RECORD_AUX:
+        loader->is_of_cluster |=
+            bytes_equal(record->name, bytes_of_text("slot-info")); /* Valkey. */
         if (loader->take_aux != NULL) {
             loader->take_aux(loader->context, record->name, record->value);
         }
@@ -210,6 +212,7 @@ static int take_record(struct loading *loading, const struct rdb_record *record)
     case RDB_RECORD_END: break;
     }
     loader->size = loading->input.file.offset;
+    loader->is_of_cluster |= loading->input.file.has_slots;
     loader->has_checksum = loading->input.file.has_checksum;
     return after_writing(loading, restore_writer_flush(&loading->writer));
 }

@@ -36,8 +36,9 @@ struct rdb_loader {
     uint64_t expired; /* Left out because their time had passed. */
     uint64_t module_keys;
     uint64_t functions;
-    uint64_t size;     /* Bytes of the file; set at its end. */
-    bool has_checksum; /* Likewise. */
+    uint64_t size;      /* Bytes of the file; set at its end. */
+    bool has_checksum;  /* Likewise. */
+    bool is_of_cluster; /* The file says that it is of a cluster's node. Older ones never do. */
     char error[RDB_ERROR_SIZE];
 };
 

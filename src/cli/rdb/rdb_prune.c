@@ -8,11 +8,15 @@
 
 /* A file does not name its empty databases. Redis has this many by default. */
 #define DEFAULT_DATABASES 16
+/* A gap is a run of slots without keys. By chance it is shorter than a quarter of all slots, and
+ * than a run that would hold 20 keys on average. */
+#define GAP_SLOTS_MAX (SLOT_COUNT / 4)
+#define GAP_KEYS_MAX  20
 
 /* One database of the file, as a source that can only look keys up. */
 struct file_source {
     struct import_source source; /* First: the two are one object. */
-    const struct rdb_keys *keys;
+    const struct rdb_pruning *pruning;
     uint64_t database;
 };
 
@@ -26,6 +30,8 @@ void rdb_keys_add(struct rdb_keys *keys, uint64_t database, struct bytes key)
 {
     const uint64_t hash = hash_of(database, key);
     buf_append(&keys->buckets[hash % RDB_KEYS_BUCKETS], bytes_of(&hash, sizeof hash));
+    keys->count++;
+    keys->slots[slot_of_key(key)] = true;
 }
 
 void rdb_keys_clear(struct rdb_keys *keys)
@@ -33,6 +39,7 @@ void rdb_keys_clear(struct rdb_keys *keys)
     for (size_t i = 0; i < RDB_KEYS_BUCKETS; i++) {
         buf_deinit(&keys->buckets[i]);
     }
+    *keys = (struct rdb_keys){0};
 }
 
 static int compare_hashes(const void *a, const void *b)
@@ -51,6 +58,47 @@ static void sort_keys(struct rdb_keys *keys)
     }
 }
 
+/* Fills pruning->slots from the file alone. */
+static void infer_slots(struct rdb_pruning *pruning)
+{
+    const struct rdb_keys *keys = &pruning->keys;
+    bool is_stand_alone = false; /* Clusters whose files do not say so have only database 0. */
+    for (size_t i = 0; i < json_array_size(pruning->databases); i++) {
+        is_stand_alone |= json_integer_value(json_array_get(pruning->databases, i)) != 0;
+    }
+    for (size_t from = 0, to = 0; from < SLOT_COUNT; from = to) {
+        while (to < SLOT_COUNT && keys->slots[to] == keys->slots[from]) {
+            to++;
+        }
+        const bool is_chance = to - from < GAP_SLOTS_MAX &&
+                               (to - from) * keys->count < (uint64_t)GAP_KEYS_MAX * SLOT_COUNT;
+        const bool is_owned =
+            keys->slots[from] || (!pruning->is_of_cluster && (is_stand_alone || is_chance));
+        memset(pruning->slots + from, is_owned, to - from);
+    }
+}
+
+/* False after a message: the request's slots are not those of the file. */
+static bool choose_slots(struct rdb_pruning *pruning)
+{
+    const struct rdb_import_request *request = pruning->request;
+    if (request->slots == NULL) {
+        infer_slots(pruning);
+        return true;
+    }
+    for (size_t slot = 0; slot < SLOT_COUNT; slot++) {
+        if (pruning->keys.slots[slot] && !request->slots[slot]) {
+            cluster_complain(
+                &request->client,
+                "%s has a key in slot %zu, which --slots lacks, and nothing was deleted",
+                request->path, slot);
+            return false;
+        }
+        pruning->slots[slot] = request->slots[slot];
+    }
+    return true;
+}
+
 static int find_keys(struct import_source *source,
                      const struct bytes *keys,
                      size_t count,
@@ -58,8 +106,12 @@ static int find_keys(struct import_source *source,
 {
     const struct file_source *file = (struct file_source *)source;
     for (size_t i = 0; i < count; i++) {
+        if (!file->pruning->slots[slot_of_key(keys[i])]) {
+            continue;
+        }
         const uint64_t hash = hash_of(file->database, keys[i]);
-        const struct bytes bucket = buf_bytes(&file->keys->buckets[hash % RDB_KEYS_BUCKETS]);
+        const struct bytes bucket =
+            buf_bytes(&file->pruning->keys.buckets[hash % RDB_KEYS_BUCKETS]);
         const bool is_present =
             bucket.size > 0 && bsearch(&hash, bucket.data, bucket.size / sizeof hash, sizeof hash,
                                        compare_hashes) != NULL;
@@ -73,7 +125,7 @@ static enum cli_exit prune_keyspace(struct rdb_pruning *pruning, uint64_t databa
     const struct rdb_import_request *request = pruning->request;
     const struct import_request target = {.client = request->client, .resp = request->resp};
     struct file_source file = {
-        .source = {.find_keys = find_keys}, .keys = &pruning->keys, .database = database};
+        .source = {.find_keys = find_keys}, .pruning = pruning, .database = database};
     struct import import = {
         .request = &target,
         .source = &file.source,
@@ -92,8 +144,18 @@ static enum cli_exit prune_keyspace(struct rdb_pruning *pruning, uint64_t databa
         code = CLI_ERROR;
     } else if (!import_find_extra(&import, 1, is_dry ? EXTRA_COUNT : EXTRA_DELETE)) {
         code = CLI_ERROR;
-    } else if (is_dry && !import_may_prune(&import)) {
+    } else if (request->slots == NULL && import.others > 0) {
+        cluster_complain(
+            &request->client,
+            "%s may be the file of one master of a Redis Cluster: %llu keys of keyspace "
+            "%s are in slots for which it has no keys, and %s. Name the master's slots "
+            "as CLUSTER NODES does, or give --slots 0-16383 for a stand-alone server",
+            request->path, (unsigned long long)import.others, import.reader.label,
+            is_dry ? "nothing was done" : "were not deleted");
         code = CLI_CONDITION_FAILED;
+    } else if (is_dry && !request->is_forced) {
+        import.scanned -= import.others;
+        code = import_may_prune(&import) ? CLI_OK : CLI_CONDITION_FAILED;
     }
     pruning->pruned += import.pruned;
     import_reader_deinit(&import.reader);
@@ -103,6 +165,9 @@ static enum cli_exit prune_keyspace(struct rdb_pruning *pruning, uint64_t databa
 enum cli_exit rdb_prune(struct rdb_pruning *pruning, bool is_dry)
 {
     const struct rdb_import_request *request = pruning->request;
+    if (!choose_slots(pruning)) {
+        return CLI_USAGE;
+    }
     json_t *filled =
         request->is_all ? import_filled_keyspaces(&request->client, request->resp) : json_array();
     if (filled == NULL) {

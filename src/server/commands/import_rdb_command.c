@@ -1,6 +1,8 @@
 #include "server/commands/import_rdb_command.h"
 
 #include "cli/rdb/rdb_import.h"
+#include "cli/resp_info.h"
+#include "core/cluster/slot.h"
 
 static const struct option_spec specs[] = {
     RESP_CLUSTER_OPTIONS,
@@ -13,6 +15,8 @@ static const struct option_spec specs[] = {
      0, NULL},
     {"force", OPTION_SWITCH, false, "false", "with --prune: delete even most of a keyspace", 0, 0,
      NULL},
+    {"slots", OPTION_TEXT, false, "",
+     "with --prune: the slots of the file's server, as 0-5460,6000", 0, 0, NULL},
     {"skip-modules", OPTION_SWITCH, false, "false", "leave out keys that hold a module's value", 0,
      0, NULL},
     {"skip-functions", OPTION_SWITCH, false, "false", "leave out the function libraries", 0, 0,
@@ -33,8 +37,27 @@ const struct option_table import_rdb_options = {
     .operands_max = 1,
 };
 
+static bool parse_slots(struct bytes text, bool out[SLOT_COUNT])
+{
+    do {
+        const struct bytes range = resp_info_take(&text, ',');
+        struct bytes end = range;
+        const struct bytes start = resp_info_take(&end, '-');
+        int64_t first = 0;
+        int64_t last = 0;
+        if (!bytes_to_int64(start, &first) ||
+            !bytes_to_int64(start.size == range.size ? start : end, &last) || first > last ||
+            last >= SLOT_COUNT) {
+            return false;
+        }
+        memset(out + first, true, (size_t)(last - first + 1));
+    } while (text.size > 0);
+    return true;
+}
+
 enum cli_exit import_rdb_command(const struct options *options, const struct cluster_client *client)
 {
+    bool slots[SLOT_COUNT] = {0};
     const struct rdb_import_request request = {
         .client = *client,
         .resp = client->locator->address,
@@ -45,6 +68,7 @@ enum cli_exit import_rdb_command(const struct options *options, const struct clu
         .replaces = options_switch(options, "replace"),
         .prunes = options_switch(options, "prune"),
         .is_forced = options_switch(options, "force"),
+        .slots = options_is_set(options, "slots") ? slots : NULL,
         .skips_modules = options_switch(options, "skip-modules"),
         .skips_functions = options_switch(options, "skip-functions")};
     if (request.is_all && request.database != 0) {
@@ -54,6 +78,14 @@ enum cli_exit import_rdb_command(const struct options *options, const struct clu
     if ((request.prunes && !request.replaces) || (request.is_forced && !request.prunes)) {
         cluster_complain(client,
                          request.prunes ? "--prune needs --replace" : "--force needs --prune");
+        return CLI_USAGE;
+    }
+    if (request.slots != NULL &&
+        (!request.prunes || !parse_slots(bytes_of_text(options_text(options, "slots")), slots))) {
+        cluster_complain(
+            client, request.prunes
+                        ? "--slots takes numbers and ranges from 0 to 16383, such as 0-5460,6000"
+                        : "--slots needs --prune");
         return CLI_USAGE;
     }
     return rdb_import_run(&request);

@@ -161,7 +161,10 @@ static bool read_property(struct rdb_file *file, struct rdb_record *record)
     switch (file->type) {
     case RDB_OPCODE_DATABASE: file->database = rdb_read_length(reader); return true;
     case RDB_OPCODE_SIZES: skip_lengths(reader, 2); return true;
-    case RDB_OPCODE_SLOT_INFO: skip_lengths(reader, 3); return true;
+    case RDB_OPCODE_SLOT_INFO:
+        file->has_slots = true;
+        skip_lengths(reader, 3);
+        return true;
     case RDB_OPCODE_IDLE: skip_lengths(reader, 1); return true;
     case RDB_OPCODE_FREQUENCY: (void)rdb_read_uint(reader, 1); return true;
     case RDB_OPCODE_EXPIRY_MS:

@@ -66,6 +66,7 @@ struct rdb_file {
     uint64_t record_offset; /* Where the last record began. */
     uint8_t type;           /* Its type or opcode. */
     enum rdb_fault fault;
+    bool has_slots;    /* It has described a slot, as Redis 7.4 and later do in a cluster. */
     bool has_checksum; /* At the end. False: the server had `rdbchecksum no`. */
     /* Private. */
     struct rdb_reader reader;
