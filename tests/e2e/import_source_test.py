@@ -201,7 +201,8 @@ def fill_with_new_types(connection):
     connection.ok("ZADD", "scores", 0.1, "LEVEL", "-inf", "", "1e18", "big", "5e-324", b"\xff")
     connection.ok("PEXPIREAT", "scores", 4_000_000_000_000)
     connection.ok("ZADD", "wide", *[word for n in range(4000) for word in (n / 7, f"{n:050}")])
-    connection.send(b"".join(encode("XADD", "log", f"{n}-1", "n", n, "", "\r\n")
+    # Over 256 KiB, so that it is read page by page.
+    connection.send(b"".join(encode("XADD", "log", f"{n}-1", "n", n, "", "\r\n" * 150)
                              for n in range(1, 1201)))
     for _ in range(1200):
         connection.read()
@@ -255,6 +256,32 @@ def new_types():
     equal((result["different"]["examples"], result["missing"]["examples"]),
           (["log", "wide"], ["empty"]))
     contains(from_redis(port, *target, "--replace")[0], "all 5 keys")
+
+
+@case("small streams are read in a pipeline, and every kind of difference is found")
+def small_streams():
+    changes = [("XADD", "*", "f", 1), ("XDEL", "3-1"), ("XACK", "g", "1-1"), ("SET", "string"),
+               ("XCLAIM", "g", "bob", 0, "1-1", "JUSTID"), ("XSETID", "99-9"),
+               ("XGROUP CREATE", "h", 0), ("XGROUP SETID", "g", 0),
+               ("XGROUP CREATECONSUMER", "g", "eve")]
+    target, port = keyspace(27), start_redis()
+    with Resp(port) as source:
+        for key in range(len(changes) + 1):
+            for number in range(1, 31):
+                source.ok("XADD", key, f"{number}-1", "f", number)
+            for group, consumer, count in ("g", "ann", 20), ("later", "bob", 1):
+                source.ok("XGROUP", "CREATE", key, group, 0)
+                source.ok("XREADGROUP", "GROUP", group, consumer, "COUNT", count, "STREAMS", key,
+                          ">")
+        contains(from_redis(port, *target)[0], f"all {len(changes) + 1} keys")
+        expect(b"cmdstat_xrange" not in source.ok("INFO", "commandstats"))
+        theirs, ours = (command("XINFO", "STREAM", 0, "FULL", "COUNT", 0)[6:]
+                        for command in (source.ok, lambda *words: ask(target, *words)))
+        equal(ours, theirs)
+    for key, (name, *words) in enumerate(changes):
+        ask(target, *name.split(), key, *words)
+    result = json.loads(from_redis(port, *target, "--verify-only", "-o", "json", code=1)[0])
+    equal((result["different"]["count"], result["same"]), (len(changes), 1))
 
 
 @case("words that read like options are imported as data, and a refused key leaves nothing")

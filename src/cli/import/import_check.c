@@ -22,6 +22,8 @@ struct import_question {
     size_t answer_at;    /* In `answers`. */
     size_t answer_size;  /* 0: the answer is a time, ... */
     uint64_t expires_ms; /* ... this one; 0 = never. */
+    bool is_of_stream;   /* Instead: the answer is a whole stream, ... */
+    uint64_t digest;     /* ... whose pairs have this sum of digests. */
 };
 
 enum verdict { SAME, DIFFERENT, MISSING, GONE };
@@ -100,10 +102,29 @@ static enum verdict judge_time(const struct import_check *check,
     return off_ms >= -slack_ms && off_ms <= slack_ms ? SAME : DIFFERENT;
 }
 
-static enum verdict judge(const struct import_check *check,
+/* The context of a stream_reader that compares the target's stream. */
+struct stream_sum {
+    struct import_check *check;
+    uint64_t digest; /* Of the source's pairs, less the target's. */
+};
+
+static int subtract_pair(void *context, struct bytes name, struct bytes value)
+{
+    struct stream_sum *sum = context;
+    sum->digest -= import_stream_digest(name, value, sum->check->has_rough_groups);
+    return Q_OK;
+}
+
+static enum verdict judge(struct import_check *check,
                           const struct import_question *question,
                           const struct resp_connection *connection)
 {
+    if (question->is_of_stream) {
+        struct stream_sum sum = {.check = check, .digest = question->digest};
+        const struct stream_reader reader = {.context = &sum, .take = subtract_pair};
+        const int result = import_stream_read_whole(&reader, connection);
+        return result == Q_OK && sum.digest == 0 ? SAME : DIFFERENT;
+    }
     if (question->answer_size == 0) {
         return judge_time(check, question, &connection->items[0]);
     }
@@ -178,6 +199,7 @@ static int ask_all(struct import_check *check)
     buf_clear(&check->commands);
     buf_clear(&check->answers);
     check->question_count = 0;
+    check->streams_size = 0;
     if (result == Q_OK) {
         count_keys(check);
     }
@@ -186,8 +208,9 @@ static int ask_all(struct import_check *check)
 
 static int ask_if_full(struct import_check *check)
 {
-    const bool is_full = check->question_count >= QUESTIONS_MAX ||
-                         buf_size(&check->answers) + buf_size(&check->commands) >= ANSWERS_SIZE;
+    const uint64_t size =
+        buf_size(&check->answers) + buf_size(&check->commands) + check->streams_size;
+    const bool is_full = check->question_count >= QUESTIONS_MAX || size >= ANSWERS_SIZE;
     return is_full ? ask_all(check) : Q_OK;
 }
 
@@ -410,7 +433,7 @@ static int ask_target(void *context,
                       size_t count,
                       const struct resp_connection **out_answer)
 {
-    struct import_check *check = context;
+    struct import_check *check = ((struct stream_sum *)context)->check;
     resp_command(&check->commands, words, count);
     const int result =
         import_reader_ask(check->reader, buf_bytes(&check->commands), 1, keep_answer, NULL);
@@ -421,11 +444,16 @@ static int ask_target(void *context,
     return result;
 }
 
-static int subtract_pair(void *context, struct bytes name, struct bytes value)
+/* The source's pairs outnumber its entries, so a longer stream in the target is noticed. */
+static int ask_small_stream(struct import_check *check)
 {
-    struct import_check *check = context;
-    check->digest -= import_stream_digest(name, value, check->has_rough_groups);
-    return Q_OK;
+    import_stream_ask_whole(&check->commands, name_of(check, check->key_count - 1), check->asked);
+    add_question(check, buf_size(&check->answers), 0);
+    check->questions[check->question_count - 1].is_of_stream = true;
+    check->questions[check->question_count - 1].digest = check->digest;
+    check->streams_size += check->stream_size;
+    check->keys[check->key_count - 1].is_whole = true;
+    return ask_if_full(check);
 }
 
 /* Answers about a stream contain ages, so they are not known to the byte. */
@@ -438,18 +466,23 @@ static int take_stream_element(struct import_check *check, const struct record *
     }
     check->digest +=
         import_stream_digest(buf_bytes(&check->part_names), record->value, check->has_rough_groups);
+    check->asked++;
+    check->stream_size += buf_size(&check->part_names) + record->value.size;
     buf_clear(&check->part_names);
     if (!record->is_last) {
         return Q_OK;
     }
+    if (check->stream_size <= PART_SIZE) {
+        return ask_small_stream(check);
+    }
     int result = check->question_count > 0 ? ask_all(check) : Q_OK; /* It is the only key then. */
     if (result == Q_OK && check->keys[0].verdict == SAME) {
+        struct stream_sum sum = {.check = check, .digest = check->digest};
         const struct stream_reader reader = {
-            .context = check, .ask = ask_target, .take = subtract_pair};
+            .context = &sum, .ask = ask_target, .take = subtract_pair};
         result = import_stream_read(&reader, name_of(check, 0));
-        check->keys[0].verdict = check->digest == 0 ? SAME : DIFFERENT;
+        check->keys[0].verdict = sum.digest == 0 ? SAME : DIFFERENT;
     }
-    check->digest = 0;
     check->keys[check->key_count - 1].is_whole = true;
     count_keys(check);
     return result;
@@ -470,6 +503,8 @@ int import_check_take(void *context, const struct record *record)
     check->kind = check->has_times ? RECORD_HASH : record->kind;
     check->count = record->count;
     check->asked = 0;
+    check->stream_size = 0;
+    check->digest = 0;
     check->has_field = false;
     check->is_alone = false;
     return Q_OK;

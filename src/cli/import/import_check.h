@@ -36,7 +36,8 @@ struct import_check {
     struct import_found missing;
     /* Private: the questions that wait, ... */
     struct buf commands;
-    struct buf answers; /* As they must be. */
+    struct buf answers;    /* As they must be. */
+    uint64_t streams_size; /* Of the answers about streams, which are known only as digests. */
     struct import_question *questions;
     size_t question_count;
     size_t question_room;
@@ -52,9 +53,10 @@ struct import_check {
     struct buf part_names; /* Members and fields that wait, ... */
     struct buf part;       /* ... and the answers for these elements; of a whole set its members. */
     size_t part_count;
-    uint64_t digest;  /* Of a stream's pairs: the source's, less the target's. */
-    bool has_times;   /* Each field of the hash comes behind its expiry time, ... */
-    int64_t field_ms; /* ... this one; -1 = the next element is that time. */
+    uint64_t stream_size; /* Of a stream's pairs. */
+    uint64_t digest;      /* Likewise. */
+    bool has_times;       /* Each field of the hash comes behind its expiry time, ... */
+    int64_t field_ms;     /* ... this one; -1 = the next element is that time. */
     bool has_field; /* The next element is its value; in a sorted set, the member of that score. */
     char score[32]; /* As ZMSCORE prints it. */
     bool is_alone;  /* The last name is asked for without others. */

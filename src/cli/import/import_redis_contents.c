@@ -21,7 +21,7 @@
 static const struct {
     const char *type;
     enum record_kind kind;
-    const char *whole; /* The command for all of it; NULL: there is none. */
+    const char *whole; /* The command for all of it. */
     const char *count;
     const char *scan; /* NULL: it has places, and is read by them. */
 } TYPES[] = {
@@ -30,7 +30,7 @@ static const struct {
     {"set", RECORD_SET, "SMEMBERS", "SCARD", "SSCAN"},
     {"hash", RECORD_HASH, "HGETALL", "HLEN", "HSCAN"},
     {"zset", RECORD_ZSET, "ZRANGE", "ZCARD", "ZSCAN"},
-    {"stream", RECORD_STREAM, NULL, "XLEN", NULL},
+    {"stream", RECORD_STREAM, "XINFO", "XLEN", NULL},
 };
 #define TYPE_COUNT (sizeof TYPES / sizeof TYPES[0])
 
@@ -147,14 +147,74 @@ static int take_elements(struct redis *redis,
     return result;
 }
 
+/* A stream that is being read. */
+struct stream_source {
+    struct redis *redis;
+    const struct import_sink *sink;
+    const struct redis_key *key;
+    bool has_failed; /* A function below has, and the reason is known. */
+};
+
+static int ask_stream(void *context,
+                      const struct bytes *words,
+                      size_t count,
+                      const struct resp_connection **out_answer)
+{
+    struct stream_source *stream = context;
+    struct redis *redis = stream->redis;
+    resp_command(&redis->commands, words, count);
+    int result = redis_send(redis);
+    result = result == Q_OK ? redis_next(redis) : result;
+    const bool is_gone = result == Q_OK && import_stream_is_gone(redis->connection);
+    if (result == Q_OK && !is_gone && redis_reply(redis)->type == RESP_TYPE_ERROR) {
+        result = redis_fail(redis, Q_OK, "to tell of a stream");
+    }
+    *out_answer = is_gone ? NULL : redis->connection;
+    stream->has_failed = result != Q_OK;
+    progress_tell(stream->sink->progress, redis->source.part, redis->source.bytes);
+    return result;
+}
+
+static int take_pair(void *context, struct bytes name, struct bytes value)
+{
+    struct stream_source *stream = context;
+    int result = take_element(stream->redis, stream->sink, stream->key, 1, name);
+    result =
+        result == Q_OK ? take_element(stream->redis, stream->sink, stream->key, 1, value) : result;
+    stream->has_failed = result != Q_OK;
+    return result;
+}
+
+/* `is_answered`: the last reply has the whole stream. */
+static int read_stream(struct redis *redis,
+                       const struct import_sink *sink,
+                       const struct redis_key *key,
+                       bool is_answered)
+{
+    struct stream_source stream = {.redis = redis, .sink = sink, .key = key};
+    const struct stream_reader reader = {.context = &stream, .ask = ask_stream, .take = take_pair};
+    const int result = is_answered ? import_stream_read_whole(&reader, redis->connection)
+                                   : import_stream_read(&reader, key->key);
+    if (result == Q_OK) {
+        return end_elements(redis, sink);
+    }
+    return stream.has_failed ? result : redis_fail(redis, result, "");
+}
+
 /* The answer to a command for all of a key. It may be gone, or something else by now. */
 static int take_whole(struct redis *redis,
                       const struct import_sink *sink,
                       const struct redis_key *key)
 {
+    if (key->kind == RECORD_STREAM && import_stream_is_gone(redis->connection)) {
+        return Q_OK;
+    }
     const struct resp_reply_item *first = redis_reply(redis);
     if (first->type == RESP_TYPE_ERROR && !resp_connection_failed(redis->connection, "WRONGTYPE")) {
         return redis_fail(redis, Q_OK, TYPES[type_of(key->kind)].whole);
+    }
+    if (key->kind == RECORD_STREAM) {
+        return read_stream(redis, sink, key, true);
     }
     if (first->type == RESP_TYPE_BULK) {
         return take_string(redis, sink, key);
@@ -170,6 +230,10 @@ static int take_whole(struct redis *redis,
 
 static void add_whole(struct redis *redis, const struct redis_key *key)
 {
+    if (key->kind == RECORD_STREAM) {
+        import_stream_ask_whole(&redis->commands, key->key, 0);
+        return;
+    }
     const struct bytes words[] = {bytes_of_text(TYPES[type_of(key->kind)].whole), key->key,
                                   bytes_of_text("0"), bytes_of_text("-1"),
                                   bytes_of_text("WITHSCORES")};
@@ -336,63 +400,12 @@ static int read_in_parts(struct redis *redis,
     return result == Q_OK ? end_elements(redis, sink) : result;
 }
 
-/* A stream that is being read. */
-struct stream_source {
-    struct redis *redis;
-    const struct import_sink *sink;
-    const struct redis_key *key;
-    bool has_failed; /* A function below has, and the reason is known. */
-};
-
-static int ask_stream(void *context,
-                      const struct bytes *words,
-                      size_t count,
-                      const struct resp_connection **out_answer)
-{
-    struct stream_source *stream = context;
-    struct redis *redis = stream->redis;
-    resp_command(&redis->commands, words, count);
-    int result = redis_send(redis);
-    result = result == Q_OK ? redis_next(redis) : result;
-    const bool is_gone = result == Q_OK && import_stream_is_gone(redis->connection);
-    if (result == Q_OK && !is_gone && redis_reply(redis)->type == RESP_TYPE_ERROR) {
-        result = redis_fail(redis, Q_OK, "to tell of a stream");
-    }
-    *out_answer = is_gone ? NULL : redis->connection;
-    stream->has_failed = result != Q_OK;
-    progress_tell(stream->sink->progress, redis->source.part, redis->source.bytes);
-    return result;
-}
-
-static int take_pair(void *context, struct bytes name, struct bytes value)
-{
-    struct stream_source *stream = context;
-    int result = take_element(stream->redis, stream->sink, stream->key, 1, name);
-    result =
-        result == Q_OK ? take_element(stream->redis, stream->sink, stream->key, 1, value) : result;
-    stream->has_failed = result != Q_OK;
-    return result;
-}
-
-static int read_stream(struct redis *redis,
-                       const struct import_sink *sink,
-                       const struct redis_key *key)
-{
-    struct stream_source stream = {.redis = redis, .sink = sink, .key = key};
-    const struct stream_reader reader = {.context = &stream, .ask = ask_stream, .take = take_pair};
-    const int result = import_stream_read(&reader, key->key);
-    if (result == Q_OK) {
-        return end_elements(redis, sink);
-    }
-    return stream.has_failed ? result : redis_fail(redis, result, "");
-}
-
 static int read_large(struct redis *redis,
                       const struct import_sink *sink,
                       const struct redis_key *key)
 {
     if (key->kind == RECORD_STREAM) {
-        return read_stream(redis, sink, key);
+        return read_stream(redis, sink, key, false);
     }
     const struct bytes words[] = {bytes_of_text(TYPES[type_of(key->kind)].count), key->key};
     bool is_there = false;
@@ -414,13 +427,20 @@ static int read_large(struct redis *redis,
     return result == Q_OK ? take_whole(redis, sink, key) : result;
 }
 
+/* For a stream, that needs XINFO STREAM FULL, which every server with PEXPIRETIME has, and a size
+ * that includes its pending entries. */
+static bool is_read_whole(const struct redis *redis, const struct redis_key *key)
+{
+    return key->size <= SMALL_SIZE && !may_have_times(redis, key) &&
+           (key->kind != RECORD_STREAM || (redis->has_expiretime && redis->has_usage));
+}
+
 /* Small keys from `from` on are asked for together; returns behind the last one of them. */
 static size_t ask_group(struct redis *redis, size_t from)
 {
     uint64_t size = 0;
     size_t at = from;
-    while (at < redis->count && size < GROUP_SIZE && redis->keys[at].size <= SMALL_SIZE &&
-           redis->keys[at].kind != RECORD_STREAM && !may_have_times(redis, &redis->keys[at])) {
+    while (at < redis->count && size < GROUP_SIZE && is_read_whole(redis, &redis->keys[at])) {
         if (redis->keys[at].kind != 0) {
             add_whole(redis, &redis->keys[at]);
             size += redis->keys[at].size;

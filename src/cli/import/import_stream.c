@@ -4,6 +4,7 @@
 #include "base/err.h"
 #include "base/hash.h"
 #include "base/os/clock.h"
+#include "cli/resp_batch.h"
 
 #include <stdio.h>
 
@@ -32,6 +33,7 @@ struct walk {
     struct bytes group;                   /* That is being read. */
     const struct resp_connection *answer; /* To the last command. */
     struct entry_id last_id;              /* Of the stream; later entries are left out. */
+    bool is_whole;                        /* The answer is of XINFO STREAM FULL. */
     struct buf groups;                    /* Their names, each behind its size. */
     struct buf name;
     struct buf value;
@@ -63,17 +65,23 @@ static size_t skip(const struct walk *walk, size_t at)
     return at;
 }
 
-/* Of the flattened map at items[at]; nil if it has no such field. */
-static const struct resp_reply_item *field(const struct walk *walk, size_t at, const char *name)
+/* The place of a value in the flattened map at items[at]; SIZE_MAX if it has no such field. */
+static size_t field_at(const struct walk *walk, size_t at, const char *name)
 {
     size_t next = at + 1;
     for (size_t i = 0; i < child_count(walk, at) / 2; i++) {
         if (bytes_equal(item_at(walk, next)->bytes, bytes_of_text(name))) {
-            return item_at(walk, next + 1);
+            return next + 1;
         }
         next = skip(walk, next + 1);
     }
-    return item_at(walk, SIZE_MAX);
+    return SIZE_MAX;
+}
+
+/* That value, or nil. */
+static const struct resp_reply_item *field(const struct walk *walk, size_t at, const char *name)
+{
+    return item_at(walk, field_at(walk, at, name));
 }
 
 static int64_t number_or(const struct resp_reply_item *item, int64_t otherwise)
@@ -122,11 +130,12 @@ static void append_sized(struct buf *out, struct bytes bytes, size_t width)
     buf_append(out, bytes);
 }
 
-static void append_time(struct buf *out, const struct resp_reply_item *age)
+/* XINFO STREAM FULL tells times, and the other commands tell ages. */
+static void append_time(struct walk *walk, const struct resp_reply_item *item)
 {
-    const int64_t now_ms = (int64_t)clock_wall_ms();
-    const int64_t age_ms = age->number > 0 ? age->number : 0;
-    buf_append_uint(out, age_ms < now_ms ? (uint64_t)(now_ms - age_ms) : 0, TIME_SIZE);
+    const int64_t told_ms = item->number > 0 ? item->number : 0;
+    const int64_t time_ms = walk->is_whole ? told_ms : (int64_t)clock_wall_ms() - told_ms;
+    buf_append_uint(&walk->value, time_ms > 0 ? (uint64_t)time_ms : 0, TIME_SIZE);
 }
 
 /* Servers before Redis 7 count neither added nor read entries. */
@@ -170,17 +179,17 @@ static bool make_consumer(struct walk *walk, size_t at)
     buf_append_uint(&walk->name, KIND_CONSUMER, 1);
     append_sized(&walk->name, walk->group, 2);
     buf_append(&walk->name, name->bytes);
-    append_time(&walk->value, field(walk, at, "idle"));
+    append_time(walk, field(walk, at, walk->is_whole ? "seen-time" : "idle"));
     return name->type == RESP_TYPE_BULK;
 }
 
-/* [id, consumer, age, deliveries] */
+/* [id, consumer, age or time, deliveries] */
 static bool make_pending(struct walk *walk, size_t at)
 {
     buf_append_uint(&walk->name, PAIR_PENDING, 1);
     append_sized(&walk->name, walk->group, 2);
     append_id(&walk->name, id_of(item_at(walk, at + 1)));
-    append_time(&walk->value, item_at(walk, at + 3));
+    append_time(walk, item_at(walk, at + 3));
     buf_append_uint(&walk->value, (uint64_t)item_at(walk, at + 4)->number, 8);
     buf_append(&walk->value, item_at(walk, at + 2)->bytes);
     return child_count(walk, at) == 4;
@@ -195,7 +204,61 @@ static int give(struct walk *walk, pair_fn make, size_t at)
                           : Q_EPROTO;
 }
 
-/* ---- commands ---- */
+static void end_walk(struct walk *walk)
+{
+    buf_deinit(&walk->groups);
+    buf_deinit(&walk->name);
+    buf_deinit(&walk->value);
+}
+
+/* ---- a small stream, with one command ---- */
+
+/* Gives a pair for each element of the array at items[list]. */
+static int give_each(struct walk *walk, pair_fn make, size_t list)
+{
+    int result = Q_OK;
+    size_t at = list + 1;
+    for (size_t left = child_count(walk, list); left > 0 && result == Q_OK; left--) {
+        result = give(walk, make, at);
+        at = skip(walk, at);
+    }
+    return result;
+}
+
+void import_stream_ask_whole(struct buf *commands, struct bytes key, size_t count)
+{
+    uint8_t text[20];
+    const struct bytes words[] = {bytes_of_text("XINFO"),
+                                  bytes_of_text("STREAM"),
+                                  key,
+                                  bytes_of_text("FULL"),
+                                  bytes_of_text("COUNT"),
+                                  bytes_of(text, bytes_from_int64((int64_t)count, text))};
+    resp_command(commands, words, 6);
+}
+
+int import_stream_read_whole(const struct stream_reader *reader,
+                             const struct resp_connection *answer)
+{
+    struct walk walk = {.reader = reader, .answer = answer, .is_whole = true};
+    const size_t groups = field_at(&walk, 0, "groups");
+    int result = give(&walk, make_state, 0);
+    result = result == Q_OK ? give_each(&walk, make_entry, field_at(&walk, 0, "entries")) : result;
+    result = result == Q_OK ? give_each(&walk, make_group, groups) : result;
+    size_t at = groups + 1;
+    for (size_t left = child_count(&walk, groups); left > 0 && result == Q_OK; left--) {
+        walk.group = field(&walk, at, "name")->bytes;
+        result = give_each(&walk, make_pending, field_at(&walk, at, "pending"));
+        if (result == Q_OK) {
+            result = give_each(&walk, make_consumer, field_at(&walk, at, "consumers"));
+        }
+        at = skip(&walk, at);
+    }
+    end_walk(&walk);
+    return result;
+}
+
+/* ---- any stream, page by page ---- */
 
 /* Gives a pair for each element of the answer. *out_last: the place of the last one; 0 = none. */
 static int read_list(
@@ -272,9 +335,7 @@ int import_stream_read(const struct stream_reader *reader, struct bytes key)
         result = result == Q_OK ? read_pages(&walk, make_entry) : result;
         result = result == Q_OK ? read_groups(&walk) : result;
     }
-    buf_deinit(&walk.groups);
-    buf_deinit(&walk.name);
-    buf_deinit(&walk.value);
+    end_walk(&walk);
     return result;
 }
 

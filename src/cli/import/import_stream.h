@@ -23,7 +23,13 @@ struct stream_reader {
 /* Q_OK, also for a key that is gone; what a function returned; or Q_EPROTO for a malformed answer.
  */
 int import_stream_read(const struct stream_reader *reader, struct bytes key);
-/* Of one pair, without its times: servers tell those only as ages. `is_rough` also leaves out
+/* Appends the one command, XINFO STREAM FULL, that reads a small stream and can be pipelined. The
+ * answer has at most `count` entries, and as many pending ones for each group; 0 = all. */
+void import_stream_ask_whole(struct buf *commands, struct bytes key, size_t count);
+/* As import_stream_read, from the answer to that command. `reader->ask` is not used. */
+int import_stream_read_whole(const struct stream_reader *reader,
+                             const struct resp_connection *answer);
+/* Of one pair, without its times: XPENDING tells those only as ages. `is_rough` also leaves out
  * consumers and counters, which a master does not fully replicate, and Redis 6 does not keep. */
 uint64_t import_stream_digest(struct bytes name, struct bytes value, bool is_rough);
 /* Whether the last reply says that the stream or its group is no longer there. */
