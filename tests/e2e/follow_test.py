@@ -419,6 +419,39 @@ def redis_cluster():
         expect(is_paused(low.port, "b") and is_paused(high.port, "d"))
 
 
+@case("a cluster with TLS is followed by the host names that its nodes announce")
+def cluster_with_names():
+    authority = Authority()
+    cert, key = authority.openssl("named", "subjectAltName=DNS:localhost")
+
+    def master():
+        port = free_base_port(1)
+        return Redis("--cluster-enabled", "yes", "--cluster-port", port + 1, "--tls-port", port + 2,
+                     "--tls-cluster", "yes", "--tls-cert-file", cert, "--tls-key-file", key,
+                     "--tls-ca-cert-file", authority.ca, "--tls-auth-clients", "no",
+                     "--cluster-announce-hostname", "localhost", port=port)
+
+    with master() as low, master() as high:
+        low.ok("CLUSTER", "ADDSLOTSRANGE", 0, 8191)
+        high.ok("CLUSTER", "ADDSLOTSRANGE", 8192, 16383)
+        high.ok("CLUSTER", "MEET", "127.0.0.1", low.port + 2, low.port + 1)
+        for node in low, high:
+            wait_until(lambda n=node: b"cluster_state:ok" in n.ok("CLUSTER", "INFO")
+                       and n.ok("CLUSTER", "NODES").count(b",localhost") == 2, LIMIT_S,
+                       "the cluster is formed")
+        low.ok("RPUSH", "b", 1)
+        flags = ("--all", "--source-tls-ca", authority.ca)
+        contains(importer(f"rediss://127.0.0.1:{low.port + 2}", *flags).run("--follow", code=1),
+                 "certificate")
+        with importer(f"rediss://localhost:{low.port + 2}", *flags) as following:
+            following.says(f"following localhost:{high.port + 2} from")
+            high.ok("RPUSH", "a", 1)
+            following.catch_up(high)
+            equal([found["same"] for found in following.verify()], [1, 1])
+            following.cut_over()
+        equal(database(cluster.resp(1)), {b"a": ([b"1"], -1), b"b": ([b"1"], -1)})
+
+
 # --- Comparing ----------------------------------------------------------------------------------
 
 

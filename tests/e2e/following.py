@@ -87,7 +87,7 @@ class Importer:
 
     def __enter__(self):
         self.start()
-        self.says("following 127")
+        self.says(" from offset ")
         return self
 
     def __exit__(self, kind, *ignored):
