@@ -276,11 +276,11 @@ static int exchange(struct resp_batch *batch,
                     struct resp_batch *again,
                     char error[REPLY_SIZE])
 {
-    const uint64_t until_ms = clock_monotonic_ms() + (uint64_t)target->timeout_ms;
-    bool is_up = send_all(target, buf_bytes(&batch->bytes), until_ms);
+    const uint64_t timeout_ms = (uint64_t)target->timeout_ms;
+    bool is_up = send_all(target, buf_bytes(&batch->bytes), clock_monotonic_ms() + timeout_ms);
     for (size_t i = 0; i < batch->count; i++) {
         char reply[REPLY_SIZE] = "";
-        is_up = is_up && read_line(target, until_ms, reply);
+        is_up = is_up && read_line(target, clock_monotonic_ms() + timeout_ms, reply);
         if (is_up && reply[0] != '-') {
             continue;
         }

@@ -6,9 +6,10 @@
 
 #include <stdio.h>
 
-/* As many as a node takes of one connection at a time. */
-#define COMMANDS_MAX 1000
-#define BATCH_SIZE   ((size_t)1024 * 1024)
+/* A node takes 1,000 commands of a connection at a time. With a batch of several times that, it
+ * applies some while it syncs the next, and idles only between batches. */
+#define COMMANDS_MAX 16000
+#define BATCH_SIZE   ((size_t)4 * 1024 * 1024)
 /* Of one RPUSH: far below what a request may have. */
 #define ELEMENTS_MAX  1000
 #define ELEMENTS_SIZE ((size_t)512 * 1024)
