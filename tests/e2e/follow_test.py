@@ -419,7 +419,7 @@ def redis_cluster():
         expect(is_paused(low.port, "b") and is_paused(high.port, "d"))
 
 
-@case("a cluster with TLS is followed by the host names that its nodes announce")
+@case("a cluster with TLS is followed and refilled by the host names that its nodes announce")
 def cluster_with_names():
     authority = Authority()
     cert, key = authority.openssl("named", "subjectAltName=DNS:localhost")
@@ -450,6 +450,13 @@ def cluster_with_names():
             equal([found["same"] for found in following.verify()], [1, 1])
             following.cut_over()
         equal(database(cluster.resp(1)), {b"a": ([b"1"], -1), b"b": ([b"1"], -1)})
+        export = [QUORATE, "export", "redis", f"rediss://localhost:{low.port + 2}", "--flush",
+                  "--target-tls-ca", authority.ca, "--url", url_of(cluster)]
+        for node in low, high:
+            node.ok("CLIENT", "UNPAUSE")
+        code, out, err = run(export, LIMIT_S)
+        equal(code, 0, out + err)
+        equal([node.ok("KEYS", "*") for node in (low, high)], [[b"b"], [b"a"]])
 
 
 # --- Comparing ----------------------------------------------------------------------------------

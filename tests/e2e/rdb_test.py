@@ -199,6 +199,9 @@ def choices():
         with Peer(data=exported("--keyspace", 4, "--db", 0)) as copy:
             equal(copy.ok("KEYS", "*"), [b"set"])
         contains(quorate("export", "rdb", scratch / "export.rdb", code=6), "--replace")
+        source.ok("CLIENT", "PAUSE", 600_000, "WRITE")
+        words = ("export", "redis", source.address, "--flush", "--timeout-ms", 500)
+        wait_until(lambda: "CLIENT UNPAUSE" in quorate(*words, code=1), 60, "the pause is named")
         contains(quorate("export", "redis", f"127.0.0.1:{cluster.resp(1)}", "--flush", code=1),
                  "a node of Quorate")
         expect(not any(keyspace["cross_slot"] for keyspace in cluster.status(1)["keyspaces"]))

@@ -49,6 +49,13 @@ static bool fail_with(struct target *target, const char *problem)
     return false;
 }
 
+/* A cut-over leaves the server paused. */
+static bool fail_unanswered(struct target *target)
+{
+    return fail_with(target,
+                     "a write was not answered; if its clients are paused, send CLIENT UNPAUSE");
+}
+
 static bool connect_to(struct target *target, const char *address)
 {
     char error[IMPORT_ERROR_SIZE];
@@ -156,10 +163,15 @@ static bool count_evictions(struct target *target)
 static bool flush_keys(struct target *target)
 {
     const struct exporting *exporting = target->exporting;
-    if (exporting->request->keyspace == NULL) {
-        return ask(target, "FLUSHALL ASYNC");
+    const bool is_all = exporting->request->keyspace == NULL;
+    if (!is_all && !select_number(target, exporting->database)) {
+        return false;
     }
-    return select_number(target, exporting->database) && ask(target, "FLUSHDB ASYNC");
+    const char *name = is_all ? "FLUSHALL" : "FLUSHDB";
+    const struct bytes words[] = {bytes_of_text(name), bytes_of_text("ASYNC")};
+    const int err = redis_ask(target->redis, words, 2, name);
+    return err == Q_EUNKNOWN ? fail_unanswered(target)
+                             : err == Q_OK || fail(target, target->redis->source.error);
 }
 
 /* "MOVED slot host:port". Redis leaves the host out to mean the one that the client uses. */
@@ -212,9 +224,30 @@ static bool exchange(struct target *target, char out_next[ADDRESS_SIZE_MAX])
     }
     resp_batch_deinit(&target->batch);
     target->batch = moved;
-    return err == Q_OK ? is_accepted
-                       : fail_with(target, "a write was not answered; if its clients are paused, "
-                                           "send CLIENT UNPAUSE");
+    return err == Q_OK ? is_accepted : fail_unanswered(target);
+}
+
+/* MOVED names a master by its IP address, while its certificate may have only the host name that it
+ * announces. */
+static bool connect_to_master(struct target *target, const char *address)
+{
+    if (target->peer->tls == NULL) {
+        return connect_to(target, address);
+    }
+    if (!ask(target, "CLUSTER NODES")) {
+        return false;
+    }
+    char text[IMPORT_NAME_SIZE];
+    for (struct bytes nodes = last_reply(target); nodes.size > 0;) {
+        const struct cluster_line line = redis_take_cluster_line(&nodes);
+        const struct address listed = redis_split_address(line.address);
+        address_format(&listed, text);
+        if (strcmp(text, address) == 0) {
+            redis_node_address(&line, target->peer, text);
+            return connect_to(target, text);
+        }
+    }
+    return connect_to(target, address);
 }
 
 /* Keys come in the order of their slots, so the master seldom changes. */
@@ -223,7 +256,8 @@ static bool send_batch(struct target *target)
     for (size_t idle = 0; target->batch.count > 0;) {
         const size_t count = target->batch.count;
         char next[ADDRESS_SIZE_MAX] = "";
-        if (!exchange(target, next) || (target->batch.count > 0 && !connect_to(target, next))) {
+        if (!exchange(target, next) ||
+            (target->batch.count > 0 && !connect_to_master(target, next))) {
             return false;
         }
         idle = target->batch.count < count ? 0 : idle + 1;
