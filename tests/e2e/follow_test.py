@@ -559,6 +559,9 @@ def secured_target():
         contains(following.run("--follow", code=1), "TLS")
         following.command = ["env", *[f"{name}={value}" for name, value in env.items()],
                              QUORATE, "import", "redis", source.address, "--all"]
+        anonymous = {**env, "QUORATE_USER": "", "QUORATE_PASSWORD_FILE": ""}
+        contains(run([QUORATE, "import", "redis", source.address, "--follow"], env=anonymous)[2],
+                 "QUORATE_USER")
         with following:
             source.ok("RPUSH", "queue", "b")
             following.restart()

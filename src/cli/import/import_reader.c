@@ -2,6 +2,7 @@
 
 #include "base/err.h"
 #include "base/os/clock.h"
+#include "cli/credentials.h"
 #include "cli/locator.h"
 
 #include <poll.h>
@@ -40,8 +41,16 @@ int import_reader_open(struct import_reader *reader)
     if (result == Q_OK && reader->connection->items[0].type == RESP_TYPE_STATUS) {
         return Q_OK;
     }
+    if (result == Q_OK && (resp_connection_failed(connection, "NOAUTH") ||
+                           resp_connection_failed(connection, "NOPERM"))) {
+        const struct bytes text = connection->items[0].bytes;
+        (void)snprintf(reader->error, sizeof reader->error, "%.*s" CREDENTIALS_HINT,
+                       (int)(text.size < 300 ? text.size : 300), (const char *)text.data);
+    } else {
+        (void)say(reader, result, "this is no node of Quorate");
+    }
     import_reader_deinit(reader);
-    return say(reader, result == Q_OK ? Q_EINVAL : result, "this is no node of Quorate");
+    return result == Q_OK ? Q_EINVAL : result;
 }
 
 bool import_reply_may_pass(const struct resp_connection *connection)
@@ -97,7 +106,10 @@ int import_reader_ask(struct import_reader *reader,
         if (result == Q_OK) {
             result = ask_once(reader, commands, count, take, context);
         }
-        if (result == Q_OK || clock_monotonic_ms() >= until_ms) {
+        /* A keyspace that is unknown may be new, but a refused login stays refused. */
+        const bool is_denied =
+            result == Q_EINVAL && strstr(reader->error, CREDENTIALS_HINT) != NULL;
+        if (result == Q_OK || is_denied || clock_monotonic_ms() >= until_ms) {
             return result;
         }
         if (result == Q_EUNAVAILABLE) {
