@@ -19,6 +19,8 @@ from harness import (DEFAULT_SHARDS, QUORATE, ROOT, Process, Resp, Serve, case, 
 KEYS = int(os.environ.get("QUORATE_MIGRATION_KEYS", 1_000_000))
 SLOW_S = 900
 JOBS_MAX = 10**9
+# Of each request of the queues. Without it a producer takes a whole core and outruns its worker.
+LATENCY_S = 0.004
 
 
 def guide_lines(source, cluster):
@@ -74,6 +76,20 @@ def fill(source, count):
             source.connection.read()
 
 
+def digest(source, count):
+    """Of the keys that `fill` has made."""
+    return hash(tuple(tuple(source.ok("DEBUG", "DIGEST-VALUE",
+                                      *[f"key:{number}" for number in range(first, first + 1000)]))
+                      for first in range(0, count, 1000)))
+
+
+@contextlib.contextmanager
+def timed(what):
+    began = time.monotonic()
+    yield
+    note(f"{what} took {time.monotonic() - began:.1f} s")
+
+
 def advance(queues, count=50):
     for queue in queues:
         wanted = len(queue.done()) + count
@@ -86,8 +102,8 @@ def drain(queues):
 
 
 @contextlib.contextmanager
-def longest_pauses(queues):
-    """Yields a list that gets the longest time for which each producer acknowledged nothing."""
+def longest_pauses(queues, when):
+    """Notes the longest time for which each producer acknowledged nothing."""
     pauses = [0.0] * len(queues)
     has_ended = threading.Event()
 
@@ -100,9 +116,11 @@ def longest_pauses(queues):
                 last[i] = (size, now) if size != last[i][0] else last[i]
     thread = threading.Thread(target=watch, daemon=True)
     thread.start()
-    yield pauses
+    yield
     has_ended.set()
     thread.join()
+    note(f"{when}, the producers paused for {pauses[0]:.2f} s (BullMQ) and {pauses[1]:.2f} s "
+         "(Sidekiq)")
 
 
 @contextlib.contextmanager
@@ -115,13 +133,40 @@ def at_rest(queues):
         yield
 
 
+def follow_through_faults(importer, source, cluster, queues):
+    """Kills the importer three times and the leader once. Returns the node that was killed."""
+    importer.start()
+    with Resp(cluster.resp(1), LIMIT_S) as target:
+        wait_until(lambda: target.ok("DBSIZE") > KEYS // 10, SLOW_S, "keys are loaded")
+    importer.process.kill()
+    with timed("loading the snapshot"):
+        importer.start()
+        importer.says("following 127", limit_s=SLOW_S)
+    full_syncs = source.info("sync_full")
+    for turn in range(2):
+        advance(queues)
+        importer.restart()
+    leader = cluster.leader()
+    cluster.processes[leader].kill()
+    advance(queues)
+    cluster.start(leader)
+    cluster.wait_ready()
+    with timed("the comparison"):
+        found = importer.verify("--pause-ms", 60000, limit_s=SLOW_S)[0]
+    expect(found["same"] >= KEYS and found["changing"]["count"] == 0, found)
+    equal(source.info("sync_full"), full_syncs)
+    return leader
+
+
 @case("BullMQ and Sidekiq are moved under load and back, and every job runs once", long_only=True)
 def job_queues_move():
-    with Redis("--repl-backlog-size", "256mb") as source, \
+    with Redis("--repl-backlog-size", "256mb", "--enable-debug-command", "yes") as source, \
             Serve(3, options=[DEFAULT_SHARDS]) as cluster, contextlib.ExitStack() as stack:
         cluster.start_all()
         fill(source, KEYS)
-        name = Relay(source.port)  # Stands for the DNS name or the proxy that clients use.
+        original = digest(source, KEYS)
+        # Stands for the DNS name or the proxy that clients use.
+        name = Relay(source.port, lambda request: time.sleep(LATENCY_S))
         queues = [stack.enter_context(job_queues.JobQueue(kind, [name.address]))
                   for kind in ("BullMQ", "Sidekiq")]
         for queue in queues:
@@ -129,40 +174,22 @@ def job_queues_move():
         advance(queues)
 
         importer = Importer(source.address, cluster, "--all")
-        importer.start()
         stack.callback(lambda: importer.process.kill())
-        with Resp(cluster.resp(1), LIMIT_S) as target:
-            wait_until(lambda: target.ok("DBSIZE") > KEYS // 10, SLOW_S, "keys are loaded")
-        importer.process.kill()
-        importer.start()
-        importer.says("following 127", limit_s=SLOW_S)
-        full_syncs = source.info("sync_full")
-        for turn in range(2):
-            advance(queues)
-            importer.restart()
-        leader = cluster.leader()
-        cluster.processes[leader].kill()
-        advance(queues)
-        cluster.start(leader)
-        cluster.wait_ready()
-        found = importer.verify("--pause-ms", 60000, limit_s=SLOW_S)[0]
-        expect(found["same"] >= KEYS and found["changing"]["count"] == 0, found)
-        equal(source.info("sync_full"), full_syncs)
-
-        with longest_pauses(queues) as pauses:
+        with longest_pauses(queues, "before the cut-over"):
+            leader = follow_through_faults(importer, source, cluster, queues)
+        with longest_pauses(queues, "at the cut-over"):
             advance(queues)
             result = importer.cut_over()
             name.backend = cluster.resp(leader % 3 + 1)
             source.ok("CLIENT", "KILL", "TYPE", "normal")
             advance(queues, 200)
-        note(f"{KEYS} keys; the cut-over took {result['paused_ms']} ms; the producers paused for "
-             f"{pauses[0]:.2f} s (BullMQ) and {pauses[1]:.2f} s (Sidekiq)")
+        note(f"{KEYS} keys; the cut-over took {result['paused_ms']} ms")
 
         with at_rest(queues):
             source.ok("CLIENT", "UNPAUSE")
-            source.ok("FLUSHALL")
-            code, out, err = run([QUORATE, "export", "redis", source.address, "--all",
-                                  "--url", url_of(cluster)], SLOW_S)
+            with timed("the export"):
+                code, out, err = run([QUORATE, "export", "redis", source.address, "--all",
+                                      "--flush", "--url", url_of(cluster)], SLOW_S)
             equal(code, 0, out + err)
             name.backend = source.port
             with Resp(cluster.resp(leader % 3 + 1)) as target:
@@ -173,7 +200,7 @@ def job_queues_move():
                 equal(len(queue.done()), len(set(queue.done())), "jobs that ran")
                 equal(queue.acknowledged(), list(range(len(queue.acknowledged()))))
                 note(f"{len(queue.done())} jobs")
-        expect(source.ok("DBSIZE") >= KEYS)
+        equal(digest(source, KEYS), original, "the digest of the other keys")
 
 
 main()
