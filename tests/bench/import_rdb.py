@@ -8,6 +8,7 @@ into a new cluster. The targets are half of Redis's rate and 256 MiB. CPU time c
 and all servers. Prints Markdown.
 """
 import argparse
+import itertools
 import os
 import pathlib
 import statistics
@@ -21,23 +22,24 @@ import harness  # noqa: E402
 from probes import machine  # noqa: E402
 
 
-def text(number):
-    """100 bytes that do not compress."""
-    return harness.random.randbytes(46).hex() + f"{number % 10**8:08}"
-
-
-def mixed(number):
-    key, words = f"key:{number}", [f"word {number} {i}" for i in range(5)]
-    return [("SET", key, text(number)), ("SET", key, text(number), "EX", 86400),
-            ("HSET", key, *words, text(number)), ("RPUSH", key, *words), ("SADD", key, *words),
-            ("ZADD", key, *[part for pair in enumerate(words) for part in pair])][number % 6]
-
-
+# Commands in which NUMBER stands for the key's number, and TEXT for 100 random hexadecimal digits.
+NUMBER, TEXT = b"#" * 8, b"?" * 100
+KEY, WORDS = b"key:" + NUMBER, [b"word %s %d" % (NUMBER, i) for i in range(5)]
 SHAPES = {
-    "strings": lambda number: ("SET", f"key:{number}", text(number)),
-    "mixed": mixed,
-    "one-list": lambda number: ("RPUSH", "list", text(number)),
+    "strings": [("SET", KEY, TEXT)],
+    "mixed": [("SET", KEY, TEXT), ("SET", KEY, TEXT, "EX", 86400), ("HSET", KEY, *WORDS, TEXT),
+              ("RPUSH", KEY, *WORDS), ("SADD", KEY, *WORDS),
+              ("ZADD", KEY, *[part for pair in enumerate(WORDS) for part in pair])],
+    "one-list": [("RPUSH", "list", TEXT)],
 }
+
+
+def write_commands(path, shape, count):
+    templates = itertools.cycle([harness.encode(*words) for words in SHAPES[shape]])
+    with open(path, "wb") as out:
+        for number, template in zip(range(count), templates):
+            text = harness.random.randbytes(50).hex().encode()
+            out.write(template.replace(NUMBER, b"%08d" % number).replace(TEXT, text))
 
 
 def cpu_seconds(process):
@@ -80,8 +82,7 @@ def into_quorate(path, nodes):
 def print_row(shape, arguments):
     runs = []
     with harness.temporary_directory() as scratch:
-        with open(scratch / "commands", "wb") as out:
-            out.writelines(harness.encode(*SHAPES[shape](i)) for i in range(arguments.keys))
+        write_commands(scratch / "commands", shape, arguments.keys)
         for _ in range(arguments.tries):
             with harness.temporary_directory() as directory:
                 runs.append((into_redis(scratch / "commands", directory),
