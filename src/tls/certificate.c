@@ -41,6 +41,72 @@ static BIO *open_file(const char *path, char *error, size_t error_size)
     return NULL;
 }
 
+/* The file's text without indentation, and in ASCII if it was UTF-16: OpenSSL would skip such
+ * blocks silently. The memory is wiped when it is freed, since it may hold a key. */
+static BIO *open_text(const char *path, char *error, size_t error_size)
+{
+    BIO *file = open_file(path, error, error_size);
+    if (file == NULL) {
+        return NULL;
+    }
+    BIO *text = BIO_new(BIO_s_secmem());
+    bool is_whole = text != NULL;
+    bool is_line_start = true;
+    unsigned char block[4096];
+    int count = 0;
+    while (is_whole && (count = BIO_read(file, block, sizeof block)) > 0) {
+        int kept = 0;
+        for (int i = 0; i < count; i++) {
+            const unsigned char byte = block[i];
+            const bool is_indentation = is_line_start && (byte == ' ' || byte == '\t');
+            if (byte != 0 && byte < 0x80 && !is_indentation) {
+                block[kept++] = byte;
+                is_line_start = byte == '\n';
+            }
+        }
+        is_whole = kept == 0 || BIO_write(text, block, kept) == kept;
+    }
+    OPENSSL_cleanse(block, sizeof block);
+    BIO_free(file);
+    if (!is_whole) {
+        (void)snprintf(error, error_size, "cannot read %s: out of memory", path);
+        BIO_free(text);
+        return NULL;
+    }
+    (void)BIO_set_mem_eof_return(text, 0);
+    return text;
+}
+
+/* The end of a message about a file without a usable PEM block: what it is instead. */
+static const char *other_format(const char *path)
+{
+    static const char pkcs7_pem[] = "-----BEGIN PKCS7";
+    static const char pkcs7_oid[] = "\x06\x09\x2a\x86\x48\x86\xf7\x0d\x01\x07\x02";
+    static const char pkcs12_version[] = "\x02\x01\x03\x30";
+    char head[16] = {0};
+    BIO *file = open_file(path, NULL, 0);
+    const bool has_head = file != NULL && BIO_read(file, head, sizeof head) == (int)sizeof head;
+    BIO_free(file);
+    /* A DER sequence, whose length takes one to three bytes here. */
+    const uint8_t length = (uint8_t)head[1];
+    const size_t start = length == 0x82 ? 4 : length == 0x81 ? 3 : 2;
+    const bool is_der = has_head && head[0] == 0x30 &&
+                        (head[start] == 0x02 || head[start] == 0x06 || length >= 0x80);
+    if (memcmp(head, pkcs7_pem, sizeof head) == 0) {
+        return "; it is PKCS#7: convert it with `openssl pkcs7 -print_certs`";
+    }
+    if (!is_der) {
+        return "";
+    }
+    if (memcmp(head + start, pkcs7_oid, sizeof pkcs7_oid - 1) == 0) {
+        return "; it is PKCS#7: convert it with `openssl pkcs7 -inform der -print_certs`";
+    }
+    if (memcmp(head + start, pkcs12_version, sizeof pkcs12_version - 1) == 0) {
+        return "; it is PKCS#12: convert it with `openssl pkcs12 -noenc`";
+    }
+    return "; it is DER: convert it with `openssl x509 -inform der`, or a key with `openssl pkey`";
+}
+
 /* NOLINTNEXTLINE(readability-non-const-parameter): the type is OpenSSL's. */
 static int refuse_passphrase(char *passphrase, int size, int is_writing, void *out_was_asked)
 {
@@ -53,7 +119,7 @@ static int refuse_passphrase(char *passphrase, int size, int is_writing, void *o
 
 certificate_list *certificates_read(const char *path, char *error, size_t error_size)
 {
-    BIO *file = open_file(path, error, error_size);
+    BIO *file = open_text(path, error, error_size);
     if (file == NULL) {
         return NULL;
     }
@@ -74,7 +140,8 @@ certificate_list *certificates_read(const char *path, char *error, size_t error_
     }
     if (is_at_end) {
         (void)snprintf(error, error_size,
-                       "%s has no certificate in PEM format (-----BEGIN CERTIFICATE-----)", path);
+                       "%s has no certificate in PEM format (-----BEGIN CERTIFICATE-----)%s", path,
+                       other_format(path));
     } else {
         (void)snprintf(error, error_size, "certificate %d in %s is damaged or cut off",
                        sk_X509_num(list) + 1, path);
@@ -90,7 +157,7 @@ void certificates_free(certificate_list *certificates)
 
 EVP_PKEY *certificate_read_key(const char *path, char *error, size_t error_size)
 {
-    BIO *file = open_file(path, error, error_size);
+    BIO *file = open_text(path, error, error_size);
     if (file == NULL) {
         return NULL;
     }
@@ -99,9 +166,10 @@ EVP_PKEY *certificate_read_key(const char *path, char *error, size_t error_size)
     BIO_free(file);
     ERR_clear_error();
     if (key == NULL) {
-        (void)snprintf(error, error_size, "%s %s", path,
+        (void)snprintf(error, error_size, "%s %s%s", path,
                        is_encrypted ? "is encrypted; `openssl pkey` writes it without a passphrase"
-                                    : "has no private key in PEM format");
+                                    : "has no private key in PEM format",
+                       other_format(path));
     }
     return key;
 }

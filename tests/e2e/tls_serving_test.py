@@ -3,6 +3,7 @@
 # takes: 6 s
 import socket
 import ssl
+import textwrap
 import threading
 
 from harness import QUORATE, case, contains, equal, expect, main, new_directory, run, wait_until
@@ -55,12 +56,12 @@ def serving_certificate():
 
             install("unusable", curve="brainpoolP256r1")
             wait_until(lambda: "a test handshake" in two.log(1), 10, "a refused reload")
-            equal(two.metric(1, "quorate_tls_reload_failing"), 1)
+            wait_until(lambda: two.metric(1, "quorate_tls_reload_failing") == 1, 10, "the metric")
             equal(name_shown(two.resp(1), outside), "first")
             install("second", days=5)
             wait_until(lambda: name_shown(two.resp(1), outside) == "second", 10, "a reload")
             equal(kept.command("GET", "k"), b"v")
-        contains(two.log(1), "certificate=serving days_left=4")
+        wait_until(lambda: "certificate=serving days_left=4" in two.log(1), 10, "a warning")
         out = run([QUORATE, "doctor", "--url", f"https://127.0.0.1:{two.http(1)}"],
                   env={"SSL_CERT_FILE": str(public.ca)})[1]
         contains(out, "its serving certificate expires in 4 days")
@@ -105,6 +106,32 @@ def refused_at_start():
     for name, how in (("p521", {"curve": "P-521"}), ("edwards", {"key": "ed25519"})):
         private.openssl(name, NODE, **how)
         equal(check_config(*private.flags(name)), (0, ""), name)
+
+
+@case("indented and UTF-16 PEM files are read whole, and other formats are named")
+def file_formats():
+    cert, key = private.pair("node")
+    path = new_directory() / "file"
+
+    def check_with(flag):
+        files = {"--tls-ca": private.ca, "--tls-cert": cert, "--tls-key": key, flag: path}
+        return check_config(*(word for pair in files.items() for word in pair))
+    bundle = public.ca.read_text() + textwrap.indent(private.ca.read_text(), " \t")
+    for flag, text in (("--tls-ca", bundle), ("--tls-key", key.read_text())):
+        for encoding in ("ascii", "utf-8-sig", "utf-16"):
+            path.write_text(text, encoding, newline="\r\n")
+            equal(check_with(flag), (0, ""), f"{flag} in {encoding}")
+    pkcs7 = ["crl2pkcs7", "-nocrl", "-certfile", cert]
+    for flag, words, name in (
+            ("--tls-cert", ["x509", "-in", cert, "-outform", "der"], "DER"),
+            ("--tls-key", ["pkey", "-in", key, "-outform", "der"], "DER"),
+            ("--tls-ca", pkcs7, "PKCS#7"), ("--tls-ca", [*pkcs7, "-outform", "der"], "PKCS#7"),
+            ("--tls-cert", ["pkcs12", "-export", "-in", cert, "-inkey", key, "-passout", "pass:"],
+             "PKCS#12")):
+        must("openssl", *words, "-out", path)
+        code, err = check_with(flag)
+        equal(code, 2, err)
+        contains(err, f"it is {name}")
 
 
 @case("a chain is completed from tls-ca, and the subcommands read one in any order")
