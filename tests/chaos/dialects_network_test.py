@@ -2,8 +2,8 @@
 # takes: 45 s
 """Two dialects whose nodes have networks of their own, as the older systems' containers had: a node
 is taken off the network, with its address, and put back; or it is killed. All the while clients
-ask the others. The time limits of those systems are asserted under QUORATE_LONG=1 only, where the
-script has the machine to itself."""
+ask the others. The last case holds the answers to the time limits of those systems; it belongs to
+the long run, where the script has the machine to itself."""
 # time limit: 600 s
 import contextlib
 import http.client
@@ -16,12 +16,12 @@ import urllib.parse
 
 from chaos import (Process, case, enter_own_network, equal, expect, ip, main, note, rounds,
                    wait_until)
-from harness import LONG, QUORATE, new_directory
+from harness import QUORATE, limits_case, new_directory, record_limit
 
 SETTLE_S = 30
 ANSWER_S = 1.0  # Of a key.
 VIEW_S = 15.0   # Of a change of the view.
-HEAL_S = 5.0 if LONG else SETTLE_S  # Then replicas hold the same again.
+HEAL_S = 5.0    # Then replicas hold the same again.
 RESUME_S = 2.0  # For so long a sharded replica that was cut off takes no writes from its peers.
 
 
@@ -32,6 +32,7 @@ class Network:
         self.name, self.prefix, self.port = name, prefix, port
         self.directory = new_directory()
         self.processes = {}
+        self.repeated = []  # The requests that `served` has repeated.
         # With an address of its own: else it has that of one of its links, and another one when
         # that link goes, and for seconds no answer finds its way to the clients here.
         ip("link", "add", name, "address", "02:77:00:00:01:00", "type", "bridge")
@@ -76,11 +77,12 @@ class Network:
             return response.status, json.loads(response.read())
 
     def served(self, node, method, path, body=None):
-        """As ask. A node answers 503 when a replica stalls for a second, so outside the long run
-        the request is repeated: it must still succeed while the fault lasts."""
+        """As ask. A node answers 503 when a replica stalls for a second, and then the request is
+        repeated: it must still succeed while the fault lasts."""
         def attempt():
             answer = self.ask(node, method, path, body)
-            if answer[0] == 503 and not LONG:
+            if answer[0] == 503:
+                self.repeated.append(path)
                 return None
             return answer
         return wait_until(attempt, SETTLE_S, f"{method} {path} at node {node} is served")
@@ -129,10 +131,16 @@ def load(what, *onces):
         expect(client.problem is None, f"{what}: {client.problem}")
         expect(len(client.took_s) > 50, f"{what}: {len(client.took_s)} answers")
     took_s = sorted(each for client in clients for each in client.took_s)
-    note(f"{what}: {len(took_s)} answers, half within {1000 * took_s[len(took_s) // 2]:.0f} ms, "
-         f"the latest after {1000 * took_s[-1]:.0f} ms")
-    expect(not LONG or took_s[len(took_s) * 98 // 100] < ANSWER_S and took_s[-1] < 2 * ANSWER_S,
-           f"{what}: the slowest answers took {took_s[-len(took_s) // 50:]} s")
+    note(f"{what}: {len(took_s)} answers, half within {1000 * took_s[len(took_s) // 2]:.0f} ms")
+    record_limit(f"{what}: 98th percentile, seconds", took_s[len(took_s) * 98 // 100], ANSWER_S)
+    record_limit(f"{what}: slowest answer, seconds", took_s[-1], 2 * ANSWER_S)
+
+
+def wait_healed(predicate, what):
+    began = time.monotonic()
+    result = wait_until(predicate, SETTLE_S, what)
+    record_limit(f"seconds until {what}", time.monotonic() - began, HEAL_S)
+    return result
 
 
 # --- partitioned --------------------------------------------------------------------------------
@@ -167,9 +175,7 @@ class Partitioned(Network):
         form = urllib.parse.urlencode({"type": kind, "ip_port": self.address(other)})
         status, body = self.served(node, "PUT", "/kvs/view_update", form)
         equal(status, 200, f"{kind} {other}: {body}")
-        took_s = time.monotonic() - began
-        expect(not LONG or took_s < VIEW_S, f"{kind} took {took_s:.1f} s")
-        return took_s
+        record_limit(f"seconds to {kind} a node", time.monotonic() - began, VIEW_S)
 
     def count(self, *nodes):
         return sum(self.served(node, "GET", "/kvs/get_number_of_keys")[1]["count"]
@@ -188,7 +194,7 @@ class Partitioned(Network):
         return once
 
 
-@case("partitioned: nodes leave the network and are killed, and keys are answered within a second")
+@case("partitioned: nodes leave the network and are killed, and keys are still answered")
 def partitioned():
     here = Partitioned("first", "10.0.0", 8080)
     here.start_all(4)  # 1 and 2, 3 and 4.
@@ -207,18 +213,17 @@ def partitioned():
         wait_until(lambda: here.get(2, f"deleted{turn}") is None and here.count(2) == here.count(1)
                    and here.get(2, f"missed{turn}") == "yes",
                    SETTLE_S, "node 2 holds what node 1 does")
-        heal_s = time.monotonic() - healed
-        note(f"the same after {heal_s:.1f} s")
-        expect(not LONG or heal_s < HEAL_S, "replicas are equal too late")
+        record_limit("seconds until the replicas are equal", time.monotonic() - healed, HEAL_S)
         equal([here.get(node, f"deleted{turn}") for node in (1, 2)], [None, None],
               "what was deleted stays so")
         with load("node 4 killed and removed", here.work(1), here.work(3)):
             time.sleep(1)
             here.kill(4)
-            remove_s = here.update(1, "remove", 4)
+            here.update(1, "remove", 4)
         here.start_one(4, range(1, 5))
         wait_until(lambda: here.page(4, "get_partition_id")[0] == 404, SETTLE_S, "node 4 is idle")
-        note(f"removed after {remove_s:.1f} s, added after {here.update(2, 'add', 4):.1f} s")
+        here.update(2, "add", 4)
+    record_limit("requests that were answered with 503", len(here.repeated), 1)
 
 
 @case("partitioned: a partition off the network is an error; back, it has its values")
@@ -232,12 +237,12 @@ def lost_partition():
     began = time.monotonic()
     statuses = [here.ask(1, "GET", f"/kvs?key=key{number}&causal_payload=")[0]
                 for number in range(40)]
-    expect(not LONG or (time.monotonic() - began) / 40 < ANSWER_S, "late answers")
+    record_limit("mean seconds of an answer", (time.monotonic() - began) / 40, ANSWER_S)
     expect(200 in statuses and set(statuses) - {200, 201}, f"{statuses}")
     for node in (3, 4):
         here.connect(node)
-    wait_until(lambda: all(here.get(1, f"key{number}") == str(number) for number in range(40)),
-               HEAL_S, "all values are back")
+    wait_healed(lambda: all(here.get(1, f"key{number}") == str(number) for number in range(40)),
+                "all values are back")
 
 
 # --- sharded ------------------------------------------------------------------------------------
@@ -265,8 +270,6 @@ class Sharded(Network):
     def work(self, node):
         def once(number):
             status, body = self.put(node, f"n{node}.{number % 50}", number)
-            if status == 503:  # The second replica was too slow as well: then the client asks anew.
-                status, body = self.put(node, f"n{node}.{number % 50}", number)
             expect(status in (200, 201), f"PUT at node {node}: {status} {body}")
         return once
 
@@ -278,15 +281,15 @@ def sharded():
     shard = here.ask(6, "GET", "/shard/node-shard-id")[1]["node-shard-id"]
     key = next(key for key in (f"key{number}" for number in range(100))
                if here.put(1, key, "old")[1]["shard-id"] == shard)
-    wait_until(lambda: here.get(6, key)[1].get("value") == "old", HEAL_S, "node 6 has it")
+    wait_healed(lambda: here.get(6, key)[1].get("value") == "old", "node 6 has it")
     for _ in range(rounds(1, 10)):
         with load("node 6 off the network", here.work(1), here.work(2)):
             here.disconnect(6)
-            wait_until(lambda: here.view(1) == 5, HEAL_S, "it is not listed")
+            wait_healed(lambda: here.view(1) == 5, "it is not listed")
             metadata = here.put(1, key, "new")[1]["causal-metadata"]
             healed = time.monotonic()
             here.connect(6)
-            first = wait_until(lambda: here.get(6, key, metadata), HEAL_S, "node 6 answers")
+            first = wait_healed(lambda: here.get(6, key, metadata), "node 6 answers")
             behind_s = time.monotonic() - healed
             stale = here.get(6, key)[1].get("value")
             refused = time.monotonic()
@@ -294,17 +297,21 @@ def sharded():
             refused_s = time.monotonic() - refused
             for status, body in (first, second):
                 expect(status == 503 or body.get("value") == "new", f"{status} {body}")
-            if LONG or time.monotonic() - healed < RESUME_S:
+            asked_s = time.monotonic() - healed
+            record_limit("seconds until it has been asked three times", asked_s, RESUME_S)
+            if asked_s < RESUME_S:  # Afterwards it may have caught up.
                 equal((first[0], stale, second[0]), (503, "old", 503), "it is behind")
-            wait_until(lambda: here.get(6, key, metadata)[1].get("value") == "new", HEAL_S,
-                       "it has caught up")
+            wait_healed(lambda: here.get(6, key, metadata)[1].get("value") == "new",
+                        "it has caught up")
             caught_s = time.monotonic() - healed
-            wait_until(lambda: here.view(1) == 6, HEAL_S, "it is listed")
+            wait_healed(lambda: here.view(1) == 6, "it is listed")
         note(f"answers {behind_s:.1f} s after it is back, has all after {caught_s:.1f} s; what it "
              f"lacks is refused within {1000 * refused_s:.0f} ms")
         here.put(1, key, "old")
-        wait_until(lambda: here.get(6, key)[1].get("value") == "old", HEAL_S, "node 6 has it")
+        wait_healed(lambda: here.get(6, key)[1].get("value") == "old", "node 6 has it")
 
+
+limits_case("keys, views and repairs keep to the time limits of the older systems")
 
 if __name__ == "__main__":
     enter_own_network("dialects")

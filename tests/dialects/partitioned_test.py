@@ -19,8 +19,9 @@ import urllib.parse
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 sys.path.insert(0, str(ROOT / "tests" / "e2e"))
 
-from harness import (QUORATE, Process, Resp, case, contains, equal, expect, fastest, free_base_port,
-                     http_get, is_free, main, new_directory, run, wait_until)
+from harness import (QUORATE, Process, Resp, case, contains, equal, expect, free_base_port,
+                     http_get, is_free, limits_case, main, new_directory, record_limit, run,
+                     wait_until)
 from openapi import Api
 
 SETTLE_S = 20
@@ -331,7 +332,7 @@ def timed(function, *arguments):
     return answer, time.monotonic() - began
 
 
-@case("a replica that hangs, and one that is killed: keys are answered in time; back, it has all")
+@case("a replica that hangs, and one that is killed: keys are answered; back, it has all")
 def killed_replica():
     payload = trio.put(3, "kept", "before").body["causal_payload"]
     trio.wait_replicated(1)
@@ -345,8 +346,7 @@ def killed_replica():
             read, read_s = timed(trio.get, 1, "kept", payload)
             equal(value_of(read), "before")
             took_s += [put_s, get_s, read_s]
-        # All of them, on a machine that does nothing else.
-        expect(sorted(took_s)[len(took_s) // 2] < ANSWER_S, f"answers took {took_s} s")
+        record_limit("median seconds of an answer", sorted(took_s)[len(took_s) // 2], ANSWER_S)
         if harm == signal.SIGSTOP:
             trio.processes[number].send_signal(signal.SIGCONT)
     equal(trio.delete(1, "kept").status, 200)
@@ -498,7 +498,7 @@ def lost_partition():
         here.processes[3].send_signal(signal.SIGSTOP)
         for key in keys:
             equal(here.get(1, key).status, 503 if owner[key] == lost else 200, key)
-        expect(fastest(lambda: timed(here.get, 1, gone)[1], ANSWER_S) < ANSWER_S, "late answers")
+        record_limit("seconds until the error", timed(here.get, 1, gone)[1], ANSWER_S)
         equal((here.put(1, gone, "x").status, here.delete(2, gone).status), (503, 503))
         here.processes[3].send_signal(signal.SIGCONT)
         wait_until(lambda: all(here.get(1, key).status == 200 for key in keys), SETTLE_S, "all")
@@ -512,8 +512,7 @@ def no_quorum():
     no_quorum = Answer(503, {"msg": "error", "error": "no quorum for view changes"})
     # At first the node may take the silence of the others for a pause.
     wait_until(lambda: trio.update(1, "remove", 3) == no_quorum, SETTLE_S, "a refusal")
-    expect(fastest(lambda: timed(trio.update, 1, "remove", 3)[1], VIEW_ANSWER_S) < VIEW_ANSWER_S,
-           "late answers")
+    record_limit("seconds until the refusal", timed(trio.update, 1, "remove", 3)[1], VIEW_ANSWER_S)
     equal(trio.put(1, "alone", "yes").status, 201)
 
 
@@ -568,6 +567,8 @@ def bad_environment():
 def everything_seen():
     equal(sorted(api.documented() - api.seen), [])
 
+
+limits_case("keys and views are answered in time while nodes are down")
 
 if __name__ == "__main__":
     main()

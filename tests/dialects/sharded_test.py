@@ -19,8 +19,9 @@ import time
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 sys.path.insert(0, str(ROOT / "tests" / "e2e"))
 
-from harness import (LONG, QUORATE, Process, Resp, case, contains, equal, expect, free_base_port,
-                     http_get, is_free, main, new_directory, note, run, wait_until)
+from harness import (QUORATE, Process, Resp, case, contains, equal, expect, free_base_port,
+                     http_get, is_free, limits_case, main, new_directory, record_limit, run,
+                     wait_until)
 from openapi import Api
 
 SETTLE_S = 30
@@ -309,9 +310,7 @@ def reshard():
           {"error": "Not enough nodes to provide fault tolerance with requested shard count"})
     began = time.monotonic()
     equal(nodes.ask(2, "PUT", "/shard/reshard", {"shard-count": 3}), (200, {"result": "resharded"}))
-    took_s = time.monotonic() - began
-    note(f"{before} keys in {took_s:.1f} s")
-    expect(not LONG or took_s < 20, "clients do not wait so long")
+    record_limit(f"seconds to reshard {before} keys", time.monotonic() - began, 20)
     equal(len(nodes.ids(2)), 3)
     members = [nodes.members(shard, 2) for shard in nodes.ids(2)]
     equal([len(part) for part in members], [2, 2, 2])
@@ -519,7 +518,7 @@ def no_quorum():
     equal(nodes.ask(lives[0], "DELETE", "/view", address), refusal)
     equal(nodes.ask(lives[1], "PUT", "/view", {"socket-address": nodes.address(LATE)}), refusal)
     equal(nodes.ask(lives[0], "PUT", "/shard/reshard", {"shard-count": 1}), refusal)
-    expect(not LONG or time.monotonic() - began < 15, "they are refused within 5 s each")
+    record_limit("seconds for three refusals", time.monotonic() - began, 15)
     client = Client()
     statuses = {nodes.ask(lives[0], "PUT", f"/kvs/alone{number}", {"value": number})[0]
                 for number in range(20)}
@@ -567,6 +566,8 @@ def bad_environment():
 def coverage():
     equal(sorted(api.documented() - api.seen), [])
 
+
+limits_case("reshards and refusals are answered before clients give up")
 
 if __name__ == "__main__":
     main()

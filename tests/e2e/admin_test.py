@@ -4,8 +4,8 @@
 import json
 import time
 
-from harness import (LONG, QUORATE, READY_LIMIT_S, Serve, case, contains, equal, expect, http_get,
-                     main, resp, run, settled, wait_until)
+from harness import (QUORATE, READY_LIMIT_S, Serve, case, contains, equal, expect, http_get,
+                     limits_case, main, record_limit, resp, run, settled, wait_until)
 
 cluster = Serve(4, options=["--shards", "4"])
 
@@ -104,6 +104,7 @@ def usage():
                         (("put", "k", "v", "--ttl", "5"), "mean --expires-ms?"),
                         (("serve", "--data_dir", "x"), "mean --data-dir?"),
                         (("put", "n", "-5"), "put -- before"),
+                        (("serve", "quorate.conf"), "follows --config"),
                         (("member", "drain"), "say N"),
                         (("member", "drain", "x"), "not the number"),
                         (("member", "replace", "1"), "say N HOST:PORT"),
@@ -207,13 +208,13 @@ def wrong_one():
     equal({each["state"] for each in members().values()}, {"normal"})
 
 
-@case("without a majority of the map's voters a change is refused within 5 s, and they are named")
+@case("without a majority of the map's voters a change is refused, and they are named")
 def no_quorum():
     cluster.processes[2].kill()
     wait_until(lambda: not members()[2]["alive"], 15, "node 2 is known to be dead")
     began = time.monotonic()
     error = refused("keyspace", "create", "late")
-    expect(not LONG or time.monotonic() - began < 7, "it takes too long")
+    record_limit("seconds until the refusal", time.monotonic() - began, 7)
     for node in (2, 3):
         contains(error, f"{node} (127.0.0.1:{cluster.peer(node)})")
     contains(refused("member", "drain", "3"), "no majority")
@@ -229,6 +230,8 @@ def back():
     keys_are_there(1)
     equal(resp(cluster.resp(1), "PING"), "PONG")
 
+
+limits_case("a change that lacks a majority is refused after about 5 s")
 
 if __name__ == "__main__":
     main()

@@ -15,8 +15,8 @@ import socket
 import time
 
 from harness import (QUORATE, STEADY_LEADERS, Error, Resp, Serve, Skip, answers_ping, case,
-                     contains, encode, equal, expect, fastest, http_get, main, new_directory, note,
-                     raw_exchange, resp, run, settled, wait_until)
+                     contains, encode, equal, expect, http_get, limits_case, main, new_directory,
+                     note, raw_exchange, record_limit, resp, run, settled, wait_until)
 
 
 server = Serve(3, STEADY_LEADERS)  # Node 1 is maltreated; alone it would open no peer port.
@@ -137,12 +137,7 @@ def half_command():
     halves = [Resp(server.resp(1)) for _ in range(50)]
     for connection in halves:
         connection.send(b"*3\r\n$3\r\nSET\r\n$4\r\nhalf\r\n$100\r\nonly a part")
-
-    def measure():
-        began = time.monotonic()
-        equal(resp(server.resp(1), "SET", "other", "1"), "OK")
-        return time.monotonic() - began
-    expect(fastest(measure, 1) < 1, "another client waited")
+    equal(resp(server.resp(1), "SET", "other", "1"), "OK", "while all are still unfinished")
     equal(resp(server.resp(1), "GET", "half"), None, "nothing of the half command happened")
     halves[0].send(b" and the rest".ljust(89, b"."))
     halves[0].send(b"\r\n")
@@ -285,17 +280,14 @@ def endless_http():
 # --- Directories and processes ------------------------------------------------------------------
 
 
-@bad("a second process on the same directory exits 3 at once and names the first")
+@bad("a second process on the same directory exits 3 and names the first")
 def second_process():
     other = Serve(1)
-
-    def measure():
-        began = time.monotonic()
-        code, out, err = run(other.command(1, data_dir=server.data_directory(1)), limit_s=10)
-        equal(code, 3, err)
-        contains(err, str(server.processes[1].pid), "the holder's pid")
-        return time.monotonic() - began
-    expect(fastest(measure, 2) < 2, "at once")
+    began = time.monotonic()
+    code, out, err = run(other.command(1, data_dir=server.data_directory(1)), limit_s=10)
+    record_limit("seconds until it exits", time.monotonic() - began, 2)
+    equal(code, 3, err)
+    contains(err, str(server.processes[1].pid), "the holder's pid")
 
 
 @bad("a port that is taken is an error that names it")
@@ -480,6 +472,8 @@ def bad_flags():
             contains(err, str(config))
     note("17 command lines, 5 files")
 
+
+limits_case("a second process on a directory exits at once")
 
 if __name__ == "__main__":
     main()

@@ -5,9 +5,10 @@ import json
 import os
 import random
 import re
+import statistics
 import time
 
-from harness import (Dev, Serve, case, contains, equal, expect, fastest, http_get, main, note, resp,
+from harness import (Dev, Serve, case, contains, equal, expect, http_get, main, note, resp,
                      wait_until)
 
 SEED = int(os.environ.get("SEED", random.randrange(2**32)))
@@ -100,7 +101,7 @@ def quick():
             took = time.monotonic() - began
         note(f"ready after {took * 1000:.0f} ms")
         return took
-    expect(fastest(measure, 2) < 2)
+    expect(statistics.median(measure() for _ in range(5)) < 2)
 
 
 if __name__ == "__main__":

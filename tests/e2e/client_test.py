@@ -8,8 +8,8 @@ import time
 
 import client_library as lib
 from client_library import Handle
-from harness import (QUORATE, ROOT, Dev, Resp, Serve, case, contains, equal, expect, main, note,
-                     resp, run, wait_until)
+from harness import (QUORATE, ROOT, Dev, Resp, Serve, case, contains, equal, expect, limits_case,
+                     main, note, record_limit, resp, run, wait_until)
 
 dev = Dev(3)
 PREFIX = lib.install()
@@ -346,7 +346,7 @@ def missing():
         began = time.monotonic()
         equal(db.get("a")[0], lib.REFUSED)
         contains(db.error(), "there is no keyspace 'nothing'")
-        expect(time.monotonic() - began < 5, "it is told soon")
+        record_limit("seconds until the refusal", time.monotonic() - began, 5)
 
 
 # --- Event loops and networks -------------------------------------------------------------------
@@ -479,5 +479,7 @@ def guide():
                           "-I", PREFIX / "include"])
     equal(code, 0, out + err)
 
+
+limits_case("a missing keyspace is reported without waiting for the timeout")
 
 main()

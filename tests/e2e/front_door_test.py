@@ -9,7 +9,8 @@ import signal
 import time
 
 from harness import (LONG, QUORATE, Dev, Resp, answers_ping, case, contains, encode, equal, expect,
-                     fastest, http_get, leader_of, main, need, note, run, settled, wait_until)
+                     http_get, leader_of, limits_case, main, need, note, record_limit, run, settled,
+                     wait_until)
 
 
 dev = Dev(3)
@@ -74,21 +75,21 @@ def benchmark_pipelined():
     expect("error" not in out.lower(), out[-500:])
 
 
-@case("a pipeline that mixes reads and writes waits for no timer, at any node")
+@case("a pipeline that mixes reads and writes syncs the log only for its writes, at any node")
 def mixed_pipeline():
-    def measure(node):
+    def syncs(node):
+        page = http_get(dev.http(node), "/metrics")[2].decode()
+        return float(re.search(r"^quorate_log_syncs_total (\S+)", page, re.M)[1])
+    for node in dev.all_nodes():
         with Resp(dev.resp(node)) as connection:
-            began = time.monotonic()
+            before, began = syncs(node), time.monotonic()
             connection.send(b"".join(encode("SET", "mixed", i) + encode("GET", "mixed")
                                      for i in range(100)))
             replies = [connection.read() for _ in range(200)]
-            took = time.monotonic() - began
+            record_limit(f"node {node}: seconds for 100 pairs", time.monotonic() - began, 0.8)
         equal(replies[1::2], [str(i).encode() for i in range(100)])
-        note(f"node {node}: 100 times SET and GET in {took * 1000:.0f} ms")
-        return took
-    for node in dev.all_nodes():
-        took = fastest(lambda node=node: measure(node), 0.8, tries=5 if LONG else 1)
-        expect(not LONG or took < 0.8, f"node {node}: {took:.2f} s")
+        count = syncs(node) - before
+        expect(count < 150, f"node {node}: {count:.0f} syncs for 100 writes and 100 reads")
 
 
 @case("quorate status -o json says who leads what, term, commit and applied index")
@@ -201,6 +202,8 @@ def no_restart():
     wait_until(lambda: not pathlib.Path(f"/proc/{pid}").exists(), 5, "the victim is gone")
     equal(dev.process.stop(signal.SIGINT), 0)
 
+
+limits_case("a pipeline of reads and writes waits for no timer")
 
 if __name__ == "__main__":
     main()

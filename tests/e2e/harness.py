@@ -46,6 +46,7 @@ _cases = []
 _processes = []
 _directories = []
 _reported = set()
+_limits = []
 _recent_ports = collections.deque(maxlen=100)  # Given out, and perhaps not bound yet.
 _libc = ctypes.CDLL(None, use_errno=True)
 
@@ -446,15 +447,22 @@ def raw_exchange(port, data, limit_s=IO_LIMIT_S):
         return received
 
 
-def fastest(measure, wanted_s, tries=5):
-    """Seconds of the fastest call of `measure`, which returns its own; stops when one is below
-    `wanted_s`. A machine that others use too may be slow, but what waits for a timer is never fast.
-    """
-    best = measure()
-    while best >= wanted_s and tries > 1:
-        tries -= 1
-        best = min(best, measure())
-    return best
+# --- Time limits --------------------------------------------------------------------------------
+
+
+def record_limit(what, value, limit):
+    """Notes a figure that depends on the machine's speed. The case of `limits_case` judges it."""
+    note(f"{what}: {value:.3g}, limit {limit}")
+    _limits.append((what, value, limit))
+
+
+def limits_case(sentence):
+    """Adds a case that fails if a recorded figure has reached its limit. A busy machine could
+    fail it, so it is left to the long run, and counted as skipped elsewhere."""
+    @case(sentence, long_only=True)
+    def judge():
+        expect(_limits, "no earlier case has recorded a figure")
+        equal([entry for entry in _limits if entry[1] >= entry[2]], [], "past their limits")
 
 
 # --- Clusters -----------------------------------------------------------------------------------

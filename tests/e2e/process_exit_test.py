@@ -71,6 +71,18 @@ def proxy_and_kill():
         count_all(Resp(cluster.resp(2)), 3)
 
 
+@case("a stopping leader hands over, also where its followers cannot see that it has exited")
+def hand_over():
+    with Proxied(3, OPTIONS) as cluster:
+        proxy = Proxy(cluster.proxy_port(), cluster.peer(1))
+        start(cluster, advertise=f"127.0.0.1:{cluster.proxy_port()}")
+        count_all(Resp(cluster.resp(2)), 1)
+        equal(cluster.processes[1].stop(), 0)
+        wait_until_replaced(cluster)
+        count_all(Resp(cluster.resp(2)), 2)
+        proxy.close()
+
+
 @case("a leader that restarts is replaced although no connection was refused")
 def restart():
     with Proxied(3, OPTIONS) as cluster:

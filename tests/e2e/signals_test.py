@@ -3,11 +3,12 @@
 # time limit: 300 s
 import signal
 import socket
+import statistics
 import threading
 import time
 
 from harness import (LONG, Error, Process, Resp, Serve, Skip, case, contains, equal, expect,
-                     fastest, leader_of, main, note, resp, run, wait_until)
+                     leader_of, limits_case, main, note, record_limit, resp, run, wait_until)
 
 cluster = Serve(3)
 
@@ -59,15 +60,10 @@ def interrupt():
     cluster.wait_ready()
 
 
-@case("a stopping leader hands over: writes through another node pause for less than 300 ms")
+@case("writes through another node get no error while the leader stops")
 def hand_over():
-    def typical():
-        gaps = sorted(write_gaps(5))
-        note(f"longest write gap per stop, ms: {[round(gap * 1000) for gap in gaps]}")
-        # On a busy machine the shortest: one below the election time-out shows the hand-over.
-        return gaps[len(gaps) // 2 if LONG else 0]
-    took = fastest(typical, 0.3, tries=3)
-    expect(took < 0.3, f"a gap of {took:.3f} s")
+    gaps = write_gaps(5 if LONG else 2)
+    record_limit("median of the longest pauses, seconds", statistics.median(gaps), 0.3)
 
 
 def write_gaps(stops):
@@ -186,6 +182,8 @@ def start_order():
             wait_until(lambda: {leader_of(fresh.status(node)) for node in fresh.all_nodes()}
                        in ({1}, {2}, {3}), 30, "all name one leader")
 
+
+limits_case("writes pause for less than 300 ms while the leader stops")
 
 if __name__ == "__main__":
     main()

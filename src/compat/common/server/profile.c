@@ -48,7 +48,8 @@ static bool refuse_without_profile(const struct options *options, char *error, s
     }
     if (options->operand_count > 0) {
         (void)snprintf(error, error_size,
-                       "unexpected '%.100s': only a --profile takes it; see quorate serve --help",
+                       "unexpected '%.100s': only a --profile takes it, and a file of settings "
+                       "follows --config; see quorate serve --help",
                        options->operands[0]);
         return false;
     }
