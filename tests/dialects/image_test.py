@@ -21,6 +21,7 @@ from containers import (BASE, IMAGE, PORT, build, enter_namespaces, inspect,  # 
                         single_node, wait_serving)
 from harness import (case, contains, equal, expect, http_get, main, note, resp, run,  # noqa: E402
                      wait_until)
+from hosts import do  # noqa: E402
 from mixed_writes import MixedWrites  # noqa: E402
 
 SETTLE_S = 30
@@ -30,6 +31,14 @@ STOP_S = 5
 def is_healthy(name):
     """Asks as the daemon of docker would do every 10 s."""
     return run(["podman", "healthcheck", "run", name])[0] == 0
+
+
+def pin_bridge_address(network):
+    """Debian 12's netavark lets the bridge take the lowest MAC address of its ports. When that
+    changes, a container that has just started loses the name server for up to a minute."""
+    bridge = podman("network", "inspect", "--format", "{{.NetworkInterface}}", network).strip()
+    address = json.loads(do("ip", "-json", "link", "show", bridge))[0]["address"]
+    do("ip", "link", "set", bridge, "address", address)
 
 
 class Compose:
@@ -72,6 +81,7 @@ class Compose:
         if "healthcheck" in service:
             words += ["--health-cmd", service["healthcheck"]["test"]]
         podman("run", "--detach", *words, IMAGE, *shlex.split(service.get("command", "")))
+        pin_bridge_address(network)
 
 
 @contextlib.contextmanager
