@@ -251,6 +251,22 @@ if(EXISTS ${CMAKE_SOURCE_DIR}/sim/main.c)
   if(NOT QUORATE_SANITIZE)
     target_link_libraries(quorate-sim PRIVATE ${allocator})
   endif()
+  if(QUORATE_TESTS AND NOT QUORATE_PLANTS AND NOT QUORATE_SANITIZE)
+    # The simulator with the plants of a few files (SAMPLE in scripts/sim_plants.py). These objects
+    # take the place of the libraries' own, so it needs no second build.
+    set(sample core/raft/election.c core/raft/replication.c store/wal_device.c db/machine/ids.c
+      node/request/answering.c)
+    list(TRANSFORM sample PREPEND ${CMAKE_SOURCE_DIR}/src/)
+    plant(sample)
+    add_executable(quorate-sim-sample EXCLUDE_FROM_ALL
+      sim/main.c sim/run/arguments.c src/base/plant.c ${sample})
+    add_dependencies(quorate-sim-sample build_commit)
+    # The lint and the link checks take their objects from the compilation database.
+    set_target_properties(quorate-sim-sample PROPERTIES EXPORT_COMPILE_COMMANDS OFF)
+    target_compile_definitions(quorate-sim-sample PRIVATE QUORATE_PLANTS=1)
+    target_include_directories(quorate-sim-sample PRIVATE ${CMAKE_BINARY_DIR}/generated)
+    target_link_libraries(quorate-sim-sample PRIVATE q_simlib ${allocator})
+  endif()
 endif()
 
 if(QUORATE_TESTS OR QUORATE_FUZZ)

@@ -29,9 +29,9 @@ test: ## set up, then the tests of every feature; the last line is "N passed, N 
 	@$(PYTHON) scripts/run_tests.py --all
 
 .PHONY: test-long
-test-long: ## the same at full length, plus planted bugs, fuzzing, TSan and the image (hours)
+test-long: ## at full length, plus planted bugs, fuzzing, TSan, the image; resumes (hours; PARTS=)
 	@scripts/install_deps.sh test-long
-	@$(PYTHON) scripts/run_tests.py --long
+	@$(PYTHON) scripts/long_run.py $(PARTS)
 
 .PHONY: release
 release: ## set up with the build packages only, then build the programs and libquorate

@@ -23,6 +23,7 @@ import sys
 import tempfile
 
 import lint_baseline
+import slices
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 STAMPS = ROOT / "build" / "lint"
@@ -229,7 +230,7 @@ def main(arguments):
         return tidy_changed(records=arguments[1] == "--record")
     if arguments[:1] == ["tidy"]:
         return tidy_files([pathlib.Path(name).resolve() for name in arguments[1:]]
-                          or linted_files())
+                          or slices.chosen(linted_files()))
     print(__doc__, file=sys.stderr)
     return 2
 

@@ -6,8 +6,8 @@ usage: scripts/run_tests.py --quick | --all | --suite NAME ... [--long] [--only 
 --quick   `make check`: lint of what changed, unit tests, a short simulation
 --all     `make test`: also end-to-end tests, dialects and short chaos; the same work for the same
           commit
---long    `make test-long` (or QUORATE_LONG=1): everything at full length, with a fresh seed; also
-          planted bugs, fuzzing, TSan and the container image
+--long    (or QUORATE_LONG=1) everything at full length, with a fresh seed; also all planted bugs,
+          fuzzing, TSan and the container image. `make test-long` runs this in parts (long_run.py)
 --suite   one of: tidy unit sim e2e dialects chaos fuzz tsan
 
 What is a test:
@@ -58,6 +58,7 @@ REAL_TIME_CALLS = re.compile(r"harness/child\.h|base/os/clock\.h|\b(usleep|nanos
 SLOW_SIMULATOR_UNITS = ("unit_sim_check_history_linear", "unit_sim_crash_crash",
                         "unit_sim_fault_damage", "unit_sim_fault_faults", "unit_sim_history_random")
 RECENT_SEEDS = 40
+PLANT_SAMPLE = "a sample of planted bugs"
 LOG_LINES_SHOWN = 120
 TERM_GRACE_S = 5
 
@@ -350,6 +351,8 @@ def tidy_suites(is_quick, is_long):
                         judge_tap)
         yield Suite("tidy", "planted violations, run_tests_self_test.py",
                     ["scripts/run_tests_self_test.py"], judge_tap, lane=Lane.FOREGROUND)
+        yield Suite("tidy", "the runner of the long run", ["scripts/long_run_self_test.py"],
+                    judge_tap)
 
 
 def unit_suites(debug, release):
@@ -401,6 +404,9 @@ def sim_suites(is_quick, is_long, debug):
     yield Suite("sim", "the same seeds twice give the same hash",
                 ["bash", "-c", f"{same} 1 | tail -n 1; {same} 2 | tail -n 1"], judge_same_hash)
     if not is_quick:
+        yield Suite("sim", PLANT_SAMPLE,
+                    ["scripts/sim_plants.py", "--tap", "--sample", "--no-build", "--seeds", 200,
+                     "--jobs", 1], judge_tap)
         count = 30 if is_long else 5
         yield Suite("sim", f"{count} seeds under ASan and UBSan",
                     ["build/debug/quorate-sim", "--start", 2000, "--seeds", count, "--jobs", JOBS],
@@ -475,6 +481,8 @@ def suites_of(groups, options):
               if re.search(options.only, f"{suite.group}: {suite.name}")]
     if {suite.group for suite in suites} - {"unit", "fuzz", "tsan"}:
         release.command += ["quorate", "quorate-sim", "libquorate", "tools"]
+    if any(suite.name == PLANT_SAMPLE for suite in suites):
+        release.command.append("quorate-sim-sample")
     for suite in suites:
         if suite.needs is not None:
             suite.needs.command.append(pathlib.Path(suite.command[0]).name)

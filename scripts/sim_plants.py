@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """Builds the planted bugs and runs each until what ought to catch it does.
 
-usage: scripts/sim_plants.py [--seeds 2000] [--jobs 2] [--no-build] [--tap] [--crash] [NAME...]
+usage: scripts/sim_plants.py [--seeds 2000] [--jobs 2] [--no-build] [--tap] [--crash | --sample]
+                             [NAME...]
 
 src/base/plants.def says what catches a plant: the simulator, running the same seeds twice and
 comparing their hashes, or a test program. Prints a table: plant, seeds needed (or how else),
@@ -10,7 +11,8 @@ and half of those of the simulator within MEDIAN_MAX seeds; else 1. docs/interna
 lists the plants.
 
 --tap prints a test case for each plant instead, and one for the median. --crash asks instead which
-of the plants that a crash can show (CRASH) the enumeration of crash states catches.
+of the plants that a crash can show (CRASH) the enumeration of crash states catches. --sample runs
+only the plants of SAMPLE, in a simulator that is linked from the release build.
 """
 import argparse
 import concurrent.futures
@@ -22,6 +24,8 @@ import subprocess
 import sys
 import time
 
+import slices
+
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 BUILD = ROOT / "build" / "plants"
 MEDIAN_MAX = 300
@@ -30,11 +34,14 @@ TWICE_SEEDS = 3
 CRASH = ("ACKEARLY B02 B03 B26 B29 B30 B31 B48 B49 B50 APPLYTWICE COMPACTVOTE FSYNCRETRY GATE "
          "GATEALL IDSYNC INCARNATION INSTALLWAIT NODIRSYNC NOREWRITE RECYCLED RETIREEARLY SNAPSYNC "
          "STATEHEAD").split()
+# A few seeds catch each. CMakeLists.txt lists the files that they are in.
+SAMPLE = ("VOTELOG", "B08", "ACKEARLY", "B49", "B44", "B45")
 
 
 class Plant:
     def __init__(self, name, tool, text):
         self.name, self.tool, self.text = name, tool, text
+        self.simulator = BUILD / "quorate-sim"
         self.is_caught = False
         self.seeds = None  # Of the simulator.
         self.by = "-"
@@ -60,11 +67,11 @@ def plants():
     return [Plant(*row) for row in rows if row[0] != "NONE"]
 
 
-def build(chosen):
+def build(chosen, is_sample):
     tests = sorted({f"test_{plant.tool}" for plant in chosen
                     if plant.tool not in ("sim", "partitions", "twice", "crash")})
-    subprocess.run([ROOT / "scripts" / "build.sh", "plants", "quorate-sim", *tests],
-                   check=True, stdout=subprocess.DEVNULL)
+    targets = ["release", "quorate-sim-sample"] if is_sample else ["plants", "quorate-sim", *tests]
+    subprocess.run([ROOT / "scripts" / "build.sh", *targets], check=True, stdout=subprocess.DEVNULL)
 
 
 def failed_check(errors):
@@ -75,8 +82,7 @@ def failed_check(errors):
 def run_simulator(plant, seeds):
     runs = ["--partitions", "3"] if plant.tool == "partitions" else ["--seeds", str(seeds),
                                                                      "--start", "1"]
-    done = subprocess.run([BUILD / "quorate-sim", "--plant", plant.name, *runs, "--jobs", "1",
-                           "--stop"],
+    done = subprocess.run([plant.simulator, "--plant", plant.name, *runs, "--jobs", "1", "--stop"],
                           stdout=subprocess.PIPE, stderr=subprocess.PIPE, check=False)
     output = done.stdout.decode("utf-8", "replace")
     found = re.search(r"^VIOLATION seed=(\d+) checker=(\w+)", output, re.MULTILINE)
@@ -192,8 +198,11 @@ def main():
     parser.add_argument("--no-build", action="store_true")
     parser.add_argument("--tap", action="store_true")
     parser.add_argument("--crash", action="store_true")
+    parser.add_argument("--sample", action="store_true")
     parser.add_argument("names", nargs="*")
     arguments = parser.parse_args()
+    if arguments.sample:
+        arguments.names = SAMPLE
     chosen = [plant for plant in plants() if not arguments.names or plant.name in arguments.names]
     if arguments.crash:
         arguments.seeds = 0  # There are none.
@@ -203,8 +212,12 @@ def main():
     unknown = set(arguments.names) - {plant.name for plant in chosen}
     if unknown:
         parser.error("no such plant: " + " ".join(sorted(unknown)))
+    chosen = slices.chosen(chosen)
+    if arguments.sample:
+        for plant in chosen:
+            plant.simulator = ROOT / "build" / "release" / "quorate-sim-sample"
     if not arguments.no_build:
-        build(chosen)
+        build(chosen, arguments.sample)
     with concurrent.futures.ThreadPoolExecutor(arguments.jobs) as pool:
         done = pool.map(lambda plant: run(plant, arguments.seeds), chosen)
         if arguments.tap:

@@ -3,10 +3,15 @@
 # long only: each seed starts a cluster of up to seven nodes
 # time limit: 10800 s
 # takes: 3000 s
-from harness import main
+import sys
+
+from harness import ROOT, main
 from model import campaign
 
-campaign.add_cases(campaign.LONG_SEEDS)
+sys.path.insert(0, str(ROOT / "scripts"))
+import slices  # noqa: E402
+
+campaign.add_cases(slices.chosen(list(campaign.LONG_SEEDS)))
 
 if __name__ == "__main__":
     main()

@@ -1,0 +1,98 @@
+#!/usr/bin/python3
+"""Tests long_run.py on parts that are shell commands. TAP output."""
+import contextlib
+import io
+import re
+import signal
+import sys
+import tempfile
+from collections.abc import Callable
+from pathlib import Path
+
+from long_run import RULES, Part, Record, Rule, divide, list_suites, resume, table
+
+PASSES = "echo 2 passed, 0 failed, 1 skipped"
+
+
+def run(directory: Path, source: str = "commit", **scripts: str) -> str:
+    """One invocation. Returns the names of the parts that it started, and then its table."""
+    parts = [Part(name, ["sh", "-c", f"cd {directory}; {script}"])
+             for name, script in scripts.items()]
+    record = Record(directory / f"{source}.json")
+    with contextlib.redirect_stdout(io.StringIO()) as output:
+        resume(parts, record)
+    started = re.findall(r"^=== (.*)", output.getvalue(), re.M)
+    return f"ran {' '.join(started)}.\n{table(parts, record)}"
+
+
+def resumes(directory: Path) -> bool:
+    first = run(directory, a=PASSES, b="echo 3 passed, 1 failed; exit 1", c=PASSES)
+    second = run(directory, a=PASSES, b=PASSES, c=PASSES)
+    return (first.startswith("ran a b c.") and "| b | FAILED | 3 | 1 | 0 |" in first
+            and first.endswith("2 of 3 parts have passed\n7 passed, 1 failed, 2 skipped")
+            and second.startswith("ran b.") and "| b | passed in run 2 |" in second)
+
+
+def starts_anew(directory: Path) -> bool:
+    run(directory, a=PASSES)
+    return run(directory, "another", a=PASSES).startswith("ran a.")
+
+
+def doubts(directory: Path) -> bool:
+    return run(directory, a="true", b=f"{PASSES}; exit 1", c="echo 0 passed, 0 failed, 1 skipped",
+               d="echo 1 passed, 1 failed").count("FAILED") == 4
+
+
+def is_interrupted(directory: Path) -> bool:
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    # The signal follows more output than a pipe holds, so the runner is reading by then.
+    first = run(directory, a=PASSES, b="seq 50000; kill $PPID; exec sleep 600", c=PASSES)
+    return (first.startswith("ran a b.") and "| b | not run |" in first
+            and run(directory, a=PASSES, b=PASSES, c=PASSES).startswith("ran b c."))
+
+
+def keeps_seed(directory: Path) -> bool:
+    for name in "ab":
+        run(directory, "commit", **{name: f"echo $QUORATE_TEST_SEED >>seeds; {PASSES}"})
+    first, second = (directory / "seeds").read_text().split()
+    return first == second
+
+
+def is_sliced(_: Path) -> bool:
+    parts = divide(["big", "a", "b"], [Rule("big", "big", 2, is_sliced=True), Rule("rest", "", 3)])
+    return [(part.name, part.command[-1], part.slice) for part in parts] == [
+        ("big-1", "^(big)$", "1/2"), ("big-2", "^(big)$", "2/2"),
+        ("rest-1", "^(a)$", "1/1"), ("rest-2", "^(b)$", "1/1")]
+
+
+def covers(_: Path) -> bool:
+    suites = list_suites()
+    patterns = [part.command[-1] for part in divide(suites, RULES) if part.slice.startswith("1/")]
+    return bool(suites) and all(sum(bool(re.search(pattern, suite)) for pattern in patterns) == 1
+                                for suite in suites)
+
+
+CASES: list[tuple[str, Callable[[Path], bool]]] = [
+    ("a second run repeats only the failed part, and the table says so", resumes),
+    ("another commit starts anew", starts_anew),
+    ("a part passes only with exit code 0, a passed case and no failed one", doubts),
+    ("an interrupted run keeps its results, and resumes at that part", is_interrupted),
+    ("a resumed run keeps its seed", keeps_seed),
+    ("a large suite is sliced, and small ones are dealt out", is_sliced),
+    ("every suite of the long run is in exactly one part", covers),
+]
+
+
+def main() -> int:
+    failed = 0
+    print(f"1..{len(CASES)}")
+    for number, (name, check) in enumerate(CASES, 1):
+        with tempfile.TemporaryDirectory() as directory:
+            is_good = check(Path(directory))
+        failed += not is_good
+        print(f"{'ok' if is_good else 'not ok'} {number} - long run: {name}", flush=True)
+    return 1 if failed else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
