@@ -9,58 +9,48 @@ static const char *const groups[] = {
     "pubsub", "server",      "connection", "cluster",   "causality"};
 
 static const char *const introduction =
-    "# Commands\n\n"
-    "Made from the command table by a test; do not edit (`src/db/commands.def`). Every command\n"
-    "works against every node: a node that does not lead sends it on.\n\n"
-    "## Options\n\n"
-    "Commands on keys take options, in any order and each at most once, in one of two forms:\n\n"
-    "| form | example | use |\n|---|---|---|\n"
-    "| prefix | `Q.WITH LEVEL quorum SADD key a b` | always safe: every argument of the command is "
-    "data, also when no option is given |\n"
-    "| trailing | `SADD key a b LEVEL quorum` | where the tables below list options |\n\n"
-    "A command that takes any number of keys, elements or pairs reads its last words as an option\n"
-    "only when the name is in capitals and the value is valid there: a level that the keyspace's\n"
-    "engine has for such a command, a well-formed request id on a write, a token of this cluster,\n"
-    "`MAXSTALE` on a local read, `WITHMETA` where it is supported. Anything else is data, so a\n"
-    "mistyped trailing option is stored, and data that ends in a valid option is not.\n\n"
-    "To rule out both, use `Q.WITH`, or turn trailing options off: for a connection with\n"
-    "`CLIENT TRAILING-OPTIONS OFF`, for all connections of a listener with\n"
-    "`--listener name=client,trailing-options=off`. Arguments then mean what they mean to Redis.\n"
-    "The tools and libquorate of 0.1.0 send trailing options, and must not use such a listener.\n"
-    "Nodes of 0.1.0 answer `Q.WITH` and `CLIENT TRAILING-OPTIONS` with an error.\n\n"
+    "# Commands\n"
+    "\n"
+    "Generated from `src/db/commands.def`; do not edit. Every node accepts every command, and one\n"
+    "with subcommands lists them on `HELP`. See also [errors](errors.md).\n"
+    "\n"
+    "## Options\n"
+    "\n"
+    "| option | for | meaning |\n"
+    "|---|---|---|\n"
+    "| `LEVEL level` | reads, writes | the [consistency level](../guide/levels.md) |\n"
+    "| `MAXSTALE ms` | `local` reads | refuses an older answer. An idle shard may ask its leader "
+    "|\n"
+    "| `REQID id` | writes | makes it safe to repeat: the same id returns the first reply |\n"
+    "| `AFTER token` | reads, writes | adds what `Q.TOKEN` returned on another connection |\n"
+    "| `WITHMETA` | GET, SET, DEL | returns value, version, token, level and age in ms |\n"
+    "\n"
+    "An id is `<unix ms>-<1 to 40 of A-Z a-z 0-9 _ ->`. With another operation or other keys of "
+    "the\n"
+    "same hash slot it is `REQIDREUSED`; values and conditions are not compared. With a key of\n"
+    "another slot it is a new request.\n"
+    "\n"
+    "The last column of the tables below says which options a command takes:\n"
+    "\n"
+    "| word | meaning |\n"
+    "|---|---|\n"
+    "| read, write | it takes them in a prefix, `Q.WITH LEVEL quorum SADD key a b` |\n"
+    "| trailing | they may also follow it: `SADD key a b LEVEL quorum` |\n"
+    "| leaderless | it also works in leaderless keyspaces, but is atomic only for each key |\n"
+    "\n"
+    "A command with any number of arguments reads its last words as an option only if the name is "
+    "in\n"
+    "capitals and the value is valid there. So a mistyped trailing option is stored as data, and "
+    "data\n"
+    "that ends in a valid option is not. `Q.WITH` rules out both, also without an option. So do\n"
+    "`CLIENT TRAILING-OPTIONS OFF` and `--listener name=client,trailing-options=off`; the tools "
+    "and\n"
+    "libquorate of 0.1.0 must not use such a listener. Nodes of 0.1.0 have none of these.\n"
+    "\n"
+    "In a Raft keyspace, a command on named keys is atomic, also [across "
+    "shards](../guide/growing.md).\n"
     "Permissions, `MULTI`, `MOVED`, `COMMAND GETKEYS`, `Q.EXPLAIN` and the slow log go by the\n"
-    "command inside `Q.WITH`.\n\n"
-    "- `LEVEL linearizable` (default, unless the keyspace has another for reads): a read returns\n"
-    "  the newest committed value; a write is acknowledged when a majority has it on disk.\n"
-    "- `LEVEL local`: what this node has applied, unless that is below the keyspace's floor.\n"
-    "  `MAXSTALE ms` refuses to answer when it is older. In a shard to which nothing has happened\n"
-    "  for a while nobody says how old it is: then the leader is asked, and the answer may be "
-    "newer\n"
-    "  than what this node has applied.\n"
-    "- `REQID id`: makes a write safe to repeat. `id` is `<unix ms>-<1 to 40 of A-Z a-z 0-9 _ "
-    "->`;\n"
-    "  the same id again returns the first reply and changes nothing. With another operation\n"
-    "  or other keys it is refused with `REQIDREUSED`; values and conditions are not compared.\n"
-    "  Ids are remembered per hash slot: with a key of another slot it is a new request.\n"
-    "- `LEVEL causal`: nothing older than what this connection has seen, or what that rests on, "
-    "from\n"
-    "  any replica that has it.\n"
-    "- `LEVEL one|quorum|all`: in leaderless keyspaces, how many replicas take part\n"
-    "  ([levels](../guide/levels.md)).\n"
-    "- `AFTER token`: what `Q.TOKEN` returned elsewhere: a read at `causal` returns nothing older "
-    "than\n"
-    "  what that connection had seen.\n"
-    "- `WITHMETA`: GET, SET and DEL return value, version, token, level and the age of the "
-    "version\n"
-    "  in ms.\n\n"
-    "The tables name the levels of each command: before the semicolon those of raft keyspaces, "
-    "behind "
-    "it those of\n"
-    "leaderless ones, if they have it. `atomic`: nobody sees it half done; commands on keys of "
-    "several "
-    "shards are so in\n"
-    "each shard for itself, unless they are in a transaction.\n\n"
-    "Errors are listed in [errors.md](errors.md).\n";
+    "command inside `Q.WITH`.\n";
 
 static const char *const transactions =
     "\nA transaction is one entry of the log: every node applies all of its commands, with "
@@ -114,50 +104,35 @@ static struct request plain_request(const struct command *command)
     return (struct request){.op = command->op, .flags = command_request_flags(command)};
 }
 
-/* Which levels a command has, in keyspaces of either engine. */
-static const char *levels_of(const struct command *command)
+/* The words that the introduction explains. */
+static void write_options(struct buf *out, const struct command *command)
 {
-    const struct request plain = plain_request(command);
     if (!command_takes_options(command)) {
-        return "";
+        return;
     }
-    if (command->op == OP_EXEC || command->op == OP_VERSIONS) {
-        return "linearizable";
-    }
+    const struct request plain = plain_request(command);
+    buf_append_text(out, op_writes(command->op) ? "write" : "read");
+    buf_append_text(out, command_takes_trailing_options(command) ? ", trailing" : "");
     if (request_is_about_siblings(command->op)) {
-        return "one causal quorum all";
+        buf_append_text(out, ", only leaderless");
+    } else if (command->op == OP_VERSIONS) {
+        buf_append_text(out, ", only linearizable");
+    } else if (command->op != OP_EXEC && request_needs_order(&plain) == NULL) {
+        buf_append_text(out, ", leaderless");
     }
-    const bool is_everywhere = request_needs_order(&plain) == NULL;
-    if (op_writes(command->op)) {
-        return is_everywhere ? "linearizable; one causal quorum all" : "linearizable";
-    }
-    return is_everywhere ? "linearizable causal local; one causal quorum all"
-                         : "linearizable causal local";
-}
-
-/* Whether somebody else can see it half done. */
-static const char *atomicity_of(const struct command *command)
-{
-    if (!command_takes_options(command) ||
-        (!key_spec_has_keys(&command->keys) && command->op != OP_EXEC)) {
-        return "";
-    }
-    return "yes";
 }
 
 static void write_command(struct buf *out, const char *parent, const struct command *command)
 {
-    struct buf syntax = {0};
-    command_print_syntax(command, &syntax);
     buf_append_text(out, "| `");
     write_upper(out, parent);
     buf_append_text(out, parent[0] == '\0' ? "" : " ");
     write_upper(out, command->name);
-    buf_append_text(out, buf_size(&syntax) == 0 ? "" : " ");
-    write_cell(out, buf_bytes(&syntax));
-    buf_append_format(out, "` | %s | %s | %s |\n", command->summary, levels_of(command),
-                      atomicity_of(command));
-    buf_deinit(&syntax);
+    buf_append_text(out, command->arguments[0] == '\0' ? "" : " ");
+    write_cell(out, bytes_of_text(command->arguments));
+    buf_append_format(out, "` | %s | ", command->summary);
+    write_options(out, command);
+    buf_append_text(out, " |\n");
 }
 
 static bool is_in_group(const struct command *command, const char *group)
@@ -168,7 +143,7 @@ static bool is_in_group(const struct command *command, const char *group)
 static void write_group(struct buf *out, const char *group)
 {
     buf_append_format(out, "\n## Group %s\n\n", group);
-    buf_append_text(out, "| command | what it does | levels | atomic |\n|---|---|---|---|\n");
+    buf_append_text(out, "| command | what it does | options |\n|---|---|---|\n");
     size_t count = 0;
     const struct command *all = commands_all(&count);
     for (size_t i = 0; i < count; i++) {
@@ -179,7 +154,9 @@ static void write_group(struct buf *out, const char *group)
             write_command(out, "", &all[i]);
         }
         for (size_t j = 0; j < all[i].subcommand_count; j++) {
-            write_command(out, all[i].name, &all[i].subcommands[j]);
+            if (strcmp(all[i].subcommands[j].name, "help") != 0) {
+                write_command(out, all[i].name, &all[i].subcommands[j]);
+            }
         }
     }
 }

@@ -35,9 +35,9 @@ static const char *const introduction =
     "  powers of 1024 in every spelling.\n"
     "- A setting whose name ends in `-us`, `-ms` or `-s` takes a number of that unit, or a\n"
     "  duration: `5s`, `1h30m`, `90d`. The units are us, ms, s, m, h, d and w.\n"
-    "- A switch is true, yes, on or 1, or else false, no, off or 0. As a flag its name alone "
-    "means\n"
-    "  true; write `--scripts=false` for the opposite. Switches, units and words take any case.\n"
+    "- A switch, listed without values, is true, yes, on or 1, or else false, no, off or 0. As a\n"
+    "  flag its name alone means true; write `--scripts=false` for the opposite. Switches,\n"
+    "  units and words take any case.\n"
     "- In a path, `~/` is the home directory. A path that exists as it is written, with its "
     "tilde,\n"
     "  quotes or comment, is used with a warning, because release 0.1.0 may have put data there.\n"
@@ -45,40 +45,21 @@ static const char *const introduction =
     "An\n"
     "  address that others can reach is refused unless `insecure` is true. Port 0 lets the system\n"
     "  choose for `listen` and `http`; the log line `serving` tells which.\n"
-    "- Without a port, `listen` has 7480, `http` 7481, and `peer`, `cluster` and `join` 7482;\n"
-    "  `advertise` has the port of `peer`. See [addresses](addresses.md).\n"
-    "- `listener` is `name=NAME,listen=HOST:PORT,advertise=HOST:PORT,moved=auto|always|never`;\n"
-    "  with `mode=standalone` it presents itself as one Redis server without cluster commands,\n"
-    "  and with `mode=sentinel` as a Redis Sentinel, whose master is the listener `master=NAME`;\n"
-    "  it may be given several times, and several may stand in one value with blanks between.\n"
-    "  `advertise` is what cluster-aware clients are told; `name=http,advertise=...` is what\n"
-    "  `backup`, `doctor` and `top` are told of the HTTP port. Without `moved` it is `auto`. The\n"
-    "  listener of `listen` is called `client`: `name=client,advertise=...,moved=...` says more "
-    "of\n"
-    "  it. See [clients.md](clients.md). With the part `trailing-options=off`, connections start\n"
-    "  with [trailing options](commands.md#options) turned off.\n"
-    "- SIGHUP reads everything again, but only `log-level`, `log-format` and the contents of the\n"
-    "  TLS files change under way; the rest needs a restart.\n\n"
-    "Rules between settings: `election-min-ms` is at least twice `heartbeat-ms`; "
-    "`election-max-ms`\n"
-    "is above `election-min-ms`; `replace-after-ms` is 0 or at least `dead-after-ms`; the own "
-    "peer address (`advertise`, else `peer`) is in `cluster`\n"
-    "exactly as it stands there, no address twice, 128 at most. Every node of a cluster has the\n"
-    "same `cluster` list and should have the same times and `value-size-max`.\n";
+    "- An address without a port has the [default one](addresses.md).\n"
+    "- `listener` is described under [Listeners](clients.md#listeners). It may be given several\n"
+    "  times, and one value may hold several with blanks between.\n"
+    "\n"
+    "`election-min-ms` is at least twice `heartbeat-ms`, and below `election-max-ms`.\n"
+    "`replace-after-ms` is 0 or at least `dead-after-ms`. All nodes should have the same times "
+    "and\n"
+    "`value-size-max`. [SIGHUP](../guide/operations.md#start-stop-and-rolling-restart) changes "
+    "only\n"
+    "the log settings and the TLS files.\n";
 
 static void write_size(uint64_t value, FILE *out)
 {
     char text[QUANTITY_TEXT_SIZE];
     (void)fputs(quantity_format_size(value, text), out);
-}
-
-/* A bar would end the table's cell. */
-static void write_cell(const char *text, FILE *out)
-{
-    for (const char *at = text; *at != '\0'; at++) {
-        (void)fputs(*at == '|' ? "\\" : "", out);
-        (void)fputc(*at, out);
-    }
 }
 
 static void write_kind(const struct option_spec *spec, FILE *out)
@@ -90,9 +71,9 @@ static void write_kind(const struct option_spec *spec, FILE *out)
     case OPTION_ADDRESS: (void)fputs("HOST:PORT", out); break;
     case OPTION_ADDRESSES: (void)fputs("HOST:PORT,...", out); break;
     case OPTION_URLS: (void)fputs("[URL,...](cli.md#naming-a-cluster)", out); break;
-    case OPTION_LISTENERS: (void)fputs("see above", out); break;
-    case OPTION_SWITCH: (void)fputs("switch", out); break;
-    case OPTION_CHOICE: write_cell(spec->choices, out); break;
+    case OPTION_LISTENERS: (void)fputs("listeners", out); break;
+    case OPTION_SWITCH: break;
+    case OPTION_CHOICE: (void)fputs(spec->choices, out); break;
     case OPTION_NUMBER:
         (void)fprintf(out, "%llu to %llu", (unsigned long long)spec->min,
                       (unsigned long long)spec->max);
@@ -107,16 +88,19 @@ static void write_kind(const struct option_spec *spec, FILE *out)
 
 static void write_row(const struct option_spec *spec, bool is_setting, FILE *out)
 {
-    (void)fprintf(out, "| `--%s` | ", spec->name);
-    if (spec->fallback[0] != '\0') {
-        (void)fprintf(out, "`%s` | ", spec->fallback);
-    } else {
-        (void)fputs("- | ", out);
+    (void)fprintf(out, "- `--%s`", spec->name);
+    if (spec->kind != OPTION_SWITCH) {
+        (void)fputs(" (", out);
+        write_kind(spec, out);
+        if (spec->fallback[0] != '\0') {
+            (void)fprintf(out, "; default `%s`", spec->fallback);
+        }
+        (void)fputc(')', out);
+    } else if (strcmp(spec->fallback, "true") == 0) {
+        (void)fputs(" (default `true`)", out);
     }
-    write_kind(spec, out);
-    (void)fputs(" | ", out);
-    write_cell(spec->help, out);
-    (void)fputs(is_setting && spec->not_in_file ? "; not in the file |\n" : " |\n", out);
+    (void)fprintf(out, ": %s%s\n", spec->help,
+                  is_setting && spec->not_in_file ? "; not in the file" : "");
 }
 
 static bool is_same(const struct option_spec *a, const struct option_spec *b)
@@ -160,8 +144,6 @@ static bool is_shared(const struct option_spec *spec)
     return usual.uses >= SHARED_USES_MIN && is_same(usual.spec, spec);
 }
 
-static const char *const table_head = "\n| flag | default | values | what |\n|---|---|---|---|\n";
-
 static void write_table(void *context, const struct option_table *table)
 {
     FILE *out = context;
@@ -177,7 +159,7 @@ static void write_table(void *context, const struct option_table *table)
             shared++;
         }
     }
-    (void)fprintf(out, "%s%s", shared > 0 ? ".\n" : "", shared < table->count ? table_head : "");
+    (void)fprintf(out, "%s%s", shared > 0 ? ".\n" : "", shared < table->count ? "\n" : "");
     for (size_t i = 0; i < table->count; i++) {
         if (!is_shared(&table->specs[i])) {
             write_row(&table->specs[i], !table->flags_only, out);
@@ -212,6 +194,6 @@ void options_write_reference(FILE *out)
 {
     (void)fputs(introduction, out);
     program_each_table(write_table, out);
-    (void)fprintf(out, "\n## Shared flags\n%s", table_head);
+    (void)fputs("\n## Shared flags\n\n", out);
     program_each_table(write_shared_rows, &(struct shared_rows){.out = out});
 }
