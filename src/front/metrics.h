@@ -15,6 +15,7 @@
 #define METRICS_ERRORS 12
 
 struct front;
+struct front_history;
 struct node;
 
 /* For INFO; of the whole process. */
@@ -35,7 +36,8 @@ struct metrics {
     struct histogram applies;        /* By the node (node/context/apply_timer.h). */
     struct command_stats commands;
     struct latency_spikes spikes;
-    struct process_usage (*process_usage)(void);            /* NULL = not known. */
+    struct front_history *history;               /* Owned by the server; NULL = none is kept. */
+    struct process_usage (*process_usage)(void); /* NULL = not known. */
     struct client_traffic (*client_traffic)(void *context); /* Likewise. */
     /* Appends what only the process knows. */
     void (*print_process)(void *context, struct buf *out);

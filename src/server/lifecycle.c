@@ -207,6 +207,7 @@ static void on_housekeeping(uv_timer_t *timer)
         budget_make_room(&server->client_memory);
     }
     update_http_date(&server->front);
+    history_recorder_tick(server);
     if (server->watchdog_ms > 0) { /* On every tick: one may come early, and be the last in time. */
         notify_send("WATCHDOG=1");
     }

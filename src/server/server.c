@@ -8,6 +8,7 @@
 #include "cli/admin/doctor.h"
 #include "core/cluster/processes.h"
 #include "front/acl/directory.h"
+#include "front/history.h"
 #include "front/http/http_overflow.h"
 #include "front/receiver.h"
 #include "front/turn.h"
@@ -203,6 +204,7 @@ static void fill_front(struct server *server)
     server->metrics.process_usage = allocator_process_usage;
     server->metrics.client_traffic = server_client_traffic;
     server->metrics.context = server;
+    server->metrics.history = front_history_new(clock_wall_ms(), front->started_at_ms);
     front->metrics = &server->metrics;
     server->lab = lab_board_open();
     front->console = (struct front_console){.files = console_files, .doctor = doctor_examine};
@@ -443,6 +445,7 @@ void server_free(struct server *server)
     password_worker_stop(&server->password_worker);
     loop_free(server->loop);
     directory_free(server->front.directory);
+    front_history_free(server->metrics.history);
     lab_board_close(server->lab);
     peer_input_free(server->peer_input);
     certificates_close(&server->certificates);

@@ -15,6 +15,7 @@
 #include "server/exchange.h"
 #include "server/fetch_threads.h"
 #include "server/flush_thread.h"
+#include "server/history_recorder.h"
 #include "server/log_thread.h"
 #include "server/password_worker.h"
 #include "server/server.h"
@@ -72,6 +73,7 @@ struct server {
     struct password_worker password_worker;
     struct budget client_memory; /* Shared by all doors. */
     struct metrics metrics;
+    struct history_recorder history_recorder;
     struct door resp[RESP_LISTENERS_MAX]; /* By place in config.listeners. */
     struct door http[HTTP_DOORS_MAX];     /* By place in config.http. */
     struct peer_input *peer_input;

@@ -230,7 +230,8 @@ def commands():
 OPEN_ROUTES = {"/livez", "/readyz", "/health", "/healthz", "/version", "/openapi.json", "/",
                "/console/{file}", "/readyz/{keyspace}"}
 INFO_ROUTES = {"/status", "/metrics", "/v1/cluster", "/v1/cluster/events", "/v1/cluster/upgrade",
-               "/v1/cluster/doctor", "/v1/cluster/lag", "/v1/cluster/shards/{shard}"}
+               "/v1/cluster/doctor", "/v1/cluster/history", "/v1/cluster/lag",
+               "/v1/cluster/shards/{shard}"}
 KEYSPACE_INFO_ROUTES = {"/v1/cluster/keyspaces/{name}/placement",
                         "/v1/cluster/keyspaces/{name}/locate"}
 COMMANDS_ROUTE = "/v1/cluster/keyspaces/{name}/commands"

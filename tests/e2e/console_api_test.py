@@ -14,6 +14,8 @@ from harness import Dev, Resp, Serve, case, equal, expect, http_get, main, resp,
 HTML = {"Accept": "text/html,application/xhtml+xml;q=0.9"}
 JSON = {"Content-Type": "application/json"}
 COMMANDS = "/v1/cluster/keyspaces/default/commands"
+SERVER_COMMANDS = f"{COMMANDS}?allow=server"
+HISTORY = "/v1/cluster/history"
 
 
 @functools.cache
@@ -109,6 +111,7 @@ def json_commands():
                        ["LRANGE", "none", 0, -1], ["RPUSH", "l", "LEVEL", "local"], ["GET", "s"])
     equal(replies[:-1], ["1-1", [["1-1", ["f", "7"]]], 1, [], 2])
     expect(replies[-1]["error"].startswith("WRONGTYPE"))
+    equal(commands(["MSET", *(word for i in range(20) for word in (f"m{i}", i))]), ["OK"])
     equal(len(commands(["KEYS", "k*"])[0]), len(values))
     equal(commands(), [])
     expect("LEVEL" in commands(["GET", "k1"], path=f"{COMMANDS}?level=quorum")[0]["error"])
@@ -122,6 +125,34 @@ def bad_commands():
         status, answer = post(COMMANDS, [["SET", "untouched", "1"], line])
         equal((status, answer.get("detail")), (400, "[1]"), str(line))
     equal(commands(["EXISTS", "untouched"]), [0])
+
+
+@case("allow=server adds the server's commands, but none that blocks or needs its connection")
+def server_commands():
+    replies = commands(["PING"], ["CONFIG", "GET", "timeout"], ["CLIENT", "LIST"], ["INFO"],
+                       ["Q.WITH", "LEVEL", "local", "GET", "none"], ["CLUSTER", "SLOTS"],
+                       ["XREAD", "COUNT", 1, "STREAMS", "block", 0], path=SERVER_COMMANDS)
+    equal([type(reply) for reply in replies], [str, list, str, str, type(None), list, type(None)])
+    equal(commands(["PING"], path=f"{SERVER_COMMANDS}&level=local"), ["PONG"])
+    equal(post(f"{COMMANDS}?allow=all", [])[0], 400)
+
+    def hidden(word):
+        return {"base64": base64.b64encode(word.encode()).decode()}
+    for reason, lines in (
+            ("can block", (["BLPOP", "l", 0], ["Q.WITH", "LEVEL", "causal", "BRPOP", "l", 0],
+                           ["WAIT", 9, 0], ["Q.WATCH", "k"],
+                           ["XREAD", hidden("BLOCK"), 0, "STREAMS", "s", "$"],
+                           ["XREADGROUP", "GROUP", "streams", "c", "BLOCK", 0,
+                            "STREAMS", "s", ">"])),
+            ("state of its connection", (["SUBSCRIBE", "c"], ["MULTI"], ["EXEC"], ["WATCH", "k"],
+                                         ["SELECT", 1], ["AUTH", "x"], ["HELLO", 3], ["MONITOR"],
+                                         ["CLIENT", "REPLY", "OFF"], ["CLIENT", "TRACKING", "ON"],
+                                         ["Q.TOKEN"], ["QUIT"])),
+            ("no such", (["CLIENT", hidden("REPLY"), "OFF"],
+                         ["Q.WITH", "LEVEL", "causal", hidden("BLPOP"), "l", 0]))):
+        for line in lines:
+            status, answer = post(SERVER_COMMANDS, [line])
+            expect(status == 400 and reason in answer["message"], f"{line}: {answer}")
 
 
 @case("replies beyond 16 MiB are left out, and a client may leave before its answer")
@@ -176,6 +207,8 @@ def partition():
                for one in get("/v1/cluster/lag", new)["lag"]))
     wait_until(lambda: any((one["node"], one["check"], one["result"]) == (old, "peers", "wrong")
                            for one in get("/v1/cluster/doctor", new)["findings"]), 20, "a finding")
+    wait_until(lambda: any((one["shard"], one["leader"]) == (shard["shard"], new)
+                           for one in get(HISTORY, new)["elections"]), 20, "it is in the history")
     lab("/heal")
     wait_until(lambda: get(path, old)["raft"]["applied"] >= raft["commit"], 20, "it catches up")
 
@@ -187,11 +220,32 @@ def faults():
     equal(lab("/nodes/2/kill", "GET")[0], 404)
     equal(lab("/nodes/5/kill")[0], 404)
     equal([node["state"] for node in lab("", "GET")[1]["nodes"]], ["running"] * 4)
+
+    def changes_of_2():
+        return [one["up"] for one in get(HISTORY)["members"] if one["node"] == 2]
+    wait_until(lambda: get("/status")["nodes"][1]["state"] == "up", 20, "node 2 is up")
+    cursor = get(HISTORY)["cursor"]
+    wait_until(lambda: get(HISTORY)["cursor"] != cursor, 20, "the history has seen it up")
     lab("/nodes/2/kill")
+    wait_until(lambda: changes_of_2()[-1:] == [False], 20, "the history has the loss")
     wait_until(lambda: get("/status")["nodes"][1]["state"] == "unreachable", 20, "it is missed")
     equal(lab("", "GET")[1]["nodes"][1]["state"], "killed")
     lab("/nodes/2/restart")
     wait_until(lambda: cluster().is_ready(2), 30, "it serves again")
+    wait_until(lambda: changes_of_2()[-1], 20, "the history has the return")
+
+
+@case("a node has sampled its load although nobody looked, and a cursor repeats nothing")
+def history():
+    def total(field):
+        return sum(sample[field] for sample in get(HISTORY)["samples"])
+    wait_until(lambda: total("requests") >= 800 and total("errors") and total("cross_shard"), 20,
+               "the commands of the earlier cases are counted")
+    first = get(HISTORY)
+    expect(all(sample["disk_bytes"] > 0 for sample in first["samples"]))
+    later = get(f"{HISTORY}?cursor={first['cursor']}")["samples"]
+    expect(all(one["unix_ms"] > first["samples"][-1]["unix_ms"] + 1000 for one in later), later)
+    equal(http_get(cluster().http(1), f"{HISTORY}?cursor=x")[0], 400)
 
 
 @case("commands, the session and the lab obey users, and the policy then names no host")
@@ -213,6 +267,12 @@ def users():
     replies = commands(["GET", "shop:1"], ["SET", "shop:1", "x"], ["GET", "k"], ["SCAN", 0],
                        headers=shop)
     equal([reply and reply["error"].split()[0] for reply in replies], [None] + ["NOPERM"] * 3)
+    replies = commands(["ACL", "SETUSER", "shop", "+@all"], ["CONFIG", "SET", "timeout", 1],
+                       ["FLUSHALL"], ["Q.WITH", "LEVEL", "local", "GET", "k"],
+                       path=SERVER_COMMANDS, headers=shop)
+    equal([reply["error"].split()[0] for reply in replies], ["NOPERM"] * 4)
+    equal(commands(["ACL", "WHOAMI"], path=SERVER_COMMANDS, headers=basic("root", "secret")),
+          ["root"])
     equal(post("/v1/cluster/keyspaces/ring/commands", [], shop)[0], 403)
     equal(post(COMMANDS, [])[0], 401)
     equal(http_get(cluster().http(1), "/v1/cluster/lab", headers=shop)[0], 403)

@@ -34,6 +34,7 @@
     X(CHANGES_LIMIT, false, "limit", "changes-limit")                                              \
     X(FORCE, false, "force", "force")                                                              \
     X(LOCATE_KEY, false, "for", "locate-for")                                                      \
+    X(COMMANDS_ALLOW, false, "allow", "commands-allow")                                            \
     X(CUT_PAGE, false, "page", "cut-page")                                                         \
     X(CUT_FROM, false, "from", "cut-from")                                                         \
     X(CUT_TO, false, "to", "cut-to")                                                               \

@@ -1,9 +1,11 @@
-/* What `quorate doctor` would find at this node, and its slow log. */
+/* What `quorate doctor` would find at this node, its history, and its slow log. */
 #include "front/acl/directory.h"
+#include "front/history.h"
 #include "front/http/admin/http_cluster.h"
 #include "front/http/admin/http_inspect.h"
 #include "front/http/http_answer.h"
 #include "front/http/json_text.h"
+#include "front/http/keys/http_options.h"
 #include "front/http/keys/http_value.h"
 #include "front/metrics.h"
 
@@ -29,6 +31,28 @@ void http_inspect_doctor(struct http_session *http, const struct http_words *wor
     buf_deinit(&text);
     json_decref(status);
     http_answer_json(http, 200, json_pack("{s:o}", "findings", findings));
+}
+
+void http_inspect_history(struct http_session *http, const struct http_words *words)
+{
+    (void)words;
+    const struct front *front = http->session->front;
+    int64_t cursor = 0;
+    if (!http_query_number(http, "cursor", 0, INT64_MAX, &cursor)) {
+        http_answer_error(http, 400, "bad_field", "cursor must be that of an earlier answer",
+                          bytes_of_text("cursor"));
+        return;
+    }
+    if (front->metrics == NULL || front->metrics->history == NULL) {
+        http_answer_error(http, 404, "not_found", "there is no such page", http->request.path);
+        return;
+    }
+    const struct env *env = front->env;
+    struct buf body = {0};
+    front_history_print(&body, front->metrics->history, (uint64_t)cursor,
+                        env->wall_ms(env->context), env->monotonic_ms(env->context));
+    http_answer(http, 200, buf_bytes(&body));
+    buf_deinit(&body);
 }
 
 static json_t *make_entry(const struct slow_entry *entry)

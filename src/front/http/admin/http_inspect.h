@@ -14,8 +14,9 @@ void http_inspect_lag(struct http_session *http, const struct http_words *words)
 void http_inspect_placement(struct http_session *http, const struct http_words *words);
 void http_inspect_locate(struct http_session *http, const struct http_words *words);
 
-/* http_diagnosis.c: GET /v1/cluster/doctor and /v1/cluster/slowlog. */
+/* http_diagnosis.c: GET /v1/cluster/doctor, /v1/cluster/history and /v1/cluster/slowlog. */
 void http_inspect_doctor(struct http_session *http, const struct http_words *words);
+void http_inspect_history(struct http_session *http, const struct http_words *words);
 void http_inspect_slow_log(struct http_session *http, const struct http_words *words);
 
 #endif

@@ -6,6 +6,7 @@
 #include "base/os/heap.h"
 #include "front/http/http_answer.h"
 #include "front/http/json_text.h"
+#include "front/http/keys/command_filter.h"
 #include "front/http/keys/http_options.h"
 #include "front/resp/resp_session.h"
 #include "wire/resp_reply.h"
@@ -51,38 +52,18 @@ static bool print_argument(struct buf *out, const json_t *argument)
     return is_decoded;
 }
 
-/* Why a command cannot be sent here; NULL when it can. */
-static const char *refusal_of(const json_t *line)
+static const char *print_command(struct buf *out,
+                                 const json_t *line,
+                                 struct bytes level,
+                                 bool allows_server)
 {
-    struct bytes names[2] = {{0}};
-    size_t count = 0;
-    while (count < 2 && json_is_string(json_array_get(line, count))) {
-        const json_t *name = json_array_get(line, count);
-        names[count++] = bytes_of(json_string_value(name), json_string_length(name));
+    const struct command_verdict verdict = command_filter_judge(line, allows_server);
+    if (verdict.refusal != NULL) {
+        return verdict.refusal;
     }
-    if (count == 0) {
-        return "a command is a list that begins with its name, such as [\"GET\", \"key\"]";
-    }
-    const struct command *command = commands_find_line(names, count);
-    if (command == NULL) {
-        return "there is no such command";
-    }
-    const unsigned stateful = COMMAND_BLOCKING | COMMAND_SESSION | COMMAND_NOT_QUEUED;
-    const bool is_on_data =
-        command_takes_options(command) || command->id == CMD_KEYS || command->id == CMD_RANDOMKEY;
-    return is_on_data && (command->flags & stateful) == 0
-               ? NULL
-               : "only commands on data that neither block nor depend on a connection are possible";
-}
-
-static const char *print_command(struct buf *out, const json_t *line, struct bytes level)
-{
-    const char *refusal = refusal_of(line);
-    if (refusal != NULL) {
-        return refusal;
-    }
-    resp_print_array(out, json_array_size(line) + (level.size > 0 ? 3 : 0));
-    if (level.size > 0) {
+    const bool has_level = level.size > 0 && verdict.takes_level;
+    resp_print_array(out, json_array_size(line) + (has_level ? 3 : 0));
+    if (has_level) {
         resp_print_text(out, "Q.WITH");
         resp_print_text(out, "LEVEL");
         resp_print_bulk(out, level);
@@ -100,6 +81,14 @@ static bool print_commands(struct http_session *http, const json_t *lines, struc
 {
     struct bytes level = {0};
     (void)http_query_find(http->request.query, "level", &level); /* Q.WITH judges it. */
+    struct bytes allow = bytes_of_text("data");
+    (void)http_query_find(http->request.query, "allow", &allow);
+    const bool allows_server = bytes_equal(allow, bytes_of_text("server"));
+    if (!allows_server && !bytes_equal(allow, bytes_of_text("data"))) {
+        http_answer_error(http, 400, "bad_field", "allow must be data or server",
+                          bytes_of_text("allow"));
+        return false;
+    }
     if (!json_is_array(lines)) {
         http_answer_error(http, 400, "bad_field", "the body must be a list of commands",
                           bytes_of(NULL, 0));
@@ -111,7 +100,7 @@ static bool print_commands(struct http_session *http, const json_t *lines, struc
         return false;
     }
     for (size_t i = 0; i < json_array_size(lines); i++) {
-        const char *refusal = print_command(out, json_array_get(lines, i), level);
+        const char *refusal = print_command(out, json_array_get(lines, i), level, allows_server);
         if (refusal != NULL) {
             char place[32];
             (void)snprintf(place, sizeof place, "[%zu]", i);

@@ -1,10 +1,10 @@
-/* POST /v1/cluster/keyspaces/NAME/commands: commands on data, of every type, with JSON for RESP.
+/* POST /v1/cluster/keyspaces/NAME/commands: Redis commands, with JSON for RESP.
  *
  * DESIGN
  *
  * The commands are given to a RESP session without a connection that has the request's user. So
  * parsing, ACLs, order and limits are those of a pipeline of a Redis client, and no command needs
- * code here. Commands that block or change their connection are refused.
+ * code here. command_filter.h says which commands are refused.
  */
 #ifndef Q_FRONT_HTTP_KEYS_HTTP_COMMANDS_H
 #define Q_FRONT_HTTP_KEYS_HTTP_COMMANDS_H

@@ -1,0 +1,20 @@
+/* Which Redis commands may be sent as JSON (http_commands.h).
+ *
+ * Their session ends with the request, so nothing may wait for another client, or set or read the
+ * state of a connection. Permissions are not checked here: the session does that.
+ */
+#ifndef Q_FRONT_HTTP_KEYS_COMMAND_FILTER_H
+#define Q_FRONT_HTTP_KEYS_COMMAND_FILTER_H
+
+#include <jansson.h>
+#include <stdbool.h>
+
+struct command_verdict {
+    const char *refusal; /* Static; NULL = it may be sent. */
+    bool takes_level;    /* It is a command on data, and has no Q.WITH of its own. */
+};
+
+/* `line` is any JSON value. Without `allows_server` only commands on data pass. */
+struct command_verdict command_filter_judge(const json_t *line, bool allows_server);
+
+#endif
