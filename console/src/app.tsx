@@ -12,6 +12,7 @@ import { useStore } from "./state/store";
 import { theme, toggleTheme } from "./state/theme";
 import { duration, plural } from "./ui/format";
 import { Badge, Button, Empty, Failure, Notice, type Option, Select } from "./ui/widgets";
+import { Commands } from "./views/commands/commands";
 import { Keys } from "./views/keys/keys";
 import { Lab } from "./views/lab/lab";
 import { Overview } from "./views/overview/overview";
@@ -27,7 +28,14 @@ const CLUSTER_VIEWS: Record<string, FunctionComponent<ViewProps> | undefined> = 
 };
 
 function titlesFor(session: Session | undefined): Map<string, string> {
-  const titles = ["Overview", "Topology", "Raft", "Keys", ...(session?.lab ? ["Lab"] : [])];
+  const titles = [
+    "Overview",
+    "Topology",
+    "Raft",
+    "Keys",
+    "Commands",
+    ...(session?.lab ? ["Lab"] : []),
+  ];
   return new Map(titles.map((title) => [title.toLowerCase(), title]));
 }
 
@@ -119,7 +127,10 @@ function Content({ view, state }: { view: string; state: Cluster }) {
       </Empty>
     );
   }
-  if (!View) return <Keys session={session} members={members} base={base} params={params} />;
+  if (!View) {
+    const KeyspaceView = view === "commands" ? Commands : Keys;
+    return <KeyspaceView session={session} members={members} base={base} params={params} />;
+  }
   if (!status) {
     return (
       <Empty title="No permission">

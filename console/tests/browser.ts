@@ -48,8 +48,17 @@ export function takeErrors(allowsFailedRequests: boolean): string[] {
   return taken;
 }
 
+/** Returns when the page has drawn the new address. */
 export async function show(view: string): Promise<void> {
-  await current().evaluate((hash) => location.assign(hash), `#/${view}`);
+  await current().evaluate(async (hash) => {
+    const changed = new Promise((resolve) =>
+      addEventListener("hashchange", resolve, { once: true }),
+    );
+    const before = location.href;
+    location.assign(hash);
+    if (location.href !== before) await changed;
+    await new Promise((resolve) => setTimeout(resolve));
+  }, `#/${view}`);
 }
 
 export function card(title: string): Locator {

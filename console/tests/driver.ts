@@ -3,8 +3,10 @@
 import { createInterface } from "node:readline";
 import { close, launch, takeErrors } from "./browser";
 import * as codecs from "./codec_steps";
+import * as commands from "./command_steps";
 import * as keys from "./key_steps";
 import * as lab from "./lab_steps";
+import * as logic from "./logic_steps";
 import * as measures from "./measure_steps";
 import * as users from "./user_steps";
 import * as views from "./view_steps";
@@ -14,8 +16,10 @@ type Step = (argument: never) => unknown;
 const steps: Record<string, Step> = {
   launch,
   ...codecs,
+  ...commands,
   ...keys,
   ...lab,
+  ...logic,
   ...measures,
   ...users,
   ...views,

@@ -35,6 +35,20 @@ export async function findAll(pattern: string): Promise<string[]> {
   return allPages(".search", ".keys .data");
 }
 
+/** Follows the prefixes `steps` from the root, and returns the rows of the list. */
+export async function browse(steps: string[]): Promise<string[]> {
+  await show("keys");
+  await button("Refresh").click();
+  for (const step of steps) {
+    await current().locator(".keys .prefix").getByText(step, { exact: true }).click();
+    await current().waitForFunction(
+      (wanted) => document.querySelector<HTMLInputElement>(".search input")?.value === wanted,
+      step,
+    );
+  }
+  return allPages(".search", ".keys a");
+}
+
 async function select(key: string, keyspace = "default"): Promise<void> {
   await show(`keys?${new URLSearchParams({ keyspace, key })}`);
   await sees(".detail h2", key);

@@ -9,6 +9,7 @@ import {
   fitsItsWidth,
   isAccessible,
   LAPTOP,
+  LIMIT_MS,
   PHONE,
   requested,
   sees,
@@ -112,6 +113,23 @@ export async function everyNodeAnswers(count: number): Promise<void> {
   await show("overview");
   const rows = card("Nodes").locator("tbody tr").filter({ hasText: "MiB" });
   await rows.nth(count - 1).waitFor();
+}
+
+/** Turns the pages of Activity, again and again, until a line matches. */
+export async function activityHas(pattern: string): Promise<void> {
+  await show("overview");
+  const activity = card("Activity");
+  const seen = new Set<string>();
+  let direction = "Next";
+  for (const end = Date.now() + LIMIT_MS; Date.now() < end; await current().waitForTimeout(100)) {
+    for (const line of await activity.locator(".event span").allTextContents()) seen.add(line);
+    if ([...seen].some((line) => new RegExp(pattern).test(line))) return;
+    const turn = button(direction, activity);
+    if ((await turn.count()) === 0) continue;
+    if (await turn.isDisabled()) direction = direction === "Next" ? "Previous" : "Next";
+    else await turn.dispatchEvent("click");
+  }
+  assert.fail(`no ${pattern} in ${[...seen].join("; ")}`);
 }
 
 export async function screenshot(options: {

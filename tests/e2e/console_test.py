@@ -54,14 +54,17 @@ def wait_for_all_nodes(browser):
     browser.look(where=".tools", text="Healthy")
 
 
-@case("any bytes come back from their text, and percentiles are right")
+@case("any bytes come back from their text, and the views compute their data rightly")
 def codecs():
-    pieces = [bytes([byte]) for byte in b"\\x0%aF \n\t\r\0\x7f\x80\xc3\xe2\xed\xf4\xff"]
+    pieces = [bytes([byte]) for byte in b"\\x0%aF\"' \n\t\r\0\x7f\x80\xc3\xe2\xed\xf4\xff"]
     pieces += [text.encode() for text in "é€😀\u202e\ufeff\x85"]
     start().bytes_round_trip([
         base64.b64encode(b"".join(random.choices(pieces, k=random.randrange(9)))).decode()
         for _ in range(2000)])
-    start().percentiles()
+    start().charts_have_gaps()
+    start().incidents_are_merged()
+    start().prefixes_are_grouped()
+    start().long_replies_are_cut()
 
 
 @case("every view shows the cluster, passes axe, and fits a phone")
@@ -71,6 +74,7 @@ def views():
     browser.every_node_answers(3)
     browser.look(text="Access: the cluster is open")
     browser.look(text="Slow log.*XADD")
+    browser.look(where=".charts", text=r"Requests per second\d.*Across shards.*Disk use\d")
     browser.audit(LONG)
     browser.look(view="topology", text="slots 0–1023")
     browser.cells(kind="leader", count=16)
@@ -108,7 +112,7 @@ def editing():
     equal((ask("LRANGE", "list", 0, 2), ask("LLEN", "list")), ([b"same", b"other", b"same"], 59))
     change(key="zset", opens="Edit 3", action="Save", fields={"Score": "x"}, error="float")
     change(key="set", opens="Delete key", action="Delete")
-    start().look(text="This key does not exist")
+    start().look(where=".detail:focus", text="This key does not exist")
     equal(ask("EXISTS", "set"), 0)
     start().create(type="zset", fields={"Key": "scores", "Member": "ann", "Score": "7"})
     equal(ask("ZSCORE", "scores", "ann"), b"7")
@@ -133,11 +137,42 @@ def stale_edit():
         browser.submit_dialog(**dialog, action="Save", error="Somebody else")
         equal(ask(*read), wanted)
     browser.change(**balance, action="Save")
+    browser.change(key="account[1]", opens="Add field", action="Add", error="exists already",
+                   fields={"Field": "balance", "Value": "0"})
+    browser.change(key="ranks", opens="Add member", action="Add",
+                   fields={"Member": "cy", "Score": "1"})
+    equal(ask("ZSCORE", "ranks", "cy"), b"1")
     equal(ask("HGET", "account[1]", "balance"), b"101")
     equal(browser.find_all("account[1]"), ["account[1]"])
     ask("SET", "json", '{"id":12345678901234567890,"a":[],"t":"{,"}')
     equal(browser.read_string("json"),
           '{\n  "id": 12345678901234567890,\n  "a": [],\n  "t": "{,"\n}')
+
+
+@case("keys are browsed by prefix, in order, whatever characters the prefix has")
+def prefixes():
+    for key in ("a[1]:x/10", "a[1]:x/9", "a[1]:y:lone", "a[1]:z", "a1:other"):
+        ask("SET", key, "v")
+    equal(start().browse(["a[1]:"]), ["a[1]:x/2 keys", "a[1]:y:lonestring", "a[1]:zstring"])
+    equal(start().browse(["a[1]:", "a[1]:x/"]), ["a[1]:x/9string", "a[1]:x/10string"])
+
+
+@case("the command line prints replies exactly, and runs nothing of what it refuses")
+def command_line():
+    browser = start()
+    exchanges = {r'SET typed "a b\xff"': ["OK"], "GET typed": [r"a b\xff"], "GET none": ["(nil)"],
+                 "INCRBY big 9223372036854775807": ["(integer) 9223372036854775807"],
+                 "XRANGE stream - + COUNT 1": ["1) 1) 1-0", "   2) 1) n", "      2) 0"],
+                 "HVALS markup": [f"1) {MARKUP}"], "PING": ["PONG"]}
+    equal(browser.run_commands(lines=list(exchanges)), list(exchanges.values()))
+    browser.recalls("PING")
+    browser.audit(LONG)
+    browser.refuses_commands(text="DEL typed\nGET O'Brien", error="in line 2, the quote")
+    browser.faults = True
+    browser.refuses_commands(text="DEL typed\nBLPOP l 0", error="BLPOP: this command can block")
+    browser.open(url(1))  # The log of the failed request cannot come after this.
+    browser.faults = False
+    equal(ask("GET", "typed"), b"a b\xff")
 
 
 @case("a key that contains markup stays text")
@@ -171,6 +206,8 @@ def failover():
     after = browser.counters(Checked=before["Acknowledged"] + 3)
     equal(after["Lost"], 0)
     browser.look(view="overview", text="Degraded.*May still fail0 nodes")
+    browser.activity_has(f"^Node {old} became unreachable, seen from node")
+    browser.activity_has(f"was elected leader of .*, after node {old}$")
     browser.look(view="topology", text="Nodes by shards")
     browser.cells(kind="down", count=16)
     browser.fault(action="Start", node=old, state="running")
@@ -241,6 +278,9 @@ def users():
     browser.look(view="keys?key=user:7", text="Typestring")
     expect(browser.cannot_write("user:7")["results"][0]["error"].startswith("NOPERM"))
     browser.look(view="keys?key=greeting", text="NOPERM")
+    read, write, admin = browser.run_commands(lines=["GET user:7", "FLUSHDB", "ACL LIST"],
+                                              confirms="Delete all keys")
+    equal((read, write[0][:14], admin[0][:14]), (["7"], "(error) NOPERM", "(error) NOPERM"))
     browser.look(view="overview", text="No permission")
     browser.press("Log out reader")
     browser.log_in(user="root", password="secret")

@@ -17,7 +17,7 @@ export const READ_LEVELS: Record<Engine, [string, ...string[]]> = {
 export const OWN_COPY_LEVEL: Record<Engine, string> = { raft: "local", leaderless: "one" };
 
 /** Longer than a node's own time limit, so that its error arrives. */
-const TIMEOUT_MS = 15000;
+export const COMMANDS_TIMEOUT_MS = 15000;
 
 export interface Target {
   base: string | null;
@@ -36,7 +36,7 @@ export async function tryCommands(target: Target, commands: Command[]): Promise<
   const { results } = await requestJson<{ results: Reply[] }>(
     target.base,
     keyspacePath(target.keyspace, route),
-    { json: commands, timeoutMs: target.timeoutMs ?? TIMEOUT_MS },
+    { json: commands, timeoutMs: target.timeoutMs ?? COMMANDS_TIMEOUT_MS },
   );
   return results;
 }

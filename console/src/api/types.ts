@@ -94,6 +94,43 @@ export interface Events {
   events: { unix_ms: number; version: number; text: string }[];
 }
 
+export interface Timed {
+  unix_ms: number;
+}
+
+/** How often a node takes a sample. */
+export const SAMPLE_MS = 5000;
+
+export interface Sample extends Timed {
+  span_ms: number;
+  requests: number;
+  errors: number;
+  cross_shard: number;
+  disk_bytes: number;
+  request_p99_us?: number;
+  sync_p99_us?: number;
+}
+
+export interface MemberChange extends Timed {
+  node: number;
+  up: boolean;
+}
+
+export interface Election extends Timed {
+  shard: number;
+  term: number;
+  leader: number;
+  previous?: number;
+}
+
+export interface History extends Timed {
+  cursor: string;
+  started_ms: number;
+  samples: Sample[];
+  members: MemberChange[];
+  elections: Election[];
+}
+
 export interface Lags {
   lag: { shard: number; node: number; entries: number }[];
 }

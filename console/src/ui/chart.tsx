@@ -31,8 +31,16 @@ interface Props {
   nodes: number[];
   times: number[]; // In seconds.
   values: (number | null)[][]; // By node, then by time.
-  latest: number | null;
+  revision: string; // Changes with the data.
+  latest: string;
   format: (value: number) => string;
+}
+
+/** A value between two gaps has no line, and is drawn as a point. */
+function lonePoints(plot: uPlot, series: number): number[] {
+  const values = Array.from(plot.data[series] ?? []);
+  const has = (i: number) => typeof values[i] === "number";
+  return values.flatMap((_, i) => (has(i) && !has(i - 1) && !has(i + 1) ? i : []));
 }
 
 function optionsOf(box: HTMLElement, { nodes, format }: Props): uPlot.Options {
@@ -75,7 +83,7 @@ function optionsOf(box: HTMLElement, { nodes, format }: Props): uPlot.Options {
           label: `Node ${node}`,
           stroke: colorOf(node - 1),
           width: 1.5,
-          points: { size: 3, fill: colorOf(node - 1) },
+          points: { show: false, filter: lonePoints, size: 3, fill: colorOf(node - 1) },
           value: (_, value, __, index) => (index === null ? "" : optional(value, format)),
         }),
       ),
@@ -102,9 +110,9 @@ export function Chart(props: Props) {
       made.destroy();
     };
   }, [isDark, props.nodes.join()]);
-  // biome-ignore lint/correctness/useExhaustiveDependencies: the data change with their last time.
-  useEffect(() => plot.current?.setData([props.times, ...props.values]), [props.times.at(-1)]);
-  const latest = optional(props.latest, props.format);
+  // biome-ignore lint/correctness/useExhaustiveDependencies: the revision stands for the data.
+  useEffect(() => plot.current?.setData([props.times, ...props.values]), [props.revision]);
+  const { latest } = props;
   return (
     <Card title={props.title} aside={<strong>{latest}</strong>}>
       <div

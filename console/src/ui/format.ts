@@ -3,6 +3,7 @@
 const whole = new Intl.NumberFormat("en", { maximumFractionDigits: 0 });
 const short = new Intl.NumberFormat("en", { notation: "compact", maximumSignificantDigits: 3 });
 const clock = new Intl.DateTimeFormat("en", { timeStyle: "medium", hourCycle: "h23" });
+const day = new Intl.DateTimeFormat("en", { month: "short", day: "numeric" });
 
 export const NONE = "–";
 
@@ -40,6 +41,12 @@ export function duration(ms: number): string {
 
 export function time(unixMs: number): string {
   return clock.format(unixMs);
+}
+
+/** The time, with the day unless that is today. */
+export function moment(unixMs: number): string {
+  const isToday = new Date(unixMs).toDateString() === new Date().toDateString();
+  return isToday ? time(unixMs) : `${day.format(unixMs)}, ${time(unixMs)}`;
 }
 
 export function optional(value: number | null | undefined, format: (n: number) => string): string {

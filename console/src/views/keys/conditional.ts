@@ -5,13 +5,13 @@ import { type Command, isError, runCommands, tryCommands } from "../../api/comma
 import type { KeyProps } from "./context";
 
 /** A read, and the reply that it must have. */
-export type Condition = [read: Command, reply: Bytes | number];
+export type Condition = [read: Command, reply: Bytes | number | null];
 
 export const CHANGED = "Somebody else has changed this key. Nothing was done.";
 
 /**
  * ARGV has the number of conditions, each condition as its reply and its read, and then the writes.
- * A command is its length and its words.
+ * A command is its length and its words. A reply is 0 for nil, or 1 and its text.
  */
 const SCRIPT = `
 local at = 2
@@ -21,10 +21,10 @@ local function call()
   return redis.call(unpack(ARGV, first, last))
 end
 for _ = 1, tonumber(ARGV[1]) do
-  local wanted = ARGV[at]
-  at = at + 1
+  local wanted = ARGV[at] == "1" and ARGV[at + 1]
+  at = at + 1 + ARGV[at]
   local reply = call()
-  if not reply or tostring(reply) ~= wanted then return 0 end
+  if (reply and tostring(reply)) ~= wanted then return 0 end
 end
 while at <= #ARGV do call() end
 return 1`;
@@ -37,7 +37,11 @@ async function writeInScript(
 ): Promise<boolean | undefined> {
   const words = [
     conditions.length,
-    ...conditions.flatMap(([read, reply]) => [reply, read.length, ...read]),
+    ...conditions.flatMap(([read, reply]) => [
+      ...(reply === null ? [0] : [1, reply]),
+      read.length,
+      ...read,
+    ]),
     ...writes.flatMap((write) => [write.length, ...write]),
   ];
   const [reply] = await tryCommands(scope.writes, [["EVAL", SCRIPT, 1, name, ...words]]);

@@ -1,10 +1,12 @@
 import type { Bytes } from "../../api/bytes";
 import type { Target } from "../../api/commands";
 import type { SessionKeyspace } from "../../api/types";
+import type { Params } from "../../state/route";
 
 /** The keyspace that is browsed, and what the user may do there. */
 export interface Scope {
   keyspace: SessionKeyspace;
+  place: Params; // The keyspace and the search, which links to keys keep.
   reads: Target; // At the level that the user chose.
   writes: Target; // At the keyspace's own level.
   mayWrite: boolean;

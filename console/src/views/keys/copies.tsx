@@ -73,7 +73,7 @@ function Copy(props: {
         <p class="muted small">
           {copy.written_ms ? `Written ${time(copy.written_ms)}` : "Holds nothing"}
           <br />
-          <span class="data">{copy.version || NONE}</span>
+          Version <span class="data">{copy.version || NONE}</span>
         </p>
       )}
     </li>

@@ -1,6 +1,6 @@
 // One key: its type, size and TTL, its value, and its replicas.
 
-import { useState } from "preact/hooks";
+import { useEffect, useRef, useState } from "preact/hooks";
 import type { Bytes } from "../../api/bytes";
 import { runCommand, tryCommands } from "../../api/commands";
 import type { Member } from "../../state/cluster";
@@ -71,9 +71,18 @@ export function Detail(props: KeyProps & { members: Member[] }) {
   const type = about.data?.type ?? "none";
   const collection = COLLECTIONS[type];
   const hasTtl = keyspace.engine === "raft" || (type === "string" && !keyspace.siblings);
+  const box = useRef<HTMLDivElement>(null);
+  const wasDeletedHere = useRef(false);
+  // The button that had the focus goes with the key.
+  useEffect(() => {
+    if (!wasDeletedHere.current || type !== "none" || dialog !== undefined) return;
+    wasDeletedHere.current = false;
+    box.current?.focus();
+  }, [type, dialog]);
   const close = () => setDialog(undefined);
   const remove = async () => {
     await runCommand(scope.writes, "DEL", name);
+    wasDeletedHere.current = true;
     scope.refresh();
   };
   const actions = scope.mayWrite && type !== "none" && (
@@ -85,8 +94,8 @@ export function Detail(props: KeyProps & { members: Member[] }) {
     </div>
   );
   return (
-    <div class="stack detail">
-      <a class="back" href={href("keys", { keyspace: keyspace.name })}>
+    <div class="stack detail" ref={box} tabIndex={-1}>
+      <a class="back" href={href("keys", scope.place)}>
         ← All keys
       </a>
       <Card title={<Data of={name} limit={1000} />} aside={actions}>

@@ -1,11 +1,12 @@
 // The elements of a list, hash, set, sorted set or stream, a page at a time.
 
 import { Fragment } from "preact";
-import { useState } from "preact/hooks";
+import { useMemo, useState } from "preact/hooks";
 import { type Bytes, display, toPercent } from "../../api/bytes";
 import { type Command, type Reply, runCommand } from "../../api/commands";
 import { useLoad } from "../../state/poll";
 import { Dialog } from "../../ui/dialog";
+import { indentJson } from "../../ui/json";
 import { Await, Button, Data, Empty, Pager, Table } from "../../ui/widgets";
 import { CHANGED, type Condition, writeIf } from "./conditional";
 import type { KeyProps } from "./context";
@@ -16,15 +17,21 @@ const CELL_LIMIT = 300;
 
 type Change = { kind: "add" } | { kind: "edit" | "remove"; row: Row };
 
-/** A long value is cut, and can be opened. */
+/** A long value is cut and JSON is shown as stored, until the cell is opened. */
 function Cell({ of }: { of: Bytes }) {
   const [isOpen, setIsOpen] = useState(false);
+  const json = useMemo(() => (typeof of === "string" ? indentJson(of) : undefined), [of]);
+  const [opens, closes] = json === undefined ? ["More", "Less"] : ["Format JSON", "Show as stored"];
   return (
     <>
-      <Data of={of} limit={isOpen ? Number.POSITIVE_INFINITY : CELL_LIMIT} />{" "}
-      {display(of).length > CELL_LIMIT && (
+      {isOpen && json !== undefined ? (
+        <pre>{display(json, true)}</pre>
+      ) : (
+        <Data of={of} limit={isOpen ? Number.POSITIVE_INFINITY : CELL_LIMIT} />
+      )}{" "}
+      {(json !== undefined || display(of).length > CELL_LIMIT) && (
         <Button kind="quiet" onClick={() => setIsOpen(!isOpen)}>
-          {isOpen ? "Less" : "More"}
+          {isOpen ? closes : opens}
         </Button>
       )}
     </>
@@ -43,9 +50,14 @@ function Values({ of }: { of: Bytes[] }) {
 }
 
 /** The key still exists, and the row has the value that was shown. */
-function conditionsOf(key: Bytes, collection: Collection, change: Change): Condition[] {
-  if (change.kind === "add" || !collection.check) return [[["EXISTS", key], 1]];
-  return [[collection.check(key, change.row), change.row[1] ?? ""]];
+function conditionsOf(key: Bytes, collection: Collection, row: Row): Condition[] {
+  return collection.check ? [[collection.check(key, row), row[1] ?? ""]] : [[["EXISTS", key], 1]];
+}
+
+/** The key still exists, and has no row that the new one would replace. */
+function conditionsToAdd(key: Bytes, collection: Collection, [name = ""]: Bytes[]): Condition[] {
+  const read = collection.addReplaces && collection.check?.(key, [name]);
+  return [[["EXISTS", key], 1], ...(read ? [[read, null] satisfies Condition] : [])];
 }
 
 function ChangeDialog(
@@ -53,11 +65,19 @@ function ChangeDialog(
 ) {
   const { scope, name, collection, change, onClose } = props;
   const [unit] = collection.unit;
-  const apply = async (commands: Command[]) => {
-    const isWritten = await writeIf(props, conditionsOf(name, collection, change), commands);
+  const write = async (conditions: Condition[], commands: Command[], failure: string) => {
+    const isWritten = await writeIf(props, conditions, commands);
     scope.refresh();
-    if (!isWritten) throw new Error(CHANGED);
+    if (!isWritten) throw new Error(failure);
   };
+  const add = (values: Bytes[]) =>
+    write(
+      conditionsToAdd(name, collection, values),
+      [collection.add(name, values)],
+      collection.addReplaces
+        ? `This ${unit} exists already, or the key is gone. Nothing was done.`
+        : CHANGED,
+    );
   if (change.kind === "add") {
     return (
       <Editor
@@ -65,11 +85,13 @@ function ChangeDialog(
         action="Add"
         labels={collection.inputs}
         onClose={onClose}
-        onSubmit={(values) => apply([collection.add(name, values)])}
+        onSubmit={add}
       />
     );
   }
   const { row } = change;
+  const apply = (commands: Command[]) =>
+    write(conditionsOf(name, collection, row), commands, CHANGED);
   const subject = (
     <p>
       {collection.columns[0]} <Data of={row[0]} />

@@ -23,6 +23,7 @@ export function Keys({ session, members, base, params }: Omit<ViewProps, "status
   const level = levels.includes(chosenLevel) ? chosenLevel : "";
   const scope: Scope = {
     keyspace,
+    place: { keyspace: keyspace.name, prefix: params.prefix, match: params.match },
     reads: { base, keyspace: keyspace.name, level },
     writes: { base, keyspace: keyspace.name },
     mayWrite: session.write,
@@ -66,7 +67,7 @@ export function Keys({ session, members, base, params }: Omit<ViewProps, "status
           key={keyspace.name}
           scope={scope}
           patterns={session.keys}
-          selected={name}
+          selected={name === undefined ? undefined : toPercent(name)}
           searches={searches}
         />
         {name === undefined ? (
@@ -90,7 +91,7 @@ export function Keys({ session, members, base, params }: Omit<ViewProps, "status
           onClose={() => setIsCreating(false)}
           onCreated={(key) => {
             reload();
-            navigate("keys", { keyspace: keyspace.name, key: toPercent(key) });
+            navigate("keys", { ...scope.place, key: toPercent(key) });
           }}
         />
       )}

@@ -1,11 +1,11 @@
-// Finds keys with SCAN, a page at a time, and with a bounded amount of work for each page.
+// The list of keys: a tree of prefixes, or the matches of a pattern. The address holds the search.
 
 import { useEffect, useMemo, useState } from "preact/hooks";
-import { type Bytes, toPercent } from "../../api/bytes";
-import { isError, runCommand, type Target, tryCommands } from "../../api/commands";
+import { display, fromPercent, toPercent } from "../../api/bytes";
+import { type Reply, type Target, tryCommands } from "../../api/commands";
 import { useLoad } from "../../state/poll";
-import { href } from "../../state/route";
-import { count, duration } from "../../ui/format";
+import { href, navigate, type Params } from "../../state/route";
+import { count, duration, plural } from "../../ui/format";
 import {
   Await,
   Badge,
@@ -18,149 +18,181 @@ import {
   TextField,
 } from "../../ui/widgets";
 import type { Scope } from "./context";
+import { type Entry, pathTo } from "./prefixes";
+import { Scan } from "./scan";
 import { TYPES } from "./types";
 
 const PAGE_SIZE = 25;
-const STEP_MAX = 2000; // Keys that one SCAN looks at.
-const SLICE_MS = 400; // What has been found is shown after each slice.
-const SLICES = 25; // After so many, the user is asked whether to go on.
+/** After so many keys, or so many slices of a scan, the user is asked whether to go on. */
+const ROUND_KEYS = 5000;
+const ROUND_SLICES = 25;
 
-/** One pass over a keyspace. It keeps what it has found, so that pages can be turned back. */
-class Scan {
-  readonly keys: Bytes[] = [];
-  isDone = false;
-  private cursor = "0";
-  private step = PAGE_SIZE * 2;
-  private seen = new Set<string>();
-  private queue: Promise<unknown> = Promise.resolve();
-
-  constructor(private query: { text: string; type: string }) {}
-
-  /** Goes on until it has `wanted` keys, all keys, or has used its time. */
-  fill(target: Target, wanted: number): Promise<void> {
-    const filled = this.queue.then(() => this.run(target, wanted));
-    this.queue = filled.catch(() => {});
-    return filled;
-  }
-
-  private add(key: Bytes): void {
-    if (this.seen.has(toPercent(key))) return;
-    this.seen.add(toPercent(key));
-    this.keys.push(key);
-  }
-
-  private async run(target: Target, wanted: number): Promise<void> {
-    const { text, type } = this.query;
-    const isPattern = /[*?[]/.test(text);
-    const pattern = isPattern ? text : `${text.replaceAll("\\", "\\\\")}*`;
-    if (this.cursor === "0" && text !== "") {
-      // The key of exactly that name comes first, without a scan.
-      const [found] = await tryCommands(target, [["TYPE", text]]);
-      if (!isError(found) && (type === "" ? found !== "none" : found === type)) this.add(text);
-    }
-    const until = Date.now() + SLICE_MS;
-    while (!this.isDone && this.keys.length < wanted && Date.now() < until) {
-      const filter = [
-        ...(text === "" ? [] : ["MATCH", pattern]),
-        ...(type === "" ? [] : ["TYPE", type]),
-      ];
-      const [cursor, keys] = await runCommand<[string, Bytes[]]>(
-        target,
-        "SCAN",
-        this.cursor,
-        ...filter,
-        "COUNT",
-        this.step,
-      );
-      for (const key of keys) this.add(key);
-      this.cursor = cursor;
-      this.isDone = cursor === "0";
-      if (keys.length < PAGE_SIZE) this.step = Math.min(this.step * 4, STEP_MAX);
-    }
-  }
+interface Row extends Entry {
+  type?: Reply;
+  ttl?: Reply;
 }
 
-async function loadPage(scan: Scan, target: Target, page: number) {
-  const end = (page + 1) * PAGE_SIZE;
-  await scan.fill(target, end + 1);
-  const keys = scan.keys.slice(end - PAGE_SIZE, end);
+async function loadPage(scan: Scan, target: Target, wantedPage: number) {
+  const { entries, found, isDone } = scan;
+  const pageCount = Math.max(1, Math.ceil(entries.length / PAGE_SIZE));
+  const page = Math.min(wantedPage, pageCount - 1);
+  const shown = entries.slice(page * PAGE_SIZE, (page + 1) * PAGE_SIZE);
+  const keys = shown.filter((entry) => entry.count === undefined);
   const replies = await tryCommands(
     target,
-    keys.flatMap((key) => [
-      ["TYPE", key],
-      ["PTTL", key],
+    keys.flatMap(({ name }) => [
+      ["TYPE", fromPercent(name)],
+      ["PTTL", fromPercent(name)],
     ]),
   );
-  const rows = keys.map((key, i) => ({ key, type: replies[2 * i], ttl: replies[2 * i + 1] }));
-  return {
-    page,
-    rows: rows.filter(({ type }) => type !== "none"),
-    hasNext: scan.keys.length > end,
-    found: scan.keys.length,
-    isDone: scan.isDone,
-  };
+  const rows = shown.map((entry): Row => {
+    const at = 2 * keys.indexOf(entry);
+    return { ...entry, type: replies[at], ttl: replies[at + 1] };
+  });
+  return { page, pageCount, rows: rows.filter(({ type }) => type !== "none"), found, isDone };
 }
 
-/** A user that is limited to some keys may scan only those: the first of its patterns. */
-function firstPattern(patterns: string): string {
-  return patterns.split(" ").includes("~*") ? "" : (patterns.match(/~(\S+)/)?.[1] ?? "");
+function searchFor(text: string): Params {
+  if (text === "") return {};
+  return /[*?[]/.test(text) ? { match: toPercent(text) } : { prefix: toPercent(text) };
+}
+
+/** A user that is limited to some keys may scan only those, and begins at its first pattern. */
+function firstSearch(patterns: string): Params {
+  const pattern = patterns.split(" ").includes("~*") ? "" : (patterns.match(/~(\S+)/)?.[1] ?? "");
+  return searchFor(pattern.match(/^([^*?[\\]*)\*$/)?.[1] ?? pattern);
+}
+
+function Path({ keyspace, prefix }: { keyspace: string; prefix: string }) {
+  return (
+    <nav class="path" aria-label="Prefix">
+      <a href={href("keys", { keyspace })}>{keyspace}</a>
+      {pathTo(prefix).map((step) => {
+        const name = <Data key={step.prefix} of={fromPercent(step.segment)} limit={40} />;
+        const link = href("keys", { keyspace, prefix: step.prefix });
+        return step.prefix === prefix ? (
+          name
+        ) : (
+          <a key={step.prefix} href={link}>
+            {name}
+          </a>
+        );
+      })}
+    </nav>
+  );
+}
+
+function Item(props: { row: Row; place: Params; isSelected: boolean; isDone: boolean }) {
+  const { name, count: keyCount, type, ttl } = props.row;
+  if (keyCount !== undefined) {
+    return (
+      <a class="prefix" href={href("keys", { keyspace: props.place.keyspace, prefix: name })}>
+        <Data of={fromPercent(name)} />
+        <span class="muted small">
+          {props.isDone ? plural(keyCount, "key") : `${count(keyCount)}+ keys`}
+        </span>
+      </a>
+    );
+  }
+  return (
+    <a
+      href={href("keys", { ...props.place, key: name })}
+      aria-current={props.isSelected ? "true" : undefined}
+    >
+      <Data of={fromPercent(name)} />
+      {typeof ttl === "number" && ttl >= 0 && <span class="muted small">{duration(ttl)}</span>}
+      {typeof type === "string" && <Badge>{type}</Badge>}
+    </a>
+  );
 }
 
 export function Search(props: {
   scope: Scope;
   patterns: string;
-  selected?: Bytes;
+  selected?: string; // Percent-encoded.
   searches: number;
 }) {
-  const { scope, searches } = props;
-  const [text, setText] = useState(firstPattern(props.patterns));
-  const [query, setQuery] = useState({ text, type: "", serial: 0 });
-  const [position, setPosition] = useState({ identity: "", page: 0, attempts: 0 });
-  const identity = `${query.serial} ${searches}`;
-  const { page, attempts } = position.identity === identity ? position : { page: 0, attempts: 0 };
+  const { scope, searches, selected } = props;
+  const { place } = scope;
+  const { prefix, match } = (place.prefix ?? place.match) ? place : firstSearch(props.patterns);
+  const [type, setType] = useState("");
+  const [serial, setSerial] = useState(0);
+  const wanted = fromPercent(match ?? prefix ?? "");
+  const query = { text: toPercent(wanted), isPattern: match !== undefined, type };
+  const identity = JSON.stringify([query, serial, searches]);
+  const [draft, setDraft] = useState<{ over: string; text: string }>();
+  const text = draft?.over === query.text ? draft.text : display(wanted);
+  const beginning = { identity, page: 0, slices: 0, keysMax: ROUND_KEYS };
+  const [moved, setPosition] = useState(beginning);
+  const position = moved.identity === identity ? moved : beginning;
+  const { page, slices, keysMax } = position;
   // biome-ignore lint/correctness/useExhaustiveDependencies: each identity is a new scan.
   const scan = useMemo(() => new Scan(query), [identity]);
-  const loaded = useLoad(identity, () => loadPage(scan, scope.reads, page), {
-    revision: `${page} ${attempts} ${scope.revision} ${scope.reads.base} ${scope.reads.level}`,
-  });
-  const search = (type: string) => setQuery({ text, type, serial: query.serial + 1 });
-  const turn = (to: number) => () => setPosition({ identity, page: to, attempts: 0 });
-  const isPartial = loaded.data !== undefined && !loaded.data.isDone && !loaded.data.hasNext;
-  const goesOn = isPartial && loaded.error === undefined && attempts < SLICES;
+  const loaded = useLoad(
+    identity,
+    async () => {
+      if (slices < ROUND_SLICES) await scan.fill(scope.reads, keysMax);
+      return loadPage(scan, scope.reads, page);
+    },
+    {
+      revision: [page, slices, keysMax, scope.revision, scope.reads.base, scope.reads.level].join(),
+    },
+  );
+  const goesOn =
+    loaded.data?.isDone === false &&
+    loaded.data.found < keysMax &&
+    loaded.error === undefined &&
+    slices < ROUND_SLICES;
   // biome-ignore lint/correctness/useExhaustiveDependencies: once for each result.
   useEffect(() => {
-    if (goesOn) setPosition({ identity, page, attempts: attempts + 1 });
+    if (goesOn)
+      setPosition((old) => ({
+        ...(old.identity === identity ? old : beginning),
+        slices: slices + 1,
+      }));
   }, [loaded.data]);
-  const selected = props.selected === undefined ? undefined : toPercent(props.selected);
-  const isFiltered = query.text !== "" || query.type !== "";
+  // A draft must not return with the Back button.
+  useEffect(() => setDraft((old) => (old?.over === query.text ? old : undefined)), [query.text]);
+  const search = () => {
+    if (text === display(wanted)) setSerial(serial + 1);
+    else navigate("keys", { keyspace: place.keyspace, ...searchFor(text), key: selected });
+  };
+  const turn = (to: number) => () => setPosition({ ...position, page: to });
+  const keepSearching = () =>
+    setPosition({ ...position, slices: 0, keysMax: scan.found + ROUND_KEYS });
+  const isFiltered = query.text !== "" || type !== "";
   return (
     <section class="card search" aria-label="Search">
-      <Form class="toolbar" onSubmit={() => search(query.type)}>
-        <TextField label="Prefix or pattern" value={text} placeholder="user:*" onInput={setText} />
+      <Form class="toolbar" onSubmit={search}>
+        <TextField
+          label="Prefix or pattern"
+          value={text}
+          placeholder="user: or user:*"
+          onInput={(typed) => setDraft({ over: query.text, text: typed })}
+        />
         <Select
           label="Type"
-          value={query.type}
+          value={type}
           options={[["", "any"], ...TYPES[scope.keyspace.engine]]}
-          onChange={search}
+          onChange={setType}
         />
         <Button submits>Search</Button>
       </Form>
+      {query.text !== "" && (
+        <Path keyspace={scope.keyspace.name} prefix={query.isPattern ? "" : query.text} />
+      )}
       <Await of={loaded}>
-        {({ rows, hasNext, found, isDone, page: shown }) => (
+        {({ rows, found, isDone, pageCount, page: shown }) => (
           <>
             <ul class="keys">
-              {rows.map(({ key, type, ttl }) => (
-                <li key={toPercent(key)}>
-                  <a
-                    href={href("keys", { keyspace: scope.keyspace.name, key: toPercent(key) })}
-                    aria-current={toPercent(key) === selected ? "true" : undefined}
-                  >
-                    <Data of={key} />
-                    {typeof ttl === "number" && ttl >= 0 && (
-                      <span class="muted small">{duration(ttl)}</span>
-                    )}
-                    {typeof type === "string" && <Badge>{type}</Badge>}
-                  </a>
+              {rows.map((row) => (
+                <li key={`${row.count === undefined} ${row.name}`}>
+                  <Item
+                    row={row}
+                    place={place}
+                    isSelected={row.name === selected}
+                    isDone={isDone}
+                  />
                 </li>
               ))}
             </ul>
@@ -172,16 +204,16 @@ export function Search(props: {
               </Empty>
             )}
             {goesOn && <Empty title="Searching…" />}
-            {isPartial && !goesOn && (
+            {!isDone && !goesOn && (
               <Empty title="Only part of the keyspace has been searched">
-                <Button onClick={turn(shown)}>Keep searching</Button>
+                <Button onClick={keepSearching}>Keep searching</Button>
               </Empty>
             )}
-            {(shown > 0 || hasNext) && (
+            {pageCount > 1 && (
               <Pager
-                text={`Page ${shown + 1}${isDone ? ` of ${count(Math.ceil(found / PAGE_SIZE))}` : ""}`}
+                text={`${count(found)}${isDone ? "" : "+"} keys, page ${shown + 1} of ${count(pageCount)}`}
                 previous={shown > 0 ? turn(shown - 1) : undefined}
-                next={hasNext ? turn(shown + 1) : undefined}
+                next={shown + 1 < pageCount ? turn(shown + 1) : undefined}
               />
             )}
           </>

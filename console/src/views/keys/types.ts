@@ -17,6 +17,8 @@ export interface Collection {
   /** What the user types to add an element. */
   inputs: string[];
   add(key: Bytes, values: Bytes[]): Command;
+  /** `add` replaces a row that has the same first column. */
+  addReplaces?: boolean;
   /** Sets the second column of a row. */
   update?(key: Bytes, row: Row, value: Bytes): Command;
   remove(key: Bytes, row: Row): Command[];
@@ -71,6 +73,7 @@ export const COLLECTIONS: Record<string, Collection | undefined> = {
     parse: (reply) => scanned(reply, pairs),
     inputs: ["Field", "Value"],
     add: (key, values) => ["HSET", key, ...values],
+    addReplaces: true,
     update: (key, [field], value) => ["HSET", key, field, value],
     remove: (key, [field]) => [["HDEL", key, field]],
     check: (key, [field]) => ["HGET", key, field],
@@ -93,6 +96,7 @@ export const COLLECTIONS: Record<string, Collection | undefined> = {
     parse: (reply, cursor) => ranged(pairs(reply), cursor),
     inputs: ["Member", "Score"],
     add: (key, values) => ["ZADD", key, ...values.toReversed()],
+    addReplaces: true,
     update: (key, [member], score) => ["ZADD", key, score, member],
     remove: (key, [member]) => [["ZREM", key, member]],
     check: (key, [member]) => ["ZSCORE", key, member],

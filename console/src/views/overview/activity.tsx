@@ -1,10 +1,13 @@
-// The progress of moves, reshards and upgrades, and the latest changes of the cluster map.
+// The progress of moves, reshards and upgrades, and what has happened to the cluster.
 
+import { useMemo } from "preact/hooks";
 import { requestJson } from "../../api/http";
 import type { Events, Status } from "../../api/types";
-import { useLoad } from "../../state/poll";
-import { capitalize, duration, plural, time } from "../../ui/format";
+import type { NodeHistory } from "../../state/history";
+import { type ByNode, useLoad } from "../../state/poll";
+import { capitalize, duration, moment, plural } from "../../ui/format";
 import { Card, Empty, Failure, usePages } from "../../ui/widgets";
+import { incidentsOf, type Line } from "./incidents";
 
 interface Task {
   title: string;
@@ -47,12 +50,27 @@ function tasksOf({ moves, keyspaces, upgrade }: Status): Task[] {
   return tasks;
 }
 
-export function Activity({ status, base }: { status: Status; base: string }) {
+function useIncidents(histories: ByNode<NodeHistory>): Line[] {
+  const witnesses = Object.entries(histories).flatMap(([node, loaded]) =>
+    loaded?.data ? { ...loaded.data, node: Number(node) } : [],
+  );
+  const cursors = witnesses.map(({ cursor }) => cursor).join();
+  // biome-ignore lint/correctness/useExhaustiveDependencies: a history changes with its cursor.
+  return useMemo(() => incidentsOf(witnesses), [cursors]);
+}
+
+export function Activity(props: { status: Status; base: string; histories: ByNode<NodeHistory> }) {
+  const { status, base, histories } = props;
   const tasks = tasksOf(status);
   const events = useLoad("events", () => requestJson<Events>(base, "/v1/cluster/events"), {
     revision: `${base} ${status.map_version}`,
   });
-  const [shown, pager] = usePages(events.data?.events.toReversed() ?? [], 6);
+  const skewMs = histories[status.self]?.data?.skewMs ?? 0;
+  const changes = (events.data?.events ?? []).map(
+    ({ unix_ms, text }): Line => ({ unix_ms: unix_ms + skewMs, text: capitalize(text) }),
+  );
+  const lines = [...changes, ...useIncidents(histories)].sort((a, b) => a.unix_ms - b.unix_ms);
+  const [shown, pager] = usePages(lines.reverse(), 8);
   return (
     <Card title="Activity" aside={tasks.length === 0 && "No move or upgrade is under way"}>
       {tasks.map(({ title, done, total, text }) => (
@@ -64,13 +82,16 @@ export function Activity({ status, base }: { status: Status; base: string }) {
       ))}
       <Failure error={events.error} />
       {events.data && shown.length === 0 && tasks.length === 0 && (
-        <Empty title="No changes">Changes of members, keyspaces and shards appear here.</Empty>
+        <Empty title="No changes">
+          Lost nodes, elections and changes of the cluster appear here.
+        </Empty>
       )}
       <ul class="rows">
-        {shown.map((event) => (
-          <li key={`${event.version} ${event.text}`}>
-            <time class="muted">{time(event.unix_ms)}</time>
-            <span>{capitalize(event.text)}</span>
+        {shown.map(({ unix_ms, text, tone = "plain" }, i) => (
+          // biome-ignore lint/suspicious/noArrayIndexKey: lines hold no state, and may be equal.
+          <li key={i} class={`event ${tone}`}>
+            <time class="muted">{moment(unix_ms)}</time>
+            <span>{text}</span>
           </li>
         ))}
       </ul>

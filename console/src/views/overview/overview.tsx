@@ -1,44 +1,30 @@
 // The overview: the verdict, charts, nodes, and what needs attention.
 
+import { request } from "../../api/http";
+import { type Metrics, parseMetrics } from "../../api/metrics";
 import { type Member, pace } from "../../state/cluster";
 import { healthOf } from "../../state/health";
-import { type ByNode, fresh } from "../../state/poll";
-import { Chart, colorOf } from "../../ui/chart";
-import {
-  capitalize,
-  compact,
-  count,
-  duration,
-  NONE,
-  optional,
-  plural,
-  size,
-} from "../../ui/format";
+import { useHistories } from "../../state/history";
+import { type ByNode, fresh, useLoadEach } from "../../state/poll";
+import { colorOf } from "../../ui/chart";
+import { capitalize, count, duration, NONE, optional, plural, size } from "../../ui/format";
 import { Badge, Card, Stat, Table, usePages } from "../../ui/widgets";
 import type { ViewProps } from "../view";
 import { Activity } from "./activity";
+import { Charts } from "./charts";
 import { Findings } from "./findings";
-import { type Reading, useSamples } from "./samples";
 import { SlowLog } from "./slow_log";
 
-type Measure = Exclude<keyof Reading, "metrics">;
+const INTERVAL_MS = 2000;
 
-const sum = (values: number[]) => values.reduce((total, value) => total + value, 0);
-const max = (values: number[]) => Math.max(...values);
+async function loadMetrics({ base }: Member): Promise<Metrics> {
+  return parseMetrics((await request(base, "/metrics")).text);
+}
 
-const CHARTS: { title: string; measure: Measure; format: typeof size; total: typeof sum }[] = [
-  { title: "Requests per second", measure: "rate", format: compact, total: sum },
-  { title: "Latency, p99", measure: "latencyMs", format: duration, total: max },
-  { title: "Disk sync, p99", measure: "syncMs", format: duration, total: max },
-  { title: "Disk use", measure: "diskBytes", format: size, total: sum },
-];
-
-function NodeRow({ member, readings }: { member: Member; readings: ByNode<Reading> }) {
+function NodeRow({ member, readings }: { member: Member; readings: ByNode<Metrics> }) {
   const own = readings[member.number];
-  const metric = (name: string) => fresh(own)?.metrics.values.get(name);
-  const lags = Object.values(readings).map(
-    (one) => fresh(one)?.metrics.lag.get(member.number) ?? 0,
-  );
+  const metric = (name: string) => fresh(own)?.values.get(name);
+  const lags = Object.values(readings).map((one) => fresh(one)?.lag.get(member.number) ?? 0);
   const isDown = member.state === "unreachable";
   return (
     <tr>
@@ -68,7 +54,8 @@ function NodeRow({ member, readings }: { member: Member; readings: ByNode<Readin
 export function Overview(props: ViewProps) {
   const { status, members, session } = props;
   const health = healthOf(status);
-  const { samples, readings } = useSamples(members);
+  const readings = useLoadEach(members, "metrics", loadMetrics, pace(INTERVAL_MS));
+  const histories = useHistories(members, INTERVAL_MS);
   const [shown, pager] = usePages(members, 10);
   const nodes = members.map((member) => member.number);
   return (
@@ -90,22 +77,7 @@ export function Overview(props: ViewProps) {
           </Stat>
         </dl>
       </section>
-      <div class="grid charts">
-        {CHARTS.map(({ title, measure, format, total }) => {
-          const now = nodes.flatMap((node) => fresh(readings[node])?.[measure] ?? []);
-          return (
-            <Chart
-              key={title}
-              title={title}
-              nodes={nodes}
-              times={samples.map((sample) => sample.at / 1000)}
-              values={nodes.map((node) => samples.map((s) => s.nodes[node]?.[measure] ?? null))}
-              latest={now.length > 0 ? total(now) : null}
-              format={format}
-            />
-          );
-        })}
-      </div>
+      <Charts nodes={nodes} histories={histories} />
       <Card title="Nodes">
         <Table
           label="Nodes"
@@ -129,7 +101,7 @@ export function Overview(props: ViewProps) {
       </Card>
       <div class="grid halves">
         <Findings members={members} self={status.self} intervalMs={pace(10000)} />
-        <Activity status={status} base={props.base} />
+        <Activity status={status} base={props.base} histories={histories} />
       </div>
       <SlowLog members={members} isAllowed={session.admin} />
     </>

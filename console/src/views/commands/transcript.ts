@@ -1,0 +1,79 @@
+// Runs typed commands, and keeps the last ones. They may hold passwords, so they stay in memory.
+
+import type { Bytes } from "../../api/bytes";
+import { COMMANDS_TIMEOUT_MS } from "../../api/commands";
+import { ApiError, keyspacePath, messageOf, request } from "../../api/http";
+import { cluster } from "../../state/cluster";
+import { Store } from "../../state/store";
+import { linesOf, parseReplies, type ReplyLine } from "./replies";
+import { splitWords } from "./words";
+
+const EXCHANGES_MAX = 100;
+
+export interface Exchange {
+  id: number;
+  keyspace: string;
+  line: string;
+  reply: ReplyLine[];
+}
+
+export interface Typed {
+  line: string;
+  words: Bytes[];
+}
+
+export const transcript = new Store<{ exchanges: Exchange[] }>({ exchanges: [] });
+let nextId = 0;
+
+// The next user of this tab must not see them.
+cluster.subscribe(() => {
+  if (cluster.value.needsLogin) transcript.update({ exchanges: [] });
+});
+
+/** One command on each line. Throws if any is miswritten. */
+export function parseInput(input: string): Typed[] {
+  const lines = input.split(/\r?\n/);
+  return lines
+    .map((line, i) => {
+      try {
+        return { line, words: splitWords(line) };
+      } catch (error) {
+        const place = lines.length > 1 ? `in line ${i + 1}, ` : "";
+        throw new Error(`Nothing was run: ${place}${messageOf(error)}.`);
+      }
+    })
+    .filter(({ words }) => words.length > 0);
+}
+
+export function nameOf({ words: [name] }: Typed): string {
+  return typeof name === "string" ? name.toUpperCase() : "";
+}
+
+/** A refusal names its command by the index in the request, as "([1])". */
+function failureOf(error: unknown, commands: Typed[]): Error {
+  const message = messageOf(error);
+  if (!(error instanceof ApiError) || error.status === 0 || error.status >= 500) {
+    return new Error(`${message}. The outcome is unknown: check before you repeat a write.`);
+  }
+  const [, reason, index] = message.match(/^(.*) \(\[(\d+)\]\)$/) ?? [];
+  const refused = commands[Number(index)];
+  return new Error(`Nothing was run: ${refused ? `${nameOf(refused)}: ${reason}` : message}.`);
+}
+
+/** As one pipeline. Throws if the request fails as a whole. */
+export async function execute(base: string, keyspace: string, commands: Typed[]): Promise<void> {
+  const { text } = await request(base, keyspacePath(keyspace, "commands?allow=server"), {
+    json: commands.map(({ words }) => words),
+    timeoutMs: COMMANDS_TIMEOUT_MS,
+  }).catch((error) => Promise.reject(failureOf(error, commands)));
+  if (cluster.value.needsLogin) return;
+  const replies = parseReplies(text);
+  const added = commands.map((command, i) => ({
+    id: nextId++,
+    keyspace,
+    line: command.line,
+    reply: linesOf(replies[i] ?? null, ["INFO", "CLUSTER"].includes(nameOf(command))),
+  }));
+  const room = Math.max(EXCHANGES_MAX, added.length);
+  transcript.update({ exchanges: [...transcript.value.exchanges, ...added].slice(-room) });
+}

@@ -1,0 +1,77 @@
+// What the views compute from the answers of nodes. It needs no browser.
+
+import assert from "node:assert/strict";
+import { toPercent } from "../src/api/bytes";
+import { linesOf, parseReplies } from "../src/views/commands/replies";
+import { entriesBelow, pathTo, patternOf } from "../src/views/keys/prefixes";
+import { incidentsOf } from "../src/views/overview/incidents";
+import { align, timesOf } from "../src/views/overview/series";
+
+export function chartsHaveGaps(): void {
+  const counts = { requests: 0, errors: 0, cross_shard: 0, disk_bytes: 0 };
+  const ends = [6000, 11_400, 41_000];
+  const samples = ends.map((unix_ms, i) => ({
+    ...counts,
+    unix_ms,
+    span_ms: unix_ms - (ends[i - 1] ?? 1000),
+  }));
+  assert.deepEqual(
+    align(samples, timesOf(1000, 46_000, 60_000)).map((sample) => sample?.unix_ms ?? 0),
+    [6000, 11_400, 0, 0, 0, 0, 41_000, 41_000, 0],
+  );
+  assert.equal(timesOf(0, 7_200_001, 3_600_000).length, 720);
+  assert.deepEqual(timesOf(Number.POSITIVE_INFINITY, 1000, 60_000), []);
+}
+
+export function incidentsAreMerged(): void {
+  const lost = (unix_ms: number) => ({ unix_ms, node: 3, up: false });
+  const won = (unix_ms: number, shard: number) => ({ unix_ms, shard, term: 2, leader: 1 });
+  const lines = incidentsOf([
+    {
+      node: 1,
+      startedMs: 0,
+      members: [lost(1000), lost(5000)],
+      elections: [won(900, 0), won(950, 4)],
+    },
+    {
+      node: 2,
+      startedMs: 0,
+      members: [lost(1200)],
+      elections: [
+        { ...won(60_000, 4), previous: 3 },
+        { ...won(990, 0), previous: 3 },
+      ],
+    },
+  ]);
+  assert.deepEqual(
+    lines.slice(2).map(({ unix_ms, text }) => `${unix_ms} ${text}`),
+    [
+      "1000 Node 3 became unreachable, seen from nodes 1, 2",
+      "5000 Node 3 became unreachable, seen from node 1",
+      "900 Node 1 was elected leader of shard 4 and the cluster map, after node 3",
+    ],
+  );
+}
+
+export function prefixesAreGrouped(): void {
+  const keys = ["a:10", "a:9", "a:x/1", "a:x/2", "a:y:1", "a:%2f"].map(toPercent);
+  assert.deepEqual(entriesBelow("a:", keys, true), [
+    { name: "a:x%2f", count: 2 },
+    ...["a:%252f", "a:9", "a:10", "a:y:1"].map((name) => ({ name })),
+  ]);
+  assert.deepEqual(entriesBelow("a:", ["a:y:1"], false), [{ name: "a:y:", count: 1 }]);
+  assert.deepEqual(
+    pathTo("a::x%2fy").map(({ prefix }) => prefix),
+    ["a:", "a::", "a::x%2f", "a::x%2fy"],
+  );
+  assert.equal(patternOf(toPercent("[*?\\")), toPercent("\\[\\*\\?\\\\*"));
+}
+
+export function longRepliesAreCut(): void {
+  const print = (reply: unknown) =>
+    linesOf(parseReplies(JSON.stringify({ results: [reply] }))[0] ?? null);
+  assert.equal(print(Array(1000).fill(1)).at(-1)?.text, "(integer) 1");
+  assert.equal(print(Array(1001).fill(1)).at(-1)?.text, "(cut after 1,000 values)");
+  assert.equal(print("x".repeat(200_000)).length, 1);
+  assert.equal(print('"'.repeat(8_000_000)).at(-1)?.text, "(cut after 200,000 characters)");
+}
