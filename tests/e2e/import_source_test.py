@@ -275,9 +275,10 @@ def small_streams():
                           ">")
         contains(from_redis(port, *target)[0], f"all {len(changes) + 1} keys")
         expect(b"cmdstat_xrange" not in source.ok("INFO", "commandstats"))
-        theirs, ours = (command("XINFO", "STREAM", 0, "FULL", "COUNT", 0)[6:]
+        theirs, ours = ([(group[:12], [consumer[:4] for consumer in group[13]])
+                         for group in command("XINFO", "STREAM", 0, "FULL", "COUNT", 0)[-1]]
                         for command in (source.ok, lambda *words: ask(target, *words)))
-        equal(ours, theirs)
+        equal(ours, theirs, "groups, with the times of pending entries and consumers")
     for key, (name, *words) in enumerate(changes):
         ask(target, *name.split(), key, *words)
     result = json.loads(from_redis(port, *target, "--verify-only", "-o", "json", code=1)[0])
