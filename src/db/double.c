@@ -8,6 +8,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#define SIGN_BIT (UINT64_C(1) << 63)
+
 #define EXACT_INTEGER_MAX (INT64_C(1) << 53)
 
 /* False unless strtod takes the whole text for a number. */
@@ -65,6 +67,23 @@ struct bytes double_print(double value, uint8_t room[DOUBLE_TEXT_MAX])
     const int size = snprintf((char *)room, DOUBLE_TEXT_MAX, "%.17g", value);
     Q_CHECK(size > 0 && size < DOUBLE_TEXT_MAX);
     return bytes_of(room, (size_t)size);
+}
+
+uint64_t double_encode_ordered(double value)
+{
+    uint64_t bits = 0;
+    if (value != 0) {
+        memcpy(&bits, &value, sizeof bits);
+    }
+    return (bits & SIGN_BIT) != 0 ? ~bits : bits | SIGN_BIT;
+}
+
+double double_decode_ordered(uint64_t code)
+{
+    const uint64_t bits = (code & SIGN_BIT) != 0 ? code & ~SIGN_BIT : ~code;
+    double value = 0;
+    memcpy(&value, &bits, sizeof value);
+    return value;
 }
 
 void reply_double(struct buf *out, double value)

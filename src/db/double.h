@@ -19,6 +19,10 @@ bool double_read_bound(struct bytes text, double *out_value);
 /* With 17 significant digits, so that double_read returns the same value. Returns `room`'s text. */
 struct bytes double_print(double value, uint8_t room[DOUBLE_TEXT_MAX]);
 
+/* A number that sorts as the double does, which is no NaN. -0 becomes 0. */
+uint64_t double_encode_ordered(double value);
+double double_decode_ordered(uint64_t code);
+
 void reply_double(struct buf *out, double value);
 /* double_read; false after appending an error reply. */
 bool parse_double(struct bytes text, double *out_value, struct buf *error);

@@ -4,6 +4,8 @@
  * compares bytes, where Redis uses the server's locale.
  */
 #include "base/err.h"
+#include "base/os/radix_sort.h"
+#include "base/prefetch.h"
 #include "db/double.h"
 #include "db/types/encodings.h"
 #include "db/types/fields.h"
@@ -11,10 +13,10 @@
 #include "db/types/work.h"
 #include "db/types/zset.h"
 
-#include <stdlib.h>
-
 /* Steps of the work limit for each of copying, comparing and printing an element. */
 #define WORK_SORT 8
+/* Sorted elements are scattered, so they are prefetched this many items ahead. */
+#define PREFETCH_DISTANCE 16
 
 struct options {
     const struct bytes *by; /* NULL = the elements themselves. */
@@ -29,9 +31,9 @@ struct options {
 };
 
 struct item {
+    uint64_t prefix; /* The encoded score; with ALPHA, from the weight (prefix_weights). */
     struct bytes element;
     struct bytes weight; /* For ALPHA. */
-    double score;        /* With ALPHA: -1 if there is no weight, else 0. */
 };
 
 struct sort {
@@ -255,15 +257,36 @@ static bool take_elements(struct sort *sort, struct bytes key, struct buf *reply
 
 /* ---- sorting ---- */
 
+/* Of items with equal prefixes. */
 static int compare_items(const void *a, const void *b)
 {
     const struct item *left = a;
     const struct item *right = b;
-    if (left->score < right->score || left->score > right->score) {
-        return left->score < right->score ? -1 : 1;
-    }
     const int order = bytes_compare(left->weight, right->weight);
     return order != 0 ? order : bytes_compare(left->element, right->element);
+}
+
+/* For ALPHA. An item with a weight comes with the prefix 1, and gets 1 + the first seven bytes of
+ * its weight behind those that all weights share. One without a weight keeps 0. */
+static void prefix_weights(struct item *items, size_t count)
+{
+    const struct item *first = NULL;
+    size_t shared = SIZE_MAX;
+    for (const struct item *item = items; item < items + count; item++) {
+        if (item->prefix != 0) {
+            first = first != NULL ? first : item;
+            const size_t most = shared < item->weight.size ? shared : item->weight.size;
+            for (shared = 0;
+                 shared < most && item->weight.data[shared] == first->weight.data[shared];) {
+                shared++;
+            }
+        }
+    }
+    for (struct item *item = items; item < items + count; item++) {
+        for (size_t i = 0; i < 7 && item->prefix != 0 && shared + i < item->weight.size; i++) {
+            item->prefix += (uint64_t)item->weight.data[shared + i] << (8 * (6 - i));
+        }
+    }
 }
 
 static void take_weights(struct sort *sort)
@@ -290,16 +313,23 @@ static void make_items(struct sort *sort)
     struct reply_item weight;
     while (goes_on(sort) && reply_read(&elements, &element) && reply_read(&weights, &weight)) {
         struct item item = {.element = element.bytes};
+        double score = 0;
         if (options->is_alpha) {
-            item.score = weight.kind == REPLY_NIL ? -1 : 0;
             item.weight = weight.kind == REPLY_NIL ? item.weight : weight.bytes;
         } else if (!options->keeps_order && weight.kind == REPLY_BULK &&
-                   !double_read_bound(weight.bytes, &item.score)) {
+                   !double_read_bound(weight.bytes, &score)) {
             sort->refusal = "One or more scores can't be converted into double";
         }
+        item.prefix = options->is_alpha ? weight.kind != REPLY_NIL : double_encode_ordered(score);
         buf_append(&sort->items, bytes_of(&item, sizeof item));
         (void)work_read(&sort->work, WORK_SORT, 0);
     }
+}
+
+static struct bytes element_at(const struct sort *sort, uint64_t position, size_t total)
+{
+    const struct item *items = (const void *)sort->items.data;
+    return items[sort->options.is_descending ? total - 1 - position : position].element;
 }
 
 /* Appends the result as reply items, and returns their number. */
@@ -310,12 +340,18 @@ static uint64_t print_items(struct sort *sort, struct buf *out)
     struct item *items = (void *)sort->items.data;
     const struct bytes *gets = (void *)sort->gets.data;
     if (!options->keeps_order && total > 1 && goes_on(sort)) {
-        qsort(items, total, sizeof *items, compare_items);
+        if (options->is_alpha) {
+            prefix_weights(items, total);
+        }
+        radix_sort(items, total, sizeof *items, compare_items);
     }
     const struct window window = window_of(options, total);
     const size_t each = options->get_count > 0 ? options->get_count : 1;
     for (uint64_t i = window.from; i < window.end && goes_on(sort); i++) {
-        const struct bytes element = items[options->is_descending ? total - 1 - i : i].element;
+        const struct bytes element = element_at(sort, i, total);
+        if (i + PREFETCH_DISTANCE < window.end) {
+            prefetch_memory(element_at(sort, i + PREFETCH_DISTANCE, total).data, 1);
+        }
         for (size_t k = 0; k < each && goes_on(sort); k++) {
             const struct reply_item item =
                 look_up(sort, options->get_count > 0 ? gets[k] : bytes_of_text("#"), element);

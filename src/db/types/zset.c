@@ -6,7 +6,6 @@
 #include "db/types/fields.h"
 
 #define PREFIX_SIZE 8
-#define SIGN_BIT    (UINT64_C(1) << 63)
 
 /* Removing a span deletes this much from the index, and leaves the rest stale. */
 #define UNINDEX_MEMBERS_MAX 1024
@@ -26,23 +25,6 @@ static struct tree *index_of(struct zset *zset)
 }
 
 /* ---- entries ---- */
-
-static uint64_t encode_score(double score)
-{
-    uint64_t bits = 0;
-    if (score != 0) {
-        memcpy(&bits, &score, sizeof bits);
-    }
-    return (bits & SIGN_BIT) != 0 ? ~bits : bits | SIGN_BIT;
-}
-
-static double decode_score(uint64_t code)
-{
-    const uint64_t bits = (code & SIGN_BIT) != 0 ? code & ~SIGN_BIT : ~code;
-    double score = 0;
-    memcpy(&score, &bits, sizeof score);
-    return score;
-}
 
 /* Big endian, so that keys sort by it. 0 if the bytes are too few. */
 static uint64_t prefix_of(struct bytes bytes)
@@ -78,7 +60,7 @@ static struct bytes build_key(struct zset *zset, uint64_t prefix, struct bytes n
 
 static struct bytes order_key(struct zset *zset, struct zset_member member)
 {
-    return build_key(zset, encode_score(member.score), member.name);
+    return build_key(zset, double_encode_ordered(member.score), member.name);
 }
 
 static struct bytes index_key(struct zset *zset, struct bytes name)
@@ -88,19 +70,20 @@ static struct bytes index_key(struct zset *zset, struct bytes name)
 
 static struct zset_member member_in_order(const struct tree_entry *entry)
 {
-    return (struct zset_member){name_of(entry->key), decode_score(prefix_of(entry->key))};
+    return (struct zset_member){name_of(entry->key), double_decode_ordered(prefix_of(entry->key))};
 }
 
 static struct zset_member member_in_index(const struct tree_entry *entry)
 {
-    return (struct zset_member){name_of(entry->key), decode_score(prefix_of(entry->value))};
+    return (struct zset_member){name_of(entry->key),
+                                double_decode_ordered(prefix_of(entry->value))};
 }
 
 void zset_add_to_index(struct zset *zset, struct zset_member member)
 {
     uint8_t room[PREFIX_SIZE];
     (void)tree_put(index_of(zset), index_key(zset, member.name),
-                   write_prefix(encode_score(member.score), room));
+                   write_prefix(double_encode_ordered(member.score), room));
 }
 
 /* ---- stale entries of the index ---- */
@@ -280,8 +263,9 @@ uint64_t zset_count_below(struct zset *zset, double score, bool or_equal)
 {
     uint8_t room[PREFIX_SIZE];
     uint64_t rank = 0;
-    (void)tree_find(order_of(zset), write_prefix(encode_score(score) + (or_equal ? 1 : 0), room),
-                    &rank, NULL);
+    (void)tree_find(order_of(zset),
+                    write_prefix(double_encode_ordered(score) + (or_equal ? 1 : 0), room), &rank,
+                    NULL);
     return rank;
 }
 

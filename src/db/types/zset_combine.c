@@ -5,6 +5,7 @@
 #include "base/os/heap.h"
 #include "db/double.h"
 #include "db/parse.h"
+#include "db/types/zset_batch.h"
 #include "db/types/zset_input.h"
 
 #include <math.h>
@@ -27,12 +28,6 @@ struct source {
     size_t position; /* In the command. */
 };
 
-struct item {
-    struct zset_member member;
-    uint64_t hash;
-    size_t sequence; /* Scores of one member are aggregated in this order. */
-};
-
 struct combination {
     struct machine *machine;
     enum algebra algebra;
@@ -43,12 +38,9 @@ struct combination {
     struct source *sources;
     size_t source_count;
 
-    struct item *items;
-    size_t item_count;
-    size_t item_count_max;
-    size_t sample_size; /* With a limit: members of the smallest source that are tried. */
-    struct buf names;   /* Of the items, in the order of loading. */
-    double weight;      /* Of the source that is being loaded. */
+    struct zset_batch batch; /* Scores of one member are aggregated in the order of loading. */
+    size_t sample_size;      /* With a limit: members of the smallest source that are tried. */
+    double weight;           /* Of the source that is being loaded. */
     struct work work;
     bool is_cut_short; /* By a limit: the items are only a part of the result. */
 };
@@ -143,26 +135,6 @@ static int compare_sources(const void *left, const void *right)
                                 : compare_numbers(a->position, b->position);
 }
 
-/* The order of the inputs' indices, in which lookups read each page once. */
-static int compare_hashes(const void *left, const void *right)
-{
-    const struct item *a = left;
-    const struct item *b = right;
-    const int order = a->hash != b->hash ? compare_numbers(a->hash, b->hash)
-                                         : bytes_compare(a->member.name, b->member.name);
-    return order != 0 ? order : compare_numbers(a->sequence, b->sequence);
-}
-
-static int compare_scores(const void *left, const void *right)
-{
-    const struct zset_member *a = &((const struct item *)left)->member;
-    const struct zset_member *b = &((const struct item *)right)->member;
-    if (a->score != b->score) {
-        return a->score < b->score ? -1 : 1;
-    }
-    return bytes_compare(a->name, b->name);
-}
-
 /* ---- computing ---- */
 
 static double aggregate_scores(enum aggregate aggregate, double kept, double next)
@@ -195,26 +167,22 @@ static int measure_sources(struct combination *c, struct buf *reply, bool *out_a
 static bool load_item(void *context, struct zset_member member)
 {
     struct combination *c = context;
-    if (c->item_count == c->item_count_max ||
+    if (c->batch.count == c->batch.capacity ||
         !work_read(&c->work, ZSET_WORK_MEMBER, COPY_WEIGHT * member.name.size)) {
         c->is_cut_short = true;
         return false;
     }
     const double score = member.score * c->weight;
-    c->items[c->item_count] =
-        (struct item){.member = {.name.size = member.name.size, .score = isnan(score) ? 0 : score},
-                      .hash = field_hash(member.name),
-                      .sequence = c->item_count};
-    c->item_count++;
-    buf_append(&c->names, member.name);
+    zset_batch_add(&c->batch, (struct zset_member){member.name, isnan(score) ? 0 : score});
     return true;
 }
 
-/* Reads the members of the first `source_count` sources, and sorts them by hash. */
+/* Reads the members of the first `source_count` sources, and sorts them by hash: lookups in that
+ * order read each page of an index once. */
 static int load(struct combination *c, size_t source_count)
 {
     uint64_t total = 0;
-    c->item_count = 0;
+    c->batch.count = 0;
     for (size_t i = 0; i < source_count; i++) {
         total += c->sources[i].count;
     }
@@ -224,11 +192,8 @@ static int load(struct combination *c, size_t source_count)
         c->is_cut_short = true;
         return Q_OK;
     }
-    c->item_count_max = total < most ? (size_t)total : most;
-    c->items = heap_realloc(c->items, (c->item_count_max + 1) * sizeof *c->items);
+    zset_batch_reset(&c->batch, total < most ? (size_t)total : most);
     c->is_cut_short = false;
-    buf_clear(&c->names);
-    (void)buf_reserve(&c->names, 1);
     int err = Q_OK;
     for (size_t i = 0; i < source_count && err == Q_OK && !c->is_cut_short; i++) {
         struct zset_input input;
@@ -237,28 +202,24 @@ static int load(struct combination *c, size_t source_count)
         zset_input_each(&input, load_item, c);
         err = zset_input_close(&input);
     }
-    const uint8_t *name = buf_bytes(&c->names).data;
-    for (size_t i = 0; i < c->item_count; i++) {
-        c->items[i].member.name.data = name;
-        name += c->items[i].member.name.size;
-    }
-    qsort(c->items, c->item_count, sizeof *c->items, compare_hashes);
+    zset_batch_sort_by_hash(&c->batch);
     return err;
 }
 
 static void merge_equal_items(struct combination *c)
 {
     size_t kept = 0;
-    for (size_t i = 0; i < c->item_count; i++) {
-        const struct zset_member next = c->items[i].member;
-        if (kept > 0 && bytes_equal(c->items[kept - 1].member.name, next.name)) {
-            double *score = &c->items[kept - 1].member.score;
+    for (size_t i = 0; i < c->batch.count; i++) {
+        const struct zset_member next = c->batch.items[i].member;
+        if (kept > 0 && c->batch.items[kept - 1].prefix == c->batch.items[i].prefix &&
+            bytes_equal(c->batch.items[kept - 1].member.name, next.name)) {
+            double *score = &c->batch.items[kept - 1].member.score;
             *score = aggregate_scores(c->aggregate, *score, next.score);
         } else {
-            c->items[kept++] = c->items[i];
+            c->batch.items[kept++] = c->batch.items[i];
         }
     }
-    c->item_count = kept;
+    c->batch.count = kept;
 }
 
 /* Keeps the items that the source has; for a difference, those that it has not. */
@@ -267,8 +228,8 @@ static int filter(struct combination *c, const struct source *source)
     struct zset_input input;
     (void)zset_input_open(&input, c->machine, source->key); /* It has been measured. */
     size_t kept = 0;
-    for (size_t i = 0; i < c->item_count; i++) {
-        struct item item = c->items[i];
+    for (size_t i = 0; i < c->batch.count; i++) {
+        struct zset_item item = c->batch.items[i];
         double score = 0;
         if (!work_read(&c->work, ZSET_WORK_MEMBER, item.member.name.size)) {
             c->is_cut_short = true;
@@ -280,10 +241,10 @@ static int filter(struct combination *c, const struct source *source)
                 aggregate_scores(c->aggregate, item.member.score, score * source->weight);
         }
         if (is_there == (c->algebra == INTERSECTION)) {
-            c->items[kept++] = item;
+            c->batch.items[kept++] = item;
         }
     }
-    c->item_count = kept;
+    c->batch.count = kept;
     return zset_input_close(&input);
 }
 
@@ -305,7 +266,7 @@ static int compute(struct combination *c)
         merge_equal_items(c);
         return err;
     }
-    for (size_t i = 1; i < c->source_count && c->item_count > 0 && err == Q_OK; i++) {
+    for (size_t i = 1; i < c->source_count && c->batch.count > 0 && err == Q_OK; i++) {
         err = c->sources[i].count > 0 ? filter(c, &c->sources[i]) : Q_OK;
     }
     return err;
@@ -317,7 +278,7 @@ static int compute_up_to_limit(struct combination *c)
     for (c->sample_size = SAMPLE_SIZE_FIRST;; c->sample_size *= SAMPLE_GROWTH) {
         const int err = compute(c);
         if (err != Q_OK || !c->is_cut_short || work_is_spent(&c->work) ||
-            c->item_count >= (uint64_t)c->limit) {
+            c->batch.count >= (uint64_t)c->limit) {
             return err;
         }
     }
@@ -325,21 +286,17 @@ static int compute_up_to_limit(struct combination *c)
 
 /* ---- results ---- */
 
-/* The items are sorted by hash. Filling a tree in its own order keeps its last pages in the
- * processor's cache. It gives other pages, so entries of cluster version 2 do not. */
-static int store(const struct combination *c, struct bytes key)
+/* The items are sorted by hash. */
+static int store(struct combination *c, struct bytes key)
 {
     struct zset target;
     zset_open_new(&target, c->machine, key);
-    const bool fills_in_order = c->machine->follows_version_3 && c->item_count > 1;
-    for (size_t i = 0; i < c->item_count; i++) {
-        (fills_in_order ? zset_add_to_index : zset_add)(&target, c->items[i].member);
-    }
-    if (fills_in_order) {
-        qsort(c->items, c->item_count, sizeof *c->items, compare_scores);
-        for (size_t i = 0; i < c->item_count; i++) {
-            zset_add_to_order(&target, c->items[i].member);
-        }
+    if (c->machine->follows_version_3 && c->batch.count > 1) {
+        zset_batch_fill(&c->batch, &target, zset_add_to_index);
+        zset_batch_sort_by_score(&c->batch);
+        zset_batch_fill(&c->batch, &target, zset_add_to_order);
+    } else {
+        zset_batch_fill(&c->batch, &target, zset_add);
     }
     zset_save(&target);
     return zset_close(&target);
@@ -347,13 +304,13 @@ static int store(const struct combination *c, struct bytes key)
 
 static int deliver(struct combination *c, const struct request *request, struct buf *reply)
 {
-    if (c->limit > 0 && c->item_count >= (uint64_t)c->limit) {
+    if (c->limit > 0 && c->batch.count >= (uint64_t)c->limit) {
         reply_integer(reply, c->limit);
         return Q_OK;
     }
-    for (size_t i = 0; i < c->item_count && c->output != OUTPUT_COUNT && !c->is_cut_short; i++) {
+    for (size_t i = 0; i < c->batch.count && c->output != OUTPUT_COUNT && !c->is_cut_short; i++) {
         c->is_cut_short =
-            !(c->output == OUTPUT_STORE ? zset_work_store(&c->work, c->items[i].member.name)
+            !(c->output == OUTPUT_STORE ? zset_work_store(&c->work, c->batch.items[i].member.name)
                                         : work_read(&c->work, ZSET_WORK_MEMBER, 0));
     }
     if (c->is_cut_short) {
@@ -361,15 +318,13 @@ static int deliver(struct combination *c, const struct request *request, struct 
         return Q_OK;
     }
     if (c->output != OUTPUT_LIST) {
-        reply_integer(reply, (int64_t)c->item_count);
+        reply_integer(reply, (int64_t)c->batch.count);
         return c->output == OUTPUT_STORE ? store(c, request->args[0]) : Q_OK;
     }
-    if (c->item_count > 1) {
-        qsort(c->items, c->item_count, sizeof *c->items, compare_scores);
-    }
-    zset_reply_head(reply, c->item_count, c->with_scores);
-    for (size_t i = 0; i < c->item_count; i++) {
-        zset_reply_member(reply, c->items[i].member, c->with_scores);
+    zset_batch_sort_by_score(&c->batch);
+    zset_reply_head(reply, c->batch.count, c->with_scores);
+    for (size_t i = 0; i < c->batch.count; i++) {
+        zset_reply_member(reply, c->batch.items[i].member, c->with_scores);
     }
     return Q_OK;
 }
@@ -392,8 +347,7 @@ static int combine(struct machine *machine,
         err = deliver(&c, request, reply);
     }
     heap_free(c.sources);
-    heap_free(c.items);
-    buf_deinit(&c.names);
+    zset_batch_deinit(&c.batch);
     return err;
 }
 

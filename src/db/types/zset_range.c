@@ -2,7 +2,7 @@
 #include "base/err.h"
 #include "db/double.h"
 #include "db/parse.h"
-#include "db/types/zset.h"
+#include "db/types/zset_batch.h"
 
 enum range_kind { BY_RANK, BY_SCORE, BY_LEX };
 
@@ -243,17 +243,26 @@ static int store_span(struct zset *source,
     struct work work = {.machine = source->machine};
     struct zset_member member;
     bool fits = span.end - span.from <= work_steps_max(source->machine) / ZSET_WORK_STORE;
+    const bool sorts_index = fits && span.from < span.end && source->machine->follows_version_3;
+    struct zset_batch batch = {0};
+    zset_batch_reset(&batch, sorts_index ? (size_t)(span.end - span.from) : 0);
     for (uint64_t rank = span.from; fits && rank < span.end && zset_at(source, rank, &member);
          rank++) {
         fits = zset_work_store(&work, member.name);
-        zset_add(&target, member);
+        if (sorts_index) {
+            zset_batch_add(&batch, member);
+        }
+        (sorts_index ? zset_add_to_order : zset_add)(&target, member);
     }
     if (!fits) {
         work_refuse(&work, reply);
     } else if (source->collection.err == Q_OK) {
+        zset_batch_sort_by_hash(&batch);
+        zset_batch_fill(&batch, &target, zset_add_to_index);
         reply_integer(reply, (int64_t)zset_count(&target));
         zset_save(&target);
     }
+    zset_batch_deinit(&batch);
     return zset_close(&target);
 }
 

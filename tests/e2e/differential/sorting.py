@@ -29,6 +29,8 @@ FIXED = [
     ("COPY", "w_a", "m", "REPLACE"), ("EXPIRETIME", "m"), ("GET", "m"),
     ("RPUSH", "long", *[str(i * 7919 % 5000) for i in range(5000)]), ("COPY", "long", "long2"),
     ("DEL", "long"), ("SORT", "long2", "DESC", "STORE", "long2"), ("LRANGE", "long2", "0", "-1"),
+    ("RPUSH", "alike", "id:", *[f"id:{'-' * (i % 11)}{i * 7919 % 300}" for i in range(500)]),
+    ("SORT", "alike", "ALPHA", "STORE", "alike"), ("LRANGE", "alike", "0", "-1"),
     ("OBJECT", "FREQ", "none"), ("OBJECT", "IDLETIME", "none"),
 ]
 
