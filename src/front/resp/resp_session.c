@@ -364,12 +364,17 @@ static enum run run_of(const struct command *command)
     return command->op == OP_VERSIONS ? RUN_WATCHES : RUN_READS;
 }
 
+/* Storing an element takes about as long as storing so many bytes of one value. */
+#define WRITE_WORD_WEIGHT 256
+
 /* What it counts for among large writes. One that may block would keep the others waiting. */
 static size_t write_size_of(const struct call *call)
 {
     const bool counts =
         op_writes(call->command->op) && (call->command->flags & COMMAND_BLOCKING) == 0;
-    return counts ? call->resp->command_size : 0;
+    const size_t words =
+        call->command->id == CMD_EXEC ? call->resp->transaction.queued_count : call->arg_count;
+    return counts ? call->resp->command_size + words * WRITE_WORD_WEIGHT : 0;
 }
 
 static bool has_its_turn(const struct call *call)

@@ -365,6 +365,28 @@ TEST(a_command_with_thousands_of_arguments_is_served)
     bench_free(bench);
 }
 
+TEST(writes_with_many_elements_wait_in_the_connection_and_not_in_the_log)
+{
+    struct bench *bench = bench_new(SESSION_RESP);
+    struct buf pipeline = {0};
+    for (size_t i = 0; i < 100; i++) {
+        buf_append_text(&pipeline, "SADD k");
+        for (size_t j = 0; j < 2000; j++) {
+            buf_append_text(&pipeline, " m");
+        }
+        buf_append_text(&pipeline, "\r\n");
+    }
+    bench_send_bytes(bench, buf_bytes(&pipeline).data, buf_size(&pipeline));
+    EXPECT(bench->node.submitted == 17);
+    for (size_t i = 0; i < 100; i++) {
+        fake_answer_status(&bench->node, i, "OK");
+        session_resume(bench->session);
+    }
+    EXPECT(bench->node.submitted == 100);
+    buf_deinit(&pipeline);
+    bench_free(bench);
+}
+
 TEST_MAIN(CASE(a_command_goes_to_the_node_and_its_reply_comes_back),
           CASE(replies_keep_the_order_of_commands_whatever_order_the_node_answers_in),
           CASE(a_read_waits_for_the_writes_before_it_and_a_write_for_the_reads),
@@ -386,4 +408,5 @@ TEST_MAIN(CASE(a_command_goes_to_the_node_and_its_reply_comes_back),
           CASE(client_reply_silences_what_it_says_and_nothing_else),
           CASE(hello_changes_the_protocol_from_its_place_on),
           CASE(a_killed_session_closes_at_once_and_its_killer_is_told),
-          CASE(a_command_with_thousands_of_arguments_is_served))
+          CASE(a_command_with_thousands_of_arguments_is_served),
+          CASE(writes_with_many_elements_wait_in_the_connection_and_not_in_the_log))
