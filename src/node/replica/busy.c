@@ -3,7 +3,7 @@
 #include "core/raft/busy.h"
 #include "node/context/context.h"
 #include "node/peer/peers.h"
-#include "node/replica/groups.h"
+#include "node/replica/private.h"
 
 /* For so long after a node was busy, the work that has queued up behind it may still be under way.
  */
@@ -29,6 +29,7 @@ void node_was_busy(struct node *node)
 {
     node->now_ms = node->env->monotonic_ms(node->env->context);
     busy_note_own(node);
+    node->groups->was_busy_at_ms = node->now_ms;
     for (size_t i = 0; i < node_replica_count(node); i++) {
         raft_was_busy(&node_replica_at(node, i)->raft, node->now_ms);
     }

@@ -153,9 +153,12 @@ static void fell_silent(struct node *node, struct peer *peer)
     }
 }
 
-static bool is_silent(const struct node *node, const struct peer *peer)
+/* While this node was held up it could not hear the peer, so that time does not count. */
+static uint64_t silent_at_ms(const struct node *node, const struct peer *peer)
 {
-    return node->now_ms >= peer->heard_at_ms + node->options.election_min_ms;
+    const uint64_t busy_ms = node->groups->was_busy_at_ms;
+    return (peer->heard_at_ms > busy_ms ? peer->heard_at_ms : busy_ms) +
+           node->options.election_min_ms;
 }
 
 /* ---- signs of life ---- */
@@ -237,15 +240,15 @@ void liveness_tick(struct node *node)
     while (link != &node->groups->lives) {
         struct peer *peer = peer_of(link);
         link = link->next;
-        if (is_silent(node, peer)) {
+        const uint64_t silent_ms = silent_at_ms(node, peer);
+        if (node->now_ms >= silent_ms) {
             fell_silent(node, peer);
             link = node->groups->lives
                        .next; /* Any of the others may have gone from the list with it. */
             continue;
         }
         give_sign(node, peer);
-        const uint64_t silent_ms = peer->heard_at_ms + node->options.election_min_ms;
-        next_ms = silent_ms < next_ms && silent_ms > node->now_ms ? silent_ms : next_ms;
+        next_ms = silent_ms < next_ms ? silent_ms : next_ms;
     }
     node->groups->lives_at_ms = next_ms;
 }

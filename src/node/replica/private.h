@@ -19,6 +19,7 @@ struct groups {
     struct gathering gathering;
     struct list lives;                  /* Peers on whose life quiet replicas rest ... */
     uint64_t lives_at_ms;               /* ... and the next look at them. */
+    uint64_t was_busy_at_ms;            /* When the event loop last went on after it was held up. */
     uint64_t log_bytes;                 /* Of the logs of all replicas. */
     struct list streams;                /* Snapshots being sent: struct snapshot_sender, owned. */
     struct list streams_wanted;         /* Replicas that want to send one, first come first. */

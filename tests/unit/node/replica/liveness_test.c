@@ -2,6 +2,7 @@
 #include "harness/node_inside.h"
 #include "harness/node_world.h"
 #include "harness/test.h"
+#include "node/replica/busy.h"
 
 #define GROUPS 20
 /* What struct node_options becomes of it: election_min_ms and three heartbeats. */
@@ -356,6 +357,20 @@ TEST(checksums_of_a_group_that_is_not_written_to_let_it_be_quiet)
     world_close(&world);
 }
 
+TEST(long_work_on_every_node_wakes_no_quiet_group)
+{
+    open_quietly();
+    world.now_ms += 2000;
+    for (node_id id = 1; id <= 3; id++) {
+        node_was_busy(world.places[id].node);
+    }
+    for (int i = 0; i < 1000; i++) {
+        world_step(&world);
+        EXPECT(all_are_quiet());
+    }
+    world_close(&world);
+}
+
 TEST_MAIN(CASE(quiet_groups_cost_a_sign_of_life_between_their_nodes_and_nothing_else),
           CASE(without_the_setting_no_group_is_quiet_and_nobody_gives_signs),
           CASE(the_pause_before_quiet_is_never_too_short_to_be_a_proof),
@@ -366,4 +381,5 @@ TEST_MAIN(CASE(quiet_groups_cost_a_sign_of_life_between_their_nodes_and_nothing_
           CASE(a_node_that_comes_back_at_once_is_a_new_process_and_wakes_what_rests_on_it),
           CASE(a_node_that_hears_nobody_wakes_its_groups_and_changes_no_leader),
           CASE(a_local_read_that_may_not_be_old_asks_the_leader_of_a_quiet_group),
-          CASE(checksums_of_a_group_that_is_not_written_to_let_it_be_quiet))
+          CASE(checksums_of_a_group_that_is_not_written_to_let_it_be_quiet),
+          CASE(long_work_on_every_node_wakes_no_quiet_group))
