@@ -19,7 +19,7 @@ void front_turn(struct front *front)
     swap_gate_turn(front, now_ms);
     swap_turn(front, now_ms);
     transfers_turn(front, now_ms);
-    audience_turn(front);
+    audience_turn(front, now_ms);
     directory_turn(front->directory);
     notifiers_turn(front);
     failover_turn(front, now_ms);

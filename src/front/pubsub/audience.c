@@ -35,6 +35,7 @@ struct audience {
     struct buf changes;
     uint64_t sequence;   /* Of the next announcement. */
     uint64_t peers_hash; /* Of the connected peers when all topics were announced last. */
+    uint64_t peers_checked_ms;
     bool sends_all;
     bool has_announced;
     bool is_in_flight;
@@ -213,16 +214,21 @@ bool audience_has_work(const struct front *front)
            (audience->sends_all || buf_size(&audience->changes) > 0);
 }
 
-void audience_turn(struct front *front)
+void audience_turn(struct front *front, uint64_t now_ms)
 {
     if (front->audience == NULL && node_has_version(front->node, CLUSTER_VERSION_3)) {
         front->audience = audience_new(front);
     }
     struct audience *audience = front->audience;
-    if (audience == NULL ||
-        (!audience->has_announced && front->channels == NULL && !audience_has_work(front))) {
+    if (audience == NULL) {
         return;
     }
+    const bool checks_peers = (audience->has_announced || front->channels != NULL) &&
+                              now_ms != audience->peers_checked_ms;
+    if (!checks_peers && !audience_has_work(front)) {
+        return;
+    }
+    audience->peers_checked_ms = now_ms;
     /* A peer that has started or come back may lack anything. */
     const uint64_t peers_hash = hash_of_peers(front->node);
     audience->sends_all |= peers_hash != audience->peers_hash;

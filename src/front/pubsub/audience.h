@@ -20,7 +20,7 @@
 /* A topic of this node has that many subscribers now. */
 void audience_note(struct front *front, enum topic_kind kind, struct bytes name, size_t count);
 /* Announces what was noted. */
-void audience_turn(struct front *front);
+void audience_turn(struct front *front, uint64_t now_ms);
 bool audience_has_work(const struct front *front);
 void audience_receive(struct front *front, struct bytes message, struct buf *answer);
 void audience_answer(const struct front *front, struct bytes question, struct buf *reply);
