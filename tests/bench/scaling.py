@@ -3,9 +3,9 @@
 
 usage: tests/bench/scaling.py [--size N] [--rounds N] [--only WORD]
 
-Each operation runs at a follower of three nodes with default settings, at a tenth of the size and
-at the size, and at the size on one Redis. The CPU time is that of all nodes' event loops, and the
-least of the rounds. Prints Markdown. Fails if a ratio is above twelve, or after an election.
+Each operation runs at a tenth of the size and at the size: at a follower of three nodes with
+default settings, and on one Redis. The CPU time is that of all nodes' event loops, and the least of
+the rounds. Prints Markdown. Fails if a ratio of Quorate is above twelve, or after an election.
 """
 import argparse
 import pathlib
@@ -143,6 +143,15 @@ def cost(system, port, prepare, size):
         return loop_seconds(system) - before
 
 
+def costs(system, port, prepare, arguments):
+    return [min(cost(system, port, prepare, size) for _ in range(arguments.rounds))
+            for size in (arguments.size // 10, arguments.size)]
+
+
+def cells(small, large):
+    return f"{small:.3f} | {large:.3f} | {large / small:.1f}"
+
+
 def term(quorate):
     return quorate.status(1)["shards"][0]["term"]
 
@@ -155,8 +164,8 @@ def main():
     arguments = parser.parse_args()
     size = arguments.size
     print(f"{machine()}; CPU seconds, least of {arguments.rounds}\n\n"
-          f"| operation | {size // 10:,} | {size:,} | ratio | one Redis, {size:,} |\n"
-          "|---|---|---|---|---|")
+          f"| operation | {size // 10:,} | {size:,} | ratio | Redis, {size // 10:,} | {size:,} "
+          "| ratio |\n|---|---|---|---|---|---|---|")
     missed = []
     with Quorate(3, 0) as quorate, Redis(1, 0) as redis:
         wait_until(quorate.has_preferred_leaders, 120, "the preferred node leads")
@@ -165,12 +174,11 @@ def main():
         for name, prepare in OPERATIONS.items():
             if arguments.only not in name:
                 continue
-            small, large = (min(cost(quorate, ours, prepare, each) for _ in range(arguments.rounds))
-                            for each in (size // 10, size))
+            small, large = costs(quorate, ours, prepare, arguments)
             # Redis looks for each watched key among the others, which would take minutes.
-            peer = "-" if prepare is watch else f"{cost(redis, theirs, prepare, size):.3f}"
-            print(f"| {name} | {small:.3f} | {large:.3f} | {large / small:.1f} | {peer} |",
-                  flush=True)
+            peer = ("- | - | -" if prepare is watch
+                    else cells(*costs(redis, theirs, prepare, arguments)))
+            print(f"| {name} | {cells(small, large)} | {peer} |", flush=True)
             missed += [name] if large > RATIO_MAX * small else []
         equal(term(quorate), first_term, "the term of the shard")
     expect(not missed, f"above {RATIO_MAX} times the CPU: {missed}")
