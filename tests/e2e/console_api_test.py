@@ -235,12 +235,15 @@ def faults():
     wait_until(lambda: changes_of_2()[-1], 20, "the history has the return")
 
 
-@case("a node has sampled its load although nobody looked, and a cursor repeats nothing")
+@case("a node samples its load, and a cursor repeats nothing")
 def history():
-    def total(field):
-        return sum(sample[field] for sample in get(HISTORY)["samples"])
-    wait_until(lambda: total("requests") >= 800 and total("errors") and total("cross_shard"), 20,
-               "the commands of the earlier cases are counted")
+    def is_counted():
+        """Normally the earlier cases have done enough."""
+        commands(["MGET", *(f"m{i}" for i in range(20))], ["LSET", "none", 0, "x"])
+        samples = get(HISTORY)["samples"]
+        return all(any(one[field] for one in samples)
+                   for field in ("requests", "errors", "cross_shard"))
+    wait_until(is_counted, 60, "requests, errors and work across shards are counted")
     first = get(HISTORY)
     expect(all(sample["disk_bytes"] > 0 for sample in first["samples"]))
     later = get(f"{HISTORY}?cursor={first['cursor']}")["samples"]

@@ -87,6 +87,7 @@ def other_host():
     commands("default", ["SET", "k", "before"])
     status = call("/status")
     browser.faults = True
+    browser.see_from(1)  # After a slow answer the page may have moved to another node.
     server.processes[1].kill()
     browser.look(text="Node 1 stopped answering")
     browser.change(key="k", opens="Edit value", action="Save", fields={"Value": "after"})
