@@ -13,8 +13,9 @@ import random
 import time
 
 from differential import Draw, families
-from harness import (IO_LIMIT_S, LONG, STEADY_LEADERS, Dev, Error, Process, Resp, case, encode,
-                     equal, expect, is_free, main, need, new_directory, note, wait_until)
+from harness import (IO_LIMIT_S, LONG, QUORATE, STEADY_LEADERS, Dev, Error, Process, Resp, case,
+                     encode, equal, expect, is_free, main, need, new_directory, note, run,
+                     wait_until)
 
 SHARDS = ["--shards", os.environ["SHARDS"]] if "SHARDS" in os.environ else []
 dev = Dev(3, options=["--", *STEADY_LEADERS, *SHARDS])
@@ -22,6 +23,8 @@ servers = {}
 FAMILIES = {**families(), **families("valkey-server")}
 CHOSEN, OF_VALKEY = ([name for name in families(peer) if os.environ.get("FAMILY", name) == name]
                      for peer in ("redis-server", "valkey-server"))
+if SHARDS:  # Cluster clients may repeat a FUNCTION LOAD or DELETE there, unlike in Redis.
+    CHOSEN = [name for name in CHOSEN if name != "functions"]
 
 # (words, Quorate's reply or a prefix of its error, reason)
 DIFFERENCES = [
@@ -75,7 +78,7 @@ def needs_one_shard(name):
 @contextlib.contextmanager
 def database_of(name):
     for connection in servers.values():
-        connection.ok("SELECT", "1" if needs_one_shard(name) and not SHARDS else "0")
+        connection.ok("SELECT", "1" if needs_one_shard(name) else "0")
     try:
         yield
     finally:
@@ -106,6 +109,9 @@ def fixed_replies(names=CHOSEN):
 @case("both servers start")
 def start():
     dev.start()
+    if SHARDS:
+        equal(run([QUORATE, "keyspace", "create", "db1", "--number", "1", *SHARDS, "--http",
+                   f"127.0.0.1:{dev.http(1)}"])[0], 0)
     servers["redis"] = Resp(start_redis())
     servers["quorate"] = Resp(dev.resp(2))
 
