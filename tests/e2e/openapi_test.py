@@ -186,7 +186,8 @@ def cuts():
     equal(cursor, None)
     ask(400, "GET", "/v1/cluster/scripts?cursor=x")
     pauses = "/v1/cluster/shards/1/pauses"
-    pause = ask(200, "POST", pauses)["pause"]
+    ask(400, "POST", f"{pauses}?factor=17")
+    pause = ask(200, "POST", f"{pauses}?factor=2")["pause"]
     ask(200, "DELETE", f"{pauses}/{pause}")
     ask(404, "POST", "/v1/cluster/shards/99/pauses")
     ask(404, "DELETE", f"/v1/cluster/shards/99/pauses/{pause}")

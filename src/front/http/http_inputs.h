@@ -40,6 +40,7 @@
     X(CUT_TO, false, "to", "cut-to")                                                               \
     X(CUT_ALIVE, false, "alive", "cut-alive")                                                      \
     X(CUT_FORMAT, false, "record_format", "cut-format")                                            \
+    X(PAUSE_FACTOR, false, "factor", "pause-factor")                                               \
     X(TOKEN, true, "Quorate-Token", "Quorate-Token")                                               \
     X(ID, true, "Idempotency-Key", "Idempotency-Key")                                              \
     X(IF_MATCH, true, "If-Match", "If-Match")                                                      \

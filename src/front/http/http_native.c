@@ -150,7 +150,7 @@ static const struct http_route routes[] = {
     {HTTP_METHOD_DELETE, HTTP_NEED_ADMIN, "/v1/cluster/shards/{shard}/leader", http_cluster_pin,
      NO_KEYS},
     {HTTP_METHOD_POST, HTTP_NEED_BACKUP, "/v1/cluster/shards/{shard}/pauses", http_cut_pause,
-     NO_KEYS},
+     NO_KEYS | HTTP_TAKES(PAUSE_FACTOR)},
     {HTTP_METHOD_DELETE, HTTP_NEED_BACKUP, "/v1/cluster/shards/{shard}/pauses/{pause}",
      http_cut_resume, NO_KEYS},
     {HTTP_METHOD_GET, HTTP_NEED_ADMIN, "/v1/cluster/slowlog", http_inspect_slow_log, PAGE},
