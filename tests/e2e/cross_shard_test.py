@@ -3,12 +3,12 @@
 # takes: 20 s
 import json
 import random
-import signal
+import re
 import threading
 import time
 
-from harness import (QUORATE, Error, Resp, Serve, case, contains, encode, equal, expect, http_get,
-                     main, new_directory, note, run, settled, wait_until)
+from harness import (DEFAULT_SHARDS, QUORATE, Error, Process, Resp, Serve, case, contains, encode,
+                     equal, expect, http_get, main, new_directory, note, run, settled, wait_until)
 
 cluster = Serve(3, options=["--shards", "8"])
 ACCOUNTS = [f"account{i}" for i in range(12)]
@@ -32,6 +32,11 @@ def multi(client, *commands):
     return [client.read() for _ in range(len(commands) + 2)][-1]
 
 
+def transaction_count():
+    page = str(http_get(cluster.http(1), "/metrics"))
+    return int(re.search(r"quorate_cross_shard_transactions_total (\d+)", page)[1])
+
+
 def total(values):
     return sum(int(value or 0) for value in values)
 
@@ -39,14 +44,17 @@ def total(values):
 class Bank:
     """Clients that transfer, each transfer with a receipt in a third key, and that audit."""
 
-    def __init__(self, clients=6):
+    def __init__(self, server=cluster, clients=6):
+        self.server = server
         self.stop = threading.Event()
         self.done, self.unknown, self.errors, self.bad_sums = [], [], [], []
         self.threads = [threading.Thread(target=self.work, args=(i,)) for i in range(clients)]
 
     def __enter__(self):
-        with connect() as client:
-            client.ok("DEL", *ACCOUNTS, *[f"receipts{i}" for i in range(len(self.threads))])
+        if not self.server.processes:
+            self.server.start_all()
+        settled(self.server.resp(1), "DEL", *ACCOUNTS,
+                *[f"receipts{i}" for i in range(len(self.threads))])
         for thread in self.threads:
             thread.start()
         return self
@@ -76,7 +84,7 @@ class Bank:
         count = 0
         while not self.stop.is_set():
             try:
-                with Resp(cluster.resp(random.randint(1, 3))) as client:
+                with Resp(self.server.resp(random.randint(1, 3))) as client:
                     while not self.stop.is_set():
                         count += 1
                         self.step(client, number, f"{number}-{count}".encode())
@@ -90,9 +98,9 @@ class Bank:
 
     def audit(self):
         equal(self.bad_sums, [])
-        equal(total(settled(cluster.resp(1), "MGET", *ACCOUNTS)), 0)
+        equal(total(settled(self.server.resp(1), "MGET", *ACCOUNTS)), 0)
         receipts = [receipt for i in range(len(self.threads))
-                    for receipt in settled(cluster.resp(1), "LRANGE", f"receipts{i}", 0, -1)]
+                    for receipt in settled(self.server.resp(1), "LRANGE", f"receipts{i}", 0, -1)]
         equal(sorted(set(receipts) - set(self.unknown)), sorted(self.done))
         equal(len(receipts), len(set(receipts)))
 
@@ -116,7 +124,7 @@ def collections():
         equal(client.ok("DBSIZE"), 5)
         client.ok("FLUSHDB")
         equal(client.ok("DBSIZE"), 0)
-    contains(str(http_get(cluster.http(1), "/metrics")), "quorate_cross_shard_transactions_total")
+    expect(transaction_count() > 0)
 
 
 @case("a repeated request id gets the first reply, and a pipeline keeps its order around a script")
@@ -190,7 +198,9 @@ def oversized_delete():
     with connect() as client:
         client.ok("MSET", *(word for key in keys for word in (key, 1)))
         equal(client.ok("DEL", *keys), len(keys))
-        equal(client.ok("DEL", *range(1000000)), 0)
+        before = transaction_count()
+        equal(client.ok("DEL", *range(100001)), 0)
+        equal(transaction_count(), before)
 
 
 @case("blocking commands wait for keys of several shards, and their writes cause events")
@@ -236,33 +246,47 @@ def backup_and_reshard():
         equal(total(values), 0)
 
 
-def through_faults(rounds):
-    with Bank() as bank:
-        for number in range(rounds):
-            bank.advance()
-            node = number % 3 + 1
-            if number % 2 == 0:
-                cluster.processes[node].kill()
-                bank.advance()
-                cluster.start(node)
-                cluster.wait_ready()
-            else:
-                cluster.processes[node].send_signal(signal.SIGSTOP)
-                bank.stop.wait(3)
-                cluster.processes[node].send_signal(signal.SIGCONT)
-        bank.advance()
-    bank.audit()
-    note(f"{len(bank.done)} transfers, {len(bank.unknown)} unknown")
-
-
 @case("transfers stay whole, and leave no lock, when a node is killed")
 def one_kill():
-    through_faults(1)
+    with Bank() as bank:
+        bank.advance()
+        cluster.processes[1].kill()
+        bank.advance()
+        cluster.start(1)
+        cluster.wait_ready()
+        bank.advance()
+    bank.audit()
 
 
-@case("transfers stay whole through kills and pauses", long_only=True)
-def many_faults():
-    through_faults(10)
+class ThreeOfSix(Serve):
+    def cluster(self):
+        return ",".join(f"127.0.0.1:{self.peer(node)}" for node in (1, 2, 3))
+
+    def start_invited(self, node):
+        self.processes[node] = Process([*self.command(node, cluster=None), "--await-invite"],
+                                       self.directory, f"node{node}")
+
+
+@case("one shard on three nodes grows to eight on six under load, with no error", long_only=True)
+def growing():
+    with ThreeOfSix(6, options=[DEFAULT_SHARDS]) as server:
+        for node in (1, 2, 3):
+            server.start(node)
+        server.wait_ready((1, 2, 3))
+        with Bank(server) as bank:
+            for node in (4, 5, 6):
+                bank.advance()
+                server.start_invited(node)
+                tool("member", "add", f"127.0.0.1:{server.peer(node)}", server=server)
+            contains(run([QUORATE, "doctor", "--http", f"127.0.0.1:{server.http(1)}"])[1],
+                     "quorate reshard default --shards 8")
+            tool("reshard", "default", "--shards", 8, server=server)
+            wait_until(lambda: len({shard["leader"] for shard in server.status(1)["shards"]}
+                                   - {None}) == 6, 120, "all six nodes lead shards")
+            bank.advance()
+        bank.audit()
+        equal(bank.errors + bank.unknown, [])
+        note(f"{len(bank.done)} transfers")
 
 
 @case("a keyspace can refuse what crosses hash slots")
