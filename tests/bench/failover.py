@@ -46,13 +46,13 @@ class Quorate(SwitchedCluster):
         return named and next(each for each in self.nodes if address(each) == named[0].decode())
 
     def leader(self):
-        """When all nodes agree."""
-        named = set(map(self.leader_at, self.nodes))
+        """When the three nodes with a replica agree."""
+        named = set(map(self.leader_at, self.nodes[:3]))
         return named.pop() if len(named) == 1 else None
 
 
 class QuorateWithSurvivor(Quorate):
-    """The fourth node holds no replica of the first shard, so it is never the one that is killed."""
+    """The fourth node holds no replica of the first shard, so it is never killed."""
 
     def __init__(self, options):
         super().__init__(options, 4)

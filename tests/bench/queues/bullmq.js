@@ -1,11 +1,12 @@
 // BullMQ jobs per second. usage: node bullmq.js PORT WARM_UP_SECONDS SECONDS JOBS CONCURRENCY
 //
 // JOBS jobs circulate: each one adds its successor, so no backlog grows and the queue ends empty.
-// Prints one line of JSON.
+// Prints one line of JSON. TAG in the environment is the prefix of all keys.
 const { Queue, Worker } = require('bullmq');
 
 const [port, warmUp, seconds, jobs, concurrency] = process.argv.slice(2).map(Number);
 const connection = { host: '127.0.0.1', port };
+const prefix = process.env.TAG || 'bull';
 const counts = { operations: 0, all_operations: 0 };
 let from = Infinity;
 let circulating = jobs;
@@ -15,7 +16,7 @@ function fail(error) {
   process.exit(1);
 }
 
-const queue = new Queue('bench', { connection }).on('error', fail);
+const queue = new Queue('bench', { connection, prefix }).on('error', fail);
 const add = (number) => queue.add('job', { number }, { removeOnComplete: true });
 const isOver = () => performance.now() >= from + seconds * 1000;
 
@@ -35,7 +36,7 @@ function count(_job, result) {
   }
 }
 
-new Worker('bench', run, { connection, concurrency })
+new Worker('bench', run, { connection, prefix, concurrency })
   .on('completed', count)
   .on('failed', (_job, error) => fail(error))
   .on('error', fail)

@@ -2,7 +2,7 @@
 # usage: BENCH="PORT WARM_UP_SECONDS SECONDS JOBS" sidekiq -c CONCURRENCY -r ./sidekiq.rb
 #
 # JOBS jobs circulate: each one adds its successor, so no backlog grows and the queue ends empty.
-# Prints one line of JSON.
+# Prints one line of JSON. TAG in the environment names the queue, which -q must name too.
 require "json"
 require "sidekiq"
 
@@ -14,6 +14,7 @@ end
 
 class BenchJob
   include Sidekiq::Worker
+  sidekiq_options queue: ENV["TAG"] unless ENV["TAG"].to_s.empty?
 
   LOCK = Mutex.new
   COUNTS = Hash.new(0)
