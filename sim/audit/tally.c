@@ -46,13 +46,14 @@ static void count_group(struct host *host, group_id group, struct tally_keys *ke
     ops->iterator_free(iterator);
 }
 
-/* The keyspace of the model clients is not counted. */
+/* The keyspaces of the model clients and of the swapper are not counted. */
 static bool is_of_database(const struct world *world, group_id group)
 {
     const struct cluster_map *map = world->maps.map;
     const struct cluster_shard *shard = map->version > 0 ? cluster_map_shard(map, group) : NULL;
-    return shard != NULL && world->options.database != 0 &&
-           cluster_map_keyspace(map, shard->keyspace)->number == world->options.database;
+    const uint16_t number = shard != NULL ? cluster_map_keyspace(map, shard->keyspace)->number : 0;
+    return number != 0 && (number == world->options.database || number == SWAPPER_DATABASE ||
+                           number == SWAPPER_DATABASE + 1);
 }
 
 /* Of each group by the node of the core that has applied most of it. */

@@ -6,6 +6,7 @@
 #include "db/machine/machine.h"
 #include "sim/fault/benign.h"
 #include "sim/run/partitions.h"
+#include "sim/workload/swapper.h"
 #include "sim/workload/teller.h"
 #include "sim/workload/workload.h"
 #include "sim/world/draw.h"
@@ -129,6 +130,8 @@ static void draw_functions_and_mover(struct sim_options *out, uint64_t seed)
     out->mover = prng_chance(&prng, 1, 3);
     out->expiry_hold = prng_chance(&prng, 1, 8);
     out->cachers = prng_chance(&prng, 1, 6);
+    out->swapper =
+        prng_chance(&prng, 2, 3) && out->database != 0 && out->database < SWAPPER_DATABASE;
 }
 
 /* Order is most at risk where requests are forwarded, and where shards move. */
@@ -641,8 +644,8 @@ void sim_options_draw(struct sim_options *out, uint64_t seed)
     draw_rovers(out, seed);
     draw_leases(out, seed);
     draw_pipeliners(out, seed);
-    draw_functions_and_mover(out, seed);
     draw_commands(out, seed);
+    draw_functions_and_mover(out, seed);
     /* A feed keeps one request for each shard waiting all the time: clients need room besides. */
     if (out->parked_max < 1000) {
         out->parked_max += out->onlooker_every_us > 0 ? out->shard_count : 0;

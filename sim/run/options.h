@@ -89,6 +89,7 @@
     X(bool, expiry_hold, "expiry_hold", 0, 1, 0, "a client that holds and resumes expiry")         \
     X(bool, cachers, "cachers", 0, 1, 0, "clients that cache keys under CLIENT TRACKING")          \
     X(bool, mover, "mover", 0, 1, 0, "a client that MOVEs keys to `database`")                     \
+    X(bool, swapper, "swapper", 0, 1, 0, "clients that swap databases 14 and 15, and read one")    \
     X(bool, rover_hash, "rover_hash", 0, 1, 0, "they have a hash in the place of their set")       \
     X(bool, hints, "hints", 0, 1, 0, "hinted handoff of forwarded leaderless writes")              \
     X(uint32_t, pipeliner_count, "pipeliners", 0, PIPELINERS_MAX, 0,                               \

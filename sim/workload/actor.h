@@ -9,7 +9,7 @@
 #include "sim/workload/connection.h"
 #include "sim/workload/resp_reader.h"
 
-#define ACTORS_MAX 29
+#define ACTORS_MAX 32
 /* In place of a reply's number: a message that was not asked for. */
 #define ACTOR_PUSH UINT32_MAX
 

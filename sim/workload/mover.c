@@ -14,6 +14,11 @@ static bool has_no_work(const struct actor *actor)
     return false;
 }
 
+static bool copies(const struct mover *mover)
+{
+    return mover->key % 4 == 0;
+}
+
 static void act(struct actor *actor)
 {
     const struct host *host = &actor->world->hosts[actor->connection.host];
@@ -25,7 +30,11 @@ static void act(struct actor *actor)
     switch (mover->step) {
     case MOVER_SETS: actor_say(actor, "SET moved%u 1", ++mover->key); break;
     case MOVER_MOVES:
-        actor_say(actor, "MOVE moved%u %u", mover->key, database);
+        if (copies(mover)) {
+            actor_say(actor, "COPY moved%u moved%u DB %u", mover->key, mover->key, database);
+        } else {
+            actor_say(actor, "MOVE moved%u %u", mover->key, database);
+        }
         mover->has_moved = false;
         mover->step = MOVER_LOOKS;
         break;
@@ -42,13 +51,15 @@ static void act(struct actor *actor)
 static void judge(struct actor *actor, int64_t in_target)
 {
     struct mover *mover = &actor->world->mover;
-    if (mover->has_moved ? mover->in_source != 0 || in_target != 1
-                         : mover->in_source + in_target == 0) {
+    const bool source_is_right = copies(mover)      ? mover->in_source == 1
+                                 : mover->has_moved ? mover->in_source == 0
+                                                    : mover->in_source + in_target > 0;
+    if (!source_is_right || (mover->has_moved && in_target != 1)) {
         violation_report(&actor->world->violation, "move",
-                         "after a MOVE that %s, EXISTS moved%u is %lld in the source and %lld in "
+                         "after a %s that %s, EXISTS moved%u is %lld in the source and %lld in "
                          "the target",
-                         mover->has_moved ? "replied 1" : "failed", mover->key,
-                         (long long)mover->in_source, (long long)in_target);
+                         copies(mover) ? "COPY" : "MOVE", mover->has_moved ? "replied 1" : "failed",
+                         mover->key, (long long)mover->in_source, (long long)in_target);
     }
     mover->step = MOVER_SETS;
 }

@@ -1,6 +1,6 @@
 /* An actor that sets a key, MOVEs it to the database that the model clients select, and looks for
  * it in both. Whatever MOVE replies, the key must be in one of them; after a reply of 1, in the
- * target alone.
+ * target alone. Every fourth key is copied instead, and must stay in the source.
  */
 #ifndef Q_SIM_WORKLOAD_MOVER_H
 #define Q_SIM_WORKLOAD_MOVER_H

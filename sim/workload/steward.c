@@ -25,10 +25,12 @@ void steward_init(struct world *world)
 
 /* ---- what it asks for ---- */
 
-/* SELECT may need one more group at any time. */
+/* SELECT may need more groups at any time. */
 static bool has_room(const struct world *world, const struct cluster_map *map, size_t groups)
 {
-    return map->next_group + groups + (world->options.database != 0) <= SIM_GROUPS_MAX;
+    const size_t databases =
+        (world->options.database != 0 ? 1u : 0) + (world->options.swapper ? 2u : 0);
+    return map->next_group + groups + databases <= SIM_GROUPS_MAX;
 }
 
 static node_id pick_member(struct world *world, const struct cluster_map *map)

@@ -2,8 +2,11 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/hash.h"
+#include "front/receiver.h"
 #include "front/resp/resp_functions.h"
+#include "front/resp/resp_swap.h"
 #include "front/resp/resp_transfer.h"
+#include "front/resp/swap_gate.h"
 #include "front/tracking/tracking.h"
 #include "node/peer/peer_message.h"
 #include "node/replica/groups.h"
@@ -224,7 +227,8 @@ static void arm_timer(struct host *host)
     struct world *world = host->world;
     const uint64_t node_ms = node_next_deadline(host->node);
     const uint64_t parts_ms[] = {resp_functions_deadline(&host->front),
-                                 tracking_deadline(&host->front), transfers_deadline(&host->front)};
+                                 tracking_deadline(&host->front), transfers_deadline(&host->front),
+                                 swap_deadline(&host->front)};
     uint64_t deadline_ms = node_ms;
     for (size_t i = 0; i < sizeof parts_ms / sizeof parts_ms[0]; i++) {
         deadline_ms = parts_ms[i] < deadline_ms ? parts_ms[i] : deadline_ms;
@@ -307,6 +311,9 @@ void host_turn(struct host *host)
         return;
     }
     const uint64_t now_ms = host->front.env->monotonic_ms(host->front.env->context);
+    front_receive_broadcasts(&host->front);
+    swap_gate_turn(&host->front, now_ms);
+    swap_turn(&host->front, now_ms);
     resp_functions_turn(&host->front, now_ms);
     transfers_turn(&host->front, now_ms);
     tracking_turn(&host->front, now_ms);

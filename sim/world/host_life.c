@@ -1,6 +1,7 @@
 /* How a simulated machine and its process begin, stand still, die and end. */
 #include "base/check.h"
 #include "base/err.h"
+#include "front/resp/resp_swap.h"
 #include "front/resp/resp_transfer.h"
 #include "node/leaderless/pieces.h"
 #include "sim/audit/health.h"
@@ -385,6 +386,7 @@ static void disconnect_clients(struct host *host)
     consumers_disconnect(world, host->id);
     actors_disconnect(world, host->id);
     disconnect_idle(host);
+    swap_stop(&host->front);
     transfers_stop(&host->front);
     if (host->front.session_count != 0) {
         violation_report(&world->violation, "bounds", "node %u has %zu sessions without a client",

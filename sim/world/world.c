@@ -642,6 +642,7 @@ struct world *world_new(const struct sim_options *options)
     functions_init(world);
     cachers_init(world);
     mover_init(world);
+    swapper_init(world);
     expiry_hold_init(world);
     enter(world, PHASE_FIRE, options->duration_us);
     wake_clients(world);

@@ -44,6 +44,7 @@
 #include "sim/workload/pubsub.h"
 #include "sim/workload/rover.h"
 #include "sim/workload/steward.h"
+#include "sim/workload/swapper.h"
 #include "sim/workload/teller.h"
 #include "sim/workload/workload.h"
 #include "sim/world/events.h"
@@ -127,6 +128,7 @@ struct world {
     struct functions functions;
     struct cacher cachers[CACHERS];
     struct mover mover;
+    struct swapper swapper;
     struct expiry_hold expiry_hold;
     uint32_t operations_left;
     uint32_t operations_done;
