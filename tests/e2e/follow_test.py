@@ -218,9 +218,9 @@ def abandoned():
     with Redis() as source:
         pipeline(source.connection, [("SET", "k", 1), ("SELECT", 3), ("SET", "k", 1)])
         with importer(source, "--all") as following:
-            equal(findings(), ["note", "note"])
+            wait_until(lambda: findings() == ["note", "note"], LIMIT_S, "both holds are noted")
             following.process.kill()
-            equal(findings(), ["wrong", "wrong"])
+            wait_until(lambda: findings() == ["wrong", "wrong"], LIMIT_S, "the importer is missed")
         for number, left in (0, ["wrong"]), (3, []):
             here(number).ok("FLUSHDB")
             wait_until(lambda left=left: findings() == left, LIMIT_S, "the hold has ended")
