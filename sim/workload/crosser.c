@@ -63,7 +63,9 @@ static void draw(struct actor *actor)
     *crosser = (struct crosser){.kind = KINDS[prng_below(prng, sizeof KINDS / sizeof KINDS[0])]};
     const bool writes = prng_chance(prng, 2, 3);
     if (world->phase != PHASE_FIRE) {
-        *crosser = (struct crosser){.kind = CROSSING_MULTI, .reads = ALL_LISTS, .is_closing = true};
+        *crosser = (struct crosser){.kind = CROSSING_PLAIN,
+                                    .reads = 1U << world->crossers.closing_list,
+                                    .is_closing = true};
     } else if (crosser->kind == CROSSING_PLAIN) {
         *(writes ? &crosser->appends : &crosser->reads) = 1U << prng_below(prng, SERIAL_LISTS);
     } else if (is_on_lists(crosser)) {
@@ -168,7 +170,8 @@ static void say_audit(struct actor *actor)
     }
 }
 
-/* The last read begins when all other transactions are over. */
+/* The last reads begin when all other transactions are over. Each takes one list: on slow links,
+ * the pages of all lists take more rounds than a request has time for. */
 static bool has_work(const struct actor *actor)
 {
     const struct world *world = actor->world;
@@ -178,7 +181,7 @@ static bool has_work(const struct actor *actor)
             return false;
         }
     }
-    return actor->number == 0 && !world->crossers.is_checked &&
+    return actor->number == 0 && world->crossers.closed_count < SERIAL_LISTS &&
            buf_size(&world->crossers.serial.transactions) > 0;
 }
 
@@ -247,6 +250,8 @@ static void hear_lists(struct actor *actor, struct bytes text)
     struct world *world = actor->world;
     struct crossers *crossers = &world->crossers;
     const struct crosser *crosser = crosser_of(actor);
+    const struct buf *order = &crossers->serial.orders[crossers->closing_list];
+    const size_t known_size = buf_size(order);
     for (uint32_t list = 0; list < SERIAL_LISTS; list++) {
         if ((crosser->reads >> list & 1) == 0) {
             continue;
@@ -259,7 +264,11 @@ static void hear_lists(struct actor *actor, struct bytes text)
     }
     serial_end(&crossers->serial, crosser->number, SERIAL_DONE, world->now_us);
     if (crosser->is_closing) {
-        crossers->is_checked = true;
+        const bool has_grown = buf_size(order) > known_size;
+        crossers->closed_count = has_grown ? 0 : crossers->closed_count + 1;
+        crossers->closing_list = (crossers->closing_list + 1) % SERIAL_LISTS;
+    }
+    if (crosser->is_closing && crossers->closed_count == SERIAL_LISTS) {
         serial_check(&crossers->serial, &world->violation);
     }
 }

@@ -42,7 +42,8 @@ enum pause_step { PAUSE_NONE, PAUSE_BEGINNING, PAUSE_READING, PAUSE_ENDING };
 struct crossers {
     struct crosser all[CROSSERS_MAX];
     struct serial serial;
-    bool is_checked;
+    uint32_t closing_list; /* At the end the lists are read in turn, ... */
+    uint32_t closed_count; /* ... until as many reads in a row have found nothing new. */
     /* Of the one that pauses. */
     struct write_pause pause;
     enum pause_step step;

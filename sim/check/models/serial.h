@@ -33,7 +33,7 @@ void serial_end(struct serial *serial,
                 uint32_t number,
                 enum serial_outcome outcome,
                 uint64_t now_us);
-/* After a transaction that began when all others were over has read all lists. */
+/* After each list was read once more, when all others were over, and none had grown. */
 void serial_check(const struct serial *serial, struct violation *violation);
 
 #endif

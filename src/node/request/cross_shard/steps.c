@@ -61,7 +61,11 @@ static void refuse(struct coordination *transaction)
 
 static void give_up(struct coordination *transaction)
 {
-    if (transaction->unreached != 0) {
+    if (transaction->phase == PHASE_FETCHING) {
+        coordination_fail(
+            transaction, "TRYAGAIN",
+            "fetching the data from its shards took longer than the request may take");
+    } else if (transaction->unreached != 0) {
         coordination_fail(transaction, "CLUSTERDOWN",
                           "a shard of the transaction has no leader that a majority confirms");
     } else {
