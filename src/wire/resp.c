@@ -21,6 +21,9 @@ _Static_assert(REQUEST_SIZE_MAX == (size_t)32 << 20, "the text names the limit")
 #define TEXT_VALUE_MAX   "TOOBIG an argument may have at most 16777216 bytes"
 #define TEXT_REQUEST_MAX "TOOBIG the arguments of a command may have at most 33554432 bytes"
 
+_Static_assert(REQUEST_ARGS_MAX > 999999 && VALUE_SIZE_MAX > 999999,
+               "short counts are within both");
+
 /* What a count's line is called when it is wrong. */
 struct count_texts {
     const char *invalid;
@@ -40,16 +43,17 @@ static const struct count_texts bulk_texts = {
  * the line, or 0 for any other input. */
 static inline size_t read_short_count(const uint8_t *line, size_t left, int64_t *out_value)
 {
-    const size_t limit = left < 8 ? left : 8;
-    size_t length = 0;
-    int64_t value = 0;
-    while (length + 2 < limit && line[length] >= '0' && line[length] <= '9') {
+    if (left < 3 || line[0] < '1' || line[0] > '9') {
+        return 0;
+    }
+    const size_t limit = left < 8 ? left - 2 : 6;
+    size_t length = 1;
+    int64_t value = line[0] - '0';
+    while (length < limit && line[length] >= '0' && line[length] <= '9') {
         value = value * 10 + (line[length++] - '0');
     }
     *out_value = value;
-    const bool is_whole =
-        length > 0 && line[0] != '0' && line[length] == '\r' && line[length + 1] == '\n';
-    return is_whole ? length + 2 : 0;
+    return memcmp(line + length, "\r\n", 2) == 0 ? length + 2 : 0;
 }
 
 /* Reads "<sign>digits CR LF" behind the type byte at parser->at, and moves parser->at past it. */
@@ -182,12 +186,48 @@ static void start_next_command(struct resp_parser *parser, size_t arg_count, siz
     *parser = (struct resp_parser){.arg_count = arg_count, .consumed = consumed};
 }
 
+/* Parses an array that has arrived whole and has only short counts, in one pass without state.
+ * False for any other input, which the incremental parser then judges. */
+static bool parse_whole_array(struct resp_parser *parser,
+                              struct bytes in,
+                              struct bytes *args,
+                              size_t args_max)
+{
+    const uint8_t *end = in.data + (in.size < REQUEST_SIZE_MAX ? in.size : REQUEST_SIZE_MAX);
+    const uint8_t *at = in.data + 1;
+    int64_t count = 0;
+    size_t line_size = read_short_count(at, (size_t)(end - at), &count);
+    if (line_size == 0 || (size_t)count > args_max) {
+        return false;
+    }
+    at += line_size;
+    for (struct bytes *arg = args; arg < args + count; arg++) {
+        if (at == end || *at++ != '$') {
+            return false;
+        }
+        int64_t size = 0;
+        line_size = read_short_count(at, (size_t)(end - at), &size);
+        at += line_size;
+        if (line_size == 0 || end - at < size + 2 || memcmp(at + size, "\r\n", 2) != 0) {
+            return false;
+        }
+        *arg = bytes_of(at, (size_t)size);
+        at += size + 2;
+    }
+    parser->arg_count = (size_t)count;
+    parser->consumed = (size_t)(at - in.data);
+    return true;
+}
+
 static int parse_array(struct resp_parser *parser,
                        struct bytes in,
                        struct bytes *args,
                        size_t args_max)
 {
     if (!parser->in_array) {
+        if (parse_whole_array(parser, in, args, args_max)) {
+            return Q_OK;
+        }
         const int result = read_array_count(parser, in);
         if (result != Q_OK) {
             return result;

@@ -2,6 +2,7 @@
  * nothing is promised memory because of a number it announced. */
 #include "base/err.h"
 #include "base/os/heap.h"
+#include "base/prng.h"
 #include "harness/test.h"
 #include "wire/resp.h"
 
@@ -93,6 +94,26 @@ TEST(any_cut_into_pieces_gives_the_same_command)
             const struct outcome pieces = parse_in_pieces(texts[i], strlen(texts[i]), piece);
             EXPECT(is_same(&pieces, &whole));
         }
+    }
+}
+
+TEST(a_damaged_command_is_judged_alike_whole_and_byte_by_byte)
+{
+    static const char sound[] = "*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$12\r\nhello, world\r\n";
+    static const char replacements[] = "*$\r\n-0129x";
+    struct prng prng;
+    prng_init(&prng, 1);
+    for (int round = 0; round < 5000; round++) {
+        char text[sizeof sound];
+        memcpy(text, sound, sizeof sound);
+        for (uint64_t left = prng_below(&prng, 3); left > 0; left--) {
+            const uint64_t at = 1 + prng_below(&prng, sizeof sound - 2);
+            text[at] = replacements[prng_below(&prng, sizeof replacements - 1)];
+        }
+        const size_t size = sizeof sound - 1 - prng_below(&prng, 3);
+        const struct outcome whole = parse_in_pieces(text, size, size);
+        const struct outcome bytes = parse_in_pieces(text, size, 1);
+        EXPECT(is_same(&whole, &bytes));
     }
 }
 
@@ -260,6 +281,7 @@ TEST(bytes_already_judged_are_not_looked_at_again_until_the_command_is_whole)
 
 TEST_MAIN(CASE(an_array_of_bulk_strings_becomes_slices),
           CASE(any_cut_into_pieces_gives_the_same_command),
+          CASE(a_damaged_command_is_judged_alike_whole_and_byte_by_byte),
           CASE(empty_arrays_and_lines_are_consumed_without_a_command),
           CASE(inline_words_follow_the_quoting_rules_of_redis),
           CASE(malformed_input_is_refused_with_the_texts_of_redis),
