@@ -45,19 +45,17 @@ bool bytes_to_int64(struct bytes a, int64_t *out_value)
 
 size_t bytes_from_int64(int64_t value, uint8_t out[20])
 {
-    uint8_t digits[20];
-    size_t count = 0;
     uint64_t rest = value < 0 ? ~(uint64_t)value + 1 : (uint64_t)value;
+    size_t size = value < 0 ? 2 : 1;
+    /* `rest` is at most 2^63, so the power of ten stops before it overflows. */
+    for (uint64_t power = 10; power <= rest; power *= 10) {
+        size++;
+    }
+    out[0] = '-';
+    size_t at = size;
     do {
-        digits[count++] = (uint8_t)('0' + rest % 10);
+        out[--at] = (uint8_t)('0' + rest % 10);
         rest /= 10;
     } while (rest > 0);
-    size_t size = 0;
-    if (value < 0) {
-        out[size++] = '-';
-    }
-    while (count > 0) {
-        out[size++] = digits[--count];
-    }
     return size;
 }

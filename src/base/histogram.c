@@ -11,7 +11,11 @@ uint64_t histogram_step_us(size_t step)
 
 void histogram_add(struct histogram *histogram, uint64_t took_us)
 {
+    const size_t stride = 4;
     size_t step = 0;
+    while (step + stride <= HISTOGRAM_STEPS && took_us > STEPS_US[step + stride - 1]) {
+        step += stride;
+    }
     while (step < HISTOGRAM_STEPS && took_us > STEPS_US[step]) {
         step++;
     }

@@ -80,8 +80,7 @@ const struct command *commands_all(size_t *out_count)
     return command_rows;
 }
 
-/* In any case. */
-static bool has_name(const struct command *command, struct bytes name)
+bool command_has_name(const struct command *command, struct bytes name)
 {
     for (size_t i = 0; i < name.size; i++) {
         const uint8_t c = name.data[i];
@@ -111,7 +110,7 @@ const struct command *commands_find(struct bytes name)
     const uint8_t *end = signatures + CMD_FIRST_SUBCOMMAND;
     for (const uint8_t *at = memchr(signatures, wanted, CMD_FIRST_SUBCOMMAND); at != NULL;
          at = memchr(at + 1, wanted, (size_t)(end - at - 1))) {
-        if (has_name(&command_rows[at - signatures], name)) {
+        if (command_has_name(&command_rows[at - signatures], name)) {
             return &command_rows[at - signatures];
         }
     }
@@ -121,7 +120,7 @@ const struct command *commands_find(struct bytes name)
 const struct command *commands_find_sub(const struct command *command, struct bytes name)
 {
     for (size_t i = 0; i < command->subcommand_count; i++) {
-        if (has_name(&command->subcommands[i], name)) {
+        if (command_has_name(&command->subcommands[i], name)) {
             return &command->subcommands[i];
         }
     }

@@ -41,6 +41,8 @@ extern const struct command command_rows[CMD_LIMIT];
 
 /* All commands without subcommands, by group and name; *out_count of them. */
 const struct command *commands_all(size_t *out_count);
+/* Ignores case. */
+bool command_has_name(const struct command *command, struct bytes name);
 /* Ignores case. NULL when there is none. */
 const struct command *commands_find(struct bytes name);
 const struct command *commands_find_sub(const struct command *command, struct bytes name);

@@ -93,15 +93,13 @@ static struct bytes arg_at(const void *list, size_t index)
     return args[index];
 }
 
-bool key_spec_each(const struct key_spec *spec,
-                   const struct bytes *args,
-                   size_t arg_count,
-                   key_visit_fn visit,
-                   void *context)
+/* Not inlined, so that key_spec_each can be. */
+__attribute__((noinline)) static bool visit_several(const struct key_spec *spec,
+                                                    const struct bytes *args,
+                                                    size_t arg_count,
+                                                    key_visit_fn visit,
+                                                    void *context)
 {
-    if (spec->first > 0 && !key_spec_has_many(spec)) {
-        return (size_t)spec->first > arg_count || visit(context, args[spec->first - 1]);
-    }
     const struct key_words words = {.list = args, .count = arg_count, .at = arg_at};
     const struct key_ranges keys = key_spec_locate(spec, &words);
     for (size_t i = 0; i < KEY_RANGE_COUNT; i++) {
@@ -113,4 +111,16 @@ bool key_spec_each(const struct key_spec *spec,
         }
     }
     return true;
+}
+
+bool key_spec_each(const struct key_spec *spec,
+                   const struct bytes *args,
+                   size_t arg_count,
+                   key_visit_fn visit,
+                   void *context)
+{
+    if (spec->first > 0 && !key_spec_has_many(spec)) {
+        return (size_t)spec->first > arg_count || visit(context, args[spec->first - 1]);
+    }
+    return visit_several(spec, args, arg_count, visit, context);
 }

@@ -66,7 +66,7 @@ void reply_bulk(struct buf *out, struct bytes value);
 void reply_status(struct buf *out, const char *text);
 /* `prefix` is one word of docs/reference/errors.md: ERR, WRONGTYPE, OUTCOMEUNKNOWN ... */
 void reply_error(struct buf *out, const char *prefix, const char *format, ...)
-    __attribute__((format(printf, 3, 4)));
+    __attribute__((cold, format(printf, 3, 4)));
 /* Is it an error with that prefix? */
 bool reply_is_error(struct bytes reply, const char *prefix);
 /* Of an error, its prefix and text; else empty. Borrowed from `reply`. */

@@ -88,8 +88,11 @@ size_t request_encoded_size(const struct request *request)
     return size;
 }
 
-void request_encode(const struct request *request, struct writer *w)
+void request_encode(const struct request *request, struct writer *out)
 {
+    /* A copy stays in registers: any byte that is written might be part of `*out`. */
+    struct writer cursor = *out;
+    struct writer *w = &cursor;
     Q_CHECK(op_is_known(request->op));
     Q_CHECK((request->flags & ~FLAGS_ALL) == 0 && request->arg_count <= REQUEST_ARGS_MAX);
     Q_CHECK(request->request_id.size <= REQUEST_ID_SIZE_MAX);
@@ -135,6 +138,7 @@ void request_encode(const struct request *request, struct writer *w)
     for (size_t i = 0; i < request->arg_count; i++) {
         write_sized(w, request->args[i]);
     }
+    *out = cursor;
 }
 
 void request_borrow_from(struct request *request, struct bytes encoded, struct bytes *args)
@@ -391,7 +395,8 @@ struct bytes request_first_key(const struct request *request)
 {
     const struct key_spec *spec = &op_infos[request->op].keys;
     struct bytes key = bytes_of(NULL, 0);
-    if (!key_spec_has_keys(spec)) {
+    const bool is_first_argument = spec->first == 1 && spec->last > 0;
+    if (is_first_argument || !key_spec_has_keys(spec)) {
         return request->arg_count > 0 ? request->args[0] : key;
     }
     (void)key_spec_each(spec, request->args, request->arg_count, keep_key, &key);
@@ -409,14 +414,22 @@ static uint16_t version_of(size_t op)
     return op_is_known(op) ? op_cluster_version((enum op)op) : CLUSTER_VERSION_1;
 }
 
+static size_t newest_op_of_transaction(const struct request *exec)
+{
+    size_t newest = exec->op;
+    for (size_t i = 0; i < transaction_command_count(exec); i++) {
+        struct reader command = reader_of(transaction_command(exec, i));
+        const size_t op = read_op(&command);
+        newest = version_of(op) > version_of(newest) ? op : newest;
+    }
+    return newest;
+}
+
 uint16_t request_cluster_version(const struct request *request, enum op *out_op)
 {
     size_t newest = request->op;
-    const bool has_commands = request->op == OP_EXEC && transaction_fits(request);
-    for (size_t i = 0; has_commands && i < transaction_command_count(request); i++) {
-        struct reader command = reader_of(transaction_command(request, i));
-        const size_t op = read_op(&command);
-        newest = version_of(op) > version_of(newest) ? op : newest;
+    if (request->op == OP_EXEC && transaction_fits(request)) {
+        newest = newest_op_of_transaction(request);
     }
     *out_op = (enum op)newest;
     const bool has_new_type = (request->flags & (REQUEST_SCAN_ZSET | REQUEST_SCAN_STREAM)) != 0;

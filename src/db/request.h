@@ -147,7 +147,7 @@ const char *request_needs_order(const struct request *request);
 bool version_fits(hlc_time version, int64_t condition);
 
 size_t request_encoded_size(const struct request *request);
-void request_encode(const struct request *request, struct writer *w);
+void request_encode(const struct request *request, struct writer *out);
 /* Makes the request's id, token and arguments borrow from `encoded`, which is its encoding. `args`
  * has room for the arguments, and for at least one. */
 void request_borrow_from(struct request *request, struct bytes encoded, struct bytes *args);

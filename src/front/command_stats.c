@@ -101,6 +101,10 @@ void command_stats_count_read(struct command_stats *stats,
                               const struct command *command,
                               struct bytes reply)
 {
+    if (reply.size > 0 && reply.data[0] == REPLY_BULK) {
+        stats->hits++;
+        return;
+    }
     struct reader r = reader_of(reply);
     struct reply_item item;
     if (!reply_read(&r, &item) || item.kind == REPLY_ERROR) {

@@ -178,9 +178,9 @@ static struct bytes printed_error(struct bytes reply)
 {
     struct reader r = reader_of(reply);
     struct reply_item item;
-    return reply_read(&r, &item) && (item.kind == REPLY_ERROR || item.kind == REPLY_SCRIPT_ERROR)
-               ? item.bytes
-               : bytes_of(NULL, 0);
+    const bool is_error =
+        reply.size > 0 && (reply.data[0] == REPLY_ERROR || reply.data[0] == REPLY_SCRIPT_ERROR);
+    return is_error && reply_read(&r, &item) ? item.bytes : bytes_of(NULL, 0);
 }
 
 void resp_count_answered(const struct slot *slot, struct bytes reply)

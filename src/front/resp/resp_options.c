@@ -322,7 +322,10 @@ static struct found find_trailing(const struct call *call)
 /* Most subcommands are answered by their parent; one for the node takes the command's place. */
 static void look_up(struct call *call)
 {
-    const struct command *command = commands_find(call->args[0]);
+    /* A pipeline often repeats one command. */
+    const struct command *last = call->resp->last_parent == NULL ? call->resp->last_command : NULL;
+    const struct command *command =
+        last != NULL && command_has_name(last, call->args[0]) ? last : commands_find(call->args[0]);
     call->command = command;
     if (command == NULL || command->subcommands == NULL || call->arg_count < 2) {
         return;
@@ -355,10 +358,11 @@ void resp_options_resolve(struct call *call)
     }
 }
 
-bool resp_options_take(struct call *call)
+/* Takes the options of a command that may have some. False after printing an error. */
+static bool take_options(struct call *call)
 {
     struct found found = {.own_count = call->arg_count};
-    if (reads_trailing(call)) {
+    if (call->prefix == NULL) {
         found = find_trailing(call);
     } else if (!find_in_prefix(call, &found)) {
         return false;
@@ -376,6 +380,15 @@ bool resp_options_take(struct call *call)
         resp_print_error_format(call->out, "ERR", "MAXSTALE needs LEVEL local");
         return false;
     }
+    return true;
+}
+
+bool resp_options_take(struct call *call)
+{
+    if (call->prefix != NULL || reads_trailing(call)) {
+        return take_options(call);
+    }
+    take_default_level(call);
     return true;
 }
 

@@ -216,8 +216,24 @@ static void print_malformed(struct buf *out, size_t before)
     resp_print_error(out, bytes_of_text("ERR internal error: malformed reply"));
 }
 
+/* Prints a reply that is one bulk string or one status, as most are. False for any other. */
+static bool print_plain_text(struct buf *out, struct bytes reply)
+{
+    struct reader r = reader_of(reply);
+    const uint8_t kind = read_u8(&r);
+    const struct bytes text = read_sized(&r);
+    if (!reader_is_done(&r) || (kind != REPLY_BULK && kind != REPLY_STATUS)) {
+        return false;
+    }
+    (kind == REPLY_BULK ? resp_print_bulk : resp_print_status)(out, text);
+    return true;
+}
+
 void resp_print_reply(struct buf *out, int protocol, reply_adapter_fn adapt, struct bytes reply)
 {
+    if (adapt == NULL && print_plain_text(out, reply)) {
+        return;
+    }
     const size_t before = buf_size(out);
     struct reader r = reader_of(reply);
     if (!print_whole(out, protocol, adapt, &r) || !reader_is_done(&r)) {

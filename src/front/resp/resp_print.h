@@ -18,7 +18,7 @@ void resp_print_status(struct buf *out, struct bytes text);
 void resp_print_error(struct buf *out, struct bytes text);
 /* Prefix and text are joined and formatted, cut at 512 bytes. */
 void resp_print_error_format(struct buf *out, const char *prefix, const char *format, ...)
-    __attribute__((format(printf, 3, 4)));
+    __attribute__((cold, format(printf, 3, 4)));
 void resp_print_integer(struct buf *out, int64_t value);
 void resp_print_bulk(struct buf *out, struct bytes value);
 void resp_print_text(struct buf *out, const char *value); /* A bulk of a C string. */

@@ -17,7 +17,7 @@ TEST(integers_parse_only_in_the_strict_form)
 
 TEST(integers_print_what_they_parse)
 {
-    const int64_t values[] = {0, 1, -1, 42, INT64_MAX, INT64_MIN};
+    const int64_t values[] = {0, 1, -1, 9, 10, -10, 42, 99, 100, INT64_MAX, INT64_MIN};
     for (size_t i = 0; i < sizeof values / sizeof values[0]; i++) {
         uint8_t text[20];
         int64_t back = 0;
