@@ -87,10 +87,24 @@ void storage_key_at_place(struct storage_key *out, group_id group, uint64_t plac
     add_uint(out, place, 8);
 }
 
+struct bytes storage_key_into(uint8_t *room, group_id group, uint64_t place, struct bytes key)
+{
+    Q_CHECK(place < KEY_PLACE_END);
+    const uint32_t ordered_group = htobe32(group);
+    const uint64_t ordered_place = htobe64(place);
+    memcpy(room, &ordered_group, sizeof ordered_group);
+    room[sizeof ordered_group] = SPACE_KEY;
+    memcpy(room + sizeof ordered_group + 1, &ordered_place, sizeof ordered_place);
+    if (key.size > 0) {
+        memcpy(room + STORAGE_KEY_PREFIX_SIZE, key.data, key.size);
+    }
+    return bytes_of(room, STORAGE_KEY_PREFIX_SIZE + key.size);
+}
+
 void storage_key_placed(struct storage_key *out, group_id group, uint64_t place, struct bytes key)
 {
-    storage_key_at_place(out, group, place);
-    add(out, key);
+    Q_CHECK(key.size <= sizeof out->data - STORAGE_KEY_PREFIX_SIZE);
+    out->size = storage_key_into(out->data, group, place, key).size;
 }
 
 void storage_key_of(struct storage_key *out, group_id group, struct bytes key)

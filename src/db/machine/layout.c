@@ -195,23 +195,31 @@ static bool is_stored(struct machine *machine, struct bytes key, uint64_t place,
     return exists;
 }
 
-bool key_row_put(struct machine *machine, struct bytes key, struct bytes value)
+bool key_row_put_joined(struct machine *machine,
+                        struct bytes key,
+                        struct bytes header,
+                        struct bytes contents)
 {
     struct layout *layout = &machine->meta.layout;
-    const uint64_t place = key_place(key);
+    const uint64_t place = machine_key_place(machine, key);
     struct storage_key row;
     storage_key_placed(&row, machine->group, place, key);
     const bool is_new = layout->is_on && !is_stored(machine, key, place, storage_key_bytes(&row));
     layout->key_count += is_new && place < layout->counted_to;
     machine->met_key.is_known = false;
-    overlay_put(&machine->overlay, storage_key_bytes(&row), value);
+    overlay_put_joined(&machine->overlay, storage_key_bytes(&row), header, contents);
     return is_new;
+}
+
+bool key_row_put(struct machine *machine, struct bytes key, struct bytes value)
+{
+    return key_row_put_joined(machine, key, value, (struct bytes){0});
 }
 
 void key_row_delete(struct machine *machine, struct bytes key)
 {
     struct layout *layout = &machine->meta.layout;
-    const uint64_t place = key_place(key);
+    const uint64_t place = machine_key_place(machine, key);
     struct storage_key row;
     storage_key_placed(&row, machine->group, place, key);
     layout->key_count -= place < layout->counted_to;

@@ -191,10 +191,18 @@ int row_read(struct machine *machine, struct bytes storage_key, struct value *ou
     return row_read_stored(machine, storage_key, out_value);
 }
 
+uint64_t machine_key_place(const struct machine *machine, struct bytes key)
+{
+    const struct placed_key *placed = &machine->placed;
+    const bool is_known =
+        placed->place != 0 && placed->key.data == key.data && placed->key.size == key.size;
+    return is_known ? placed->place : key_place(key);
+}
+
 int value_read_stored(struct machine *machine, struct bytes key, struct value *out_value)
 {
     struct storage_key storage_key;
-    const uint64_t place = key_place(key);
+    const uint64_t place = machine_key_place(machine, key);
     storage_key_placed(&storage_key, machine->group, place, key);
     const int err = row_read(machine, storage_key_bytes(&storage_key), out_value);
     machine->met_key = (struct met_key){key, place, err == Q_OK, out_value->exists};

@@ -73,6 +73,12 @@ struct shard_meta {
     struct layout layout; /* Behind the members. */
 };
 
+/* A key with its key_place. */
+struct placed_key {
+    struct bytes key;
+    uint64_t place; /* 0 = not computed. */
+};
+
 /* The key that the running command has read last. */
 struct met_key {
     struct bytes key; /* Only its address and size are used. */
@@ -128,6 +134,9 @@ struct machine {
     size_t entry_start;       /* ... and how many operations the overlay had before it. */
     hlc_time met_hlc;         /* Of the value that was read last; 0 = there was none. */
     struct met_key met_key;
+    /* In: an argument of the request that is about to run, as machine_prefetch left it. The caller
+     * clears it afterwards, because it is recognised by its address. */
+    struct placed_key placed;
     uint64_t rows_read;  /* By point gets; only grows. */
     uint64_t work_steps; /* Only grows: see db/types/work.h. */
     size_t rows_deleted; /* Element rows, by the entry being applied. */

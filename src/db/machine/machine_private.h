@@ -38,6 +38,13 @@ static inline size_t machine_step_limit(const struct machine *machine, size_t us
 /* Every write of a key's row goes through these, which count keys (layout.c). `value` begins with
  * the header. True: the key is new; never while the layout is off. */
 bool key_row_put(struct machine *machine, struct bytes key, struct bytes value);
+/* The same, with the header and what follows it in two places. */
+bool key_row_put_joined(struct machine *machine,
+                        struct bytes key,
+                        struct bytes header,
+                        struct bytes contents);
+/* As key_place, which it does not compute again for machine->placed. */
+uint64_t machine_key_place(const struct machine *machine, struct bytes key);
 /* The row exists. */
 void key_row_delete(struct machine *machine, struct bytes key);
 

@@ -48,20 +48,25 @@ static size_t units_of(size_t size)
     return size >= OVERLAY_UNIT / 2 && units <= OVERLAY_UNITS_MAX ? units : 0;
 }
 
-static const uint8_t *keep(struct overlay *overlay, struct bytes bytes)
+/* Copies `head` and then `tail` into the overlay's memory. */
+static struct bytes keep(struct overlay *overlay, struct bytes head, struct bytes tail)
 {
-    const size_t units = units_of(bytes.size);
+    const size_t size = head.size + tail.size;
+    const size_t units = units_of(size);
     uint8_t *at = units > 0 ? overlay->spares[units - 1] : NULL;
     if (at != NULL) {
         memcpy((void *)&overlay->spares[units - 1], at, sizeof(void *));
     } else {
-        at = allocate(overlay, units > 0 ? units * OVERLAY_UNIT : bytes.size);
+        at = allocate(overlay, units > 0 ? units * OVERLAY_UNIT : size);
     }
-    if (bytes.size > 0) {
-        memcpy(at, bytes.data, bytes.size);
+    if (head.size > 0) {
+        memcpy(at, head.data, head.size);
     }
-    overlay->bytes += bytes.size;
-    return at;
+    if (tail.size > 0) {
+        memcpy(at + head.size, tail.data, tail.size);
+    }
+    overlay->bytes += size;
+    return bytes_of(at, size);
 }
 
 static size_t slot_of(const struct overlay *overlay, struct bytes key)
@@ -162,25 +167,34 @@ static void grow(struct overlay *overlay)
     }
 }
 
-static void add(struct overlay *overlay,
-                enum engine_operation_kind kind,
-                struct bytes key,
-                struct bytes value)
+/* Adds an operation whose value is in the overlay's memory already. */
+static void add_kept(struct overlay *overlay,
+                     enum engine_operation_kind kind,
+                     struct bytes key,
+                     struct bytes value)
 {
     grow(overlay);
     const struct engine_operation operation = {
-        .kind = kind,
-        .key = {.data = keep(overlay, key), .size = key.size},
-        .value = {.data = keep(overlay, value), .size = value.size},
-    };
+        .kind = kind, .key = keep(overlay, key, (struct bytes){0}), .value = value};
     overlay->notes[overlay->operation_count] =
         (struct overlay_note){.older = NO_FAMILY, .tag = overlay->tag};
     overlay->operations[overlay->operation_count++] = operation;
     if (kind != ENGINE_DELETE_RANGE) {
         uint32_t *slot = &overlay->table[slot_of(overlay, key)];
         overlay->notes[overlay->operation_count - 1].replaces = *slot;
+        if (*slot > 0) {
+            overlay->notes[*slot - 1].is_replaced = true;
+        }
         *slot = (uint32_t)overlay->operation_count;
     }
+}
+
+static void add(struct overlay *overlay,
+                enum engine_operation_kind kind,
+                struct bytes key,
+                struct bytes value)
+{
+    add_kept(overlay, kind, key, keep(overlay, value, (struct bytes){0}));
 }
 
 void overlay_clear(struct overlay *overlay)
@@ -210,6 +224,11 @@ void overlay_clear(struct overlay *overlay)
 void overlay_rewind(struct overlay *overlay, size_t operation_count)
 {
     Q_CHECK(operation_count <= overlay->operation_count);
+    for (size_t i = operation_count; operation_count > 0 && i < overlay->operation_count; i++) {
+        if (overlay->notes[i].replaces > 0) {
+            overlay->notes[overlay->notes[i].replaces - 1].is_replaced = false;
+        }
+    }
     overlay->operation_count = operation_count;
     overlay->rewind_count++;
     overlay->recycled_to = 0;
@@ -248,11 +267,6 @@ void overlay_compact(struct overlay *overlay)
     }
     size_t kept = 0;
     for (size_t i = 0; i < overlay->operation_count; i++) {
-        if (overlay->notes[i].replaces > 0) {
-            overlay->notes[overlay->notes[i].replaces - 1].is_replaced = true;
-        }
-    }
-    for (size_t i = 0; i < overlay->operation_count; i++) {
         if (!overlay->notes[i].is_replaced) {
             overlay->operations[kept++] = overlay->operations[i];
         }
@@ -274,6 +288,14 @@ void overlay_deinit(struct overlay *overlay)
 void overlay_put(struct overlay *overlay, struct bytes key, struct bytes value)
 {
     add(overlay, ENGINE_PUT, key, value);
+}
+
+void overlay_put_joined(struct overlay *overlay,
+                        struct bytes key,
+                        struct bytes head,
+                        struct bytes tail)
+{
+    add_kept(overlay, ENGINE_PUT, key, keep(overlay, head, tail));
 }
 
 void overlay_delete(struct overlay *overlay, struct bytes key)
@@ -380,8 +402,7 @@ bool overlay_has_changed(const struct overlay *overlay, struct bytes key, struct
 bool overlay_tag(const struct overlay *overlay, size_t i, uint16_t *out_tag)
 {
     *out_tag = overlay->notes[i].tag;
-    return i + 1 == overlay->operation_count ||
-           overlay->table[slot_of(overlay, overlay->operations[i].key)] == i + 1;
+    return !overlay->notes[i].is_replaced;
 }
 
 static int compare_keys(const void *a, const void *b)
@@ -400,7 +421,7 @@ bool overlay_family(const struct overlay *overlay, struct bytes key, struct buf 
     const size_t before = buf_size(out);
     for (uint32_t at = family->newest; at > family->deleted; at = overlay->notes[at - 1].older) {
         const struct engine_operation *operation = &overlay->operations[at - 1];
-        const bool is_newest = overlay->table[slot_of(overlay, operation->key)] == at;
+        const bool is_newest = !overlay->notes[at - 1].is_replaced;
         if (is_newest && bytes_compare(operation->key, key) >= 0) {
             buf_append(out, bytes_of(operation, sizeof *operation));
         }

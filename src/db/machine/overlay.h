@@ -22,7 +22,7 @@ struct overlay_note {
     uint32_t replaces; /* The operation before on its key, + 1; 0 = none. */
     uint16_t tag;
     uint8_t hides;    /* Its place in `hidden`, + 1; 0 = it has none. */
-    bool is_replaced; /* Set by overlay_compact. */
+    bool is_replaced; /* By a later operation on its key. */
 };
 
 /* Values of up to so many units are stored in whole units, so that their memory can be reused. */
@@ -66,6 +66,11 @@ void overlay_recycle(struct overlay *overlay, size_t first);
 void overlay_compact(struct overlay *overlay);
 
 void overlay_put(struct overlay *overlay, struct bytes key, struct bytes value);
+/* As overlay_put, of a value in two parts. */
+void overlay_put_joined(struct overlay *overlay,
+                        struct bytes key,
+                        struct bytes head,
+                        struct bytes tail);
 void overlay_delete(struct overlay *overlay, struct bytes key);
 /* [from, to): reads do not see it. For what is not read any more before it is put anew. */
 void overlay_delete_range(struct overlay *overlay, struct bytes from, struct bytes to);

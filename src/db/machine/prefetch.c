@@ -8,7 +8,7 @@
 
 _Static_assert(PREFETCH_REQUESTS_MAX <= ENGINE_PREFETCH_MAX, "one call of the engine");
 
-void machine_prefetch(const struct machine *machine, const struct bytes *keys, size_t count)
+void machine_prefetch(const struct machine *machine, struct placed_key *keys, size_t count)
 {
     Q_CHECK(count <= PREFETCH_REQUESTS_MAX);
     if (count < 2 || machine->engine->ops->prefetch == NULL) {
@@ -18,16 +18,13 @@ void machine_prefetch(const struct machine *machine, const struct bytes *keys, s
     struct bytes rows[PREFETCH_REQUESTS_MAX];
     size_t found = 0;
     for (size_t i = 0; i < count; i++) {
-        const struct bytes key = keys[i];
-        if (key.size == 0 || key.size > ROW_KEY_SIZE_MAX) {
+        const struct bytes key = keys[i].key;
+        if (key.size == 0 || key.size > ROW_KEY_SIZE_MAX - STORAGE_KEY_PREFIX_SIZE) {
             continue;
         }
-        struct storage_key row;
-        storage_key_of(&row, machine->group, key);
-        if (row.size <= ROW_KEY_SIZE_MAX) {
-            rows[found] = bytes_of(memcpy(memory[found], row.data, row.size), row.size);
-            found++;
-        }
+        keys[i].place = key_place(key);
+        rows[found] = storage_key_into(memory[found], machine->group, keys[i].place, key);
+        found++;
     }
     engine_prefetch(machine->engine, rows, found);
 }

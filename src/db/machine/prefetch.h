@@ -6,7 +6,8 @@
 
 #define PREFETCH_REQUESTS_MAX 16
 
-/* One key of each request, or an empty one; at most PREFETCH_REQUESTS_MAX. It changes nothing. */
-void machine_prefetch(const struct machine *machine, const struct bytes *keys, size_t count);
+/* One key of each request, or an empty one; at most PREFETCH_REQUESTS_MAX. Fills in the places that
+ * it computes, for machine->placed. */
+void machine_prefetch(const struct machine *machine, struct placed_key *keys, size_t count);
 
 #endif

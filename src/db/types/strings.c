@@ -22,11 +22,11 @@ static void write_value(struct machine *machine,
                         const struct value_header *header,
                         struct bytes contents)
 {
-    struct buf *value = &machine->value;
-    buf_clear(value);
-    value_header_append(value, header);
-    buf_append(value, contents);
-    if (key_row_put(machine, key, buf_bytes(value))) {
+    uint8_t head[VALUE_HEADER_SIZE_MAX];
+    struct writer w = writer_of(head, sizeof head);
+    value_header_write(&w, header);
+    Q_CHECK(!w.failed);
+    if (key_row_put_joined(machine, key, bytes_of(head, writer_size(&w)), contents)) {
         notify_created(machine, key);
     }
 }

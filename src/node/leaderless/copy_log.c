@@ -370,13 +370,13 @@ bool copy_is_writing(const struct copy *copy, struct bytes key)
 /* Each entry reads its key's version first: the cache misses of the next few overlap. */
 static void prefetch_entries(const struct copy *copy, raft_index first)
 {
-    struct bytes keys[PREFETCH_REQUESTS_MAX];
+    struct placed_key keys[PREFETCH_REQUESTS_MAX] = {0};
     size_t count = 0;
     for (; count < PREFETCH_REQUESTS_MAX && is_durable(copy, first + count); count++) {
         const struct copy_entry *entry = copy_entry_at(copy, first + count);
-        keys[count] = entry->kind == COPY_JUMP
-                          ? bytes_of(NULL, 0)
-                          : leaderless_record_key(payload_bytes(entry->payload));
+        keys[count].key = entry->kind == COPY_JUMP
+                              ? bytes_of(NULL, 0)
+                              : leaderless_record_key(payload_bytes(entry->payload));
     }
     machine_prefetch(&copy->machine, keys, count);
 }

@@ -47,12 +47,15 @@ static void fail_undecodable(struct replica *replica, raft_index index, struct b
               payload.size, (unsigned)CLUSTER_VERSION_MAX);
 }
 
-static void prefetch_entries(const struct replica *replica, raft_index first, raft_index last)
+static void prefetch_entries(const struct replica *replica,
+                             raft_index first,
+                             raft_index last,
+                             struct placed_key keys[PREFETCH_REQUESTS_MAX])
 {
-    struct bytes keys[PREFETCH_REQUESTS_MAX];
     size_t count = 0;
     for (; count < PREFETCH_REQUESTS_MAX && first + count <= last; count++) {
-        keys[count] = request_peek_key(raft_log_at(&replica->raft.log, first + count)->payload);
+        const struct raft_entry *entry = raft_log_at(&replica->raft.log, first + count);
+        keys[count] = (struct placed_key){.key = request_peek_key(entry->payload)};
     }
     machine_prefetch(&replica->machine, keys, count);
 }
@@ -80,9 +83,10 @@ static bool apply_entries(struct replica *replica, raft_index first, raft_index 
     buf_clear(&node->groups->replies);
     const uint64_t until_ms = node->env->monotonic_ms(node->env->context) + APPLY_MS_MAX;
     uint64_t began_us = apply_timer_begin(&node->apply_timer);
+    struct placed_key keys[PREFETCH_REQUESTS_MAX];
     for (raft_index i = first; i <= last; i++) {
         if ((i - first) % PREFETCH_REQUESTS_MAX == 0) {
-            prefetch_entries(replica, i, last);
+            prefetch_entries(replica, i, last, keys);
         }
         /* A copy: who is answered may ask for more, and then the ring of the log grows. */
         const struct raft_entry entry = *raft_log_at(&replica->raft.log, i);
@@ -91,7 +95,9 @@ static bool apply_entries(struct replica *replica, raft_index first, raft_index 
         }
         const size_t start = buf_size(&node->groups->replies);
         const hlc_time time_before = replica->machine.meta.shard_time;
+        replica->machine.placed = keys[(i - first) % PREFETCH_REQUESTS_MAX];
         const int err = machine_apply(&replica->machine, i, &entry, &node->groups->replies);
+        replica->machine.placed = (struct placed_key){0};
         if (err == Q_EPROTO) {
             fail_undecodable(replica, i, entry.payload);
             return false;

@@ -39,7 +39,7 @@ void request_unlink(struct node *node, struct node_request *request)
     }
     request_unlink_state(node, request);
     list_remove(&request->deadline_link);
-    const size_t size = request_body_size(request);
+    const size_t size = request->body_size;
     Q_CHECK(node->requests->request_count > 0 && node->requests->request_bytes >= size);
     node->requests->request_bytes -= size;
     request_body_release(request);

@@ -19,6 +19,7 @@
 #include "node/request/cross_shard/adapter.h"
 #include "node/request/pipeline_lanes.h"
 #include "node/request/private.h"
+#include "node/request/request_body.h"
 #include "node/request/requests.h"
 
 /* Until the next try: 2 ms, and twice as long after each, up to 64. */
@@ -100,7 +101,7 @@ static void part(struct node *node, struct node_request *request)
     }
     Q_MARK(ELSEWHERE_PARTED);
     /* The arguments must outlive the request's body. */
-    struct payload *payload = payload_ref(request->payload);
+    struct payload *payload = payload_ref(request_body_payload(request));
     request_borrow_from(&whole, payload_bytes(payload), node->args);
     const uint64_t left_ms =
         request->deadline_ms > node->now_ms ? request->deadline_ms - node->now_ms : 1;

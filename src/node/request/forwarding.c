@@ -153,7 +153,8 @@ bool forward_send(struct node *node, struct node_request *request, node_id to)
     /* A new id each time: a request may be forwarded again after a RETRY. */
     request->id = ++node->requests->last_request_id;
     const uint64_t left = request->deadline_ms - node->now_ms;
-    const size_t room = FORWARD_HEAD_MAX + request->payload->size;
+    const struct bytes body = payload_bytes(request_body_payload(request));
+    const size_t room = FORWARD_HEAD_MAX + body.size;
     struct writer w = writer_of(buf_reserve(out, room), room);
     write_u64(&w, request->id);
     write_u32(&w, (uint32_t)(left * FORWARD_MARGIN_PERCENT / 100));
@@ -161,7 +162,7 @@ bool forward_send(struct node *node, struct node_request *request, node_id to)
     if (is_ordered) {
         write_order(node, request, to, &w);
     }
-    write_bytes(&w, payload_bytes(request->payload));
+    write_bytes(&w, body);
     buf_added(out, writer_size(&w));
     relay_send_end(node, to, via);
     request_wait(request, REQUEST_FORWARDED, &node_route(node, request->group)->forwarded);

@@ -10,7 +10,8 @@
 #include "node/request/pipeline.h"
 #include "node/request/request_state.h"
 
-#define REQUEST_INLINE_ARGS 3
+#define REQUEST_INLINE_ARGS  3
+#define REQUEST_INLINE_BYTES 64
 
 /* One request in flight. The caller owns it and keeps it until `done` or node_cancel. */
 struct node_request {
@@ -48,9 +49,12 @@ struct node_request {
     uint64_t id;
     uint64_t deadline_ms;
     group_id group;          /* Whose keys it is about. */
-    struct payload *payload; /* Encoded request, one reference. */
+    struct payload *payload; /* One reference; NULL until request_body_payload needs it. */
+    size_t body_size;        /* What it counts for among the bytes in flight. */
+    uint64_t key_place;      /* A read: of its first argument; 0 = not computed. */
     struct bytes *heap_args; /* Owned: request.args, unless they fit in `inline_args`. */
     struct bytes inline_args[REQUEST_INLINE_ARGS];
+    uint8_t inline_bytes[REQUEST_INLINE_BYTES]; /* The arguments of a small read. */
     raft_index index;
     raft_term term;
     uint64_t read_context;

@@ -81,8 +81,10 @@ void request_read_again(struct replica *replica, struct node_request *request)
     uint64_t due_ms = 0;
     const uint64_t began_ms = node->env->monotonic_ms(node->env->context);
     fetching_begin_read(node, request);
+    replica->machine.placed = (struct placed_key){asked->args[0], request->key_place};
     const int read_err =
         machine_read_at(&replica->machine, asked, request->read_now_ms, &reply, &due_ms);
+    replica->machine.placed = (struct placed_key){0};
     request->version = (struct dot){replica->machine.met_hlc, ORIGIN_RAFT};
     node->requests->read_bytes += buf_size(&reply);
     node->requests->read_ms += node->env->monotonic_ms(node->env->context) - began_ms;
@@ -189,7 +191,8 @@ bool node_has_read_enough(const struct node *node)
 static size_t prepare_reads(struct replica *replica)
 {
     const uint64_t now_ms = expiring_clock_ms(replica);
-    struct bytes keys[PREFETCH_REQUESTS_MAX];
+    struct node_request *reads[PREFETCH_REQUESTS_MAX];
+    struct placed_key keys[PREFETCH_REQUESTS_MAX];
     size_t count = 0;
     for (struct list *link = replica->ready.next;
          link != &replica->ready && count < PREFETCH_REQUESTS_MAX &&
@@ -197,12 +200,17 @@ static size_t prepare_reads(struct replica *replica)
          link = link->next) {
         struct node_request *request = item(link);
         const bool has_key = key_spec_has_keys(&op_infos[request->request.op].keys);
-        keys[count++] = has_key ? request->request.args[0] : bytes_of(NULL, 0);
+        reads[count] = request;
+        keys[count++] =
+            (struct placed_key){.key = has_key ? request->request.args[0] : bytes_of(NULL, 0)};
         if (!is_own_answer(request) && request->read_now_ms == 0) {
             request->read_now_ms = now_ms;
         }
     }
     machine_prefetch(&replica->machine, keys, count);
+    for (size_t i = 0; i < count; i++) {
+        reads[i]->key_place = keys[i].place;
+    }
     return count;
 }
 

@@ -1,13 +1,18 @@
-/* The memory of a request in flight: its encoding, and its arguments, which point into that.
+/* The memory of a request in flight.
  *
  * A caller lends its bytes only during node_submit. From then until the request ends,
- * node_request.request borrows from the payload, so nothing on this node has to decode it again.
+ * node_request.request borrows from its encoding, so nothing on this node has to decode it again.
+ * A small read keeps its arguments in the request itself, and is encoded only if it is sent on.
  */
 #ifndef Q_NODE_REQUEST_REQUEST_BODY_H
 #define Q_NODE_REQUEST_REQUEST_BODY_H
 
 #include "node/request/node_request.h"
 
+/* Copies what request->request borrows from the caller. It has no body yet. */
+void request_body_take(struct node_request *request);
+/* Its encoding, borrowed until its body changes. */
+struct payload *request_body_payload(struct node_request *request);
 /* Encodes request->request. An earlier body, from which that may borrow, is released. */
 void request_body_encode(struct node_request *request);
 /* Copies the bytes from which request->request was decoded. */
@@ -15,7 +20,5 @@ void request_body_copy(struct node_request *request, struct bytes encoded);
 /* Leaves request->request without arguments and token. Of its id only the size stays: an owner that
  * submits the request again sets the id again. */
 void request_body_release(struct node_request *request);
-/* The bytes that the body counts for among those in flight. */
-size_t request_body_size(const struct node_request *request);
 
 #endif

@@ -5,7 +5,6 @@
 #include "node/context/payload.h"
 #include "node/replica/groups.h"
 #include "node/request/private.h"
-#include "node/request/request_body.h"
 #include "node/request/resolver.h"
 
 #define IN(state) (1U << REQUEST_##state)
@@ -113,7 +112,7 @@ void requests_check(const struct node *node)
         Q_CHECK(request->deadline_ms >= deadline_ms);
         deadline_ms = request->deadline_ms;
         count++;
-        bytes += request_body_size(request);
+        bytes += request->body_size;
         parked_count += request->state == REQUEST_PARKED;
     }
     Q_CHECK(count == requests->request_count && bytes == requests->request_bytes);

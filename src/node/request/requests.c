@@ -321,9 +321,9 @@ void request_encode_token(struct node *node, struct node_request *request)
     struct writer w = writer_of(token, sizeof token);
     token_encode(request->token, &w);
     request->request.token = bytes_of(token, writer_size(&w));
-    node->requests->request_bytes -= request_body_size(request);
+    node->requests->request_bytes -= request->body_size;
     request_body_encode(request);
-    node->requests->request_bytes += request_body_size(request);
+    node->requests->request_bytes += request->body_size;
 }
 
 /* Copies the caller's bytes. A forwarded request has its body already. */
@@ -333,12 +333,10 @@ static void take_body(struct node *node, struct node_request *request)
         uint8_t token[TOKEN_SIZE_MAX];
         request->request.token = causality_to_send(node, request, token);
         request->request.origin = resolver_origin(node, request);
-        request->payload = NULL;
-        request->heap_args = NULL;
-        request_body_encode(request);
+        request_body_take(request);
     }
     node->requests->request_count++;
-    node->requests->request_bytes += request_body_size(request);
+    node->requests->request_bytes += request->body_size;
 }
 
 void request_submit(struct node *node, struct node_request *request, group_id group)
@@ -351,6 +349,7 @@ void request_submit(struct node *node, struct node_request *request, group_id gr
     request->index = 0;
     request->term = 0;
     request->read_now_ms = 0;
+    request->key_place = 0;
     request->forwarded_to = NODE_NONE;
     request->maybe_executed = false;
     request->refused = false;

@@ -81,7 +81,7 @@ void request_fail(struct node *node,
                   struct node_request *request,
                   const char *prefix,
                   const char *format,
-                  ...) __attribute__((format(printf, 4, 5)));
+                  ...) __attribute__((cold, format(printf, 4, 5)));
 
 /* keyspaces.c */
 /* False after answering: the keyspace is not there, or cannot do that. */

@@ -11,6 +11,7 @@
 #include "node/request/cross_shard/pause.h"
 #include "node/request/cross_shard/recovery.h"
 #include "node/request/private.h"
+#include "node/request/request_body.h"
 #include "node/request/resolver.h"
 #include "node/request/scripting.h"
 
@@ -404,7 +405,7 @@ void cross_shard_take(struct cross_shard *cross_shard, struct node_request *requ
     coordinator_begin(cross_shard->coordinator,
                       &(struct transaction_order){
                           .keyspace = node_keyspace(node, request->request.keyspace)->id,
-                          .request = payload_bytes(request->payload),
+                          .request = payload_bytes(request_body_payload(request)),
                           .request_id = request->request.request_id,
                           .deadline_ms = request->deadline_ms,
                           .waited_ms = request->turned_away >= LOCKED_TRIES_MAX ? WAITED_MS : 0,
