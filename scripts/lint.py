@@ -32,7 +32,7 @@ JOBS = 2
 CHANGED_MAX = 300
 # For a file that the compilation database does not know yet.
 DEFAULT_FLAGS = ["-std=c11", "-D_GNU_SOURCE", "-Isrc", "-Iinclude", "-I.", "-Itests"]
-GCC_ONLY = "-mstringop-strategy="
+GCC_ONLY = ("-mstringop-strategy=", "-ffat-lto-objects", "--param=")
 
 
 def c_files(*suffixes):

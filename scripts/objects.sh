@@ -9,7 +9,7 @@ trap 'rm -rf "$scratch"' EXIT
 undefined() {
     local object
     for object in "$@"; do
-        if readelf -SW "$object" 2>/dev/null | grep -q '\.gnu\.lto_' ||
+        if readelf -sW "$object" 2>/dev/null | grep -q __gnu_lto_slim ||
             ! readelf -h "$object" >/dev/null 2>&1; then
             echo "$object is no plain object (LTO?): nm would see nothing in it"
             return 1
@@ -19,5 +19,7 @@ undefined() {
         echo "ld -r failed"
         return 1
     }
+    # An object for link-time optimisation (scripts/lto.cmake) is judged by its ordinary code.
+    objcopy --remove-section='.gnu.lto_*' "$scratch/all.o"
     nm -u "$scratch/all.o" | awk '{ print $2 }'
 }
