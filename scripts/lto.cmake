@@ -14,7 +14,8 @@ if(QUORATE_LTO AND CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_BUILD_TYPE STREQ
     wire/resp.c
     store/disk_speed.c store/memtable.c store/row_*.c store/table.c store/wal.c store/wal_format.c
     store/wal_index.c
-    db/command.c db/key_spec.c db/parse.c db/reply.c db/request.c db/transaction.c
+    db/command.c db/key_spec.c db/parse.c db/reply.c db/reply_outcome.c db/request.c
+    db/transaction.c
     db/machine/expiry.c db/machine/keys.c db/machine/layout.c db/machine/machine.c
     db/machine/notify.c db/machine/overlay.c db/machine/prefetch.c db/machine/shard_time.c
     db/types/strings.c db/types/string_value.c

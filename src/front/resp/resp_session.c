@@ -205,7 +205,7 @@ static void on_reply(struct node_request *request, struct bytes reply)
         const bool is_next = slot == slot_at(resp, 0) && slot->tracked == NULL;
         struct buf *out = is_next ? &resp->session->output : &slot->text;
         if (is_refused) {
-            pipeline_note_error(&resp->session->pipeline, bytes_of_text("BUSY "));
+            pipeline_note_outcome(&resp->session->pipeline, REPLY_OUTCOME_REFUSED);
             resp_print_error_format(out, "BUSY",
                                     "replies that clients have not read fill client-memory-max; "
                                     "nothing was done, ask again");
@@ -289,7 +289,8 @@ static void answer_now(struct resp_session *resp,
 {
     resp_count_printed(resp, command, 0, printed);
     if (printed.size > 0 && printed.data[0] == '-') {
-        pipeline_note_error(&resp->session->pipeline, bytes_of(printed.data + 1, printed.size - 1));
+        const struct bytes error = bytes_of(printed.data + 1, printed.size - 1);
+        pipeline_note_outcome(&resp->session->pipeline, reply_outcome_of_error(error));
     }
     struct slot *slot = NULL;
     struct buf *out = answer_begin(resp, &slot);

@@ -74,7 +74,8 @@ static void judge_error(struct probe_run *run, const struct node_request *read, 
         return; /* It has been dropped or resharded meanwhile, or the verdict stands. */
     }
     const struct bytes error = reply_error_text(reply);
-    const bool is_own = read->forwarded_to == NODE_NONE && !reply_is_error(reply, "CLUSTERDOWN");
+    const bool is_own =
+        read->forwarded_to == NODE_NONE && reply_outcome_of(reply) != REPLY_OUTCOME_NO_LEADER;
     if (run->probe->keyspace != KEYSPACE_NONE || read->group == CLUSTER_GROUP_ROOT || is_own) {
         buf_append(&run->failure, error);
         return;

@@ -9,13 +9,13 @@
 #define APPLY_LARGE  ((size_t)16 * 1024) /* That takes longer than sending what waits. */
 #define APPLY_MS_MAX 10                  /* Of one batch, and one entry more. */
 
-static size_t apply_size(const struct replica *replica, raft_index first, raft_index last)
+static bool is_large(const struct replica *replica, raft_index first, raft_index last)
 {
     size_t size = 0;
-    for (raft_index i = first; i <= last; i++) {
+    for (raft_index i = first; i <= last && size < APPLY_LARGE; i++) {
         size += raft_entry_size(raft_log_at(&replica->raft.log, i));
     }
-    return size;
+    return size >= APPLY_LARGE;
 }
 
 /* Makes what was applied up to `last` one batch of the engine and delivers its replies. */
@@ -156,7 +156,7 @@ void replica_apply(struct replica *replica, raft_index first, raft_index last)
     if (replica->is_stalled) {
         return; /* The loop must not wait for the flush: heartbeats would. */
     }
-    if (apply_size(replica, first, last) >= APPLY_LARGE) {
+    if (is_large(replica, first, last)) {
         raft_batches_send(node); /* What waits there must not wait for this. */
     }
     machine_borrow(&replica->machine, &node->machine_scratch);

@@ -10,7 +10,6 @@
 #include "node/context/context.h"
 #include "node/context/payload.h"
 #include "node/request/blocking/blocking.h"
-#include "node/request/cross_shard/adapter.h"
 #include "node/request/pipeline_lanes.h"
 #include "node/request/private.h"
 #include "node/request/request_body.h"
@@ -50,20 +49,22 @@ void request_unlink(struct node *node, struct node_request *request)
 void request_finish(struct node *node, struct node_request *request, struct bytes reply)
 {
     Q_CHECK(request->state != REQUEST_DONE);
+    const enum reply_outcome outcome = reply_outcome_of(reply);
     struct reply_elsewhere elsewhere;
-    if (!request_is_remote(request) && reply_is_elsewhere(reply, &elsewhere)) {
+    if (outcome == REPLY_OUTCOME_ELSEWHERE && !request_is_remote(request) &&
+        reply_is_elsewhere(reply, &elsewhere)) {
         request_elsewhere(node, request, &elsewhere);
         return;
     }
     /* The state machine refused an id that is too old to be known: it did nothing now, but cannot
      * say what became of an earlier attempt. */
-    if (request->maybe_executed && reply_is_error(reply, "REQIDEXPIRED")) {
+    if (request->maybe_executed && outcome == REPLY_OUTCOME_ID_EXPIRED) {
         Q_MARK(REQUEST_FORGOTTEN_AFTER_DOUBT);
         request->maybe_executed = false;
         request_say_unknown(node, request);
         return;
     }
-    if (!lanes_accept_reply(node, request, reply)) {
+    if (!lanes_accept_reply(node, request, outcome)) {
         return;
     }
     if (request->token != NULL && request->state != REQUEST_FORWARDED) {
@@ -168,12 +169,9 @@ void node_cancel(struct node *node, struct node_request *request)
 {
     if (request->state == REQUEST_BLOCKED) {
         blocking_cancel(node, request);
-    } else if (request->state == REQUEST_SCATTERED && request->scatter != NULL) {
-        scatter_cancel(node, request);
-    } else if (request->state == REQUEST_SCATTERED && request->scan != NULL) {
-        scan_cancel(node, request);
     } else if (request->state == REQUEST_SCATTERED) {
-        cross_shard_cancel(node->requests->cross_shard, request);
+        request_move(request, REQUEST_DONE);
+        request->cancel_parts(request->parts, request);
     } else if (request->state != REQUEST_DONE && request->state != REQUEST_NEW) {
         request_unlink(node, request);
     }

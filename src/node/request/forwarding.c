@@ -277,7 +277,7 @@ static void take_answer(struct node *node,
         route->hint = request->forwarded_to;
     }
     const struct bytes answer = read_bytes(&r, reader_left(&r));
-    if (request_survives_doubt(request) && reply_is_error(answer, "OUTCOMEUNKNOWN") &&
+    if (request_survives_doubt(request) && reply_outcome_of(answer) == REPLY_OUTCOME_IN_DOUBT &&
         !is_past_leaders_deadline(node, request)) {
         request_unknown(node, request); /* The leader stops, or has lost track of the entry. */
         return;

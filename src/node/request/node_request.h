@@ -58,26 +58,26 @@ struct node_request {
     raft_index index;
     raft_term term;
     uint64_t read_context;
-    uint64_t confirms;     /* A causal read: what the leader's answer is good for (causality.c). */
-    uint32_t attempts;     /* To find a replica. */
-    uint32_t turned_away;  /* So often by a group that did not have its keys. */
-    uint64_t again_ms;     /* UNSETTLED: the next try. */
-    uint64_t read_now_ms;  /* Leader's clock when it was read first; 0 = not yet. */
-    uint64_t due_ms;       /* DUE: the shard time it waits for. */
-    node_id forwarded_to;  /* Others may look: not NODE_NONE = it was sent to another node. */
-    size_t reply_start;    /* COMPLETING: its part of the batch's replies; */
-    size_t reply_size;     /* SIZE_MAX = another entry took its place. */
-    uint32_t hops;         /* Nodes it was sent on to because another one named them. */
-    uint32_t extended_ms;  /* Added to its deadline while it waited for a busy node. */
-    bool is_part;          /* Of a request that was let in as a whole. */
-    node_id only_to;       /* INSPECT: the node that is to answer; NODE_NONE = this one. */
-    bool maybe_executed;   /* An earlier attempt may take effect. */
-    bool refused;          /* Ended without doing anything, surely. */
-    struct round *round;   /* COORDINATED: owned. */
-    void *counting;        /* COUNTING: the count under way. */
-    void *scatter;         /* SCATTERED: its parts, ... */
-    void *scan;            /* ... or its walk over the groups. */
-    struct waiter *waiter; /* BLOCKED: owned. */
+    uint64_t confirms;    /* A causal read: what the leader's answer is good for (causality.c). */
+    uint32_t attempts;    /* To find a replica. */
+    uint32_t turned_away; /* So often by a group that did not have its keys. */
+    uint64_t again_ms;    /* UNSETTLED: the next try. */
+    uint64_t read_now_ms; /* Leader's clock when it was read first; 0 = not yet. */
+    uint64_t due_ms;      /* DUE: the shard time it waits for. */
+    node_id forwarded_to; /* Others may look: not NODE_NONE = it was sent to another node. */
+    size_t reply_start;   /* COMPLETING: its part of the batch's replies; */
+    size_t reply_size;    /* SIZE_MAX = another entry took its place. */
+    uint32_t hops;        /* Nodes it was sent on to because another one named them. */
+    uint32_t extended_ms; /* Added to its deadline while it waited for a busy node. */
+    bool is_part;         /* Of a request that was let in as a whole. */
+    node_id only_to;      /* INSPECT: the node that is to answer; NODE_NONE = this one. */
+    bool maybe_executed;  /* An earlier attempt may take effect. */
+    bool refused;         /* Ended without doing anything, surely. */
+    struct round *round;  /* COORDINATED: owned. */
+    void *counting;       /* COUNTING: the count under way. */
+    void *parts;          /* SCATTERED: the state of whoever serves it, ... */
+    request_cancel_fn cancel_parts; /* ... and how that is stopped. */
+    struct waiter *waiter;          /* BLOCKED: owned. */
 };
 
 #endif

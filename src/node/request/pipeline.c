@@ -4,19 +4,6 @@
 #include "base/os/heap.h"
 #include "node/node.h"
 
-bool pipeline_is_retried(struct bytes error)
-{
-    static const char *const PREFIXES[] = {"MOVED ",      "CLUSTERDOWN ", "TRYAGAIN ",      "BUSY ",
-                                           "NOREPLICAS ", "CAUSAL ",      "OUTCOMEUNKNOWN "};
-    for (size_t i = 0; error.size > 0 && i < sizeof PREFIXES / sizeof PREFIXES[0]; i++) {
-        const size_t size = strlen(PREFIXES[i]);
-        if (error.size >= size && memcmp(error.data, PREFIXES[i], size) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
 void pipeline_deinit(struct pipeline *pipeline, struct node *node)
 {
     Q_CHECK(pipeline->queued_count == 0);
@@ -29,9 +16,9 @@ void pipeline_deinit(struct pipeline *pipeline, struct node *node)
     *pipeline = (struct pipeline){0};
 }
 
-void pipeline_note_error(struct pipeline *pipeline, struct bytes error)
+void pipeline_note_outcome(struct pipeline *pipeline, enum reply_outcome outcome)
 {
-    pipeline->is_halted |= pipeline->halts_on_error && pipeline_is_retried(error);
+    pipeline->is_halted |= pipeline->halts_on_error && reply_outcome_is_transient(outcome);
 }
 
 void pipeline_resume(struct pipeline *pipeline, bool halts_on_error)

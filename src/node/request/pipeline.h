@@ -25,6 +25,7 @@
 #include "base/list.h"
 #include "base/os/buf.h"
 #include "core/raft/log.h"
+#include "db/reply_outcome.h"
 
 struct node;
 struct node_request;
@@ -66,12 +67,10 @@ struct pipeline_place {
     bool is_stale;     /* This attempt followed one that was given up. */
 };
 
-/* Whether this error text says that the command may succeed if it is sent again. */
-bool pipeline_is_retried(struct bytes error);
 /* Releases what it owns. None of its caller's requests may be in flight. */
 void pipeline_deinit(struct pipeline *pipeline, struct node *node);
-/* The connection has answered a command with this error text, without asking the node. */
-void pipeline_note_error(struct pipeline *pipeline, struct bytes error);
+/* A command of the connection has ended so, in the node or without it. */
+void pipeline_note_outcome(struct pipeline *pipeline, enum reply_outcome outcome);
 /* Accepts requests again after a halt, and says whether to halt again. */
 void pipeline_resume(struct pipeline *pipeline, bool halts_on_error);
 

@@ -3,7 +3,6 @@
 #include "base/check.h"
 #include "base/hash.h"
 #include "base/os/heap.h"
-#include "db/reply.h"
 #include "db/script/evaluate.h"
 #include "db/transaction.h"
 #include "node/context/context.h"
@@ -161,7 +160,7 @@ static void barrier_done(struct node_request *barrier, struct bytes reply)
 {
     struct node *node = barrier->owner;
     struct pipeline *pipeline = barrier->pipeline;
-    const bool is_settled = reply.size > 0 && reply.data[0] != REPLY_ERROR;
+    const bool is_settled = reply_outcome_of(reply) == REPLY_OUTCOME_DONE;
     const bool is_gone = cluster_map_shard(node->view.map, barrier->group) == NULL;
     heap_free(barrier);
     pipeline->barrier = NULL;
@@ -497,16 +496,15 @@ static void note_write(struct pipeline *pipeline, const struct node_request *req
     token_need(pipeline->raft_writes, request->group, version);
 }
 
-static inline void note_reply(struct node *node,
-                              const struct node_request *request,
-                              struct bytes reply)
+static void note_outcome(struct node *node,
+                         const struct node_request *request,
+                         enum reply_outcome outcome)
 {
     struct pipeline *pipeline = request->pipeline;
     const struct node_request *next = request->order.next;
-    const struct bytes error = reply_error_text(reply);
-    if (pipeline_is_retried(error)) {
-        pipeline_note_error(pipeline, error);
-        if (reply_is_error(reply, "OUTCOMEUNKNOWN")) {
+    if (reply_outcome_is_transient(outcome)) {
+        pipeline_note_outcome(pipeline, outcome);
+        if (outcome == REPLY_OUTCOME_IN_DOUBT) {
             note_doubt(node, request);
         }
         return;
@@ -519,7 +517,7 @@ static inline void note_reply(struct node *node,
     }
 }
 
-bool lanes_accept_reply(struct node *node, struct node_request *request, struct bytes reply)
+bool lanes_accept_reply(struct node *node, struct node_request *request, enum reply_outcome outcome)
 {
     struct pipeline *pipeline = request->pipeline;
     const struct pipeline_place *place = &request->order;
@@ -529,7 +527,7 @@ bool lanes_accept_reply(struct node *node, struct node_request *request, struct 
     const bool is_early =
         place->previous != NULL || place->is_stale || (place->is_queued && pipeline->is_halted);
     if (is_early && !request_is_write(request) && !request->refused && place->carrier == 0 &&
-        !pipeline_is_retried(reply_error_text(reply))) {
+        !reply_outcome_is_transient(outcome)) {
         request_unlink_state(node, request);
         if (!lanes_take_back(node, request)) {
             request_move(request, REQUEST_HELD);
@@ -537,14 +535,16 @@ bool lanes_accept_reply(struct node *node, struct node_request *request, struct 
         }
         return false;
     }
-    note_reply(node, request, reply);
+    note_outcome(node, request, outcome);
     return true;
 }
 
-void lanes_end_transaction(struct node *node, struct node_request *request, struct bytes reply)
+void lanes_end_transaction(struct node *node,
+                           struct node_request *request,
+                           enum reply_outcome outcome)
 {
     if (request->pipeline != NULL) {
-        note_reply(node, request, reply);
+        note_outcome(node, request, outcome);
     }
     request_move(request, REQUEST_DONE);
     lanes_leave(node, request);

@@ -33,11 +33,15 @@ const struct node_request *lanes_predecessor(const struct node_request *request)
 void lanes_release_reads(struct node *node, const struct node_request *write);
 /* May it go to the leader on node `to` (NODE_NONE: this node) now, a write in `term`? */
 bool lanes_may_send(const struct node_request *request, node_id to, raft_term term);
-/* It is about to end with this reply. False: the reply is out of order and must be dropped; the
- * request was taken back. */
-bool lanes_accept_reply(struct node *node, struct node_request *request, struct bytes reply);
+/* It is about to end with a reply of this outcome. False: the reply is out of order and must be
+ * dropped; the request was taken back. */
+bool lanes_accept_reply(struct node *node,
+                        struct node_request *request,
+                        enum reply_outcome outcome);
 /* The same and lanes_leave, for a request that ran as a transaction. Its reply always stands. */
-void lanes_end_transaction(struct node *node, struct node_request *request, struct bytes reply);
+void lanes_end_transaction(struct node *node,
+                           struct node_request *request,
+                           enum reply_outcome outcome);
 /* Moves the deadline of a held request if its pipeline makes progress. True: it has more time. */
 bool lanes_extend_deadline(struct node *node, struct node_request *request);
 

@@ -177,7 +177,6 @@ void changes_answer_nothing(struct node *node, struct node_request *request);
 /* Takes a request that concerns several groups; false when one group can do it. It may be answered
  * at once. */
 bool scatter_submit(struct node *node, struct node_request *whole);
-void scatter_cancel(struct node *node, struct node_request *whole);
 
 /* scan.c */
 /* What a cursor stands for. */
@@ -202,7 +201,6 @@ void scan_reply_at(const struct scan_stop *stop,
                    struct buf *out);
 /* Takes a SCAN where there are, or may come to be, several groups; else false. */
 bool scan_submit(struct node *node, struct node_request *whole);
-void scan_cancel(struct node *node, struct node_request *whole);
 
 /* counting.c */
 void counting_start(struct replica *replica, struct node_request *request);

@@ -61,6 +61,13 @@ void request_wait(struct node_request *request, enum request_state to, struct li
     list_append(place, &request->link);
 }
 
+void request_scatter(struct node_request *whole, void *parts, request_cancel_fn cancel_parts)
+{
+    request_move(whole, REQUEST_SCATTERED);
+    whole->parts = parts;
+    whole->cancel_parts = cancel_parts;
+}
+
 bool request_may_be_logged(const struct node_request *request)
 {
     return request_is_write(request) &&

@@ -52,7 +52,7 @@ enum request_state {
     REQUEST_COUNTING,
     REQUEST_COORDINATED,
     REQUEST_BLOCKED,   /* A blocking command: its waiter submits requests (blocking/waiters.c). */
-    REQUEST_SCATTERED, /* Done by requests to several shards (scatter.c, scan.c). */
+    REQUEST_SCATTERED, /* Done by requests to several shards (scatter.c, scan.c, cross_shard/). */
     REQUEST_DONE
 };
 
@@ -62,6 +62,10 @@ void request_move(struct node_request *request, enum request_state to);
 /* Also moves it from the list that it is in, if any, to the place before `place`. With a list's
  * head that is the end of the list. */
 void request_wait(struct node_request *request, enum request_state to, struct list *place);
+/* Stops the requests that serve `whole`, which gets no reply. */
+typedef void (*request_cancel_fn)(void *parts, struct node_request *whole);
+/* Moves it to SCATTERED. */
+void request_scatter(struct node_request *whole, void *parts, request_cancel_fn cancel_parts);
 /* Whether it is a write that may be in a log, so that no refusal is true any more. */
 bool request_may_be_logged(const struct node_request *request);
 /* Asserts the invariants of all requests in flight. They hold between two turns. */

@@ -395,7 +395,7 @@ void request_refuse_unsubmitted(struct node_request *request, const char *prefix
     request->refused = true;
     request->forwarded_to = NODE_NONE;
     if (request->pipeline != NULL) {
-        pipeline_note_error(request->pipeline, reply_error_text(buf_bytes(&reply)));
+        pipeline_note_outcome(request->pipeline, reply_outcome_of(buf_bytes(&reply)));
     }
     request->done(request, buf_bytes(&reply));
     buf_deinit(&reply);

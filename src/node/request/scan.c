@@ -115,7 +115,6 @@ static void scan_end(struct scan *scan, struct buf *reply)
     struct node_request *whole = scan->whole;
     struct buf taken = for_client(scan, reply);
     scan_free(scan);
-    whole->scan = NULL;
     request_move(whole, REQUEST_DONE);
     whole->done(whole, buf_bytes(&taken));
     buf_deinit(&taken);
@@ -392,12 +391,9 @@ static void part_done(struct node_request *request, struct bytes reply)
     }
 }
 
-void scan_cancel(struct node *node, struct node_request *whole)
+static void cancel_scan(void *scan, struct node_request *whole)
 {
-    (void)node;
-    struct scan *scan = whole->scan;
-    whole->scan = NULL;
-    request_move(whole, REQUEST_DONE);
+    (void)whole;
     scan_free(scan);
 }
 
@@ -430,9 +426,7 @@ bool scan_submit(struct node *node, struct node_request *whole)
     const uint32_t timeout_ms =
         whole->timeout_ms > 0 ? whole->timeout_ms : node->options.request_timeout_ms;
     scan->deadline_ms = node->env->monotonic_ms(node->env->context) + timeout_ms;
-    whole->scan = scan;
-    whole->scatter = NULL;
-    request_move(whole, REQUEST_SCATTERED);
+    request_scatter(whole, scan, cancel_scan);
     whole->request.args = NULL;
     whole->request.arg_count = 0;
     whole->refused = false;

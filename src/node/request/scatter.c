@@ -291,7 +291,6 @@ static void gather(struct scatter *scatter)
         gather_refusal(scatter, refused != NULL ? refused : unknown, &reply);
         whole->refused = op_writes(scatter->op);
     }
-    whole->scatter = NULL;
     request_move(whole, REQUEST_DONE);
     lanes_leave(scatter->node, whole);
     scatter_free(scatter);
@@ -342,13 +341,12 @@ static void part_done(struct node_request *request, struct bytes reply)
     }
 }
 
-void scatter_cancel(struct node *node, struct node_request *whole)
+static void cancel_scatter(void *parts, struct node_request *whole)
 {
-    struct scatter *scatter = whole->scatter;
-    whole->scatter = NULL;
-    request_move(whole, REQUEST_DONE);
+    (void)whole;
+    struct scatter *scatter = parts;
     for (size_t i = 0; i < scatter->part_count; i++) {
-        node_cancel(node, &scatter->parts[i].base);
+        node_cancel(scatter->node, &scatter->parts[i].base);
     }
     scatter_free(scatter);
 }
@@ -562,9 +560,7 @@ bool scatter_submit(struct node *node, struct node_request *whole)
     }
     Q_MARK(SCATTERED);
     struct bytes *args = deal_args(scatter, &request);
-    whole->scatter = scatter;
-    whole->scan = NULL;
-    request_move(whole, REQUEST_SCATTERED);
+    request_scatter(whole, scatter, cancel_scatter);
     whole->request.args = NULL;
     whole->request.arg_count = 0;
     whole->refused = false;

@@ -148,7 +148,7 @@ static void on_search(struct node_request *search, struct bytes reply)
     struct wait_channel *channel = search->owner;
     channel->is_searching = false;
     const node_id leader = channel_leader_of_read(channel->node, search);
-    if (reply_error_text(reply).size == 0 && search->group == channel->group &&
+    if (reply_outcome_of(reply) == REPLY_OUTCOME_DONE && search->group == channel->group &&
         leader != NODE_NONE) {
         attach(channel, leader);
     } else {

@@ -287,7 +287,8 @@ static bool can_outlast(const struct waiter *waiter, struct bytes reply)
 {
     const struct pipeline *pipeline = waiter->request->pipeline;
     return waiter->is_blocked && !waiter->is_expired && buf_size(&waiter->last_reply) == 0 &&
-           (pipeline == NULL || !pipeline->is_halted) && reply_is_error(reply, "TRYAGAIN");
+           (pipeline == NULL || !pipeline->is_halted) &&
+           reply_outcome_of(reply) == REPLY_OUTCOME_TRY_AGAIN;
 }
 
 static bool has_lost_group(const struct waiter *waiter, struct bytes reply)
@@ -344,7 +345,7 @@ static void on_step(struct node_request *step, struct bytes reply)
     struct node_request *request = waiter->request;
     request->group = step->group;
     request->forwarded_to = step->forwarded_to;
-    const bool has_failed = reply_error_text(reply).size > 0;
+    const bool has_failed = reply_outcome_of(reply) != REPLY_OUTCOME_DONE;
     if (waiter->parent != NULL && has_failed && waiter->parent->state != WAITER_TRYING &&
         !can_outlast(waiter->parent, reply)) {
         finish(waiter->parent, reply);

@@ -59,7 +59,7 @@ static uint64_t process(void *node)
 static enum call_outcome outcome_of_error(const struct call *call, struct bytes reply)
 {
     const struct node *node = call->node;
-    if (reply_is_error(reply, "OUTCOMEUNKNOWN")) {
+    if (reply_outcome_of(reply) == REPLY_OUTCOME_IN_DOUBT) {
         return CALL_IN_DOUBT;
     }
     const bool is_prompt = node->now_ms + call->asked.timeout_ms / 2 < call->request.deadline_ms;
@@ -382,9 +382,14 @@ static void transaction_done(void *owner, const struct transaction_end *end)
     request->group = end->home;
     request->version = (struct dot){end->version, ORIGIN_RAFT};
     request->refused = end->outcome == TRANSACTION_REFUSED && !request->maybe_executed;
-    lanes_end_transaction(node, request, reply);
+    lanes_end_transaction(node, request, reply_outcome_of(reply));
     request->done(request, reply);
     buf_deinit(&doubt);
+}
+
+static void cancel_transaction(void *coordinator, struct node_request *request)
+{
+    coordinator_cancel(coordinator, request);
 }
 
 void cross_shard_take(struct cross_shard *cross_shard, struct node_request *request)
@@ -413,15 +418,7 @@ void cross_shard_take(struct cross_shard *cross_shard, struct node_request *requ
                           .done = transaction_done,
                           .owner = request});
     request_unlink(node, request);
-    request_move(request, REQUEST_SCATTERED);
-    request->scatter = NULL;
-    request->scan = NULL;
-}
-
-void cross_shard_cancel(struct cross_shard *cross_shard, struct node_request *request)
-{
-    request_move(request, REQUEST_DONE);
-    coordinator_cancel(cross_shard->coordinator, request);
+    request_scatter(request, cross_shard->coordinator, cancel_transaction);
 }
 
 /* ---- pauses ---- */

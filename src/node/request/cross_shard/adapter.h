@@ -33,6 +33,5 @@ bool cross_shard_takes_over(const struct node_request *request,
 bool cross_shard_can_take(const struct node *node, const struct node_request *request);
 /* Runs it. It is in no list but `deadlines`, and keeps its place in its pipeline. */
 void cross_shard_take(struct cross_shard *cross_shard, struct node_request *request);
-void cross_shard_cancel(struct cross_shard *cross_shard, struct node_request *request);
 
 #endif

@@ -1,0 +1,31 @@
+#include "db/reply_outcome.h"
+
+#include "db/reply.h"
+
+static const struct {
+    char prefix[16];
+    enum reply_outcome outcome;
+} PREFIXES[] = {
+    {"REQIDEXPIRED ", REPLY_OUTCOME_ID_EXPIRED}, {"ELSEWHERE ", REPLY_OUTCOME_ELSEWHERE},
+    {"OUTCOMEUNKNOWN ", REPLY_OUTCOME_IN_DOUBT}, {"CLUSTERDOWN ", REPLY_OUTCOME_NO_LEADER},
+    {"TRYAGAIN ", REPLY_OUTCOME_TRY_AGAIN},      {"BUSY ", REPLY_OUTCOME_REFUSED},
+    {"NOREPLICAS ", REPLY_OUTCOME_REFUSED},      {"CAUSAL ", REPLY_OUTCOME_REFUSED},
+    {"MOVED ", REPLY_OUTCOME_REFUSED},
+};
+
+enum reply_outcome reply_outcome_of_error(struct bytes text)
+{
+    for (size_t i = 0; i < sizeof PREFIXES / sizeof PREFIXES[0]; i++) {
+        const struct bytes prefix = bytes_of_text(PREFIXES[i].prefix);
+        if (text.size >= prefix.size && memcmp(text.data, prefix.data, prefix.size) == 0) {
+            return PREFIXES[i].outcome;
+        }
+    }
+    return REPLY_OUTCOME_FAILED;
+}
+
+enum reply_outcome reply_outcome_of(struct bytes reply)
+{
+    const bool is_error = reply.size > 0 && reply.data[0] == REPLY_ERROR;
+    return is_error ? reply_outcome_of_error(reply_error_text(reply)) : REPLY_OUTCOME_DONE;
+}

@@ -1,0 +1,33 @@
+/* What a reply says about its request.
+ *
+ * Replies travel through the log and between nodes as bytes, so the outcome is derived from the
+ * prefix of an error. This is the only place that does so for routing and retrying.
+ */
+#ifndef Q_DB_REPLY_OUTCOME_H
+#define Q_DB_REPLY_OUTCOME_H
+
+#include "base/bytes.h"
+
+enum reply_outcome {
+    REPLY_OUTCOME_DONE,       /* The request ran. A script's own error is such a reply too. */
+    REPLY_OUTCOME_FAILED,     /* An error that a repeat would get again. */
+    REPLY_OUTCOME_ID_EXPIRED, /* Nothing was done now; the id is too old to tell about before. */
+    REPLY_OUTCOME_ELSEWHERE,  /* Nothing was done; reply_is_elsewhere tells why. */
+    /* The rest are transient. */
+    REPLY_OUTCOME_IN_DOUBT,  /* A write may or may not take effect. */
+    REPLY_OUTCOME_NO_LEADER, /* Nothing was done: no leader with a majority answered. */
+    REPLY_OUTCOME_TRY_AGAIN, /* Nothing was done: the shard is changing or locked. */
+    REPLY_OUTCOME_REFUSED    /* Nothing was done: overload, too few replicas, or a redirection. */
+};
+
+enum reply_outcome reply_outcome_of(struct bytes reply);
+/* The same of an error's text, which begins with its prefix. */
+enum reply_outcome reply_outcome_of_error(struct bytes text);
+
+/* Whether the request may succeed if it is sent again. */
+static inline bool reply_outcome_is_transient(enum reply_outcome outcome)
+{
+    return outcome >= REPLY_OUTCOME_IN_DOUBT;
+}
+
+#endif
