@@ -24,7 +24,7 @@ void busy_note_own(struct node *node)
     node->busy_until_ms = node->env->monotonic_ms(node->env->context) + AFTERMATH_MS;
 }
 
-/* The agenda may wake a replica at its old deadline; it then finds nothing due. */
+/* Its timer may wake a replica at its old deadline; it then finds nothing due. */
 void node_was_busy(struct node *node)
 {
     node->now_ms = node->env->monotonic_ms(node->env->context);

@@ -9,7 +9,6 @@
 #include "base/os/heap.h"
 #include "node/context/context.h"
 #include "node/peer/peers.h"
-#include "node/replica/agenda.h"
 #include "node/replica/changes.h"
 #include "node/replica/checksum.h"
 #include "node/replica/liveness.h"
@@ -75,7 +74,7 @@ void groups_deinit(struct node *node)
     Q_CHECK(node->groups->replica_count == 0);
     groups_free_routes(node);
     outcomes_expire(node, UINT64_MAX);
-    agenda_deinit(&node->groups->agenda);
+    timer_heap_deinit(&node->groups->timers);
     buf_deinit(&node->groups->replies);
     notifications_free(node->groups->change_memory.notifications);
     heap_free(node->groups->replicas);

@@ -3,7 +3,6 @@
 #define Q_NODE_REPLICA_PRIVATE_H
 
 #include "node/context/throttle.h"
-#include "node/replica/agenda.h"
 #include "node/replica/gathering.h"
 #include "node/replica/groups.h"
 
@@ -12,10 +11,10 @@ struct groups {
     size_t route_count;
     struct replica **replicas; /* Owned array: those of the routes that are here, sorted. */
     size_t replica_count;
-    struct list dirty;    /* Replicas to look at in this turn: a turn costs no more than them. */
-    struct list batches;  /* Peers with messages of Raft that have not left yet. */
-    struct list saving;   /* Replicas that wait for the log device. */
-    struct agenda agenda; /* Replicas by raft's next deadline. */
+    struct list dirty;   /* Replicas to look at in this turn: a turn costs no more than them. */
+    struct list batches; /* Peers with messages of Raft that have not left yet. */
+    struct list saving;  /* Replicas that wait for the log device. */
+    struct timer_heap timers; /* Of the replicas. */
     struct gathering gathering;
     struct list lives;                  /* Peers on whose life quiet replicas rest ... */
     uint64_t lives_at_ms;               /* ... and the next look at them. */

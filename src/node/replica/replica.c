@@ -7,7 +7,6 @@
 #include "node/context/context.h"
 #include "node/context/log_memory.h"
 #include "node/peer/peers.h"
-#include "node/replica/agenda.h"
 #include "node/replica/disk_space.h"
 #include "node/replica/groups.h"
 #include "node/replica/private.h"
@@ -580,7 +579,7 @@ void replica_schedule(struct replica *replica, uint64_t tick_at_ms)
         const uint64_t poll_at_ms = replica->node->now_ms + STALL_POLL_MS;
         at_ms = replica->is_stalled && poll_at_ms < at_ms ? poll_at_ms : at_ms;
     }
-    agenda_set(&replica->node->groups->agenda, replica, at_ms);
+    timer_heap_set(&replica->node->groups->timers, &replica->timer, at_ms);
 }
 
 uint64_t replica_age_ms(const struct replica *replica)
@@ -611,6 +610,7 @@ struct replica *replica_new(struct node *node, group_id group)
     struct replica *replica = heap_alloc(sizeof *replica);
     replica->node = node;
     replica->group = group;
+    replica->timer.rank = group;
     replica->capacity = RING_FIRST;
     replica->slots = heap_alloc(replica->capacity * sizeof *replica->slots);
     replica->payloads = heap_alloc(replica->capacity * sizeof *replica->payloads);
@@ -643,7 +643,7 @@ void replica_free(struct replica *replica)
         link = list_first(&replica->gated);
     }
     struct node *node = replica->node;
-    agenda_set(&node->groups->agenda, replica, UINT64_MAX);
+    timer_heap_clear(&node->groups->timers, &replica->timer);
     list_remove(&replica->dirty_link);
     list_remove(&replica->saving_link);
     node->groups->log_bytes -= replica->log_bytes_noted;

@@ -2,6 +2,7 @@
 #ifndef Q_NODE_REPLICA_REPLICA_H
 #define Q_NODE_REPLICA_REPLICA_H
 
+#include "base/os/timer_heap.h"
 #include "core/cluster/boot/resume.h"
 #include "core/hlc/hlc.h"
 #include "core/raft/raft.h"
@@ -97,8 +98,7 @@ struct replica {
 
     struct list dirty_link;   /* In node->groups->dirty: raft may have something to ask for. */
     struct list saving_link;  /* In node->groups->saving: saves are in flight. */
-    uint64_t due_ms;          /* In node->groups->agenda: raft's next deadline ... */
-    size_t agenda_place;      /* ... and its place there from 1; 0 = not there. */
+    struct timer timer;       /* In node->groups->timers: see replica_schedule. */
     uint64_t log_bytes_noted; /* Its part of node->groups->log_bytes. */
     struct placing *placing;  /* Private to node/rebalance, like the next. */
     struct resharding_job *resharding; /* While it leads and has keys to hand over. */
@@ -151,7 +151,7 @@ void replica_touch(struct replica *replica);
 bool replica_collect(struct replica *replica);
 /* Raft may move on: it is not silent, and its state is not being replaced. */
 bool replica_is_running(const struct replica *replica);
-/* Enters raft's next deadline into the agenda, or `tick_at_ms` if that is earlier. */
+/* Sets its timer to raft's next deadline, or to `tick_at_ms` if that is earlier. */
 void replica_schedule(struct replica *replica, uint64_t tick_at_ms);
 /* The replies of the batch that is being applied, one after the other. */
 struct bytes replica_batch_replies(const struct replica *replica);

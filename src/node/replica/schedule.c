@@ -1,23 +1,23 @@
 /* Which replicas have work in a turn: those that were touched, are due, or waited for the log. */
 #include "core/raft/suspect.h"
 #include "node/context/context.h"
-#include "node/replica/agenda.h"
 #include "node/replica/private.h"
 #include "node/replica/replica.h"
 
 void schedule_tick(struct node *node)
 {
-    struct replica *due = agenda_take(&node->groups->agenda, node->now_ms);
-    while (due != NULL) {
+    struct timer *timer = timer_heap_take(&node->groups->timers, node->now_ms);
+    while (timer != NULL) {
+        struct replica *due = LIST_ITEM(timer, struct replica, timer);
         replica_tick(due);
         replica_touch(due);
-        due = agenda_take(&node->groups->agenda, node->now_ms);
+        timer = timer_heap_take(&node->groups->timers, node->now_ms);
     }
 }
 
 uint64_t schedule_deadline(const struct node *node)
 {
-    return agenda_next(&node->groups->agenda);
+    return timer_heap_next_ms(&node->groups->timers);
 }
 
 bool schedule_has_work(const struct node *node)

@@ -209,7 +209,7 @@ uint64_t blocking_deadline(const struct node *node)
     if (waits == NULL || has_work(waits)) {
         return waits == NULL ? UINT64_MAX : node->now_ms;
     }
-    const uint64_t due_ms = waits->timer_count > 0 ? waits->timers[0]->due_ms : UINT64_MAX;
+    const uint64_t due_ms = timer_heap_next_ms(&waits->timers);
     return due_ms < waits->tick_at_ms ? due_ms : waits->tick_at_ms;
 }
 
@@ -223,7 +223,7 @@ void blocking_stop(struct node *node)
     channels_stop(node);
     sessions_stop(node);
     buf_deinit(&waits->loopback);
-    heap_free(waits->timers);
+    timer_heap_deinit(&waits->timers);
     heap_free(waits);
     node->requests->waits = NULL;
 }

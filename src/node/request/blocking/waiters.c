@@ -66,7 +66,7 @@ static void detach(struct waiter *waiter)
     for (size_t i = 0; i < child_count(waiter); i++) {
         withdraw(&waiter->children[i]);
     }
-    wait_timer_clear(waits, waiter);
+    timer_heap_clear(&waits->timers, &waiter->timer);
     waits->memory -= memory_of(waiter);
     waiter->request->waiter = NULL;
     request_move(waiter->request, REQUEST_DONE);
@@ -223,7 +223,7 @@ static void go_on_waiting(struct waiter *waiter)
     } else if (take_next_grant(waiter)) {
         return;
     }
-    if (waiter->is_expired && waiter->timer_place == 0) {
+    if (waiter->is_expired && !timer_is_set(&waiter->timer)) {
         check(waiter);
     }
 }
@@ -324,7 +324,7 @@ static void take_check(struct waiter *waiter, struct bytes reply)
     }
     waiter->state = waiter->channel != NULL ? WAITER_WAITING : WAITER_UNPLACED;
     waiter->is_overdue = true;
-    wait_timer_set(waits_of(node), waiter, node->now_ms + waits_ping_ms(node));
+    timer_heap_set(&waits_of(node)->timers, &waiter->timer, node->now_ms + waits_ping_ms(node));
 }
 
 static void take_nothing(struct waiter *waiter)
@@ -332,7 +332,7 @@ static void take_nothing(struct waiter *waiter)
     waiter->is_new = false;
     if (buf_size(&waiter->last_reply) > 0) {
         finish(waiter, buf_bytes(&waiter->last_reply));
-    } else if (waiter->is_overdue && waiter->timer_place == 0) {
+    } else if (waiter->is_overdue && !timer_is_set(&waiter->timer)) {
         time_out(waiter);
     } else {
         go_on_waiting(waiter);
@@ -388,6 +388,7 @@ void blocking_submit(struct node *node, struct node_request *request)
     waiter->node = node;
     waiter->request = request;
     waiter->id = ++waits->last_id;
+    waiter->timer.rank = waiter->id;
     waiter->began_ms = node->now_ms;
     waiter->is_new = true;
     list_init(&waiter->link);
@@ -406,7 +407,8 @@ void blocking_submit(struct node *node, struct node_request *request)
     }
     if (waiter->blocking.timeout_ms > 0) {
         /* The clock has counted only part of this millisecond. */
-        wait_timer_set(waits, waiter, node->now_ms + waiter->blocking.timeout_ms + 1);
+        timer_heap_set(&waits->timers, &waiter->timer,
+                       node->now_ms + waiter->blocking.timeout_ms + 1);
     }
     if (is_in_several_shards(waiter) && !blocking_needs_last_ids(&waiter->blocking)) {
         add_children(waiter);
@@ -501,9 +503,9 @@ void waiters_place(struct node *node)
 void waiters_expire(struct node *node)
 {
     struct waits *waits = waits_of(node);
-    while (waits->timer_count > 0 && waits->timers[0]->due_ms <= node->now_ms) {
-        struct waiter *waiter = waits->timers[0];
-        wait_timer_clear(waits, waiter);
+    while (timer_heap_next_ms(&waits->timers) <= node->now_ms) {
+        struct timer *timer = timer_heap_take(&waits->timers, node->now_ms);
+        struct waiter *waiter = LIST_ITEM(timer, struct waiter, timer);
         waiter->is_expired = true;
         if (waiter->state != WAITER_WAITING && waiter->state != WAITER_UNPLACED) {
             continue; /* It ends with the step that is under way, or after it. */

@@ -2,6 +2,7 @@
 #ifndef Q_NODE_REQUEST_BLOCKING_WAITS_H
 #define Q_NODE_REQUEST_BLOCKING_WAITS_H
 
+#include "base/os/timer_heap.h"
 #include "db/blocking.h"
 #include "node/request/blocking/wait_message.h"
 #include "node/request/requests.h"
@@ -16,10 +17,10 @@ struct waits {
     struct list waiters[WAIT_BUCKETS];   /* By id. */
     struct list channels[SHARD_BUCKETS]; /* By group. */
     struct list all_channels;
-    struct list unplaced;   /* Waiters that have to find their shard again. */
-    struct waiter **timers; /* Owned: a binary heap by due_ms. */
-    size_t timer_count;
-    size_t timer_capacity;
+    struct list unplaced; /* Waiters that have to find their shard again. */
+    /* The timeouts of waiters. The sorted list of request deadlines would not do: it relies on
+     * nearly all of them being equally long. */
+    struct timer_heap timers;
     size_t memory;    /* Of all waiters. */
     uint64_t last_id; /* Of waiters and epochs. */
 
@@ -59,8 +60,7 @@ struct waiter {
     struct buf last_reply;  /* Of node_unblock, while an attempt is under way. */
     uint64_t id;
     uint64_t began_ms;
-    uint64_t due_ms;
-    size_t timer_place; /* From 1; 0 = it has no timer. */
+    struct timer timer;
     enum waiter_state state;
     bool must_try_all; /* A parent that has tried its first key only. */
     bool is_new;       /* No leader has queued or granted it so far. */
@@ -110,10 +110,6 @@ void waiter_displace(struct waiter *waiter);
 void waiters_place(struct node *node);
 void waiters_expire(struct node *node);
 void waiters_stop(struct node *node);
-
-/* wait_timers.c */
-void wait_timer_set(struct waits *waits, struct waiter *waiter, uint64_t due_ms);
-void wait_timer_clear(struct waits *waits, struct waiter *waiter);
 
 /* wait_channels.c */
 /* The leader that a waiter of the group could register with at once; NODE_NONE = none is known. */

@@ -106,7 +106,7 @@ TEST(quiet_groups_cost_a_sign_of_life_between_their_nodes_and_nothing_else)
     EXPECT(frames - signs <= (size_t)3 * 2 * 11);
     EXPECT(all_are_quiet() && sum_of_terms() == terms);
     for (node_id id = 1; id <= 3; id++) {
-        EXPECT(agenda_next(&world.places[id].node->groups->agenda) == UINT64_MAX);
+        EXPECT(timer_heap_next_ms(&world.places[id].node->groups->timers) == UINT64_MAX);
     }
     world_close(&world);
 }

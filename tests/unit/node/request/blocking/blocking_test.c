@@ -247,27 +247,6 @@ TEST(waiters_follow_their_keys_through_reshards)
     close_all();
 }
 
-TEST(timers_come_due_in_order)
-{
-    enum { COUNT = 200 };
-    struct waits *waits = heap_alloc(sizeof *waits);
-    struct waiter *waiters = heap_alloc(COUNT * sizeof *waiters);
-    struct prng prng;
-    prng_init(&prng, 7);
-    for (int i = 0; i < 10 * COUNT; i++) {
-        wait_timer_set(waits, &waiters[prng_below(&prng, COUNT)], prng_below(&prng, 1000));
-        wait_timer_clear(waits, &waiters[prng_below(&prng, (uint64_t)2 * COUNT / 3)]);
-    }
-    EXPECT(waits->timer_count > COUNT / 3);
-    for (uint64_t last_ms = 0; waits->timer_count > 0; wait_timer_clear(waits, waits->timers[0])) {
-        EXPECT(waits->timers[0]->due_ms >= last_ms);
-        last_ms = waits->timers[0]->due_ms;
-    }
-    heap_free(waits->timers);
-    heap_free(waits);
-    heap_free(waiters);
-}
-
 TEST(a_message_that_is_read_is_written_back_as_the_same_bytes)
 {
     struct prng prng;
@@ -302,5 +281,4 @@ TEST_MAIN(CASE(waiters_on_any_node_are_served_in_order_of_arrival),
           CASE(moves_and_counted_pops_wait),
           CASE(all_readers_of_a_stream_get_an_entry_and_one_of_each_group),
           CASE(waiters_follow_their_keys_through_reshards),
-          CASE(timers_come_due_in_order),
           CASE(a_message_that_is_read_is_written_back_as_the_same_bytes))
