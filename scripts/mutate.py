@@ -171,7 +171,7 @@ class Tree:
         # A deleted call may leave something unused; the other warnings are errors as ever.
         flags = "-O1 -Wno-unused -Wno-unused-parameter"
         self.command(["cmake", "--preset", "release", f"-DCMAKE_C_FLAGS_RELEASE={flags}",
-                      "-DQUORATE_SANITIZE=leak"], 120)
+                      "-DQUORATE_SANITIZE=leak", "-DQUORATE_LTO=OFF"], 120)
 
     def command(self, command, limit_s, environment=None):
         """The exit code; 124 when it did not end in time. Whatever it started is ended with it."""

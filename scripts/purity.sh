@@ -8,7 +8,7 @@
 #        scripts/purity.sh --self-test   planted violations must be found; TAP output
 #
 # llhttp is judged apart: its objects may also abort() in states it holds impossible, and its debug
-# function, which nothing calls, prints. Objects must be plain -O2 ones: LTO hides symbols from nm,
+# function, which nothing calls, prints. Objects must hold plain -O2 code: slim LTO ones have none,
 # sanitizers and coverage add their own, and -O0 leaves unused allocations of inlined xxHash in.
 set -euo pipefail
 cd "$(dirname "$0")/.."

@@ -1,7 +1,7 @@
 /* What a reply says about its request.
  *
  * Replies travel through the log and between nodes as bytes, so the outcome is derived from the
- * prefix of an error. This is the only place that does so for routing and retrying.
+ * prefix of an error.
  */
 #ifndef Q_DB_REPLY_OUTCOME_H
 #define Q_DB_REPLY_OUTCOME_H

@@ -22,7 +22,7 @@ _Static_assert(REQUEST_SIZE_MAX == (size_t)32 << 20, "the text names the limit")
 #define TEXT_REQUEST_MAX "TOOBIG the arguments of a command may have at most 33554432 bytes"
 
 _Static_assert(REQUEST_ARGS_MAX > 999999 && VALUE_SIZE_MAX > 999999,
-               "short counts are within both");
+               "parse_whole_array checks neither limit: its counts have at most six digits");
 
 /* What a count's line is called when it is wrong. */
 struct count_texts {

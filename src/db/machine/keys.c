@@ -82,9 +82,7 @@ void storage_key_slot(struct storage_key *out, group_id group, enum space space,
 
 void storage_key_at_place(struct storage_key *out, group_id group, uint64_t place)
 {
-    Q_CHECK(place < KEY_PLACE_END);
-    storage_key_space(out, group, SPACE_KEY);
-    add_uint(out, place, 8);
+    storage_key_placed(out, group, place, bytes_of(NULL, 0));
 }
 
 struct bytes storage_key_into(uint8_t *room, group_id group, uint64_t place, struct bytes key)
@@ -205,7 +203,7 @@ static uint64_t uint_at(const uint8_t *at)
 
 bool storage_key_split(struct bytes storage_key, uint64_t *out_place, struct bytes *out_key)
 {
-    const size_t prefix = 4 + 1 + 8;
+    const size_t prefix = STORAGE_KEY_PREFIX_SIZE;
     if (storage_key.size < prefix || storage_key.data[4] != SPACE_KEY) {
         return false;
     }

@@ -57,10 +57,6 @@ static inline struct bytes storage_key_bytes(const struct storage_key *key)
 
 /* Where a key stands in the order of SCAN: slot << 48 | hash. Below 2^62. */
 uint64_t key_place(struct bytes key);
-
-#define STORAGE_KEY_PREFIX_SIZE ((size_t)4 + 1 + 8) /* Group, space and place. */
-/* As storage_key_placed, in `room`, which has STORAGE_KEY_PREFIX_SIZE + key.size bytes. */
-struct bytes storage_key_into(uint8_t *room, group_id group, uint64_t place, struct bytes key);
 #define KEY_PLACE_END       ((uint64_t)1 << 62)
 #define KEY_PLACE_HASH_BITS 48 /* Below the slot. */
 /* SCAN stops only where a place differs above these bits from the one before, and says nothing of
@@ -74,6 +70,9 @@ void storage_key_map(struct storage_key *out, group_id group);
 void storage_key_of(struct storage_key *out, group_id group, struct bytes key);
 /* The same, for a caller that knows the key's place. */
 void storage_key_placed(struct storage_key *out, group_id group, uint64_t place, struct bytes key);
+#define STORAGE_KEY_PREFIX_SIZE ((size_t)4 + 1 + 8) /* Group, space and place. */
+/* As storage_key_placed, in `room`, which has STORAGE_KEY_PREFIX_SIZE + key.size bytes. */
+struct bytes storage_key_into(uint8_t *room, group_id group, uint64_t place, struct bytes key);
 /* The first possible storage key at a place. */
 void storage_key_at_place(struct storage_key *out, group_id group, uint64_t place);
 void storage_key_element(struct storage_key *out, group_id group, struct bytes key, uint64_t seq);

@@ -134,8 +134,8 @@ struct machine {
     size_t entry_start;       /* ... and how many operations the overlay had before it. */
     hlc_time met_hlc;         /* Of the value that was read last; 0 = there was none. */
     struct met_key met_key;
-    /* In: an argument of the request that is about to run, as machine_prefetch left it. The caller
-     * clears it afterwards, because it is recognised by its address. */
+    /* The running request's first key and its place, from machine_prefetch. It is matched by
+     * address, so the caller clears it after the request. */
     struct placed_key placed;
     uint64_t rows_read;  /* By point gets; only grows. */
     uint64_t work_steps; /* Only grows: see db/types/work.h. */

@@ -69,7 +69,7 @@ struct slot {
 struct resp_session {
     /* Borrowed. */
     struct session *session;
-    const struct command *last_command; /* For CLIENT LIST; NULL before the first. */
+    const struct command *last_command; /* Served last; NULL before the first. */
     const struct command *last_parent;  /* If that is a subcommand; else NULL. */
 
     struct resp_parser parser;

@@ -144,7 +144,7 @@ static void request_done(struct node_request *request, struct bytes reply)
         refuse(change, Q_EINVAL, text);
     } else {
         /* OUTCOMEUNKNOWN; or CLUSTERDOWN, BUSY, TRYAGAIN: nothing was done now. */
-        change->in_doubt = takes_prefix(&text, "OUTCOMEUNKNOWN") || change->in_doubt;
+        change->in_doubt |= reply_outcome_of(reply) == REPLY_OUTCOME_IN_DOUBT;
         if (node->failure == Q_OK && node->now_ms + AGAIN_MS < change->deadline_ms) {
             again(change);
         } else {

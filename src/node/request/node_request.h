@@ -49,7 +49,7 @@ struct node_request {
     uint64_t id;
     uint64_t deadline_ms;
     group_id group;          /* Whose keys it is about. */
-    struct payload *payload; /* One reference; NULL until request_body_payload needs it. */
+    struct payload *payload; /* One reference. NULL only for a small read (request_body.h). */
     size_t body_size;        /* What it counts for among the bytes in flight. */
     uint64_t key_place;      /* A read: of its first argument; 0 = not computed. */
     struct bytes *heap_args; /* Owned: request.args, unless they fit in `inline_args`. */

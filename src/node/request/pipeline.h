@@ -69,7 +69,7 @@ struct pipeline_place {
 
 /* Releases what it owns. None of its caller's requests may be in flight. */
 void pipeline_deinit(struct pipeline *pipeline, struct node *node);
-/* A command of the connection has ended so, in the node or without it. */
+/* A command of the connection has ended with this outcome, in the node or in the front. */
 void pipeline_note_outcome(struct pipeline *pipeline, enum reply_outcome outcome);
 /* Accepts requests again after a halt, and says whether to halt again. */
 void pipeline_resume(struct pipeline *pipeline, bool halts_on_error);

@@ -9,7 +9,7 @@
 
 #include "node/request/node_request.h"
 
-/* Copies what request->request borrows from the caller. It has no body yet. */
+/* Copies what request->request borrows from the caller. The request must not have a body. */
 void request_body_take(struct node_request *request);
 /* Its encoding, borrowed until its body changes. */
 struct payload *request_body_payload(struct node_request *request);

@@ -93,14 +93,11 @@ static struct reply_item first_item(const struct part *part)
 
 static enum outcome outcome_of(const struct part *part)
 {
-    static const char UNKNOWN[] = "OUTCOMEUNKNOWN";
-    const struct reply_item item = first_item(part);
-    if (item.kind != REPLY_ERROR) {
+    const enum reply_outcome outcome = reply_outcome_of(buf_bytes(&part->reply));
+    if (outcome == REPLY_OUTCOME_DONE) {
         return OUTCOME_DONE;
     }
-    const bool is_unknown = item.bytes.size >= sizeof UNKNOWN - 1 &&
-                            memcmp(item.bytes.data, UNKNOWN, sizeof UNKNOWN - 1) == 0;
-    return is_unknown ? OUTCOME_UNKNOWN : OUTCOME_REFUSED;
+    return outcome == REPLY_OUTCOME_IN_DOUBT ? OUTCOME_UNKNOWN : OUTCOME_REFUSED;
 }
 
 /* Which keys the parts with that outcome are about; empty for requests on all keys. */
