@@ -136,7 +136,9 @@ def stale_edit():
         ask(*meanwhile)
         browser.submit_dialog(**dialog, action="Save", error="Somebody else")
         equal(ask(*read), wanted)
+    equal(ask("HEXPIRE", "account[1]", 3600, "FIELDS", 1, "balance"), [1])
     browser.change(**balance, action="Save")
+    expect(ask("HTTL", "account[1]", "FIELDS", 1, "balance")[0] > 0)
     browser.change(key="account[1]", opens="Add field", action="Add", error="exists already",
                    fields={"Field": "balance", "Value": "0"})
     browser.change(key="ranks", opens="Add member", action="Add",

@@ -106,7 +106,7 @@ function ChangeDialog(
         labels={collection.columns.slice(1)}
         initial={row[1]}
         onClose={onClose}
-        onSubmit={([value = ""]) => apply([update(name, row, value)])}
+        onSubmit={async ([value = ""]) => apply([await update(name, row, value, scope.writes)])}
       >
         {subject}
       </Editor>

@@ -1,7 +1,7 @@
 // How each collection type is read in pages, and changed.
 
 import type { Bytes } from "../../api/bytes";
-import type { Command, Reply } from "../../api/commands";
+import { type Command, type Reply, type Target, tryCommands } from "../../api/commands";
 
 export const PAGE_SIZE = 50;
 
@@ -19,8 +19,8 @@ export interface Collection {
   add(key: Bytes, values: Bytes[]): Command;
   /** `add` replaces a row that has the same first column. */
   addReplaces?: boolean;
-  /** Sets the second column of a row. */
-  update?(key: Bytes, row: Row, value: Bytes): Command;
+  /** The command that sets the second column of a row. It may depend on a read from `target`. */
+  update?(key: Bytes, row: Row, value: Bytes, target: Target): Command | Promise<Command>;
   remove(key: Bytes, row: Row): Command[];
   /** Reads the second column, which is compared before a row is changed. */
   check?(key: Bytes, row: Row): Command;
@@ -39,6 +39,14 @@ function scanned(reply: Reply[], rowsOf: (items: Reply[]) => Row[]) {
 function ranged(rows: Row[], cursor: string) {
   const next = rows.length > PAGE_SIZE ? String(Number(cursor) + PAGE_SIZE) : undefined;
   return { rows: rows.slice(0, PAGE_SIZE), next };
+}
+
+/** HSET removes a field's TTL. HSETEX can keep it, but not every cluster or user may run that. */
+async function setField(key: Bytes, [field]: Row, value: Bytes, target: Target): Promise<Command> {
+  const [ttls] = await tryCommands(target, [["HPTTL", key, "FIELDS", 1, field]]);
+  return Array.isArray(ttls) && Number(ttls[0]) >= 0
+    ? ["HSETEX", key, "KEEPTTL", "FIELDS", 1, field, value]
+    : ["HSET", key, field, value];
 }
 
 export const COLLECTIONS: Record<string, Collection | undefined> = {
@@ -74,7 +82,7 @@ export const COLLECTIONS: Record<string, Collection | undefined> = {
     inputs: ["Field", "Value"],
     add: (key, values) => ["HSET", key, ...values],
     addReplaces: true,
-    update: (key, [field], value) => ["HSET", key, field, value],
+    update: setField,
     remove: (key, [field]) => [["HDEL", key, field]],
     check: (key, [field]) => ["HGET", key, field],
   },
