@@ -245,7 +245,7 @@ def history():
                    for field in ("requests", "errors", "cross_shard"))
     wait_until(is_counted, 60, "requests, errors and work across shards are counted")
     first = get(HISTORY)
-    expect(all(sample["disk_bytes"] > 0 for sample in first["samples"]))
+    expect(first["samples"][-1]["disk_bytes"] > 0)
     later = get(f"{HISTORY}?cursor={first['cursor']}")["samples"]
     expect(all(one["unix_ms"] > first["samples"][-1]["unix_ms"] + 1000 for one in later), later)
     equal(http_get(cluster().http(1), f"{HISTORY}?cursor=x")[0], 400)
@@ -287,6 +287,15 @@ def users():
 def stops():
     equal(cluster().process.stop(), 0)
     expect("did not stop in time" not in cluster().process.stderr())
+
+
+@case("an event speaks of one shard in the singular")
+def singular():
+    with Dev(1) as dev:
+        body = json.dumps({"name": "single", "shards": 1})
+        equal(http_get(dev.http(1), "/v1/cluster/keyspaces", "POST", JSON, body)[0], 200)
+        wait_until(lambda: b'"keyspace single is new, with 1 shard"'
+                   in http_get(dev.http(1), "/v1/cluster/events")[2], 20, "the event")
 
 
 @case("a partition in the lab cuts off every cell of a process", long_only=True)

@@ -81,6 +81,11 @@ static void compare_nodes(struct node *node, const struct cluster_map *before)
     }
 }
 
+static const char *shard_noun(unsigned count)
+{
+    return count == 1 ? "shard" : "shards";
+}
+
 static void compare_keyspaces(struct node *node, const struct cluster_map *before)
 {
     const struct cluster_map *map = node->view.map;
@@ -91,12 +96,14 @@ static void compare_keyspaces(struct node *node, const struct cluster_map *befor
             continue; /* It is no keyspace for anybody. */
         }
         if (was == NULL) {
-            say(node, "keyspace %s is new, with %u shards", now->name.text, now->shard_count);
+            say(node, "keyspace %s is new, with %u %s", now->name.text, now->shard_count,
+                shard_noun(now->shard_count));
         } else if (was->next_count == 0 && now->next_count > 0) {
-            say(node, "keyspace %s is resharded from %u to %u shards", now->name.text,
-                now->shard_count, now->next_count);
+            say(node, "keyspace %s is resharded from %u to %u %s", now->name.text, now->shard_count,
+                now->next_count, shard_noun(now->next_count));
         } else if (was->shard_count != now->shard_count) {
-            say(node, "keyspace %s has %u shards now", now->name.text, now->shard_count);
+            say(node, "keyspace %s has %u %s now", now->name.text, now->shard_count,
+                shard_noun(now->shard_count));
         } else if (was->next_count > 0 && now->next_count == 0) {
             say(node, "the reshard of keyspace %s was called off", now->name.text);
         }
