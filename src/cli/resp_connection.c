@@ -11,13 +11,22 @@
 #include <errno.h>
 #include <stdio.h>
 
+/* The timeout of a send holds for each step, so that a slow link can carry a large batch. */
+#define SEND_STEP ((size_t)256 * 1024)
+
 int resp_connection_send(struct resp_connection *connection, struct bytes commands, int timeout_ms)
 {
-    const uint64_t until_ms = clock_monotonic_ms() + (uint64_t)timeout_ms;
     buf_clear(&connection->in);
     connection->reply_size = 0;
-    const int result = socket_send(&connection->transport, commands, &connection->in, until_ms);
-    return result == Q_OK ? Q_OK : Q_EUNKNOWN;
+    for (size_t at = 0; at < commands.size; at += SEND_STEP) {
+        const size_t left = commands.size - at;
+        const struct bytes step = bytes_of(commands.data + at, left < SEND_STEP ? left : SEND_STEP);
+        const uint64_t until_ms = clock_monotonic_ms() + (uint64_t)timeout_ms;
+        if (socket_send(&connection->transport, step, &connection->in, until_ms) != Q_OK) {
+            return Q_EUNKNOWN;
+        }
+    }
+    return Q_OK;
 }
 
 /* Looks for a whole reply, and refuses one as soon as it announces too many items. */
