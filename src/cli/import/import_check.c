@@ -444,7 +444,8 @@ static int ask_target(void *context,
     return result;
 }
 
-/* The source's pairs outnumber its entries, so a longer stream in the target is noticed. */
+/* Asks the target for the whole stream. COUNT is the number of the source's pairs, which exceeds
+ * that of its entries, so a longer stream in the target is noticed. */
 static int ask_small_stream(struct import_check *check)
 {
     import_stream_ask_whole(&check->commands, name_of(check, check->key_count - 1), check->asked);

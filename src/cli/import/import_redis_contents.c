@@ -427,8 +427,8 @@ static int read_large(struct redis *redis,
     return result == Q_OK ? take_whole(redis, sink, key) : result;
 }
 
-/* For a stream, that needs XINFO STREAM FULL, which every server with PEXPIRETIME has, and a size
- * that includes its pending entries. */
+/* Whether one pipelined command reads the key. A stream needs XINFO STREAM FULL, which every server
+ * with PEXPIRETIME has, and MEMORY USAGE, because XLEN does not count pending entries. */
 static bool is_read_whole(const struct redis *redis, const struct redis_key *key)
 {
     return key->size <= SMALL_SIZE && !may_have_times(redis, key) &&
