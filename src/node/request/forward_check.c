@@ -319,7 +319,7 @@ static bool has_waited_too_long(const struct node *node,
         request->pipeline != NULL && (request_is_write(request) || request->order.is_queued);
     /* Other requests, such as polls and counts, may take long at a peer that works. */
     const bool is_unanswered =
-        peer == NULL || (is_command ? !peer_answers(node, peer) : is_unreachable(node, peer));
+        peer == NULL || is_unreachable(node, peer) || (is_command && !peer_answers(node, peer));
     if (is_unanswered && !route_knows_leader(route) &&
         node->now_ms >= sent_ms + node->options.election_max_ms) {
         return true;
