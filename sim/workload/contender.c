@@ -280,7 +280,9 @@ static void hear(struct actor *actor, uint32_t at, const struct resp_reply *repl
     }
     /* A node may not know the keyspace yet. */
     actor->is_greeted = was_greeted || reply->kind == RESP_STATUS;
-    if (reply->kind == RESP_ERROR && actor->world->phase == PHASE_FIRE) {
+    /* A connection that depends on a lost write would wait out the timeout of every later read. */
+    if (resp_is_error(reply, "CAUSAL ") ||
+        (reply->kind == RESP_ERROR && actor->world->phase == PHASE_FIRE)) {
         contender_of(actor)->burst_left = 0;
     } else if (actor->is_greeted && (!was_greeted || contender_of(actor)->burst_left > 0)) {
         actor_wake_after(actor, prng_below(&actor->prng, MILLISECOND));
