@@ -24,14 +24,32 @@ void busy_note_own(struct node *node)
     node->busy_until_ms = node->env->monotonic_ms(node->env->context) + AFTERMATH_MS;
 }
 
+bool peer_was_silent_before_busy(const struct node *node, const struct peer *peer)
+{
+    return node->groups->was_busy_before_ms >= peer->heard_at_ms + node->options.election_min_ms;
+}
+
+/* Whether the replica follows a leader whose silence this node's long work does not explain. */
+static bool follows_silent_leader(const struct node *node, const struct raft *raft)
+{
+    const struct peer *leader = raft->role == RAFT_FOLLOWER ? node_peer(node, raft->leader) : NULL;
+    return leader != NULL && peer_was_silent_before_busy(node, leader);
+}
+
 /* Its timer may wake a replica at its old deadline; it then finds nothing due. */
 void node_was_busy(struct node *node)
 {
     node->now_ms = node->env->monotonic_ms(node->env->context);
     busy_note_own(node);
+    node->groups->was_busy_before_ms = node->groups->was_busy_at_ms;
     node->groups->was_busy_at_ms = node->now_ms;
     for (size_t i = 0; i < node_replica_count(node); i++) {
-        raft_was_busy(&node_replica_at(node, i)->raft, node->now_ms);
+        struct raft *raft = &node_replica_at(node, i)->raft;
+        if (follows_silent_leader(node, raft)) {
+            raft_expect_saves_at(raft, node->now_ms);
+        } else {
+            raft_was_busy(raft, node->now_ms);
+        }
     }
 }
 

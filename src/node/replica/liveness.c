@@ -153,10 +153,11 @@ static void fell_silent(struct node *node, struct peer *peer)
     }
 }
 
-/* While this node was held up it could not hear the peer, so that time does not count. */
+/* While this node was held up it could not hear the peer, so the timeout begins again. */
 static uint64_t silent_at_ms(const struct node *node, const struct peer *peer)
 {
-    const uint64_t busy_ms = node->groups->was_busy_at_ms;
+    const uint64_t busy_ms =
+        peer_was_silent_before_busy(node, peer) ? 0 : node->groups->was_busy_at_ms;
     return (peer->heard_at_ms > busy_ms ? peer->heard_at_ms : busy_ms) +
            node->options.election_min_ms;
 }

@@ -16,12 +16,13 @@ struct groups {
     struct list saving;  /* Replicas that wait for the log device. */
     struct timer_heap timers; /* Of the replicas. */
     struct gathering gathering;
-    struct list lives;                  /* Peers on whose life quiet replicas rest ... */
-    uint64_t lives_at_ms;               /* ... and the next look at them. */
-    uint64_t was_busy_at_ms;            /* When the event loop last went on after it was held up. */
-    uint64_t log_bytes;                 /* Of the logs of all replicas. */
-    struct list streams;                /* Snapshots being sent: struct snapshot_sender, owned. */
-    struct list streams_wanted;         /* Replicas that want to send one, first come first. */
+    struct list lives;           /* Peers on whose life quiet replicas rest ... */
+    uint64_t lives_at_ms;        /* ... and the next look at them. */
+    uint64_t was_busy_at_ms;     /* When the event loop last went on after it was held up ... */
+    uint64_t was_busy_before_ms; /* ... and the time before that. */
+    uint64_t log_bytes;          /* Of the logs of all replicas. */
+    struct list streams;         /* Snapshots being sent: struct snapshot_sender, owned. */
+    struct list streams_wanted;  /* Replicas that want to send one, first come first. */
     struct snapshot_receiver *receiver; /* Owned; NULL = none under way. */
     uint64_t last_stream_id;
     uint64_t resume_at_ms; /* When a replica's `resume` has something to do. */
@@ -66,5 +67,9 @@ void snapshot_send_leave(struct replica *replica);
 /* ... and its log must stand still meanwhile, because it will begin anew behind the snapshot. */
 bool snapshot_is_deaf(const struct replica *replica);
 void snapshot_receive_leave(const struct replica *replica);
+
+/* Whether the peer had been silent for an election timeout when this node last read its messages
+ * between two pieces of long work. Further work then gives it no more time (busy.c). */
+bool peer_was_silent_before_busy(const struct node *node, const struct peer *peer);
 
 #endif

@@ -371,6 +371,26 @@ TEST(long_work_on_every_node_wakes_no_quiet_group)
     world_close(&world);
 }
 
+TEST(repeated_long_work_on_the_survivors_does_not_hide_a_dead_leader)
+{
+    open_quietly();
+    const node_id dead = raft_at(1, GROUP_FIRST)->leader;
+    world_crash(&world, dead, 0);
+    for (int i = 0; i < 40; i++) {
+        world_run_for(&world, 100);
+        for (node_id id = 1; id <= 3; id++) {
+            if (id != dead) {
+                node_was_busy(world.places[id].node);
+            }
+        }
+    }
+    for (group_id group = GROUP_FIRST; group < GROUP_FIRST + GROUPS; group++) {
+        const node_id leader = raft_at(world_other(&world, dead, NODE_NONE), group)->leader;
+        EXPECT(leader != NODE_NONE && leader != dead);
+    }
+    world_close(&world);
+}
+
 TEST_MAIN(CASE(quiet_groups_cost_a_sign_of_life_between_their_nodes_and_nothing_else),
           CASE(without_the_setting_no_group_is_quiet_and_nobody_gives_signs),
           CASE(the_pause_before_quiet_is_never_too_short_to_be_a_proof),
@@ -382,4 +402,5 @@ TEST_MAIN(CASE(quiet_groups_cost_a_sign_of_life_between_their_nodes_and_nothing_
           CASE(a_node_that_hears_nobody_wakes_its_groups_and_changes_no_leader),
           CASE(a_local_read_that_may_not_be_old_asks_the_leader_of_a_quiet_group),
           CASE(checksums_of_a_group_that_is_not_written_to_let_it_be_quiet),
-          CASE(long_work_on_every_node_wakes_no_quiet_group))
+          CASE(long_work_on_every_node_wakes_no_quiet_group),
+          CASE(repeated_long_work_on_the_survivors_does_not_hide_a_dead_leader))
