@@ -44,9 +44,10 @@ def events():
         return sorted(channel for channel, key in heard if key in keys)
 
     def feeds_have_begun():
+        """A feed begins in each shard separately, so the mark shares the moved key's shard."""
         for client in (source, target):
-            client.ok("SET", "mark", 1)
-        return len(set(channels_of(b"mark"))) == 2
+            client.ok("SET", "{told}mark", 1)
+        return len(set(channels_of(b"{told}mark"))) == 2
 
     with connect(1, 0) as source, connect(1, 1) as target, connect(1, 0) as listener:
         listener.ok("PSUBSCRIBE", "__keyevent@*")
