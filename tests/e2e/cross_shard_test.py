@@ -1,14 +1,16 @@
 #!/usr/bin/python3
 """Keys of eight shards used together: replies, waiting, backups, reshards and faults."""
-# takes: 20 s
+# takes: 25 s
+import contextlib
 import json
 import random
 import re
 import threading
 import time
 
-from harness import (DEFAULT_SHARDS, QUORATE, Error, Process, Resp, Serve, case, contains, encode,
-                     equal, expect, http_get, main, new_directory, note, run, settled, wait_until)
+from harness import (DEFAULT_SHARDS, QUORATE, STEADY_LEADERS, Error, Process, Resp, Serve, case,
+                     contains, encode, equal, expect, http_get, main, new_directory, note, run,
+                     settled, wait_until)
 
 cluster = Serve(3, options=["--shards", "8"])
 ACCOUNTS = [f"account{i}" for i in range(12)]
@@ -19,6 +21,17 @@ def connect(node=1):
     if not cluster.processes:
         cluster.start_all()
     return Resp(cluster.resp(node))
+
+
+@contextlib.contextmanager
+def connect_patiently():
+    """To a new cluster that gives large transactions time on a busy machine. A coordinator waits
+    two election timeouts for each answer of a shard."""
+    options = ["--shards", "8", *STEADY_LEADERS, "--request-timeout-ms", 30000]
+    with Serve(3, options=options) as server:
+        server.start_all()
+        with Resp(server.resp(1), 60) as client:
+            yield client
 
 
 def tool(*words, server=cluster):
@@ -166,8 +179,7 @@ def listing():
     clear = """redis.call('SADD', 'cache:1new', 1)
                for _, key in ipairs(redis.call('KEYS', 'cache:1*')) do redis.call('DEL', key) end
                return {redis.call('DBSIZE'), #redis.call('KEYS', '*')}"""
-    with connect() as client:
-        client.ok("FLUSHDB")
+    with connect_patiently() as client:
         equal(client.ok("EVAL", "return redis.call('RANDOMKEY')", 0), None)
         client.ok("MSET", *(word for key in keys for word in (key, key)))
         equal(sorted(client.ok("EVAL_RO", scan, 0)),
@@ -176,13 +188,12 @@ def listing():
         left = sum(not key.startswith(b"cache:1") for key in keys)
         equal(client.ok("EVAL", clear, 0), [left, left])
         equal(client.ok("DBSIZE"), left)
-        client.ok("FLUSHDB")
 
 
 @case("MGET takes more from one shard than fits into one message, and edited strings")
 def large_read():
     values = {f"{{a}}{i}": bytes([i]) * (25 << 19) for i in range(3)}
-    with connect() as client:
+    with connect_patiently() as client:
         for key, value in values.items():
             client.ok("SET", key, value)
         client.ok("SETRANGE", "{b}edited", 1 << 20, "end")
