@@ -322,8 +322,10 @@ static struct found find_trailing(const struct call *call)
 /* Most subcommands are answered by their parent; one for the node takes the command's place. */
 static void look_up(struct call *call)
 {
-    /* A pipeline often repeats one command. */
-    const struct command *last = call->resp->last_parent == NULL ? call->resp->last_command : NULL;
+    /* A pipeline often repeats one command. A call from the HTTP route has no session. */
+    const struct resp_session *resp = call->resp;
+    const struct command *last =
+        resp != NULL && resp->last_parent == NULL ? resp->last_command : NULL;
     const struct command *command =
         last != NULL && command_has_name(last, call->args[0]) ? last : commands_find(call->args[0]);
     call->command = command;
