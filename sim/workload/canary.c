@@ -8,6 +8,8 @@
 #define NOTICE_US     (2 * SECOND)
 #define READ_BLOCK_MS 1500
 #define FEED_AFTER_US (SECOND / 2)
+/* The place of XADD in a counter's batch. */
+#define XADD_AT 3
 
 static bool has_no_work(const struct actor *actor)
 {
@@ -67,6 +69,9 @@ static void hear_count(struct actor *actor, uint32_t at, const struct resp_reply
 {
     struct canary_counter *counter = &actor->world->canaries.counters[actor->number];
     counter->is_in_doubt = is_error(actor, reply) || counter->is_in_doubt;
+    if (at == XADD_AT) {
+        actor->world->canaries.entry_added_us = actor->world->now_us;
+    }
     if (counter->is_in_doubt || at > 2) {
         return;
     }
@@ -166,7 +171,12 @@ static void hear_stream(struct actor *actor, uint32_t at, const struct resp_repl
 {
     (void)at;
     struct world *world = actor->world;
-    if (!is_error(actor, reply) && reply->kind == RESP_NIL && world->phase == PHASE_FIRE) {
+    /* A backup's pause can hold the XADD until the XREAD has timed out. */
+    const uint64_t added_us = world->canaries.entry_added_us;
+    const bool was_added = added_us >= actor->sent_us + FEED_AFTER_US &&
+                           added_us < actor->sent_us + READ_BLOCK_MS * MILLISECOND;
+    if (!is_error(actor, reply) && reply->kind == RESP_NIL && was_added &&
+        world->phase == PHASE_FIRE) {
         violation_report(&world->violation, "avoidable",
                          "a blocked XREAD on node %u misses an entry that was deleted at once",
                          actor->connection.host);

@@ -35,6 +35,7 @@ struct canaries {
     struct canary_counter counters[CANARY_COUNTERS];
     char position[CANARY_POSITION_SIZE]; /* Of the watcher; empty = it has none. */
     uint64_t entry_due_us;               /* When a counter is to feed the reader; 0 = never. */
+    uint64_t entry_added_us;             /* When the last XADD was answered. */
     node_id popper_host;
 };
 
