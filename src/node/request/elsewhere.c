@@ -173,6 +173,8 @@ void request_elsewhere(struct node *node,
 {
     if (elsewhere->cause == ELSEWHERE_MOVED) {
         view_learn(&node->view, request->group, elsewhere->job, elsewhere->passed);
+    } else if (elsewhere->cause == ELSEWHERE_PAUSED) {
+        request_wait_for_pause(node, request);
     }
     request_unlink_state(node, request);
     if (cross_shard_takes_over(request, elsewhere)) {

@@ -58,6 +58,12 @@ bool request_is_write(const struct node_request *request);
  * it would come first. */
 bool request_keys_stay(const struct replica *replica);
 
+/* request_timeouts.c */
+/* Its shard has answered that it is locked as a whole. If the lock's coordinator has died, that can
+ * outlast a request timeout, so the request gets up to another one. A caller's own timeout stays.
+ */
+void request_wait_for_pause(struct node *node, struct node_request *request);
+
 /* reading.c */
 /* A leader begins a linearizable read. */
 void request_start_read(struct replica *replica, struct node_request *request);

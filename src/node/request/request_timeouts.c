@@ -29,6 +29,27 @@ static void doubt_hint(struct node *node, const struct node_request *request)
     }
 }
 
+static void extend_deadline(struct node *node, struct node_request *request)
+{
+    request->extended_ms += EXTENSION_MS;
+    request->deadline_ms =
+        (request->deadline_ms > node->now_ms ? request->deadline_ms : node->now_ms) + EXTENSION_MS;
+    list_remove(&request->deadline_link);
+    request_link_deadline(node, request);
+}
+
+void request_wait_for_pause(struct node *node, struct node_request *request)
+{
+    if (request->timeout_ms > 0 || request->deadline_ms > node->now_ms + EXTENSION_MS ||
+        request->extended_ms >= node->options.request_timeout_ms) {
+        return;
+    }
+    extend_deadline(node, request);
+    if (request->pipeline != NULL) {
+        request->pipeline->progress_ms = node->now_ms; /* The commands behind it wait too. */
+    }
+}
+
 /* A long script or command holds up its own request and all behind it. They wait, as in Redis, for
  * as long as a script and its writes can take with half a core. A caller's own timeout stays. */
 static bool waits_for_busy_node(struct node *node, struct node_request *request)
@@ -39,10 +60,7 @@ static bool waits_for_busy_node(struct node *node, struct node_request *request)
         !busy_holds_up_group(node, request->group)) {
         return false;
     }
-    request->extended_ms += EXTENSION_MS;
-    request->deadline_ms = node->now_ms + EXTENSION_MS;
-    list_remove(&request->deadline_link);
-    request_link_deadline(node, request);
+    extend_deadline(node, request);
     return true;
 }
 
