@@ -370,21 +370,25 @@ static void transaction_done(void *owner, const struct transaction_end *end)
 {
     struct node_request *request = owner;
     struct node *node = end->context;
-    struct buf doubt = {0};
-    if (end->outcome == TRANSACTION_REFUSED && request->maybe_executed) {
-        reply_error(&doubt, "OUTCOMEUNKNOWN",
+    const bool is_lost_read = end->outcome == TRANSACTION_IN_DOUBT && !request_is_write(request);
+    struct buf error = {0};
+    if (is_lost_read) {
+        reply_error(&error, "TRYAGAIN", "a shard did not answer in time; nothing was done");
+    } else if (end->outcome == TRANSACTION_REFUSED && request->maybe_executed) {
+        reply_error(&error, "OUTCOMEUNKNOWN",
                     "- an earlier try of the write may or may not take effect");
     }
-    const struct bytes reply = buf_size(&doubt) > 0 ? buf_bytes(&doubt) : end->reply;
+    const struct bytes reply = buf_size(&error) > 0 ? buf_bytes(&error) : end->reply;
     if (request->token != NULL) {
         token_merge(request->token, end->token);
     }
     request->group = end->home;
     request->version = (struct dot){end->version, ORIGIN_RAFT};
-    request->refused = end->outcome == TRANSACTION_REFUSED && !request->maybe_executed;
+    request->refused =
+        is_lost_read || (end->outcome == TRANSACTION_REFUSED && !request->maybe_executed);
     lanes_end_transaction(node, request, reply_outcome_of(reply));
     request->done(request, reply);
-    buf_deinit(&doubt);
+    buf_deinit(&error);
 }
 
 static void cancel_transaction(void *coordinator, struct node_request *request)
