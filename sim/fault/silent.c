@@ -152,6 +152,15 @@ static void spoil_copy(struct world *world, struct silent_row *row, group_id gro
     }
 }
 
+/* A replica that lags would merge its old parts with the rest of a lost value. All three replicas
+ * could then differ, which no comparison can repair. */
+static bool could_split_replicas(struct world *world, const struct silent_row *row)
+{
+    const group_id group = group_of(buf_bytes(&row->key));
+    return world_is_leaderless(world, group) && value_is_merged(buf_bytes(&row->right).data[0]) &&
+           !judge_copies_agree(world, cluster_map_shard(world->maps.map, group));
+}
+
 void fault_silent(struct world *world)
 {
     struct silent *silent = &world->silent;
@@ -165,8 +174,15 @@ void fault_silent(struct world *world)
         fault_found_nothing(world);
         return;
     }
-    struct silent_row *row = &silent->rows[silent->row_count++];
+    struct silent_row *row = &silent->rows[silent->row_count];
     (void)walk(host, of_copy, prng_between(&world->prng, 1, count), row);
+    if (could_split_replicas(world, row)) {
+        buf_clear(&row->key);
+        buf_clear(&row->right);
+        fault_found_nothing(world);
+        return;
+    }
+    silent->row_count++;
     silent->node = host->id;
     silent->group = group_of(buf_bytes(&row->key));
     if (world_is_leaderless(world, silent->group)) {
