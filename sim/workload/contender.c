@@ -103,6 +103,11 @@ static void check_progress(const struct actor *actor, const struct resp_reply *r
         (reply != NULL && resp_is_error(reply, "CAUSAL "))) {
         return;
     }
+    /* Some runs let a node have fewer requests in flight than it has clients. */
+    if (reply != NULL && resp_is_error(reply, "BUSY ") &&
+        world->options.parked_max < 2 * world->options.client_count) {
+        return;
+    }
     const uint64_t took_us = world->now_us - actor->sent_us;
     const uint64_t limit_us = ROUND_TRIPS_MAX * watch_round_trip_us(&world->options) + RETRIES_US;
     const bool has_failed = reply == NULL || reply->kind == RESP_ERROR;
