@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "node/rebalance/resharding.h"
 #include "node/replica/groups.h"
+#include "node/request/requests.h"
 #include "sim/world/process.h"
 #include "sim/world/world.h"
 
@@ -343,7 +344,7 @@ static void check_node(struct host *host, bool is_healthy)
     /* A node has requests of its own: about the map, of each group that moves and of the planner,
      * and the keys that a group hands over. */
     const size_t own = host_group_count(host) + 4;
-    struct load_limits limits = {.requests = world->options.parked_max + own,
+    struct load_limits limits = {.requests = world->options.parked_max + own + RELEASES_RESERVE,
                                  .request_bytes = host_waiting_bytes_max(&world->options) +
                                                   own * RESHARDING_PART_SIZE,
                                  .groups = host_group_count(host)};

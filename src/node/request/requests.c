@@ -306,12 +306,15 @@ void request_link_deadline(struct node *node, struct node_request *request)
     list_append(before, &request->deadline_link);
 }
 
-/* A lone request is never too large. */
-static bool is_full(const struct node *node)
+/* A lone request is never too large. Steps that release locks have a reserve: the requests that
+ * fill the node may be waiting for those locks. */
+static bool is_full(const struct node *node, const struct node_request *request)
 {
+    const bool releases = request->request.op == OP_ABORT || request->request.op == OP_COMMIT;
+    const size_t count_max = node->options.parked_max + (releases ? RELEASES_RESERVE : 0);
     const size_t bytes_max =
         node->options.waiting_bytes_max > 0 ? node->options.waiting_bytes_max : WAITING_BYTES_MAX;
-    return node->requests->request_count > node->options.parked_max ||
+    return node->requests->request_count > count_max ||
            (node->requests->request_bytes > bytes_max && node->requests->request_count > 1);
 }
 
@@ -379,7 +382,7 @@ void request_submit(struct node *node, struct node_request *request, group_id gr
     }
     if (node->failure != Q_OK) {
         request_refuse(node, request, "CLUSTERDOWN", node->failure_text);
-    } else if (!request->is_part && is_full(node)) {
+    } else if (!request->is_part && is_full(node, request)) {
         Q_MARK(REQUEST_QUEUE_FULL);
         request_refuse(node, request, "BUSY", "too many requests are in flight on this node");
     } else if (lanes_enter(node, request)) {

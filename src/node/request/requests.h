@@ -6,6 +6,9 @@
 #include "node/peer/peer_message.h"
 #include "node/replica/replica.h"
 
+/* Requests beyond options.parked_max that a node takes if they release a transaction's locks. */
+#define RELEASES_RESERVE 8
+
 /* requests.c */
 void requests_init(struct node *node);
 /* After requests_stop, and after the replicas have gone. */
