@@ -153,6 +153,7 @@ def stale_edit():
 
 @case("keys are browsed by prefix, in order, whatever characters the prefix has")
 def prefixes():
+    start()
     for key in ("a[1]:x/10", "a[1]:x/9", "a[1]:y:lone", "a[1]:z", "a1:other"):
         ask("SET", key, "v")
     equal(start().browse(["a[1]:"]), ["a[1]:x/2 keys", "a[1]:y:lonestring", "a[1]:zstring"])
@@ -220,6 +221,7 @@ def failover():
 
 @case("the workload counts an acknowledged write that disappears")
 def lost_write():
+    start()
     keys = json.loads(http_get(dev.http(1), "/v1/lab-raft?prefix=run:&limit=1000")[2])["keys"]
     for key in keys:
         http_get(dev.http(1), f"/v1/lab-raft/{key}", method="DELETE")
