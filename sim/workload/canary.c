@@ -69,7 +69,7 @@ static void hear_count(struct actor *actor, uint32_t at, const struct resp_reply
 {
     struct canary_counter *counter = &actor->world->canaries.counters[actor->number];
     counter->is_in_doubt = is_error(actor, reply) || counter->is_in_doubt;
-    if (at == XADD_AT) {
+    if (at == XADD_AT && reply->kind != RESP_ERROR) {
         actor->world->canaries.entry_added_us = actor->world->now_us;
     }
     if (counter->is_in_doubt || at > 2) {

@@ -103,7 +103,7 @@ static void check_progress(const struct actor *actor, const struct resp_reply *r
         (reply != NULL && resp_is_error(reply, "CAUSAL "))) {
         return;
     }
-    /* Some runs let a node have fewer requests in flight than it has clients. */
+    /* Some runs let a node have so few requests in flight that its clients alone fill it. */
     if (reply != NULL && resp_is_error(reply, "BUSY ") &&
         world->options.parked_max < 2 * world->options.client_count) {
         return;

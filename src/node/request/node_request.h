@@ -68,7 +68,7 @@ struct node_request {
     size_t reply_start;   /* COMPLETING: its part of the batch's replies; */
     size_t reply_size;    /* SIZE_MAX = another entry took its place. */
     uint32_t hops;        /* Nodes it was sent on to because another one named them. */
-    uint32_t extended_ms; /* Added to its deadline while it waited for a busy node. */
+    uint32_t extended_ms; /* Added to its deadline for a busy node or a paused shard. */
     bool is_part;         /* Of a request that was let in as a whole. */
     node_id only_to;      /* INSPECT: the node that is to answer; NODE_NONE = this one. */
     bool maybe_executed;  /* An earlier attempt may take effect. */

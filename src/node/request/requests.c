@@ -310,11 +310,12 @@ void request_link_deadline(struct node *node, struct node_request *request)
  * fill the node may be waiting for those locks. */
 static bool is_full(const struct node *node, const struct node_request *request)
 {
-    const bool releases = request->request.op == OP_ABORT || request->request.op == OP_COMMIT;
-    const size_t count_max = node->options.parked_max + (releases ? RELEASES_RESERVE : 0);
+    if (request->request.op == OP_ABORT || request->request.op == OP_COMMIT) {
+        return node->requests->request_count > node->options.parked_max + RELEASES_RESERVE;
+    }
     const size_t bytes_max =
         node->options.waiting_bytes_max > 0 ? node->options.waiting_bytes_max : WAITING_BYTES_MAX;
-    return node->requests->request_count > count_max ||
+    return node->requests->request_count > node->options.parked_max ||
            (node->requests->request_bytes > bytes_max && node->requests->request_count > 1);
 }
 
