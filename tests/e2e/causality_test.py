@@ -21,16 +21,18 @@ def effects_have_causes():
     for node in NODES:
         wait_until(lambda node=node: resp(cluster.resp(node), "SELECT", "1") == "OK", 10,
                    "the node knows the keyspace")
+    # Each round has its own cart. The rounds' writers know nothing of each other, so their writes
+    # to one key would be concurrent, and the earlier one could win.
     for i in range(1, 60):
         with Resp(cluster.resp(1 + i % 3)) as writer, Resp(cluster.resp(1 + (i + 1) % 3)) as reader:
             writer.ok("SELECT", "1")
-            writer.ok("SET", "cart", str(i))
+            writer.ok("SET", f"cart:{i}", str(i))
             writer.ok("SELECT", "0")
             writer.ok("SET", "order", str(i))
             order = int(reader.command("GET", "order", "LEVEL", "causal") or 0)
             reader.ok("SELECT", "1")
-            cart = int(reader.command("GET", "cart") or 0)
-            expect(cart >= order, f"order {order} was seen, and cart {cart}")
+            cart = int(reader.command("GET", f"cart:{order}") or 0)
+            equal(cart, order, "the cart of the order that was seen")
             reader.ok("Q.AFTER", writer.command("Q.TOKEN"))
             reader.ok("SELECT", "0")
             equal(reader.command("GET", "order", "LEVEL", "causal"), str(i).encode())
