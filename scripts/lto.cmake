@@ -19,15 +19,15 @@ if(QUORATE_LTO AND CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_BUILD_TYPE STREQ
     db/machine/expiry.c db/machine/keys.c db/machine/layout.c db/machine/machine.c
     db/machine/notify.c db/machine/overlay.c db/machine/prefetch.c db/machine/shard_time.c
     db/types/strings.c db/types/string_value.c
-    node/context/payload.c node/context/view.c node/peer/cluster_clock.c node/peer/upgrade.c
-    node/replica/applying.c node/replica/changes.c node/replica/groups.c node/replica/outcomes.c
-    node/replica/replica.c node/replica/shard_clock.c
-    node/request/admission.c node/request/answering.c node/request/attached_reads.c
-    node/request/causality.c node/request/counting.c node/request/elsewhere.c
-    node/request/fetching.c node/request/forwarding.c node/request/keyspaces.c
-    node/request/leasing.c node/request/pipeline*.c node/request/reading.c
-    node/request/request_body.c node/request/request_state.c node/request/requests.c
-    node/request/resolver.c node/request/scripting.c
+    node/context/payload.c node/context/view.c node/links/cluster_clock.c node/links/upgrade.c
+    node/raft/applying.c node/raft/changes.c node/raft/groups.c node/raft/outcomes.c
+    node/raft/replica.c node/raft/shard_clock.c
+    node/router/admission.c node/router/answering.c node/router/attached_reads.c
+    node/router/causality.c node/router/counting.c node/router/elsewhere.c
+    node/router/fetching.c node/router/forwarding.c node/router/keyspaces.c
+    node/router/leasing.c node/router/pipeline*.c node/router/reading.c
+    node/router/request_body.c node/router/request_state.c node/router/requests.c
+    node/router/resolver.c node/router/scripting.c
     front/command_stats.c front/failover.c front/fair_share.c front/metrics.c front/request_level.c
     front/session.c front/acl/audit.c
     front/resp/resp_blocking.c front/resp/resp_causal.c front/resp/resp_deferred.c

@@ -38,8 +38,9 @@ ROOMS = {
 }
 # The node's subsystems (folders of src/node), from the lowest up; "" is the folder itself. Each may
 # include and call those before it. docs/internals/node.md says what they do.
-SUBSYSTEMS = ["context", "peer", "replica", "request", "map", "leaderless", "health", "rebalance",
-              "lifecycle", "disaster", "membership", "backup", "broadcast", "", "offline"]
+SUBSYSTEMS = ["context", "links", "raft", "router", "leaderless", "control", "control/map",
+              "control/health", "control/rebalance", "control/lifecycle", "control/disaster",
+              "control/membership", "control/backup", "", "offline"]
 NODE_API = ("node/node.h", "node/env.h", "node/node_status.h")
 # The pure part of base must not lean on base/os, and neither must the pure rooms.
 NOT_OF_ROOM = {
@@ -145,7 +146,7 @@ def subsystem_of(header):
     parts = header.split("/")
     if parts[0] != "node":
         return None
-    return parts[1] if len(parts) > 2 else ""
+    return "/".join(parts[1:-1][:2 if parts[1] == "control" else 1])
 
 
 def subsystem_fault(path, header):
@@ -366,11 +367,11 @@ PLANTS = [
     ("layer", {"src/server/a.c": '#include "sim/world/world.h"\n'}, None),
     ("layer", {"src/core/a.c": '#include "harness/test.h"\n'}, None),
     ("layer", {"sim/a.c": '#include "net/loop.h"\n'}, None),
-    ("subsystem", {"src/node/replica/a.c": '#include "node/request/requests.h"\n'}, None),
-    ("subsystem", {"src/node/request/a.c": '#include "node/replica/private.h"\n'}, None),
+    ("subsystem", {"src/node/raft/a.c": '#include "node/router/requests.h"\n'}, None),
+    ("subsystem", {"src/node/router/a.c": '#include "node/raft/private.h"\n'}, None),
     ("subsystem", {"src/front/a.c": '#include "node/context/context.h"\n'}, None),
-    ("upward-call", {"src/node/peer/a.c": "int a = node_b();\n",
-                     "src/node/request/b.c": "int node_b(void)\n{\n}\n"}, None),
+    ("upward-call", {"src/node/links/a.c": "int a = node_b();\n",
+                     "src/node/router/b.c": "int node_b(void)\n{\n}\n"}, None),
     ("layer", {"src/compat/a/front/a.c": '#include "compat/a/server/b.h"\n'}, None),
     ("plant", {"src/core/a.c": "int a = Q_PLANT(B01);\n"}, None),
     ("library", {"src/front/a.c": "#include <uv.h>\n"}, None),

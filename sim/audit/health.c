@@ -1,6 +1,6 @@
 #include "sim/audit/health.h"
 
-#include "node/health/reachability.h"
+#include "node/control/health/reachability.h"
 #include "sim/run/partitions.h"
 #include "sim/world/world.h"
 

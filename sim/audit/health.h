@@ -1,4 +1,5 @@
-/* What simulated nodes report of each other (node/health/reachability.h), and whether it is true.
+/* What simulated nodes report of each other (node/control/health/reachability.h), and whether it is
+ * true.
  */
 #ifndef Q_SIM_AUDIT_HEALTH_H
 #define Q_SIM_AUDIT_HEALTH_H

@@ -3,7 +3,7 @@
 #include "base/err.h"
 #include "db/machine/versions.h"
 #include "node/leaderless/hints/hints.h"
-#include "node/replica/groups.h"
+#include "node/raft/groups.h"
 #include "sim/fault/atlas.h"
 #include "sim/world/world.h"
 

@@ -2,7 +2,7 @@
 
 #include "base/check.h"
 #include "base/err.h"
-#include "node/peer/peer_message.h"
+#include "node/links/peer_message.h"
 #include "sim/world/world.h"
 
 #define KEYSPACE_NAME   "single"
@@ -131,7 +131,7 @@ static bool should_pass(const struct world *world, const struct link_map *links,
     return serves_all || serves(world, links, id, CLUSTER_GROUP_ROOT);
 }
 
-/* The links as they are for requests that one other node relays (node/peer/relay.h). */
+/* The links as they are for requests that one other node relays (node/links/relay.h). */
 static struct link_map with_relays(const struct world *world, const struct link_map *links)
 {
     const node_id count = world->options.node_count;

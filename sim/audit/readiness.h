@@ -1,10 +1,10 @@
 /* Readiness probes during an enumerated partition, judged against the links that are up.
  *
  * Before the cut a keyspace is created with one replica on each node, so that most patterns put
- * some shard out of reach. Near the end of the cut every node is probed (node/health/probe.h). A
- * node serves a shard if it is linked both ways with its leader. The probe must fail if a
- * neighbour serves a shard that the node does not, or if the node serves neither every shard nor
- * the cluster map. Otherwise it must pass.
+ * some shard out of reach. Near the end of the cut every node is probed
+ * (node/control/health/probe.h). A node serves a shard if it is linked both ways with its leader.
+ * The probe must fail if a neighbour serves a shard that the node does not, or if the node serves
+ * neither every shard nor the cluster map. Otherwise it must pass.
  *
  * A relay can serve a shard in place of a link, and so hide a probe that passes wrongly. In the
  * runs whose first leader is node 1, relayed messages are therefore lost from the probes on.
@@ -12,8 +12,8 @@
 #ifndef Q_SIM_AUDIT_READINESS_H
 #define Q_SIM_AUDIT_READINESS_H
 
-#include "node/health/probe.h"
-#include "node/map/map_change.h"
+#include "node/control/health/probe.h"
+#include "node/router/map_change.h"
 #include "sim/world/limits.h"
 
 struct link_map;

@@ -2,7 +2,7 @@
 
 #include "base/check.h"
 #include "core/cluster/epoch.h"
-#include "node/map/map_change.h"
+#include "node/router/map_change.h"
 
 #define CHECKER "tolerance"
 /* From the planner's last question to a node until its proposal is committed, without faults. */

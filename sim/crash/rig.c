@@ -4,7 +4,7 @@
 #include "base/err.h"
 #include "base/hash.h"
 #include "base/os/heap.h"
-#include "node/peer/peer_message.h"
+#include "node/links/peer_message.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -11,8 +11,8 @@
 
 #include "core/cluster/boot/boot.h"
 #include "db/reply.h"
+#include "node/links/peer_message.h"
 #include "node/node.h"
-#include "node/peer/peer_message.h"
 #include "sim/crash/chain.h"
 #include "sim/crash/ledger.h"
 #include "sim/crash/machine.h"

@@ -2,8 +2,8 @@
 #include "base/err.h"
 #include "base/hash.h"
 #include "base/os/heap.h"
-#include "node/lifecycle/lifecycle.h"
-#include "node/replica/groups.h"
+#include "node/control/lifecycle/lifecycle.h"
+#include "node/raft/groups.h"
 #include "sim/crash/script.h"
 
 #include <stdio.h>

@@ -1,5 +1,5 @@
 /* A scenario of its own, run after some seeds: disks run short of space and get it back, engines
- * stall, and event loops are held up (node/replica/disk_space.h, node/replica/busy.h). Meanwhile
+ * stall, and event loops are held up (node/raft/disk_space.h, node/raft/busy.h). Meanwhile
  * messages are lost and nodes lose power while their logs shrink.
  *
  * In a Raft and in a leaderless keyspace: a write is taken exactly when a majority of its shard has

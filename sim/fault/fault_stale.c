@@ -1,6 +1,6 @@
 /* Faults that deliver messages late: replies to a leader that has been deposed since, and forwarded
  * requests to a process that has restarted since. Random delays seldom line these up. */
-#include "node/peer/peer_message.h"
+#include "node/links/peer_message.h"
 #include "sim/fault/fault_kinds.h"
 #include "sim/world/process.h"
 

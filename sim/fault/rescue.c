@@ -3,10 +3,10 @@
  *
  * The run itself is over when this is judged, and was fine; a part of it is run once more, up to
  * that moment, so that nothing that happens here changes any other run. Then all machines stop as
- * they are, most of their disks are lost, and the rest goes through node/disaster/rescue, now and
- * then with a power failure in the middle.
+ * they are, most of their disks are lost, and the rest goes through node/control/disaster/rescue,
+ * now and then with a power failure in the middle.
  */
-#include "node/disaster/rescue.h"
+#include "node/control/disaster/rescue.h"
 
 #include "base/check.h"
 #include "base/err.h"

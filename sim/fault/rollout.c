@@ -1,6 +1,6 @@
 #include "sim/fault/rollout.h"
 
-#include "node/peer/upgrade.h"
+#include "node/links/upgrade.h"
 #include "sim/world/process.h"
 #include "sim/world/world.h"
 

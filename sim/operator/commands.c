@@ -3,8 +3,8 @@
 #include "base/err.h"
 #include "core/cluster/change/member_command.h"
 #include "front/dead_nodes.h"
-#include "node/disaster/rescue.h"
-#include "node/health/sight.h"
+#include "node/control/disaster/rescue.h"
+#include "node/control/health/sight.h"
 #include "sim/operator/session.h"
 #include "sim/world/engine.h"
 

@@ -4,7 +4,7 @@
  * removes the members whose disks are lost, and adds nodes if there are too few. It runs `recover`
  * only if a group has really lost the majority of its disks. The cluster must become whole.
  */
-#include "node/membership/map_rebuild.h"
+#include "node/control/membership/map_rebuild.h"
 #include "sim/operator/session.h"
 
 #define CHECKER "repair"

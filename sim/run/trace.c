@@ -2,7 +2,7 @@
 
 #include "base/err.h"
 #include "base/os/heap.h"
-#include "node/peer/peer_message.h"
+#include "node/links/peer_message.h"
 #include "sim/world/world.h"
 
 #include <inttypes.h>

@@ -9,8 +9,8 @@
 #include "db/types/chunks.h"
 #include "db/types/dump.h"
 #include "node/leaderless/copy_time.h"
-#include "node/replica/groups.h"
-#include "node/replica/replica.h"
+#include "node/raft/groups.h"
+#include "node/raft/replica.h"
 #include "sim/world/draw.h"
 #include "sim/world/world.h"
 

@@ -12,7 +12,7 @@
 
 #include "base/prng.h"
 #include "base/record.h"
-#include "node/backup/cut.h"
+#include "node/control/backup/cut.h"
 #include "sim/world/limits.h"
 
 struct world;

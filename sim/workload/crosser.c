@@ -1,6 +1,6 @@
 #include "sim/workload/crosser.h"
 
-#include "node/request/keyspaces.h"
+#include "node/router/keyspaces.h"
 #include "sim/world/world.h"
 
 #include <stdio.h>

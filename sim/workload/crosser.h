@@ -8,7 +8,7 @@
 #ifndef Q_SIM_WORKLOAD_CROSSER_H
 #define Q_SIM_WORKLOAD_CROSSER_H
 
-#include "node/request/cross_shard/pause.h"
+#include "node/router/cross_shard/pause.h"
 #include "sim/check/models/serial.h"
 #include "sim/run/options.h"
 #include "sim/workload/actor.h"

@@ -1,6 +1,6 @@
 #include "sim/workload/functions.h"
 
-#include "node/peer/upgrade.h"
+#include "node/links/upgrade.h"
 #include "sim/world/world.h"
 
 #define CHANGES 12

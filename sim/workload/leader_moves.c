@@ -1,7 +1,7 @@
 #include "sim/workload/leader_moves.h"
 
 #include "base/hash.h"
-#include "node/replica/disk_space.h"
+#include "node/raft/disk_space.h"
 #include "sim/fault/atlas.h"
 #include "sim/world/world.h"
 

@@ -7,7 +7,7 @@
 #ifndef Q_SIM_WORKLOAD_STEWARD_H
 #define Q_SIM_WORKLOAD_STEWARD_H
 
-#include "node/map/map_change.h"
+#include "node/router/map_change.h"
 #include "sim/fault/rollout.h"
 
 struct world;

@@ -1,7 +1,7 @@
 #include "sim/workload/swapper.h"
 
 #include "front/resp/swap_gate.h"
-#include "node/peer/upgrade.h"
+#include "node/links/upgrade.h"
 #include "sim/world/world.h"
 
 #define SWAPS 20

@@ -3,7 +3,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/os/heap.h"
-#include "node/request/fetching.h"
+#include "node/router/fetching.h"
 #include "sim/world/draw.h"
 #include "sim/world/world.h"
 #include "sim/world/wrapped_engine.h"

@@ -8,8 +8,8 @@
 #include "front/resp/resp_transfer.h"
 #include "front/resp/swap_gate.h"
 #include "front/tracking/tracking.h"
-#include "node/peer/peer_message.h"
-#include "node/replica/groups.h"
+#include "node/links/peer_message.h"
+#include "node/raft/groups.h"
 #include "sim/world/draw.h"
 #include "sim/world/world.h"
 

@@ -3,9 +3,9 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/hash.h"
-#include "node/rebalance/resharding.h"
-#include "node/replica/groups.h"
-#include "node/request/requests.h"
+#include "node/control/rebalance/resharding.h"
+#include "node/raft/groups.h"
+#include "node/router/requests.h"
 #include "sim/world/process.h"
 #include "sim/world/world.h"
 

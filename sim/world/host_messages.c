@@ -3,8 +3,8 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "node/leaderless/pieces.h"
-#include "node/peer/peer_message.h"
-#include "node/peer/upgrade.h"
+#include "node/links/peer_message.h"
+#include "node/links/upgrade.h"
 #include "sim/world/world.h"
 
 /* What a message says of one group. */

@@ -3,7 +3,7 @@
 
 #include "base/check.h"
 #include "base/os/heap.h"
-#include "node/rebalance/resharding.h"
+#include "node/control/rebalance/resharding.h"
 #include "sim/audit/footprint.h"
 #include "sim/audit/heap_count.h"
 #include "sim/fault/atlas.h"

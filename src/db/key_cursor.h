@@ -2,7 +2,7 @@
  *
  * Some clients keep a cursor in a double, so it is below 2^53: the upper 51 bits of a place
  * (db/machine/keys.h), and then two bits. The lowest is always set, which tells it from a place.
- * The other says that the scan is a merged one (node/request/scan_cursor.h).
+ * The other says that the scan is a merged one (node/router/scan_cursor.h).
  */
 #ifndef Q_DB_KEY_CURSOR_H
 #define Q_DB_KEY_CURSOR_H

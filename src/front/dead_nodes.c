@@ -1,6 +1,6 @@
 #include "front/dead_nodes.h"
 
-#include "node/health/sight.h"
+#include "node/control/health/sight.h"
 
 void dead_nodes_name(const struct node *node,
                      const struct cluster_map *map,

@@ -3,7 +3,7 @@
 #ifndef Q_FRONT_DEAD_NODES_H
 #define Q_FRONT_DEAD_NODES_H
 
-#include "node/map/map_change.h"
+#include "node/router/map_change.h"
 
 /* Lists the members of `map` that this node takes for dead in the command. */
 void dead_nodes_name(const struct node *node,

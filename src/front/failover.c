@@ -3,7 +3,7 @@
 #include "front/resp/resp_isolation.h"
 #include "front/resp/resp_sentinel.h"
 #include "front/session.h"
-#include "node/health/sight.h"
+#include "node/control/health/sight.h"
 
 #define CHECK_EVERY_MS 100
 

@@ -3,13 +3,13 @@
 #include "db/reply.h"
 #include "front/metrics_time.h"
 #include "front/session.h"
-#include "node/backup/cut.h"
-#include "node/health/availability.h"
-#include "node/health/sight.h"
+#include "node/control/backup/cut.h"
+#include "node/control/health/availability.h"
+#include "node/control/health/sight.h"
 #include "node/leaderless/conflicts.h"
 #include "node/leaderless/copy_status.h"
-#include "node/peer/upgrade.h"
-#include "node/request/cross_shard/stats.h"
+#include "node/links/upgrade.h"
+#include "node/router/cross_shard/stats.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -2,7 +2,7 @@
 
 #include "front/metrics.h"
 #include "node/node.h"
-#include "node/replica/shard_clock.h"
+#include "node/raft/shard_clock.h"
 
 enum { AHEAD, REWOUND, REFUSED_FROM, REFUSED_UNTIL, FAMILY_COUNT };
 

@@ -6,7 +6,7 @@
 #include "front/resp/swap_gate.h"
 #include "front/session.h"
 #include "front/tracking/tracking.h"
-#include "node/broadcast/broadcast.h"
+#include "node/links/broadcast.h"
 
 static void receive(void *context, struct bytes message, size_t room, struct buf *answer)
 {

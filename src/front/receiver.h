@@ -1,4 +1,4 @@
-/* Hands each broadcast (node/broadcast/broadcast.h) to the part of the front that it is for, by its
+/* Hands each broadcast (node/links/broadcast.h) to the part of the front that it is for, by its
  * first byte. */
 #ifndef Q_FRONT_RECEIVER_H
 #define Q_FRONT_RECEIVER_H

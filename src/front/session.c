@@ -13,7 +13,7 @@
 #include "front/session_private.h"
 #include "front/tracking/tracking.h"
 #include "node/context/causal.h"
-#include "node/health/sight.h"
+#include "node/control/health/sight.h"
 
 #include <stdio.h>
 

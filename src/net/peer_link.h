@@ -21,7 +21,7 @@
  *
  * A peer that is gone without a word is noticed by TCP_USER_TIMEOUT: unacknowledged bytes for 3 s
  * break the connection. A proxy may acknowledge bytes and never pass them on, so the owner also
- * resets a link over which the peer does not answer (node/health/reachability.h).
+ * resets a link over which the peer does not answer (node/control/health/reachability.h).
  */
 #ifndef Q_NET_PEER_LINK_H
 #define Q_NET_PEER_LINK_H

@@ -20,7 +20,7 @@ struct fetch {
     bool has_failed; /* Set by the fetcher. */
 };
 
-/* Reads the disk away from the node's thread (node/request/fetching.h). */
+/* Reads the disk away from the node's thread (node/router/fetching.h). */
 struct fetcher {
     void *context;
     /* Whether a try may miss now. */

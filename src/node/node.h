@@ -19,13 +19,13 @@
 #include "core/leaderless/token.h"
 #include "core/raft/raft.h"
 #include "db/request.h"
+#include "node/control/health/routing.h"
+#include "node/control/map/own_keyspace.h"
+#include "node/control/membership/invite.h"
 #include "node/env.h"
-#include "node/health/routing.h"
-#include "node/map/own_keyspace.h"
-#include "node/membership/invite.h"
 #include "node/node_status.h"
-#include "node/request/keyspaces.h"
-#include "node/request/node_request.h"
+#include "node/router/keyspaces.h"
+#include "node/router/node_request.h"
 #include "store/engine.h"
 #include "store/file.h"
 #include "store/wal.h"
@@ -46,7 +46,7 @@ struct node_options {
     uint32_t heartbeat_ms;
     uint32_t election_min_ms;
     uint32_t election_max_ms;
-    /* A group that had nothing to do for so long goes quiet (node/replica/liveness.h); at least
+    /* A group that had nothing to do for so long goes quiet (node/raft/liveness.h); at least
      * some heartbeats above election_min_ms, whatever is said; 0 = never. */
     uint32_t quiet_after_ms;
     /* Shards led here are read by leases of this length (core/raft/lease.h); 0 = by ReadIndex. */
@@ -107,7 +107,8 @@ struct node_options {
      * for what it lacks. */
     uint32_t own_copy_ms;
     /* Members that were silent for so long are asked for a sign of life, so that node_silent_ms is
-     * right whoever has something in common; 0 = only when somebody looks (node/health/sight.h). */
+     * right whoever has something in common; 0 = only when somebody looks
+     * (node/control/health/sight.h). */
     uint32_t watch_ms;
     /* After a peer was silent for RESUME_SILENCE_MS, and is the same process still, its writes to
      * leaderless shards are taken only when it has been back for so long. For clients that rely on
@@ -124,7 +125,8 @@ struct node_options {
      * node/offline/rescue_alone.h. */
     bool goes_on_alone;
     /* An empty node at a member's address replaces it at once, and the cluster map is rebuilt when
-     * such nodes were its majority: node/membership/map_rebuild.h. The same on all nodes. */
+     * such nodes were its majority: node/control/membership/map_rebuild.h. The same on all nodes.
+     */
     bool rebuilds_map;
     uint16_t rebuild_version; /* The cluster version that this needs, if later than 2. */
     /* A leaderless shard whose replicas all are on dead nodes that are being removed begins empty

@@ -1,18 +1,18 @@
 #include "node/node_status.h"
 
 #include "base/check.h"
-#include "node/broadcast/broadcast.h"
 #include "node/context/context.h"
+#include "node/control/membership/joining.h"
+#include "node/control/membership/map_rebuild.h"
+#include "node/control/membership/membership.h"
 #include "node/leaderless/copy_clock.h"
 #include "node/leaderless/copy_time.h"
-#include "node/membership/joining.h"
-#include "node/membership/map_rebuild.h"
-#include "node/membership/membership.h"
-#include "node/peer/cluster_clock.h"
-#include "node/peer/peers.h"
-#include "node/replica/groups.h"
-#include "node/replica/resume_driver.h"
-#include "node/request/requests.h"
+#include "node/links/broadcast.h"
+#include "node/links/cluster_clock.h"
+#include "node/links/peers.h"
+#include "node/raft/groups.h"
+#include "node/raft/resume_driver.h"
+#include "node/router/requests.h"
 
 #include <stdio.h>
 

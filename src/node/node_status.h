@@ -22,7 +22,7 @@ struct node_peer_status {
     raft_index next_index;  /* ... as this. */
 };
 
-/* What the node knows of the time of day (node/peer/cluster_clock.h). */
+/* What the node knows of the time of day (node/links/cluster_clock.h). */
 struct node_clock_status {
     uint64_t now_ms;             /* Cluster time. */
     uint32_t sample_count;       /* Clocks that it rests on; 0 before cluster version 2. */

@@ -2,7 +2,7 @@
 
 #include "base/err.h"
 #include "node/context/data_version.h"
-#include "node/disaster/abandoned.h"
+#include "node/control/disaster/abandoned.h"
 
 #include <dirent.h>
 #include <errno.h>

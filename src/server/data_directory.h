@@ -35,7 +35,7 @@ int data_directory_look(const char *path,
  * (the library aborts the process when it cannot write while it opens). True when that cannot be
  * told, as for a directory that is not there yet. */
 bool data_directory_has_space(const char *path);
-/* It has the mark of node/disaster/abandoned.h. */
+/* It has the mark of node/control/disaster/abandoned.h. */
 bool data_directory_is_abandoned(const char *path);
 /* The lock file has been deleted, as by rm -r. One system call, from any thread. */
 bool data_directory_is_unlinked(const struct data_directory *directory);

@@ -2,7 +2,7 @@
 
 #include "base/check.h"
 #include "base/os/heap.h"
-#include "node/request/fetching.h"
+#include "node/router/fetching.h"
 #include "store/rocks_fetch.h"
 
 #include <pthread.h>

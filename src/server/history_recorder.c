@@ -2,9 +2,9 @@
 
 #include "base/os/clock.h"
 #include "front/history.h"
-#include "node/health/reachability.h"
-#include "node/replica/replica_view.h"
-#include "node/request/cross_shard/stats.h"
+#include "node/control/health/reachability.h"
+#include "node/raft/replica_view.h"
+#include "node/router/cross_shard/stats.h"
 #include "server/server_private.h"
 
 /* --- Load --- */

@@ -1,9 +1,9 @@
-/* Has a thread tell the peers while the loop is held up (node/replica/busy.h, net/keepalive.h). */
+/* Has a thread tell the peers while the loop is held up (node/raft/busy.h, net/keepalive.h). */
 #include "base/check.h"
 #include "base/err.h"
 #include "base/os/clock.h"
 #include "base/os/heap.h"
-#include "node/replica/busy.h"
+#include "node/raft/busy.h"
 #include "server/server_private.h"
 
 /* The frames and addresses may be so old. */

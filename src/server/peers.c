@@ -4,7 +4,7 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
-#include "node/health/reachability.h"
+#include "node/control/health/reachability.h"
 #include "server/config/cell_config.h"
 #include "server/server_private.h"
 

@@ -1,7 +1,7 @@
 /* Metrics of the process, under the names that all exporters use. */
 #include "front/metrics.h"
 #include "node/context/log_memory.h"
-#include "node/request/fetching.h"
+#include "node/router/fetching.h"
 #include "server/allocator.h"
 #include "server/server_private.h"
 

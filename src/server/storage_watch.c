@@ -1,7 +1,7 @@
 #include "server/storage_watch.h"
 
 #include "base/os/clock.h"
-#include "node/replica/disk_space.h"
+#include "node/raft/disk_space.h"
 #include "server/server_private.h"
 
 #include <inttypes.h>

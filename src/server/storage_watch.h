@@ -1,4 +1,4 @@
-/* A cell's view of its disk: measures it for the node (node/replica/disk_space.h), and has the
+/* A cell's view of its disk: measures it for the node (node/raft/disk_space.h), and has the
  * engine give back the space of what was deleted (store/rocks_space.h). */
 #ifndef Q_SERVER_STORAGE_WATCH_H
 #define Q_SERVER_STORAGE_WATCH_H

@@ -6,11 +6,11 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/os/heap.h"
-#include "node/broadcast/broadcast.h"
 #include "node/context/context.h"
-#include "node/peer/peers.h"
-#include "node/peer/private.h"
-#include "node/peer/upgrade.h"
+#include "node/links/broadcast.h"
+#include "node/links/peers.h"
+#include "node/links/private.h"
+#include "node/links/upgrade.h"
 #include "sim/world/disk.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

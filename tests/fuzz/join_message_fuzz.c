@@ -1,7 +1,7 @@
 /* Fuzz: what nodes say to each other around joining. The first byte picks the message. Whatever is
  * read is within its limits and can be written and read again. */
 #include "base/check.h"
-#include "node/peer/join_message.h"
+#include "node/links/join_message.h"
 
 #include <string.h>
 

@@ -1,7 +1,7 @@
 /* Fuzz: the faults that a node reports of its links. Whatever is read names each member once, and
  * is written as the bytes it came from. */
 #include "base/check.h"
-#include "node/health/link_report.h"
+#include "node/control/health/link_report.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

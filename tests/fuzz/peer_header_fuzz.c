@@ -1,7 +1,7 @@
 /* Fuzz: the header of messages between nodes. A header that is accepted has exactly one encoding,
  * and a finalized sender never writes one that release 0.1.0 would accept. */
 #include "base/check.h"
-#include "node/peer/peer_message.h"
+#include "node/links/peer_message.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

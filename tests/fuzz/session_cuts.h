@@ -2,7 +2,7 @@
 #ifndef Q_TESTS_FUZZ_SESSION_CUTS_H
 #define Q_TESTS_FUZZ_SESSION_CUTS_H
 
-#include "node/request/cross_shard/pause.h"
+#include "node/router/cross_shard/pause.h"
 
 static const struct node_cut the_cut = {.id = 7, .group = 1, .index = 9, .term = 3, .time_ms = 5};
 

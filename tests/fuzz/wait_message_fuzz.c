@@ -1,6 +1,6 @@
 /* Fuzz: the messages of blocking commands. One that is accepted has exactly one encoding. */
 #include "base/check.h"
-#include "node/request/blocking/wait_message.h"
+#include "node/router/blocking/wait_message.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

@@ -7,7 +7,7 @@
 #include "harness/test.h"
 #include "node/context/identity.h"
 #include "node/context/view.h"
-#include "node/peer/peer_message.h"
+#include "node/links/peer_message.h"
 #include "sim/world/disk.h"
 #include "wire/frame.h"
 

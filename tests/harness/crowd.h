@@ -7,8 +7,8 @@
 #define Q_TESTS_HARNESS_CROWD_H
 
 #include "core/cluster/map.h"
+#include "node/links/peer_message.h"
 #include "node/node.h"
-#include "node/peer/peer_message.h"
 
 #define CROWD_TYPES_MAX 64 /* Above every enum peer_message_type. */
 

@@ -1,11 +1,11 @@
-/* node/membership/claims.h and ignored_list.h for tests that replace the node: it has met no other
- * cluster. */
+/* node/control/membership/claims.h and ignored_list.h for tests that replace the node: it has met
+ * no other cluster. */
 #ifndef Q_TESTS_HARNESS_FAKE_CLAIMS_H
 #define Q_TESTS_HARNESS_FAKE_CLAIMS_H
 
 #include "base/err.h"
-#include "node/membership/claims.h"
-#include "node/membership/ignored_list.h"
+#include "node/control/membership/claims.h"
+#include "node/control/membership/ignored_list.h"
 
 #include <stdio.h>
 

@@ -2,7 +2,7 @@
 #ifndef Q_TESTS_HARNESS_FAKE_PEERS_H
 #define Q_TESTS_HARNESS_FAKE_PEERS_H
 
-#include "node/peer/peers.h"
+#include "node/links/peers.h"
 
 size_t node_peer_count(const struct node *node)
 {

@@ -1,10 +1,11 @@
-/* node/health/probe.h for tests that replace the node: a probe is one empty request to it. */
+/* node/control/health/probe.h for tests that replace the node: a probe is one empty request to it.
+ */
 #ifndef Q_TESTS_HARNESS_FAKE_PROBE_H
 #define Q_TESTS_HARNESS_FAKE_PROBE_H
 
 #include "base/os/heap.h"
 #include "db/reply.h"
-#include "node/health/probe.h"
+#include "node/control/health/probe.h"
 
 struct probe_run {
     struct node_request request;

@@ -6,8 +6,8 @@
 #include "base/prng.h"
 #include "db/reply.h"
 #include "harness/temporary_directory.h"
+#include "node/links/peer_message.h"
 #include "node/node.h"
-#include "node/peer/peer_message.h"
 
 #define WORLD_NODES_MAX 5
 /* What wall clocks say when the world begins. */

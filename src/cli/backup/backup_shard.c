@@ -10,7 +10,7 @@
 
 /* Leaders that die one after the other are no bad luck any more. */
 #define TRIES_MAX 10
-/* Well within a cut's lease of 60 s (node/backup/cut.h). */
+/* Well within a cut's lease of 60 s (node/control/backup/cut.h). */
 #define RENEW_MS 15000
 /* Slots that have not changed are fetched, too, when asking twice would cost more. */
 #define GAP_MAX ((uint64_t)16 * 1024)

@@ -1,5 +1,5 @@
-/* Cuts of shards as a client of /v1/cluster (node/backup/cut.h, docs/reference/http.md): found at
- * whoever leads the shard, and read page by page.
+/* Cuts of shards as a client of /v1/cluster (node/control/backup/cut.h, docs/reference/http.md):
+ * found at whoever leads the shard, and read page by page.
  */
 #ifndef Q_CLI_BACKUP_CUT_CLIENT_H
 #define Q_CLI_BACKUP_CUT_CLIENT_H

@@ -2,7 +2,7 @@
  *
  * By default that is the first of its replicas. An operator can pin a group to another replica, and
  * evict leaders from a node; an eviction wins over a pin. Neither restricts elections: a leader in
- * the wrong place hands over when it can (node/rebalance/leader_transfer.h).
+ * the wrong place hands over when it can (node/control/rebalance/leader_transfer.h).
  */
 #ifndef Q_CORE_CLUSTER_LEADERSHIP_H
 #define Q_CORE_CLUSTER_LEADERSHIP_H

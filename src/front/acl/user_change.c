@@ -4,8 +4,8 @@
 #include "base/os/heap.h"
 #include "front/acl/rules.h"
 #include "front/acl/selectors.h"
-#include "node/health/sight.h"
-#include "node/map/map_change.h"
+#include "node/control/health/sight.h"
+#include "node/router/map_change.h"
 
 #include <stdio.h>
 

@@ -23,7 +23,7 @@
 #include "front/http/keys/http_keys.h"
 #include "front/http/keys/http_scan.h"
 #include "front/metrics.h"
-#include "node/health/sight.h"
+#include "node/control/health/sight.h"
 
 static void serve_livez(struct http_session *http, const struct http_words *words)
 {

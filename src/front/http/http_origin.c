@@ -2,7 +2,7 @@
 
 #include "base/address.h"
 #include "front/http/http_answer.h"
-#include "node/health/routing.h"
+#include "node/control/health/routing.h"
 
 #include <stdio.h>
 

@@ -5,8 +5,8 @@
 #include "base/os/heap.h"
 #include "db/reply.h"
 #include "front/resp/resp_session.h"
-#include "node/broadcast/broadcast.h"
-#include "node/peer/peers.h"
+#include "node/links/broadcast.h"
+#include "node/links/peers.h"
 
 /* A topic as one node has announced it. */
 struct share {

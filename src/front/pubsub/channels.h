@@ -1,7 +1,7 @@
 /* The subscriptions of one node's clients, and the delivery of messages to them.
  *
  * Delivery does not depend on knowing other nodes' subscriptions. A publication, and a question of
- * PUBSUB, is broadcast to all nodes (node/broadcast/broadcast.h), and each answers for its own
+ * PUBSUB, is broadcast to all nodes (node/links/broadcast.h), and each answers for its own
  * clients:
  *
  *   message                                   answer

@@ -7,7 +7,7 @@
 #include "front/resp/resp_errand.h"
 #include "front/resp/resp_handlers.h"
 #include "front/resp/resp_session.h"
-#include "node/health/routing.h"
+#include "node/control/health/routing.h"
 
 /* Looked at by one request; other clients are served between two. */
 #define PAGE_COUNT        1000

@@ -2,7 +2,7 @@
 
 #include "db/blocking.h"
 #include "front/resp/resp_session.h"
-#include "node/request/blocking/unblock.h"
+#include "node/router/blocking/unblock.h"
 
 bool call_may_wait(const struct call *call)
 {

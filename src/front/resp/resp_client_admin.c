@@ -6,7 +6,7 @@
 #include "front/resp/resp_pause.h"
 #include "front/resp/resp_publish.h"
 #include "front/resp/resp_session.h"
-#include "node/broadcast/broadcast.h"
+#include "node/links/broadcast.h"
 
 /* Flags of the broadcast. */
 #define AS_REDIS 1U

@@ -10,7 +10,7 @@
 #include "front/resp/function_cache.h"
 #include "front/resp/resp_handlers.h"
 #include "front/resp/resp_session.h"
-#include "node/peer/upgrade.h"
+#include "node/links/upgrade.h"
 
 #define QUOTED_MAX 128
 

@@ -7,7 +7,7 @@
 #include "front/resp/resp_observe.h"
 #include "front/resp/resp_sentinel.h"
 #include "front/resp/resp_session.h"
-#include "node/broadcast/broadcast.h"
+#include "node/links/broadcast.h"
 
 /* One publication under way. */
 struct delivery {

@@ -5,7 +5,7 @@
 #include "front/resp/resp_handlers.h"
 #include "front/resp/resp_publish.h"
 #include "front/resp/resp_session.h"
-#include "node/broadcast/broadcast.h"
+#include "node/links/broadcast.h"
 
 #include <stdlib.h>
 

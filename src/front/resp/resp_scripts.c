@@ -14,7 +14,7 @@
 #include "front/resp/resp_observe.h"
 #include "front/resp/resp_options.h"
 #include "front/resp/resp_session.h"
-#include "node/peer/upgrade.h"
+#include "node/links/upgrade.h"
 
 /* For so long a front trusts its cache without asking whether the registry was flushed. */
 #define TRUST_MS 250

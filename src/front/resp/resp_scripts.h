@@ -3,7 +3,7 @@
  * The cluster's scripts are in a registry (db/script/registry.h), and each front caches those that
  * it has seen there. A command that needs the registry is held, with all input behind it, until the
  * answer has come. From cluster version 3 on the request of an EVALSHA carries only the hash, and
- * the leader finds the text (node/request/script_texts.h). An FCALL is an EVALSHA of the library
+ * the leader finds the text (node/router/script_texts.h). An FCALL is an EVALSHA of the library
  * that has the function (function_cache.h).
  */
 #ifndef Q_FRONT_RESP_RESP_SCRIPTS_H

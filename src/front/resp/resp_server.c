@@ -6,7 +6,7 @@
 #include "front/resp/resp_isolation.h"
 #include "front/resp/resp_sentinel.h"
 #include "front/resp/resp_session.h"
-#include "node/lifecycle/checkpoint.h"
+#include "node/control/lifecycle/checkpoint.h"
 
 #include <stdio.h>
 

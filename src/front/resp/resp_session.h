@@ -8,7 +8,7 @@
  * is their turn. Slots are allocated once and reused: a command costs no allocation here.
  *
  * Order of effects. The node keeps the order of a connection's requests per shard or key
- * (node/request/pipeline.h). A read also sees the connection's earlier writes to other shards: a
+ * (node/router/pipeline.h). A read also sees the connection's earlier writes to other shards: a
  * run of writes may be in flight together, or a run of reads, never both: a command of the other
  * kind is held, with all input behind it, until the run is answered. WATCH is a kind of its own:
  * two reads in flight may be served in either order, and what is read behind WATCH must be no older

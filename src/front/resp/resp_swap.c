@@ -6,9 +6,9 @@
 #include "front/resp/resp_publish.h"
 #include "front/resp/resp_session.h"
 #include "front/resp/swap_gate.h"
-#include "node/broadcast/broadcast.h"
-#include "node/map/map_change.h"
-#include "node/peer/peers.h"
+#include "node/links/broadcast.h"
+#include "node/links/peers.h"
+#include "node/router/map_change.h"
 
 /* For all nodes to drain, and again for all to get the map. */
 #define STAGE_MS     3000

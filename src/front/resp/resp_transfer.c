@@ -5,7 +5,7 @@
 #include "front/resp/resp_causal.h"
 #include "front/resp/resp_handlers.h"
 #include "front/resp/resp_session.h"
-#include "node/peer/upgrade.h"
+#include "node/links/upgrade.h"
 
 #include <stdio.h>
 

@@ -5,7 +5,7 @@
 #include "front/resp/resp_session.h"
 #include "front/tracking/tracking.h"
 #include "front/watch/feed.h"
-#include "node/broadcast/broadcast.h"
+#include "node/links/broadcast.h"
 
 /* A version that equals none: of a missing key, or in place of several. */
 #define VERSION_UNKNOWN UINT64_MAX

@@ -2,7 +2,7 @@
 
 #include "base/check.h"
 #include "base/os/heap.h"
-#include "node/request/watching.h"
+#include "node/router/watching.h"
 
 #include <stdio.h>
 

@@ -1,5 +1,5 @@
 /* Watching keys: asks all shards of a keyspace what has changed from a position on
- * (node/replica/changes.h), and, when nothing has, waits until something does.
+ * (node/raft/changes.h), and, when nothing has, waits until something does.
  *
  * A position names, for each shard, the entry of its log to go on from. As text it is
  *

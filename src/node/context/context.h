@@ -40,7 +40,7 @@ struct node {
     struct view view;      /* Before it is booted: as the genesis will make it. */
     bool booted;           /* The map is stored and the replicas run. */
     bool has_joined;       /* It has joined its cluster since its start. */
-    bool has_split_brain;  /* Its cluster refuses writes (node/membership/claims.h). */
+    bool has_split_brain;  /* Its cluster refuses writes (node/control/membership/claims.h). */
     bool has_seen_removal; /* This process has had a map in which its node is being removed. */
     int failure;           /* Q_OK, or why the node must stop. */
     char failure_text[1024];
@@ -48,7 +48,7 @@ struct node {
     uint64_t started_at_ms;
     uint64_t log_memory;    /* Of the logs of replicas and copies (log_memory.h). */
     uint64_t log_due_ms;    /* When the last large write of the log should be complete. */
-    uint64_t busy_until_ms; /* See node/replica/busy.h. */
+    uint64_t busy_until_ms; /* See node/raft/busy.h. */
     struct apply_timer apply_timer;
     struct node_counters counters;
 

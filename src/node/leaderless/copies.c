@@ -16,10 +16,10 @@
 #include "node/leaderless/private.h"
 #include "node/leaderless/repair/transfer.h"
 #include "node/leaderless/rounds/rounds.h"
-#include "node/peer/peers.h"
-#include "node/replica/groups.h"
-#include "node/replica/liveness.h"
-#include "node/replica/replica.h"
+#include "node/links/peers.h"
+#include "node/raft/groups.h"
+#include "node/raft/liveness.h"
+#include "node/raft/replica.h"
 
 #include <stdio.h>
 

@@ -21,8 +21,8 @@
 #include "node/leaderless/copy_time.h"
 #include "node/leaderless/private.h"
 #include "node/leaderless/rounds/rounds.h"
-#include "node/peer/cluster_clock.h"
-#include "node/peer/peers.h"
+#include "node/links/cluster_clock.h"
+#include "node/links/peers.h"
 
 #define STATE_FORMAT 0x82
 /* With the lead, from cluster version 2 on. */

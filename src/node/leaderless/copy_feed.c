@@ -6,8 +6,8 @@
 #include "node/context/context.h"
 #include "node/context/payload.h"
 #include "node/leaderless/copies.h"
-#include "node/peer/peers.h"
-#include "node/request/requests.h"
+#include "node/links/peers.h"
+#include "node/router/requests.h"
 
 /* A source that owes an answer for so long is given up; well above what a question may wait there.
  */

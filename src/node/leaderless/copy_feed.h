@@ -11,7 +11,7 @@
 #define Q_NODE_LEADERLESS_COPY_FEED_H
 
 #include "core/leaderless/record.h"
-#include "node/replica/changes.h"
+#include "node/raft/changes.h"
 
 struct copy;
 struct node_request;

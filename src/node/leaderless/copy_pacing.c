@@ -10,7 +10,7 @@
 #include "core/leaderless/write_round.h"
 #include "node/context/context.h"
 #include "node/leaderless/private.h"
-#include "node/peer/peers.h"
+#include "node/links/peers.h"
 
 /* Times linger_ms that a spare peer waits at most. */
 #define SPARE_LINGERS 4

@@ -7,7 +7,7 @@
 #include "node/leaderless/merging.h"
 #include "node/leaderless/private.h"
 #include "node/leaderless/repair/transfer.h"
-#include "node/replica/groups.h"
+#include "node/raft/groups.h"
 
 #include <string.h>
 

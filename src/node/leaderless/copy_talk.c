@@ -15,10 +15,10 @@
 #include "node/leaderless/private.h"
 #include "node/leaderless/repair/transfer.h"
 #include "node/leaderless/rounds/rounds.h"
-#include "node/peer/peers.h"
-#include "node/replica/disk_space.h"
-#include "node/replica/groups.h"
-#include "node/request/requests.h"
+#include "node/links/peers.h"
+#include "node/raft/disk_space.h"
+#include "node/raft/groups.h"
+#include "node/router/requests.h"
 
 /* Of one stretch, or a single operation. */
 #define STRETCH_SIZE   ((size_t)512 * 1024)

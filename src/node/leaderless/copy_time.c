@@ -6,7 +6,7 @@
 #include "node/context/context.h"
 #include "node/leaderless/copy_clock.h"
 #include "node/leaderless/private.h"
-#include "node/peer/cluster_clock.h"
+#include "node/links/cluster_clock.h"
 
 #define LEAD_UNIT_MS 1000
 /* Between two polls of the clocks while no majority confirms a change. */

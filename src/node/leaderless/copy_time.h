@@ -1,5 +1,5 @@
 /* How the common time of leaderless shards (copy_clock.h) follows cluster time
- * (node/peer/cluster_clock.h, docs/decisions/0041).
+ * (node/links/cluster_clock.h, docs/decisions/0041).
  *
  * Versions and stored deadlines are in the common time, which never goes back. When it is behind a
  * confirmed cluster time it steps forward. When it is ahead it keeps its *lead*, which is added to

@@ -5,7 +5,7 @@
 #include "node/context/context.h"
 #include "node/leaderless/copies.h"
 #include "node/leaderless/private.h"
-#include "node/peer/peers.h"
+#include "node/links/peers.h"
 
 /* The largest plain value with its key and a full page or stretch before it goes whole. */
 #define WHOLE_SIZE_MAX (VALUE_SIZE_MAX + (size_t)1024 * 1024)

@@ -25,7 +25,7 @@
 #define Q_NODE_LEADERLESS_PIECES_H
 
 #include "base/os/buf.h"
-#include "node/peer/peer_message.h"
+#include "node/links/peer_message.h"
 
 struct node;
 struct pieces;

@@ -17,7 +17,7 @@
 #ifndef Q_NODE_OFFLINE_RESCUE_ALONE_H
 #define Q_NODE_OFFLINE_RESCUE_ALONE_H
 
-#include "node/disaster/rescue.h"
+#include "node/control/disaster/rescue.h"
 
 #define ALONE_PATH     "alone"
 #define ALONE_PATH_NEW "alone.new"

@@ -15,13 +15,13 @@
 #include "node/context/context.h"
 #include "node/context/data_version.h"
 #include "node/context/whole_file.h"
-#include "node/disaster/rescue.h"
-#include "node/disaster/rescued.h"
+#include "node/control/disaster/rescue.h"
+#include "node/control/disaster/rescued.h"
+#include "node/control/lifecycle/lifecycle.h"
 #include "node/leaderless/moves/successor.h"
-#include "node/lifecycle/lifecycle.h"
 #include "node/offline/rescue_jar.h"
-#include "node/replica/groups.h"
-#include "node/replica/replica.h"
+#include "node/raft/groups.h"
+#include "node/raft/replica.h"
 
 #include <stdio.h>
 

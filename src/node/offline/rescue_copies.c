@@ -4,7 +4,7 @@
 #include "node/offline/rescue_copies.h"
 
 #include "base/mark.h"
-#include "node/disaster/rescue.h"
+#include "node/control/disaster/rescue.h"
 
 const struct rescue_copy *rescue_survey_copy(const struct rescue_survey *survey, group_id group)
 {

@@ -2,7 +2,7 @@
 #ifndef Q_NODE_OFFLINE_RESCUE_COPIES_H
 #define Q_NODE_OFFLINE_RESCUE_COPIES_H
 
-#include "node/disaster/rescue.h"
+#include "node/control/disaster/rescue.h"
 
 /* Fills in the rest of the group, whose shard this is in the old map. */
 void rescue_judge_copies(const struct rescue_plan *plan,

@@ -7,7 +7,7 @@
 #define Q_NODE_OFFLINE_RESCUE_JAR_H
 
 #include "node/context/identity.h"
-#include "node/disaster/rescue.h"
+#include "node/control/disaster/rescue.h"
 #include "node/env.h"
 #include "node/node.h"
 

@@ -2,7 +2,7 @@
 #ifndef Q_NODE_OFFLINE_RESCUE_MAP_H
 #define Q_NODE_OFFLINE_RESCUE_MAP_H
 
-#include "node/disaster/rescue.h"
+#include "node/control/disaster/rescue.h"
 
 /* The newest map that the surveys prove: the newest one that a survivor has acted on, and, when
  * that leads to it, what the best log of group 0 makes of it. The caller owns it. */

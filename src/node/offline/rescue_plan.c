@@ -5,7 +5,7 @@
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "db/map_buf.h"
-#include "node/disaster/rescue.h"
+#include "node/control/disaster/rescue.h"
 #include "node/offline/rescue_copies.h"
 #include "node/offline/rescue_map.h"
 

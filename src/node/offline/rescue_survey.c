@@ -5,12 +5,12 @@
 #include "core/hlc/hlc.h"
 #include "db/map_buf.h"
 #include "node/context/context.h"
-#include "node/disaster/rescue.h"
+#include "node/control/disaster/rescue.h"
 #include "node/leaderless/copy_status.h"
 #include "node/offline/frozen_files.h"
 #include "node/offline/rescue_jar.h"
-#include "node/replica/groups.h"
-#include "node/replica/replica.h"
+#include "node/raft/groups.h"
+#include "node/raft/replica.h"
 
 #include <stdio.h>
 

@@ -2,7 +2,7 @@
 
 #include "base/limits.h"
 #include "net/peer_link.h"
-#include "node/replica/changes.h"
+#include "node/raft/changes.h"
 #include "server/config/options_private.h"
 
 #include <inttypes.h>

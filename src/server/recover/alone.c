@@ -5,7 +5,7 @@
 #include "base/os/clock.h"
 #include "base/os/log.h"
 #include "front/going_alone.h"
-#include "node/health/sight.h"
+#include "node/control/health/sight.h"
 #include "node/offline/rescue_alone.h"
 #include "server/server_private.h"
 

@@ -1,15 +1,15 @@
 /* `quorate recover`: what data directories and reports hold, as one case that can be decided.
  *
  * A report is the JSON that `recover plan -o json` prints. People read its fields; the program
- * reads only "survey", the bytes of node/disaster/rescue.h in hexadecimal, and makes everything
- * else anew from them. "plan" is the hash of what came out: whoever applies it must come to the
- * same.
+ * reads only "survey", the bytes of node/control/disaster/rescue.h in hexadecimal, and makes
+ * everything else anew from them. "plan" is the hash of what came out: whoever applies it must come
+ * to the same.
  */
 #ifndef Q_SERVER_RECOVER_RECOVER_H
 #define Q_SERVER_RECOVER_RECOVER_H
 
 #include "cli/cluster_client.h"
-#include "node/disaster/rescue.h"
+#include "node/control/disaster/rescue.h"
 
 #include <stdbool.h>
 

@@ -3,7 +3,7 @@
 #define Q_TESTS_UNIT_FRONT_FAKE_CHECKPOINT_H
 
 #include "base/err.h"
-#include "node/lifecycle/checkpoint.h"
+#include "node/control/lifecycle/checkpoint.h"
 
 int node_checkpoint(struct node *node)
 {

@@ -3,7 +3,7 @@
 #ifndef Q_TESTS_UNIT_FRONT_FAKE_CUTS_H
 #define Q_TESTS_UNIT_FRONT_FAKE_CUTS_H
 
-#include "node/request/cross_shard/pause.h"
+#include "node/router/cross_shard/pause.h"
 #include "unit/front/fake_node.h" /* First, if somebody includes this one alone. */
 
 void node_pause_begin(struct node *node,

@@ -2,7 +2,7 @@
 #ifndef Q_TESTS_UNIT_FRONT_FAKE_KEYSPACES_H
 #define Q_TESTS_UNIT_FRONT_FAKE_KEYSPACES_H
 
-#include "node/request/cross_shard/stats.h"
+#include "node/router/cross_shard/stats.h"
 #include "unit/front/fake_node.h" /* First, if somebody includes this one alone. */
 
 #include <stdio.h>

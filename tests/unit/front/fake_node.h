@@ -11,11 +11,11 @@
 #include "db/reply.h"
 #include "front/session.h"
 #include "harness/test.h"
-#include "node/backup/cut.h"
-#include "node/broadcast/broadcast.h"
-#include "node/health/sight.h"
-#include "node/map/map_change.h"
-#include "node/request/blocking/unblock.h"
+#include "node/control/backup/cut.h"
+#include "node/control/health/sight.h"
+#include "node/links/broadcast.h"
+#include "node/router/blocking/unblock.h"
+#include "node/router/map_change.h"
 
 #include <string.h>
 

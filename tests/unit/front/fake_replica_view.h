@@ -2,10 +2,10 @@
 #ifndef Q_TESTS_UNIT_FRONT_FAKE_REPLICA_VIEW_H
 #define Q_TESTS_UNIT_FRONT_FAKE_REPLICA_VIEW_H
 
-#include "node/health/placement_view.h"
+#include "node/control/health/placement_view.h"
 #include "node/leaderless/copy_status.h"
-#include "node/replica/replica_view.h"
-#include "node/request/watching.h"
+#include "node/raft/replica_view.h"
+#include "node/router/watching.h"
 
 enum shard_contact node_shard_contact(const struct node *node, group_id group)
 {

@@ -2,7 +2,7 @@
 #ifndef Q_TESTS_UNIT_FRONT_FAKE_UPGRADE_H
 #define Q_TESTS_UNIT_FRONT_FAKE_UPGRADE_H
 
-#include "node/peer/upgrade.h"
+#include "node/links/upgrade.h"
 
 uint16_t node_cluster_version(const struct node *node)
 {

@@ -455,7 +455,7 @@ TEST(no_failing_engine_call_of_a_snapshot_does_harm)
     EXPECT(fail_every(&send, FAILING_ENGINE) > 0);
 }
 
-/* The last of three disks is recovered (node/disaster/rescue.h); a second try ends well. */
+/* The last of three disks is recovered (node/control/disaster/rescue.h); a second try ends well. */
 TEST(no_failing_disk_call_of_a_recovery_does_harm)
 {
     static struct fault_world f;

@@ -6,7 +6,7 @@
 #include "db/reply.h"
 #include "front/acl/http_access.h"
 #include "front/http/http_answer.h"
-#include "node/membership/claims.h"
+#include "node/control/membership/claims.h"
 
 #define NAME       "partitioned"
 #define PATH       "/kvs"

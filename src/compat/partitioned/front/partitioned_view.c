@@ -5,11 +5,11 @@
  *   add     invite it -> give it a seat, maybe in a new partition
  *   remove  take it out of its partition -> dissolve one, if there are too many now
  *
- * Each arrow is a wish to node/rebalance/seating, which ends when the replicas are where they are
- * to be and have what they are to have; so the client, who gets its answer then, finds all keys
- * moved. A node leaves its partition before others move: it may be dead already, and no reshard is
- * possible while a replica is silent. For one that was alone this node stands in, with an empty
- * partition.
+ * Each arrow is a wish to node/control/rebalance/seating, which ends when the replicas are where
+ * they are to be and have what they are to have; so the client, who gets its answer then, finds all
+ * keys moved. A node leaves its partition before others move: it may be dead already, and no
+ * reshard is possible while a replica is silent. For one that was alone this node stands in, with
+ * an empty partition.
  *
  * The change belongs to the front, not to the connection: it goes on when the client has left, and
  * when the answer had to be that it takes longer.
@@ -21,7 +21,7 @@
 #include "compat/partitioned/front/partitioned.h"
 #include "front/going_alone.h"
 #include "front/http/http_answer.h"
-#include "node/health/sight.h"
+#include "node/control/health/sight.h"
 
 /* Clients are answered after 15 s at the latest. */
 #define ANSWER_MS 14000

@@ -8,7 +8,7 @@
 #include "front/http/http_answer.h"
 #include "front/http/json_text.h"
 #include "node/context/causal.h"
-#include "node/health/sight.h"
+#include "node/control/health/sight.h"
 
 #include <stdio.h>
 

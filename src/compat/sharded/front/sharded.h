@@ -10,8 +10,8 @@
 
 #include "front/http/http_session.h"
 #include "front/http/json_scan.h"
-#include "node/map/own_keyspace.h"
-#include "node/rebalance/seating.h"
+#include "node/control/map/own_keyspace.h"
+#include "node/control/rebalance/seating.h"
 
 #include <jansson.h>
 

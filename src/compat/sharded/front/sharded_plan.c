@@ -1,5 +1,5 @@
 /* Who is to be in which shard after a change, given who is alive: the plans of
- * node/rebalance/seating.h.
+ * node/control/rebalance/seating.h.
  *
  * A shard cannot take a new member or be resharded while it waits for a silent replica. The two
  * requests that restore fault tolerance, reshard and add-member, therefore first evict the replicas
@@ -9,8 +9,8 @@
 #include "base/err.h"
 #include "compat/common/front/view.h"
 #include "compat/sharded/front/sharded.h"
-#include "node/health/sight.h"
-#include "node/rebalance/reservation.h"
+#include "node/control/health/sight.h"
+#include "node/control/rebalance/reservation.h"
 
 #include <stdio.h>
 

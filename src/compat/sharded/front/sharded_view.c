@@ -4,8 +4,8 @@
 #include "db/reply.h"
 #include "front/acl/http_access.h"
 #include "front/http/http_answer.h"
-#include "node/health/reachability.h"
-#include "node/rebalance/reservation.h"
+#include "node/control/health/reachability.h"
+#include "node/control/rebalance/reservation.h"
 
 #include <stdio.h>
 

@@ -6,7 +6,7 @@
 #include "db/reply.h"
 #include "front/http/admin/http_cluster.h"
 #include "front/http/http_answer.h"
-#include "node/peer/upgrade.h"
+#include "node/links/upgrade.h"
 
 struct http_change *http_change_new(struct http_session *http, enum http_change_kind kind)
 {

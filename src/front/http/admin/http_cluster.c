@@ -6,7 +6,7 @@
 #include "front/http/admin/http_upgrade.h"
 #include "front/http/http_answer.h"
 #include "front/http/keys/http_options.h"
-#include "node/backup/cut.h"
+#include "node/control/backup/cut.h"
 
 /* --- What all changes have in common ---------------------------------------------------------- */
 

@@ -12,14 +12,14 @@
  *   POST   /v1/cluster/upgrade/finalize    raises it, if all members support this node's
  *
  * Cuts of shards are front/http/admin/http_cut's. A change goes to group 0 from whichever node is
- * asked (node/map/map_change); the connection waits for its answer, the loop does not. When
+ * asked (node/router/map_change); the connection waits for its answer, the loop does not. When
  * somebody else changed the same thing meanwhile it is decided again on the new map, some times.
  */
 #ifndef Q_FRONT_HTTP_ADMIN_HTTP_CLUSTER_H
 #define Q_FRONT_HTTP_ADMIN_HTTP_CLUSTER_H
 
 #include "front/http/http_routes.h"
-#include "node/health/sight.h"
+#include "node/control/health/sight.h"
 
 #include <jansson.h>
 

@@ -1,7 +1,7 @@
 /* The JSON of GET /v1/cluster: the cluster map, and what this node knows beyond it. */
 #include "front/http/admin/http_cluster.h"
 #include "front/http/http_answer.h"
-#include "node/map/events.h"
+#include "node/control/map/events.h"
 
 #include <stdio.h>
 

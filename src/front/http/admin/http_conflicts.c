@@ -6,7 +6,7 @@
 #include "front/http/json_text.h"
 #include "front/http/keys/http_value.h"
 #include "node/leaderless/conflicts.h"
-#include "node/request/keyspaces.h"
+#include "node/router/keyspaces.h"
 
 static struct bytes kept(const uint8_t *bytes, size_t size, size_t room)
 {

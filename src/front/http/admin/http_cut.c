@@ -9,9 +9,9 @@
 #include "front/http/http_answer.h"
 #include "front/http/http_routes.h"
 #include "front/http/json_text.h"
-#include "node/backup/cut.h"
-#include "node/request/cross_shard/pause.h"
-#include "node/request/keyspaces.h"
+#include "node/control/backup/cut.h"
+#include "node/router/cross_shard/pause.h"
+#include "node/router/keyspaces.h"
 
 /* A pause lasts at most so long, and so much longer for each shard that is to be cut. Its caller
  * may multiply that. */

@@ -1,4 +1,5 @@
-/* Cuts of shards over HTTP (node/backup/cut, docs/reference/http.md): what `quorate backup` reads.
+/* Cuts of shards over HTTP (node/control/backup/cut, docs/reference/http.md): what `quorate backup`
+ * reads.
  *
  *   POST   /v1/cluster/shards/ID/cut     of a shard that this node leads
  *   GET    /v1/cluster/cuts/ID           is it still held? It is, for another while

@@ -4,7 +4,7 @@
 
 #include "base/os/buf.h"
 #include "front/http/keys/http_fields.h"
-#include "node/map/map_change.h"
+#include "node/router/map_change.h"
 
 struct front;
 

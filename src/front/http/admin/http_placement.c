@@ -5,8 +5,8 @@
 #include "front/http/http_answer.h"
 #include "front/http/json_text.h"
 #include "front/http/keys/http_options.h"
-#include "node/health/placement_view.h"
-#include "node/request/keyspaces.h"
+#include "node/control/health/placement_view.h"
+#include "node/router/keyspaces.h"
 
 /* NULL: answered. */
 static const struct cluster_keyspace *find_keyspace(struct http_session *http, struct bytes name)

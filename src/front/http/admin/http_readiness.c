@@ -4,9 +4,9 @@
 #include "front/acl/directory.h"
 #include "front/http/http_answer.h"
 #include "front/metrics.h"
-#include "node/health/probe.h"
-#include "node/health/readiness.h"
-#include "node/membership/claims.h"
+#include "node/control/health/probe.h"
+#include "node/control/health/readiness.h"
+#include "node/control/membership/claims.h"
 
 struct readiness_check {
     struct http_errand errand;

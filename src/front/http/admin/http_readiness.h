@@ -4,8 +4,8 @@
 
 #include "front/http/http_routes.h"
 
-/* 200 when the node probe passes (node/health/probe.h) and the node has caught up
- * (node/health/readiness.h). */
+/* 200 when the node probe passes (node/control/health/probe.h) and the node has caught up
+ * (node/control/health/readiness.h). */
 void http_readiness_of_node(struct http_session *http, const struct http_words *words);
 /* 200 when the probe of that keyspace passes. */
 void http_readiness_of_keyspace(struct http_session *http, const struct http_words *words);

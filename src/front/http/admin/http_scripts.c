@@ -8,7 +8,7 @@
 #include "db/script/registry.h"
 #include "front/http/http_answer.h"
 #include "front/http/http_refusal.h"
-#include "node/peer/upgrade.h"
+#include "node/links/upgrade.h"
 
 /* A cursor is one of these, plus PART_COUNT times a position in that queue of the registry. */
 enum part { PART_FUNCTIONS, PART_LOADED, PART_EVALUATED, PART_COUNT };

@@ -3,7 +3,7 @@
 #include "front/http/admin/http_inspect.h"
 #include "front/http/http_answer.h"
 #include "node/leaderless/copy_status.h"
-#include "node/replica/replica_view.h"
+#include "node/raft/replica_view.h"
 
 /* Entries at the end of the log that are shown. */
 #define LOG_TAIL_COUNT 16

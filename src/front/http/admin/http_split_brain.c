@@ -5,8 +5,8 @@
 #include "front/http/http_answer.h"
 #include "front/http/keys/http_fields.h"
 #include "front/metrics.h"
-#include "node/membership/claims.h"
-#include "node/membership/ignored_list.h"
+#include "node/control/membership/claims.h"
+#include "node/control/membership/ignored_list.h"
 
 #include <string.h>
 

@@ -1,5 +1,5 @@
 /* What /status and /metrics say about other clusters and ignored lists, and the operator's decision
- * between two clusters (node/membership/claims.h). */
+ * between two clusters (node/control/membership/claims.h). */
 #ifndef Q_FRONT_HTTP_ADMIN_HTTP_SPLIT_BRAIN_H
 #define Q_FRONT_HTTP_ADMIN_HTTP_SPLIT_BRAIN_H
 

@@ -3,11 +3,11 @@
 #include "front/http/admin/http_split_brain.h"
 #include "front/http/admin/http_upgrade.h"
 #include "front/http/http_answer.h"
-#include "node/health/availability.h"
+#include "node/control/health/availability.h"
+#include "node/control/map/events.h"
+#include "node/control/rebalance/resharding.h"
 #include "node/leaderless/conflicts.h"
 #include "node/leaderless/copy_status.h"
-#include "node/map/events.h"
-#include "node/rebalance/resharding.h"
 
 #include <stdio.h>
 

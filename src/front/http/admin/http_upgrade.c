@@ -2,7 +2,7 @@
 
 #include "front/http/http_answer.h"
 #include "front/metrics.h"
-#include "node/peer/upgrade.h"
+#include "node/links/upgrade.h"
 
 static json_t *make_member(const struct node *node, const struct cluster_node *member)
 {

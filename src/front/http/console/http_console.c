@@ -5,7 +5,7 @@
 #include "front/acl/selectors.h"
 #include "front/http/http_answer.h"
 #include "front/http/http_origin.h"
-#include "node/request/keyspaces.h"
+#include "node/router/keyspaces.h"
 
 #include <stdio.h>
 

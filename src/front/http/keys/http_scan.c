@@ -13,10 +13,10 @@
 #include "front/http/keys/http_options.h"
 #include "front/http/keys/http_value.h"
 #include "front/metrics.h"
-#include "node/health/sight.h"
-#include "node/peer/upgrade.h"
-#include "node/request/scan_cursor.h"
-#include "node/request/scan_snapshot.h"
+#include "node/control/health/sight.h"
+#include "node/links/upgrade.h"
+#include "node/router/scan_cursor.h"
+#include "node/router/scan_snapshot.h"
 
 #include <stdio.h>
 

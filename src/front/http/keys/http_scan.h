@@ -4,7 +4,7 @@
  * line each, while the client reads. What is in memory is a page or two, however many keys there
  * are and however slow the client is: the node is asked for the next one when the last is nearly
  * written. With ?snapshot=1 the pages of lines come from one snapshot
- * (node/request/scan_snapshot.h).
+ * (node/router/scan_snapshot.h).
  */
 #ifndef Q_FRONT_HTTP_KEYS_HTTP_SCAN_H
 #define Q_FRONT_HTTP_KEYS_HTTP_SCAN_H

@@ -3,10 +3,10 @@
 #include "node/leaderless/hints/hints.h"
 #include "node/leaderless/private.h"
 #include "node/leaderless/rounds/round_parts.h"
-#include "node/peer/peer_message.h"
-#include "node/peer/peers.h"
-#include "node/replica/groups.h"
-#include "node/request/requests.h"
+#include "node/links/peer_message.h"
+#include "node/links/peers.h"
+#include "node/raft/groups.h"
+#include "node/router/requests.h"
 
 void hints_offer(const struct round *round)
 {

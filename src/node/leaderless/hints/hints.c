@@ -4,9 +4,9 @@
 #include "base/os/heap.h"
 #include "node/context/context.h"
 #include "node/leaderless/private.h"
-#include "node/peer/peer_message.h"
-#include "node/peer/peers.h"
-#include "node/request/requests.h"
+#include "node/links/peer_message.h"
+#include "node/links/peers.h"
+#include "node/router/requests.h"
 
 /* Of a batch, unless it is a single hint. */
 #define BATCH_SIZE ((size_t)256 * 1024)

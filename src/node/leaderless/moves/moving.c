@@ -33,7 +33,7 @@
 #include "core/cluster/epoch.h"
 #include "node/context/context.h"
 #include "node/leaderless/copies.h"
-#include "node/map/map_change.h"
+#include "node/router/map_change.h"
 
 /* After an answer: the new map is on its way, or something has to change first. */
 #define PAUSE_MS 500

@@ -9,9 +9,9 @@
 #include "node/leaderless/moves/predecessor.h"
 #include "node/leaderless/pieces.h"
 #include "node/leaderless/private.h"
-#include "node/map/map_change.h"
-#include "node/peer/peers.h"
-#include "node/replica/groups.h"
+#include "node/links/peers.h"
+#include "node/raft/groups.h"
+#include "node/router/map_change.h"
 
 /* Without an answer a question is asked again, and then another replica. What has come since is
  * asked for after a while. */

@@ -5,7 +5,7 @@
 #include "base/os/heap.h"
 #include "node/context/context.h"
 #include "node/leaderless/moves/successor.h"
-#include "node/replica/groups.h"
+#include "node/raft/groups.h"
 
 static bool takes(const struct page *page, struct bytes key)
 {

@@ -21,7 +21,7 @@
 #include "node/leaderless/pieces.h"
 #include "node/leaderless/private.h"
 #include "node/leaderless/repair/page.h"
-#include "node/replica/groups.h"
+#include "node/raft/groups.h"
 
 #define ASK_AGAIN_MS 500
 /* Without an answer another replica is asked, from the beginning. */

@@ -15,8 +15,8 @@
 #include "node/leaderless/pieces.h"
 #include "node/leaderless/private.h"
 #include "node/leaderless/rounds/rounds.h"
-#include "node/peer/peer_message.h"
-#include "node/request/requests.h"
+#include "node/links/peer_message.h"
+#include "node/router/requests.h"
 
 #include <inttypes.h>
 

@@ -9,8 +9,8 @@
 #include "base/os/heap.h"
 #include "db/reply.h"
 #include "node/leaderless/rounds/round_parts.h"
-#include "node/request/requests.h"
-#include "node/request/scan_page.h"
+#include "node/router/requests.h"
+#include "node/router/scan_page.h"
 
 /* Keys that one page reads one by one; it ends before the next such key. */
 #define DISPUTED_MAX 64

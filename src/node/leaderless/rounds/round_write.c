@@ -8,8 +8,8 @@
 #include "node/leaderless/merging.h"
 #include "node/leaderless/private.h"
 #include "node/leaderless/rounds/round_parts.h"
-#include "node/peer/cluster_clock.h"
-#include "node/request/requests.h"
+#include "node/links/cluster_clock.h"
+#include "node/router/requests.h"
 
 /* The record of the write, its token settled: what is stable needs no name. NULL: the key is of
  * another type, and the round over. */

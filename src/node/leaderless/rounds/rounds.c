@@ -8,10 +8,10 @@
 #include "node/leaderless/copy_clock.h"
 #include "node/leaderless/private.h"
 #include "node/leaderless/rounds/round_parts.h"
-#include "node/peer/peers.h"
-#include "node/replica/groups.h"
-#include "node/request/admission.h"
-#include "node/request/requests.h"
+#include "node/links/peers.h"
+#include "node/raft/groups.h"
+#include "node/router/admission.h"
+#include "node/router/requests.h"
 
 #include <stdarg.h>
 #include <stdio.h>

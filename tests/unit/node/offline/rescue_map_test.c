@@ -3,7 +3,7 @@
 #include "base/err.h"
 #include "harness/cluster_maps.h"
 #include "harness/test.h"
-#include "node/disaster/rescue.h"
+#include "node/control/disaster/rescue.h"
 
 static struct cluster_map map;
 

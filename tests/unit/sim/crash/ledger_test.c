@@ -2,7 +2,7 @@
 #include "base/os/buf.h"
 #include "harness/raft_one.h"
 #include "harness/test.h"
-#include "node/peer/peer_message.h"
+#include "node/links/peer_message.h"
 #include "sim/crash/ledger.h"
 
 static struct one one;

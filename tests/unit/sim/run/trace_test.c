@@ -1,6 +1,6 @@
 /* sim/run/trace: every kind of message between nodes is told in words. */
 #include "harness/test.h"
-#include "node/peer/peer_message.h"
+#include "node/links/peer_message.h"
 #include "sim/world/world.h"
 
 static void begin(struct buf *out, enum peer_message_type type)

@@ -1,6 +1,6 @@
 /* front/http/keys/http_scan: pages of keys, and lines that come as fast as they are read. */
 #include "front/session.h"
-#include "node/request/scan_cursor.h"
+#include "node/router/scan_cursor.h"
 #include "unit/front/http_bench.h"
 
 /* A page of `count` keys "k<n>", each with a value of `size` bytes unless that is 0. */

@@ -1,0 +1,580 @@
+#include "node/control/backup/cut.h"
+
+#include "base/check.h"
+#include "base/hash.h"
+#include "base/mark.h"
+#include "base/os/heap.h"
+#include "base/os/log.h"
+#include "node/control/backup/cut_parts.h"
+#include "node/leaderless/copies.h"
+#include "node/leaderless/copy_clock.h"
+#include "node/leaderless/copy_time.h"
+#include "node/raft/groups.h"
+#include "node/raft/replica.h"
+#include "node/router/requests.h"
+
+/* Of the confirmation: sooner than a client gives up, and long enough for an election to end. */
+#define CONFIRM_MS 2000
+/* Between two looks at whether a copy has what it is to have, and two requests for it. */
+#define WAIT_MS 5
+#define ASK_MS  50
+/* Ids are numbers in JSON, which keeps 53 bits. */
+#define ID_BITS 53
+
+struct cut {
+    struct list link; /* In cuts->held, the one that was asked for longest ago first. */
+    struct node_cut about;
+    bool is_leaderless;
+    struct cut_share share;
+    struct engine_snapshot *snapshot; /* Owned. */
+    uint64_t until_ms;                /* Dropped then, unless a page is being made. */
+    bool has_stream;
+    struct cut_stream stream;
+    uint64_t next_number;  /* Of the page that comes next in the stream. */
+    struct cut_page *page; /* Being made, in cuts->pages; NULL = none. */
+    uint64_t page_until_ms;
+    struct buf bytes; /* Owned: of that page. */
+};
+
+struct cuts {
+    struct list held;
+    size_t count;
+    struct list pages;    /* Being made, one slice after the other. */
+    struct list waiting;  /* Openings of leaderless shards. */
+    uint64_t next_ms;     /* No slice before. */
+    uint64_t last_number; /* Of the cuts of this process. */
+    uint64_t last_backup_ms;
+};
+
+static struct cuts *cuts_of(struct node *node)
+{
+    if (node->cuts == NULL) {
+        node->cuts = heap_alloc(sizeof *node->cuts);
+        list_init(&node->cuts->held);
+        list_init(&node->cuts->pages);
+        list_init(&node->cuts->waiting);
+    }
+    return node->cuts;
+}
+
+static struct cut *find(const struct node *node, uint64_t id)
+{
+    if (node->cuts == NULL) {
+        return NULL;
+    }
+    for (struct list *link = node->cuts->held.next; link != &node->cuts->held; link = link->next) {
+        struct cut *cut = LIST_ITEM(link, struct cut, link);
+        if (cut->about.id == id) {
+            return cut;
+        }
+    }
+    return NULL;
+}
+
+/* ---- the end of a page, and of a cut ---- */
+
+static void stop_stream(struct cut *cut)
+{
+    if (cut->has_stream) {
+        cut_stream_end(&cut->stream);
+        cut->has_stream = false;
+    }
+}
+
+/* Somebody is there: the cut is held on, and is the last one to be dropped. */
+static void renew(struct node *node, struct cut *cut)
+{
+    cut->until_ms = node->now_ms + CUT_LEASE_MS;
+    list_remove(&cut->link);
+    list_append(&node->cuts->held, &cut->link);
+}
+
+static void refuse_page(struct cut_page *page, int result)
+{
+    page->result = result;
+    page->bytes = bytes_of(NULL, 0);
+    page->done(page);
+}
+
+/* Takes the page from its cut. */
+static struct cut_page *detach(struct cut *cut)
+{
+    struct cut_page *page = cut->page;
+    list_remove(&page->link);
+    page->of = NULL;
+    cut->page = NULL;
+    return page;
+}
+
+static void answer_page(struct node *node, struct cut *cut)
+{
+    struct cut_page *page = detach(cut);
+    struct buf bytes = cut->bytes; /* Whoever is answered may close the cut, or ask for more. */
+    cut->bytes = (struct buf){0};
+    cut->next_number++;
+    if (cut->stream.is_over) {
+        stop_stream(cut); /* Its iterators keep files of the engine. */
+    }
+    renew(node, cut);
+    page->result = Q_OK;
+    page->bytes = buf_bytes(&bytes);
+    page->done(page);
+    buf_deinit(&bytes);
+}
+
+static void drop(struct node *node, struct cut *cut, int why)
+{
+    stop_stream(cut);
+    node->engine->ops->snapshot_free(node->engine, cut->snapshot);
+    list_remove(&cut->link);
+    node->cuts->count--;
+    struct cut_page *page = cut->page != NULL ? detach(cut) : NULL;
+    buf_deinit(&cut->bytes);
+    handover_deinit(&cut->share.handover);
+    heap_free(cut);
+    if (page != NULL) {
+        refuse_page(page, why);
+    }
+}
+
+/* ---- opening ---- */
+
+/* Everything that was acknowledged before it was asked for is in the state. */
+static struct cut *take(struct node *node,
+                        const struct node_cut *about,
+                        struct cut_opening *opening)
+{
+    struct cuts *cuts = cuts_of(node);
+    struct cut *cut = heap_alloc(sizeof *cut);
+    const uint64_t salt = node->identity.incarnation;
+    const uint64_t number = ++cuts->last_number;
+    const uint64_t id = hash_bytes_seeded(bytes_of(&number, sizeof number), salt) >> (64 - ID_BITS);
+    cut->about = *about;
+    cut->about.id = id > 0 ? id : 1;
+    cut->is_leaderless = group_is_leaderless(node, about->group);
+    cut->snapshot = node->engine->ops->snapshot_new(node->engine);
+    list_init(&cut->link);
+    cuts->count++;
+    renew(node, cut);
+    log_event(LOG_INFO, "cut", "group=%u index=%llu", about->group,
+              (unsigned long long)about->index);
+    opening->cut = cut->about;
+    opening->result = Q_OK;
+    return cut;
+}
+
+static void refuse(struct cut_opening *opening, int result, node_id leader)
+{
+    opening->result = result;
+    opening->leader = leader;
+}
+
+/* Keys are on their way from one shard to another: cuts of both could hold one twice, or not at
+ * all. A node that has not heard of a reshard is told by the shard's own state. */
+static bool is_resharded(const struct replica *replica)
+{
+    const struct view *view = &replica->node->view;
+    const struct cluster_shard *shard = cluster_map_shard(view->map, replica->group);
+    return shard == NULL || view_is_resharded(view, shard->keyspace) ||
+           handover_job(&replica->machine.handover) > view->map->version;
+}
+
+static void take_of_leader(const struct replica *replica, struct cut_opening *opening)
+{
+    const struct handover *handover = &replica->machine.handover;
+    const bool is_in_reshard = opening->reshard != 0 && opening->reshard == handover_job(handover);
+    const size_t source_count = is_in_reshard ? handover->tables->before.shard_count : 0;
+    if (is_in_reshard && opening->passed != NULL && opening->passed_count != source_count) {
+        refuse(opening, Q_EINVAL, NODE_NONE);
+        return;
+    }
+    const struct node_cut about = {.group = replica->group,
+                                   .index = replica->machine.meta.applied_index,
+                                   .term = replica->machine.meta.applied_term,
+                                   .time_ms = machine_ms(&replica->machine),
+                                   .reshard = handover_job(handover),
+                                   .passed = handover->passed,
+                                   .frozen = handover->frozen};
+    struct cut_share *share = &take(replica->node, &about, opening)->share;
+    share->is_of_target = opening->passed != NULL;
+    if (is_in_reshard) {
+        handover_copy(&share->handover, handover);
+    }
+    for (size_t i = 0; i < source_count; i++) {
+        share->handover.received[i] = opening->passed != NULL ? opening->passed[i] : 0;
+    }
+}
+
+/* `is_confirmed`: a majority has said so since the cut was asked for. */
+static void decide(struct cut_opening *opening, bool is_confirmed)
+{
+    struct node *node = opening->node;
+    struct replica *replica = node_replica(node, opening->group);
+    const struct route *route = node_route(node, opening->group);
+    const bool is_sound =
+        replica != NULL && !snapshot_is_installing(replica) && !replica->fence.is_up;
+    if (route == NULL) {
+        refuse(opening, Q_ENOTFOUND, NODE_NONE);
+    } else if (!is_sound || replica->raft.role != RAFT_LEADER) {
+        const node_id known = is_sound ? replica->raft.leader : NODE_NONE;
+        refuse(opening, Q_ENOTLEADER, known != NODE_NONE ? known : route->hint);
+    } else if (!is_confirmed || (opening->reshard == 0 && is_resharded(replica))) {
+        refuse(opening, Q_EUNAVAILABLE, NODE_NONE);
+    } else if (cuts_of(node)->count >= CUTS_MAX) {
+        refuse(opening, Q_EBUSY, NODE_NONE);
+    } else {
+        take_of_leader(replica, opening);
+    }
+}
+
+static void on_confirmed(struct node_request *question, struct bytes reply)
+{
+    struct cut_opening *opening = question->owner;
+    struct reader r = reader_of(reply);
+    struct reply_item item;
+    /* What another node was asked says nothing of this one. */
+    const bool is_confirmed =
+        reply_read(&r, &item) && item.kind == REPLY_STATUS && question->forwarded_to == NODE_NONE;
+    Q_MARK_IF(CUT_NOT_CONFIRMED, !is_confirmed);
+    decide(opening, is_confirmed);
+    opening->node = NULL;
+    opening->done(opening);
+}
+
+/* ---- opening: leaderless shards ---- */
+
+static void end_opening(struct cut_opening *opening)
+{
+    opening->node = NULL;
+    list_remove(&opening->link);
+    opening->done(opening);
+}
+
+/* Whoever has more sends it, even when nothing happens otherwise. */
+static void ask_for_more(struct copy *copy, struct cut_opening *opening)
+{
+    const struct node *node = copy->node;
+    if (node->now_ms < opening->ask_at_ms) {
+        return;
+    }
+    opening->ask_at_ms = node->now_ms + ASK_MS;
+    for (size_t i = 0; i < copy->core.peer_count; i++) {
+        copy_report(copy, copy->core.peers[i].node, true);
+    }
+}
+
+/* True when it is over: the copy here has everything, or does not get it in time. */
+static bool look_at_copy(struct node *node, struct cut_opening *opening)
+{
+    struct copy *copy = node_copy(node, opening->group);
+    if (copy == NULL || node->now_ms >= opening->until_ms) {
+        refuse(opening, Q_EUNAVAILABLE, NODE_NONE);
+    } else if (!vector_dominates(&copy->core.applied, &opening->seen)) {
+        ask_for_more(copy, opening);
+        return false;
+    } else if (cuts_of(node)->count >= CUTS_MAX) {
+        refuse(opening, Q_EBUSY, NODE_NONE);
+    } else {
+        const uint64_t lead_ms = copy_time_lead_ms(node);
+        const struct node_cut about = {.group = copy->group,
+                                       .index = copy->machine.meta.applied_index,
+                                       .time_ms = copy_time_to_real(copies_time_ms(node), lead_ms),
+                                       .lead_ms = lead_ms};
+        (void)take(node, &about, opening);
+    }
+    return true;
+}
+
+static void on_seen(struct node_request *question, struct bytes reply)
+{
+    struct cut_opening *opening = question->owner;
+    struct reader r = reader_of(reply);
+    struct reply_item item;
+    if (!reply_read(&r, &item) || item.kind == REPLY_ERROR || question->forwarded_to != NODE_NONE) {
+        refuse(opening, Q_EUNAVAILABLE, NODE_NONE);
+        end_opening(opening);
+    } else if (look_at_copy(opening->node, opening)) {
+        end_opening(opening);
+    } else {
+        list_append(&cuts_of(opening->node)->waiting, &opening->link);
+    }
+}
+
+/* There is no leader who has everything. But a read hears what the replicas have: all of them, or
+ * a majority when one cannot be reached. Once that is here, a cut of the copy here has it. */
+static void open_leaderless(struct node *node, struct cut_opening *opening)
+{
+    static const struct bytes key = {(const uint8_t *)"k", 1}; /* Any. */
+    const struct copy *copy = node_copy(node, opening->group);
+    if (copy == NULL || !copy_may_serve(copy)) {
+        refuse(opening, Q_ENOTLEADER, groups_guess_leader(node, opening->group, node->now_ms));
+        end_opening(opening);
+        return;
+    }
+    const struct holders holders = copy_holders(node, opening->group);
+    enum level level = LEVEL_ALL;
+    for (size_t i = 0; i < holders.count; i++) {
+        level = holders.members[i].is_live ? level : LEVEL_QUORUM;
+    }
+    opening->until_ms = node->now_ms + (uint64_t)2 * CONFIRM_MS;
+    opening->question = (struct node_request){
+        .request = {.op = OP_GET, .level = level, .args = &key, .arg_count = 1},
+        .timeout_ms = CONFIRM_MS,
+        .done = on_seen,
+        .owner = opening,
+        .seen = &opening->seen,
+    };
+    request_submit(node, &opening->question, opening->group);
+}
+
+static void look_at_waiting(struct node *node)
+{
+    struct list *link = node->cuts->waiting.next;
+    while (link != &node->cuts->waiting) {
+        struct cut_opening *opening = LIST_ITEM(link, struct cut_opening, link);
+        link = link->next;
+        if (look_at_copy(node, opening)) {
+            end_opening(opening);
+        }
+    }
+}
+
+/* ---- opening: who may ---- */
+
+void node_cut_open(struct node *node, struct cut_opening *opening)
+{
+    const struct replica *replica = node_replica(node, opening->group);
+    const bool may_lead = node->booted && node->failure == Q_OK && replica != NULL &&
+                          replica->raft.role == RAFT_LEADER && opening->group != CLUSTER_GROUP_ROOT;
+    opening->node = node;
+    list_init(&opening->link);
+    if (node->booted && node->failure == Q_OK && group_is_leaderless(node, opening->group)) {
+        node->now_ms = node->env->monotonic_ms(node->env->context);
+        open_leaderless(node, opening);
+        return;
+    }
+    if (may_lead) {
+        opening->question = (struct node_request){
+            .request = {.op = OP_NOTHING, .level = LEVEL_LINEARIZABLE},
+            .timeout_ms = CONFIRM_MS,
+            .done = on_confirmed,
+            .owner = opening,
+        };
+        request_submit(node, &opening->question, opening->group);
+        return;
+    }
+    if (node->booted && opening->group != CLUSTER_GROUP_ROOT) {
+        decide(opening, false);
+    } else {
+        refuse(opening, node->booted ? Q_ENOTFOUND : Q_EUNAVAILABLE, NODE_NONE);
+    }
+    opening->node = NULL;
+    opening->done(opening);
+}
+
+void node_cut_open_cancel(struct cut_opening *opening)
+{
+    if (opening->node != NULL) {
+        node_cancel(opening->node, &opening->question);
+        list_remove(&opening->link);
+        opening->node = NULL;
+    }
+}
+
+/* ---- reading ---- */
+
+static void begin_stream(struct node *node, struct cut *cut, const struct cut_page *page)
+{
+    stop_stream(cut);
+    cut->stream = (struct cut_stream){
+        .engine = node->engine,
+        .snapshot = cut->snapshot,
+        .group = cut->about.group,
+        .is_leaderless = cut->is_leaderless,
+        .share = &cut->share,
+        .content = page->content,
+        .format = page->format,
+        .alive_ms = copy_time_from_real(page->alive_ms > cut->about.time_ms ? page->alive_ms
+                                                                            : cut->about.time_ms,
+                                        cut->about.lead_ms),
+        .lead_ms = cut->about.lead_ms,
+    };
+    cut_stream_begin(&cut->stream, page->slot_from, page->slot_to);
+    cut->has_stream = true;
+    cut->next_number = 0;
+}
+
+void node_cut_read(struct node *node, struct cut_page *page)
+{
+    Q_CHECK(page->slot_from < page->slot_to && page->slot_to <= CUT_SLOT_END);
+    struct cut *cut = find(node, page->cut);
+    node->now_ms = node->env->monotonic_ms(node->env->context);
+    list_init(&page->link);
+    page->of = NULL;
+    if (cut == NULL || node->failure != Q_OK) {
+        refuse_page(page, Q_ENOTFOUND);
+        return;
+    }
+    if (cut->page != NULL) {
+        refuse_page(page, Q_EBUSY);
+        return;
+    }
+    if (page->number == 0) {
+        begin_stream(node, cut, page);
+    } else if (!cut->has_stream || page->number != cut->next_number) {
+        refuse_page(page, Q_ESTALE);
+        return;
+    }
+    cut->page = page;
+    cut->page_until_ms = node->now_ms + CUT_PAGE_MS;
+    page->of = cut;
+    list_append(&node->cuts->pages, &page->link);
+}
+
+void node_cut_read_cancel(struct cut_page *page)
+{
+    struct cut *cut = page->of;
+    if (cut != NULL) {
+        /* What was made of it is lost: the run begins anew. */
+        (void)detach(cut);
+        buf_clear(&cut->bytes);
+        stop_stream(cut);
+    }
+}
+
+bool node_cut_renew(struct node *node, uint64_t id, struct node_cut *out_cut)
+{
+    struct cut *cut = find(node, id);
+    if (cut == NULL) {
+        return false;
+    }
+    node->now_ms = node->env->monotonic_ms(node->env->context);
+    renew(node, cut);
+    *out_cut = cut->about;
+    return true;
+}
+
+bool node_cut_close(struct node *node, uint64_t id)
+{
+    struct cut *cut = find(node, id);
+    if (cut == NULL) {
+        return false;
+    }
+    drop(node, cut, Q_ENOTFOUND);
+    return true;
+}
+
+size_t node_cut_count(const struct node *node)
+{
+    return node->cuts != NULL ? node->cuts->count : 0;
+}
+
+void node_note_backup(struct node *node)
+{
+    cuts_of(node)->last_backup_ms = node->env->wall_ms(node->env->context);
+}
+
+uint64_t node_last_backup_ms(const struct node *node)
+{
+    return node->cuts != NULL ? node->cuts->last_backup_ms : 0;
+}
+
+/* ---- the turn ---- */
+
+/* A slice of the page that waits longest. Then the others have their turn, and while there are
+ * clients a moment passes, so that they get most of the time. */
+static void make_slice(struct node *node)
+{
+    struct cuts *cuts = node->cuts;
+    struct cut_page *page = LIST_ITEM(cuts->pages.next, struct cut_page, link);
+    struct cut *cut = page->of;
+    list_remove(&page->link);
+    list_append(&cuts->pages, &page->link);
+    cuts->next_ms = requests_load(node).count > 0 ? node->now_ms + 1 : 0;
+    const int err = cut_stream_slice(&cut->stream, &cut->bytes);
+    if (err != Q_OK) {
+        drop(node, cut, err);
+        node_judge_read(node, err);
+    } else if (cut->stream.is_over || buf_size(&cut->bytes) >= CUT_PAGE_SIZE ||
+               node->now_ms >= cut->page_until_ms) {
+        answer_page(node, cut);
+    }
+}
+
+/* What was held of a replica that turned out to be wrong may be wrong, too. */
+static bool is_doubtful(const struct node *node, const struct cut *cut)
+{
+    const struct replica *replica = node_replica(node, cut->about.group);
+    return replica != NULL && replica->fence.is_up;
+}
+
+/* The first one is the one whose time is up first: pages put their cuts to the end. */
+static void expire(struct node *node)
+{
+    struct list *link = list_first(&node->cuts->held);
+    while (link != NULL) {
+        struct cut *cut = LIST_ITEM(link, struct cut, link);
+        if (cut->until_ms > node->now_ms) {
+            return;
+        }
+        if (cut->page != NULL) {
+            renew(node, cut);
+        } else {
+            Q_MARK(CUT_EXPIRED);
+            drop(node, cut, Q_ENOTFOUND);
+        }
+        link = list_first(&node->cuts->held);
+    }
+}
+
+void cuts_turn(struct node *node)
+{
+    if (node->cuts == NULL) {
+        return;
+    }
+    look_at_waiting(node);
+    if (!list_is_empty(&node->cuts->pages) && node->now_ms >= node->cuts->next_ms) {
+        struct cut *cut = LIST_ITEM(node->cuts->pages.next, struct cut_page, link)->of;
+        if (is_doubtful(node, cut)) {
+            drop(node, cut, Q_ENOTFOUND);
+        } else {
+            make_slice(node);
+        }
+    }
+    expire(node);
+}
+
+uint64_t cuts_deadline(const struct node *node)
+{
+    if (node->cuts != NULL && !list_is_empty(&node->cuts->pages)) {
+        return node->cuts->next_ms > node->now_ms ? node->cuts->next_ms : node->now_ms;
+    }
+    if (node->cuts != NULL && !list_is_empty(&node->cuts->waiting)) {
+        return node->now_ms + WAIT_MS;
+    }
+    if (node->cuts == NULL || list_is_empty(&node->cuts->held)) {
+        return UINT64_MAX;
+    }
+    return LIST_ITEM(node->cuts->held.next, struct cut, link)->until_ms;
+}
+
+void cuts_stop(struct node *node)
+{
+    if (node->cuts == NULL) {
+        return;
+    }
+    struct list *link = list_first(&node->cuts->waiting);
+    while (link != NULL) {
+        struct cut_opening *opening = LIST_ITEM(link, struct cut_opening, link);
+        refuse(opening, Q_EUNAVAILABLE, NODE_NONE);
+        end_opening(opening);
+        link = list_first(&node->cuts->waiting);
+    }
+    link = list_first(&node->cuts->held);
+    while (link != NULL) {
+        drop(node, LIST_ITEM(link, struct cut, link), Q_ENOTFOUND);
+        link = list_first(&node->cuts->held);
+    }
+    heap_free(node->cuts);
+    node->cuts = NULL;
+}

@@ -1,0 +1,63 @@
+/* What the two files of cuts share: cut.c (which there are) and cut_stream.c (what is in them). */
+#ifndef Q_NODE_CONTROL_BACKUP_CUT_PARTS_H
+#define Q_NODE_CONTROL_BACKUP_CUT_PARTS_H
+
+#include "base/record.h"
+#include "db/machine/handover.h"
+#include "db/types/dump.h"
+#include "node/context/context.h"
+#include "node/control/backup/cut.h"
+#include "node/control/backup/cut_merged.h"
+
+/* What one turn spends on pages: bytes read or copied, and keys looked at. */
+#define CUT_SLICE_BYTES ((size_t)256 * 1024)
+#define CUT_SLICE_KEYS  1000
+
+/* Which stored keys belong to a cut during a reshard. All zero: every one. */
+struct cut_share {
+    /* Owned: the shard's, with `received` as the cut counts it. Without tables the shard has not
+     * heard of the reshard, so no key has left or arrived. */
+    struct handover handover;
+    bool is_of_target;
+};
+
+/* A run of pages. */
+struct cut_stream {
+    struct engine *engine;            /* Borrowed. */
+    struct engine_snapshot *snapshot; /* Borrowed. */
+    group_id group;
+    bool is_leaderless;
+    const struct cut_share *share; /* Borrowed; NULL = all keys. */
+    enum cut_content content;
+    unsigned format;
+    uint64_t alive_ms;                /* As times are stored, ... */
+    uint64_t lead_ms;                 /* ... which is so far ahead of what records say. */
+    struct engine_iterator *keys;     /* Owned; NULL = at the end. */
+    struct engine_iterator *elements; /* Owned: of the list, hash or set it is in; else NULL. */
+    uint64_t elements_left;
+    const struct type *holds;     /* What that is. */
+    struct reader members;        /* Of the row of fields it is in, borrowed from `elements`. */
+    struct collection collection; /* Owned: the one it is in, if `is_in_tree`. */
+    struct dump dump;             /* Of that. */
+    struct buf scratch;           /* Owned: for its dump_entry. */
+    bool is_in_tree;
+    bool is_in_parts;         /* Of a value that merges: ... */
+    struct cut_merged merged; /* ... this one, borrowed from `keys`. */
+    struct bytes rest; /* Of a value that does not fit: borrowed from the iterator it is in. */
+    bool is_over;      /* The END is written. */
+    /* Of the key it is in. */
+    uint64_t key_digest;
+    uint64_t key_size;
+    /* Of the slot it is in, and of all. */
+    struct record slot;
+    uint64_t total_keys;
+    uint64_t total_digest;
+};
+
+/* `slot_from` is below `slot_to`. */
+void cut_stream_begin(struct cut_stream *stream, uint32_t slot_from, uint32_t slot_to);
+void cut_stream_end(struct cut_stream *stream);
+/* Appends at most a slice, and stops at CUT_PAGE_SIZE. Q_OK or the engine's error. */
+int cut_stream_slice(struct cut_stream *stream, struct buf *out);
+
+#endif

@@ -1,0 +1,260 @@
+#include "node/control/disaster/rescued.h"
+
+#include "base/check.h"
+#include "base/err.h"
+#include "base/os/heap.h"
+#include "base/os/log.h"
+#include "node/context/context.h"
+#include "node/context/whole_file.h"
+#include "node/control/disaster/abandoned.h"
+#include "node/control/health/sight.h"
+#include "node/links/join_message.h"
+#include "node/links/peer_message.h"
+#include "node/links/strangers.h"
+
+#include <stdio.h>
+
+/* The newest ones are remembered. */
+#define LOST_MAX CLUSTER_NODES_MAX
+/* cluster id u64, id u32, nonce u64, address u16 size and text */
+#define LOST_SIZE_MAX (22 + CLUSTER_ADDRESS_SIZE_MAX)
+#define TELL_AGAIN_MS 1000
+
+/* A node that was left behind. */
+struct lost {
+    uint64_t cluster_id; /* That it belongs to, and belongs to still. */
+    node_id id;
+    uint64_t nonce;
+    struct cluster_address address;
+    uint64_t told_at_ms; /* Not stored. */
+};
+
+struct rescued {
+    struct lost lost[LOST_MAX];
+    size_t count;
+};
+
+static const uint8_t magic[8] = {'Q', 'R', 'T', 'A', 'F', 'T', 'E', 'R'};
+
+static const struct whole_file kind = {.path = RESCUED_PATH,
+                                       .path_new = RESCUED_PATH_NEW,
+                                       .magic = magic,
+                                       .version = 1,
+                                       .body_max = 1 + LOST_MAX * LOST_SIZE_MAX};
+
+/* ---- the file ---- */
+
+static void write_all(struct writer *w, const struct rescued *rescued)
+{
+    write_u8(w, (uint8_t)rescued->count);
+    for (size_t i = 0; i < rescued->count; i++) {
+        const struct lost *lost = &rescued->lost[i];
+        const struct bytes address = cluster_address_bytes(&lost->address);
+        write_u64(w, lost->cluster_id);
+        write_u32(w, lost->id);
+        write_u64(w, lost->nonce);
+        write_u16(w, (uint16_t)address.size);
+        write_bytes(w, address);
+    }
+}
+
+static bool read_all(struct reader *r, struct rescued *out)
+{
+    const uint8_t count = read_u8(r);
+    if (count > LOST_MAX) {
+        return false;
+    }
+    for (size_t i = 0; i < count; i++) {
+        struct lost *lost = &out->lost[out->count++];
+        lost->cluster_id = read_u64(r);
+        lost->id = read_u32(r);
+        lost->nonce = read_u64(r);
+        const size_t size = read_u16(r);
+        if (cluster_address_set(&lost->address, read_bytes(r, size)) != Q_OK) {
+            return false;
+        }
+    }
+    return reader_is_done(r);
+}
+
+/* Q_ENOTFOUND when there is no file. */
+static int load(struct files *files, struct rescued *out)
+{
+    struct buf body = {0};
+    uint16_t version = 0;
+    int err = whole_file_load(&kind, files, &body, &version);
+    if (err == Q_OK) {
+        struct reader r = reader_of(buf_bytes(&body));
+        err = read_all(&r, out) ? Q_OK : Q_ECORRUPT;
+    }
+    buf_deinit(&body);
+    return err;
+}
+
+static void add(struct rescued *rescued, const struct lost *lost)
+{
+    for (size_t i = 0; i < rescued->count; i++) {
+        if (rescued->lost[i].nonce == lost->nonce) {
+            return;
+        }
+    }
+    if (rescued->count == LOST_MAX) {
+        rescued->count--;
+        memmove(&rescued->lost[0], &rescued->lost[1], rescued->count * sizeof rescued->lost[0]);
+    }
+    rescued->lost[rescued->count++] = *lost;
+}
+
+int rescued_store(struct files *files, const struct rescue_plan *plan)
+{
+    struct rescued *rescued = heap_alloc(sizeof *rescued);
+    int err = load(files, rescued);
+    if (err == Q_ECORRUPT) {
+        *rescued = (struct rescued){0}; /* Nothing that matters now. */
+    }
+    for (size_t i = 0; i < plan->old_map->node_count; i++) {
+        const struct cluster_node *node = &plan->old_map->nodes[i];
+        if (cluster_map_node(plan->map, node->id) == NULL) {
+            const struct lost lost = {.cluster_id = plan->former_id,
+                                      .id = node->id,
+                                      .nonce = node->nonce,
+                                      .address = node->peer};
+            add(rescued, &lost);
+        }
+    }
+    if (err != Q_EIO) {
+        uint8_t *body = heap_alloc_raw(kind.body_max);
+        struct writer w = writer_of(body, kind.body_max);
+        write_all(&w, rescued);
+        Q_CHECK(!w.failed);
+        err = whole_file_store(&kind, files, bytes_of(body, writer_size(&w)));
+        heap_free(body);
+    }
+    heap_free(rescued);
+    return err == Q_OK ? abandoned_clear(files) : err;
+}
+
+/* ---- a start ---- */
+
+/* Q_OK when no recovery is under way here. */
+static int expect_no_order(struct files *files, char *error, size_t error_size)
+{
+    struct file *file = NULL;
+    const int err = files->open(files->context, RESCUE_ORDER_PATH, false, &file);
+    if (err == Q_ENOTFOUND) {
+        return Q_OK;
+    }
+    if (err != Q_OK) {
+        (void)snprintf(error, error_size, "the file %s of the data directory cannot be opened: %s",
+                       RESCUE_ORDER_PATH, err_text(err));
+        return err;
+    }
+    files->close(files->context, file);
+    (void)snprintf(error, error_size,
+                   "a recovery of this data directory has begun and not come to its end: run "
+                   "quorate recover apply again, with the same plan");
+    return Q_EINVAL;
+}
+
+int rescued_load(struct node *node, char *error, size_t error_size)
+{
+    if (node->options.is_in_jar) {
+        return Q_OK; /* It is a recovery that has started it. */
+    }
+    int refused = expect_no_order(node->files, error, error_size);
+    if (refused == Q_OK) {
+        refused = abandoned_check(node->files, error, error_size);
+    }
+    if (refused != Q_OK) {
+        return refused;
+    }
+    struct rescued *rescued = heap_alloc(sizeof *rescued);
+    const int err = load(node->files, rescued);
+    if (err != Q_OK) {
+        heap_free(rescued); /* It is for others: this node can do without. */
+        if (err != Q_ENOTFOUND) {
+            log_event(LOG_WARN, "recovered_unreadable", "file=%s reason=\"%s\"", RESCUED_PATH,
+                      err_text(err));
+        }
+        return Q_OK;
+    }
+    node->rescued = rescued;
+    return Q_OK;
+}
+
+void rescued_free(struct node *node)
+{
+    heap_free(node->rescued);
+    node->rescued = NULL;
+}
+
+/* ---- those who come back ---- */
+
+static void tell(struct node *node, const struct lost *lost)
+{
+    struct join_answer answer = {.nonce = lost->nonce};
+    (void)snprintf(answer.text, sizeof answer.text,
+                   "this node was given up as lost: a majority of cluster %016llx was gone for "
+                   "ever, and it was recovered as cluster %016llx from other nodes. What only this "
+                   "data directory holds is not part of that. Keep the directory if it may be "
+                   "needed; on an empty one this node can join the new cluster (--join)",
+                   (unsigned long long)lost->cluster_id, (unsigned long long)node_cluster_id(node));
+    uint8_t body[JOIN_ANSWER_MAX];
+    struct writer w = writer_of(body, sizeof body);
+    join_answer_write(&w, &answer);
+    Q_CHECK(!w.failed);
+    log_event(LOG_WARN, "lost_node_came_back", "node=%u address=\"%s\" cluster=%016llx", lost->id,
+              lost->address.text, (unsigned long long)lost->cluster_id);
+    strangers_tell(node, &lost->address, PEER_JOIN_ANSWER, bytes_of(body, writer_size(&w)));
+}
+
+void rescued_hear(struct node *node, node_id from, uint64_t cluster_id)
+{
+    for (size_t i = 0; node->rescued != NULL && i < node->rescued->count; i++) {
+        struct lost *lost = &node->rescued->lost[i];
+        if (lost->id == from && lost->cluster_id == cluster_id &&
+            (lost->told_at_ms == 0 || node->now_ms >= lost->told_at_ms + TELL_AGAIN_MS)) {
+            lost->told_at_ms = node->now_ms;
+            tell(node, lost);
+        }
+    }
+}
+
+void rescued_dismiss(struct node *node,
+                     node_id from,
+                     uint64_t nonce,
+                     const struct known_cluster *former)
+{
+    for (size_t i = 0; node->rescued != NULL && i < node->rescued->count; i++) {
+        if (node->rescued->lost[i].nonce == nonce) {
+            return; /* rescued_hear tells it. */
+        }
+    }
+    const struct lost lost = {
+        .cluster_id = former->cluster_id, .id = from, .nonce = nonce, .address = former->member};
+    tell(node, &lost);
+}
+
+uint64_t rescued_former_cluster_at(const struct node *node, size_t place)
+{
+    const bool has = node->rescued != NULL && place < node->rescued->count;
+    return has ? node->rescued->lost[place].cluster_id : 0;
+}
+
+uint64_t node_former_cluster(const struct node *node)
+{
+    const bool has_former =
+        node->options.goes_on_alone && node->rescued != NULL && node->rescued->count > 0;
+    return has_former ? node->rescued->lost[node->rescued->count - 1].cluster_id : 0;
+}
+
+void rescued_told(struct node *node, uint64_t cluster_id, struct reader *r)
+{
+    struct join_answer answer;
+    join_answer_read(r, &answer);
+    /* Its own cluster refuses wishes in the same words; they are no reason to stop. */
+    if (!r->failed && answer.nonce == node->identity.nonce && cluster_id != 0 &&
+        cluster_id != node_cluster_id(node)) {
+        abandoned_stop(node, answer.text);
+    }
+}

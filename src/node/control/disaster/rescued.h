@@ -1,0 +1,43 @@
+/* What a node knows of the recovery that its directory went through
+ * (node/control/disaster/rescue.h).
+ *
+ * Nodes that were taken for lost may come back, with disks that know nothing of it, and look for
+ * their cluster at the old addresses. They are told what has happened, and stop: even a majority of
+ * them must not go on as if they were the cluster still.
+ */
+#ifndef Q_NODE_CONTROL_DISASTER_RESCUED_H
+#define Q_NODE_CONTROL_DISASTER_RESCUED_H
+
+#include "base/cursor.h"
+#include "base/ids.h"
+#include "core/cluster/boot/known_cluster.h"
+#include "node/control/disaster/rescue.h"
+
+#define RESCUED_PATH     "recovered"
+#define RESCUED_PATH_NEW "recovered.new"
+
+struct node;
+struct rescued; /* Owned by the node; NULL = its directory has never been recovered. */
+
+/* Adds the nodes that the plan leaves behind to those that the directory knows. Durable when it
+ * returns Q_OK. */
+int rescued_store(struct files *files, const struct rescue_plan *plan);
+/* At a start: Q_EINVAL with a text when a recovery has begun here and not ended; Q_EGONE likewise
+ * when the directory was abandoned (node/control/disaster/abandoned.h). */
+int rescued_load(struct node *node, char *error, size_t error_size);
+void rescued_free(struct node *node);
+
+/* A message came from a node of another cluster. */
+void rescued_hear(struct node *node, node_id from, uint64_t cluster_id);
+/* Tells the directory with that nonce, a member of a cluster that this one was recovered from, that
+ * it was abandoned. For nodes that this directory has no record of. */
+void rescued_dismiss(struct node *node,
+                     node_id from,
+                     uint64_t nonce,
+                     const struct known_cluster *former);
+/* The cluster of each node that was left behind, by place from 0; then 0. */
+uint64_t rescued_former_cluster_at(const struct node *node, size_t place);
+/* The other side: a node of another cluster says something to this one, which is a member. */
+void rescued_told(struct node *node, uint64_t cluster_id, struct reader *r);
+
+#endif

@@ -1,0 +1,20 @@
+/* The state of the health subsystem. */
+#ifndef Q_NODE_CONTROL_HEALTH_PRIVATE_H
+#define Q_NODE_CONTROL_HEALTH_PRIVATE_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+/* Conditions that have held once in this process. */
+struct readiness {
+    bool has_full_strength;
+    bool has_caught_up;
+};
+
+struct health {
+    uint64_t watch_at_ms; /* The next look at who is silent (node/control/health/sight). */
+    struct reachability *reachability; /* Owned; NULL = links are not watched. */
+    struct readiness readiness;
+};
+
+#endif

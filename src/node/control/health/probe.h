@@ -1,0 +1,38 @@
+/* Readiness probes: an empty read of each shard, and a verdict on the shards that do not answer.
+ *
+ * A keyspace probe passes only if every shard of that keyspace answers.
+ *
+ * A node probe fails only where another node could do better, because load balancers route by it.
+ * It gives the shards half of its time, and skips those with too few running replicas. If a shard
+ * is skipped or does not answer, the probe still passes unless:
+ *
+ *   - this node refused the read itself: it is overloaded, or its replica cannot be read;
+ *   - other nodes reach a replica of that shard that this one cannot, and enough of them; or
+ *   - it cannot read the cluster map from a majority in the other half of the time. Then it cannot
+ *     tell whether the others are down, or serve without it.
+ */
+#ifndef Q_NODE_CONTROL_HEALTH_PROBE_H
+#define Q_NODE_CONTROL_HEALTH_PROBE_H
+
+#include "node/node.h"
+
+/* Shorter than orchestrators wait. */
+#define PROBE_TIMEOUT_MS 1000
+
+/* The caller owns it, and keeps it until `done` or node_probe_cancel. */
+struct node_probe {
+    enum level level;     /* LEVEL_LINEARIZABLE or LEVEL_LOCAL. */
+    keyspace_id keyspace; /* KEYSPACE_NONE = a node probe. */
+    /* Called exactly once, maybe from within node_probe_start. `failure` is empty if the probe has
+     * passed, else the reason; it is borrowed during the call. */
+    void (*done)(struct node_probe *probe, struct bytes failure);
+    void *owner;
+    struct probe_run *run; /* Private. */
+};
+
+/* On a node that knows its cluster. */
+void node_probe_start(struct node *node, struct node_probe *probe);
+/* Of a probe under way; `done` will not be called. */
+void node_probe_cancel(struct node *node, struct node_probe *probe);
+
+#endif

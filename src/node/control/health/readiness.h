@@ -1,0 +1,27 @@
+/* Whether the operator may stop the next node: the part of /readyz that a probe request cannot
+ * show.
+ *
+ * A node that holds nothing can serve every request by forwarding. It is ready only when it adds to
+ * the cluster's fault tolerance what its predecessor, or its previous process, did:
+ *
+ *   - it has joined, and no group counts the node that it replaces among its replicas;
+ *   - groups that shrank meanwhile (the map's, and keyspaces on all nodes) have grown back;
+ *   - each of its replicas has caught up with its leader since the start.
+ *
+ * The last two are latched: later moves and failures of other nodes do not make it unready. None
+ * waits for what only a node that is down could do.
+ */
+#ifndef Q_NODE_CONTROL_HEALTH_READINESS_H
+#define Q_NODE_CONTROL_HEALTH_READINESS_H
+
+#include <stdbool.h>
+
+struct node;
+
+#define READINESS_TEXT_SIZE 256
+
+/* Of a booted node. With `is_local` it need not have caught up: that takes a leader. When false,
+ * `out_reason` says what it waits for. */
+bool node_is_ready(struct node *node, bool is_local, char out_reason[READINESS_TEXT_SIZE]);
+
+#endif

@@ -1,0 +1,114 @@
+/* Views of the shards: the cluster map's runs of slots, with what is known of their leaders. */
+#include "node/control/health/routing.h"
+
+#include "base/check.h"
+#include "node/context/context.h"
+#include "node/control/health/sight.h"
+#include "node/raft/groups.h"
+#include "node/raft/replica.h"
+
+_Static_assert(CLUSTER_REPLICAS_MAX <= SHARD_VIEW_REPLICAS_MAX, "the replicas of a shard fit");
+
+/* NULL while the cluster is not known. */
+static const struct placement *placement_of(const struct node *node, keyspace_id keyspace)
+{
+    return node->booted ? view_placement(&node->view, keyspace) : NULL;
+}
+
+/* Only hash slots are what cluster-aware clients compute. */
+static bool has_slots(const struct placement *placement)
+{
+    return placement->kind == CLUSTER_PLACEMENT_SLOTS;
+}
+
+size_t node_shard_view_count(const struct node *node, keyspace_id keyspace)
+{
+    const struct placement *placement = placement_of(node, keyspace);
+    if (placement == NULL) {
+        return 0;
+    }
+    return has_slots(placement) ? placement->count : 1;
+}
+
+/* The leader is to be the first of the replicas, and mostly is; the others of them know better. */
+static node_id preferred_leader(const struct node *node, const struct node_shard_view *view)
+{
+    for (size_t i = 0; i < view->replica_count; i++) {
+        if (view->replicas[i] != node->self && node_is_alive(node, view->replicas[i])) {
+            return view->replicas[i];
+        }
+    }
+    return NODE_NONE;
+}
+
+static void fill_leader(const struct node *node, struct node_shard_view *view)
+{
+    const struct route *route = node_route(node, view->group);
+    if (route == NULL) {
+        return;
+    }
+    if (route->replica != NULL && route->replica->raft.leader != NODE_NONE) {
+        view->leader = route->replica->raft.leader;
+        view->term = route->replica->raft.hard.term;
+    } else if (route->hint != NODE_NONE) {
+        view->leader = route->hint;
+    } else if (!node_shard_view_has(view, node->self)) {
+        view->leader = preferred_leader(node, view);
+    }
+}
+
+static void fill_replicas(const struct node *node, struct node_shard_view *view)
+{
+    const struct cluster_shard *shard = cluster_map_shard(node->view.map, view->group);
+    for (size_t i = 0; shard != NULL && i < shard->replicas.count; i++) {
+        const node_id id = shard->replicas.nodes[i];
+        if (node_address(node, id) != NULL) {
+            view->replicas[view->replica_count++] = id;
+        }
+    }
+}
+
+void node_shard_view_at(const struct node *node,
+                        keyspace_id keyspace,
+                        size_t place,
+                        struct node_shard_view *out_view)
+{
+    Q_CHECK(place < node_shard_view_count(node, keyspace));
+    const struct placement *placement = placement_of(node, keyspace);
+    *out_view = (struct node_shard_view){.last_slot = SLOT_COUNT - 1};
+    const struct placement_range range = placement_range(placement, place);
+    out_view->group = range.group;
+    if (has_slots(placement)) {
+        out_view->first_slot = (uint16_t)range.first;
+        out_view->last_slot = (uint16_t)range.last;
+        fill_replicas(node, out_view);
+        fill_leader(node, out_view);
+    } else {
+        out_view->leader = node->self;
+    }
+}
+
+bool node_shard_view_of(const struct node *node,
+                        keyspace_id keyspace,
+                        uint16_t slot,
+                        struct node_shard_view *out_view)
+{
+    Q_CHECK(slot < SLOT_COUNT);
+    const struct placement *placement = placement_of(node, keyspace);
+    if (placement == NULL) {
+        return false;
+    }
+    node_shard_view_at(node, keyspace,
+                       has_slots(placement) ? placement_place_of(placement, slot) : 0, out_view);
+    return true;
+}
+
+bool node_shard_view_has(const struct node_shard_view *view, node_id id)
+{
+    for (size_t i = 0; i < view->replica_count; i++) {
+        if (view->replicas[i] == id) {
+            return true;
+        }
+    }
+    return false;
+}

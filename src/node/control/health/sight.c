@@ -1,0 +1,178 @@
+#include "node/control/health/sight.h"
+
+#include "base/check.h"
+#include "base/os/heap.h"
+#include "node/context/context.h"
+#include "node/control/health/private.h"
+#include "node/leaderless/copy_clock.h"
+#include "node/links/cluster_clock.h"
+#include "node/links/peers.h"
+#include "node/raft/groups.h"
+#include "node/raft/liveness.h"
+#include "node/raft/replica.h"
+
+/* How many entries without a time are passed over to find one that has it. */
+#define LAG_ENTRIES_MAX 64
+
+bool sight_is_heard(const struct node *node, node_id id)
+{
+    const struct peer *peer = node_peer(node, id);
+    if (id == node->self) {
+        return true;
+    }
+    return peer != NULL &&
+           node_silent_ms(node, id) < (peer->connected ? SIGHT_CONNECTED_MS : SIGHT_BROKEN_MS);
+}
+
+bool node_is_alive(const struct node *node, node_id id)
+{
+    return sight_is_heard(node, id) && !reachability_cannot_connect(node, id);
+}
+
+bool node_may_answer(const struct node *node, node_id id)
+{
+    const struct peer *peer = node_peer(node, id);
+    return node_is_alive(node, id) || (peer != NULL && peer->connected);
+}
+
+bool node_sees_majority(const struct node *node)
+{
+    const struct cluster_members *voters = &node->view.map->root.replicas;
+    size_t count = 0;
+    for (size_t i = 0; i < voters->count; i++) {
+        count += node_may_answer(node, voters->nodes[i]) ? 1 : 0;
+    }
+    return 2 * count > voters->count;
+}
+
+bool node_takes_writes(struct node *node)
+{
+    hlc_time time = 0;
+    return node->booted && copies_stamp(node, 0, &time);
+}
+
+static void ask_silent_for(struct node *node, uint64_t ms)
+{
+    for (size_t i = 0; i < node_peer_count(node); i++) {
+        const node_id id = node_peer_at(node, i)->id;
+        if (node_silent_ms(node, id) >= ms) {
+            liveness_ask(node, id);
+        }
+    }
+}
+
+void node_ask_silent(struct node *node)
+{
+    ask_silent_for(node, SIGHT_ASK_MS);
+}
+
+void sight_tick(struct node *node)
+{
+    const uint32_t watch_ms = node->options.watch_ms;
+    if (watch_ms == 0 || node->now_ms < node->health->watch_at_ms) {
+        return;
+    }
+    node->health->watch_at_ms = node->now_ms + watch_ms;
+    ask_silent_for(node, watch_ms);
+}
+
+uint64_t sight_deadline(const struct node *node)
+{
+    return node->options.watch_ms > 0 ? node->health->watch_at_ms : UINT64_MAX;
+}
+
+node_id node_group_leader(const struct node *node, group_id group)
+{
+    const struct route *route = node_route(node, group);
+    if (route == NULL) {
+        return NODE_NONE;
+    }
+    const node_id leader = route->replica != NULL ? route->replica->raft.leader : NODE_NONE;
+    return leader != NODE_NONE ? leader : route->hint;
+}
+
+bool node_group_lag(const struct node *node, size_t place, node_id member, uint64_t *out_lag)
+{
+    Q_CHECK(place < node_replica_count(node));
+    const struct raft *raft = &node_replica_at(node, place)->raft;
+    const struct raft_progress *progress = raft_progress_of(raft, member);
+    if (raft->role != RAFT_LEADER || progress == NULL) {
+        return false;
+    }
+    const raft_index last = raft->log.last_index;
+    const raft_index match = member == node->self ? last : progress->match_index;
+    *out_lag = match < last ? last - match : 0;
+    return true;
+}
+
+/* Only commands are stamped with the clock. Raft's own entries repeat the stamp before them, which
+ * can be of any age, or 0. NULL: there is none soon after `index`. */
+static const struct raft_entry *first_command(const struct raft_log *log, raft_index index)
+{
+    const raft_index first = index > log->start_index ? index : log->start_index + 1;
+    for (raft_index at = first; at <= log->last_index && at < first + LAG_ENTRIES_MAX; at++) {
+        if (raft_log_at(log, at)->kind == RAFT_ENTRY_COMMAND) {
+            return raft_log_at(log, at);
+        }
+    }
+    return NULL;
+}
+
+static uint64_t since(uint64_t then_ms, uint64_t now_ms)
+{
+    return now_ms > then_ms ? now_ms - then_ms : 0;
+}
+
+uint64_t node_group_lag_ms(const struct node *node, size_t place, node_id member)
+{
+    Q_CHECK(place < node_replica_count(node));
+    const struct replica *replica = node_replica_at(node, place);
+    const struct raft *raft = &replica->raft;
+    const struct raft_progress *progress = raft_progress_of(raft, member);
+    Q_CHECK(progress != NULL && progress->match_index < raft->log.last_index);
+    raft_index lacked = progress->match_index + 1;
+    if (progress->match_index == 0) {
+        lacked = progress->session != 0 ? progress->session : raft->term_start_index;
+    }
+    const uint64_t led_ms = since(raft->elected_at_ms, node->now_ms);
+    const uint64_t least_ms = lacked <= raft->term_start_index ? led_ms : 0;
+    const struct raft_entry *command = first_command(&raft->log, lacked);
+    uint64_t age_ms = 0;
+    if (command != NULL) {
+        age_ms =
+            since(shard_time_at(&replica->machine.time, command->hlc), cluster_clock_peek(node));
+    } else if (progress->heard_at_ms > raft->elected_at_ms) {
+        age_ms = since(progress->heard_at_ms, node->now_ms);
+    }
+    return age_ms > least_ms ? age_ms : least_ms;
+}
+
+bool node_shard_requests(const struct node *node,
+                         size_t place,
+                         group_id *out_shard,
+                         uint64_t *out_count)
+{
+    if (place >= node_route_count(node)) {
+        return false;
+    }
+    *out_shard = node_route_at(node, place)->group;
+    *out_count = node_route_at(node, place)->requests;
+    return true;
+}
+
+bool sight_was_away(const struct node *node, const struct peer *peer)
+{
+    return peer->heard_at_ms != 0 && node->now_ms - peer->heard_at_ms >= RESUME_SILENCE_MS &&
+           node->now_ms < node->health->watch_at_ms + RESUME_SILENCE_MS / 2;
+}
+
+void health_init(struct node *node)
+{
+    node->health = heap_alloc(sizeof *node->health);
+}
+
+void health_deinit(struct node *node)
+{
+    reachability_stop(node);
+    heap_free(node->health);
+}

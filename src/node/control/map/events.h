@@ -1,0 +1,42 @@
+/* What has happened to the cluster, as this node has learnt it: the differences between one cluster
+ * map and the next, in words, for operators; and how long what is under way has taken.
+ *
+ * Each is logged and kept, the last NODE_EVENTS_MAX of them, until the process ends. A node that
+ * was away learns of several changes at once.
+ */
+#ifndef Q_NODE_CONTROL_MAP_EVENTS_H
+#define Q_NODE_CONTROL_MAP_EVENTS_H
+
+#include "core/cluster/map.h"
+
+#define NODE_EVENTS_MAX      256
+#define NODE_EVENT_TEXT_SIZE 160
+
+struct node;
+struct events;
+
+struct node_event {
+    uint64_t wall_ms; /* When this node heard of it. */
+    uint64_t version; /* Of the map that it was in. */
+    char text[NODE_EVENT_TEXT_SIZE];
+};
+
+/* Those kept, oldest first. Borrowed until the next turn. */
+size_t node_event_count(const struct node *node);
+const struct node_event *node_event_at(const struct node *node, size_t place);
+
+/* How long this node has known of a reshard of that keyspace; 0 = there is none. */
+uint64_t node_reshard_ms(const struct node *node, keyspace_id id);
+
+/* Replicas that go to other nodes, from when the first began until none does. */
+struct node_moves {
+    uint64_t since_ms; /* How long that has taken; 0 = nothing moves. */
+    size_t done;       /* Shards that have reached a target meanwhile. */
+};
+struct node_moves node_moves(const struct node *node);
+
+/* The node has a newer map, or its first one. */
+void events_follow_map(struct node *node);
+void events_free(struct events *events);
+
+#endif

@@ -1,0 +1,41 @@
+/* Newer cluster maps from whoever has one.
+ *
+ * Every message between nodes carries the version of its sender's map. Whoever hears of a newer one
+ * asks for what changed since its own; the answer is a delta (core/cluster/map), or the whole map
+ * when too much has changed. So that nobody stays behind who has nothing to say to anybody, each
+ * node asks one of the others now and then, by turns: the cost per node does not depend on how many
+ * there are. A node whose map has just become newer by group 0 tells all, for speed alone.
+ */
+#ifndef Q_NODE_CONTROL_MAP_MAP_EXCHANGE_H
+#define Q_NODE_CONTROL_MAP_MAP_EXCHANGE_H
+
+#include "base/cursor.h"
+#include "base/ids.h"
+
+/* Of a newer version that was heard of: a lost answer costs that long. */
+#define MAP_ASK_EVERY_MS 50
+/* Of the next peer, whatever was heard. */
+#define MAP_PROBE_EVERY_MS 1000
+/* A connected peer that is silent for so long, and may not know this node, is sent the map. */
+#define MAP_PUSH_AFTER_MS 3000
+
+struct node;
+
+struct map_exchange {
+    uint64_t ask_at_ms;   /* No question before. */
+    uint64_t probe_at_ms; /* Next question by turns. */
+    node_id probed;       /* Who was asked last by turns. */
+};
+
+/* A message of `from` said that it has this version. */
+void map_heard(struct node *node, node_id from, uint64_t version);
+/* "What changed since this version?" */
+void map_asked(struct node *node, node_id from, struct reader *r);
+/* The answer. */
+void map_answered(struct node *node, struct reader *r);
+/* This node has made the map newer: the others may ask for it. */
+void map_tell(struct node *node);
+void map_tick(struct node *node);
+uint64_t map_deadline(const struct node *node);
+
+#endif

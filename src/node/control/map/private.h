@@ -1,0 +1,14 @@
+/* The state of the map subsystem, and what only its files call. */
+#ifndef Q_NODE_CONTROL_MAP_PRIVATE_H
+#define Q_NODE_CONTROL_MAP_PRIVATE_H
+
+#include "node/control/map/map_exchange.h"
+
+struct metadata {
+    struct root *root; /* Owned; NULL = there was nothing to do yet. */
+    struct map_exchange exchange;
+    struct own_asking *own_asking; /* Owned; NULL = the cluster never lacked options.own here. */
+    struct events *events;         /* Owned; NULL = there was no map yet. */
+};
+
+#endif

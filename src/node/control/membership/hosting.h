@@ -1,0 +1,40 @@
+/* A member's part when others join, come back, move, or have left: it asks the leader of the map
+ * for what they need, and tells them what came of it.
+ *
+ * Whoever wants something repeats it (PEER_JOIN), so nothing here is remembered for long: what is
+ * under way, and a refusal for as long as it is to be repeated instead of asked for again.
+ */
+#ifndef Q_NODE_CONTROL_MEMBERSHIP_HOSTING_H
+#define Q_NODE_CONTROL_MEMBERSHIP_HOSTING_H
+
+#include "base/cursor.h"
+#include "base/ids.h"
+#include "node/links/peer_message.h"
+
+/* Wishes under way or refused a moment ago; others have to wait. */
+#define HOSTING_WISHES_MAX 8
+/* A refusal is repeated so long. */
+#define HOSTING_REFUSAL_MS 3000
+/* Likewise, where it would have been heard at least every node_options.watch_ms. */
+#define HOSTING_WATCHED_MS 1000
+/* So long is waited for a sign of life of one that was asked for it. */
+#define HOSTING_PROBE_MS UINT64_C(1000)
+/* A change that waits for a group 0 that is being rebuilt is given up, and asked for again. */
+#define HOSTING_DISPLACE_MS 1000
+
+struct node;
+struct hosting;
+
+/* PEER_JOIN, from whomever. */
+void hosting_receive(struct node *node,
+                     node_id from,
+                     uint64_t cluster_id,
+                     const struct peer_header *header,
+                     struct reader *r);
+void hosting_init(struct node *node);
+void hosting_tick(struct node *node);
+uint64_t hosting_deadline(const struct node *node);
+/* What is under way goes on without this node; invitations are answered. */
+void hosting_stop(struct node *node);
+
+#endif

@@ -1,0 +1,450 @@
+#include "node/control/membership/joining.h"
+
+#include "base/check.h"
+#include "base/err.h"
+#include "base/os/heap.h"
+#include "base/os/log.h"
+#include "core/cluster/boot/boot.h"
+#include "db/map_buf.h"
+#include "node/context/context.h"
+#include "node/control/lifecycle/lifecycle.h"
+#include "node/control/membership/founding_file.h"
+#include "node/control/membership/map_rebuild.h"
+#include "node/control/membership/private.h"
+#include "node/links/peer_message.h"
+#include "node/links/peers.h"
+#include "node/links/strangers.h"
+
+#include <stdio.h>
+
+/* So many addresses of the options are tried at a time; strangers are few. */
+#define LISTED_KNOCKS_MAX 4
+
+/* ---- who asks ---- */
+
+static void own_wish(const struct node *node, struct join_wish *out_wish)
+{
+    /* Who comes with an empty directory to an address that the map knows takes that member's place,
+     * if nobody answers there any more: whether it was told to join or to form a cluster. */
+    *out_wish = (struct join_wish){.is_member = node->booted,
+                                   .lost_disk = node->options.rejoin && !node->booted};
+    out_wish->node.nonce = node->identity.nonce;
+    out_wish->node.first_cell = node->options.first_cell;
+    const int err = cluster_address_set(&out_wish->node.peer, bytes_of_text(node->options.self));
+    const int zone_err = cluster_name_set(&out_wish->node.zone, bytes_of_text(node->options.zone));
+    Q_CHECK(err == Q_OK && zone_err == Q_OK); /* node_start has looked at them. */
+    const struct cluster_node *self =
+        node->booted ? cluster_map_node(node->view.map, node->self) : NULL;
+    if (self != NULL && node->options.zone[0] == '\0') {
+        out_wish->node.zone = self->zone;
+    }
+}
+
+/* The body of a JOIN; returns its size. */
+static size_t write_wish(const struct join_wish *wish, uint8_t body[JOIN_SIZE_MAX])
+{
+    struct writer w = writer_of(body, JOIN_SIZE_MAX);
+    join_wish_write(&w, wish);
+    Q_CHECK(!w.failed);
+    return writer_size(&w);
+}
+
+static void tell_wish(struct node *node,
+                      const struct cluster_address *to,
+                      const struct cluster_address *alias)
+{
+    struct join_wish wish;
+    own_wish(node, &wish);
+    if (alias != NULL) {
+        wish.alias = *alias;
+    }
+    uint8_t body[JOIN_SIZE_MAX];
+    strangers_tell(node, to, PEER_JOIN, bytes_of(body, write_wish(&wish, body)));
+}
+
+/* ---- without a number ---- */
+
+static void want(struct node *node)
+{
+    struct joining *joining = &node->membership->joining;
+    joining->is_wanted = true;
+    joining->ask_at_ms = node->now_ms;
+    joining->log_at_ms = node->now_ms + BOOT_LOG_EVERY_MS;
+}
+
+int joining_start(struct node *node, char *error, size_t error_size)
+{
+    const struct node_options *options = &node->options;
+    struct joining *joining = &node->membership->joining;
+    for (size_t i = 0; i < options->contact_count; i++) {
+        struct cluster_address *contact = &joining->contacts.addresses[i];
+        if (cluster_address_set(contact, bytes_of_text(options->contacts[i])) != Q_OK) {
+            (void)snprintf(error, error_size, "'%s' is not a HOST:PORT address",
+                           options->contacts[i]);
+            return Q_EINVAL;
+        }
+        if (strcmp(contact->text, options->self) == 0) {
+            (void)snprintf(error, error_size,
+                           "this node cannot join through itself (%s): name members of the "
+                           "cluster",
+                           options->self);
+            return Q_EINVAL;
+        }
+        joining->contacts.count++;
+        strangers_keep(node, contact);
+    }
+    want(node);
+    return Q_OK;
+}
+
+void joining_lost_disk(struct node *node, const struct cluster_address *member)
+{
+    struct joining *joining = &node->membership->joining;
+    struct cluster_list *contacts = &joining->contacts;
+    const bool is_first = !joining->is_wanted;
+    if (!node->options.rejoin || (!is_first && !joining->has_lost_disk) ||
+        contacts->count == NODES_MAX) {
+        return;
+    }
+    for (size_t i = 0; i < contacts->count; i++) {
+        if (cluster_address_compare(&contacts->addresses[i], member) == 0) {
+            return;
+        }
+    }
+    contacts->addresses[contacts->count++] = *member;
+    strangers_keep(node, member);
+    if (is_first) {
+        const char *reason = node->options.boots_by_majority
+                                 ? "the cluster formed without it, or its disk was lost: it takes "
+                                   "its vacant seat, or comes as a new node"
+                                 : "its disk was lost: it comes back as a new node";
+        log_event(LOG_WARN, "rejoining", "address=\"%s\" member=\"%s\" reason=\"%s\"",
+                  node->options.self, member->text, reason);
+        joining->has_lost_disk = true;
+        want(node);
+    }
+}
+
+static void ask(struct node *node)
+{
+    struct joining *joining = &node->membership->joining;
+    if (node->now_ms < joining->ask_at_ms) {
+        return;
+    }
+    /* A late founder only waits for one change of the map, and its shard may wait for it. */
+    const bool may_be_late = joining->has_lost_disk && node->options.boots_by_majority;
+    joining->ask_at_ms = node->now_ms + (may_be_late ? BOOT_HELLO_EVERY_MS : JOIN_ASK_EVERY_MS);
+    if (joining->contacts.count > 0) {
+        const size_t place = joining->next++ % joining->contacts.count;
+        tell_wish(node, &joining->contacts.addresses[place], place == 0 ? &joining->alias : NULL);
+    }
+}
+
+static void write_state(const struct node *node, char *out, size_t size)
+{
+    const struct joining *joining = &node->membership->joining;
+    if (joining->answered_at_ms != 0 &&
+        node->now_ms < joining->answered_at_ms + JOIN_ANSWER_KEEP_MS) {
+        (void)snprintf(out, size, "not let into the cluster yet: %s", joining->answer.text);
+        return;
+    }
+    if (joining->contacts.count == 0) {
+        (void)snprintf(out, size,
+                       "waiting to be invited: tell the cluster with quorate member add %s",
+                       node->options.self);
+        return;
+    }
+    size_t used = (size_t)snprintf(out, size, "waiting to be let into the cluster of");
+    for (size_t i = 0; i < joining->contacts.count && used < size; i++) {
+        used += (size_t)snprintf(out + used, size - used, "%s %s", i > 0 ? "," : "",
+                                 joining->contacts.addresses[i].text);
+    }
+    if (used < size) {
+        (void)snprintf(out + used, size - used,
+                       ": its members must be able to reach this node at %s", node->options.self);
+    }
+}
+
+void joining_text(const struct node *node, char *out, size_t size)
+{
+    out[0] = '\0';
+    if (!node->membership->joining.is_wanted) {
+        return;
+    }
+    write_state(node, out, size);
+    /* A rebuild has advice of its own, and needs no offline recovery. */
+    if (node->membership->has_boot && boot_knows_existing(&node->membership->boot) &&
+        strstr(out, MAP_REBUILD_WAITS) == NULL) {
+        const size_t used = strlen(out);
+        struct text text = text_of(out + used, size - used);
+        text_word(&text, "; ");
+        known_cluster_explain(&node->membership->boot.existing, &text);
+    }
+}
+
+static void log_waiting(struct node *node)
+{
+    struct joining *joining = &node->membership->joining;
+    if (node->now_ms >= joining->log_at_ms) {
+        joining->log_at_ms = node->now_ms + BOOT_LOG_EVERY_MS;
+        char text[BOOT_TEXT_SIZE_MAX];
+        joining_text(node, text, sizeof text);
+        log_event(LOG_WARN, "joining", "state=\"%s\"", text);
+    }
+}
+
+void joining_answered(struct node *node, struct reader *r)
+{
+    struct joining *joining = &node->membership->joining;
+    struct join_answer answer;
+    join_answer_read(r, &answer);
+    if (r->failed || !joining->is_wanted || answer.nonce != node->identity.nonce) {
+        return;
+    }
+    if (strcmp(answer.text, joining->answer.text) != 0) {
+        joining->log_at_ms = node->now_ms;
+    }
+    joining->answer = answer;
+    joining->answered_at_ms = node->now_ms;
+}
+
+void joining_asked_who(struct node *node, struct reader *r)
+{
+    struct joining *joining = &node->membership->joining;
+    struct cluster_address member;
+    struct cluster_address alias;
+    join_who_read_with_alias(r, &member, &alias);
+    if (!r->failed && node->booted && alias.text[0] != '\0' &&
+        peers_id_at(node, &member) != NODE_NONE) {
+        tell_wish(node, &member, &alias); /* It is a member already. */
+    }
+    if (r->failed || !joining->is_wanted ||
+        !(node->options.await_invite || joining->has_lost_disk) ||
+        strcmp(member.text, node->options.self) == 0) {
+        return;
+    }
+    joining->contacts.addresses[0] = member; /* Whoever asked last: an operator tries again. */
+    joining->contacts.count = 1;
+    joining->alias = alias;
+    joining->ask_at_ms = node->now_ms;
+}
+
+bool node_is_outside(const struct node *node)
+{
+    return node->membership->joining.is_wanted && node->membership->joining.has_lost_disk;
+}
+
+/* ---- invited ---- */
+
+/* The map that came, if it is one, of that cluster, and knows this directory by that number. NULL
+ * when not; the caller frees it. */
+static struct cluster_map *read_map(const struct node *node,
+                                    uint64_t cluster_id,
+                                    const struct join_invitation *invitation)
+{
+    struct cluster_map *map = map_new();
+    const int err = map_merge(map, invitation->map);
+    const struct cluster_node *self =
+        err == Q_OK ? cluster_map_node_by_nonce(map, node->identity.nonce) : NULL;
+    if (self == NULL || self->id != invitation->id || map->cluster_id != cluster_id) {
+        heap_free(map);
+        return NULL;
+    }
+    return map;
+}
+
+/* The map first: an identity without a map would be of a cluster that nobody can find. */
+static int store(struct node *node)
+{
+    const int err = view_store(&node->view, node->files);
+    return err == Q_OK ? identity_store(node->files, &node->identity) : err;
+}
+
+static void adopt(struct node *node, node_id id, const struct cluster_map *map)
+{
+    /* What waits here waits with groups that were a guess. */
+    groups_forget_guess(node);
+    view_replace(&node->view, map);
+    node->self = id;
+    node->identity.self = id;
+    node->identity.cluster_id = map->cluster_id;
+    node->membership->has_boot = false; /* It takes part by the map alone. */
+    const int err = store(node);
+    if (err != Q_OK) {
+        node_fail(node, err, "storing the invitation into the cluster failed");
+        return;
+    }
+    founding_file_remove_all(node->files);
+    node->membership->joining.is_wanted = false;
+    node->has_joined = true;
+    strangers_forget(node);
+    peers_deinit(node);
+    groups_take_map(node);
+    log_event(LOG_INFO, "invited", "cluster=%016llx node=%u", (unsigned long long)map->cluster_id,
+              id);
+}
+
+void joining_invited(struct node *node, uint64_t cluster_id, struct reader *r)
+{
+    struct join_invitation invitation;
+    join_invitation_read(r, &invitation);
+    if (r->failed || !node->membership->joining.is_wanted || node->identity.cluster_id != 0 ||
+        invitation.nonce != node->identity.nonce) {
+        return;
+    }
+    struct cluster_map *map = read_map(node, cluster_id, &invitation);
+    if (map != NULL) {
+        adopt(node, invitation.id, map);
+        heap_free(map);
+    }
+}
+
+/* ---- a member ---- */
+
+static const struct cluster_node *own_entry(const struct node *node)
+{
+    return cluster_map_node(node->view.map, node->self);
+}
+
+static void reported(struct map_change *change)
+{
+    struct joining *joining = change->owner;
+    joining->is_reporting = false;
+}
+
+/* Says that this node is ready to be given replicas. */
+static void report_ready(struct node *node)
+{
+    struct joining *joining = &node->membership->joining;
+    const struct cluster_node *self = own_entry(node);
+    if (self == NULL || self->state != CLUSTER_NODE_JOINING || joining->is_reporting ||
+        node->now_ms < joining->report_at_ms || !node_takes_part(node)) {
+        return;
+    }
+    joining->report_at_ms = node->now_ms + JOIN_ASK_EVERY_MS;
+    joining->is_reporting = true;
+    const struct cluster_command command = {
+        .kind = CLUSTER_COMMAND_STATE,
+        .made_for = self->changed,
+        .node = {.id = self->id, .state = CLUSTER_NODE_NORMAL},
+    };
+    joining->ready.done = reported;
+    joining->ready.owner = joining;
+    node_change_map(node, &joining->ready, &command, 0);
+}
+
+static bool is_silent(const struct node *node, const struct peer *peer)
+{
+    const uint64_t heard_at_ms =
+        peer->heard_at_ms > node->started_at_ms ? peer->heard_at_ms : node->started_at_ms;
+    return node->now_ms - heard_at_ms >= JOIN_SILENCE_MS;
+}
+
+/* The map says something else of this node than it was started with. */
+static bool is_misplaced(const struct node *node)
+{
+    const struct cluster_node *self = own_entry(node);
+    const bool has_zone = node->options.zone[0] != '\0';
+    return self != NULL && (strcmp(self->peer.text, node->options.self) != 0 ||
+                            (has_zone && strcmp(self->zone.text, node->options.zone) != 0));
+}
+
+/* A member that is connected and says nothing may know that this node has left. Not only when all
+ * are silent: several that left at once go on hearing each other. */
+static node_id next_to_knock(const struct node *node)
+{
+    const bool tells_all = is_misplaced(node);
+    node_id first = NODE_NONE;
+    for (size_t i = 0; i < node_peer_count(node); i++) {
+        const struct peer *peer = node_peer_at(node, i);
+        if (!peer->connected || !(tells_all || is_silent(node, peer) || peer_is_redirected(peer))) {
+            continue;
+        }
+        if (peer->id > node->membership->joining.knocked) {
+            return peer->id;
+        }
+        first = first == NODE_NONE ? peer->id : first;
+    }
+    return first;
+}
+
+/* The others may have moved too. Then only --cluster or --join says where they are. */
+static void knock_at_listed(struct node *node)
+{
+    const struct node_options *options = &node->options;
+    const struct cluster_node *self = own_entry(node);
+    if (self == NULL || strcmp(self->peer.text, options->self) == 0) {
+        return;
+    }
+    const size_t count = options->address_count + options->contact_count;
+    size_t knock_count = 0;
+    for (size_t i = 0; i < count && knock_count < LISTED_KNOCKS_MAX; i++) {
+        const size_t place = node->membership->joining.next_listed++ % count;
+        const char *text = place < options->address_count
+                               ? options->addresses[place]
+                               : options->contacts[place - options->address_count];
+        struct cluster_address address;
+        if (strcmp(text, options->self) != 0 &&
+            cluster_address_set(&address, bytes_of_text(text)) == Q_OK &&
+            peers_id_at(node, &address) == NODE_NONE) {
+            tell_wish(node, &address, NULL);
+            knock_count++;
+        }
+    }
+}
+
+static void knock(struct node *node)
+{
+    struct joining *joining = &node->membership->joining;
+    if (node->now_ms < joining->ask_at_ms) {
+        return;
+    }
+    joining->ask_at_ms = node->now_ms + JOIN_ASK_EVERY_MS;
+    knock_at_listed(node);
+    const node_id to = next_to_knock(node);
+    struct buf *out = to != NODE_NONE ? node_send_begin(node, to, PEER_JOIN) : NULL;
+    if (out == NULL) {
+        return;
+    }
+    joining->knocked = to;
+    struct join_wish wish;
+    own_wish(node, &wish);
+    uint8_t body[JOIN_SIZE_MAX];
+    buf_append(out, bytes_of(body, write_wish(&wish, body)));
+    node_send_end(node, to);
+}
+
+bool node_has_seen_removal(const struct node *node)
+{
+    return node->has_seen_removal;
+}
+
+/* ---- time ---- */
+
+void joining_tick(struct node *node)
+{
+    if (node->booted) {
+        report_ready(node);
+        knock(node);
+    } else if (node->membership->joining.is_wanted) {
+        ask(node);
+        log_waiting(node);
+    }
+}
+
+uint64_t joining_deadline(const struct node *node)
+{
+    const struct joining *joining = &node->membership->joining;
+    if (node->booted) {
+        return node_peer_count(node) > 0 ? joining->ask_at_ms : UINT64_MAX;
+    }
+    if (!joining->is_wanted) {
+        return UINT64_MAX;
+    }
+    return joining->ask_at_ms < joining->log_at_ms ? joining->ask_at_ms : joining->log_at_ms;
+}
+
+void joining_stop(struct node *node)
+{
+    node_change_map_cancel(node, &node->membership->joining.ready);
+}

@@ -1,0 +1,45 @@
+/* How a node becomes a member, and stays one.
+ *
+ * A node without a number asks the members it was told of, one after the other, to be let in
+ * (PEER_JOIN), every JOIN_ASK_EVERY_MS. A member has it entered into the map
+ * (node/control/membership/hosting), dials the address it gave, and invites it; the invitation is
+ * stored before it counts. Whatever is lost on the way is asked for again.
+ *
+ * Once booted, it watches what the map says of this node: joining, it reports itself ready; with
+ * another address or zone than it has it says so to one peer after the other (the same message),
+ * and its address is mended. It says so to those, too, who are connected and were not heard for
+ * JOIN_SILENCE_MS: when it has left the cluster, they tell it. A node that has left stops.
+ *
+ * A node that has moved also tells the addresses of its options, where the others may be now.
+ * Whoever hears it dials it at once (peers_redirect), so that a majority can change the map.
+ */
+#ifndef Q_NODE_CONTROL_MEMBERSHIP_JOINING_H
+#define Q_NODE_CONTROL_MEMBERSHIP_JOINING_H
+
+#include "base/cursor.h"
+#include "node/links/join_message.h"
+#include "node/router/map_change.h"
+
+#define JOIN_ASK_EVERY_MS 500
+#define JOIN_SILENCE_MS   3000
+/* An answer is shown so long after it came last. */
+#define JOIN_ANSWER_KEEP_MS 5000
+
+/* Of a node without a cluster that was told to join one. Q_OK; Q_EINVAL with a text. */
+int joining_start(struct node *node, char *error, size_t error_size);
+/* Of a node that was to form a cluster: that member knows its address by another data directory.
+ * Where it is allowed to (node_options.rejoin) it joins as a new node. */
+void joining_lost_disk(struct node *node, const struct cluster_address *member);
+void joining_tick(struct node *node);
+uint64_t joining_deadline(const struct node *node);
+void joining_stop(struct node *node);
+/* A message that is about joining, from whomever. */
+void joining_invited(struct node *node, uint64_t cluster_id, struct reader *r);
+void joining_answered(struct node *node, struct reader *r);
+void joining_asked_who(struct node *node, struct reader *r);
+/* Of a node that has left: it took part in its removal, and did not only hear of it afterwards. */
+bool node_has_seen_removal(const struct node *node);
+/* What it waits for, terminated; empty when it is not joining. */
+void joining_text(const struct node *node, char *out, size_t size);
+
+#endif

@@ -1,0 +1,481 @@
+#include "node/control/membership/map_rebuild.h"
+
+#include "base/check.h"
+#include "base/os/heap.h"
+#include "base/os/log.h"
+#include "core/cluster/boot/boot.h"
+#include "core/cluster/text.h"
+#include "db/map_buf.h"
+#include "node/context/context.h"
+#include "node/context/whole_file.h"
+#include "node/control/lifecycle/lifecycle.h"
+#include "node/control/map/map_exchange.h"
+#include "node/control/map/root.h"
+#include "node/control/membership/private.h"
+#include "node/links/peers.h"
+#include "node/raft/groups.h"
+#include "node/raft/replica.h"
+
+#include <stdio.h>
+
+/* A replacement that needs no rebuild is over sooner, and is not worth a warning. */
+#define QUIET_MS 1000
+/* The map shows which members a group is to have, not which vote in its log. So a group with a
+ * lost member also counts as lacking a quorum when it has had no leader for so long. */
+#define LEADERLESS_MS 5000
+
+struct map_rebuild {
+    struct roll_call roll_call;
+    uint64_t promise_version; /* The promise binds while the node has this map. */
+    struct node_set promise;
+    bool was_holding;
+    uint64_t look_at_ms;
+    uint64_t calling_since_ms;    /* All members are probed; 0 = they are not. */
+    uint64_t leaderless_since_ms; /* 0 = every group here that matters has a leader. */
+    uint64_t log_at_ms;
+    char text[BOOT_TEXT_SIZE_MAX];
+};
+
+/* What the roll call shows, for the node's map. */
+struct census {
+    struct node_set lost;
+    struct node_set missing;
+    bool has_loss;      /* One of the lost has had a directory, and an empty node took its place. */
+    bool has_newcomer;  /* That node is no member yet. */
+    bool all_promised;  /* Every survivor has made this node's promise. */
+    uint64_t with_data; /* At any survivor. */
+};
+
+/* ---- the promise ---- */
+
+static const uint8_t magic[8] = {'Q', 'R', 'T', 'F', 'E', 'N', 'C', 'E'};
+
+static const struct whole_file kind = {.path = MAP_REBUILD_PATH,
+                                       .path_new = MAP_REBUILD_PATH_NEW,
+                                       .magic = magic,
+                                       .version = 1,
+                                       .body_max = 8 + NODE_SET_ENCODED_MAX};
+
+int map_rebuild_start(struct node *node, char *error, size_t error_size)
+{
+    struct map_rebuild *rebuild = heap_alloc(sizeof *rebuild);
+    node->membership->map_rebuild = rebuild;
+    if (!node->options.rebuilds_map || node->identity.cluster_id == 0) {
+        return Q_OK;
+    }
+    struct buf body = {0};
+    uint16_t version = 0;
+    int err = whole_file_load(&kind, node->files, &body, &version);
+    if (err == Q_OK) {
+        struct reader r = reader_of(buf_bytes(&body));
+        rebuild->promise_version = read_u64(&r);
+        node_set_read(&r, &rebuild->promise);
+        err = reader_is_done(&r) ? Q_OK : Q_ECORRUPT;
+    }
+    buf_deinit(&body);
+    if (err == Q_OK || err == Q_ENOTFOUND) {
+        return Q_OK;
+    }
+    (void)snprintf(error, error_size,
+                   "the file " MAP_REBUILD_PATH " of the data directory cannot be used: %s; "
+                   "started on an empty data directory this node comes back as a new member",
+                   err_text(err));
+    return err;
+}
+
+void map_rebuild_stop(struct node *node)
+{
+    heap_free(node->membership->map_rebuild);
+    node->membership->map_rebuild = NULL;
+}
+
+static bool has_promised(const struct node *node)
+{
+    return node->membership->map_rebuild->promise_version == node->view.map->version;
+}
+
+const struct node_set *map_rebuild_promise(const struct node *node)
+{
+    static const struct node_set none;
+    return has_promised(node) ? &node->membership->map_rebuild->promise : &none;
+}
+
+static int store_promise(struct node *node, const struct node_set *promise)
+{
+    uint8_t body[8 + NODE_SET_ENCODED_MAX];
+    struct writer w = writer_of(body, sizeof body);
+    write_u64(&w, node->view.map->version);
+    node_set_write(&w, promise);
+    Q_CHECK(!w.failed);
+    return whole_file_store(&kind, node->files, bytes_of(body, writer_size(&w)));
+}
+
+bool map_rebuild_fence(struct node *node, const struct node_set *members)
+{
+    struct node_set promise = *map_rebuild_promise(node);
+    bool grows = false;
+    for (size_t i = 0; i < members->count; i++) {
+        if (node_peer(node, members->ids[i]) == NULL) {
+            return false;
+        }
+        grows = node_set_add(&promise, members->ids[i]) || grows;
+    }
+    if (!grows) {
+        return true;
+    }
+    if (snapshot_installs_any(node)) {
+        return false; /* An installation cannot stand still; it ends without other nodes. */
+    }
+    const int err = store_promise(node, &promise);
+    if (err != Q_OK) {
+        node_fail(node, err, "storing the file " MAP_REBUILD_PATH " failed");
+        return false;
+    }
+    node->membership->map_rebuild->promise = promise;
+    node->membership->map_rebuild->promise_version = node->view.map->version;
+    node->membership->map_rebuild->look_at_ms = node->now_ms;
+    return true;
+}
+
+struct roll_call *map_rebuild_roll_call(const struct node *node)
+{
+    return &node->membership->map_rebuild->roll_call;
+}
+
+/* ---- fencing ---- */
+
+/* The replica of group 0, if its term or its log is of an earlier epoch than the map. */
+static struct replica *stale_root(const struct node *node)
+{
+    const raft_term floor = cluster_epoch_term(node->view.map);
+    struct replica *root = floor > 0 ? node_replica(node, CLUSTER_GROUP_ROOT) : NULL;
+    if (root == NULL || snapshot_is_installing(root)) {
+        return NULL;
+    }
+    const raft_term last_term = raft_log_last_term(&root->raft.log);
+    return root->raft.hard.term < floor || (last_term != 0 && last_term < floor) ? root : NULL;
+}
+
+bool map_rebuild_holds_raft(const struct node *node)
+{
+    return has_promised(node) || stale_root(node) != NULL;
+}
+
+static bool is_of_raft(enum peer_message_type type)
+{
+    return type == PEER_RAFT || type == PEER_RAFT_BATCH || type == PEER_SNAPSHOT_CHUNK ||
+           type == PEER_SNAPSHOT_ACK;
+}
+
+static bool is_fenced(const struct node *node, node_id id)
+{
+    return node_set_has(map_rebuild_promise(node), id) ||
+           cluster_node_is_lost(cluster_map_node(node->view.map, id));
+}
+
+/* Of a message from this cluster. Whoever is refused may still fetch the map, which tells it. */
+static bool is_refused(struct node *node,
+                       node_id from,
+                       const struct peer_header *header,
+                       struct reader *r)
+{
+    const enum peer_message_type type = header->type;
+    const bool is_ignored = is_fenced(node, from);
+    const bool is_same_epoch =
+        cluster_epoch_of(header->map_version) == cluster_epoch_of(node->view.map->version);
+    if (!is_ignored && is_same_epoch) {
+        const bool is_strange_map = type == PEER_MAP && node_peer(node, from) == NULL;
+        return is_strange_map ? has_promised(node)
+                              : is_of_raft(type) && map_rebuild_holds_raft(node);
+    }
+    if (type == PEER_MAP_ASK) {
+        map_asked(node, from, r);
+    }
+    if (is_ignored || (has_promised(node) && node_peer(node, from) == NULL)) {
+        return true;
+    }
+    if (type == PEER_MAP) {
+        map_answered(node, r);
+    }
+    map_heard(node, from, header->map_version);
+    return true;
+}
+
+bool map_rebuild_intercepts(struct node *node,
+                            node_id from,
+                            uint64_t cluster_id,
+                            const struct peer_header *header,
+                            struct reader *r)
+{
+    const enum peer_message_type type = header->type;
+    if (node->booted && cluster_id == node_cluster_id(node) && type != PEER_HELLO &&
+        type != PEER_JOIN && is_refused(node, from, header, r)) {
+        return true;
+    }
+    if (type != PEER_PROBE && type != PEER_PROBE_ANSWER) {
+        return false;
+    }
+    if (node->booted ? map_rebuild_is_enabled(node) : node->options.rebuilds_map) {
+        roll_call_receive(node, from, cluster_id, header, r);
+    }
+    return true;
+}
+
+/* ---- who is left ---- */
+
+bool map_rebuild_is_enabled(const struct node *node)
+{
+    const struct cluster_map *map = node->view.map;
+    bool is_enabled = node->options.rebuilds_map && node_has_version(node, CLUSTER_VERSION_2) &&
+                      node_has_version(node, node->options.rebuild_version);
+    for (size_t i = 0; i < map->node_count && is_enabled; i++) {
+        is_enabled = map->nodes[i].first_cell == 0; /* Cells name each other by nonce. */
+    }
+    return is_enabled;
+}
+
+bool map_rebuild_is_displaced(const struct node *node, const struct cluster_node *member)
+{
+    const struct roll_answer *answer = roll_call_answer(node, member);
+    return cluster_node_is_lost(member) || (answer != NULL && answer->is_empty);
+}
+
+/* Of a member that does not answer: an operator has removed it, or has only announced it. */
+static bool is_written_off(const struct node *node, const struct cluster_node *member)
+{
+    const uint64_t since_ms = node->membership->map_rebuild->calling_since_ms;
+    const bool is_announced =
+        member->state == CLUSTER_NODE_JOINING && member->nonce == cluster_vacant_nonce(member->id);
+    return (member->state == CLUSTER_NODE_REMOVING || is_announced) && since_ms != 0 &&
+           node->now_ms >= since_ms + node_dead_after_ms(node) &&
+           node_silent_ms(node, member->id) >= node_dead_after_ms(node);
+}
+
+static void count_member(const struct node *node,
+                         const struct cluster_node *member,
+                         struct census *census)
+{
+    const struct node_set *promise = map_rebuild_promise(node);
+    const struct roll_answer *answer = roll_call_answer(node, member);
+    if (map_rebuild_is_displaced(node, member)) {
+        const bool is_loss = member->nonce != cluster_vacant_nonce(member->id);
+        (void)node_set_add(&census->lost, member->id);
+        census->has_loss = census->has_loss || is_loss;
+        census->has_newcomer =
+            census->has_newcomer || (is_loss && member->state != CLUSTER_NODE_REMOVING);
+    } else if (node_set_has(promise, member->id) ||
+               (answer == NULL && is_written_off(node, member))) {
+        (void)node_set_add(&census->lost, member->id);
+    } else if (answer == NULL || answer->map_version != node->view.map->version) {
+        (void)node_set_add(&census->missing, member->id);
+    } else {
+        census->with_data |= answer->with_data;
+        census->all_promised = census->all_promised && answer->fenced_count == promise->count;
+    }
+}
+
+static void take_census(const struct node *node, struct census *out)
+{
+    const struct cluster_map *map = node->view.map;
+    *out = (struct census){.all_promised = has_promised(node)};
+    for (size_t i = 0; i < map->node_count; i++) {
+        if (map->nodes[i].id != node->self) {
+            count_member(node, &map->nodes[i], out);
+        }
+    }
+}
+
+static bool has_no_leader(const struct node *node,
+                          const struct cluster_shard *shard,
+                          const struct node_set *lost)
+{
+    const struct replica *replica = node_replica(node, shard->group);
+    if (replica == NULL || replica->raft.leader != NODE_NONE) {
+        return false;
+    }
+    for (size_t i = 0; i < lost->count; i++) {
+        if (raft_configuration_has_voter(&replica->raft.configuration, lost->ids[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The Raft groups that cannot go on: group 0, and the keyspaces of the others. */
+struct damage {
+    bool has_root;
+    uint64_t keyspaces;
+};
+
+static struct damage assess(struct node *node, const struct node_set *lost)
+{
+    struct map_rebuild *rebuild = node->membership->map_rebuild;
+    const struct cluster_map *map = node->view.map;
+    const uint64_t since_ms =
+        rebuild->leaderless_since_ms != 0 ? rebuild->leaderless_since_ms : node->now_ms;
+    struct damage damage = {0};
+    rebuild->leaderless_since_ms = 0;
+    for (size_t i = 0; i <= map->shard_count; i++) {
+        const struct cluster_shard *shard = i == 0 ? &map->root : &map->shards[i - 1];
+        const bool is_leaderless = has_no_leader(node, shard, lost);
+        rebuild->leaderless_since_ms = is_leaderless ? since_ms : rebuild->leaderless_since_ms;
+        const bool is_stuck = cluster_shard_lacks_quorum(shard, lost) ||
+                              (is_leaderless && node->now_ms >= since_ms + LEADERLESS_MS);
+        if (is_stuck && i == 0) {
+            damage.has_root = true;
+        } else if (is_stuck && !cluster_shard_is_leaderless(map, shard)) {
+            damage.keyspaces |= cluster_keyspace_bit(map, shard);
+        }
+    }
+    return damage;
+}
+
+static bool is_cured_by_rebuild(const struct cluster_map *map,
+                                const struct damage *damage,
+                                uint64_t with_data)
+{
+    bool is_cured = damage->has_root;
+    for (size_t i = 0; i < map->shard_count && !is_cured; i++) {
+        is_cured = (damage->keyspaces & cluster_keyspace_bit(map, &map->shards[i])) != 0 &&
+                   cluster_shard_is_renewable(map, &map->shards[i], with_data);
+    }
+    return is_cured;
+}
+
+/* ---- saying why it waits ---- */
+
+static void explain_missing(const struct cluster_map *map,
+                            const struct node_set *missing,
+                            struct text *text)
+{
+    text_word(text, MAP_REBUILD_WAITS
+              "; if they were needed for "
+              "a majority, the cluster map is rebuilt when every member has answered. Start "
+              "these, with or without their data:");
+    for (size_t i = 0; i < missing->count; i++) {
+        text_word(text, i > 0 ? ", " : " ");
+        text_bytes(text, cluster_address_bytes(&cluster_map_node(map, missing->ids[i])->peer));
+    }
+}
+
+static void explain_keyspaces(const struct cluster_map *map, uint64_t keyspaces, struct text *text)
+{
+    text_word(text, "linearizable data is not recovered automatically. Stop all nodes and run "
+                    "quorate recover; a majority of the replicas is lost in keyspace");
+    for (size_t i = 0; i < map->keyspace_count; i++) {
+        if ((keyspaces >> i & 1) != 0) {
+            text_word(text, " ");
+            text_bytes(text, cluster_name_bytes(&map->keyspaces[i].name));
+        }
+    }
+}
+
+static void explain(struct node *node, const struct census *census, uint64_t stuck_keyspaces)
+{
+    struct map_rebuild *rebuild = node->membership->map_rebuild;
+    if (node->now_ms < rebuild->calling_since_ms + QUIET_MS) {
+        return;
+    }
+    struct text text = text_of(rebuild->text, sizeof rebuild->text);
+    if (census->missing.count > 0) {
+        explain_missing(node->view.map, &census->missing, &text);
+    } else if (stuck_keyspaces != 0) {
+        explain_keyspaces(node->view.map, stuck_keyspaces, &text);
+    }
+    if (text.used > 0 && node->now_ms >= rebuild->log_at_ms) {
+        rebuild->log_at_ms = node->now_ms + BOOT_LOG_EVERY_MS;
+        log_event(LOG_WARN, "map_rebuild_waits", "state=\"%s\"", rebuild->text);
+    }
+}
+
+const char *map_rebuild_text(const struct node *node)
+{
+    return node->membership->map_rebuild->text;
+}
+
+/* ---- the turn ---- */
+
+static void decide(struct node *node, const struct census *census)
+{
+    const uint64_t base = node->view.map->version;
+    struct cluster_map *map = map_new();
+    cluster_map_copy(map, node->view.map);
+    cluster_map_rebuild(map, &census->lost, census->with_data);
+    view_take(&node->view, map);
+    heap_free(map);
+    root_map_is_newer(node);
+    if (node->failure == Q_OK) {
+        log_event(LOG_WARN, "map_rebuilt", "epoch=%llu from_version=%llu lost=%zu",
+                  (unsigned long long)cluster_epoch_of(node->view.map->version),
+                  (unsigned long long)base, census->lost.count);
+        map_tell(node);
+    }
+}
+
+/* Every member has answered, and a rebuild is needed or has begun. */
+static void go_on(struct node *node, const struct census *census)
+{
+    const struct cluster_map *map = node->view.map;
+    const node_id rebuilder = cluster_rebuilder(map, &census->lost);
+    if (rebuilder == NODE_NONE || cluster_epoch_of(map->version) == CLUSTER_EPOCH_MAX) {
+        return;
+    }
+    if (census->lost.count > map_rebuild_promise(node)->count) {
+        (void)map_rebuild_fence(node, &census->lost); /* Else at the next look. */
+    } else if (rebuilder == node->self && census->all_promised) {
+        decide(node, census);
+    }
+}
+
+static void look(struct node *node)
+{
+    struct map_rebuild *rebuild = node->membership->map_rebuild;
+    struct census census;
+    take_census(node, &census);
+    const struct node_set none = {0};
+    const struct damage damage = assess(node, census.has_loss ? &census.lost : &none);
+    const bool is_calling =
+        has_promised(node) || census.has_newcomer || damage.has_root || damage.keyspaces != 0;
+    roll_call_ask(node, is_calling);
+    rebuild->text[0] = '\0';
+    if (!is_calling) {
+        rebuild->calling_since_ms = 0;
+        return;
+    }
+    if (rebuild->calling_since_ms == 0) {
+        rebuild->calling_since_ms = node->now_ms;
+    }
+    census.with_data |= roll_call_own_data(node);
+    const bool is_wanted =
+        has_promised(node) || is_cured_by_rebuild(node->view.map, &damage, census.with_data);
+    explain(node, &census, is_wanted ? 0 : damage.keyspaces);
+    if (is_wanted && census.missing.count == 0) {
+        go_on(node, &census);
+    }
+}
+
+void map_rebuild_turn(struct node *node)
+{
+    struct map_rebuild *rebuild = node->membership->map_rebuild;
+    if (node->now_ms >= map_rebuild_deadline(node)) {
+        rebuild->look_at_ms = node->now_ms + ROLL_CALL_EVERY_MS;
+        if (map_rebuild_is_enabled(node)) {
+            look(node);
+        }
+    }
+    struct replica *root = node->failure == Q_OK ? stale_root(node) : NULL;
+    if (root != NULL) {
+        groups_begin_anew(root, cluster_epoch_term(node->view.map));
+    }
+    const bool holds = map_rebuild_holds_raft(node);
+    for (size_t i = 0;
+         i < node_replica_count(node) && !holds && (rebuild->was_holding || root != NULL); i++) {
+        replica_touch(node_replica_at(node, i));
+    }
+    rebuild->was_holding = holds;
+}
+
+uint64_t map_rebuild_deadline(const struct node *node)
+{
+    return node->options.rebuilds_map ? node->membership->map_rebuild->look_at_ms : UINT64_MAX;
+}

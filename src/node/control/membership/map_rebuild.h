@@ -1,0 +1,55 @@
+/* Rebuilds the cluster map when nodes that restarted empty have left a Raft group without a
+ * majority (node_options.rebuilds_map). Decision 0048 has the safety argument.
+ *
+ *   roll call   every member has answered, intact or empty (node/control/membership/roll_call.h)
+ *   promise     each survivor stores the set of lost members for its map version. Until it has a
+ *               newer map it ignores them, and its Raft groups stand still. Promises spread with
+ *               probes and answers, and only grow.
+ *   decision    when all survivors have made the same promise for the same map, the first of them
+ *               stores the map of the next epoch (core/cluster/epoch.h), which spreads like any
+ *   new group 0 each node deletes its replica of the earlier epoch, and the group begins anew with
+ *               that map as its first entry, as after a founding or an offline recovery
+ *
+ * Leaderless shards serve throughout. The empty nodes then join in the ordinary way.
+ */
+#ifndef Q_NODE_CONTROL_MEMBERSHIP_MAP_REBUILD_H
+#define Q_NODE_CONTROL_MEMBERSHIP_MAP_REBUILD_H
+
+#include "node/control/membership/roll_call.h"
+
+#define MAP_REBUILD_PATH     "fenced"
+#define MAP_REBUILD_PATH_NEW "fenced.new"
+/* How the text begins that names the members who have not answered. Empty nodes are sent it too. */
+#define MAP_REBUILD_WAITS "members have restarted with empty data directories"
+
+/* Loads the promise. Q_OK, or the error of the file with a text. */
+int map_rebuild_start(struct node *node, char *error, size_t error_size);
+void map_rebuild_stop(struct node *node);
+/* Once per turn of a booted node, after replicas are started and before they are collected. */
+void map_rebuild_turn(struct node *node);
+uint64_t map_rebuild_deadline(const struct node *node);
+
+/* Sees every message first. True: it was a probe or an answer, or its sender is fenced off, and
+ * nothing more is to be done with it. */
+bool map_rebuild_intercepts(struct node *node,
+                            node_id from,
+                            uint64_t cluster_id,
+                            const struct peer_header *header,
+                            struct reader *r);
+/* While true, no Raft group here receives, sends, stores or applies anything. */
+bool map_rebuild_holds_raft(const struct node *node);
+
+/* This cluster replaces members by what a roll call says, and rebuilds its map. */
+bool map_rebuild_is_enabled(const struct node *node);
+/* The member is lost, or an empty node has just answered at its address. */
+bool map_rebuild_is_displaced(const struct node *node, const struct cluster_node *member);
+/* What this node has been waiting for, terminated; empty when nothing. */
+const char *map_rebuild_text(const struct node *node);
+
+/* For the roll call. The members that this node has promised to ignore; borrowed, maybe empty. */
+const struct node_set *map_rebuild_promise(const struct node *node);
+/* Adds them to the promise, durably. False: not now, or they are not other members. */
+bool map_rebuild_fence(struct node *node, const struct node_set *members);
+struct roll_call *map_rebuild_roll_call(const struct node *node);
+
+#endif

@@ -1,0 +1,34 @@
+/* How a node founds or joins a cluster, and what members do for those who join. */
+#ifndef Q_NODE_CONTROL_MEMBERSHIP_MEMBERSHIP_H
+#define Q_NODE_CONTROL_MEMBERSHIP_MEMBERSHIP_H
+
+#include "base/bytes.h"
+
+struct known_cluster;
+struct node;
+
+void membership_init(struct node *node);
+void membership_deinit(struct node *node);
+/* What the node waits for to become a member, terminated; empty when it is one. */
+void membership_text(const struct node *node, char *out, size_t size);
+
+/* Which data directory a node runs on, and how that came by its cluster. */
+struct node_origin {
+    uint64_t nonce;
+    uint64_t incarnation;
+    bool is_first_start;
+    bool is_founder;
+    bool is_recovered;
+};
+struct node_origin node_origin(const struct node *node);
+
+/* boot_driver.c */
+int boot_driver_start(struct node *node, char *error, size_t error_size);
+void boot_driver_tick(struct node *node);
+/* A hello, from whomever. */
+void boot_driver_receive(struct node *node, struct bytes body);
+/* A member of that cluster knows this node's address by another data directory. */
+void boot_driver_claimed(struct node *node, const struct known_cluster *cluster);
+uint64_t boot_driver_deadline(const struct node *node);
+
+#endif

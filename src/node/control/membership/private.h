@@ -1,0 +1,50 @@
+/* The state of the membership subsystem. */
+#ifndef Q_NODE_CONTROL_MEMBERSHIP_PRIVATE_H
+#define Q_NODE_CONTROL_MEMBERSHIP_PRIVATE_H
+
+#include "core/cluster/boot/boot.h"
+#include "core/cluster/boot/claim.h"
+#include "node/links/join_message.h"
+#include "node/router/map_change.h"
+
+struct joining {
+    bool is_wanted;               /* There is no cluster yet, and this node is to join one. */
+    struct cluster_list contacts; /* Members it was told of; not sorted. */
+    size_t next;
+    struct cluster_address alias; /* Under which the only contact has invited it; may be empty. */
+    uint64_t ask_at_ms;
+    uint64_t log_at_ms;
+    bool has_lost_disk;      /* The cluster has a member at this address, with another directory. */
+    uint64_t answered_at_ms; /* 0 = never. */
+    struct join_answer answer;
+
+    node_id knocked;    /* The peer that was asked last whether it knows this node. */
+    size_t next_listed; /* Likewise, among the addresses of its options. */
+    struct map_change ready;
+    uint64_t report_at_ms;
+    bool is_reporting;
+};
+
+struct claims {
+    /* When the cluster was founded, by this node's wall clock; or CLAIM_AGE_UNKNOWN or
+     * CLAIM_AGE_OLDEST. */
+    uint64_t founded_ms;
+    struct foreign_clusters foreign;
+    bool has_lost_age;         /* The file was damaged, so only a peer can tell the age. */
+    bool is_unstored;          /* The file lacks the age or a verdict. */
+    uint64_t send_at_ms;       /* The next round of claims; UINT64_MAX = none is needed. */
+    uint64_t stops_at_ms;      /* The operator has kept another cluster; 0 = no. */
+    uint64_t claimed_until_ms; /* See node_is_claimed. */
+};
+
+struct membership {
+    struct boot boot;
+    bool has_boot; /* `boot` runs: this node is a founder, or wants to be one. */
+    struct joining joining;
+    struct claims claims;
+    struct hosting *hosting;         /* Owned. */
+    struct about_book *about;        /* Owned. */
+    struct map_rebuild *map_rebuild; /* Owned. */
+};
+
+#endif

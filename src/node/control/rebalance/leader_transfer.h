@@ -1,0 +1,30 @@
+/* A leader hands over to the replica that the cluster map wants (core/cluster/leadership.h).
+ *
+ * It follows a pin or an eviction at once, and the default preference after
+ * node_options.prefer_after_ms. Writes wait during a transfer, so the target must be healthy and
+ * caught up, and attempts that do not last are repeated less and less often.
+ */
+#ifndef Q_NODE_CONTROL_REBALANCE_LEADER_TRANSFER_H
+#define Q_NODE_CONTROL_REBALANCE_LEADER_TRANSFER_H
+
+#include "core/cluster/map.h"
+
+struct node;
+struct replica;
+
+/* Of one replica; all zero at first. */
+struct leader_transfer {
+    uint64_t led_since_ms; /* In the term that it leads in, or led last. */
+    uint64_t next_at_ms;   /* No attempt before. */
+    uint32_t pause_ms;     /* After the last attempt. */
+    uint64_t map_version;  /* In which the shard or this node had last changed by then. */
+};
+
+/* If this node leads the group, the map may want another one to. */
+bool leader_is_misplaced(const struct node *node, const struct cluster_shard *shard);
+/* Of a leader that can act. True: a transfer has begun. */
+bool leader_transfer_try(struct leader_transfer *transfer,
+                         struct replica *replica,
+                         const struct cluster_shard *shard);
+
+#endif

@@ -1,0 +1,48 @@
+/* Where replicas are made to be: what the leader of a group does about it.
+ *
+ * The map says what is wanted (a shard's `target`), not how to get there. The leader of a group
+ * compares it with its Raft configuration and takes the next step: nodes that are to come are made
+ * learners; when they hold all that was committed a moment ago they become voters, and the others
+ * leave, in one joint change (dissertation, chapter 4); when exactly the target votes, and that is
+ * committed, it tells group 0 (PLACED), which makes the target the replicas in force. A target that
+ * is given up is just another target. Group 0 is driven in the same way.
+ *
+ * A leader may know an older map than its predecessor did, and would undo what that one has done
+ * and reported. So it takes no step before it has read the map's version, in its own term, from
+ * group 0's leader, and has a map that is not older. And it reports only after a majority has
+ * confirmed it as leader since it learned of the target: a placement that was reported stays until
+ * the shard's entry in the map has changed, and names that entry's version.
+ *
+ * A leader that is not the first of its shard's replicas hands over to that one, for balance, when
+ * nothing else is to be done.
+ *
+ * Groups that need something are in a list; the others cost nothing.
+ */
+#ifndef Q_NODE_CONTROL_REBALANCE_PLACING_H
+#define Q_NODE_CONTROL_REBALANCE_PLACING_H
+
+#include "base/ids.h"
+#include "base/list.h"
+#include "core/raft/log.h"
+
+#include <stddef.h>
+#include <stdint.h>
+
+struct node;
+struct replica;
+
+void placing_init(struct node *node);
+/* The replica is new; before anything else of it here. */
+void placing_enter(struct replica *replica);
+/* Raft said so. */
+void placing_role_changed(struct replica *replica);
+/* The replica's role, or the map's entry of its group, has changed. */
+void placing_look(struct replica *replica);
+/* The node's map has changed. */
+void placing_follow_map(struct node *node);
+/* The replica goes. */
+void placing_leave(struct replica *replica);
+void placing_turn(struct node *node);
+uint64_t placing_deadline(const struct node *node);
+
+#endif

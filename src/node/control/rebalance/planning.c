@@ -1,0 +1,276 @@
+#include "node/control/rebalance/planning.h"
+
+#include "base/check.h"
+#include "base/err.h"
+#include "base/os/heap.h"
+#include "base/os/log.h"
+#include "core/cluster/planner/planner.h"
+#include "node/context/context.h"
+#include "node/control/rebalance/placing.h"
+#include "node/control/rebalance/private.h"
+#include "node/control/rebalance/resharding.h"
+#include "node/control/rebalance/seating.h"
+#include "node/links/peers.h"
+#include "node/raft/groups.h"
+#include "node/raft/liveness.h"
+#include "node/raft/replica.h"
+#include "node/router/map_change.h"
+
+/* Without anything new. */
+#define PLAN_MS 1000
+/* After a newer map: several changes at a time are common. */
+#define PLAN_SOON_MS 50
+/* Of the time after which a node counts as dead: silent for so long, it is asked. */
+#define ASK_SHARE 4
+
+/* A command of the plan. */
+struct step {
+    struct planning *planning; /* Borrowed. */
+    struct map_change change;
+};
+
+struct planning {
+    struct node *node;    /* Borrowed. */
+    uint64_t since_ms;    /* When this node began to lead group 0: till then it asked nobody. */
+    uint64_t plan_at_ms;  /* The next plan. */
+    uint64_t map_version; /* Of the last. */
+    size_t stopped_count; /* Nodes that it took for stopped. */
+    /* A plan has targets, and all members were asked for a sign of life at `probed_at_ms`. */
+    bool is_probing;
+    uint64_t probed_at_ms;
+    struct planner_view view;
+    struct planner_plan plan;
+    size_t open_count; /* Of the steps: without an answer. */
+    struct step steps[PLANNER_TARGETS_MAX];
+};
+
+static bool leads_root(const struct node *node)
+{
+    const struct replica *root = node_replica(node, CLUSTER_GROUP_ROOT);
+    return root != NULL && root->raft.role == RAFT_LEADER &&
+           root->raft.applied_index >= root->raft.term_start_index &&
+           !snapshot_is_installing(root) && !root->fence.is_up && root->machine.map->version > 0;
+}
+
+static bool is_replaced_at_once(const struct node *node, node_id id)
+{
+    const struct peer *peer = node->options.replaces_stopped ? node_peer(node, id) : NULL;
+    return peer != NULL && peer_is_stopped(peer);
+}
+
+static size_t count_stopped(const struct node *node)
+{
+    size_t count = 0;
+    for (size_t i = 0; node->options.replaces_stopped && i < node_peer_count(node); i++) {
+        count += peer_is_stopped(node_peer_at(node, i));
+    }
+    return count;
+}
+
+/* How this node sees the cluster. Whoever was not heard since then has been silent since then. */
+static void look_around(const struct node *node, uint64_t since_ms, struct planner_view *out)
+{
+    const struct cluster_map *map = node->view.map;
+    const uint32_t dead_ms = node_dead_after_ms(node);
+    const uint32_t replace_ms = node->options.replace_after_ms;
+    const uint32_t moves_max = node->options.moves_max;
+    *out = (struct planner_view){
+        .dead_after_ms = dead_ms,
+        .replace_after_ms = replace_ms == 0 || replace_ms > dead_ms ? replace_ms : dead_ms,
+        .moves_max = moves_max > 0 ? moves_max : PLANNER_MOVES_DEFAULT,
+        .ranks_ring_shards = node->options.replaces_stopped,
+    };
+    if (node->options.replaces_stopped && replace_ms == 0) {
+        out->replace_after_ms = UINT64_MAX;
+    }
+    for (size_t i = 0; i < map->node_count; i++) {
+        if (is_replaced_at_once(node, map->nodes[i].id)) {
+            out->silent_ms[i] = UINT64_MAX;
+            continue;
+        }
+        const uint64_t silent_ms = node_silent_ms(node, map->nodes[i].id);
+        const uint64_t most_ms = node->now_ms - since_ms;
+        out->silent_ms[i] = silent_ms < most_ms ? silent_ms : most_ms;
+    }
+}
+
+static void ask_the_silent(struct node *node)
+{
+    const struct cluster_map *map = node->view.map;
+    for (size_t i = 0; i < map->node_count; i++) {
+        const node_id id = map->nodes[i].id;
+        if (node_silent_ms(node, id) >= node_dead_after_ms(node) / ASK_SHARE) {
+            liveness_ask(node, id);
+        }
+    }
+}
+
+static void answered(struct map_change *change)
+{
+    struct step *step = change->owner;
+    struct planning *planning = step->planning;
+    Q_CHECK(planning->open_count > 0);
+    planning->open_count--;
+    if (change->result == Q_EINVAL) {
+        log_event(LOG_WARN, "plan_refused", "reason=\"%s\"", change->text);
+    }
+    /* All else is seen in the map, by the next plan. */
+}
+
+static void propose(struct planning *planning, size_t at, const struct cluster_command *command)
+{
+    struct step *step = &planning->steps[at];
+    *step = (struct step){.planning = planning, .change = {.done = answered, .owner = step}};
+    planning->open_count++;
+    node_change_map(planning->node, &step->change, command, 0);
+}
+
+/* Until when an answer to the probe is still waited for; 0 when none is. A dead node gets a short
+ * time only, because every plan would wait for it. */
+static uint64_t probe_deadline(const struct planning *planning)
+{
+    const struct node *node = planning->node;
+    uint64_t until_ms = 0;
+    for (size_t i = 0; i < node_peer_count(node); i++) {
+        const struct peer *peer = node_peer_at(node, i);
+        const bool is_dead = node_silent_ms(node, peer->id) >= node_dead_after_ms(node);
+        const uint64_t at_ms = planning->probed_at_ms + (is_dead ? node->options.heartbeat_ms
+                                                                 : node->options.election_max_ms);
+        if (peer->connected && peer->heard_at_ms < planning->probed_at_ms && at_ms > until_ms) {
+            until_ms = at_ms;
+        }
+    }
+    return until_ms;
+}
+
+static void probe(struct planning *planning)
+{
+    struct node *node = planning->node;
+    planning->is_probing = true;
+    planning->probed_at_ms = node->now_ms;
+    for (size_t i = 0; i < node_peer_count(node); i++) {
+        liveness_ask(node, node_peer_at(node, i)->id);
+    }
+    planning->plan_at_ms = probe_deadline(planning);
+}
+
+static void make_plan(struct planning *planning)
+{
+    const struct node *node = planning->node;
+    const struct cluster_map *map = node->view.map;
+    look_around(node, planning->since_ms, &planning->view);
+    for (size_t i = 0; i < map->node_count && planning->is_probing; i++) {
+        const struct peer *peer = node_peer(node, map->nodes[i].id);
+        planning->view.is_unresponsive[i] =
+            peer != NULL && (!peer->connected || peer->heard_at_ms < planning->probed_at_ms);
+    }
+    planner_plan(map, &planning->view, &planning->plan);
+    planning->map_version = map->version;
+    planning->stopped_count = count_stopped(node);
+}
+
+static void carry_out(struct planning *planning)
+{
+    const struct cluster_map *map = planning->node->view.map;
+    const struct planner_plan *found = &planning->plan;
+    struct cluster_command command;
+    size_t count = 0;
+    for (size_t i = 0; i < found->leave_count && count < PLANNER_TARGETS_MAX; i++) {
+        planner_leave_command(found, map, i, &command);
+        log_event(LOG_INFO, "node_leaves", "node=%u", command.node.id);
+        propose(planning, count++, &command);
+    }
+    for (size_t i = 0; i < found->target_count && count < PLANNER_TARGETS_MAX; i++) {
+        planner_target_command(found, i, &command);
+        propose(planning, count++, &command);
+    }
+}
+
+/* Targets are proposed only from a plan that knows who answers now. An idle cluster is not asked.
+ */
+static void plan(struct planning *planning)
+{
+    make_plan(planning);
+    if (planning->plan.target_count > 0 && !planning->is_probing) {
+        probe(planning);
+        return;
+    }
+    planning->is_probing = false;
+    carry_out(planning);
+}
+
+void planning_turn(struct node *node)
+{
+    if (!leads_root(node)) {
+        if (node->rebalance->planning != NULL && node->rebalance->planning->open_count == 0) {
+            planning_stop(node);
+        }
+        return;
+    }
+    if (node->rebalance->planning == NULL) {
+        node->rebalance->planning = heap_alloc(sizeof *node->rebalance->planning);
+        node->rebalance->planning->node = node;
+        node->rebalance->planning->since_ms = node->now_ms;
+        node->rebalance->planning->plan_at_ms = node->now_ms + PLAN_MS;
+    }
+    struct planning *planning = node->rebalance->planning;
+    const bool is_news = node->view.map->version != planning->map_version ||
+                         count_stopped(node) != planning->stopped_count;
+    if (planning->is_probing) {
+        planning->plan_at_ms = probe_deadline(planning);
+    } else if (is_news && planning->plan_at_ms > node->now_ms + PLAN_SOON_MS) {
+        planning->plan_at_ms = node->now_ms + PLAN_SOON_MS;
+    }
+    if (node->now_ms < planning->plan_at_ms || planning->open_count > 0) {
+        return;
+    }
+    planning->plan_at_ms = node->now_ms + PLAN_MS;
+    ask_the_silent(node);
+    plan(planning);
+}
+
+uint64_t planning_deadline(const struct node *node)
+{
+    const struct planning *planning = node->rebalance->planning;
+    return planning == NULL || planning->open_count > 0 ? UINT64_MAX : planning->plan_at_ms;
+}
+
+void planning_stop(struct node *node)
+{
+    heap_free(node->rebalance->planning);
+    node->rebalance->planning = NULL;
+}
+
+void node_move_status(const struct node *node, struct node_move_status *out_status)
+{
+    *out_status = (struct node_move_status){0};
+    if (!node->booted) {
+        return;
+    }
+    const struct cluster_map *map = node->view.map;
+    struct planner_view *view = heap_alloc(sizeof *view);
+    struct planner_plan *plan_now = heap_alloc(sizeof *plan_now);
+    look_around(node, node->started_at_ms, view);
+    planner_plan(map, view, plan_now);
+    out_status->misplaced = plan_now->misplaced;
+    out_status->planned = plan_now->target_count;
+    heap_free(plan_now);
+    heap_free(view);
+    out_status->moving = cluster_shard_is_moving(&map->root);
+    for (size_t i = 0; i < map->shard_count; i++) {
+        out_status->moving += cluster_shard_is_moving(&map->shards[i]);
+    }
+}
+
+void rebalance_init(struct node *node)
+{
+    node->rebalance = heap_alloc(sizeof *node->rebalance);
+    seating_init(node);
+    placing_init(node);
+    resharding_init(node);
+}
+
+void rebalance_deinit(struct node *node)
+{
+    heap_free(node->rebalance);
+}

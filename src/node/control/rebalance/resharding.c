@@ -1,0 +1,619 @@
+#include "node/control/rebalance/resharding.h"
+
+#include "base/check.h"
+#include "base/err.h"
+#include "base/mark.h"
+#include "base/os/heap.h"
+#include "base/os/log.h"
+#include "core/cluster/slot.h"
+#include "db/cross_shard/locks.h"
+#include "db/reply.h"
+#include "node/context/context.h"
+#include "node/control/rebalance/private.h"
+#include "node/raft/groups.h"
+#include "node/raft/replica.h"
+#include "node/raft/shard_clock.h"
+#include "node/router/map_change.h"
+#include "node/router/requests.h"
+
+/* Of keys in one piece: the time that nobody can write them goes with it. */
+#define PIECE_SIZE ((size_t)256 * 1024)
+/* Rows looked at in one turn: some milliseconds. */
+#define VISITS_MAX 4000
+/* For an entry of this or of another shard. */
+#define ENTRY_MS 2000
+/* After what could not be done. */
+#define PAUSE_MS 50
+/* Keys are frozen only for a shard that has answered so lately, not counting the time in which the
+ * others are asked. */
+#define HEARD_MS 1000
+/* A leader that may not act yet is looked at again. */
+#define SOON_MS 10
+/* Slots between two reports to group 0. */
+#define REPORT_SLOTS (SLOT_COUNT / 8)
+
+struct resharding_job {
+    struct replica *replica;      /* Borrowed. */
+    struct list link;             /* In struct reshardings. */
+    bool is_busy;                 /* `question` is under way. */
+    struct node_request question; /* An entry, in the own log or in that of a taker. */
+    bool is_reporting;
+    struct map_change report;
+    bool has_begun; /* Group 0 knows that keys are handed over. */
+    uint16_t reported;
+    struct buf plan;  /* Owned. */
+    uint64_t reshard; /* The one that `plan` is of; 0 without a plan. */
+    /* The piece that is being given. */
+    uint16_t end;                  /* It goes up to here; 0 = none is. */
+    bool *takes;                   /* Owned: by index of the shard that takes ... */
+    uint64_t *heard_ms;            /* ... when it answered last; owned ... */
+    uint64_t asked_ms;             /* ... when the newest question went to one ... */
+    uint64_t answer_ms;            /* ... how long one takes to answer, at most of late ... */
+    uint16_t taker;                /* ... the one whose turn it is. */
+    struct handover_cursor cursor; /* What it is to get next ... */
+    struct buf part;               /* ... and what it is getting. */
+    uint64_t size;                 /* Of all parts of the piece. */
+    uint64_t began_ms;             /* 0 = no piece is under way. */
+    uint64_t wait_until_ms;
+};
+
+static const uint32_t pauses_ms[RESHARDING_PAUSES] = {1, 2, 5, 10, 20, 50, 100, 200, 500, 1000, 0};
+
+uint32_t resharding_pause_ms(size_t place)
+{
+    Q_CHECK(place < RESHARDING_PAUSES);
+    return pauses_ms[place];
+}
+
+const struct resharding_stats *node_resharding_stats(const struct node *node)
+{
+    return &node->rebalance->resharding.stats;
+}
+
+static void note_pause(struct resharding_stats *stats, uint64_t ms)
+{
+    size_t place = 0;
+    while (place + 1 < RESHARDING_PAUSES && ms > pauses_ms[place]) {
+        place++;
+    }
+    stats->pauses[place]++;
+    stats->pause_max_ms = ms > stats->pause_max_ms ? ms : stats->pause_max_ms;
+}
+
+/* ---- whose job it is ---- */
+
+/* The keyspace that the replica's shard hands keys of over; NULL = none. */
+static const struct cluster_keyspace *keyspace_of(const struct replica *replica)
+{
+    const struct cluster_map *map = replica->node->view.map;
+    const struct cluster_shard *shard = cluster_map_shard(map, replica->group);
+    const struct cluster_keyspace *keyspace =
+        shard != NULL ? cluster_map_keyspace(map, shard->keyspace) : NULL;
+    const bool gives = keyspace != NULL && keyspace->next_count > 0 &&
+                       shard->index < keyspace->shard_count && shard->passed < SLOT_COUNT;
+    return gives ? keyspace : NULL;
+}
+
+/* The reshard that the shard knows of is over, and it has yet to be told. One that was called off
+ * has left the number of shards as it was, and nothing has gone. */
+static bool needs_settling(const struct replica *replica)
+{
+    const struct cluster_map *map = replica->node->view.map;
+    const struct cluster_shard *shard = cluster_map_shard(map, replica->group);
+    const struct cluster_keyspace *keyspace =
+        shard != NULL ? cluster_map_keyspace(map, shard->keyspace) : NULL;
+    const struct handover *handover = &replica->machine.handover;
+    return keyspace != NULL && keyspace->next_count == 0 && !snapshot_is_installing(replica) &&
+           handover->tables != NULL && handover_job(handover) <= map->version &&
+           handover->tables->after.shard_count == keyspace->shard_count &&
+           !handover_is_settled(handover);
+}
+
+void resharding_leave(struct replica *replica)
+{
+    struct resharding_job *job = replica->resharding;
+    if (job == NULL) {
+        return;
+    }
+    list_remove(&job->link);
+    /* What is under way may still be done: it is right, whoever leads. */
+    node_change_map_cancel(replica->node, &job->report);
+    if (job->is_busy) {
+        node_cancel(replica->node, &job->question);
+    }
+    buf_deinit(&job->plan);
+    buf_deinit(&job->part);
+    heap_free(job->takes);
+    heap_free(job->heard_ms);
+    heap_free(job);
+    replica->resharding = NULL;
+}
+
+static void look_again_at(struct node *node, uint64_t at_ms)
+{
+    if (at_ms < node->rebalance->resharding.at_ms) {
+        node->rebalance->resharding.at_ms = at_ms;
+    }
+}
+
+/* `keyspace` is NULL when the shard is only to be told that it is over. */
+static void begin_job(struct replica *replica, const struct cluster_keyspace *keyspace)
+{
+    struct resharding_job *job = heap_alloc(sizeof *job);
+    job->replica = replica;
+    if (keyspace != NULL) {
+        job->reshard = keyspace->reshard;
+        handover_plan(&job->plan, replica->node->view.map, keyspace);
+        job->takes = heap_alloc(keyspace->next_count * sizeof *job->takes);
+        job->heard_ms = heap_alloc(keyspace->next_count * sizeof *job->heard_ms);
+    }
+    replica->resharding = job;
+    list_init(&job->link);
+    list_append(&replica->node->rebalance->resharding.jobs, &job->link);
+    look_again_at(replica->node, replica->node->now_ms);
+}
+
+void resharding_look(struct replica *replica)
+{
+    const struct cluster_keyspace *keyspace = keyspace_of(replica);
+    const struct resharding_job *job = replica->resharding;
+    const bool has_work = keyspace != NULL || needs_settling(replica);
+    /* One that settles is not one that gives. And this node may have missed the map versions
+     * between a cancelled reshard and the next one. */
+    const bool is_other = job != NULL && job->reshard != (keyspace != NULL ? keyspace->reshard : 0);
+    if (!has_work || is_other || replica->raft.role != RAFT_LEADER) {
+        resharding_leave(replica);
+    }
+    if (has_work && replica->raft.role == RAFT_LEADER && replica->resharding == NULL) {
+        begin_job(replica, keyspace);
+    }
+}
+
+void resharding_follow_map(struct node *node)
+{
+    for (size_t i = 0; i < node_replica_count(node); i++) {
+        resharding_look(node_replica_at(node, i));
+    }
+}
+
+/* ---- answers ---- */
+
+static bool is_ok(struct bytes reply)
+{
+    struct reader r = reader_of(reply);
+    struct reply_item item;
+    return reply_read(&r, &item) && item.kind == REPLY_STATUS;
+}
+
+static void answered(struct resharding_job *job, bool is_good)
+{
+    struct node *node = job->replica->node;
+    job->is_busy = false;
+    if (!is_good) {
+        Q_MARK(RESHARDING_AGAIN);
+        job->wait_until_ms = node->now_ms + PAUSE_MS;
+    }
+    look_again_at(node, is_good ? node->now_ms : job->wait_until_ms);
+}
+
+static void ask(struct resharding_job *job,
+                group_id group,
+                const struct request *request,
+                void (*done)(struct node_request *request, struct bytes reply))
+{
+    job->is_busy = true;
+    job->question = (struct node_request){
+        .request = *request,
+        .timeout_ms = ENTRY_MS,
+        .done = done,
+        .owner = job,
+        .is_part = true,
+    };
+    request_submit(job->replica->node, &job->question, group);
+}
+
+/* ---- the own log ---- */
+
+static void entry_applied(struct node_request *request, struct bytes reply)
+{
+    struct resharding_job *job = request->owner;
+    if (is_ok(reply) && job->replica->machine.handover.frozen == 0) {
+        job->began_ms = 0; /* The entry has only unpacked request ids (db/machine/id_store.h). */
+    }
+    answered(job, is_ok(reply));
+}
+
+/* Slots below `passed` have gone, those below `frozen` are on their way. */
+static void write_entry(struct resharding_job *job, uint16_t passed, uint16_t frozen)
+{
+    const struct replica *replica = job->replica;
+    const struct cluster_shard *shard = cluster_map_shard(replica->node->view.map, replica->group);
+    const struct bytes args[] = {buf_bytes(&job->plan)};
+    const struct request request = {
+        .op = OP_HAND_OVER,
+        .keyspace = shard->keyspace,
+        .a = shard->index,
+        .b = passed | (int64_t)frozen << 16,
+        .args = args,
+        .arg_count = 1,
+    };
+    ask(job, replica->group, &request, entry_applied);
+}
+
+/* All have what they are to have. */
+static void pass(struct resharding_job *job)
+{
+    struct node *node = job->replica->node;
+    const uint64_t took_ms = node->now_ms - job->began_ms;
+    const uint64_t pace = node->options.reshard_pace > 0 ? node->options.reshard_pace : 100;
+    if (job->size > 0) {
+        note_pause(&node->rebalance->resharding.stats, took_ms);
+    }
+    node->rebalance->resharding.stats.pieces++;
+    node->rebalance->resharding.stats.bytes += job->size;
+    const uint16_t end = job->end;
+    job->end = 0;
+    job->began_ms = 0;
+    node->rebalance->resharding.rests_until_ms = node->now_ms + took_ms * (100 - pace) / pace;
+    write_entry(job, end, end);
+}
+
+/* ---- the logs of others ---- */
+
+static void note_heard(struct resharding_job *job)
+{
+    const uint64_t now_ms = job->replica->node->now_ms;
+    const uint64_t took_ms = now_ms - job->asked_ms;
+    job->heard_ms[job->taker] = now_ms;
+    job->answer_ms = took_ms > job->answer_ms / 2 ? took_ms : job->answer_ms / 2;
+}
+
+static void part_taken(struct node_request *request, struct bytes reply)
+{
+    struct resharding_job *job = request->owner;
+    const bool is_good = is_ok(reply);
+    if (is_good) {
+        note_heard(job);
+        job->size += buf_size(&job->part);
+        buf_clear(&job->part);
+        if (job->cursor.is_at_end) {
+            job->cursor = (struct handover_cursor){0};
+            job->taker++;
+        }
+    }
+    answered(job, is_good);
+}
+
+static group_id group_at(const struct cluster_map *map, keyspace_id keyspace, uint16_t index)
+{
+    for (size_t i = 0; i < map->shard_count; i++) {
+        if (map->shards[i].keyspace == keyspace && map->shards[i].index == index) {
+            return map->shards[i].group;
+        }
+    }
+    Q_CHECK(false); /* A valid map has the shards of both numbers. */
+    return CLUSTER_GROUP_ROOT;
+}
+
+/* With the part that is there; `is_last` and `end` as in struct handover_head. */
+static void send(struct resharding_job *job,
+                 const struct cluster_keyspace *keyspace,
+                 uint16_t end,
+                 bool is_last,
+                 void (*done)(struct node_request *request, struct bytes reply))
+{
+    const struct replica *replica = job->replica;
+    const struct machine *machine = &replica->machine;
+    const struct handover_head head = {
+        .index = job->taker,
+        .giver = machine->handover.index,
+        .end = end,
+        .is_last = is_last,
+        .id_evicted_ms = machine->meta.id_evicted_ms,
+        .evicted = machine->time.evicted,
+    };
+    uint8_t encoded[HANDOVER_HEAD_SIZE_MAX];
+    struct writer w = writer_of(encoded, sizeof encoded);
+    handover_head_write(&w, &head);
+    Q_CHECK(!w.failed);
+    const struct bytes args[] = {buf_bytes(&job->plan), bytes_of(encoded, writer_size(&w)),
+                                 buf_bytes(&job->part)};
+    uint8_t past[TOKEN_SIZE_MAX];
+    struct writer p = writer_of(past, sizeof past);
+    if (machine->past != NULL) {
+        token_encode(machine->past, &p); /* What the keys rest on goes with them. */
+    }
+    const hlc_time now = shard_time_stamp(&machine->time, machine_ms(machine));
+    const struct request request = {
+        .op = OP_TAKE,
+        .keyspace = keyspace->id,
+        .token = bytes_of(past, writer_size(&p)),
+        .a = (int64_t)(now > machine->meta.shard_time ? now : machine->meta.shard_time),
+        .b = (int64_t)machine->time.offset_ms,
+        .args = args,
+        .arg_count = 3,
+    };
+    job->asked_ms = replica->node->now_ms;
+    ask(job, group_at(replica->node->view.map, keyspace->id, job->taker), &request, done);
+}
+
+static void greeted(struct node_request *request, struct bytes reply)
+{
+    struct resharding_job *job = request->owner;
+    const bool is_good = is_ok(reply);
+    if (is_good) {
+        note_heard(job);
+    }
+    answered(job, is_good);
+}
+
+/* Have those that take keys of the slots up to `end` answered lately? Else one of them is asked to
+ * take nothing: a new shard has no leader yet, and nobody's keys should wait for that. They are
+ * asked one after the other: over slow links the first answer may be old when the last one comes.
+ */
+static bool takers_are_there(struct resharding_job *job,
+                             const struct cluster_keyspace *keyspace,
+                             uint16_t end)
+{
+    const struct handover *handover = &job->replica->machine.handover;
+    const uint64_t now_ms = job->replica->node->now_ms;
+    handover_takers(handover, handover->passed, end, job->takes);
+    uint64_t lately_ms = HEARD_MS;
+    for (uint16_t i = 0; i < keyspace->next_count; i++) {
+        lately_ms += job->takes[i] ? 2 * job->answer_ms : 0; /* They differ from time to time. */
+    }
+    for (uint16_t i = 0; i < keyspace->next_count; i++) {
+        if (job->takes[i] && (job->heard_ms[i] == 0 || now_ms > job->heard_ms[i] + lately_ms)) {
+            job->taker = i;
+            buf_clear(&job->part);
+            send(job, keyspace, 0, false, greeted);
+            return false;
+        }
+    }
+    return true;
+}
+
+/* By the plan that the shard has: nobody else remembers it any more. */
+static void settle(struct resharding_job *job)
+{
+    struct replica *replica = job->replica;
+    const struct handover *handover = &replica->machine.handover;
+    const struct bytes args[] = {buf_bytes(&handover->tables->plan)};
+    const struct request request = {
+        .op = OP_HAND_OVER,
+        .keyspace = cluster_map_shard(replica->node->view.map, replica->group)->keyspace,
+        .a = handover->index,
+        .b = SLOT_COUNT | (int64_t)SLOT_COUNT << 16 | HANDOVER_SETTLE,
+        .args = args,
+        .arg_count = 1,
+    };
+    ask(job, replica->group, &request, entry_applied);
+}
+
+/* One piece at a time: many at once would take each other's time, while nobody can use their keys.
+ * One that does not come on holds up no others. */
+static bool is_giving(const struct node *node)
+{
+    for (size_t i = 0; i < node_replica_count(node); i++) {
+        const struct resharding_job *job = node_replica_at(node, i)->resharding;
+        if (job != NULL && job->began_ms > 0 && node->now_ms < job->began_ms + HEARD_MS) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static void freeze(struct resharding_job *job, const struct cluster_keyspace *keyspace)
+{
+    struct node *node = job->replica->node;
+    if (node->now_ms < node->rebalance->resharding.rests_until_ms || is_giving(node)) {
+        job->wait_until_ms = node->now_ms + SOON_MS;
+        return;
+    }
+    struct machine *machine = &job->replica->machine;
+    uint16_t end = 0;
+    const int err = handover_weigh(machine, PIECE_SIZE, VISITS_MAX, &end);
+    node_judge_read(node, err);
+    if (err == Q_OK && takers_are_there(job, keyspace, end)) {
+        job->began_ms = node->now_ms;
+        write_entry(job, machine->handover.passed, end);
+    }
+}
+
+static void begin_piece(struct resharding_job *job)
+{
+    const struct handover *handover = &job->replica->machine.handover;
+    handover_takers(handover, handover->passed, handover->frozen, job->takes);
+    job->end = handover->frozen;
+    job->taker = 0;
+    job->cursor = (struct handover_cursor){0};
+    buf_clear(&job->part);
+    job->size = 0;
+    job->began_ms = job->replica->node->now_ms;
+}
+
+static void give(struct resharding_job *job, const struct cluster_keyspace *keyspace)
+{
+    struct replica *replica = job->replica;
+    if (job->end != replica->machine.handover.frozen) {
+        begin_piece(job);
+    }
+    while (job->taker < keyspace->next_count && !job->takes[job->taker]) {
+        job->taker++;
+    }
+    if (job->taker == keyspace->next_count) {
+        pass(job);
+        return;
+    }
+    /* A part that was not taken is there still. */
+    if (!job->cursor.is_at_end && buf_size(&job->part) < RESHARDING_PART_SIZE) {
+        const int err = handover_copy_rows(&replica->machine, job->taker, RESHARDING_PART_SIZE,
+                                           VISITS_MAX, &job->cursor, &job->part);
+        node_judge_read(replica->node, err);
+        if (err != Q_OK) {
+            return;
+        }
+    }
+    if (job->cursor.is_at_end || buf_size(&job->part) >= RESHARDING_PART_SIZE) {
+        send(job, keyspace, job->end, job->cursor.is_at_end, part_taken);
+    } else {
+        look_again_at(replica->node, replica->node->now_ms);
+    }
+}
+
+/* ---- group 0 ---- */
+
+static void reported(struct map_change *change)
+{
+    struct resharding_job *job = change->owner;
+    job->is_reporting = false;
+    job->has_begun = job->has_begun || change->result == Q_OK;
+    if (change->result != Q_OK) {
+        job->reported = 0;
+        job->wait_until_ms = job->replica->node->now_ms + PAUSE_MS;
+    }
+    look_again_at(job->replica->node, job->replica->node->now_ms + SOON_MS);
+}
+
+static void report(struct resharding_job *job,
+                   const struct cluster_keyspace *keyspace,
+                   uint16_t passed)
+{
+    const struct cluster_command command = {
+        .kind = CLUSTER_COMMAND_PASSED,
+        .group = job->replica->group,
+        .epoch = keyspace->reshard,
+        .passed = passed,
+    };
+    job->is_reporting = true;
+    job->reported = passed;
+    job->report.done = reported;
+    job->report.owner = job;
+    node_change_map(job->replica->node, &job->report, &command, 0);
+}
+
+/* ---- steps ---- */
+
+static bool may_act(const struct replica *replica)
+{
+    const struct raft *raft = &replica->raft;
+    return raft->commit_index >= raft->term_start_index &&
+           raft->applied_index >= raft->term_start_index && raft->transfer_target == NODE_NONE &&
+           !snapshot_is_installing(replica) && !replica->fence.is_up;
+}
+
+/* Frozen keys are copied once they are unlocked, and a shard goes only after its transactions. No
+ * new lock can be taken on either. */
+static bool awaits_transactions(const struct replica *replica,
+                                const struct cluster_keyspace *keyspace)
+{
+    const struct machine *machine = &replica->machine;
+    const struct handover *handover = &machine->handover;
+    if (handover->passed < handover->frozen) {
+        return locks_hold_frozen_keys(machine);
+    }
+    return handover->passed == SLOT_COUNT && handover->index >= keyspace->next_count &&
+           machine->meta.layout.lock_rows > 0;
+}
+
+static void act(struct resharding_job *job, const struct cluster_keyspace *keyspace)
+{
+    const struct handover *handover = &job->replica->machine.handover;
+    if (keyspace == NULL) {
+        settle(job);
+    } else if (handover_job(handover) < keyspace->reshard) {
+        write_entry(job, 0, 0);
+    } else if (handover_job(handover) > keyspace->reshard) {
+        job->wait_until_ms = job->replica->node->now_ms + PAUSE_MS; /* The map is late. */
+    } else if (handover->passed == handover->frozen && shard_clock_is_ahead(job->replica)) {
+        /* It is rewound first, or its time would pass to the shards that take its keys. */
+        job->wait_until_ms = job->replica->node->now_ms + PAUSE_MS;
+    } else if (!job->has_begun && handover->frozen > 0) {
+        job->has_begun = true; /* Who led before has said so, or nothing would be frozen. */
+    } else if (!job->has_begun) {
+        /* From then on there is no way back. */
+        if (takers_are_there(job, keyspace, SLOT_COUNT)) {
+            report(job, keyspace, handover->passed);
+        }
+    } else if (awaits_transactions(job->replica, keyspace)) {
+        job->wait_until_ms = job->replica->node->now_ms + 1;
+    } else if (handover->passed < handover->frozen) {
+        give(job, keyspace);
+    } else if (handover->passed < SLOT_COUNT) {
+        freeze(job, keyspace);
+    } else if (!handover_is_done(handover)) {
+        write_entry(job, SLOT_COUNT, SLOT_COUNT); /* More is to be deleted. */
+    } else {
+        report(job, keyspace, SLOT_COUNT);
+    }
+}
+
+static void step(struct replica *replica)
+{
+    struct node *node = replica->node;
+    struct resharding_job *job = replica->resharding;
+    const struct cluster_keyspace *keyspace = keyspace_of(replica);
+    const bool gives = buf_size(&job->plan) > 0;
+    if (gives != (keyspace != NULL) || (!gives && !needs_settling(replica)) ||
+        replica->raft.role != RAFT_LEADER) {
+        resharding_look(replica);
+        return;
+    }
+    if (job->is_busy) {
+        return;
+    }
+    const uint16_t passed = replica->machine.handover.passed;
+    const bool is_final = !gives || passed == SLOT_COUNT || !job->has_begun;
+    if (job->is_reporting && is_final) {
+        return; /* Its answer goes on from here. */
+    }
+    if (node->now_ms < job->wait_until_ms || !may_act(replica)) {
+        const bool rests = node->now_ms < job->wait_until_ms;
+        look_again_at(node, rests ? job->wait_until_ms : node->now_ms + SOON_MS);
+        return;
+    }
+    if (!is_final && !job->is_reporting && passed >= job->reported + REPORT_SLOTS &&
+        handover_job(&replica->machine.handover) == keyspace->reshard) {
+        report(job, keyspace, passed);
+    }
+    act(job, keyspace);
+    if (!job->is_busy && !job->is_reporting) {
+        look_again_at(node, node->now_ms + 1);
+    }
+}
+
+void resharding_init(struct node *node)
+{
+    list_init(&node->rebalance->resharding.jobs);
+    node->rebalance->resharding.at_ms = UINT64_MAX;
+}
+
+void resharding_turn(struct node *node)
+{
+    struct reshardings *all = &node->rebalance->resharding;
+    if (node->now_ms < all->at_ms) {
+        return;
+    }
+    all->at_ms = UINT64_MAX;
+    /* A step may end a job. */
+    struct list now;
+    list_init(&now);
+    struct list *link = list_first(&all->jobs);
+    while (link != NULL) {
+        list_remove(link);
+        list_append(&now, link);
+        link = list_first(&all->jobs);
+    }
+    link = list_first(&now);
+    while (link != NULL) {
+        list_remove(link);
+        list_append(&all->jobs, link);
+        step(LIST_ITEM(link, struct resharding_job, link)->replica);
+        link = list_first(&now);
+    }
+}
+
+uint64_t resharding_deadline(const struct node *node)
+{
+    return node->rebalance->resharding.at_ms;
+}

@@ -1,0 +1,521 @@
+#include "node/control/rebalance/seating.h"
+
+#include "base/check.h"
+#include "base/err.h"
+#include "node/context/context.h"
+#include "node/control/health/sight.h"
+#include "node/control/rebalance/private.h"
+#include "node/control/rebalance/reservation.h"
+#include "node/links/peers.h"
+#include "node/raft/liveness.h"
+
+#include <stdio.h>
+
+/* After a try that came to nothing. */
+#define AGAIN_MS 100
+/* After one that did, and at the beginning: a turn of its own, whatever else happens. */
+#define SOON_MS 1
+
+/* Between two questions to nodes that lack the final map, and the silence that ends them. */
+#define SPREAD_ASK_MS     10
+#define SPREAD_SILENCE_MS 1000
+
+/* Between two looks at who has answered, and two calls of `plan`. */
+#define PLAN_AGAIN_MS 25
+/* For nodes that hold no keys any more to lose their votes and leave the map, so that their
+ * addresses can be used again. They may need a majority that is not there. */
+#define GONE_MS 3000
+
+/* `telling` of changes that are about no shard. */
+#define TELLS_RESHARD (SEATING_SHARDS_MAX + 0)
+#define TELLS_LEAVE   (SEATING_SHARDS_MAX + 1)
+#define TELLS_CANCEL  (SEATING_SHARDS_MAX + 2)
+
+static void finish(struct seating *seating, int result, const char *text)
+{
+    struct node *node = seating->node;
+    node_change_map_cancel(node, &seating->change);
+    list_remove(&seating->link);
+    seating->node = NULL;
+    seating->result = result;
+    if (text != seating->text) {
+        (void)snprintf(seating->text, sizeof seating->text, "%s", text);
+    }
+    seating->done(seating);
+}
+
+/* Those who are to leave the cluster, from 0 on; NODE_NONE past the last. */
+static node_id leaver_at(const struct seating *seating, size_t at)
+{
+    return at < seating->evicted_count    ? seating->evicted[at]
+           : at == seating->evicted_count ? seating->leaving
+                                          : NODE_NONE;
+}
+
+/* ---- the plan ---- */
+
+/* Asks the members of which it is not known yet whether they are alive. True: there are none. */
+static bool is_everyone_known(const struct seating *seating)
+{
+    struct node *node = seating->node;
+    bool is_known = true;
+    for (size_t i = 0; i < node_peer_count(node); i++) {
+        const struct peer *peer = node_peer_at(node, i);
+        if (peer->heard_at_ms < seating->began_ms &&
+            node_silent_ms(node, peer->id) < seating->silence_ms) {
+            liveness_ask(node, peer->id);
+            is_known = false;
+        }
+    }
+    return is_known;
+}
+
+static void make_plan(struct seating *seating)
+{
+    const int result = is_everyone_known(seating) ? seating->plan(seating) : Q_EAGAIN;
+    seating->is_planned = result == Q_OK;
+    seating->again_ms = seating->node->now_ms + (result == Q_OK ? SOON_MS : PLAN_AGAIN_MS);
+    if (result != Q_OK && result != Q_EAGAIN) {
+        finish(seating, result, seating->text);
+    }
+}
+
+/* ---- one step ---- */
+
+/* What it says is judged in the next turn: `done` must not be called from within another call. */
+static void answered(struct map_change *change)
+{
+    struct seating *seating = change->owner;
+    seating->is_asking = false;
+    if (change->result != Q_OK) {
+        seating->again_ms = seating->node->now_ms + AGAIN_MS;
+        return;
+    }
+    seating->again_ms = seating->node->now_ms + SOON_MS;
+    seating->map_version = change->version;
+    if (seating->telling == TELLS_RESHARD) {
+        seating->has_resharded = true;
+    } else if (seating->telling < SEATING_SHARDS_MAX) {
+        seating->has_told[seating->telling] = true;
+    }
+}
+
+static void ask(struct seating *seating, size_t about, const struct cluster_command *command)
+{
+    seating->telling = about;
+    seating->is_asking = true;
+    seating->change = (struct map_change){.done = answered, .owner = seating};
+    node_change_map(seating->node, &seating->change, command, 0);
+}
+
+static void ask_for_reshard(struct seating *seating, const struct cluster_keyspace *keyspace)
+{
+    uint8_t seats[CLUSTER_COMMAND_SEATS_SIZE * SEATING_SHARDS_MAX];
+    struct writer w = writer_of(seats, sizeof seats);
+    uint8_t labels[2 * SEATING_SHARDS_MAX];
+    struct writer label_writer = writer_of(labels, sizeof labels);
+    for (size_t i = 0; i < seating->shard_count; i++) {
+        cluster_command_add_seats(&w, &seating->shards[i]);
+        if (keyspace->placement == CLUSTER_PLACEMENT_RENDEZVOUS) {
+            (void)cluster_command_add_split(&label_writer, bytes_of(&seating->labels[i], 1));
+        }
+    }
+    Q_CHECK(!w.failed && !label_writer.failed);
+    struct cluster_command command = {
+        .kind = CLUSTER_COMMAND_RESHARD,
+        .made_for = keyspace->changed,
+        .keyspace = *keyspace,
+        .splits = bytes_of(labels, writer_size(&label_writer)),
+        .seats = bytes_of(seats, writer_size(&w)),
+    };
+    command.keyspace.shard_count = seating->shard_count;
+    ask(seating, TELLS_RESHARD, &command);
+}
+
+/* A reshard waits until every replica is there. Of one that is to go and does not answer that would
+ * be for ever: then there is none, and who wants it asks again when the node has left. */
+static void go_on_without_reshard(struct seating *seating, const struct cluster_keyspace *keyspace)
+{
+    const struct node *node = seating->node;
+    const node_id leaver = leaver_at(seating, 0);
+    if (leaver == NODE_NONE || node_is_alive(node, leaver)) {
+        return;
+    }
+    const struct cluster_command command = {
+        .kind = CLUSTER_COMMAND_RESHARD,
+        .made_for = keyspace->changed,
+        .keyspace = *keyspace, /* With the number of shards that it has. */
+    };
+    ask(seating, TELLS_CANCEL, &command);
+}
+
+/* A node that has just joined may not be given anything before it has said that it is ready. */
+static bool are_ready(const struct cluster_map *map, const struct cluster_members *members)
+{
+    for (size_t i = 0; i < members->count; i++) {
+        const struct cluster_node *node = cluster_map_node(map, members->nodes[i]);
+        if (node != NULL && node->state == CLUSTER_NODE_JOINING) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool is_dead(const struct node *node, node_id id)
+{
+    return !node_may_answer(node, id) && node_silent_ms(node, id) >= node_dead_after_ms(node);
+}
+
+/* The shard only loses dead nodes, and cannot finish that before another dead one returns or
+ * leaves. No keys are on their way, so there is nothing to wait for. */
+static bool is_held_by_dead(const struct node *node, const struct cluster_shard *shard)
+{
+    const struct cluster_members *had[] = {&shard->replicas, &shard->abandoned};
+    for (size_t k = 0; k < 2; k++) {
+        for (size_t i = 0; i < had[k]->count; i++) {
+            const node_id id = had[k]->nodes[i];
+            if (!cluster_members_have(&shard->target, id) && !is_dead(node, id)) {
+                return false;
+            }
+        }
+    }
+    bool has_dead = false;
+    for (size_t i = 0; i < shard->target.count; i++) {
+        if (!cluster_members_have(&shard->replicas, shard->target.nodes[i])) {
+            return false;
+        }
+        has_dead = has_dead || is_dead(node, shard->target.nodes[i]);
+    }
+    return has_dead;
+}
+
+/* True: nothing is left to be said of the shards, and maybe something to be waited for. */
+static bool is_told(struct seating *seating,
+                    const struct cluster_keyspace *keyspace,
+                    bool *out_is_moving)
+{
+    const struct cluster_map *map = seating->node->view.map;
+    *out_is_moving = false;
+    for (size_t i = 0; i < map->shard_count; i++) {
+        const struct cluster_shard *shard = &map->shards[i];
+        if (shard->keyspace != keyspace->id) {
+            continue;
+        }
+        if (keyspace->placement == CLUSTER_PLACEMENT_RENDEZVOUS &&
+            seating_label(shard) != seating->labels[shard->index]) {
+            finish(seating, Q_ESTALE, "somebody else has asked for other shards");
+            return false;
+        }
+        const struct cluster_members *wanted = &seating->shards[shard->index];
+        *out_is_moving = *out_is_moving ||
+                         (cluster_shard_is_moving(shard) && !is_held_by_dead(seating->node, shard));
+        if (cluster_members_same(&shard->target, wanted)) {
+            continue;
+        }
+        if (seating->has_told[shard->index]) {
+            finish(seating, Q_ESTALE, "somebody else has changed the members of the same shard");
+            return false;
+        }
+        const struct cluster_command command = {
+            .kind = CLUSTER_COMMAND_TARGET,
+            .made_for = shard->changed,
+            .group = shard->group,
+            .epoch = shard->epoch,
+            .members = *wanted,
+        };
+        ask(seating, shard->index, &command);
+        return false;
+    }
+    return true;
+}
+
+/* Only when no shard is to have them: the planner would look for nodes in their place. */
+static bool has_let_go(struct seating *seating)
+{
+    for (size_t i = 0; leaver_at(seating, i) != NODE_NONE; i++) {
+        const struct cluster_node *node =
+            cluster_map_node(seating->node->view.map, leaver_at(seating, i));
+        if (node == NULL || node->state == CLUSTER_NODE_REMOVING) {
+            continue;
+        }
+        const bool is_empty = node->state == CLUSTER_NODE_JOINING;
+        const struct cluster_command command = {
+            .kind = CLUSTER_COMMAND_STATE,
+            .made_for = node->changed,
+            .node = {.id = node->id, .state = is_empty ? CLUSTER_NODE_LEFT : CLUSTER_NODE_REMOVING},
+        };
+        ask(seating, TELLS_LEAVE, &command);
+        return false;
+    }
+    return true;
+}
+
+/* This node cannot wait for its own end. */
+static bool is_any_leaver_left(const struct seating *seating)
+{
+    const struct node *node = seating->node;
+    for (size_t i = 0; leaver_at(seating, i) != NODE_NONE; i++) {
+        const node_id id = leaver_at(seating, i);
+        if (id != node->self && cluster_map_node(node->view.map, id) != NULL) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Asks the nodes that have not shown the final map; the question makes them fetch it. */
+static void wait_for_peers(struct seating *seating)
+{
+    struct node *node = seating->node;
+    if (!seating->are_gone) {
+        seating->are_gone = !is_any_leaver_left(seating) || node->now_ms >= seating->deadline_ms ||
+                            node->now_ms >= seating->done_at_ms + GONE_MS;
+        seating->done_version = node->view.map->version;
+        seating->done_at_ms = seating->are_gone ? node->now_ms : seating->done_at_ms;
+    }
+    bool waits = !seating->are_gone;
+    for (size_t i = 0; i < node_peer_count(node) && node->now_ms < seating->deadline_ms; i++) {
+        const struct peer *peer = node_peer_at(node, i);
+        const uint64_t since_ms =
+            peer->heard_at_ms > seating->done_at_ms ? peer->heard_at_ms : seating->done_at_ms;
+        if (peer->connected && peer->map_version < seating->done_version &&
+            node->now_ms < since_ms + SPREAD_SILENCE_MS) {
+            liveness_ask(node, peer->id);
+            waits = true;
+        }
+    }
+    if (waits) {
+        seating->again_ms = node->now_ms + SPREAD_ASK_MS;
+    } else {
+        finish(seating, Q_OK, "");
+    }
+}
+
+static void reach_end(struct seating *seating)
+{
+    seating->done_version = seating->node->view.map->version;
+    seating->done_at_ms = seating->node->now_ms;
+    wait_for_peers(seating);
+}
+
+/* Whatever is to be done next for the map to be as it is wanted. */
+static void go_on(struct seating *seating)
+{
+    const struct cluster_map *map = seating->node->view.map;
+    const struct cluster_keyspace *keyspace =
+        cluster_map_keyspace_by_name(map, cluster_name_bytes(&seating->keyspace));
+    if (seating->shard_count == 0) {
+        reach_end(seating);
+        return;
+    }
+    for (size_t i = 0; i < seating->shard_count; i++) {
+        if (!are_ready(map, &seating->shards[i])) {
+            return;
+        }
+    }
+    if (keyspace == NULL) {
+        return; /* The cluster has just been formed. */
+    }
+    if (keyspace->next_count > 0) {
+        go_on_without_reshard(seating, keyspace);
+        return;
+    }
+    if (keyspace->shard_count != seating->shard_count) {
+        if (seating->has_resharded) {
+            finish(seating, Q_ESTALE, "somebody else has asked for another number of shards");
+        } else {
+            ask_for_reshard(seating, keyspace);
+        }
+        return;
+    }
+    bool is_moving = false;
+    if (is_told(seating, keyspace, &is_moving) && has_let_go(seating) && !is_moving) {
+        reach_end(seating);
+    }
+}
+
+/* ---- the node's turn ---- */
+
+/* Some node of the plan has left, or is leaving, since the plan was made. */
+static bool is_outdated(const struct seating *seating)
+{
+    for (size_t i = 0; i < seating->shard_count; i++) {
+        for (size_t k = 0; k < seating->shards[i].count; k++) {
+            const struct cluster_node *member =
+                cluster_map_node(seating->node->view.map, seating->shards[i].nodes[k]);
+            if (member == NULL || member->state == CLUSTER_NODE_REMOVING) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/* A step was refused. That is the owner's mistake only if the map is as it was for the plan. */
+static int judge_refusal(const struct seating *seating)
+{
+    return seating->map_version != 0 || (seating->plan != NULL && is_outdated(seating)) ? Q_ESTALE
+                                                                                        : Q_EINVAL;
+}
+
+static void step(struct seating *seating)
+{
+    const struct node *node = seating->node;
+    if (seating->is_asking || node->now_ms < seating->again_ms) {
+        return;
+    }
+    if (seating->done_version != 0) {
+        wait_for_peers(seating);
+        return;
+    }
+    const int last = seating->change.result;
+    if (last == Q_EINVAL || last == Q_EUNAVAILABLE || last == Q_EUNKNOWN) {
+        char text[sizeof seating->text];
+        (void)snprintf(text, sizeof text, "%s", seating->change.text);
+        finish(seating, last == Q_EINVAL ? judge_refusal(seating) : Q_EUNAVAILABLE, text);
+        return;
+    }
+    if (node->now_ms >= seating->deadline_ms) {
+        finish(seating, Q_EUNAVAILABLE,
+               seating->is_planned
+                   ? "the replicas are still on their way to where they are to be; it goes on"
+                   : seating->text);
+        return;
+    }
+    if (node->booted && !seating->is_planned) {
+        make_plan(seating);
+    } else if (node->booted && node->view.map->version >= seating->map_version) {
+        go_on(seating);
+    }
+}
+
+void seating_init(struct node *node)
+{
+    list_init(&node->rebalance->seatings);
+}
+
+void seating_turn(struct node *node)
+{
+    reservation_turn(node);
+    /* Whoever is told may begin another one, which has its turn later. */
+    struct list due;
+    list_init(&due);
+    struct list *link = list_first(&node->rebalance->seatings);
+    while (link != NULL) {
+        list_remove(link);
+        list_append(&due, link);
+        link = list_first(&node->rebalance->seatings);
+    }
+    link = list_first(&due);
+    while (link != NULL) {
+        list_remove(link);
+        list_append(&node->rebalance->seatings, link);
+        step(LIST_ITEM(link, struct seating, link));
+        link = list_first(&due);
+    }
+}
+
+uint64_t seating_deadline(const struct node *node)
+{
+    uint64_t at = UINT64_MAX;
+    for (struct list *link = node->rebalance->seatings.next; link != &node->rebalance->seatings;
+         link = link->next) {
+        const struct seating *seating = LIST_ITEM(link, struct seating, link);
+        const uint64_t next =
+            seating->again_ms > node->now_ms ? seating->again_ms : seating->deadline_ms;
+        at = !seating->is_asking && next < at ? next : at;
+    }
+    return at;
+}
+
+static bool is_any_shard_moving(const struct seating *seating)
+{
+    const struct cluster_map *map = seating->node->view.map;
+    const struct cluster_keyspace *keyspace =
+        cluster_map_keyspace_by_name(map, cluster_name_bytes(&seating->keyspace));
+    for (size_t i = 0; keyspace != NULL && i < map->shard_count; i++) {
+        if (map->shards[i].keyspace == keyspace->id && cluster_shard_is_moving(&map->shards[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void seating_end_own_removal(struct node *node)
+{
+    if (node->failure != Q_EGONE || cluster_map_node(node->view.map, node->self) != NULL) {
+        return;
+    }
+    const struct list *all = &node->rebalance->seatings;
+    for (struct list *link = all->next; link != all; link = link->next) {
+        struct seating *seating = LIST_ITEM(link, struct seating, link);
+        if (seating->leaving != node->self) {
+            continue;
+        }
+        if (seating->done_version == 0 && is_any_shard_moving(seating)) {
+            finish(seating, Q_EUNAVAILABLE, "this node has left; other replicas are still moving");
+        } else {
+            finish(seating, Q_OK, "");
+        }
+        return;
+    }
+}
+
+void seating_stop(struct node *node)
+{
+    struct list *link = list_first(&node->rebalance->seatings);
+    while (link != NULL) {
+        finish(LIST_ITEM(link, struct seating, link), Q_EUNAVAILABLE, "this node stops");
+        link = list_first(&node->rebalance->seatings);
+    }
+}
+
+/* ---- for others ---- */
+
+void node_seat(struct node *node, struct seating *seating)
+{
+    Q_CHECK(seating->done != NULL && seating->node == NULL &&
+            seating->shard_count <= SEATING_SHARDS_MAX);
+    node->now_ms = node->env->monotonic_ms(node->env->context);
+    seating->node = node;
+    seating->began_ms = node->now_ms;
+    seating->is_planned = seating->plan == NULL;
+    seating->are_gone = false;
+    (void)snprintf(seating->text, sizeof seating->text,
+                   "it is not known yet which nodes are alive");
+    seating->deadline_ms = node->now_ms + seating->timeout_ms;
+    seating->again_ms = node->now_ms + SOON_MS;
+    seating->map_version = 0;
+    seating->done_version = 0;
+    seating->is_asking = false;
+    seating->has_resharded = false;
+    seating->change = (struct map_change){.result = Q_OK};
+    memset(seating->has_told, 0, sizeof seating->has_told);
+    list_append(&node->rebalance->seatings, &seating->link);
+}
+
+void node_seat_cancel(struct seating *seating)
+{
+    if (seating->node != NULL) {
+        node_change_map_cancel(seating->node, &seating->change);
+        list_remove(&seating->link);
+        seating->node = NULL;
+    }
+}
+
+bool node_seats_of(const struct node *node,
+                   struct bytes keyspace,
+                   uint16_t shard,
+                   struct cluster_members *out_members)
+{
+    const struct cluster_map *map = node_map(node);
+    const struct cluster_keyspace *found =
+        map != NULL ? cluster_map_keyspace_by_name(map, keyspace) : NULL;
+    for (size_t i = 0; found != NULL && i < map->shard_count; i++) {
+        if (map->shards[i].keyspace == found->id && map->shards[i].index == shard) {
+            *out_members = map->shards[i].target;
+            return true;
+        }
+    }
+    return false;
+}

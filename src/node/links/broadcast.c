@@ -1,0 +1,530 @@
+#include "node/links/broadcast.h"
+
+#include "base/check.h"
+#include "base/os/heap.h"
+#include "node/context/context.h"
+#include "node/links/peers.h"
+
+/* A batch is full at either limit. */
+#define BATCH_SIZE      ((size_t)256 * 1024)
+#define BATCH_COUNT_MAX 4096
+/* The wait for an acknowledgement doubles from the first to the second. */
+#define RESEND_FIRST_MS 250
+#define RESEND_MAX_MS   1000
+#define BUFFER_KEEP     ((size_t)64 * 1024)
+
+struct message {
+    struct broadcast *broadcast; /* NULL = ended or cancelled. */
+    uint64_t queued_at_ms;
+    size_t size;
+    bool is_advisory;
+    uint8_t data[];
+};
+
+/* Both directions between this node and one peer. */
+struct exchange {
+    node_id id;
+    uint32_t resend_ms;
+    uint64_t incarnation; /* The newest that is known of the peer; 0 = none. */
+    /* Sending. The numbers are those of the last message that was ... */
+    uint64_t acknowledged; /* ... acknowledged or dropped, */
+    uint64_t excused;      /* ... no longer waited for, */
+    uint64_t sent;         /* ... in the batch in flight, if above `acknowledged`. */
+    uint64_t resend_at_ms;
+    uint64_t silent_at_ms; /* When it is excused, unless it answers; 0 = it owes nothing. */
+    /* Receiving. */
+    uint64_t delivered;
+    uint64_t answered_first; /* The last batch, and ... */
+    struct buf answers;      /* ... its acknowledgement, in case it comes again. */
+    bool is_silent;
+};
+
+struct broadcasts {
+    struct buf queue; /* Owned pointers to the messages `first` to `last`. */
+    size_t queued_bytes;
+    uint64_t first;
+    uint64_t last;
+    uint64_t ended;             /* The broadcasts up to this one are done. */
+    struct exchange *exchanges; /* Owned: in the order of the peers as of `peers_version`. */
+    size_t exchange_count;
+    uint64_t peers_version;
+    bool is_idle; /* A turn has nothing to do. */
+    uint64_t dropped;
+    broadcast_receiver_fn receive;
+    void *receiver;
+};
+
+/* ---- the queue ---- */
+
+static struct message *message_at(const struct broadcasts *all, uint64_t number)
+{
+    Q_CHECK(number >= all->first && number <= all->last);
+    struct message *message = NULL;
+    const size_t size = sizeof(struct message *);
+    memcpy(&message, buf_bytes(&all->queue).data + (number - all->first) * size, size);
+    return message;
+}
+
+static void skip_to(struct broadcasts *all, struct exchange *exchange, uint64_t number)
+{
+    while (exchange->acknowledged < number) {
+        all->dropped += !message_at(all, ++exchange->acknowledged)->is_advisory;
+    }
+}
+
+static void drop_first(struct broadcasts *all)
+{
+    struct message *message = message_at(all, all->first);
+    for (size_t i = 0; i < all->exchange_count; i++) {
+        skip_to(all, &all->exchanges[i], all->first);
+    }
+    all->queued_bytes -= sizeof *message + message->size;
+    heap_free(message);
+    buf_trim(&all->queue, sizeof(struct message *));
+    all->first++;
+    if (all->first > all->last && all->queue.capacity > BUFFER_KEEP) {
+        buf_deinit(&all->queue);
+    }
+}
+
+static void note_missing(const struct broadcasts *all, struct broadcast *broadcast)
+{
+    for (size_t i = 0; i < all->exchange_count; i++) {
+        const struct exchange *exchange = &all->exchanges[i];
+        if (exchange->acknowledged < broadcast->number) {
+            *(exchange->is_silent ? &broadcast->silent : &broadcast->disconnected) = exchange->id;
+        }
+    }
+}
+
+/* Ends the broadcasts up to that one, in order. Their owners may begin others. */
+static void end_up_to(struct broadcasts *all, uint64_t number)
+{
+    while (all->ended < number) {
+        struct message *message = message_at(all, ++all->ended);
+        struct broadcast *broadcast = message->broadcast;
+        message->broadcast = NULL;
+        if (broadcast != NULL) {
+            note_missing(all, broadcast);
+            broadcast->done(broadcast);
+        }
+    }
+}
+
+/* ---- peers ---- */
+
+static struct exchange *find_exchange(const struct broadcasts *all, node_id id)
+{
+    for (size_t i = 0; all->exchanges != NULL && i < all->exchange_count; i++) {
+        if (all->exchanges[i].id == id) {
+            return &all->exchanges[i];
+        }
+    }
+    return NULL;
+}
+
+static void free_exchanges(struct broadcasts *all)
+{
+    for (size_t i = 0; i < all->exchange_count; i++) {
+        buf_deinit(&all->exchanges[i].answers);
+    }
+    heap_free(all->exchanges);
+}
+
+/* A new peer gets the messages from now on. */
+static void follow_peers(struct node *node)
+{
+    struct broadcasts *all = node->broadcasts;
+    if (all->exchanges != NULL && all->peers_version == node_peers_version(node)) {
+        return;
+    }
+    const size_t count = node_peer_count(node);
+    struct exchange *exchanges = heap_alloc((count + 1) * sizeof *exchanges);
+    for (size_t i = 0; i < count; i++) {
+        const struct peer *peer = node_peer_at(node, i);
+        struct exchange *known = find_exchange(all, peer->id);
+        exchanges[i] = (struct exchange){
+            .id = peer->id, .incarnation = peer->incarnation, .acknowledged = all->last};
+        if (known != NULL) {
+            exchanges[i] = *known;
+            known->answers = (struct buf){0};
+        }
+    }
+    free_exchanges(all);
+    all->exchanges = exchanges;
+    all->exchange_count = count;
+    all->peers_version = node_peers_version(node);
+}
+
+/* The exchange with the sender of a message; NULL when that is of an earlier process. */
+static struct exchange *meet(struct node *node, node_id from, uint64_t incarnation)
+{
+    struct broadcasts *all = node->broadcasts;
+    follow_peers(node);
+    struct exchange *exchange = find_exchange(all, from);
+    if (exchange == NULL || incarnation < exchange->incarnation) {
+        return NULL;
+    }
+    if (incarnation > exchange->incarnation && exchange->incarnation != 0) {
+        /* The subscribers of a new process came after the broadcasts that have ended. */
+        skip_to(all, exchange, exchange->excused);
+        exchange->sent = 0;
+        exchange->resend_at_ms = 0;
+        exchange->delivered = 0;
+        exchange->answered_first = 0;
+    }
+    exchange->incarnation = incarnation;
+    return exchange;
+}
+
+/* ---- sending ---- */
+
+static uint64_t end_of_batch(const struct broadcasts *all, uint64_t after)
+{
+    uint64_t end = after;
+    size_t size = 0;
+    while (end < all->last && size < BATCH_SIZE && end - after < BATCH_COUNT_MAX) {
+        size += message_at(all, ++end)->size;
+    }
+    return end;
+}
+
+/* Without messages it asks a silent peer whether it is back. */
+static void send_batch(struct node *node, struct exchange *exchange)
+{
+    const struct broadcasts *all = node->broadcasts;
+    if (exchange->sent <= exchange->acknowledged) {
+        exchange->sent = end_of_batch(all, exchange->acknowledged);
+    }
+    const uint32_t wait_ms = exchange->resend_ms == 0 ? RESEND_FIRST_MS : 2 * exchange->resend_ms;
+    exchange->resend_ms = wait_ms < RESEND_MAX_MS ? wait_ms : RESEND_MAX_MS;
+    exchange->resend_at_ms = node->now_ms + exchange->resend_ms;
+    struct buf *out = node_send_begin(node, exchange->id, PEER_BROADCAST);
+    if (out == NULL) {
+        return;
+    }
+    buf_append_uint(out, exchange->incarnation, 8);
+    buf_append_uint(out, exchange->acknowledged + 1, 8);
+    buf_append_uint(out, exchange->sent - exchange->acknowledged, 4);
+    for (uint64_t number = exchange->acknowledged + 1; number <= exchange->sent; number++) {
+        const struct message *message = message_at(all, number);
+        buf_append_uint(out, message->size, 4);
+        buf_append(out, bytes_of(message->data, message->size));
+    }
+    node_send_end(node, exchange->id);
+}
+
+static bool is_connected(const struct node *node, const struct exchange *exchange)
+{
+    const struct peer *peer = node_peer(node, exchange->id);
+    return peer != NULL && peer->connected;
+}
+
+static bool has_to_send(const struct node *node, const struct exchange *exchange)
+{
+    return (exchange->acknowledged < node->broadcasts->last || exchange->is_silent) &&
+           is_connected(node, exchange);
+}
+
+static void exchange_turn(struct node *node, struct exchange *exchange)
+{
+    const struct broadcasts *all = node->broadcasts;
+    if (!is_connected(node, exchange)) {
+        /* A new connection gets its batch at once, and the full patience. */
+        exchange->excused = all->last;
+        exchange->resend_at_ms = 0;
+        exchange->resend_ms = 0;
+        exchange->silent_at_ms = 0;
+        exchange->is_silent = false;
+        return;
+    }
+    if (!has_to_send(node, exchange)) {
+        exchange->silent_at_ms = 0;
+        return;
+    }
+    if (exchange->silent_at_ms == 0) {
+        exchange->silent_at_ms = node->now_ms + BROADCAST_PATIENCE_MS;
+    }
+    exchange->is_silent |= node->now_ms >= exchange->silent_at_ms;
+    if (exchange->is_silent) {
+        exchange->excused = all->last;
+    }
+    if (node->now_ms >= exchange->resend_at_ms) {
+        send_batch(node, exchange);
+    }
+}
+
+/* The last message that no peer is waited for any more. */
+static uint64_t last_settled(const struct broadcasts *all)
+{
+    uint64_t last = all->last;
+    for (size_t i = 0; i < all->exchange_count; i++) {
+        const struct exchange *exchange = &all->exchanges[i];
+        const uint64_t own =
+            exchange->acknowledged > exchange->excused ? exchange->acknowledged : exchange->excused;
+        last = own < last ? own : last;
+    }
+    return last;
+}
+
+/* When the oldest message is dropped. A peer that is busy, as with a long script, will catch up. */
+static uint64_t keep_until_ms(const struct node *node)
+{
+    const struct broadcasts *all = node->broadcasts;
+    uint64_t until_ms = message_at(all, all->first)->queued_at_ms + BROADCAST_KEEP_MS;
+    for (size_t i = 0; i < node_peer_count(node); i++) {
+        const uint64_t busy_until_ms = node_peer_at(node, i)->busy_until_ms;
+        until_ms = busy_until_ms > until_ms ? busy_until_ms : until_ms;
+    }
+    return until_ms;
+}
+
+void broadcasts_turn(struct node *node)
+{
+    struct broadcasts *all = node->broadcasts;
+    if (all->is_idle) {
+        return;
+    }
+    follow_peers(node);
+    uint64_t acknowledged = all->last;
+    bool has_silent = false;
+    for (size_t i = 0; i < all->exchange_count; i++) {
+        struct exchange *exchange = &all->exchanges[i];
+        exchange_turn(node, exchange);
+        acknowledged =
+            exchange->acknowledged < acknowledged ? exchange->acknowledged : acknowledged;
+        has_silent |= exchange->is_silent;
+    }
+    end_up_to(all, last_settled(all));
+    while (all->first <= all->ended &&
+           (all->first <= acknowledged || node->now_ms >= keep_until_ms(node))) {
+        drop_first(all);
+    }
+    all->is_idle = all->first > all->last && !has_silent;
+}
+
+static uint64_t exchange_deadline(const struct node *node, const struct exchange *exchange)
+{
+    const uint64_t last = node->broadcasts->last;
+    const bool is_awaited = exchange->acknowledged < last && exchange->excused < last;
+    if (is_awaited && (exchange->is_silent || !is_connected(node, exchange))) {
+        return node->now_ms;
+    }
+    if (!has_to_send(node, exchange)) {
+        return UINT64_MAX;
+    }
+    const bool waits = !exchange->is_silent && exchange->silent_at_ms < exchange->resend_at_ms;
+    return waits ? exchange->silent_at_ms : exchange->resend_at_ms;
+}
+
+uint64_t broadcasts_deadline(const struct node *node)
+{
+    const struct broadcasts *all = node->broadcasts;
+    if (all->is_idle) {
+        return UINT64_MAX;
+    }
+    uint64_t at_ms = all->ended < last_settled(all) ? node->now_ms : UINT64_MAX;
+    if (all->first <= all->ended && at_ms == UINT64_MAX) {
+        at_ms = keep_until_ms(node);
+    }
+    for (size_t i = 0; i < all->exchange_count; i++) {
+        const uint64_t due_ms = exchange_deadline(node, &all->exchanges[i]);
+        at_ms = due_ms < at_ms ? due_ms : at_ms;
+    }
+    return at_ms > node->now_ms ? at_ms : node->now_ms;
+}
+
+/* Whether the rest of a message is exactly so many items. */
+static bool has_items(struct reader r, uint32_t count)
+{
+    for (uint32_t i = 0; i < count && !r.failed; i++) {
+        (void)read_sized(&r);
+    }
+    return count <= BATCH_COUNT_MAX && reader_is_done(&r);
+}
+
+void broadcasts_acknowledged(struct node *node,
+                             node_id from,
+                             const struct peer_header *header,
+                             struct reader *r)
+{
+    struct broadcasts *all = node->broadcasts;
+    const uint64_t asker = read_u64(r);
+    const uint64_t first = read_u64(r);
+    const uint32_t count = read_u32(r);
+    if (!has_items(*r, count) || asker != node->identity.incarnation) {
+        return;
+    }
+    struct exchange *exchange = meet(node, from, header->from_incarnation);
+    if (exchange == NULL) {
+        return;
+    }
+    exchange->is_silent = false;
+    exchange->silent_at_ms = 0;
+    if (first > exchange->acknowledged + 1 || first + count > all->last + 1) {
+        return;
+    }
+    for (uint64_t number = first; number < first + count; number++) {
+        const struct bytes answer = read_sized(r);
+        if (number > exchange->acknowledged) {
+            exchange->acknowledged = number;
+            struct broadcast *broadcast = message_at(all, number)->broadcast;
+            if (broadcast != NULL) {
+                broadcast->answered(broadcast, answer);
+            }
+        }
+    }
+    if (exchange->sent <= exchange->acknowledged) {
+        exchange->resend_at_ms = 0;
+        exchange->resend_ms = 0;
+    }
+}
+
+/* ---- receiving ---- */
+
+static void deliver_batch(const struct broadcasts *all,
+                          struct exchange *exchange,
+                          uint64_t first,
+                          uint32_t count,
+                          struct reader *r)
+{
+    struct buf *answers = &exchange->answers;
+    buf_clear(answers);
+    if (answers->capacity > BUFFER_KEEP) {
+        buf_deinit(answers);
+    }
+    for (uint64_t number = first; number < first + count; number++) {
+        const struct bytes message = read_sized(r);
+        buf_append_uint(answers, 0, 4);
+        const size_t begin = buf_size(answers);
+        if (number > exchange->delivered && all->receive != NULL) {
+            const size_t room = begin < BROADCAST_ANSWERS_MAX ? BROADCAST_ANSWERS_MAX - begin : 0;
+            all->receive(all->receiver, message, room, answers);
+        }
+        struct writer w = writer_of(answers->data + answers->start + begin - 4, 4);
+        write_u32(&w, (uint32_t)(buf_size(answers) - begin));
+    }
+    exchange->delivered = first + count - 1;
+    exchange->answered_first = first;
+}
+
+void broadcasts_receive(struct node *node,
+                        node_id from,
+                        const struct peer_header *header,
+                        struct reader *r)
+{
+    const uint64_t meant_for = read_u64(r);
+    uint64_t first = read_u64(r);
+    uint32_t count = read_u32(r);
+    if (!has_items(*r, count) || first == 0 || first > INT64_MAX) {
+        return;
+    }
+    struct exchange *exchange = meet(node, from, header->from_incarnation);
+    if (exchange == NULL) {
+        return;
+    }
+    if (meant_for != 0 && meant_for != node->identity.incarnation) {
+        count = 0; /* The acknowledgement tells the sender that this is another process. */
+    }
+    if (count > 0) {
+        if (first + count - 1 > exchange->delivered) {
+            deliver_batch(node->broadcasts, exchange, first, count, r);
+        }
+        /* A repeat gets the answers to the last batch. */
+        first = exchange->answered_first;
+        count = (uint32_t)(exchange->delivered + 1 - first);
+    }
+    struct buf *out = node_send_begin(node, from, PEER_BROADCAST_ACK);
+    if (out == NULL) {
+        return;
+    }
+    buf_append_uint(out, header->from_incarnation, 8);
+    buf_append_uint(out, first, 8);
+    buf_append_uint(out, count, 4);
+    if (count > 0) {
+        buf_append(out, buf_bytes(&exchange->answers));
+    }
+    node_send_end(node, from);
+}
+
+/* ---- callers ---- */
+
+void node_set_receiver(struct node *node, broadcast_receiver_fn receive, void *context)
+{
+    node->broadcasts->receive = receive;
+    node->broadcasts->receiver = context;
+}
+
+void node_ask_receiver(const struct node *node, struct bytes message, struct buf *answer)
+{
+    const struct broadcasts *all = node->broadcasts;
+    if (all->receive != NULL) {
+        all->receive(all->receiver, message, BROADCAST_ANSWERS_MAX, answer);
+    }
+}
+
+bool node_broadcast_has_room(struct node *node, size_t size)
+{
+    struct broadcasts *all = node->broadcasts;
+    while (all->first <= all->ended && all->queued_bytes + size > BROADCAST_QUEUE_MAX) {
+        drop_first(all);
+    }
+    return all->queued_bytes + size <= BROADCAST_QUEUE_MAX;
+}
+
+void node_broadcast(struct node *node, struct broadcast *broadcast, struct bytes message)
+{
+    Q_CHECK(message.size > 0 && message.size <= BROADCAST_SIZE_MAX);
+    struct broadcasts *all = node->broadcasts;
+    struct buf answer = {0};
+    broadcast->silent = NODE_NONE;
+    broadcast->disconnected = NODE_NONE;
+    node_ask_receiver(node, message, &answer);
+    broadcast->answered(broadcast, buf_bytes(&answer));
+    buf_deinit(&answer);
+    follow_peers(node);
+    if (all->exchange_count == 0 && all->ended == all->last) {
+        broadcast->done(broadcast);
+        return;
+    }
+    (void)node_broadcast_has_room(node, message.size); /* Makes what room it can. */
+    struct message *queued = heap_alloc_raw(sizeof *queued + message.size);
+    queued->broadcast = broadcast;
+    queued->queued_at_ms = node->env->monotonic_ms(node->env->context);
+    queued->is_advisory = broadcast->is_advisory;
+    queued->size = message.size;
+    memcpy(queued->data, message.data, message.size);
+    buf_append(&all->queue, bytes_of(&queued, sizeof(struct message *)));
+    all->queued_bytes += sizeof *queued + message.size;
+    broadcast->number = ++all->last;
+    all->is_idle = false;
+}
+
+void node_broadcast_cancel(struct node *node, struct broadcast *broadcast)
+{
+    message_at(node->broadcasts, broadcast->number)->broadcast = NULL;
+}
+
+void broadcasts_init(struct node *node)
+{
+    node->broadcasts = heap_alloc(sizeof *node->broadcasts);
+    node->broadcasts->first = 1;
+    node->broadcasts->is_idle = true;
+}
+
+void broadcasts_deinit(struct node *node)
+{
+    struct broadcasts *all = node->broadcasts;
+    while (all->first <= all->last) {
+        end_up_to(all, all->first);
+        drop_first(all);
+    }
+    buf_deinit(&all->queue);
+    free_exchanges(all);
+    heap_free(all);
+}
+
+uint64_t broadcasts_dropped(const struct node *node)
+{
+    return node->broadcasts->dropped;
+}

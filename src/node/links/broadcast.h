@@ -1,0 +1,82 @@
+/* Sends a message to every node of the cluster, this one included, and collects their answers.
+ * Pub/sub is built on it (docs/decisions/0066-pubsub-by-broadcast.md). Nothing is stored.
+ *
+ * DESIGN
+ *
+ * The sender numbers its messages and keeps them in one queue. Each peer has one batch in flight,
+ * which is repeated until it is acknowledged; the receiver skips numbers that it has seen. So each
+ * node gets a sender's messages at most once and in order, and a short outage loses none.
+ *
+ * A broadcast ends when every peer has answered or is excused: it is disconnected, or has been
+ * silent for BROADCAST_PATIENCE_MS. An excused peer still gets the messages if it comes back before
+ * they are dropped, by age or to make room.
+ */
+#ifndef Q_NODE_LINKS_BROADCAST_H
+#define Q_NODE_LINKS_BROADCAST_H
+
+#include "base/cursor.h"
+#include "base/ids.h"
+#include "base/os/buf.h"
+
+struct node;
+struct peer_header;
+
+#define BROADCAST_PATIENCE_MS 2000
+#define BROADCAST_KEEP_MS     10000
+/* Of one message: a value of the largest size with its channel. */
+#define BROADCAST_SIZE_MAX ((size_t)17 * 1024 * 1024)
+/* Of a node's queue. */
+#define BROADCAST_QUEUE_MAX ((size_t)32 * 1024 * 1024)
+/* Of a node's answers to one batch. */
+#define BROADCAST_ANSWERS_MAX ((size_t)16 * 1024 * 1024)
+
+/* Owned by the caller until `done` or node_broadcast_cancel. Both functions may be called from
+ * within node_broadcast. */
+struct broadcast {
+    /* Once for each node that answers in time; empty from one without a receiver. Borrowed. */
+    void (*answered)(struct broadcast *broadcast, struct bytes answer);
+    void (*done)(struct broadcast *broadcast);
+    bool is_advisory; /* Its sender makes up for a loss, so that is not counted as dropped. */
+    /* For `done`: a peer that has not answered, ... */
+    node_id silent;       /* ... although it is connected; NODE_NONE = none. */
+    node_id disconnected; /* ... and is not. */
+    uint64_t number;      /* Private. */
+};
+
+/* Appends the answer to a message, of about `room` bytes at most. It must not broadcast. */
+typedef void (*broadcast_receiver_fn)(void *context,
+                                      struct bytes message,
+                                      size_t room,
+                                      struct buf *answer);
+
+/* NULL = messages are acknowledged and ignored. */
+void node_set_receiver(struct node *node, broadcast_receiver_fn receive, void *context);
+/* Hands a message to this node's receiver alone. Appends nothing if there is none. */
+void node_ask_receiver(const struct node *node, struct bytes message, struct buf *answer);
+/* False: messages that peers have yet to answer fill the queue. */
+bool node_broadcast_has_room(struct node *node, size_t size);
+/* Copies the message. Needs cluster version 2. Past the room only for what cannot be refused. */
+void node_broadcast(struct node *node, struct broadcast *broadcast, struct bytes message);
+/* The message is still delivered; `broadcast` is not called any more. */
+void node_broadcast_cancel(struct node *node, struct broadcast *broadcast);
+
+/* ---- for the node ---- */
+
+void broadcasts_init(struct node *node);
+/* Ends the broadcasts that are under way. */
+void broadcasts_deinit(struct node *node);
+void broadcasts_turn(struct node *node);
+uint64_t broadcasts_deadline(const struct node *node);
+/* Messages that were dropped before a peer had acknowledged them, once for each peer. */
+uint64_t broadcasts_dropped(const struct node *node);
+/* PEER_BROADCAST and PEER_BROADCAST_ACK (docs/formats/peer-messages.md). */
+void broadcasts_receive(struct node *node,
+                        node_id from,
+                        const struct peer_header *header,
+                        struct reader *r);
+void broadcasts_acknowledged(struct node *node,
+                             node_id from,
+                             const struct peer_header *header,
+                             struct reader *r);
+
+#endif

@@ -1,0 +1,398 @@
+#include "node/links/cluster_clock.h"
+
+#include "base/mark.h"
+#include "base/os/log.h"
+#include "core/cluster/processes.h"
+#include "core/hlc/hlc.h"
+#include "node/context/context.h"
+#include "node/links/peer_message.h"
+#include "node/links/peers.h"
+#include "node/links/private.h"
+
+/* Steps are announced; this is for clocks that drift apart. */
+#define REFRESH_MS        30000
+#define SAMPLE_AGE_MAX_MS 60000
+/* A slower answer is dropped; one above ROUND_TRIP_EXACT_MS votes, but confirms nothing. */
+#define ROUND_TRIP_MAX_MS   2000
+#define ROUND_TRIP_EXACT_MS 500
+/* Between questions to a peer that has been heard since the last one, and to a silent one. */
+#define RETRY_MS        200
+#define RETRY_SILENT_MS 1000
+/* How long answers are awaited before the clocks at hand decide. */
+#define PATIENCE_MS 2000
+/* A larger step forward is verified with new samples first: the old ones may be of clocks that have
+ * been corrected since. */
+#define STEP_MS 1000
+
+static int64_t distance(int64_t a, int64_t b)
+{
+    return a > b ? a - b : b - a;
+}
+
+static uint64_t earlier(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+static bool has_valid_sample(const struct node *node, const struct peer_clock *peer)
+{
+    return peer->has_vote && peer->has_sample &&
+           node->now_ms <= peer->sampled_at_ms + SAMPLE_AGE_MAX_MS;
+}
+
+/* ---- the vote ---- */
+
+void cluster_clock_poll(struct node *node, uint64_t since_ms)
+{
+    struct cluster_clock *clock = &node->peering->clock;
+    if (clock->polled_at_ms >= since_ms) {
+        return;
+    }
+    clock->polled_at_ms = node->now_ms;
+    clock->next_at_ms = node->now_ms;
+    for (size_t i = 0; i < node->peering->peer_count; i++) {
+        node->peering->peers[i]->clock.wanted_since_ms = node->now_ms;
+    }
+}
+
+static bool majority_agrees(const struct node *node, int64_t offset_ms, uint64_t since_ms)
+{
+    const struct cluster_clock *clock = &node->peering->clock;
+    size_t count = distance(clock->wall_offset_ms, offset_ms) <= CLOCK_TOLERANCE_MS;
+    for (size_t i = 0; i < node->peering->peer_count; i++) {
+        const struct peer_clock *peer = &node->peering->peers[i]->clock;
+        count += has_valid_sample(node, peer) && peer->sampled_at_ms >= since_ms &&
+                 peer->sample.round_trip_ms <= ROUND_TRIP_EXACT_MS &&
+                 clock_sample_agrees(peer->sample, offset_ms);
+    }
+    return 2 * count > clock->voter_count;
+}
+
+static struct clock_sample find_median(struct node *node)
+{
+    struct cluster_clock *clock = &node->peering->clock;
+    struct clock_sample samples[CLUSTER_NODES_MAX + 2] = {{.offset_ms = clock->wall_offset_ms}};
+    size_t count = 1;
+    for (size_t i = 0; i < node->peering->peer_count; i++) {
+        if (has_valid_sample(node, &node->peering->peers[i]->clock)) {
+            samples[count++] = node->peering->peers[i]->clock.sample;
+        }
+    }
+    clock->sample_count = (uint32_t)count;
+    if (count % 2 == 0 && clock->was_confirmed) {
+        /* A tie goes to the clocks that have not stepped. */
+        samples[count++] = (struct clock_sample){.offset_ms = clock->offset_ms};
+    }
+    return clock_vote_median(samples, count);
+}
+
+static bool must_verify_step(struct node *node, int64_t offset_ms)
+{
+    struct cluster_clock *clock = &node->peering->clock;
+    if (!clock->was_confirmed || offset_ms <= clock->offset_ms + STEP_MS) {
+        return false;
+    }
+    if (clock->step_seen_at_ms == 0) {
+        clock->step_seen_at_ms = node->now_ms;
+        cluster_clock_poll(node, node->now_ms);
+    }
+    return node->now_ms < clock->step_seen_at_ms + PATIENCE_MS &&
+           !majority_agrees(node, offset_ms, clock->step_seen_at_ms);
+}
+
+static void log_if_off(struct cluster_clock *clock)
+{
+    const long long off_ms = clock->wall_offset_ms - clock->offset_ms;
+    if (!clock->is_confirmed || clock->is_outvoted == clock->is_logged_off) {
+        return;
+    }
+    clock->is_logged_off = clock->is_outvoted;
+    if (clock->is_outvoted) {
+        Q_MARK(CLOCK_OUTVOTED);
+        log_event(LOG_WARN, "clock_off", "ms_ahead_of_the_cluster=%lld", off_ms);
+    } else {
+        log_event(LOG_INFO, "clock_right", "ms_ahead_of_the_cluster=%lld", off_ms);
+    }
+}
+
+/* Deadlines of expiry, and whether a shard is ahead, depend on cluster time. */
+static void touch_leaders(struct node *node)
+{
+    struct cluster_clock *clock = &node->peering->clock;
+    /* A leader that is touched reads the clock: one that jumps at each reading must not keep the
+     * turn from ending. */
+    clock->is_touch_due = clock->touched_at_ms == node->now_ms;
+    if (clock->is_touch_due) {
+        clock->vote_at_ms = node->now_ms + 1;
+        clock->next_at_ms = earlier(clock->next_at_ms, clock->vote_at_ms);
+        return;
+    }
+    clock->touched_at_ms = node->now_ms;
+    node->hooks->clock_changed(node);
+}
+
+static void vote(struct node *node)
+{
+    struct cluster_clock *clock = &node->peering->clock;
+    const int64_t before_ms = clock->offset_ms;
+    const struct clock_sample median = find_median(node);
+    const bool own_agrees = clock_sample_agrees(median, clock->wall_offset_ms);
+    const int64_t offset_ms = own_agrees ? clock->wall_offset_ms : median.offset_ms;
+    if (must_verify_step(node, offset_ms)) {
+        clock->is_outvoted = true;
+        clock->is_confirmed = false;
+        clock->vote_at_ms = clock->step_seen_at_ms + PATIENCE_MS;
+        return;
+    }
+    clock->step_seen_at_ms = 0;
+    clock->vote_at_ms = node->now_ms + REFRESH_MS;
+    clock->offset_ms = offset_ms;
+    clock->is_outvoted = !own_agrees;
+    clock->is_confirmed = majority_agrees(node, offset_ms, 0);
+    clock->was_confirmed = clock->was_confirmed || clock->is_confirmed;
+    log_if_off(clock);
+    if (clock->is_touch_due || distance(before_ms, offset_ms) > CLOCK_TOLERANCE_MS / 2) {
+        touch_leaders(node);
+    }
+}
+
+/* ---- reading ---- */
+
+/* Reads the own wall clock, and votes again if it has stepped. */
+static uint64_t read_wall(struct node *node)
+{
+    const struct env *env = node->env;
+    struct cluster_clock *clock = &node->peering->clock;
+    const uint64_t wall_ms = env->wall_ms(env->context);
+    const int64_t slack_ms = CLOCK_TOLERANCE_MS / 2;
+    if (!clock->is_started ||
+        distance((int64_t)(wall_ms - node->now_ms), clock->wall_offset_ms) <= slack_ms) {
+        return wall_ms;
+    }
+    /* `now_ms` may just be old. */
+    const int64_t offset_ms = (int64_t)(wall_ms - env->monotonic_ms(env->context));
+    if (distance(offset_ms, clock->wall_offset_ms) > slack_ms) {
+        clock->wall_offset_ms = offset_ms;
+        cluster_clock_poll(node, node->now_ms + 1); /* The questions announce the step. */
+        vote(node);
+    }
+    return wall_ms;
+}
+
+uint64_t cluster_clock_peek(const struct node *node)
+{
+    const struct env *env = node->env;
+    if (!node->peering->clock.is_started) {
+        return env->wall_ms(env->context);
+    }
+    const int64_t ms = (int64_t)env->monotonic_ms(env->context) + node->peering->clock.offset_ms;
+    return ms > 0 ? (uint64_t)ms : 0;
+}
+
+uint64_t cluster_clock_now(struct node *node)
+{
+    const uint64_t wall_ms = read_wall(node);
+    return node->peering->clock.is_outvoted ? cluster_clock_peek(node) : wall_ms;
+}
+
+bool cluster_clock_is_settled(const struct node *node)
+{
+    return node->peering->clock.is_settled || !node_has_version(node, CLUSTER_VERSION_2);
+}
+
+bool cluster_clock_is_confirmed(const struct node *node, uint64_t since_ms)
+{
+    const struct cluster_clock *clock = &node->peering->clock;
+    return clock->is_confirmed &&
+           (since_ms == 0 || majority_agrees(node, clock->offset_ms, since_ms));
+}
+
+bool cluster_clock_outvotes(const struct node *node, const struct peer *peer)
+{
+    return node->peering->clock.is_confirmed && has_valid_sample(node, &peer->clock) &&
+           !clock_sample_agrees(peer->clock.sample, node->peering->clock.offset_ms);
+}
+
+/* ---- samples ---- */
+
+static void send_clock(
+    struct node *node, node_id to, bool is_answer, uint64_t incarnation, uint64_t asked_at_ms)
+{
+    const uint64_t wall_ms = read_wall(node);
+    struct buf *out = node_send_begin(node, to, PEER_CLOCK);
+    if (out == NULL) {
+        return;
+    }
+    buf_append_uint(out, is_answer ? 1 : 0, 1);
+    buf_append_uint(out, incarnation, 8);
+    buf_append_uint(out, asked_at_ms, 8);
+    buf_append_uint(out, wall_ms, 8);
+    node_send_end(node, to);
+}
+
+/* A question shows the asker's clock too, but not how long it was under way. */
+static void note_question(struct node *node, struct peer_clock *peer, int64_t offset_ms)
+{
+    const int64_t delay_ms = peer->sample.round_trip_ms;
+    const struct clock_sample expected = {peer->sample.offset_ms - delay_ms,
+                                          2 * peer->sample.round_trip_ms};
+    if (!has_valid_sample(node, peer)) {
+        peer->asked_at_ms = 0;
+    } else if (!clock_sample_agrees(expected, offset_ms)) {
+        peer->wanted_since_ms = node->now_ms;
+    }
+}
+
+void cluster_clock_receive(struct node *node, node_id from, struct reader *r)
+{
+    struct peer_clock *peer = &node_peer(node, from)->clock;
+    const uint8_t is_answer = read_u8(r);
+    const uint64_t incarnation = read_u64(r);
+    const uint64_t asked_at_ms = read_u64(r);
+    const uint64_t wall_ms = read_u64(r);
+    if (!reader_is_done(r) || is_answer > 1 || wall_ms > HLC_MS_MAX) {
+        return;
+    }
+    const int64_t offset_ms = (int64_t)wall_ms - (int64_t)node->now_ms;
+    if (is_answer == 0) {
+        note_question(node, peer, offset_ms);
+        send_clock(node, from, true, incarnation, asked_at_ms);
+        return;
+    }
+    if (!node->peering->clock.is_started || incarnation != node->identity.incarnation ||
+        asked_at_ms > node->now_ms || node->now_ms - asked_at_ms > ROUND_TRIP_MAX_MS ||
+        (peer->has_sample && asked_at_ms <= peer->sampled_at_ms)) {
+        return;
+    }
+    peer->sample = (struct clock_sample){offset_ms, (uint32_t)(node->now_ms - asked_at_ms)};
+    peer->sampled_at_ms = asked_at_ms;
+    peer->has_sample = true;
+    peer->awaited_since_ms = 0;
+    vote(node);
+}
+
+/* Asks the peer if a sample is wanted; returns when to look again. */
+static uint64_t ask_if_due(struct node *node, struct peer *peer)
+{
+    struct peer_clock *clock = &peer->clock;
+    if (peer->connected && !clock->was_connected) {
+        clock->wanted_since_ms = node->now_ms;
+        clock->asked_at_ms = 0;
+    }
+    clock->was_connected = peer->connected;
+    const bool is_current =
+        has_valid_sample(node, clock) && clock->sampled_at_ms >= clock->wanted_since_ms;
+    if (is_current && clock->sample.round_trip_ms <= ROUND_TRIP_EXACT_MS) {
+        return UINT64_MAX;
+    }
+    const bool is_heard = peer->heard_at_ms > clock->asked_at_ms ||
+                          (clock->has_sample && clock->sampled_at_ms == clock->asked_at_ms);
+    const uint64_t pause_ms = is_heard && !is_current ? RETRY_MS : RETRY_SILENT_MS;
+    if (clock->asked_at_ms != 0 && node->now_ms < clock->asked_at_ms + pause_ms) {
+        return clock->asked_at_ms + pause_ms;
+    }
+    clock->asked_at_ms = node->now_ms;
+    send_clock(node, peer->id, false, node->identity.incarnation, node->now_ms);
+    return node->now_ms + RETRY_SILENT_MS;
+}
+
+/* Until when the peer's first answer is awaited; 0 = it is not. */
+static uint64_t awaited_until_ms(const struct node *node, struct peer *peer)
+{
+    struct peer_clock *clock = &peer->clock;
+    if (has_valid_sample(node, clock) ||
+        (node->options.resume_alone && !peer->connected && node->hooks->takes_part(node))) {
+        return 0;
+    }
+    if (clock->awaited_since_ms == 0 && peer->heard_at_ms != 0 &&
+        node->now_ms < peer->heard_at_ms + PATIENCE_MS) {
+        clock->awaited_since_ms = node->now_ms;
+    }
+    const uint64_t since_ms = clock->awaited_since_ms;
+    return (since_ms != 0 ? since_ms : node->peering->clock.started_at_ms) + PATIENCE_MS;
+}
+
+/* ---- the turn ---- */
+
+static void count_voters(struct node *node)
+{
+    const struct cluster_map *map = node->view.map;
+    node->peering->clock.map_version = map->version;
+    node->peering->clock.voter_count = 1;
+    for (size_t i = 0; i < node->peering->peer_count; i++) {
+        struct peer *peer = node->peering->peers[i];
+        const struct cluster_node *member = cluster_map_node(map, peer->id);
+        peer->clock.has_vote = member != NULL && member->first_cell == 0 &&
+                               !cluster_same_process(map, node->self, peer->id);
+        node->peering->clock.voter_count += peer->clock.has_vote;
+    }
+}
+
+static void start(struct node *node)
+{
+    const struct env *env = node->env;
+    struct cluster_clock *clock = &node->peering->clock;
+    const uint64_t wall_ms = env->wall_ms(env->context);
+    clock->wall_offset_ms = (int64_t)(wall_ms - env->monotonic_ms(env->context));
+    clock->offset_ms = clock->wall_offset_ms;
+    clock->started_at_ms = node->now_ms;
+    clock->polled_at_ms = node->now_ms;
+    clock->is_started = true;
+}
+
+void cluster_clock_tick(struct node *node)
+{
+    struct cluster_clock *clock = &node->peering->clock;
+    if (!node_has_version(node, CLUSTER_VERSION_2)) {
+        return;
+    }
+    if (!clock->is_started) {
+        start(node);
+    }
+    if (clock->map_version != node->view.map->version || node->now_ms >= clock->vote_at_ms) {
+        count_voters(node);
+        vote(node);
+    }
+    (void)read_wall(node); /* For its side effect. */
+    if (node->now_ms >= clock->polled_at_ms + REFRESH_MS) {
+        cluster_clock_poll(node, node->now_ms);
+    }
+    clock->next_at_ms = earlier(clock->vote_at_ms, clock->polled_at_ms + REFRESH_MS);
+    bool is_waiting = false;
+    for (size_t i = 0; i < node->peering->peer_count; i++) {
+        struct peer *peer = node->peering->peers[i];
+        if (!peer->clock.has_vote) {
+            continue;
+        }
+        const uint64_t ask_at_ms = ask_if_due(node, peer);
+        clock->next_at_ms = earlier(clock->next_at_ms, ask_at_ms);
+        const uint64_t until_ms = clock->is_confirmed ? 0 : awaited_until_ms(node, peer);
+        if (until_ms > node->now_ms) {
+            is_waiting = true;
+            clock->next_at_ms = earlier(clock->next_at_ms, until_ms);
+        }
+    }
+    if (!is_waiting && !clock->is_settled) {
+        node->hooks->time_settled(node);
+        touch_leaders(node);
+    }
+    clock->is_settled = !is_waiting;
+}
+
+uint64_t cluster_clock_deadline(const struct node *node)
+{
+    if (!node_has_version(node, CLUSTER_VERSION_2)) {
+        return UINT64_MAX;
+    }
+    return node->peering->clock.is_started ? node->peering->clock.next_at_ms : node->now_ms;
+}
+
+bool cluster_clock_was_settled(const struct node *node)
+{
+    return node->peering->clock.is_settled;
+}
+
+uint32_t cluster_clock_sample_count(const struct node *node)
+{
+    return node->peering->clock.sample_count;
+}

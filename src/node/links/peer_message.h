@@ -1,0 +1,218 @@
+/* What nodes say to each other: one body per frame, beginning with this header.
+ *
+ *   type u8, sender's incarnation u64, receiver's incarnation as the sender knows it u64 (0 = not
+ *   known), version of the sender's cluster map u48 (0 = none), cluster version u16, then by type:
+ *     VERSION          the newest cluster version that the sender supports u16
+ * (node/links/upgrade.h) HELLO            boot hello (core/cluster/boot) RAFT             group
+ * u32, raft message (core/raft/message) RAFT_BATCH       many of: size u32, group u32, raft message
+ * without entries FORWARD          request id u64, time left ms u32, group u32, encoded request
+ *     FORWARD_ORDERED  as FORWARD; before the request: term u64, id of its predecessor u64, stream
+ * u8 FORWARD_REPLY    request id u64, status u8, reply SNAPSHOT_CHUNK   struct snapshot_chunk
+ *     SNAPSHOT_ACK     struct snapshot_ack
+ *     RESUME           rows (struct resume_row), one for each group asked about
+ *     RESUME_ANSWER    struct resume_answer, rows
+ *     ABOUT            client addresses of the sender (node/control/membership/about.h)
+ *     MAP_ASK          version u64: what changed since?
+ *     MAP              what changed, or the whole map (core/cluster/map: cluster_map_delta)
+ *     JOIN, INVITE, JOIN_ANSWER, WHO: node/links/join_message
+ *     ALIVE            nothing, or a byte: the sender lives, and asks for the same
+ * (node/raft/liveness.h) CHECKSUM         struct checksum_report CHECKSUM_VERDICT struct
+ * checksum_verdict REBUILD          struct rebuild_request
+ *     LEADERLESS       wall clock u64, then many of: size u32, group u32, message
+ *                      (core/leaderless/message)
+ *
+ * Incarnations make forwarding safe on a network that repeats messages: a FORWARD is refused by any
+ * incarnation but the one it was meant for, so a late copy cannot be executed after a restart.
+ */
+#ifndef Q_NODE_LINKS_PEER_MESSAGE_H
+#define Q_NODE_LINKS_PEER_MESSAGE_H
+
+#include "base/cursor.h"
+#include "base/ids.h"
+#include "core/cluster/boot/witness.h"
+
+enum peer_message_type {
+    PEER_HELLO = 1,
+    PEER_RAFT = 2,
+    PEER_FORWARD = 3,
+    PEER_FORWARD_REPLY = 4,
+    PEER_SNAPSHOT_CHUNK = 5,
+    PEER_SNAPSHOT_ACK = 6,
+    PEER_RESUME = 7,
+    PEER_RESUME_ANSWER = 8,
+    PEER_RAFT_BATCH = 9,
+    PEER_ABOUT = 10,
+    PEER_MAP_ASK = 11,
+    PEER_MAP = 12,
+    PEER_JOIN = 13,
+    PEER_INVITE = 14,
+    PEER_JOIN_ANSWER = 15,
+    PEER_WHO = 16,
+    PEER_ALIVE = 17,
+    PEER_CHECKSUM = 20,
+    PEER_CHECKSUM_VERDICT = 21,
+    PEER_REBUILD = 22,
+    PEER_LEADERLESS = 23,
+    PEER_FORWARD_ORDERED = 30,
+    PEER_FORWARD_CHECK = 70, /* node/router/check_message.h */
+    PEER_RELAY = 71,         /* node/links/relay.h */
+    PEER_OUTCOMES = 72,      /* node/router/outcome_message.h */
+    PEER_VERSION = 34,
+    PEER_PROBE = 45, /* node/control/membership/roll_call_message.h */
+    PEER_PROBE_ANSWER = 46,
+    PEER_HINTS = 49, /* A batch: core/leaderless/hint.h */
+    PEER_HINTS_ACK = 50,
+    PEER_WAIT = 58, /* node/router/blocking/wait_message.h */
+    PEER_WAIT_REPLY = 59,
+    PEER_LINKS = 51,     /* node/control/health/link_report.h */
+    PEER_BROADCAST = 63, /* node/links/broadcast.h */
+    PEER_BROADCAST_ACK = 64,
+    PEER_SPACE = 68, /* node/raft/disk_space.h */
+    PEER_BUSY = 69,  /* node/raft/busy.h */
+    PEER_CLAIM = 75, /* core/cluster/boot/claim.h */
+    PEER_CLOCK = 39  /* node/links/cluster_clock.h */
+};
+
+#define PEER_HEADER_SIZE 25
+
+struct peer_header {
+    enum peer_message_type type;
+    uint64_t from_incarnation;
+    uint64_t to_incarnation;
+    uint64_t map_version;
+    /* The version at which the sender knows the cluster to be finalized; in a JOIN, the newest one
+     * that it supports. 0 = not stated, else at least 2. Except in a JOIN, a stated version sets
+     * bit 7 of the type byte, so that release 0.1.0 drops the message. */
+    uint16_t cluster_version;
+    node_id via; /* Not transmitted: the node that relayed the message; NODE_NONE = none did. */
+};
+
+void peer_header_write(struct writer *w, const struct peer_header *header);
+/* Sets r->failed on an unknown type. */
+void peer_header_read(struct reader *r, struct peer_header *out_header);
+
+/* The messages of Raft in a RAFT or RAFT_BATCH body, of which the header has been read: the next
+ * one and its group. False at the end, or when the body is cut off: then r->failed. */
+bool peer_raft_next(struct reader *r,
+                    enum peer_message_type type,
+                    group_id *out_group,
+                    struct bytes *out_message);
+
+enum forward_status {
+    FORWARD_DONE = 0, /* `reply` is the answer. */
+    /* Certainly not executed and never will be: ask elsewhere. `reply` is the node that leads the
+     * group as far as the asked one knows: u32, 0 = none. */
+    FORWARD_RETRY = 1,
+    FORWARD_REFUSED = 2, /* Likewise, and `reply` is the error to pass on. */
+    /* As DONE: the dot of the version (origin u32, hlc u64) and the client's token stand before the
+     * answer. */
+    FORWARD_DONE_TOKEN = 3,
+    /* Likewise, of a raft shard whose time is all that the token would say: hlc u64 of the version,
+     * and that time u64. */
+    FORWARD_DONE_TIME = 4,
+    /* As RETRY, from the leader: an ordered forward is of another term, was overtaken, or lacks its
+     * predecessor. `reply` is the leader's term, u64. */
+    FORWARD_OUT_OF_ORDER = 5,
+    /* Cluster version 2: a hint (core/leaderless/hint.h), then another status and its reply. */
+    FORWARD_HINTED = 6
+};
+
+/* One piece of a snapshot stream; data follows it to the end of the body. */
+struct snapshot_chunk {
+    group_id group;
+    uint64_t term;       /* The leader's term. */
+    uint64_t id;         /* Of the stream, unique per sender incarnation. */
+    uint64_t index;      /* Last entry contained ... */
+    uint64_t index_term; /* ... and its term. */
+    uint32_t sequence;   /* From 0. */
+    bool last;
+    uint64_t checksum; /* Chained over the data of this and all earlier chunks. */
+    struct bytes data; /* Borrowed. */
+};
+
+enum snapshot_status {
+    SNAPSHOT_CONTINUE = 0,  /* Send from `next_sequence` on. */
+    SNAPSHOT_INSTALLED = 1, /* The receiver is at or beyond the snapshot's index. */
+    SNAPSHOT_REFUSED = 2,   /* Stale term, unknown stream, or no space: give up. */
+    SNAPSHOT_BUSY = 3       /* Another group's is being received: others first. */
+};
+
+struct snapshot_ack {
+    group_id group;
+    uint64_t id;
+    uint32_t next_sequence;
+    enum snapshot_status status;
+};
+
+#define SNAPSHOT_CHUNK_HEADER_SIZE 49
+#define SNAPSHOT_ACK_SIZE          17
+
+/* "What do you remember of me?" (core/cluster/boot/resume), for many groups at once. In the
+ * question: what the asker's log holds, for the log of the one asked. In the answer: the largest
+ * promise that is remembered of an earlier process of the asker. */
+struct resume_row {
+    group_id group;
+    raft_term term;
+    raft_index index;
+};
+
+/* What is in front of the rows of an answer. */
+struct resume_answer {
+    uint64_t asker;       /* Incarnation of the question. */
+    uint64_t incarnation; /* The newest heard of but that one; 0 = none. */
+};
+
+/* What a replica's state hashed to at an entry (node/raft/checksum.h). */
+struct checksum_report {
+    group_id group;
+    raft_term term; /* Of the entry. */
+    raft_index index;
+    uint64_t hash;
+};
+
+enum checksum_status {
+    CHECKSUM_EQUAL = 0,    /* A majority has the same. */
+    CHECKSUM_DIVERGES = 1, /* A majority has `hash`. */
+    CHECKSUM_UNKNOWN = 2   /* Nobody can tell, or the sender does not compare that entry. */
+};
+
+/* What came of a report. */
+struct checksum_verdict {
+    group_id group;
+    raft_term term;
+    raft_index index;
+    enum checksum_status status;
+    uint64_t hash;
+};
+
+/* A replica whose state is wrong (node/raft/fence.h) asks the leader for a snapshot. */
+struct rebuild_request {
+    group_id group;
+    raft_term term;     /* In which the receiver leads. */
+    raft_index applied; /* The snapshot must be of a later entry. */
+};
+
+#define REBUILD_REQUEST_SIZE 20
+void rebuild_request_write(struct writer *w, const struct rebuild_request *request);
+void rebuild_request_read(struct reader *r, struct rebuild_request *out_request);
+
+#define CHECKSUM_REPORT_SIZE  28
+#define CHECKSUM_VERDICT_SIZE 29
+void checksum_report_write(struct writer *w, const struct checksum_report *report);
+void checksum_report_read(struct reader *r, struct checksum_report *out_report);
+void checksum_verdict_write(struct writer *w, const struct checksum_verdict *verdict);
+void checksum_verdict_read(struct reader *r, struct checksum_verdict *out_verdict);
+
+#define RESUME_ROW_SIZE    20
+#define RESUME_ANSWER_SIZE 16
+void resume_row_write(struct writer *w, const struct resume_row *row);
+/* False at the end of the rows, or when the last one is not whole: then r->failed. */
+bool resume_row_read(struct reader *r, struct resume_row *out_row);
+void resume_answer_write(struct writer *w, const struct resume_answer *answer);
+void resume_answer_read(struct reader *r, struct resume_answer *out_answer);
+void snapshot_chunk_write(struct writer *w, const struct snapshot_chunk *chunk); /* Without data. */
+void snapshot_chunk_read(struct reader *r, struct snapshot_chunk *out_chunk);
+void snapshot_ack_write(struct writer *w, const struct snapshot_ack *ack);
+void snapshot_ack_read(struct reader *r, struct snapshot_ack *out_ack);
+
+#endif

@@ -1,0 +1,18 @@
+/* The state of the peer subsystem. */
+#ifndef Q_NODE_LINKS_PRIVATE_H
+#define Q_NODE_LINKS_PRIVATE_H
+
+#include "node/links/cluster_clock.h"
+#include "node/links/peers.h"
+#include "node/links/strangers.h"
+
+struct peering {
+    struct peer **peers; /* Owned: sorted by id, without this node. */
+    size_t peer_count;
+    uint64_t peers_version; /* Counts changes of them. */
+    struct strangers strangers;
+    struct cluster_clock clock;
+    struct upgrade *upgrade; /* Owned. */
+};
+
+#endif

@@ -1,0 +1,71 @@
+/* Rolling upgrades: what nodes announce of their version, and whom a finalized cluster refuses.
+ *
+ * DESIGN
+ *
+ * While its cluster is below the version that it supports, a node announces that version to every
+ * peer once a second (PEER_VERSION). Release 0.1.0 drops the unknown message type and announces
+ * nothing. An announcement belongs to one process of its sender, so a rollback withdraws it.
+ *
+ * A node that knows the cluster to be finalized states the version in every message header, in a
+ * way that makes 0.1.0 drop the message. Whoever receives such a header raises the version of its
+ * data directory before it looks at the body, and states the version itself from then on. So no
+ * newer format reaches a program or a directory that could misread it, although the map that opens
+ * the gate (node_has_version) arrives later.
+ *
+ * docs/decisions/0039-cluster-versions.md has the alternatives.
+ */
+#ifndef Q_NODE_LINKS_UPGRADE_H
+#define Q_NODE_LINKS_UPGRADE_H
+
+#include "core/cluster/change/change.h"
+#include "node/links/peer_message.h"
+#include "node/node.h"
+
+#define UPGRADE_ANNOUNCE_EVERY_MS 1000
+/* Finalizing needs an announcement this recent: a silent node may have been rolled back. */
+#define UPGRADE_ANNOUNCEMENT_VALID_MS 3500
+/* A refused peer is told the cluster version at most this often. */
+#define UPGRADE_TELL_EVERY_MS 100
+
+/* ---- for operators ---- */
+
+/* The version at which this node's map says the cluster is finalized; 0 while it has no map. */
+uint16_t node_cluster_version(const struct node *node);
+/* The newest cluster version that a member supports, this node included. 0 when its running process
+ * has announced none, or not recently while an upgrade is pending. */
+uint16_t node_supported_version(const struct node *node, node_id id);
+/* Makes the command that finalizes the cluster at the version that this node supports. False when
+ * some members have not announced it: a sentence that names them is appended to `why`. The node
+ * must have a map. */
+bool node_finalize_command(const struct node *node,
+                           struct cluster_command *out_command,
+                           struct buf *why);
+
+/* ---- for the node ---- */
+
+/* Reads the version of the data directory. Q_OK or Q_EIO. */
+int upgrade_start(struct node *node, char *error, size_t error_size);
+void upgrade_stop(struct node *node);
+/* Raises the version of the data directory to that of the map: call it before anything is stored or
+ * sent under a new one. Q_OK, Q_EIO or Q_ENOSPC. */
+#define UPGRADE_WRITE_FAILED "writing the file VERSION of the data directory failed"
+int upgrade_follow_map(struct node *node);
+/* Sends the announcements that are due. */
+void upgrade_turn(struct node *node);
+uint64_t upgrade_deadline(const struct node *node);
+
+/* What the header of an outgoing message says (peer_header.cluster_version). */
+uint16_t upgrade_header_version(const struct node *node, enum peer_message_type type);
+/* False for a message that a program with this node's node_options.version_max would drop unread.
+ */
+bool upgrade_can_read(const struct node *node, const struct peer_header *header);
+/* Call for every message of a member, before its body (`r`) is used; takes announcements in. False:
+ * drop the message. May fail the node. */
+bool upgrade_admits(struct node *node,
+                    node_id from,
+                    const struct peer_header *header,
+                    struct reader *r);
+/* The lowest cluster version that a node must support to be let in. */
+uint16_t upgrade_required_version(const struct node *node);
+
+#endif

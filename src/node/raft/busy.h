@@ -1,0 +1,26 @@
+/* A node whose event loop is held up by one long piece of work keeps its leaderships.
+ *
+ * The loop cannot send heartbeats then. Its owner sends BUSY to the peers from another thread
+ * instead (net/keepalive.h), and they put off their time-outs (core/raft/busy.h).
+ * Requests that wait for such a node are given more time, too.
+ */
+#ifndef Q_NODE_RAFT_BUSY_H
+#define Q_NODE_RAFT_BUSY_H
+
+#include "base/ids.h"
+#include "base/os/buf.h"
+
+struct node;
+
+/* Appends the body of a BUSY for that peer; it may be sent any number of times. False: none may be
+ * sent yet. */
+bool node_write_busy(const struct node *node, node_id to, struct buf *out);
+/* Right after a long piece of work. */
+void busy_note_own(struct node *node);
+/* Before the first turn after BUSY was sent. */
+void node_was_busy(struct node *node);
+void busy_receive(struct node *node, node_id from);
+/* Whether a replica of the Raft group is held up, here or elsewhere, or was a moment ago. */
+bool busy_holds_up_group(const struct node *node, group_id group);
+
+#endif

@@ -1,0 +1,462 @@
+/* Proposes checksum entries, applies them, and hashes in slices. */
+#include "node/raft/checksum.h"
+
+#include "base/check.h"
+#include "base/hash.h"
+#include "base/mark.h"
+#include "base/os/heap.h"
+#include "node/context/context.h"
+#include "node/context/payload.h"
+#include "node/context/throttle.h"
+#include "node/raft/groups.h"
+#include "node/raft/liveness.h"
+#include "node/raft/private.h"
+#include "node/raft/replica.h"
+#include "node/raft/shard_clock.h"
+
+/* Hashed in one turn, whichever is reached first. */
+#define SLICE_BYTES ((size_t)256 * 1024)
+#define SLICE_ROWS  2000
+#define SLICE_MS    4 /* Of the rate. */
+/* All replicas hash at the same time, so no majority is undisturbed: a step that holds up no other
+ * takes this part of the background rate, and twice as much for each one that waits. */
+#define LEISURE_PART 16
+/* Steps that may wait for their turn on a node; each holds an iterator, hence what the engine would
+ * otherwise throw away. */
+#define CHECKSUMS_MAX 8
+/* So long a leader waits for the results of a step before it proposes the next one. */
+#define RESULTS_WITHIN_MS 5000
+/* A round that is made again because somebody took no part in it waits for twice as long each time,
+ * up to so many times. */
+#define REPEATS_MAX 10
+/* What a row costs beside its bytes. */
+#define ROW_COST 16
+/* A node proposes one step in this part of the interval, so that many groups do not come at once.
+ */
+#define SPACING_PART 60
+
+/* A step under way. Steps are done one after the other. */
+struct checksumming {
+    struct list link; /* In node->groups->checksums. */
+    struct replica *replica;
+    raft_term term;
+    raft_index index;
+    struct engine_iterator *iterator; /* Owned. */
+    uint64_t hash;
+    int64_t bytes_left;
+    struct buf last; /* Owned: where it began; when it is done the last key hashed. */
+};
+
+void checks_init(struct checks *checks)
+{
+    list_init(&checks->due_link);
+    list_init(&checks->report_link);
+}
+
+static void checksumming_free(struct node *node, struct checksumming *step)
+{
+    list_remove(&step->link);
+    step->replica->checks.is_hashing = false;
+    node->engine->ops->iterator_free(step->iterator);
+    node->groups->checksum_count--;
+    buf_deinit(&step->last);
+    heap_free(step);
+}
+
+void checksum_stop(struct node *node)
+{
+    struct list *link = list_first(&node->groups->checksums);
+    while (link != NULL) {
+        checksumming_free(node, LIST_ITEM(link, struct checksumming, link));
+        link = list_first(&node->groups->checksums);
+    }
+}
+
+void checks_leave(struct replica *replica)
+{
+    struct node *node = replica->node;
+    struct list *link = node->groups->checksums.next;
+    while (link != &node->groups->checksums) {
+        struct checksumming *step = LIST_ITEM(link, struct checksumming, link);
+        link = link->next;
+        if (step->replica == replica) {
+            checksumming_free(node, step);
+        }
+    }
+    list_remove(&replica->checks.due_link);
+    list_remove(&replica->checks.report_link);
+    buf_deinit(&replica->checks.cursor);
+}
+
+/* ---- applying ---- */
+
+bool checksum_is_entry(const struct raft_entry *entry)
+{
+    return entry->kind == RAFT_ENTRY_COMMAND && entry->payload.size > 0 &&
+           entry->payload.data[0] == OP_CHECKSUM;
+}
+
+void checksum_written(struct replica *replica, raft_index index)
+{
+    replica->checks.written_index = index;
+}
+
+/* META belongs to each step: it is read from the engine, as the rest. Q_OK or the engine's error.
+ */
+static int hash_meta(struct replica *replica, uint64_t *out_hash)
+{
+    struct engine *engine = replica->node->engine;
+    struct storage_key key;
+    storage_key_meta(&key, replica->group);
+    struct engine_value value;
+    const int err = engine_get(engine, storage_key_bytes(&key), &value);
+    if (err == Q_OK) {
+        *out_hash = hash_bytes(value.bytes);
+        engine_value_release(engine, &value);
+    }
+    return err;
+}
+
+/* Rows of the group from `start` on, which is a storage key without its group. */
+static struct engine_iterator *iterator_from(struct replica *replica, struct bytes start)
+{
+    struct engine *engine = replica->node->engine;
+    struct storage_key from;
+    struct storage_key to;
+    storage_key_space(&from, replica->group, SPACE_META);
+    storage_key_space(&to, replica->group, SPACE_END);
+    if (start.size > 0) {
+        memcpy(from.data + 4, start.data, start.size);
+        from.size = 4 + start.size;
+    }
+    /* It sees the engine as of its making. */
+    return engine->ops->iterator_new(engine, NULL, storage_key_bytes(&from),
+                                     storage_key_bytes(&to));
+}
+
+static void begin(struct replica *replica, raft_index index, const struct request *request)
+{
+    struct node *node = replica->node;
+    struct checks *checks = &replica->checks;
+    uint64_t hash = 0;
+    const int err = hash_meta(replica, &hash);
+    if (err != Q_OK) {
+        node_judge_read(node, err);
+        return;
+    }
+    struct checksumming *step = heap_alloc(sizeof *step);
+    list_init(&step->link);
+    step->replica = replica;
+    step->term = replica->machine.meta.applied_term;
+    step->index = index;
+    step->hash = hash;
+    step->bytes_left = request->a;
+    step->iterator = iterator_from(replica, request->args[0]);
+    buf_append(&step->last, request->args[0]);
+    list_append(&node->groups->checksums, &step->link);
+    node->groups->checksum_count++;
+    checks->is_hashing = true;
+}
+
+void checksum_applied(struct replica *replica, raft_index index, const struct raft_entry *entry)
+{
+    struct node *node = replica->node;
+    struct checks *checks = &replica->checks;
+    struct request request;
+    if (request_decode(entry->payload, &request, node->args) != Q_OK || request.a <= 0 ||
+        request.args[0].size + 4 > STORAGE_KEY_MAX) {
+        return; /* Of a version that knows better: each replica leaves it out. */
+    }
+    checks->step_index = index;
+    checks->applied_at_ms = node->now_ms;
+    if (request.args[0].size == 0) {
+        checks->round_index = index;
+        checks->round_is_whole = true;
+    }
+    const bool is_full = checks->is_hashing || node->groups->checksum_count >= CHECKSUMS_MAX;
+    Q_MARK_IF(CHECKSUM_SKIPPED, is_full);
+    if (!is_full) {
+        begin(replica, index, &request);
+    }
+}
+
+/* ---- hashing ---- */
+
+/* The step ends behind the last row hashed, or with the group. */
+static void finish(struct node *node, struct checksumming *step, bool is_end)
+{
+    struct replica *replica = step->replica;
+    struct checks *checks = &replica->checks;
+    Q_MARK_IF(CHECKSUM_ROUND_ENDS, is_end);
+    Q_MARK_IF(CHECKSUM_STEP_ENDS, !is_end);
+    buf_clear(&checks->cursor);
+    if (!is_end) {
+        buf_append(&checks->cursor, buf_bytes(&step->last));
+        buf_append_uint(&checks->cursor, 0, 1); /* The smallest key above it. */
+    }
+    checks->result =
+        (struct checksum_result){.term = step->term, .index = step->index, .hash = step->hash};
+    checksumming_free(node, step);
+    checksum_deliver(replica);
+}
+
+static void hash_row(struct checksumming *step, struct bytes key, struct bytes value)
+{
+    Q_CHECK(key.size > 4);
+    const struct bytes inner = bytes_of(key.data + 4, key.size - 4);
+    step->hash = hash_bytes_seeded(inner, step->hash);
+    step->hash = hash_bytes_seeded(value, step->hash);
+    step->bytes_left -= (int64_t)(inner.size + value.size + ROW_COST);
+    if (step->bytes_left <= 0) {
+        buf_clear(&step->last);
+        buf_append(&step->last, inner);
+    }
+}
+
+/* One slice of the first step that waits. */
+static void hash_slice(struct node *node)
+{
+    const struct engine_ops *ops = node->engine->ops;
+    struct checksumming *step = LIST_ITEM(node->groups->checksums.next, struct checksumming, link);
+    const uint64_t part = LEISURE_PART >> (node->groups->checksum_count - 1);
+    const uint64_t rate = node->options.background_rate / (part > 0 ? part : 1);
+    const size_t slice = throttle_slice(SLICE_MS * rate, SLICE_BYTES);
+    size_t bytes = 0;
+    for (size_t i = 0; i < SLICE_ROWS && bytes < slice; i++) {
+        if (!ops->iterator_next(step->iterator)) {
+            const int err = ops->iterator_error(step->iterator);
+            if (err != Q_OK) {
+                checksumming_free(node, step);
+                node_judge_read(node, err);
+                return;
+            }
+            finish(node, step, true);
+            return;
+        }
+        const struct bytes key = ops->iterator_key(step->iterator);
+        const struct bytes value = ops->iterator_value(step->iterator);
+        bytes += key.size + value.size;
+        throttle_spend(&node->groups->hashing, rate, node->now_ms, key.size + value.size);
+        hash_row(step, key, value);
+        if (step->bytes_left <= 0) {
+            finish(node, step, false);
+            return;
+        }
+    }
+}
+
+/* ---- proposing ---- */
+
+static bool may_propose(const struct replica *replica)
+{
+    const struct raft *raft = &replica->raft;
+    return raft->role == RAFT_LEADER && raft->transfer_target == NODE_NONE &&
+           raft->progress_count > 1;
+}
+
+void checksum_propose(struct replica *replica)
+{
+    struct node *node = replica->node;
+    if (!may_propose(replica)) {
+        return;
+    }
+    const struct bytes start = buf_bytes(&replica->checks.cursor);
+    const uint64_t wanted = node->options.checksum_step_bytes;
+    const uint64_t step_bytes = wanted > 0 ? wanted : CHECKSUM_STEP_BYTES;
+    const struct request request = {
+        .op = OP_CHECKSUM,
+        .a = (int64_t)step_bytes,
+        .args = &start,
+        .arg_count = 1,
+    };
+    struct payload *payload = payload_new(request_encoded_size(&request));
+    struct writer w = writer_of(payload->data, payload->size);
+    request_encode(&request, &w);
+    Q_CHECK(!w.failed);
+    replica_make_room(replica, 1);
+    replica_wake(replica);
+    raft_index index = 0;
+    const hlc_time hlc = shard_clock_stamp(replica);
+    if (raft_propose(&replica->raft, hlc, payload_bytes(payload), &index) != Q_OK) {
+        payload_unref(payload);
+        return;
+    }
+    replica_sync_payloads(replica);
+    replica_set_payload(replica, index, payload);
+    replica->checks.proposed_index = index;
+    replica_touch(replica);
+    node->counters.checksums_proposed++;
+}
+
+/* Every member has been heard lately. In a quiet group their nodes have. */
+static bool all_are_heard(const struct replica *replica)
+{
+    const struct node *node = replica->node;
+    const struct raft *raft = &replica->raft;
+    for (size_t i = 0; i < raft->progress_count && !raft->quiet; i++) {
+        const struct raft_progress *progress = &raft->progress[i];
+        if (progress->id != node->self &&
+            (progress->heard_at_ms == 0 ||
+             node->now_ms - progress->heard_at_ms > node->options.election_max_ms)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Every member has the same for the last step. */
+static bool step_is_unanimous(const struct replica *replica)
+{
+    const struct checks *checks = &replica->checks;
+    return checks->comparison.index == checks->step_index &&
+           checks->result.index == checks->step_index &&
+           comparison_is_unanimous(&checks->comparison, &replica->raft.configuration);
+}
+
+/* A step of its own is not applied yet, or results of the last one may still come. */
+static bool step_is_open(const struct replica *replica)
+{
+    const struct checks *checks = &replica->checks;
+    const struct raft *raft = &replica->raft;
+    if (checks->is_hashing || checks->proposed_index > raft->applied_index ||
+        raft->applied_index < raft->term_start_index) {
+        return true;
+    }
+    return checks->step_index > 0 && !step_is_unanimous(replica) &&
+           replica->node->now_ms < checks->applied_at_ms + RESULTS_WITHIN_MS;
+}
+
+/* What came of the last step. */
+static void settle_step(struct replica *replica)
+{
+    struct checks *checks = &replica->checks;
+    checks->round_is_whole = checks->round_is_whole && step_is_unanimous(replica);
+    if (checks->round_is_whole && buf_size(&checks->cursor) == 0) {
+        checks->whole_index = checks->round_index;
+        checks->repeats = 0;
+    }
+}
+
+enum wish { WISH_NOTHING, WISH_LATER, WISH_STEP };
+
+/* A round is gone through to its end; a new one begins when something was written since the last
+ * began, or when that has missed someone who is there now. */
+static enum wish wish_of(const struct replica *replica)
+{
+    const struct checks *checks = &replica->checks;
+    if (buf_size(&checks->cursor) > 0 || checks->written_index > checks->round_index) {
+        return WISH_STEP;
+    }
+    if (checks->round_index == checks->whole_index) {
+        return WISH_NOTHING;
+    }
+    return all_are_heard(replica) ? WISH_STEP : WISH_LATER;
+}
+
+/* Nearly always the place is the end of the list. */
+static void link_due(struct replica *replica, uint64_t wait_ms)
+{
+    struct node *node = replica->node;
+    struct checks *checks = &replica->checks;
+    checks->due_ms = node->now_ms + wait_ms;
+    struct list *before = &node->groups->checks_due;
+    while (before->previous != &node->groups->checks_due &&
+           LIST_ITEM(before->previous, struct replica, checks.due_link)->checks.due_ms >
+               checks->due_ms) {
+        before = before->previous;
+    }
+    list_append(before, &checks->due_link);
+}
+
+/* The backoff between repeats of a round delays neither new writes nor the next leadership. */
+static void cancel_backoff(struct replica *replica)
+{
+    const struct node *node = replica->node;
+    struct checks *checks = &replica->checks;
+    if (checks->due_ms > node->now_ms + node->options.checksum_every_ms &&
+        (replica->raft.role != RAFT_LEADER || checks->written_index > checks->round_index)) {
+        list_remove(&checks->due_link);
+    }
+}
+
+void checksum_schedule(struct replica *replica)
+{
+    const struct checks *checks = &replica->checks;
+    cancel_backoff(replica);
+    if (replica->node->options.checksum_every_ms > 0 && may_propose(replica) &&
+        list_is_empty(&checks->due_link) && wish_of(replica) != WISH_NOTHING) {
+        link_due(replica, replica->node->options.checksum_every_ms);
+    }
+}
+
+/* The replica's time has come. */
+static void consider(struct replica *replica)
+{
+    struct checks *checks = &replica->checks;
+    uint64_t wait_ms = replica->node->options.checksum_every_ms;
+    if (!may_propose(replica)) {
+        return; /* It is scheduled again when it leads. */
+    }
+    if (step_is_open(replica) || snapshot_is_installing(replica)) {
+        link_due(replica, wait_ms);
+        return;
+    }
+    settle_step(replica);
+    const bool repeats =
+        buf_size(&checks->cursor) == 0 && checks->written_index <= checks->round_index;
+    const enum wish wish = wish_of(replica);
+    if (wish == WISH_NOTHING) {
+        return;
+    }
+    if (wish == WISH_STEP) {
+        checksum_propose(replica);
+    }
+    if (repeats) {
+        Q_MARK(CHECKSUM_ROUND_AGAIN);
+        checks->repeats += checks->repeats < REPEATS_MAX ? 1 : 0;
+        wait_ms <<= checks->repeats;
+    }
+    link_due(replica, wait_ms);
+}
+
+static uint64_t next_proposal(const struct node *node)
+{
+    if (list_is_empty(&node->groups->checks_due)) {
+        return UINT64_MAX;
+    }
+    const struct replica *first =
+        LIST_ITEM(node->groups->checks_due.next, struct replica, checks.due_link);
+    const uint64_t due_ms = first->checks.due_ms;
+    return due_ms > node->groups->checks_at_ms ? due_ms : node->groups->checks_at_ms;
+}
+
+void checksum_turn(struct node *node)
+{
+    if (!list_is_empty(&node->groups->checksums) &&
+        throttle_due_ms(&node->groups->hashing, node->now_ms) == node->now_ms) {
+        hash_slice(node);
+    }
+    checksum_reports_turn(node);
+    if (node->now_ms >= next_proposal(node)) {
+        struct replica *replica =
+            LIST_ITEM(node->groups->checks_due.next, struct replica, checks.due_link);
+        list_remove(&replica->checks.due_link);
+        node->groups->checks_at_ms = node->now_ms + node->options.checksum_every_ms / SPACING_PART;
+        consider(replica);
+    }
+}
+
+uint64_t checksum_deadline(const struct node *node)
+{
+    if (!list_is_empty(&node->groups->checksums)) {
+        return throttle_due_ms(&node->groups->hashing, node->now_ms);
+    }
+    const uint64_t reports = checksum_reports_deadline(node);
+    const uint64_t proposal = next_proposal(node);
+    return reports < proposal ? reports : proposal;
+}
+
+size_t checksums_pending(const struct node *node)
+{
+    return node->groups->checksum_count;
+}

@@ -1,0 +1,83 @@
+/* Free space on the disks of the cluster, and the sizes of keyspaces that have a quota.
+ *
+ * DESIGN (docs/decisions/0067-full-disks-and-damage.md)
+ *
+ * A node measures its own disk and tells its peers while it is short of space. Whoever would log a
+ * write first asks here whether the shard has room, so a refusal means that nothing was done. A
+ * shard has room while a majority of its replicas has: one full disk must not stop a cluster. A
+ * replica that the others can do without stops taking entries before its disk is full, and catches
+ * up when it has room again.
+ *
+ * All of this is advice that expires. No replicated state depends on it.
+ */
+#ifndef Q_NODE_RAFT_DISK_SPACE_H
+#define Q_NODE_RAFT_DISK_SPACE_H
+
+#include "base/cursor.h"
+#include "core/cluster/map.h"
+
+struct node;
+
+/* Sent to peers. */
+enum disk_level {
+    DISK_OK = 0,
+    DISK_LOW = 1,      /* Below the reserve. */
+    DISK_EXHAUSTED = 2 /* Below the floor. */
+};
+
+/* In bytes. */
+struct disk_usage {
+    uint64_t free;    /* Once everything that is in memory has been flushed. */
+    uint64_t reserve; /* 0 = writes are never refused. */
+    uint64_t floor;   /* Invariant: floor <= reserve. */
+    uint64_t data;    /* Of the engine's files. */
+};
+
+/* What the owner of a node knows of its storage. */
+struct disk_probe {
+    void *context;
+    struct disk_usage (*measure)(void *context);
+    /* Approximate bytes stored under the keys [from, to). */
+    uint64_t (*size_of)(void *context, struct bytes from, struct bytes to);
+    /* A write to the engine would wait for a flush now. */
+    bool (*is_stalled)(void *context);
+    uint64_t log_shrink_min; /* A smaller log is left alone. */
+    uint32_t idle_after_ms;  /* With less than log_shrink_min / 4 logged in this time. */
+};
+
+struct disk_status {
+    struct disk_usage usage;
+    enum disk_level level;
+    bool is_idle;
+    bool is_over_quota; /* Some keyspace is. */
+    uint64_t refusals;  /* Of writes, since the start. */
+};
+
+/* Without it a node takes its disk for endless, and still heeds what its peers say. */
+void node_watch_disk(struct node *node, const struct disk_probe *probe);
+struct disk_status node_disk_status(const struct node *node);
+/* Of this node or a peer, as far as is known. */
+enum disk_level node_disk_level(const struct node *node, node_id id);
+/* Bytes in one replica of each shard. Measured only for keyspaces with a quota. */
+uint64_t node_keyspace_size(const struct node *node, keyspace_id id);
+
+void disk_space_init(struct node *node);
+void disk_space_deinit(struct node *node);
+void disk_space_tick(struct node *node);
+uint64_t disk_space_deadline(const struct node *node);
+void disk_space_receive(struct node *node, node_id from, struct reader *r);
+
+#define DISK_REFUSAL_SIZE 256
+/* True, with the reason, when the shard has no room for a write that adds data. */
+bool disk_space_is_short(const struct node *node, group_id group, char out_why[DISK_REFUSAL_SIZE]);
+void disk_space_count_refusal(struct node *node);
+/* True when this node is to take no further entries of the shard from others. */
+bool disk_space_declines(const struct node *node, group_id group);
+/* True when `size` more bytes can be stored without going below the floor. */
+bool disk_space_fits(const struct node *node, uint64_t size);
+/* The log takes space that is needed, or is large beside the data of an idle node: the size to cut
+ * it down to. 0 = it is fine. */
+uint64_t disk_space_log_target(const struct node *node);
+bool disk_is_stalled(const struct node *node);
+
+#endif

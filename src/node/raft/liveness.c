@@ -1,0 +1,260 @@
+#include "node/raft/liveness.h"
+
+#include "base/check.h"
+#include "base/mark.h"
+#include "core/raft/suspect.h"
+#include "node/context/context.h"
+#include "node/links/peer_message.h"
+#include "node/links/peers.h"
+#include "node/raft/groups.h"
+#include "node/raft/private.h"
+#include "node/raft/replica.h"
+
+/* Signs of life in an election timeout: as with heartbeats, one or two may be lost. */
+#define SIGNS_PER_TIMEOUT 3
+/* Heartbeats that all followers have answered, more than raft demands, before a group is quiet. */
+#define HEARTBEATS_SPARE 3
+
+static struct peer *peer_of(struct list *link)
+{
+    return LIST_ITEM(link, struct peer, life.link);
+}
+
+static uint64_t sign_every_ms(const struct node *node)
+{
+    const uint64_t every_ms = node->options.election_min_ms / SIGNS_PER_TIMEOUT;
+    return every_ms > 0 ? every_ms : 1;
+}
+
+void liveness_init(struct node *node)
+{
+    list_init(&node->groups->lives);
+    node->groups->lives_at_ms = UINT64_MAX;
+}
+
+uint32_t liveness_quiet_after_ms(const struct node *node)
+{
+    const struct node_options *options = &node->options;
+    const uint32_t least_ms = options->election_min_ms + HEARTBEATS_SPARE * options->heartbeat_ms;
+    if (options->quiet_after_ms == 0) {
+        return 0;
+    }
+    return options->quiet_after_ms > least_ms ? options->quiet_after_ms : least_ms;
+}
+
+/* ---- which replicas rest on whom ---- */
+
+static void rest_on(struct replica *replica, struct peer *peer)
+{
+    struct node *node = replica->node;
+    struct watch *watch = &replica->watches.of[replica->watches.count++];
+    watch->replica = replica;
+    if (list_is_empty(&peer->life.watched)) {
+        list_append(&node->groups->lives, &peer->life.link);
+        node->groups->lives_at_ms = node->now_ms; /* It may be silent already. */
+    }
+    list_append(&peer->life.watched, &watch->link);
+}
+
+/* A leader rests on all its followers, learners too: they wait for what it may have to send. A
+ * follower rests on its leader. False when one of these is no peer (any more). */
+static bool enter(struct replica *replica)
+{
+    const struct raft *raft = &replica->raft;
+    const struct node *node = replica->node;
+    replica->watches.leader = raft->leader;
+    for (size_t i = 0; i < raft->progress_count; i++) {
+        const node_id id = raft->progress[i].id;
+        struct peer *peer = node_peer(node, id);
+        if (id == node->self || (raft->role != RAFT_LEADER && id != raft->leader)) {
+            continue;
+        }
+        if (peer == NULL) {
+            return false;
+        }
+        rest_on(replica, peer);
+    }
+    Q_MARK_IF(NODE_QUIET_LEADER, raft->role == RAFT_LEADER);
+    Q_MARK_IF(NODE_QUIET_FOLLOWER, raft->role != RAFT_LEADER);
+    return raft->role == RAFT_LEADER || replica->watches.count > 0;
+}
+
+void liveness_leave(struct replica *replica)
+{
+    struct watches *watches = &replica->watches;
+    for (uint32_t i = 0; i < watches->count; i++) {
+        struct list *next = watches->of[i].link.next;
+        list_remove(&watches->of[i].link);
+        if (list_is_empty(next)) { /* It was the last one: what is left is the list's head. */
+            list_remove(&LIST_ITEM(next, struct peer, life.watched)->life.link);
+        }
+    }
+    watches->count = 0;
+    watches->leader = NODE_NONE;
+}
+
+void liveness_follow(struct replica *replica)
+{
+    const struct raft *raft = &replica->raft;
+    const node_id leader = raft->quiet ? raft->leader : NODE_NONE;
+    if (replica->watches.leader == leader) {
+        return;
+    }
+    liveness_leave(replica);
+    if (raft->quiet && !enter(replica)) {
+        liveness_leave(replica);
+        raft_wake(&replica->raft, replica->node->now_ms); /* Nobody would. */
+    }
+}
+
+/* ---- waking ---- */
+
+void replica_wake(struct replica *replica)
+{
+    if (!replica->raft.quiet) {
+        return;
+    }
+    Q_MARK(NODE_WOKEN_BY_REQUEST);
+    raft_wake(&replica->raft, replica->node->now_ms);
+    liveness_leave(replica);
+    replica_touch(replica);
+}
+
+static struct replica *take_first(struct peer *peer)
+{
+    struct list *link = list_first(&peer->life.watched);
+    if (link == NULL) {
+        return NULL;
+    }
+    struct replica *replica = LIST_ITEM(link, struct watch, link)->replica;
+    liveness_leave(replica);
+    replica_touch(replica);
+    return replica;
+}
+
+void liveness_renewed(struct node *node, struct peer *peer)
+{
+    struct replica *replica = take_first(peer);
+    while (replica != NULL) {
+        Q_MARK(NODE_WOKEN_BY_RESTART);
+        raft_wake(&replica->raft, node->now_ms);
+        replica = take_first(peer);
+    }
+}
+
+static void fell_silent(struct node *node, struct peer *peer)
+{
+    struct replica *replica = take_first(peer);
+    while (replica != NULL) {
+        Q_MARK_IF(NODE_LEADER_WOKEN_BY_SILENCE, replica->raft.role == RAFT_LEADER);
+        Q_MARK_IF(NODE_FOLLOWER_WOKEN_BY_SILENCE, replica->raft.role != RAFT_LEADER);
+        raft_wake_by_silence(&replica->raft, node->now_ms);
+        replica = take_first(peer);
+    }
+}
+
+/* While this node was held up it could not hear the peer, so the timeout begins again. */
+static uint64_t silent_at_ms(const struct node *node, const struct peer *peer)
+{
+    const uint64_t busy_ms =
+        peer_was_silent_before_busy(node, peer) ? 0 : node->groups->was_busy_at_ms;
+    return (peer->heard_at_ms > busy_ms ? peer->heard_at_ms : busy_ms) +
+           node->options.election_min_ms;
+}
+
+/* ---- signs of life ---- */
+
+static void say(struct node *node, node_id to, bool asks)
+{
+    struct buf *out = node_send_begin(node, to, PEER_ALIVE);
+    if (out != NULL) {
+        if (asks) {
+            buf_append_uint(out, 1, 1);
+        }
+        node_send_end(node, to);
+    }
+}
+
+/* Not in the same rhythm as what else is sent: at the latest after one and a half times the pause.
+ */
+static void give_sign(struct node *node, const struct peer *peer)
+{
+    if (node->now_ms < peer->life.sent_at_ms + sign_every_ms(node) / 2) {
+        return;
+    }
+    say(node, peer->id, false);
+}
+
+void liveness_say(struct node *node, node_id to)
+{
+    say(node, to, false);
+}
+
+void liveness_ask(struct node *node, node_id to)
+{
+    say(node, to, true);
+}
+
+void liveness_heard(struct node *node, node_id from, struct reader *r)
+{
+    /* One that does not take part yet has not lived, as far as others remember. */
+    if (reader_left(r) > 0 && node_takes_part(node)) {
+        say(node, from, false);
+    }
+}
+
+void node_peer_refused(struct node *node, node_id id)
+{
+    struct peer *peer = node_peer(node, id);
+    node->now_ms = node->env->monotonic_ms(node->env->context);
+    if (peer != NULL) {
+        peer->life.refused_at_ms = node->now_ms;
+        node->groups->resume_at_ms = node->now_ms;
+    }
+}
+
+void node_peer_exited(struct node *node, node_id id)
+{
+    node->now_ms = node->env->monotonic_ms(node->env->context);
+    for (size_t i = 0; i < node_replica_count(node); i++) {
+        struct replica *replica = node_replica_at(node, i);
+        if (replica->raft.leader == id) {
+            raft_peer_exited(&replica->raft, node->now_ms, id);
+            replica_touch(replica);
+        }
+    }
+}
+
+bool peer_is_stopped(const struct peer *peer)
+{
+    return !peer->connected && peer->life.refused_at_ms > peer->heard_at_ms;
+}
+
+void liveness_tick(struct node *node)
+{
+    if (node->now_ms < node->groups->lives_at_ms) {
+        return;
+    }
+    const uint64_t every_ms = sign_every_ms(node);
+    uint64_t next_ms = (node->now_ms / every_ms + 1) * every_ms;
+    struct list *link = node->groups->lives.next;
+    while (link != &node->groups->lives) {
+        struct peer *peer = peer_of(link);
+        link = link->next;
+        const uint64_t silent_ms = silent_at_ms(node, peer);
+        if (node->now_ms >= silent_ms) {
+            fell_silent(node, peer);
+            link = node->groups->lives
+                       .next; /* Any of the others may have gone from the list with it. */
+            continue;
+        }
+        give_sign(node, peer);
+        next_ms = silent_ms < next_ms ? silent_ms : next_ms;
+    }
+    node->groups->lives_at_ms = next_ms;
+}
+
+uint64_t liveness_deadline(const struct node *node)
+{
+    return list_is_empty(&node->groups->lives) ? UINT64_MAX : node->groups->lives_at_ms;
+}

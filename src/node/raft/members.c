@@ -1,0 +1,74 @@
+/* Changes of a group's members and of its leader that this node asks for. */
+#include "base/err.h"
+#include "base/mark.h"
+#include "node/context/context.h"
+#include "node/context/payload.h"
+#include "node/raft/groups.h"
+#include "node/raft/liveness.h"
+#include "node/raft/private.h"
+#include "node/raft/replica.h"
+#include "node/raft/shard_clock.h"
+
+int replica_change_members(struct replica *replica,
+                           const struct raft_configuration *target,
+                           raft_index *out_index)
+{
+    replica_make_room(replica, 1);
+    replica_wake(replica);
+    struct payload *payload = payload_new(RAFT_CONFIGURATION_SIZE_MAX);
+    struct writer w = writer_of(payload->data, payload->size);
+    const hlc_time hlc = shard_clock_stamp(replica);
+    raft_index index = 0;
+    const int err = raft_propose_configuration(&replica->raft, hlc, target, &w, &index);
+    if (err != Q_OK) {
+        payload_unref(payload);
+        return err;
+    }
+    payload->size = writer_size(&w);
+    replica_touch(replica);
+    replica_sync_payloads(replica);
+    replica_set_payload(replica, index, payload);
+    *out_index = index;
+    return Q_OK;
+}
+
+static void resign(struct replica *replica)
+{
+    struct node *node = replica->node;
+    struct raft *raft = &replica->raft;
+    if (raft->role != RAFT_LEADER) {
+        return;
+    }
+    node_id best = NODE_NONE;
+    raft_index best_match = 0;
+    for (size_t i = 0; i < raft->progress_count; i++) {
+        const struct raft_progress *progress = &raft->progress[i];
+        if (progress->id != node->self && progress->recently_active &&
+            raft_configuration_keeps_voter(&raft->configuration, progress->id) &&
+            progress->match_index >= best_match) {
+            best = progress->id;
+            best_match = progress->match_index;
+        }
+    }
+    Q_MARK_IF(NODE_NOBODY_TO_RESIGN_TO, best == NODE_NONE && raft->configuration.voter_count > 1);
+    if (best != NODE_NONE) {
+        (void)raft_transfer(raft, node->env->monotonic_ms(node->env->context), best);
+        replica_touch(replica);
+    }
+}
+
+void node_resign(struct node *node)
+{
+    for (size_t i = 0; i < node->groups->replica_count; i++) {
+        resign(node->groups->replicas[i]);
+    }
+}
+
+void node_transfer(struct node *node, group_id group, node_id to)
+{
+    struct replica *replica = node_replica(node, group);
+    if (replica != NULL) {
+        (void)raft_transfer(&replica->raft, node->env->monotonic_ms(node->env->context), to);
+        replica_touch(replica);
+    }
+}

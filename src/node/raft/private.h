@@ -1,0 +1,75 @@
+/* The state of the replica subsystem, and what only its files call. */
+#ifndef Q_NODE_RAFT_PRIVATE_H
+#define Q_NODE_RAFT_PRIVATE_H
+
+#include "node/context/throttle.h"
+#include "node/raft/gathering.h"
+#include "node/raft/groups.h"
+
+struct groups {
+    struct route **routes; /* Owned: one for each group of the cluster, sorted. */
+    size_t route_count;
+    struct replica **replicas; /* Owned array: those of the routes that are here, sorted. */
+    size_t replica_count;
+    struct list dirty;   /* Replicas to look at in this turn: a turn costs no more than them. */
+    struct list batches; /* Peers with messages of Raft that have not left yet. */
+    struct list saving;  /* Replicas that wait for the log device. */
+    struct timer_heap timers; /* Of the replicas. */
+    struct gathering gathering;
+    struct list lives;           /* Peers on whose life quiet replicas rest ... */
+    uint64_t lives_at_ms;        /* ... and the next look at them. */
+    uint64_t was_busy_at_ms;     /* When the event loop last went on after it was held up ... */
+    uint64_t was_busy_before_ms; /* ... and the time before that. */
+    uint64_t log_bytes;          /* Of the logs of all replicas. */
+    struct list streams;         /* Snapshots being sent: struct snapshot_sender, owned. */
+    struct list streams_wanted;  /* Replicas that want to send one, first come first. */
+    struct snapshot_receiver *receiver; /* Owned; NULL = none under way. */
+    uint64_t last_stream_id;
+    uint64_t resume_at_ms; /* When a replica's `resume` has something to do. */
+    uint64_t resume_log_at_ms;
+    struct list checks_due; /* Replicas that have something to check, in order of time. */
+    struct throttle hashing;
+    uint64_t checks_at_ms; /* No checksum entry is proposed before. */
+    struct list checksums; /* Being hashed, one after the other. */
+    size_t checksum_count;
+    struct list reports; /* Replicas whose result has no answer yet, in order of time. */
+    struct list fenced;  /* Replicas whose state is to be replaced. */
+    struct buf replies;  /* Replies of the batch being applied. */
+    struct change_memory change_memory;
+    size_t outcome_bytes;      /* Of all replicas, and of those that are kept. */
+    struct list kept_outcomes; /* Of removed shards, the oldest first (outcomes.c). */
+};
+
+/* replica.c */
+/* Saves and sends, but applies nothing: replica_collect is still to come. */
+void replica_collect_output(struct replica *replica);
+void replica_log_done(struct replica *replica);
+/* Appends entries [first, last] of raft's log to the write-ahead log. */
+void replica_log_entries(struct replica *replica, raft_index first, raft_index last);
+
+/* applying.c */
+/* Applies entries [first, last]; it may stop early, or wait for the engine. */
+void replica_apply(struct replica *replica, raft_index first, raft_index last);
+
+/* raft_batch.c */
+/* A message of Raft without entries, its group in front: leaves with raft_batches_send, together
+ * with others to that peer. Copied. */
+void raft_batch_add(struct node *node, node_id to, struct bytes message);
+
+/* snapshot_send.c */
+void snapshot_send_start(struct replica *replica, node_id to);
+/* As snapshot_send_start, for a replica whose log needs none: to replace its state. */
+void snapshot_send_rebuild(struct replica *replica, node_id to);
+/* The replica goes: nothing of it is sent, or received, any more. */
+void snapshot_send_leave(struct replica *replica);
+
+/* snapshot_receive.c */
+/* ... and its log must stand still meanwhile, because it will begin anew behind the snapshot. */
+bool snapshot_is_deaf(const struct replica *replica);
+void snapshot_receive_leave(const struct replica *replica);
+
+/* Whether the peer had been silent for an election timeout when this node last read its messages
+ * between two pieces of long work. Further work then gives it no more time (busy.c). */
+bool peer_was_silent_before_busy(const struct node *node, const struct peer *peer);
+
+#endif

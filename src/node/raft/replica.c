@@ -1,0 +1,682 @@
+/* One group on this node: carries out what raft asks for. */
+#include "base/check.h"
+#include "base/mark.h"
+#include "base/os/heap.h"
+#include "base/os/log.h"
+#include "core/raft/busy.h"
+#include "node/context/context.h"
+#include "node/context/log_memory.h"
+#include "node/links/peers.h"
+#include "node/raft/disk_space.h"
+#include "node/raft/groups.h"
+#include "node/raft/private.h"
+#include "node/raft/resume_driver.h"
+
+#define RING_FIRST         16 /* Most groups of a node have little to do; a power of two. */
+#define EFFECTS_MAX        64
+#define RING_ROOM_SPARE    8  /* Entries raft may add by itself: its no-op. */
+#define COLLECT_MS_MAX     20 /* Of one turn; far below an election timeout. */
+#define STALL_POLL_MS      2
+#define GROUP_STATE_FORMAT 5 /* 1 had no members, 2 no fence, 3 no promise, 4 no commit index. */
+#define NOTE_COMMIT_MS     1000
+/* ... or after so much of its log: recovery must keep in memory what is not known to be committed.
+ */
+#define NOTE_COMMIT_SIZE ((uint64_t)1024 * 1024)
+/* The last entry of an idle group keeps so much alive, and no limit counts it. */
+#define SHARED_BLOCK_MAX ((size_t)16 * 1024 - sizeof(struct payload))
+
+/* ---- the group's STATE record ---- */
+
+void group_state_write(struct writer *w, const struct group_state *state)
+{
+    write_u8(w, GROUP_STATE_FORMAT);
+    write_u64(w, state->hard.term);
+    write_u32(w, state->hard.vote);
+    write_u64(w, state->start_index);
+    write_u64(w, state->start_term);
+    write_u64(w, state->fenced_at);
+    write_u64(w, state->promised_term);
+    write_u64(w, state->promised_index);
+    write_u8(w, state->is_retired);
+    raft_configuration_encode(&state->members, w);
+    write_u64(w, state->committed);
+}
+
+bool group_state_read(struct bytes in, struct group_state *out_state)
+{
+    struct reader r = reader_of(in);
+    const uint8_t format = read_u8(&r);
+    out_state->hard.term = read_u64(&r);
+    out_state->hard.vote = read_u32(&r);
+    out_state->start_index = read_u64(&r);
+    out_state->start_term = read_u64(&r);
+    out_state->members = (struct raft_configuration){0};
+    out_state->fenced_at = format >= 3 ? read_u64(&r) : 0;
+    out_state->promised_term = format >= 4 ? read_u64(&r) : 0;
+    out_state->promised_index = format >= 4 ? read_u64(&r) : 0;
+    const uint8_t is_retired = format >= 4 ? read_u8(&r) : 0;
+    out_state->is_retired = is_retired == 1;
+    out_state->knows_members = format >= 2 && !out_state->is_retired;
+    const bool is_known = format >= 1 && format <= GROUP_STATE_FORMAT && is_retired <= 1;
+    if (is_known && format >= 2 && raft_configuration_decode(&r, &out_state->members) != Q_OK) {
+        return false;
+    }
+    out_state->committed = format >= 5 ? read_u64(&r) : 0;
+    return is_known && reader_is_done(&r);
+}
+
+wal_ticket replica_save_state(struct replica *replica, struct raft_hard_state hard)
+{
+    const struct raft *raft = &replica->raft;
+    /* Of what is durable here, or a crash might leave other entries under these numbers. */
+    replica->noted_commit =
+        raft->commit_index < raft->stable_index ? raft->commit_index : raft->stable_index;
+    replica->noted_at_ms = replica->node->now_ms;
+    replica->logged_since_noted = 0;
+    const struct group_state state = {
+        .hard = hard,
+        .start_index = replica->raft.log.start_index,
+        .start_term = replica->raft.log.start_term,
+        .fenced_at = replica->fence.at,
+        .promised_term = replica->raft.promised_term,
+        .promised_index = replica->raft.promised_index,
+        .members = replica->raft.base,
+        .committed = replica->noted_commit,
+    };
+    uint8_t bytes[GROUP_STATE_SIZE_MAX];
+    struct writer w = writer_of(bytes, sizeof bytes);
+    group_state_write(&w, &state);
+    Q_CHECK(!w.failed);
+    return wal_append_state(replica->node->wal, replica->group, bytes_of(bytes, writer_size(&w)));
+}
+
+/* ---- payloads ---- */
+
+static struct payload **payload_slot(struct replica *replica, raft_index index)
+{
+    return &replica->payloads[index & (replica->capacity - 1)];
+}
+
+static void resize_ring(struct replica *replica, size_t capacity)
+{
+    struct raft_entry *slots = heap_alloc(capacity * sizeof *slots);
+    heap_free(raft_log_grow(&replica->raft.log, slots, capacity));
+    replica->slots = slots;
+    struct payload **payloads = heap_alloc(capacity * sizeof *payloads);
+    for (raft_index i = replica->payload_first; i <= replica->payload_last; i++) {
+        payloads[i & (capacity - 1)] = *payload_slot(replica, i);
+    }
+    heap_free(replica->payloads);
+    replica->payloads = payloads;
+    replica->capacity = capacity;
+}
+
+void replica_make_room(struct replica *replica, size_t count)
+{
+    if (raft_log_room(&replica->raft.log) >= count + RING_ROOM_SPARE) {
+        return;
+    }
+    Q_MARK(REPLICA_RING_GROWS);
+    size_t capacity = replica->capacity;
+    const size_t held = (size_t)(replica->raft.log.last_index - replica->raft.log.start_index);
+    while (capacity - held < count + RING_ROOM_SPARE + 1) {
+        capacity *= 2;
+    }
+    resize_ring(replica, capacity);
+}
+
+void replica_shrink_ring(struct replica *replica)
+{
+    const size_t held = (size_t)(replica->raft.log.last_index - replica->raft.log.start_index);
+    const size_t capacity = log_ring_shrunk(replica->capacity, held);
+    if (capacity < replica->capacity) {
+        resize_ring(replica, capacity);
+    }
+}
+
+void replica_sync_payloads(struct replica *replica)
+{
+    const struct raft_log *log = &replica->raft.log;
+    while (replica->payload_last > log->last_index &&
+           replica->payload_last >= replica->payload_first) {
+        payload_unref(*payload_slot(replica, replica->payload_last));
+        replica->payload_last--;
+    }
+    while (replica->payload_first <= replica->payload_last &&
+           replica->payload_first <= log->start_index) {
+        payload_unref(*payload_slot(replica, replica->payload_first));
+        replica->payload_first++;
+    }
+    if (replica->payload_first > replica->payload_last) {
+        replica->payload_first = log->start_index + 1;
+        replica->payload_last = log->start_index;
+    }
+    while (replica->payload_last < log->last_index) {
+        replica->payload_last++;
+        *payload_slot(replica, replica->payload_last) = NULL;
+    }
+}
+
+void replica_set_payload(struct replica *replica, raft_index index, struct payload *payload)
+{
+    Q_CHECK(index >= replica->payload_first && index <= replica->payload_last);
+    struct payload **slot = payload_slot(replica, index);
+    payload_unref(*slot);
+    *slot = payload;
+}
+
+/* ---- messages in ---- */
+
+/* The frame goes: the entries of an append move to blocks, which neighbours share. Each that has a
+ * payload holds its block, in `out_blocks`. */
+static void copy_entries(struct raft_entry *entries, size_t count, struct payload **out_blocks)
+{
+    for (size_t i = 0; i < count;) {
+        size_t size = entries[i].payload.size;
+        size_t end = i + 1;
+        while (end < count && size + entries[end].payload.size <= SHARED_BLOCK_MAX) {
+            size += entries[end++].payload.size;
+        }
+        struct payload *block = payload_new(size);
+        for (uint8_t *at = block->data; i < end; i++) {
+            struct bytes *payload = &entries[i].payload;
+            out_blocks[i] = payload->size > 0 ? payload_ref(block) : NULL;
+            if (payload->size > 0) {
+                payload->data = memcpy(at, payload->data, payload->size);
+                at += payload->size;
+            }
+        }
+        payload_unref(block);
+    }
+}
+
+/* Takes the blocks of the entries that raft really kept; drops the others. */
+static void keep_payloads(struct replica *replica,
+                          raft_index first,
+                          const struct raft_entry *entries,
+                          size_t count,
+                          struct payload *const *blocks)
+{
+    const struct raft_log *log = &replica->raft.log;
+    replica_sync_payloads(replica);
+    for (size_t i = 0; i < count; i++) {
+        if (entries[i].payload.size == 0) {
+            continue;
+        }
+        const raft_index index = first + i;
+        const bool kept = index > log->start_index && index <= log->last_index &&
+                          raft_log_at(log, index)->payload.data == entries[i].payload.data;
+        if (kept) {
+            replica_set_payload(replica, index, blocks[i]);
+        } else {
+            Q_MARK(REPLICA_ENTRIES_DROPPED);
+            payload_unref(blocks[i]);
+        }
+    }
+}
+
+static void note_freshness(struct replica *replica, const struct raft_message *message)
+{
+    const struct node *node = replica->node;
+    if (message->kind != RAFT_MSG_APPEND && message->kind != RAFT_MSG_HEARTBEAT) {
+        return;
+    }
+    if (message->term != replica->raft.hard.term) {
+        return;
+    }
+    /* A heartbeat's commit is cut to what we hold; its index is the leader's whole commit index. */
+    const raft_index told = message->kind == RAFT_MSG_APPEND ? message->commit : message->index;
+    if (told <= replica->raft.applied_index) {
+        replica->fresh_at_ms = node->now_ms;
+    } else if (replica->fresh_wanted <= replica->raft.applied_index) {
+        /* One that is still open stays: under load none would ever be met. */
+        replica->fresh_wanted = told;
+        replica->fresh_wanted_at_ms = node->now_ms;
+    }
+}
+
+/* While the state is being replaced a replica votes and hears that its leader lives, no more: its
+ * log and commit index must stand still. */
+static bool is_welcome_while_installing(enum raft_message_kind kind)
+{
+    return kind == RAFT_MSG_HEARTBEAT || kind == RAFT_MSG_VOTE || kind == RAFT_MSG_PRE_VOTE;
+}
+
+/* A follower that applies more slowly than it receives must not collect the difference in memory.
+ * Applying needs no further entries, so this ends by itself. */
+static bool is_applying_backlog(const struct replica *replica)
+{
+    const struct raft *raft = &replica->raft;
+    return (log_is_over_memory(replica->node) || replica->is_stalled) &&
+           raft->applied_index < raft->commit_index && !replica->fence.is_up;
+}
+
+void replica_receive(struct replica *replica, node_id from, struct bytes body)
+{
+    const struct node *node = replica->node;
+    const size_t count = raft_message_entry_count(body);
+    struct raft_entry *entries = heap_alloc_raw((count + 1) * sizeof *entries);
+    struct raft_message message;
+    const int err = raft_message_decode(body, &message, entries, count);
+    const bool wanted = err == Q_OK && message.from == from && message.to == node->self;
+    if (wanted) {
+        resume_driver_note(replica, from, &message);
+    }
+    if (wanted && message.entry_count > 0 &&
+        (log_is_behind(node) || is_applying_backlog(replica) ||
+         disk_space_declines(node, replica->group))) {
+        heap_free(entries);
+        return;
+    }
+    if (!wanted || !replica->resume.is_done ||
+        (snapshot_is_deaf(replica) && !is_welcome_while_installing(message.kind))) {
+        Q_MARK_IF(REPLICA_INSTALLING_DEAF, wanted && replica->resume.is_done);
+        heap_free(entries);
+        return;
+    }
+    struct payload **blocks = heap_alloc_raw((count + 1) * sizeof(struct payload *));
+    copy_entries(entries, message.entry_count, blocks);
+    if (snapshot_is_deaf(replica)) {
+        message.commit = 0;
+    }
+    replica_make_room(replica, message.entry_count);
+    raft_receive(&replica->raft, node->now_ms, &message, entries);
+    replica_touch(replica);
+    if (message.kind == RAFT_MSG_APPEND_REPLY) {
+        node->hooks->replica_acknowledged(replica);
+    }
+    keep_payloads(replica, message.prev_index + 1, entries, message.entry_count, blocks);
+    heap_free(blocks);
+    note_freshness(replica, &message);
+    heap_free(entries);
+}
+
+/* ---- effects ---- */
+
+void replica_log_entries(struct replica *replica, raft_index first, raft_index last)
+{
+    for (raft_index i = first; i <= last; i++) {
+        const struct raft_entry *entry = raft_log_at(&replica->raft.log, i);
+        hlc_observe(&replica->clock, entry->hlc);
+        const struct wal_entry record = {
+            .stream = replica->group,
+            .index = i,
+            .term = entry->term,
+            .hlc = entry->hlc,
+            .kind = (uint8_t)entry->kind,
+            .payload = entry->payload,
+        };
+        (void)wal_append_entry(replica->node->wal, &record);
+        replica->logged_since_noted += entry->payload.size + LOG_ENTRY_MEMORY;
+    }
+}
+
+/* How far the log is committed is worth no write of its own, but now and then it goes along with
+ * one: when a majority is lost for ever, what is left is judged by it
+ * (node/control/disaster/rescue.h). */
+static bool is_commit_due(const struct replica *replica)
+{
+    return replica->raft.commit_index > replica->noted_commit &&
+           (replica->node->now_ms >= replica->noted_at_ms + NOTE_COMMIT_MS ||
+            replica->logged_since_noted >= NOTE_COMMIT_SIZE);
+}
+
+static void do_save(struct replica *replica, const struct raft_effect *effect)
+{
+    if (effect->has_hard) {
+        (void)replica_save_state(replica, effect->hard);
+    } else if (is_commit_due(replica)) {
+        (void)replica_save_state(replica, replica->raft.saved_hard);
+    }
+    replica_log_entries(replica, effect->first, effect->last);
+    const wal_ticket ticket = wal_appended(replica->node->wal);
+    Q_CHECK(replica->save_count < RAFT_SAVES_MAX);
+    if (replica->save_count == 0) {
+        list_append(&replica->node->groups->saving, &replica->saving_link);
+    }
+    const size_t slot = (replica->save_first + replica->save_count) % RAFT_SAVES_MAX;
+    replica->saves[slot] = (struct save_ticket){.number = effect->save, .ticket = ticket};
+    replica->save_count++;
+    replica->node->hooks->entries_logged(replica, effect->first, effect->last);
+}
+
+/* Bytes of a raft message with its entries. */
+static void write_raft_message(const struct replica *replica,
+                               const struct raft_effect *effect,
+                               struct buf *out)
+{
+    struct writer w =
+        writer_of(buf_reserve(out, 4 + RAFT_MESSAGE_SIZE_MAX), 4 + RAFT_MESSAGE_SIZE_MAX);
+    write_u32(&w, replica->group);
+    raft_message_encode(&effect->message, &w);
+    Q_CHECK(!w.failed);
+    buf_added(out, writer_size(&w));
+    for (raft_index i = effect->first; i <= effect->last; i++) {
+        const struct raft_entry *entry = raft_log_at(&replica->raft.log, i);
+        struct writer h =
+            writer_of(buf_reserve(out, RAFT_ENTRY_HEADER_SIZE), RAFT_ENTRY_HEADER_SIZE);
+        raft_entry_encode_header(entry, &h);
+        Q_CHECK(!h.failed);
+        buf_added(out, writer_size(&h));
+        buf_append(out, entry->payload);
+    }
+}
+
+static void gate_message(struct replica *replica, const struct raft_effect *effect)
+{
+    struct node *node = replica->node;
+    if (replica->gated_count == GATED_MESSAGES_MAX) {
+        return;
+    }
+    buf_clear(&node->scratch);
+    write_raft_message(replica, effect, &node->scratch);
+    const struct bytes body = buf_bytes(&node->scratch);
+    Q_CHECK(body.data != NULL && body.size > 0);
+    struct gated_message *gated = heap_alloc_raw(sizeof *gated + body.size);
+    gated->save = effect->after_save;
+    gated->to = effect->to;
+    gated->size = body.size;
+    memcpy(gated->body, body.data, body.size);
+    list_init(&gated->link);
+    list_append(&replica->gated, &gated->link);
+    replica->gated_count++;
+    replica->gated_bytes += gated->size;
+}
+
+static void drop_gated(struct replica *replica, struct gated_message *gated)
+{
+    list_remove(&gated->link);
+    replica->gated_count--;
+    replica->gated_bytes -= gated->size;
+    heap_free(gated);
+}
+
+static void do_send(struct replica *replica, const struct raft_effect *effect)
+{
+    struct node *node = replica->node;
+    if (effect->after_save > replica->raft.save_done) {
+        gate_message(replica, effect);
+        return;
+    }
+    if (effect->message.entry_count == 0) {
+        buf_clear(&node->scratch);
+        write_raft_message(replica, effect, &node->scratch);
+        raft_batch_add(node, effect->to, buf_bytes(&node->scratch));
+        return;
+    }
+    struct buf *out = node_send_begin(node, effect->to, PEER_RAFT);
+    if (out != NULL) {
+        write_raft_message(replica, effect, out);
+        node_send_end(node, effect->to);
+    }
+}
+
+static void do_role(struct replica *replica)
+{
+    const struct raft *raft = &replica->raft;
+    if (raft->role == RAFT_CANDIDATE && replica->role != RAFT_CANDIDATE) {
+        replica->node->counters.elections_total++;
+    }
+    if (raft->leader != replica->leader || raft->role != replica->role) {
+        log_event(LOG_INFO, "raft_role", "group=%u role=%s leader=%u term=%llu", replica->group,
+                  raft_role_name(raft->role), raft->leader, (unsigned long long)raft->hard.term);
+    }
+    role_history_note(&replica->role_history, raft, replica->node->now_ms);
+    replica->role = raft->role;
+    replica->term = raft->hard.term;
+    replica->leader = raft->leader;
+    checksum_schedule(replica);
+    replica->node->hooks->role_changed(replica);
+}
+
+static void do_effect(struct replica *replica, const struct raft_effect *effect)
+{
+    switch (effect->kind) {
+    case RAFT_EFFECT_SAVE: do_save(replica, effect); return;
+    case RAFT_EFFECT_SEND: do_send(replica, effect); return;
+    case RAFT_EFFECT_APPLY: replica_apply(replica, effect->first, effect->last); return;
+    case RAFT_EFFECT_READ:
+        replica->node->hooks->reads_confirmed(replica, effect->context, effect->index);
+        return;
+    case RAFT_EFFECT_ROLE: do_role(replica); return;
+    case RAFT_EFFECT_SNAPSHOT: snapshot_send_start(replica, effect->to); return;
+    }
+}
+
+static void do_effects(struct replica *replica, const struct raft_effect *effects, size_t count)
+{
+    replica_sync_payloads(replica);
+    for (size_t i = 0; i < count && replica->node->failure == Q_OK; i++) {
+        do_effect(replica, &effects[i]);
+    }
+}
+
+void replica_collect_output(struct replica *replica)
+{
+    struct raft_effect effects[EFFECTS_MAX];
+    replica_make_room(replica, 0);
+    do_effects(replica, effects, raft_collect_output(&replica->raft, effects, EFFECTS_MAX));
+}
+
+/* Raft hands out no further entries until those of its last APPLY are applied. */
+static bool has_apply_left(const struct replica *replica)
+{
+    return replica->raft.applied_index < replica->raft.applying_index && !replica->fence.is_up &&
+           !snapshot_is_installing(replica);
+}
+
+bool replica_collect(struct replica *replica)
+{
+    const struct node *node = replica->node;
+    struct raft_effect effects[EFFECTS_MAX];
+    replica->is_stalled = false;
+    if (has_apply_left(replica)) {
+        replica_apply(replica, replica->raft.applied_index + 1, replica->raft.applying_index);
+    }
+    replica_make_room(replica, 0);
+    size_t count = raft_collect(&replica->raft, effects, EFFECTS_MAX);
+    bool in_time = true;
+    while (count > 0 && node->failure == Q_OK) {
+        do_effects(replica, effects, count);
+        replica_make_room(replica, 0);
+        in_time = node->env->monotonic_ms(node->env->context) < node->now_ms + COLLECT_MS_MAX;
+        if (!in_time) {
+            /* A long backlog to apply must not keep heartbeats waiting: the rest next turn. */
+            replica_touch(replica);
+            break;
+        }
+        count = node->failure == Q_OK ? raft_collect(&replica->raft, effects, EFFECTS_MAX) : 0;
+    }
+    if (has_apply_left(replica) && !replica->is_stalled) {
+        replica_touch(replica);
+        in_time = false;
+    }
+    replica_note_log(replica);
+    return in_time;
+}
+
+/* ---- the log ---- */
+
+void replica_log_done(struct replica *replica)
+{
+    struct node *node = replica->node;
+    const wal_ticket durable = wal_durable(node->wal);
+    while (replica->save_count > 0 && replica->saves[replica->save_first].ticket <= durable) {
+        const uint64_t number = replica->saves[replica->save_first].number;
+        replica->save_first = (replica->save_first + 1) % RAFT_SAVES_MAX;
+        replica->save_count--;
+        raft_persisted(&replica->raft, node->now_ms, number);
+        replica->state_durable = true; /* The first save of all has the term. */
+        replica_touch(replica);
+    }
+    if (replica->save_count == 0) {
+        list_remove(&replica->saving_link);
+    }
+    struct list *link = list_first(&replica->gated);
+    while (link != NULL) {
+        struct gated_message *gated = LIST_ITEM(link, struct gated_message, link);
+        if (gated->save > replica->raft.save_done) {
+            Q_MARK(REPLICA_GATE_WAITS);
+            break;
+        }
+        raft_batch_add(node, gated->to, bytes_of(gated->body, gated->size));
+        drop_gated(replica, gated);
+        link = list_first(&replica->gated);
+    }
+}
+
+void replica_note_log(struct replica *replica)
+{
+    struct node *node = replica->node;
+    node->groups->log_bytes += replica->raft.log.bytes;
+    node->groups->log_bytes -= replica->log_bytes_noted;
+    replica->log_bytes_noted = replica->raft.log.bytes;
+    const uint64_t held = replica->raft.log.last_index - replica->raft.log.start_index;
+    node->log_memory -= replica->log_memory_noted;
+    replica->log_memory_noted =
+        replica->raft.log.bytes + held * (LOG_ENTRY_MEMORY - RAFT_ENTRY_OVERHEAD);
+    node->log_memory += replica->log_memory_noted;
+}
+
+void replica_touch(struct replica *replica)
+{
+    if (list_is_empty(&replica->dirty_link)) {
+        list_append(&replica->node->groups->dirty, &replica->dirty_link);
+    }
+}
+
+bool replica_is_running(const struct replica *replica)
+{
+    return replica->resume.is_done && !snapshot_is_installing(replica);
+}
+
+void replica_tick(struct replica *replica)
+{
+    /* While a snapshot is being installed this replica must not campaign. */
+    if (replica_is_running(replica)) {
+        raft_expect_saves_at(&replica->raft, replica->node->log_due_ms);
+        raft_tick(&replica->raft, replica->node->now_ms);
+    }
+}
+
+/* Nothing more may come for days that the last commit index could go along with. */
+static void note_last_commit(struct replica *replica)
+{
+    const struct raft *raft = &replica->raft;
+    if (raft->quiet && raft->commit_index > replica->noted_commit &&
+        raft->stable_index >= raft->commit_index) {
+        (void)replica_save_state(replica, raft->saved_hard);
+    }
+}
+
+void replica_schedule(struct replica *replica, uint64_t tick_at_ms)
+{
+    uint64_t at_ms = UINT64_MAX;
+    liveness_follow(replica);
+    note_last_commit(replica);
+    if (replica_is_running(replica)) {
+        at_ms = raft_next_deadline(&replica->raft);
+        at_ms = tick_at_ms < at_ms ? tick_at_ms : at_ms;
+        const uint64_t poll_at_ms = replica->node->now_ms + STALL_POLL_MS;
+        at_ms = replica->is_stalled && poll_at_ms < at_ms ? poll_at_ms : at_ms;
+    }
+    timer_heap_set(&replica->node->groups->timers, &replica->timer, at_ms);
+}
+
+uint64_t replica_age_ms(const struct replica *replica)
+{
+    const struct node *node = replica->node;
+    /* What its predecessors committed a leader knows only from its own term's first commit on. */
+    if (replica->raft.role != RAFT_LEADER ||
+        replica->raft.applied_index < replica->raft.term_start_index) {
+        return replica->fresh_at_ms == 0 ? UINT64_MAX : node->now_ms - replica->fresh_at_ms;
+    }
+    /* A leader is as fresh as the moment at which a quorum was last heard from. */
+    struct raft_tally heard[REPLICAS_MAX];
+    const struct raft *raft = &replica->raft;
+    for (size_t i = 0; i < raft->progress_count; i++) {
+        const struct raft_progress *progress = &raft->progress[i];
+        heard[i].id = progress->id;
+        heard[i].value = progress->id == node->self ? node->now_ms : progress->heard_at_ms;
+    }
+    const uint64_t quorum_at =
+        raft_configuration_agreed(&raft->configuration, heard, raft->progress_count);
+    return quorum_at == 0 ? UINT64_MAX : node->now_ms - quorum_at;
+}
+
+/* ---- life ---- */
+
+struct replica *replica_new(struct node *node, group_id group)
+{
+    struct replica *replica = heap_alloc(sizeof *replica);
+    replica->node = node;
+    replica->group = group;
+    replica->timer.rank = group;
+    replica->capacity = RING_FIRST;
+    replica->slots = heap_alloc(replica->capacity * sizeof *replica->slots);
+    replica->payloads = heap_alloc(replica->capacity * sizeof *replica->payloads);
+    /* No payload is held: the first is not below the last. */
+    replica->payload_first = 1;
+    list_init(&replica->dirty_link);
+    list_init(&replica->saving_link);
+    list_init(&replica->gated);
+    checks_init(&replica->checks);
+    fence_init(&replica->fence);
+    list_init(&replica->stream_link);
+    list_init(&replica->proposed);
+    list_init(&replica->reading);
+    list_init(&replica->ready);
+    list_init(&replica->due_reads);
+    changes_init(&replica->changes);
+    outcomes_init(&replica->outcomes);
+    list_init(&replica->completing);
+    return replica;
+}
+
+void replica_free(struct replica *replica)
+{
+    for (raft_index i = replica->payload_first; i <= replica->payload_last; i++) {
+        payload_unref(*payload_slot(replica, i));
+    }
+    struct list *link = list_first(&replica->gated);
+    while (link != NULL) {
+        drop_gated(replica, LIST_ITEM(link, struct gated_message, link));
+        link = list_first(&replica->gated);
+    }
+    struct node *node = replica->node;
+    timer_heap_clear(&node->groups->timers, &replica->timer);
+    list_remove(&replica->dirty_link);
+    list_remove(&replica->saving_link);
+    node->groups->log_bytes -= replica->log_bytes_noted;
+    node->log_memory -= replica->log_memory_noted;
+    changes_clear(replica->node, &replica->changes);
+    outcomes_clear(replica);
+    machine_deinit(&replica->machine);
+    heap_free(replica->witnesses);
+    heap_free(replica->payloads);
+    heap_free(replica->slots);
+    heap_free(replica);
+}
+
+bool replica_is_filling(const struct replica *replica)
+{
+    const struct node *node = replica->node;
+    const struct raft *raft = &replica->raft;
+    /* A learner becomes a voter by an entry that follows all it had to catch up with. */
+    if (!raft_configuration_has_voter(&replica->machine.meta.members, node->self)) {
+        return true;
+    }
+    /* The first members of a group are voters from index 0, also when they were away at its
+     * creation or are added again. */
+    const struct cluster_shard *shard = cluster_map_shard(node->view.map, replica->group);
+    if (shard == NULL || !cluster_members_have(&shard->replicas, node->self)) {
+        return true;
+    }
+    return replica->fresh_at_ms == 0 &&
+           (raft->applied_index == 0 || raft->applied_index < replica->fresh_wanted);
+}
+
+struct bytes replica_batch_replies(const struct replica *replica)
+{
+    return buf_bytes(&replica->node->groups->replies);
+}

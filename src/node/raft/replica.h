@@ -1,0 +1,197 @@
+/* What a node has of one group: a replica of it, or only the way to those who have one. */
+#ifndef Q_NODE_RAFT_REPLICA_H
+#define Q_NODE_RAFT_REPLICA_H
+
+#include "base/os/timer_heap.h"
+#include "core/cluster/boot/resume.h"
+#include "core/hlc/hlc.h"
+#include "core/raft/raft.h"
+#include "db/machine/machine.h"
+#include "node/context/payload.h"
+#include "node/raft/changes.h"
+#include "node/raft/checksum.h"
+#include "node/raft/fence.h"
+#include "node/raft/liveness.h"
+#include "node/raft/maintenance.h"
+#include "node/raft/outcomes.h"
+#include "node/raft/role_history.h"
+#include "node/raft/shard_clock.h"
+#include "store/wal.h"
+
+/* A save of raft and the place in the log that makes it durable. */
+struct save_ticket {
+    uint64_t number;
+    wal_ticket ticket;
+};
+
+/* A message that must not leave before a save is durable. */
+struct gated_message {
+    struct list link;
+    uint64_t save;
+    node_id to;
+    size_t size;
+    uint8_t body[];
+};
+
+/* What the node remembers of the promises a peer has made to one group. */
+struct group_witness {
+    node_id peer;
+    struct witness witness;
+};
+
+/* One group's raft, log, and state machine on this node. */
+struct replica {
+    struct node *node; /* Borrowed: whose it is. */
+    group_id group;
+    struct raft raft;
+    struct raft_entry *slots;  /* Owned: the ring lent to raft. */
+    struct payload **payloads; /* Owned: payload of each index held, same ring positions. */
+    size_t capacity;           /* Of both. */
+    raft_index payload_first;  /* Payloads are held for [first, last]. */
+    raft_index payload_last;
+    struct machine machine;
+    struct hlc clock;
+    struct shard_clock shard_clock;
+    struct maintenance maintenance;
+    struct save_ticket saves[RAFT_SAVES_MAX];
+    size_t save_first;
+    size_t save_count;
+    struct list gated;
+    size_t gated_count;
+    size_t gated_bytes;
+    enum raft_role role; /* As of the last ROLE effect. */
+    raft_term term;
+    node_id leader;
+    uint64_t fresh_at_ms;    /* The leader told us then of a commit index that we applied. */
+    raft_index fresh_wanted; /* Commit index told, not applied yet, and when it was told. */
+    uint64_t fresh_wanted_at_ms;
+    uint64_t tick_at_ms; /* No tick before. */
+    uint64_t read_at_ms; /* Of the last read that could use a lease. */
+    /* The newest flush asked for makes the state up to here persistent; 0 = none was needed. */
+    raft_index flush_index;
+    bool is_stalled;         /* Applying waits for the engine to flush. */
+    bool missed_lease;       /* Reads may be waiting for a round that a lease would do for. */
+    bool state_durable;      /* The log on disk has a STATE: a start can tell it from a lost one. */
+    raft_index noted_commit; /* That it says is committed, ... */
+    uint64_t noted_at_ms;    /* ... and when it was written. */
+
+    uint64_t logged_since_noted; /* Memory that the entries since then would take in recovery. */
+    uint64_t log_memory_noted;   /* Its part of node->log_memory. */
+
+    struct resume resume; /* Until it is done the replica neither hears nor says anything. */
+    struct group_witness *witnesses; /* Owned; of those peers that have said something. */
+    size_t witness_count;
+
+    struct checks checks;
+    struct fence fence;
+    /* Its leader was at that time when the keyspace had last been changed in that version: what
+     * came from other shards until then is there by now (causality.c). */
+    uint64_t confirmed_for;
+    hlc_time confirmed_time;
+    bool is_leaving;           /* groups_retire was asked for, ... */
+    uint64_t leaving_since_ms; /* ... then. */
+
+    struct changes changes; /* What its entries have changed lately. */
+    struct outcomes outcomes;
+    struct role_history role_history;
+    struct watches watches; /* While it is quiet: on whose life it rests. */
+
+    struct list dirty_link;   /* In node->groups->dirty: raft may have something to ask for. */
+    struct list saving_link;  /* In node->groups->saving: saves are in flight. */
+    struct timer timer;       /* In node->groups->timers: see replica_schedule. */
+    uint64_t log_bytes_noted; /* Its part of node->groups->log_bytes. */
+    struct placing *placing;  /* Private to node/control/rebalance, like the next. */
+    struct resharding_job *resharding; /* While it leads and has keys to hand over. */
+    struct list stream_link;           /* In node->groups->streams_wanted. */
+    uint64_t stream_asked_ms;          /* When it asked last ... */
+    node_id stream_to;                 /* ... and for whom. */
+
+    raft_index handover_index; /* Of the last entry proposed here that moves keys. */
+    struct list proposed; /* Requests, sorted by index; several of one after a change of leader. */
+    struct list reading;  /* Sorted by context. */
+    struct list ready;
+    struct list due_reads;
+    struct list completing;
+};
+
+/* What the node knows of a group of the cluster, whether it has a replica of it or not. */
+struct route {
+    group_id group;
+    struct replica *replica; /* Owned; NULL = none here. */
+    bool is_leaderless;      /* Then it has a copy instead. */
+    bool is_gone;            /* From the map: it waits for answers, and that is all. */
+    struct copy *copy;       /* Owned; NULL = none here. */
+    node_id hint;          /* Leads it, as another node said; of use where no replica here knows. */
+    raft_term leader_term; /* The newest term in which a leader has said that it leads. */
+    hlc_time committed_time;  /* Of the newest entry that a leader has said is committed, ... */
+    uint64_t committed_at_ms; /* ... and when one last said so. */
+    uint64_t requests;        /* That came to this node for its keys. */
+    uint64_t stored_size;     /* Of one replica, if its keyspace has a quota (disk_space.h). */
+    struct list parked;       /* Requests that wait for a leader. */
+    struct list forwarded;    /* Requests sent to another node. */
+};
+
+/* replica.c */
+/* A replica with nothing in it, which does not run yet. */
+struct replica *replica_new(struct node *node, group_id group);
+void replica_free(struct replica *replica);
+/* Makes room in the ring for `count` more entries and what raft may add by itself. */
+void replica_make_room(struct replica *replica, size_t count);
+/* Gives back most of a ring that is nearly empty. */
+void replica_shrink_ring(struct replica *replica);
+/* Payloads follow the log: drops those of entries that went, NULL for those raft added. */
+void replica_sync_payloads(struct replica *replica);
+void replica_set_payload(struct replica *replica, raft_index index, struct payload *payload);
+void replica_receive(struct replica *replica, node_id from, struct bytes body);
+/* Lets raft's time go on. */
+void replica_tick(struct replica *replica);
+/* Something was done to raft: it will be asked in this turn what it wants. */
+void replica_touch(struct replica *replica);
+/* Does what raft wants. False when the time of a turn is up. */
+bool replica_collect(struct replica *replica);
+/* Raft may move on: it is not silent, and its state is not being replaced. */
+bool replica_is_running(const struct replica *replica);
+/* Sets its timer to raft's next deadline, or to `tick_at_ms` if that is earlier. */
+void replica_schedule(struct replica *replica, uint64_t tick_at_ms);
+/* The replies of the batch that is being applied, one after the other. */
+struct bytes replica_batch_replies(const struct replica *replica);
+/* The replica may lack keys that were written before it was created or started, so it must not
+ * answer reads by itself. */
+bool replica_is_filling(const struct replica *replica);
+/* The log has changed its size. */
+void replica_note_log(struct replica *replica);
+/* Writes term, vote, the log's start and its members as the group's STATE record. */
+wal_ticket replica_save_state(struct replica *replica, struct raft_hard_state hard);
+/* Age of local state in ms, as told by the leader; UINT64_MAX when never heard. */
+uint64_t replica_age_ms(const struct replica *replica);
+/* applying.c: while entries are applied, appends the reply of a read between the last one and
+ * `entry`. False, without a reply, when the node has failed. */
+bool replica_read_before(struct replica *replica,
+                         const struct raft_entry *entry,
+                         const struct request *read,
+                         struct buf *reply);
+struct group_state {
+    struct raft_hard_state hard;
+    raft_index start_index;
+    raft_term start_term;
+    raft_index fenced_at;    /* struct fence: at. */
+    raft_term promised_term; /* raft_recover_promise. */
+    raft_index promised_index;
+    bool is_retired; /* There is no replica any more: no entry before this record counts. */
+    struct raft_configuration members; /* As of start_index ... */
+    bool knows_members;                /* ... unless the record is older than this field. */
+    raft_index committed;              /* At least so far, when it was written. */
+};
+/* version u8, term, vote u32, start index, start term, fence, promised term, promised index,
+ * retired u8, members, committed */
+#define GROUP_STATE_SIZE_MAX (62 + RAFT_CONFIGURATION_SIZE_MAX)
+void group_state_write(struct writer *w, const struct group_state *state);
+bool group_state_read(struct bytes in, struct group_state *out_state);
+
+/* members.c */
+/* Proposes to go over to `target`: see raft_propose_configuration, whose errors it returns. */
+int replica_change_members(struct replica *replica,
+                           const struct raft_configuration *target,
+                           raft_index *out_index);
+
+#endif

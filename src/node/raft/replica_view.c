@@ -1,0 +1,16 @@
+#include "node/raft/replica_view.h"
+
+#include "node/context/context.h"
+#include "node/raft/groups.h"
+#include "node/raft/replica.h"
+
+bool node_replica_view(const struct node *node, group_id group, struct replica_view *out_view)
+{
+    const struct replica *replica = node_replica(node, group);
+    if (replica == NULL) {
+        return false;
+    }
+    *out_view = (struct replica_view){
+        .raft = &replica->raft, .history = &replica->role_history, .now_ms = node->now_ms};
+    return true;
+}

@@ -1,0 +1,448 @@
+#include "node/raft/resume_driver.h"
+
+#include "base/check.h"
+#include "base/err.h"
+#include "base/mark.h"
+#include "base/os/heap.h"
+#include "base/os/log.h"
+#include "core/cluster/boot/boot.h"
+#include "core/cluster/epoch.h"
+#include "core/cluster/processes.h"
+#include "node/context/context.h"
+#include "node/context/identity.h"
+#include "node/links/peers.h"
+#include "node/node.h"
+#include "node/raft/groups.h"
+#include "node/raft/private.h"
+
+#include <stdio.h>
+
+#define ADVICE                                                                                     \
+    "Going on could undo acknowledged writes. If the newest state of this directory still "        \
+    "exists, put that back; else leave this node stopped and let the others go on, or start it "   \
+    "on an empty one: it comes back as a new member"
+
+/* ---- what peers have promised ---- */
+
+static struct group_witness *find_witness(const struct replica *replica, node_id peer)
+{
+    for (size_t i = 0; i < replica->witness_count; i++) {
+        if (replica->witnesses[i].peer == peer) {
+            return &replica->witnesses[i];
+        }
+    }
+    return NULL;
+}
+
+static struct group_witness *get_witness(struct replica *replica, node_id peer)
+{
+    struct group_witness *found = find_witness(replica, peer);
+    if (found != NULL) {
+        return found;
+    }
+    const size_t count = replica->witness_count++;
+    replica->witnesses =
+        heap_realloc(replica->witnesses, replica->witness_count * sizeof *replica->witnesses);
+    /* Which processes there were is known of the peer; it has promised this group nothing yet. */
+    replica->witnesses[count] =
+        (struct group_witness){.peer = peer, .witness = node_peer(replica->node, peer)->witness};
+    return &replica->witnesses[count];
+}
+
+void resume_driver_note(struct replica *replica, node_id from, const struct raft_message *message)
+{
+    struct witness_promise promise;
+    if (witness_promise_of(message, &promise)) {
+        witness_hear(&get_witness(replica, from)->witness, promise);
+    }
+}
+
+void resume_driver_meet(struct node *node, node_id from, uint64_t incarnation)
+{
+    witness_meet(&node_peer(node, from)->witness, incarnation);
+    for (size_t i = 0; i < node->groups->replica_count; i++) {
+        struct group_witness *witness = find_witness(node->groups->replicas[i], from);
+        if (witness != NULL) {
+            witness_meet(&witness->witness, incarnation);
+        }
+    }
+}
+
+static struct testimony testify(const struct replica *replica, node_id about, uint64_t asker)
+{
+    const struct group_witness *witness = find_witness(replica, about);
+    return witness_testify(
+        witness != NULL ? &witness->witness : &node_peer(replica->node, about)->witness, asker);
+}
+
+/* ---- asking ---- */
+
+static struct resume_row row_found(const struct replica *replica)
+{
+    return (struct resume_row){.group = replica->group,
+                               .term = replica->resume.found.term,
+                               .index = replica->resume.found.last_index};
+}
+
+/* While a promise of an earlier life is held, its entries count as if they were still here. */
+static struct resume_state state_found(const struct replica *replica)
+{
+    const struct raft *raft = &replica->raft;
+    const raft_index last = raft->log.last_index;
+    return (struct resume_state){.incarnation = replica->node->identity.incarnation,
+                                 .term = raft->hard.term,
+                                 .last_index =
+                                     raft->promised_index > last ? raft->promised_index : last};
+}
+
+static size_t add_member(node_id *members, size_t count, node_id id)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (members[i] == id) {
+            return count;
+        }
+    }
+    members[count] = id;
+    return count < RESUME_PEERS_MAX ? count + 1 : count;
+}
+
+/* Whoever may remember something: the members by the log, and those that the map has in force. A
+ * log that was left behind names nodes which have no replica any more and answer nothing, so who is
+ * in the map's eyes no member is not asked. Nor is another cell of this process that is only about
+ * to come: it was on the same disk. */
+static size_t witnesses_of(const struct replica *replica, node_id out[RESUME_PEERS_MAX + 1])
+{
+    const struct node *node = replica->node;
+    const struct cluster_shard *shard = cluster_map_shard(node->view.map, replica->group);
+    node_id members[REPLICAS_MAX];
+    const size_t member_count = raft_configuration_members(&replica->raft.configuration, members);
+    size_t count = 0;
+    for (size_t i = 0; i < member_count; i++) {
+        const bool is_fellow_cell = members[i] != node->self &&
+                                    cluster_same_process(node->view.map, members[i], node->self);
+        if (shard == NULL || cluster_members_have(&shard->replicas, members[i]) ||
+            (cluster_members_have(&shard->target, members[i]) && !is_fellow_cell)) {
+            count = add_member(out, count, members[i]);
+        }
+    }
+    for (size_t i = 0; shard != NULL && i < shard->replicas.count; i++) {
+        count = add_member(out, count, shard->replicas.nodes[i]);
+    }
+    return count;
+}
+
+/* As many as make, with this node if it is one of them, a majority of the replicas in force; of the
+ * members where the map has none. */
+static size_t answers_needed(const struct replica *replica, const node_id *members, size_t count)
+{
+    const struct node *node = replica->node;
+    const struct cluster_shard *shard = cluster_map_shard(node->view.map, replica->group);
+    bool counts_itself = shard != NULL && cluster_members_have(&shard->replicas, node->self);
+    for (size_t i = 0; i < count && shard == NULL; i++) {
+        counts_itself = counts_itself || members[i] == node->self;
+    }
+    const size_t voters = shard != NULL ? shard->replicas.count : count;
+    return voters == 0 ? 0 : voters / 2 + 1 - counts_itself;
+}
+
+/* Another member, unless its seat is vacant or its directory lost: then it remembers nothing. */
+static bool may_remember(const struct node *node, node_id id)
+{
+    const struct cluster_node *member = cluster_map_node(node->view.map, id);
+    return id != node->self && !cluster_node_is_lost(member) &&
+           (member == NULL || member->nonce != cluster_vacant_nonce(id));
+}
+
+static void ask_anew(struct replica *replica, const node_id *members, size_t count)
+{
+    struct node *node = replica->node;
+    const struct resume_state found = state_found(replica);
+    node_id others[RESUME_PEERS_MAX + 1];
+    const size_t needed = answers_needed(replica, members, count);
+    size_t kept = 0;
+    for (size_t i = 0; i < count; i++) {
+        if (may_remember(node, members[i])) {
+            others[kept++] = members[i];
+        }
+    }
+    resume_init(&replica->resume, &found, others, kept, needed < kept ? needed : kept,
+                node->now_ms);
+    node->groups->resume_log_at_ms = node->now_ms + BOOT_LOG_EVERY_MS;
+    node->groups->resume_at_ms = 0;
+    if (replica->resume.is_done) {
+        raft_resume(&replica->raft, node->now_ms);
+        replica_touch(replica);
+    }
+}
+
+void resume_driver_start(struct replica *replica)
+{
+    node_id members[RESUME_PEERS_MAX + 1];
+    const size_t count = witnesses_of(replica, members);
+    ask_anew(replica, members, count);
+}
+
+/* True when the witnesses are others than those that are being asked. */
+static bool has_other_witnesses(const struct replica *replica, const node_id *members, size_t count)
+{
+    const struct resume *resume = &replica->resume;
+    size_t others = 0;
+    for (size_t i = 0; i < count; i++) {
+        bool is_asked = !may_remember(replica->node, members[i]);
+        others += !is_asked;
+        for (size_t n = 0; n < resume->peer_count; n++) {
+            is_asked = is_asked || resume->peers[n] == members[i];
+        }
+        if (!is_asked) {
+            return true;
+        }
+    }
+    return others != resume->peer_count;
+}
+
+void resume_driver_follow_map(struct node *node)
+{
+    for (size_t i = 0; i < node->groups->replica_count; i++) {
+        struct replica *replica = node->groups->replicas[i];
+        node_id members[RESUME_PEERS_MAX + 1];
+        const size_t count = replica->resume.is_done ? 0 : witnesses_of(replica, members);
+        if (!replica->resume.is_done && has_other_witnesses(replica, members, count)) {
+            ask_anew(replica, members, count);
+        }
+    }
+}
+
+static bool waits_for(const struct node *node, node_id id)
+{
+    for (size_t i = 0; i < node->groups->replica_count; i++) {
+        const struct resume *resume = &node->groups->replicas[i]->resume;
+        if (!resume->is_done && resume_waits_for(resume, id)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+size_t resume_driver_text(const struct node *node, char *out, size_t size)
+{
+    size_t used = (size_t)snprintf(out, size, "waiting for");
+    for (size_t i = 0; i < node_peer_count(node) && used < size; i++) {
+        const struct peer *peer = node_peer_at(node, i);
+        if (waits_for(node, peer->id)) {
+            used += (size_t)snprintf(out + used, size - used, " %s", peer->address.text);
+        }
+    }
+    if (used < size) {
+        used +=
+            (size_t)snprintf(out + used, size - used, " to say what they remember of this node");
+    }
+    return used < size ? used : size - 1;
+}
+
+static void append_row(struct buf *out, const struct resume_row *row)
+{
+    struct writer w = writer_of(buf_reserve(out, RESUME_ROW_SIZE), RESUME_ROW_SIZE);
+    resume_row_write(&w, row);
+    Q_CHECK(!w.failed);
+    buf_added(out, writer_size(&w));
+}
+
+static void ask(struct node *node, node_id to, struct bytes rows)
+{
+    struct buf *out = rows.size > 0 ? node_send_begin(node, to, PEER_RESUME) : NULL;
+    if (out != NULL) {
+        buf_append(out, rows);
+        node_send_end(node, to);
+    }
+}
+
+/* Promises are remembered in memory only, so a stopped peer has nothing to tell. */
+static bool has_heard_all_that_run(const struct replica *replica)
+{
+    const struct resume *resume = &replica->resume;
+    for (size_t i = 0; i < resume->peer_count; i++) {
+        const struct peer *peer = node_peer(replica->node, resume->peers[i]);
+        if (!resume->answered[i] && (peer == NULL || !peer_is_stopped(peer))) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Moves one replica on; its questions wait with the peers. */
+static void tick_one(struct replica *replica)
+{
+    struct node *node = replica->node;
+    struct resume *resume = &replica->resume;
+    node_id to[RESUME_PEERS_MAX];
+    const bool was_done = resume->is_done;
+    if (node->now_ms < resume->grace_until_ms && has_heard_all_that_run(replica)) {
+        resume->grace_until_ms = node->now_ms;
+    }
+    const size_t count = resume_tick(resume, node->now_ms, to);
+    const struct resume_row row = row_found(replica);
+    for (size_t i = 0; i < count; i++) {
+        struct peer *peer = node_peer(node, to[i]);
+        if (peer != NULL) {
+            append_row(&peer->resume_rows, &row);
+        }
+    }
+    if (resume->is_done && !was_done) {
+        Q_MARK_IF(RESUME_GRACE_ENDS, resume_next_deadline(resume) != UINT64_MAX);
+        raft_resume(&replica->raft, node->now_ms);
+        replica_touch(replica);
+    }
+}
+
+void resume_driver_hurry(struct node *node)
+{
+    for (size_t i = 0; i < node->groups->replica_count; i++) {
+        node->groups->replicas[i]->resume.ask_at_ms = node->now_ms;
+    }
+    node->groups->resume_at_ms = node->now_ms;
+}
+
+void resume_driver_tick(struct node *node)
+{
+    if (node->now_ms < node->groups->resume_at_ms) {
+        return;
+    }
+    bool all_done = true;
+    node->groups->resume_at_ms = UINT64_MAX;
+    for (size_t i = 0; i < node->groups->replica_count; i++) {
+        struct replica *replica = node->groups->replicas[i];
+        tick_one(replica);
+        const uint64_t next_ms = resume_next_deadline(&replica->resume);
+        node->groups->resume_at_ms =
+            next_ms < node->groups->resume_at_ms ? next_ms : node->groups->resume_at_ms;
+        all_done = all_done && replica->resume.is_done;
+    }
+    for (size_t i = 0; i < node_peer_count(node); i++) {
+        struct peer *peer = node_peer_at(node, i);
+        ask(node, peer->id, buf_bytes(&peer->resume_rows));
+        buf_deinit(&peer->resume_rows);
+    }
+    if (!all_done && node->now_ms >= node->groups->resume_log_at_ms) {
+        char text[BOOT_TEXT_SIZE_MAX];
+        (void)resume_driver_text(node, text, sizeof text);
+        log_event(LOG_WARN, "node_resumes", "state=\"%s\"", text);
+        node->groups->resume_log_at_ms = node->now_ms + BOOT_LOG_EVERY_MS;
+    }
+}
+
+/* ---- being asked ---- */
+
+/* The other side also says so: whoever runs the cluster may look there first. */
+static void look_at_asker(struct node *node,
+                          node_id from,
+                          uint64_t incarnation,
+                          const struct resume_row *question,
+                          const struct testimony *said)
+{
+    struct peer *peer = node_peer(node, from);
+    const struct resume_state found = {
+        .incarnation = incarnation, .term = question->term, .last_index = question->index};
+    if (resume_judge(&found, said) == RESUME_FINE || peer->stale_incarnation == incarnation) {
+        return;
+    }
+    peer->stale_incarnation = incarnation;
+    log_event(LOG_WARN, "peer_is_stale",
+              "node=%u address=\"%s\" group=%u term=%llu last=%llu remembered_term=%llu "
+              "remembered_entry=%llu",
+              from, node_address(node, from), question->group, (unsigned long long)question->term,
+              (unsigned long long)question->index, (unsigned long long)said->promise.term,
+              (unsigned long long)said->promise.index);
+}
+
+void resume_driver_question(struct node *node,
+                            node_id from,
+                            const struct peer_header *header,
+                            struct reader *r)
+{
+    const uint64_t asker = header->from_incarnation;
+    struct buf rows = {0};
+    struct resume_row question;
+    while (resume_row_read(r, &question)) {
+        const struct replica *replica = node_replica(node, question.group);
+        if (replica == NULL) {
+            continue; /* Somebody else has to say it. */
+        }
+        const struct testimony said = testify(replica, from, asker);
+        look_at_asker(node, from, asker, &question, &said);
+        const struct resume_row row = {
+            .group = question.group, .term = said.promise.term, .index = said.promise.index};
+        append_row(&rows, &row);
+    }
+    struct buf *out =
+        r->failed || buf_size(&rows) == 0 ? NULL : node_send_begin(node, from, PEER_RESUME_ANSWER);
+    if (out != NULL) {
+        const struct resume_answer answer = {
+            .asker = asker,
+            .incarnation = witness_testify(&node_peer(node, from)->witness, asker).incarnation};
+        struct writer w = writer_of(buf_reserve(out, RESUME_ANSWER_SIZE), RESUME_ANSWER_SIZE);
+        resume_answer_write(&w, &answer);
+        Q_CHECK(!w.failed);
+        buf_added(out, writer_size(&w));
+        buf_append(out, buf_bytes(&rows));
+        node_send_end(node, from);
+    }
+    buf_deinit(&rows);
+}
+
+/* ---- being answered ---- */
+
+static void halt(const struct replica *replica,
+                 node_id from,
+                 enum resume_verdict verdict,
+                 const struct testimony *said)
+{
+    struct node *node = replica->node;
+    static const char *const FORGOTTEN[] = {[RESUME_FINE] = "",
+                                            [RESUME_START_FORGOTTEN] = "a later start",
+                                            [RESUME_TERM_FORGOTTEN] = "a later term",
+                                            [RESUME_ENTRIES_FORGOTTEN] = "more log entries"};
+    Q_MARK_IF(RESUME_START_FORGOTTEN, verdict == RESUME_START_FORGOTTEN);
+    Q_MARK_IF(RESUME_TERM_FORGOTTEN, verdict == RESUME_TERM_FORGOTTEN);
+    Q_MARK_IF(RESUME_ENTRIES_FORGOTTEN, verdict == RESUME_ENTRIES_FORGOTTEN);
+    /* This start does not count: the next one must not look newer than what the witness saw. What
+     * cannot be stored now is no worse than a start more. */
+    node->identity.incarnation = node->incarnation_before;
+    (void)identity_store(node->files, &node->identity);
+    node_fail(node, Q_ESTALE,
+              "the data directory is an old copy, or its disk has lost writes it had confirmed: "
+              "node %s remembers %s from it (group %u: term %llu, entry %llu, start %llu) than it "
+              "holds (term %llu, entry %llu). " ADVICE,
+              node_address(node, from), FORGOTTEN[verdict], replica->group,
+              (unsigned long long)said->promise.term, (unsigned long long)said->promise.index,
+              (unsigned long long)incarnation_count(said->incarnation),
+              (unsigned long long)replica->resume.found.term,
+              (unsigned long long)replica->resume.found.last_index);
+}
+
+void resume_driver_answer(struct node *node, node_id from, struct reader *r)
+{
+    struct resume_answer answer;
+    resume_answer_read(r, &answer);
+    if (r->failed || answer.asker != node->identity.incarnation) {
+        return;
+    }
+    struct resume_row row;
+    while (node->failure == Q_OK && resume_row_read(r, &row)) {
+        struct replica *replica = node_replica(node, row.group);
+        if (replica == NULL) {
+            continue;
+        }
+        const struct testimony said = {.incarnation = answer.incarnation,
+                                       .promise = {.term = row.term, .index = row.index}};
+        const enum resume_verdict verdict = resume_hear(&replica->resume, from, &said);
+        if (verdict != RESUME_FINE) {
+            halt(replica, from, verdict, &said);
+        }
+    }
+    node->groups->resume_at_ms = node->now_ms;
+}
+
+uint64_t resume_driver_deadline(const struct node *node)
+{
+    return node->groups->resume_at_ms;
+}

@@ -1,0 +1,455 @@
+/* Leader's side of a snapshot: streams a group's state from an engine snapshot in chunks.
+ *
+ * One stream at a time to each node, so that one that takes long to install what it got (its disk
+ * is slow, it hardly gets to run) keeps nobody else behind, and a few in all. A few chunks are in
+ * flight; the receiver acknowledges the next sequence number it wants, and whatever got lost is
+ * sent again from there. The engine snapshot is taken when the stream starts, at the applied index
+ * of that moment.
+ */
+#include "base/check.h"
+#include "base/hash.h"
+#include "base/mark.h"
+#include "base/os/heap.h"
+#include "base/os/log.h"
+#include "node/context/context.h"
+#include "node/context/throttle.h"
+#include "node/links/peer_message.h"
+#include "node/links/peers.h"
+#include "node/raft/groups.h"
+#include "node/raft/private.h"
+#include "node/raft/replica.h"
+
+#define CHUNK_SIZE       ((size_t)256 * 1024)
+#define CHUNKS_IN_FLIGHT 4
+/* Each holds as many chunks in memory, and reads the disk. */
+#define STREAMS_MAX 4
+#define RESEND_MS   300
+/* No acknowledgement for so long: the follower is gone; the leader will start anew when it is back.
+ */
+#define GIVE_UP_MS 10000
+/* So long another follower goes first after that: each one asks ten times meanwhile, at least. */
+#define OTHERS_FIRST_MS 2000
+/* One that receives another group's snapshot is not asked again for so long. */
+#define BUSY_MS 500
+/* A leader that wants a snapshot for a follower asks with each heartbeat. */
+#define PATIENCE_HEARTBEATS 10
+
+struct chunk {
+    struct buf data; /* Owned. */
+    uint64_t checksum;
+    bool last;
+};
+
+struct snapshot_sender {
+    struct list link;        /* In node->groups->streams. */
+    struct replica *replica; /* Borrowed: whose state it is. */
+    node_id to;
+    raft_term term;
+    uint64_t id;
+    raft_index index;
+    raft_term index_term;
+    struct engine_snapshot *snapshot;      /* Owned. */
+    struct engine_iterator *iterator;      /* Owned. */
+    struct chunk chunks[CHUNKS_IN_FLIGHT]; /* By sequence modulo. */
+    uint32_t acked;                        /* First sequence not acknowledged. */
+    uint32_t made;                         /* First sequence not made yet. */
+    uint64_t checksum;
+    bool complete;   /* The last chunk was made. */
+    bool is_rebuild; /* Raft did not ask for it. */
+    struct throttle throttle;
+    uint64_t resend_at_ms;
+    uint64_t heard_at_ms;
+};
+
+static struct snapshot_sender *sender_at(struct list *link)
+{
+    return LIST_ITEM(link, struct snapshot_sender, link);
+}
+
+/* NULL when nothing is being sent to that node. */
+static struct snapshot_sender *sender_to(const struct node *node, node_id to)
+{
+    for (struct list *at = node->groups->streams.next; at != &node->groups->streams;
+         at = at->next) {
+        if (sender_at(at)->to == to) {
+            return sender_at(at);
+        }
+    }
+    return NULL;
+}
+
+static void stop(struct snapshot_sender *sender)
+{
+    struct node *node = sender->replica->node;
+    node->engine->ops->iterator_free(sender->iterator);
+    node->engine->ops->snapshot_free(node->engine, sender->snapshot);
+    for (size_t i = 0; i < CHUNKS_IN_FLIGHT; i++) {
+        buf_deinit(&sender->chunks[i].data);
+    }
+    list_remove(&sender->link);
+    heap_free(sender);
+}
+
+void snapshot_send_stop(struct node *node)
+{
+    while (!list_is_empty(&node->groups->streams)) {
+        stop(sender_at(list_first(&node->groups->streams)));
+    }
+}
+
+static bool is_free(const struct node *node, node_id to)
+{
+    size_t count = 0;
+    for (const struct list *at = node->groups->streams.next; at != &node->groups->streams;
+         at = at->next) {
+        count++;
+    }
+    return count < STREAMS_MAX && sender_to(node, to) == NULL;
+}
+
+/* Of the replicas that want a stream to that node, or, with NODE_NONE, to any that may have one
+ * now. NULL = none. They wait in the order in which they asked first; one that asks no more has
+ * lost its place. */
+static struct replica *first_waiting(struct node *node, node_id to)
+{
+    const uint64_t patience_ms = (uint64_t)node->options.heartbeat_ms * PATIENCE_HEARTBEATS;
+    struct list *next = NULL;
+    for (struct list *at = node->groups->streams_wanted.next; at != &node->groups->streams_wanted;
+         at = next) {
+        struct replica *replica = LIST_ITEM(at, struct replica, stream_link);
+        next = at->next;
+        if (replica->stream_asked_ms + patience_ms < node->now_ms) {
+            list_remove(at);
+        } else if (to != NODE_NONE ? replica->stream_to == to : is_free(node, replica->stream_to)) {
+            return replica;
+        }
+    }
+    return NULL;
+}
+
+/* A stream is free: whose turn it is is made to ask again, at once instead of at its next
+ * heartbeat. With hundreds of groups to be sent that is most of the time it takes. */
+static void call_next(struct node *node)
+{
+    struct replica *first = first_waiting(node, NODE_NONE);
+    if (first == NULL) {
+        return;
+    }
+    struct raft *raft = &first->raft;
+    const struct raft_progress *progress = raft_progress_of(raft, first->stream_to);
+    if (raft->role == RAFT_LEADER && progress != NULL && progress->state == RAFT_PROBE) {
+        raft_peer_unreachable(raft, first->stream_to); /* Its probe counts as lost. */
+        replica_touch(first);
+    }
+}
+
+static void finish(struct snapshot_sender *sender, bool ok)
+{
+    struct replica *replica = sender->replica;
+    const node_id to = sender->to;
+    const raft_index index = sender->index;
+    log_event(LOG_INFO, "snapshot_sent", "group=%u to=%u index=%llu ok=%d", replica->group, to,
+              (unsigned long long)index, (int)ok);
+    const bool is_rebuild = sender->is_rebuild;
+    stop(sender);
+    if (!is_rebuild) {
+        raft_snapshot_done(&replica->raft, to, ok, index);
+        replica_touch(replica);
+    }
+    call_next(replica->node);
+}
+
+/* Fills the next chunk with whole records: key size u32, value size u32, key (group cut off),
+ * value. False when the engine failed. */
+static bool make_chunk(struct snapshot_sender *sender)
+{
+    struct node *node = sender->replica->node;
+    const struct engine_ops *ops = node->engine->ops;
+    struct chunk *chunk = &sender->chunks[sender->made % CHUNKS_IN_FLIGHT];
+    buf_clear(&chunk->data);
+    chunk->last = true;
+    while (ops->iterator_next(sender->iterator)) {
+        const struct bytes key = ops->iterator_key(sender->iterator);
+        struct bytes value = ops->iterator_value(sender->iterator);
+        Q_CHECK(key.size > 4);
+        buf_append_uint(&chunk->data, key.size - 4, 4);
+        buf_append_uint(&chunk->data, value.size, 4);
+        buf_append(&chunk->data, bytes_of(key.data + 4, key.size - 4));
+        buf_append(&chunk->data, value);
+        if (buf_size(&chunk->data) >= CHUNK_SIZE) {
+            chunk->last = false;
+            break;
+        }
+    }
+    const int err = ops->iterator_error(sender->iterator);
+    if (err != Q_OK) {
+        node_judge_read(node, err);
+        return false;
+    }
+    sender->checksum = hash_bytes_seeded(buf_bytes(&chunk->data), sender->checksum);
+    chunk->checksum = sender->checksum;
+    sender->complete = chunk->last;
+    sender->made++;
+    /* A stream that the log runs away from would have to be sent again and again: it hurries. */
+    if (sender->replica->raft.log.bytes <= node->options.log_keep_bytes) {
+        throttle_spend(&sender->throttle, node->options.background_rate, node->now_ms,
+                       buf_size(&chunk->data));
+    }
+    return true;
+}
+
+static void send_chunk(const struct snapshot_sender *sender, uint32_t sequence)
+{
+    struct node *node = sender->replica->node;
+    const struct chunk *chunk = &sender->chunks[sequence % CHUNKS_IN_FLIGHT];
+    const struct snapshot_chunk header = {
+        .group = sender->replica->group,
+        .term = sender->term,
+        .id = sender->id,
+        .index = sender->index,
+        .index_term = sender->index_term,
+        .sequence = sequence,
+        .last = chunk->last,
+        .checksum = chunk->checksum,
+    };
+    struct buf *out = node_send_begin(node, sender->to, PEER_SNAPSHOT_CHUNK);
+    if (out == NULL) {
+        return;
+    }
+    struct writer w =
+        writer_of(buf_reserve(out, SNAPSHOT_CHUNK_HEADER_SIZE), SNAPSHOT_CHUNK_HEADER_SIZE);
+    snapshot_chunk_write(&w, &header);
+    Q_CHECK(!w.failed);
+    buf_added(out, writer_size(&w));
+    buf_append(out, buf_bytes(&chunk->data));
+    node_send_end(node, sender->to);
+}
+
+/* When another chunk is to be made; UINT64_MAX: none before an acknowledgement. */
+static uint64_t chunk_due_ms(const struct snapshot_sender *sender)
+{
+    const struct node *node = sender->replica->node;
+    if (sender->complete || sender->made - sender->acked == CHUNKS_IN_FLIGHT) {
+        return UINT64_MAX;
+    }
+    return throttle_due_ms(&sender->throttle, node->now_ms);
+}
+
+static void fill_window(struct snapshot_sender *sender)
+{
+    while (chunk_due_ms(sender) == sender->replica->node->now_ms) {
+        if (!make_chunk(sender)) {
+            finish(sender, false);
+            return;
+        }
+        send_chunk(sender, sender->made - 1);
+    }
+}
+
+static bool is_its_turn(struct replica *replica, node_id to)
+{
+    struct node *node = replica->node;
+    replica->stream_asked_ms = node->now_ms;
+    replica->stream_to = to;
+    if (list_is_empty(&replica->stream_link)) {
+        list_append(&node->groups->streams_wanted, &replica->stream_link);
+    }
+    const bool is_way_free = is_free(node, to);
+    const bool is_first = first_waiting(node, to) == replica;
+    Q_MARK_IF(SNAPSHOT_SEND_BUSY, !is_way_free);
+    Q_MARK_IF(SNAPSHOT_SEND_QUEUED, is_way_free && !is_first);
+    return is_way_free && is_first;
+}
+
+/* One that takes nothing (its disk hangs) must not keep a stream from the others; and what is wrong
+ * or being replaced here is not for others. */
+static bool may_begin(struct replica *replica, node_id to)
+{
+    struct node *node = replica->node;
+    const struct peer *peer = node_peer(node, to);
+    return peer != NULL && node->now_ms >= peer->stream_after_ms &&
+           !snapshot_is_installing(replica) && !replica->fence.is_up && is_its_turn(replica, to);
+}
+
+/* False when it cannot begin now. */
+static bool begin(struct replica *replica, node_id to, bool is_rebuild)
+{
+    struct node *node = replica->node;
+    const raft_index index = replica->raft.applied_index;
+    raft_term term = 0;
+    if (index == 0 || !raft_log_term(&replica->raft.log, index, &term) || !may_begin(replica, to)) {
+        return false;
+    }
+    list_remove(&replica->stream_link);
+    Q_CHECK(replica->machine.meta.applied_index == index);
+    struct snapshot_sender *sender = heap_alloc(sizeof *sender);
+    sender->replica = replica;
+    sender->to = to;
+    sender->term = replica->raft.hard.term;
+    sender->id = ++node->groups->last_stream_id;
+    sender->index = index;
+    sender->index_term = term;
+    sender->is_rebuild = is_rebuild;
+    sender->snapshot = node->engine->ops->snapshot_new(node->engine);
+    struct storage_key from;
+    struct storage_key end;
+    storage_key_space(&from, replica->group, SPACE_META);
+    storage_key_space(&end, replica->group, SPACE_END);
+    sender->iterator = node->engine->ops->iterator_new(
+        node->engine, sender->snapshot, storage_key_bytes(&from), storage_key_bytes(&end));
+    sender->heard_at_ms = node->now_ms;
+    sender->resend_at_ms = node->now_ms + RESEND_MS;
+    Q_MARK_IF(SNAPSHOT_SEND_BESIDE, !list_is_empty(&node->groups->streams));
+    list_append(&node->groups->streams, &sender->link);
+    log_event(LOG_INFO, "snapshot_send", "group=%u to=%u index=%llu", replica->group, to,
+              (unsigned long long)index);
+    fill_window(sender);
+    return true;
+}
+
+void snapshot_send_start(struct replica *replica, node_id to)
+{
+    if (!begin(replica, to, false)) {
+        /* The leader asks again at a later heartbeat. */
+        raft_snapshot_done(&replica->raft, to, false, 0);
+    }
+}
+
+void snapshot_send_rebuild(struct replica *replica, node_id to)
+{
+    const struct snapshot_sender *sender = sender_to(replica->node, to);
+    const bool is_under_way = sender != NULL && sender->replica == replica;
+    if (!is_under_way) {
+        (void)begin(replica, to, true); /* Else it asks again. */
+    }
+}
+
+void snapshot_send_ack(struct node *node, node_id from, const struct snapshot_ack *ack)
+{
+    struct snapshot_sender *sender = sender_to(node, from);
+    if (sender == NULL || sender->id != ack->id) {
+        Q_MARK(SNAPSHOT_ACK_STALE);
+        return;
+    }
+    sender->heard_at_ms = node->now_ms;
+    switch (ack->status) {
+    case SNAPSHOT_INSTALLED: finish(sender, true); return;
+    case SNAPSHOT_REFUSED:
+        Q_MARK(SNAPSHOT_SEND_REFUSED);
+        finish(sender, false);
+        return;
+    case SNAPSHOT_BUSY:
+        node_peer(node, from)->stream_after_ms = node->now_ms + BUSY_MS;
+        finish(sender, false);
+        return;
+    case SNAPSHOT_CONTINUE: break;
+    }
+    if (ack->next_sequence > sender->acked && ack->next_sequence <= sender->made) {
+        Q_MARK_IF(SNAPSHOT_SEND_LONG, ack->next_sequence > CHUNKS_IN_FLIGHT);
+        sender->acked = ack->next_sequence;
+        sender->resend_at_ms = node->now_ms + RESEND_MS;
+        fill_window(sender);
+    } else {
+        Q_MARK(SNAPSHOT_ACK_REPEATED);
+    }
+}
+
+static void send_again(struct snapshot_sender *sender)
+{
+    sender->resend_at_ms = sender->replica->node->now_ms + RESEND_MS;
+    /* All acknowledged: the last one again, to hear how the installation goes. */
+    uint32_t first = sender->acked;
+    Q_MARK_IF(SNAPSHOT_SEND_RESENT, first < sender->made);
+    if (first == sender->made && first > 0) {
+        Q_MARK(SNAPSHOT_SEND_ASKED_ON);
+        first--;
+    }
+    for (uint32_t i = first; i < sender->made; i++) {
+        send_chunk(sender, i);
+    }
+}
+
+static void stop_and_call_next(struct snapshot_sender *sender)
+{
+    struct node *node = sender->replica->node;
+    stop(sender);
+    call_next(node);
+}
+
+static void tick(struct snapshot_sender *sender)
+{
+    struct node *node = sender->replica->node;
+    const struct raft *raft = &sender->replica->raft;
+    if (raft->role != RAFT_LEADER || raft->hard.term != sender->term) {
+        Q_MARK(SNAPSHOT_SEND_DEPOSED);
+        stop_and_call_next(sender);
+        return;
+    }
+    const struct raft_progress *progress = raft_progress_of(raft, sender->to);
+    if (!sender->is_rebuild && (progress == NULL || progress->state != RAFT_SNAPSHOT)) {
+        stop_and_call_next(sender); /* It caught up by itself. */
+        return;
+    }
+    struct peer *to = node_peer(node, sender->to);
+    if (to == NULL) {
+        finish(sender, false); /* It has left the cluster. */
+    } else if (node->now_ms >= sender->heard_at_ms + GIVE_UP_MS) {
+        to->stream_after_ms = node->now_ms + OTHERS_FIRST_MS;
+        finish(sender, false);
+    } else if (node->now_ms >= sender->resend_at_ms) {
+        send_again(sender);
+    }
+}
+
+void snapshot_send_tick(struct node *node)
+{
+    struct list *next = NULL;
+    for (struct list *at = node->groups->streams.next; at != &node->groups->streams; at = next) {
+        next = at->next;
+        if (chunk_due_ms(sender_at(at)) == node->now_ms) {
+            fill_window(sender_at(at));
+        } else {
+            tick(sender_at(at));
+        }
+    }
+}
+
+uint64_t snapshot_send_deadline(const struct node *node)
+{
+    uint64_t earliest = UINT64_MAX;
+    for (struct list *at = node->groups->streams.next; at != &node->groups->streams;
+         at = at->next) {
+        const uint64_t resend_at_ms = sender_at(at)->resend_at_ms;
+        const uint64_t chunk_at_ms = chunk_due_ms(sender_at(at));
+        earliest = chunk_at_ms < earliest ? chunk_at_ms : earliest;
+        earliest = resend_at_ms < earliest ? resend_at_ms : earliest;
+    }
+    return earliest;
+}
+
+raft_index snapshot_send_index(const struct replica *replica)
+{
+    const struct node *node = replica->node;
+    raft_index least = UINT64_MAX;
+    for (struct list *at = node->groups->streams.next; at != &node->groups->streams;
+         at = at->next) {
+        const struct snapshot_sender *sender = sender_at(at);
+        if (sender->replica == replica && sender->index < least) {
+            least = sender->index;
+        }
+    }
+    return least;
+}
+
+void snapshot_send_leave(struct replica *replica)
+{
+    struct node *node = replica->node;
+    struct list *next = NULL;
+    list_remove(&replica->stream_link);
+    for (struct list *at = node->groups->streams.next; at != &node->groups->streams; at = next) {
+        next = at->next;
+        if (sender_at(at)->replica == replica) {
+            stop(sender_at(at));
+        }
+    }
+}

@@ -1,0 +1,145 @@
+#include "node/router/admission.h"
+
+#include "base/check.h"
+#include "base/os/pages.h"
+#include "db/cross_shard/messages.h"
+#include "db/transaction.h"
+#include "node/context/context.h"
+#include "node/raft/disk_space.h"
+#include "node/router/private.h"
+
+#include <stdio.h>
+
+/* With less in flight a slow write is no sign of overload, and refusing others would not help. */
+#define OVERLOAD_BYTES ((size_t)32 * 1024 * 1024)
+/* Of the oldest requests, so many are looked at. */
+#define OVERLOAD_LOOK_MAX 16
+
+/* With a memory budget, of the share for requests in flight: while it is applied an argument takes
+ * many times its size. */
+#define BYTES_PER_ARGUMENT 56
+
+static bool has_few_arguments(const struct node *node, const struct request *request)
+{
+    return request->arg_count <= REQUEST_ARGS_FEW &&
+           (request->op != OP_EXEC || !transaction_fits(request) ||
+            transaction_is_sound(request, node->args, REQUEST_ARGS_FEW - request->arg_count) ||
+            !transaction_is_sound(request, node->args, REQUEST_ARGS_MAX - request->arg_count));
+}
+
+bool admission_takes_arguments(struct node *node, struct node_request *request)
+{
+    const bool is_finalized = node_has_version(node, CLUSTER_VERSION_2);
+    if (!is_finalized && !has_few_arguments(node, &request->request)) {
+        request_refuse_unsubmitted(request, "TOOBIG",
+                                   "more than 65536 arguments need cluster version 2: run `quorate "
+                                   "upgrade finalize` first");
+        return false;
+    }
+    if (request->request.arg_count <= REQUEST_ARGS_FEW) {
+        return true;
+    }
+    const size_t affordable = node->options.waiting_bytes_max / BYTES_PER_ARGUMENT;
+    if (affordable > 0 && request->request.arg_count > affordable) {
+        char text[100];
+        (void)snprintf(text, sizeof text,
+                       "within this node's memory budget a command may have at most %zu arguments",
+                       affordable > REQUEST_ARGS_FEW ? affordable : REQUEST_ARGS_FEW);
+        request_refuse_unsubmitted(request, "TOOBIG", text);
+        return false;
+    }
+    if (keyspace_is_leaderless(node, request->request.keyspace)) {
+        request_refuse_unsubmitted(
+            request, "TOOBIG",
+            "in a leaderless keyspace a command may have at most 65536 arguments");
+        return false;
+    }
+    return true;
+}
+
+static bool adds_data(struct node *node, const struct request *request)
+{
+    if (request->op == OP_REPLACE) {
+        return request->arg_count == 3; /* Without a value it deletes. */
+    }
+    if (request->op != OP_EXEC) {
+        return op_adds_data(request->op);
+    }
+    for (size_t i = 0; i < transaction_command_count(request); i++) {
+        struct request command;
+        const int err = request_decode_inner(transaction_command(request, i), &command, node->args,
+                                             REQUEST_ARGS_MAX);
+        Q_CHECK(err == Q_OK); /* The request is well formed. */
+        if (op_adds_data(command.op)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Logged writes have used a third of their time: one behind them might end in doubt. */
+static bool is_overloaded(const struct node *node)
+{
+    if (node->requests->request_bytes < OVERLOAD_BYTES) {
+        return false;
+    }
+    const uint64_t late_ms = node->now_ms + (uint64_t)node->options.request_timeout_ms / 3 * 2;
+    const struct list *all = &node->requests->deadlines;
+    struct list *link = all->next;
+    for (size_t i = 0; i < OVERLOAD_LOOK_MAX && link != all; i++, link = link->next) {
+        const struct node_request *old = LIST_ITEM(link, struct node_request, deadline_link);
+        if (old->deadline_ms < late_ms && request_is_write(old) &&
+            (old->state == REQUEST_PROPOSED || old->state == REQUEST_COORDINATED)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The lock with which a backup pauses writes. */
+static bool is_pause(const struct request *request)
+{
+    if (!op_has(request->op, COMMAND_LOCKS)) {
+        return false;
+    }
+    struct reader head = reader_of(request->args[0]);
+    return lock_head_read(&head).scope == LOCK_WRITES;
+}
+
+/* False for entries that only keep the shard itself going. */
+static bool is_client_write(const struct node_request *request)
+{
+    return request->group != CLUSTER_GROUP_ROOT && !op_has(request->request.op, COMMAND_UPKEEP) &&
+           !is_pause(&request->request);
+}
+
+bool admission_takes_write(struct node *node, struct node_request *request)
+{
+    if (node->has_split_brain && is_client_write(request)) {
+        request_refuse(node, request, "CLUSTERDOWN",
+                       "split brain: another cluster has the same nodes, so this one refuses "
+                       "writes; nothing was done; see `quorate split-brain status`");
+        return false;
+    }
+    char why[DISK_REFUSAL_SIZE];
+    if (disk_space_is_short(node, request->group, why) && adds_data(node, &request->request)) {
+        disk_space_count_refusal(node);
+        request_refuse(node, request, "NOSPACE", why);
+        return false;
+    }
+    if (request->group != CLUSTER_GROUP_ROOT && op_adds_data(request->request.op) &&
+        is_overloaded(node)) {
+        request_refuse(node, request, "BUSY",
+                       "writes arrive faster than they can be stored; nothing was done");
+        return false;
+    }
+    return true;
+}
+
+void admission_trim_arguments(struct node *node)
+{
+    if (node->args[REQUEST_ARGS_FEW].data != NULL) {
+        pages_discard(node->args, REQUEST_ARGS_FEW * sizeof *node->args,
+                      (REQUEST_ARGS_MAX - REQUEST_ARGS_FEW) * sizeof *node->args);
+    }
+}

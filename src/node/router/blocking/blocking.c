@@ -1,0 +1,229 @@
+/* Passes the node's events to waiters, channels, sessions and queues. */
+#include "node/router/blocking/blocking.h"
+
+#include "base/os/heap.h"
+#include "db/machine/layout.h"
+#include "node/context/context.h"
+#include "node/links/peers.h"
+#include "node/links/relay.h"
+#include "node/router/blocking/wait_queues.h"
+#include "node/router/forward_check.h"
+#include "node/router/private.h"
+
+/* Exchanges with itself in one call; the rest waits for the next turn. */
+#define ROUNDS_MAX 8
+
+struct waits *waits_of(struct node *node)
+{
+    struct waits *waits = node->requests->waits;
+    if (waits != NULL) {
+        return waits;
+    }
+    waits = heap_alloc(sizeof *waits);
+    for (size_t i = 0; i < WAIT_BUCKETS; i++) {
+        list_init(&waits->waiters[i]);
+        list_init(&waits->entries[i]);
+        list_init(&waits->queues[i]);
+    }
+    for (size_t i = 0; i < SHARD_BUCKETS; i++) {
+        list_init(&waits->channels[i]);
+        list_init(&waits->sessions[i]);
+    }
+    list_init(&waits->all_channels);
+    list_init(&waits->all_sessions);
+    list_init(&waits->unplaced);
+    list_init(&waits->changed);
+    list_init(&waits->uncaptured);
+    waits->tick_at_ms = UINT64_MAX;
+    node->requests->waits = waits;
+    return waits;
+}
+
+uint64_t waits_ping_ms(const struct node *node)
+{
+    return node->options.election_max_ms / 2;
+}
+
+uint64_t waits_silence_ms(const struct node *node)
+{
+    return (uint64_t)2 * node->options.election_max_ms;
+}
+
+void waits_tick_within(struct node *node, uint64_t delay_ms)
+{
+    struct waits *waits = waits_of(node);
+    if (node->now_ms + delay_ms < waits->tick_at_ms) {
+        waits->tick_at_ms = node->now_ms + delay_ms;
+    }
+}
+
+/* ---- messages ---- */
+
+void waits_send(struct node *node, node_id to, const struct wait_message *message)
+{
+    if (to == node->self) {
+        struct buf *out = &waits_of(node)->loopback;
+        const size_t start = buf_size(out);
+        buf_append_uint(out, 0, 4);
+        wait_message_write(out, message);
+        struct writer w = writer_of(out->data + out->start + start, 4);
+        write_u32(&w, (uint32_t)(buf_size(out) - start - 4));
+        return;
+    }
+    struct peer *peer = node_peer(node, to);
+    if (peer == NULL) {
+        return;
+    }
+    const bool is_for_leader = wait_message_is_for_leader(message);
+    const node_id via = is_for_leader ? peer->path.via : peer->path.waits_via;
+    if (is_for_leader && via != NODE_NONE) {
+        forward_check_path(node, peer);
+    }
+    struct buf *out = relay_send_begin(node, to, via, is_for_leader ? PEER_WAIT : PEER_WAIT_REPLY);
+    if (out != NULL) {
+        wait_message_write(out, message);
+        relay_send_end(node, to, via);
+    }
+}
+
+static void receive(struct node *node, node_id from, struct reader *r)
+{
+    struct wait_message message;
+    if (wait_message_read(r, &message)) {
+        (wait_message_is_for_leader(&message) ? sessions_receive : channels_receive)(node, from,
+                                                                                     &message);
+    }
+}
+
+void blocking_receive(struct node *node,
+                      node_id from,
+                      const struct peer_header *header,
+                      struct reader *r)
+{
+    if (header->type == PEER_WAIT) {
+        node_peer(node, from)->path.waits_via = header->via;
+    }
+    /* Epochs begin anew in each process. */
+    if (header->to_incarnation == node->identity.incarnation) {
+        receive(node, from, r);
+    }
+}
+
+static bool has_work(const struct waits *waits)
+{
+    return waits != NULL && (buf_size(&waits->loopback) > 0 || !list_is_empty(&waits->changed));
+}
+
+void blocking_serve(struct node *node)
+{
+    struct waits *waits = node->requests->waits;
+    for (size_t i = 0; i < ROUNDS_MAX && has_work(waits) && node->failure == Q_OK; i++) {
+        struct buf messages = waits->loopback;
+        waits->loopback = (struct buf){0};
+        struct reader all = reader_of(buf_bytes(&messages));
+        while (reader_left(&all) > 0) {
+            struct reader one = reader_of(read_sized(&all));
+            receive(node, node->self, &one);
+        }
+        buf_deinit(&messages);
+        queues_serve(node);
+    }
+}
+
+/* ---- events ---- */
+
+void blocking_entry_due(struct replica *replica, raft_index index, const struct raft_entry *entry)
+{
+    const struct waits *waits = replica->node->requests->waits;
+    if (waits != NULL && !list_is_empty(&waits->uncaptured)) {
+        queues_capture(replica, index, entry);
+    }
+}
+
+void blocking_entry_applied(struct replica *replica, raft_index index)
+{
+    struct waits *waits = replica->node->requests->waits;
+    if (waits == NULL || replica->raft.role != RAFT_LEADER || list_is_empty(&waits->all_sessions)) {
+        return;
+    }
+    struct machine_change change;
+    for (size_t at = 0; machine_next_change(&replica->machine, &at, &change);) {
+        queues_key_changed(waits, replica->group, change.key);
+    }
+    if (machine_has_flushed(&replica->machine)) {
+        queues_all_changed(waits, replica->group);
+    }
+    if (index == replica->handover_index) {
+        sessions_note_handover(replica->node, replica->group);
+    }
+}
+
+void blocking_replica_changed(struct replica *replica, bool is_leaving)
+{
+    struct node *node = replica->node;
+    if (node->requests->waits == NULL) {
+        return;
+    }
+    if (is_leaving || replica->raft.role != RAFT_LEADER) {
+        sessions_end_group(node, replica->group);
+    }
+    if (replica->raft.leader != NODE_NONE) {
+        channels_leader_changed(node, replica->group, replica->raft.leader);
+    }
+}
+
+void blocking_peer_lost(struct node *node, node_id peer)
+{
+    if (node->requests->waits != NULL) {
+        sessions_peer_lost(node, peer);
+        channels_peer_lost(node, peer);
+    }
+}
+
+void blocking_group_gone(struct node *node, group_id group)
+{
+    if (node->requests->waits != NULL) {
+        channels_group_gone(node, group);
+    }
+}
+
+void blocking_turn(struct node *node)
+{
+    struct waits *waits = node->requests->waits;
+    if (waits == NULL) {
+        return;
+    }
+    if (node->now_ms >= waits->tick_at_ms) {
+        waits->tick_at_ms = UINT64_MAX;
+        sessions_tick(node);
+        channels_tick(node);
+        waiters_place(node);
+    }
+    blocking_serve(node);
+    waiters_expire(node);
+}
+
+uint64_t blocking_deadline(const struct node *node)
+{
+    const struct waits *waits = node->requests->waits;
+    if (waits == NULL || has_work(waits)) {
+        return waits == NULL ? UINT64_MAX : node->now_ms;
+    }
+    const uint64_t due_ms = timer_heap_next_ms(&waits->timers);
+    return due_ms < waits->tick_at_ms ? due_ms : waits->tick_at_ms;
+}
+
+void blocking_stop(struct node *node)
+{
+    struct waits *waits = node->requests->waits;
+    if (waits == NULL) {
+        return;
+    }
+    waiters_stop(node);
+    channels_stop(node);
+    sessions_stop(node);
+    buf_deinit(&waits->loopback);
+    timer_heap_deinit(&waits->timers);
+    heap_free(waits);
+    node->requests->waits = NULL;
+}

@@ -1,0 +1,340 @@
+/* Keeps this node's waiters registered with the leaders of their shards.
+ *
+ * A channel pings its leader, once for all its waiters. When the session ends, the channel finds
+ * the leader with an ordinary linearizable read and registers them all again. */
+#include "base/check.h"
+#include "base/mark.h"
+#include "base/os/heap.h"
+#include "db/reply.h"
+#include "node/context/context.h"
+#include "node/links/peers.h"
+#include "node/raft/busy.h"
+#include "node/raft/groups.h"
+#include "node/router/blocking/waits.h"
+#include "node/router/private.h"
+#include "node/router/resolver.h"
+
+/* Before a search for the leader: a session that fails at once must not keep both nodes busy. */
+#define SEARCH_PAUSE_MS 10
+
+static struct wait_channel *channel_at(struct list *link)
+{
+    return LIST_ITEM(link, struct wait_channel, link);
+}
+
+static struct waiter *waiter_at(struct list *link)
+{
+    return LIST_ITEM(link, struct waiter, link);
+}
+
+static struct wait_channel *find_channel(struct node *node, group_id group)
+{
+    struct list *bucket = &waits_of(node)->channels[group % SHARD_BUCKETS];
+    for (struct list *link = bucket->next; link != bucket; link = link->next) {
+        struct wait_channel *channel = LIST_ITEM(link, struct wait_channel, bucket_link);
+        if (channel->group == group) {
+            return channel;
+        }
+    }
+    return NULL;
+}
+
+static void stop_searching(struct wait_channel *channel)
+{
+    if (channel->is_searching) {
+        channel->is_searching = false;
+        node_cancel(channel->node, &channel->search);
+    }
+}
+
+static void channel_free(struct wait_channel *channel)
+{
+    Q_CHECK(list_is_empty(&channel->waiters));
+    stop_searching(channel);
+    list_remove(&channel->bucket_link);
+    list_remove(&channel->link);
+    heap_free(channel);
+}
+
+/* ---- sending ---- */
+
+static void send(struct wait_channel *channel, struct wait_message message)
+{
+    if (channel->leader != NODE_NONE) {
+        message.group = channel->group;
+        message.epoch = channel->epoch;
+        message.number = channel->sent_count++;
+        waits_send(channel->node, channel->leader, &message);
+    }
+}
+
+void channel_tell(struct wait_channel *channel, enum wait_message_kind kind, uint64_t waiter)
+{
+    send(channel, (struct wait_message){.kind = kind, .waiter = waiter});
+}
+
+void channel_register(struct waiter *waiter)
+{
+    const struct request *condition = &waiter->blocking.condition;
+    const size_t size = request_encoded_size(condition);
+    uint8_t *encoded = heap_alloc_raw(size);
+    struct writer w = writer_of(encoded, size);
+    request_encode(condition, &w);
+    send(waiter->channel,
+         (struct wait_message){.kind = WAIT_REGISTER,
+                               .waiter = waiter->id,
+                               .waited_ms = waiter->node->now_ms - waiter->began_ms,
+                               .is_new = waiter->is_new,
+                               .condition = bytes_of(encoded, size)});
+    heap_free(encoded);
+}
+
+/* ---- sessions ---- */
+
+static void attach(struct wait_channel *channel, node_id leader)
+{
+    struct node *node = channel->node;
+    stop_searching(channel);
+    channel->leader = leader;
+    channel->epoch = ++waits_of(node)->last_id;
+    channel->sent_count = 0;
+    channel->received_count = 0;
+    channel->heard_ms = node->now_ms;
+    channel->pinged_ms = node->now_ms;
+    for (struct list *link = channel->waiters.next; link != &channel->waiters; link = link->next) {
+        /* One whose attempt is under way registers when that has found nothing. */
+        if (waiter_at(link)->state != WAITER_TRYING) {
+            Q_MARK(WAITER_REGISTERED_AGAIN);
+            channel_register(waiter_at(link));
+        }
+    }
+    waits_tick_within(node, waits_ping_ms(node));
+}
+
+static void detach(struct wait_channel *channel)
+{
+    channel->leader = NODE_NONE;
+    waits_tick_within(channel->node, SEARCH_PAUSE_MS);
+}
+
+node_id channel_leader_of_read(const struct node *node, const struct node_request *read)
+{
+    const struct replica *replica = node_replica(node, read->group);
+    return replica != NULL && replica->raft.role == RAFT_LEADER ? node->self : read->forwarded_to;
+}
+
+/* Calls `act` for each waiter that has no step under way. It may end the waiter, or add others. */
+static void each_idle_waiter(struct wait_channel *channel, void (*act)(struct waiter *waiter))
+{
+    struct list pending;
+    list_init(&pending);
+    while (!list_is_empty(&channel->waiters)) {
+        struct list *link = channel->waiters.next;
+        list_remove(link);
+        list_append(&pending, link);
+    }
+    while (!list_is_empty(&pending)) {
+        struct waiter *waiter = waiter_at(pending.next);
+        list_remove(&waiter->link);
+        list_append(&channel->waiters, &waiter->link);
+        if (waiter->state == WAITER_WAITING) {
+            act(waiter);
+        }
+    }
+}
+
+static void on_search(struct node_request *search, struct bytes reply)
+{
+    struct wait_channel *channel = search->owner;
+    channel->is_searching = false;
+    const node_id leader = channel_leader_of_read(channel->node, search);
+    if (reply_outcome_of(reply) == REPLY_OUTCOME_DONE && search->group == channel->group &&
+        leader != NODE_NONE) {
+        attach(channel, leader);
+    } else {
+        detach(channel);
+    }
+}
+
+static void search(struct wait_channel *channel)
+{
+    struct node *node = channel->node;
+    const keyspace_id keyspace = waiter_at(channel->waiters.next)->blocking.command.keyspace;
+    const bool has_failed = channel->search.refused;
+    channel->search = (struct node_request){
+        .request = {.op = OP_NOTHING, .keyspace = keyspace},
+        .timeout_ms = (uint32_t)waits_silence_ms(node),
+        .done = on_search,
+        .owner = channel,
+        .is_part = true,
+    };
+    if (busy_holds_up_group(node, channel->group)) {
+        channel->heard_ms = node->now_ms;
+    }
+    if (has_failed) {
+        /* Commands that no leader has answered yet will not be served at once either. */
+        const bool is_cut_off =
+            node->now_ms >= channel->heard_ms + node->options.request_timeout_ms;
+        each_idle_waiter(channel, is_cut_off ? waiter_cut_off : waiter_blocked);
+    }
+    channel->is_searching = true;
+    request_submit(node, &channel->search, channel->group);
+}
+
+node_id channel_known_leader(struct node *node, group_id group)
+{
+    const struct wait_channel *channel = find_channel(node, group);
+    if (channel != NULL) {
+        return channel->leader;
+    }
+    const struct replica *replica = node_replica(node, group);
+    const node_id leader = replica != NULL ? replica->raft.leader : NODE_NONE;
+    const struct peer *peer = node_peer(node, leader);
+    return leader == node->self || (peer != NULL && !peer->may_have_restarted) ? leader : NODE_NONE;
+}
+
+void channel_join(struct waiter *waiter, group_id group, node_id leader)
+{
+    struct node *node = waiter->node;
+    struct wait_channel *channel = find_channel(node, group);
+    if (channel == NULL) {
+        channel = heap_alloc(sizeof *channel);
+        channel->node = node;
+        channel->group = group;
+        channel->heard_ms = node->now_ms;
+        list_init(&channel->waiters);
+        list_append(&waits_of(node)->channels[group % SHARD_BUCKETS], &channel->bucket_link);
+        list_append(&waits_of(node)->all_channels, &channel->link);
+    }
+    if (channel->leader == NODE_NONE && leader != NODE_NONE) {
+        attach(channel, leader);
+    } else if (channel->leader == NODE_NONE) {
+        detach(channel);
+    }
+    waiter->channel = channel;
+    list_append(&channel->waiters, &waiter->link);
+}
+
+void channel_leave(struct waiter *waiter)
+{
+    if (waiter->channel != NULL) {
+        channel_tell(waiter->channel, WAIT_LEAVE, waiter->id);
+    }
+    waiter->channel = NULL;
+    list_remove(&waiter->link);
+}
+
+/* ---- events ---- */
+
+static void take_grant(struct wait_channel *channel,
+                       struct waiter *waiter,
+                       const struct wait_message *message)
+{
+    /* So that a node without a replica need not ask for the term before it can write. */
+    struct route *route = node_route(channel->node, channel->group);
+    if (message->term >= route->leader_term) {
+        route->leader_term = message->term;
+        route->hint = route_knows_leader(route) ? route->hint : channel->leader;
+    }
+    resolver_note_committed(channel->node, channel->group, message->shard_time);
+    waiter_granted(waiter, message->key);
+    channel_tell(channel, WAIT_TRYING, message->waiter);
+}
+
+void channels_receive(struct node *node, node_id from, const struct wait_message *message)
+{
+    struct wait_channel *channel = find_channel(node, message->group);
+    if (channel == NULL || channel->leader != from || channel->epoch != message->epoch ||
+        (message->kind != WAIT_RESET && message->number < channel->received_count)) {
+        return;
+    }
+    if (message->kind == WAIT_RESET || message->number > channel->received_count) {
+        detach(channel);
+        return;
+    }
+    channel->received_count++;
+    channel->heard_ms = node->now_ms;
+    struct waiter *waiter = waiter_find(node, message->waiter);
+    if (waiter == NULL || waiter->channel != channel) {
+        return; /* It has left, and said so. */
+    }
+    if (message->kind == WAIT_GRANT) {
+        take_grant(channel, waiter, message);
+    } else if (message->kind == WAIT_MOVED) {
+        waiter_displace(waiter);
+    } else if (message->kind == WAIT_MISSED && waiter->state != WAITER_TRYING) {
+        waiter_missed(waiter, message->reply);
+    } else if (message->kind == WAIT_QUEUED && waiter->state != WAITER_TRYING) {
+        waiter->is_new = false;
+        waiter_blocked(waiter);
+    }
+}
+
+void channels_leader_changed(struct node *node, group_id group, node_id leader)
+{
+    struct wait_channel *channel = find_channel(node, group);
+    if (channel != NULL && channel->leader != NODE_NONE && channel->leader != leader) {
+        detach(channel);
+    }
+}
+
+void channels_peer_lost(struct node *node, node_id peer)
+{
+    struct list *all = &waits_of(node)->all_channels;
+    for (struct list *link = all->next; link != all; link = link->next) {
+        if (channel_at(link)->leader == peer) {
+            detach(channel_at(link));
+        }
+    }
+}
+
+void channels_group_gone(struct node *node, group_id group)
+{
+    struct wait_channel *channel = find_channel(node, group);
+    if (channel == NULL) {
+        return;
+    }
+    channel->leader = NODE_NONE;
+    while (!list_is_empty(&channel->waiters)) {
+        waiter_displace(waiter_at(channel->waiters.next));
+    }
+    channel_free(channel);
+}
+
+static void tick(struct wait_channel *channel)
+{
+    struct node *node = channel->node;
+    if (channel->leader != NODE_NONE &&
+        node->now_ms >= channel->heard_ms + waits_silence_ms(node)) {
+        channel->leader = NODE_NONE;
+    }
+    waits_tick_within(node, waits_ping_ms(node));
+    if (channel->leader == NODE_NONE && !channel->is_searching) {
+        search(channel);
+    } else if (node->now_ms >= channel->pinged_ms + waits_ping_ms(node) / 2) {
+        channel->pinged_ms = node->now_ms;
+        channel_tell(channel, WAIT_PING, 0);
+    }
+}
+
+void channels_tick(struct node *node)
+{
+    struct list *all = &waits_of(node)->all_channels;
+    for (struct list *link = all->next; link != all;) {
+        struct wait_channel *channel = channel_at(link);
+        link = link->next;
+        if (list_is_empty(&channel->waiters)) {
+            channel_free(channel);
+        } else {
+            tick(channel);
+        }
+    }
+}
+
+void channels_stop(struct node *node)
+{
+    struct list *all = &waits_of(node)->all_channels;
+    while (!list_is_empty(all)) {
+        channel_free(channel_at(all->next));
+    }
+}

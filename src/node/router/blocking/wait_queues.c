@@ -1,0 +1,508 @@
+#include "node/router/blocking/wait_queues.h"
+
+#include "base/check.h"
+#include "base/hash.h"
+#include "base/mark.h"
+#include "base/os/heap.h"
+#include "db/reply.h"
+#include "node/context/context.h"
+#include "node/context/payload.h"
+#include "node/raft/groups.h"
+
+struct wait_queue {
+    struct list bucket_link;
+    struct list changed_link;
+    struct list uncaptured_link;
+    struct list places;
+    struct list *last_added; /* Where the search for the next one's place begins. */
+    /* The session whose granted attempts have yet to arrive, if there are any. */
+    const struct wait_session *awaited;
+    size_t awaited_count;
+    int64_t demand;      /* Of all its waiters, ... */
+    int64_t promised;    /* ... and of those that were granted this key. */
+    struct bytes key;    /* In `text`, ... */
+    struct bytes detail; /* ... like this. */
+    group_id group;
+    enum wait_kind kind;
+    uint8_t text[];
+};
+
+/* A waiter's place in the queue of one of its keys. */
+struct wait_place {
+    struct list link;
+    struct wait_queue *queue;
+    struct wait_entry *entry;
+};
+
+struct wait_entry {
+    struct list bucket_link;
+    struct list session_link;
+    struct wait_session *session;
+    struct wait_queue *granted; /* NULL = it waits. */
+    /* A stream reader: the reply that it would have had when it was woken. One reference; NULL =
+     * none. */
+    struct payload *captured;
+    /* The last entry in the log when it came. A later one is committed after its command began, so
+     * even a deposed leader may show it. UINT64_MAX = nothing is captured for it. */
+    raft_index since_index;
+    uint64_t waiter;
+    int64_t since_ms;
+    int64_t demand;
+    uint32_t place_count;
+    bool is_awaited;
+    struct wait_place places[];
+};
+
+static struct wait_place *place_at(struct list *link)
+{
+    return LIST_ITEM(link, struct wait_place, link);
+}
+
+/* ---- queues ---- */
+
+static struct list *queue_bucket(struct waits *waits, struct bytes key)
+{
+    return &waits->queues[hash_bytes(key) % WAIT_BUCKETS];
+}
+
+static void mark_changed(struct waits *waits, struct wait_queue *queue)
+{
+    if (list_is_empty(&queue->changed_link)) {
+        list_append(&waits->changed, &queue->changed_link);
+    }
+}
+
+static struct wait_queue *queue_for(struct waits *waits,
+                                    group_id group,
+                                    enum wait_kind kind,
+                                    const struct bytes pair[2])
+{
+    const struct bytes key = pair[0];
+    const struct bytes detail = pair[1];
+    struct list *bucket = queue_bucket(waits, key);
+    for (struct list *link = bucket->next; link != bucket; link = link->next) {
+        struct wait_queue *queue = LIST_ITEM(link, struct wait_queue, bucket_link);
+        if (queue->group == group && queue->kind == kind && bytes_equal(queue->key, key) &&
+            bytes_equal(queue->detail, detail)) {
+            return queue;
+        }
+    }
+    struct wait_queue *queue = heap_alloc(sizeof *queue + key.size + detail.size);
+    struct writer w = writer_of(queue->text, key.size + detail.size);
+    write_bytes(&w, key);
+    write_bytes(&w, detail);
+    queue->key = bytes_of(queue->text, key.size);
+    queue->detail = bytes_of(queue->text + key.size, detail.size);
+    queue->group = group;
+    queue->kind = kind;
+    list_init(&queue->changed_link);
+    list_init(&queue->uncaptured_link);
+    list_init(&queue->places);
+    queue->last_added = &queue->places;
+    list_append(bucket, &queue->bucket_link);
+    return queue;
+}
+
+/* Sorted by how long they have waited, so that a new leader restores about the same order. A node
+ * registers its waiters oldest first, which makes the search short. */
+static void enqueue(struct wait_queue *queue, struct wait_place *place)
+{
+    const int64_t since_ms = place->entry->since_ms;
+    struct list *end = &queue->places;
+    struct list *after = end->previous;
+    if (after != end && place_at(after)->entry->since_ms > since_ms) {
+        after = queue->last_added;
+    }
+    while (after != end && place_at(after)->entry->since_ms > since_ms) {
+        after = after->previous;
+    }
+    while (after->next != end && place_at(after->next)->entry->since_ms <= since_ms) {
+        after = after->next;
+    }
+    list_append(after->next, &place->link);
+    place->queue = queue;
+    queue->last_added = &place->link;
+    queue->demand += place->entry->demand;
+}
+
+static void dequeue(struct wait_place *place)
+{
+    struct wait_queue *queue = place->queue;
+    if (queue->last_added == &place->link) {
+        queue->last_added = place->link.previous;
+    }
+    queue->demand -= place->entry->demand;
+    list_remove(&place->link);
+    if (list_is_empty(&queue->places)) {
+        Q_CHECK(queue->demand == 0 && queue->promised == 0 && queue->awaited_count == 0);
+        list_remove(&queue->bucket_link);
+        list_remove(&queue->changed_link);
+        list_remove(&queue->uncaptured_link);
+        heap_free(queue);
+    }
+}
+
+void queues_key_changed(struct waits *waits, group_id group, struct bytes key)
+{
+    struct list *bucket = queue_bucket(waits, key);
+    for (struct list *link = bucket->next; link != bucket; link = link->next) {
+        struct wait_queue *queue = LIST_ITEM(link, struct wait_queue, bucket_link);
+        if (queue->group != group || !bytes_equal(queue->key, key)) {
+            continue;
+        }
+        mark_changed(waits, queue);
+        if (queue->kind == WAIT_STREAM && list_is_empty(&queue->uncaptured_link)) {
+            list_append(&waits->uncaptured, &queue->uncaptured_link);
+        }
+    }
+}
+
+void queues_all_changed(struct waits *waits, group_id group)
+{
+    for (struct list *bucket = waits->queues; bucket < waits->queues + WAIT_BUCKETS; bucket++) {
+        for (struct list *link = bucket->next; link != bucket; link = link->next) {
+            struct wait_queue *queue = LIST_ITEM(link, struct wait_queue, bucket_link);
+            if (queue->group == group) {
+                mark_changed(waits, queue);
+            }
+        }
+    }
+}
+
+/* ---- grants ---- */
+
+/* A key that cannot be read is left to the waiter's attempt, which reports the error. */
+static int64_t supply_of(struct replica *replica, const struct wait_queue *queue)
+{
+    int64_t supply = 0;
+    const int err = wait_supply(&replica->machine, queue->kind, queue->key, queue->detail, &supply);
+    return err == Q_OK ? supply : INT64_MAX;
+}
+
+static void grant(const struct replica *replica, struct wait_place *place, uint32_t key)
+{
+    struct wait_entry *entry = place->entry;
+    entry->granted = place->queue;
+    place->queue->promised += entry->demand;
+    session_tell(entry->session,
+                 (struct wait_message){.kind = WAIT_GRANT,
+                                       .waiter = entry->waiter,
+                                       .key = key,
+                                       .term = replica->raft.hard.term,
+                                       .shard_time = replica->machine.meta.shard_time});
+}
+
+static void stop_awaiting(struct wait_entry *entry)
+{
+    if (entry->is_awaited) {
+        entry->is_awaited = false;
+        entry->granted->awaited_count--;
+        mark_changed(waits_of(entry->session->node), entry->granted);
+    }
+}
+
+/* Its other queues have passed it over meanwhile. */
+static void take_back_grant(struct wait_entry *entry)
+{
+    if (entry->granted == NULL) {
+        return;
+    }
+    stop_awaiting(entry);
+    entry->granted->promised -= entry->demand;
+    entry->granted = NULL;
+    for (size_t i = 0; i < entry->place_count; i++) {
+        mark_changed(waits_of(entry->session->node), entry->places[i].queue);
+    }
+}
+
+static void serve(struct replica *replica, struct wait_queue *queue)
+{
+    int64_t supply = supply_of(replica, queue);
+    /* As in Redis, only a consumer group's waiters hear that their key has become unusable. */
+    if (supply == WAIT_FAILS && queue->kind == WAIT_GROUP) {
+        supply = INT64_MAX;
+    }
+    for (struct list *link = queue->places.next; link != &queue->places && supply > queue->promised;
+         link = link->next) {
+        struct wait_place *place = place_at(link);
+        struct wait_entry *entry = place->entry;
+        if (entry->granted != NULL) {
+            continue;
+        }
+        if (queue->awaited_count > 0 && queue->awaited != entry->session) {
+            return;
+        }
+        if (entry->demand > 0) {
+            entry->is_awaited = true;
+            queue->awaited = entry->session;
+            queue->awaited_count++;
+        }
+        Q_MARK(WAITER_WOKEN);
+        grant(replica, place, (uint32_t)(place - entry->places));
+    }
+}
+
+void queues_serve(struct node *node)
+{
+    struct list *changed = &waits_of(node)->changed;
+    while (!list_is_empty(changed)) {
+        struct wait_queue *queue = LIST_ITEM(changed->next, struct wait_queue, changed_link);
+        list_remove(&queue->changed_link);
+        struct replica *replica = node_replica(node, queue->group);
+        /* Else its sessions are about to end. */
+        if (replica != NULL && replica->raft.role == RAFT_LEADER &&
+            !snapshot_is_installing(replica)) {
+            serve(replica, queue);
+        }
+    }
+}
+
+/* A command that has just arrived runs at once if it would fail, or if a key has more than the
+ * earlier waiters want. It keeps all its keys unless that would let it take theirs. */
+static bool grant_on_arrival(struct replica *replica, struct wait_entry *entry)
+{
+    bool has_passed_supply = false;
+    for (uint32_t i = 0; i < entry->place_count; i++) {
+        const struct wait_queue *queue = entry->places[i].queue;
+        const int64_t supply = supply_of(replica, queue);
+        if (supply == WAIT_FAILS || supply > queue->demand - entry->demand) {
+            grant(replica, &entry->places[i], has_passed_supply ? i : WAIT_ALL_KEYS);
+            return true;
+        }
+        if (supply > 0) {
+            has_passed_supply = true;
+            mark_changed(waits_of(replica->node), entry->places[i].queue);
+        }
+    }
+    return false;
+}
+
+/* ---- entries that stream readers could miss ---- */
+
+static bool wants_capture(const struct wait_entry *entry, raft_index applied)
+{
+    return entry->captured == NULL && applied > entry->since_index;
+}
+
+/* What the queue's readers would get before `next` is applied; NULL = nothing. */
+static struct payload *read_stream(struct replica *replica,
+                                   const struct wait_queue *queue,
+                                   const struct raft_entry *next)
+{
+    struct bytes room[BLOCKING_ATTEMPT_WORDS];
+    const struct request read = blocking_stream_read(queue->key, queue->detail, room);
+    struct buf reply = {0};
+    struct payload *found = NULL;
+    if (replica_read_before(replica, next, &read, &reply) && buf_size(&reply) > 0 &&
+        buf_bytes(&reply).data[0] == REPLY_ENTRIES) {
+        found = payload_new(buf_size(&reply));
+        memcpy(found->data, buf_bytes(&reply).data, found->size);
+    }
+    buf_deinit(&reply);
+    return found;
+}
+
+static void capture(struct replica *replica,
+                    struct wait_queue *queue,
+                    raft_index applied,
+                    const struct raft_entry *next)
+{
+    struct payload *found = NULL;
+    for (struct list *link = queue->places.next; link != &queue->places; link = link->next) {
+        struct wait_entry *entry = place_at(link)->entry;
+        if (!wants_capture(entry, applied)) {
+            continue;
+        }
+        found = found != NULL ? found : read_stream(replica, queue, next);
+        if (found == NULL) {
+            return;
+        }
+        entry->captured = payload_ref(found);
+        if (entry->granted == NULL) {
+            /* The stream may be empty again by the time that the queue is served. */
+            grant(replica, place_at(link), (uint32_t)(place_at(link) - entry->places));
+        }
+    }
+    payload_unref(found);
+}
+
+void queues_capture(struct replica *replica, raft_index index, const struct raft_entry *next)
+{
+    struct list *all = &waits_of(replica->node)->uncaptured;
+    for (struct list *link = all->next; link != all;) {
+        struct wait_queue *queue = LIST_ITEM(link, struct wait_queue, uncaptured_link);
+        link = link->next;
+        if (queue->group == replica->group) {
+            list_remove(&queue->uncaptured_link);
+            capture(replica, queue, index - 1, next);
+        }
+    }
+}
+
+/* ---- waiters ---- */
+
+static struct list *entry_bucket(const struct wait_session *session, uint64_t waiter)
+{
+    return &waits_of(session->node)
+                ->entries[(waiter + (uint64_t)61 * session->origin) % WAIT_BUCKETS];
+}
+
+static struct wait_entry *find_entry(const struct wait_session *session, uint64_t waiter)
+{
+    struct list *bucket = entry_bucket(session, waiter);
+    for (struct list *link = bucket->next; link != bucket; link = link->next) {
+        struct wait_entry *entry = LIST_ITEM(link, struct wait_entry, bucket_link);
+        if (entry->session == session && entry->waiter == waiter) {
+            return entry;
+        }
+    }
+    return NULL;
+}
+
+static struct wait_entry *entry_new(struct wait_session *session,
+                                    const struct wait_message *message,
+                                    const struct request *condition)
+{
+    struct node *node = session->node;
+    const size_t count = condition->arg_count / 2;
+    struct wait_entry *entry = heap_alloc(sizeof *entry + count * sizeof *entry->places);
+    entry->session = session;
+    entry->waiter = message->waiter;
+    entry->since_index = UINT64_MAX;
+    entry->since_ms = (int64_t)(node->now_ms - message->waited_ms);
+    entry->demand = condition->b;
+    entry->place_count = (uint32_t)count;
+    for (size_t i = 0; i < count; i++) {
+        entry->places[i].entry = entry;
+        enqueue(queue_for(waits_of(node), session->group, (enum wait_kind)condition->a,
+                          &condition->args[2 * i]),
+                &entry->places[i]);
+    }
+    list_append(entry_bucket(session, entry->waiter), &entry->bucket_link);
+    list_append(&session->entries, &entry->session_link);
+    return entry;
+}
+
+static void entry_free(struct wait_entry *entry)
+{
+    take_back_grant(entry);
+    payload_unref(entry->captured);
+    for (size_t i = 0; i < entry->place_count; i++) {
+        dequeue(&entry->places[i]);
+    }
+    list_remove(&entry->bucket_link);
+    list_remove(&entry->session_link);
+    heap_free(entry);
+}
+
+static bool has_keys(const struct replica *replica, const struct request *condition)
+{
+    struct buf elsewhere = {0};
+    const bool has_all = machine_has_keys(&replica->machine, condition, &elsewhere);
+    buf_deinit(&elsewhere);
+    return has_all;
+}
+
+static bool keys_fit(const struct request *condition)
+{
+    for (size_t i = 0; i < condition->arg_count; i += 2) {
+        if (condition->args[i].size > KEY_SIZE_MAX) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static void capture_from_now(const struct replica *replica, struct wait_entry *entry)
+{
+    if (entry->since_index == UINT64_MAX && node_has_version(replica->node, CLUSTER_VERSION_3)) {
+        entry->since_index = replica->raft.log.last_index;
+    }
+}
+
+void queues_register(struct wait_session *session, const struct wait_message *message)
+{
+    struct node *node = session->node;
+    struct replica *replica = node_replica(node, session->group);
+    struct wait_message answer = {.kind = WAIT_QUEUED, .waiter = message->waiter};
+    struct wait_entry *entry = find_entry(session, message->waiter);
+    if (entry != NULL) {
+        take_back_grant(entry);
+        if (entry->captured != NULL) {
+            Q_MARK(WAITER_MISSED_ENTRIES);
+            answer.kind = WAIT_MISSED;
+            answer.reply = payload_bytes(entry->captured);
+        }
+        capture_from_now(replica, entry);
+        session_tell(session, answer);
+        return;
+    }
+    struct request condition;
+    if (request_decode(message->condition, &condition, node->args) != Q_OK ||
+        condition.op != OP_PEEK || !keys_fit(&condition)) {
+        return;
+    }
+    if (!has_keys(replica, &condition)) {
+        answer.kind = WAIT_MOVED;
+        session_tell(session, answer);
+        return;
+    }
+    entry = entry_new(session, message, &condition);
+    if (message->is_new && grant_on_arrival(replica, entry)) {
+        return;
+    }
+    capture_from_now(replica, entry);
+    for (size_t i = 0; !message->is_new && i < entry->place_count; i++) {
+        mark_changed(waits_of(node), entry->places[i].queue);
+    }
+    session_tell(session, answer);
+}
+
+void queues_trying(struct wait_session *session, uint64_t waiter)
+{
+    struct wait_entry *entry = find_entry(session, waiter);
+    if (entry != NULL) {
+        stop_awaiting(entry);
+    }
+}
+
+void queues_leave(struct wait_session *session, uint64_t waiter)
+{
+    struct wait_entry *entry = find_entry(session, waiter);
+    if (entry != NULL) {
+        entry_free(entry);
+    }
+}
+
+void queues_leave_all(struct wait_session *session)
+{
+    while (!list_is_empty(&session->entries)) {
+        entry_free(LIST_ITEM(session->entries.next, struct wait_entry, session_link));
+    }
+}
+
+static bool has_moved(const struct replica *replica, const struct wait_entry *entry)
+{
+    for (size_t i = 0; i < entry->place_count; i++) {
+        const struct request probe = {
+            .op = OP_TYPE, .args = &entry->places[i].queue->key, .arg_count = 1};
+        if (!has_keys(replica, &probe)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void queues_drop_moved(struct wait_session *session)
+{
+    const struct replica *replica = node_replica(session->node, session->group);
+    for (struct list *link = session->entries.next; link != &session->entries;) {
+        struct wait_entry *entry = LIST_ITEM(link, struct wait_entry, session_link);
+        link = link->next;
+        if (has_moved(replica, entry)) {
+            session_tell(session,
+                         (struct wait_message){.kind = WAIT_MOVED, .waiter = entry->waiter});
+            entry_free(entry);
+        }
+    }
+}

@@ -1,0 +1,530 @@
+/* A blocking command on the node that has its client's connection.
+ *
+ * Only an attempt takes an element, and only this node sends one. So a waiter that has been
+ * cancelled or timed out takes nothing, and one whose attempt is under way ends with that attempt.
+ * A waiter's requests may be answered from within node_submit, which may free it: each is sent
+ * last. */
+#include "base/check.h"
+#include "base/mark.h"
+#include "base/os/heap.h"
+#include "db/reply.h"
+#include "node/context/context.h"
+#include "node/raft/groups.h"
+#include "node/router/blocking/blocking.h"
+#include "node/router/blocking/unblock.h"
+#include "node/router/blocking/waits.h"
+#include "node/router/private.h"
+
+/* What a key of a waiter takes on the leader, besides its bytes. */
+#define KEY_MEMORY 160
+/* Before a waiter whose shard did not answer looks for it again. */
+#define PLACE_PAUSE_MS 50
+
+static size_t memory_of(const struct waiter *waiter)
+{
+    const size_t each = KEY_MEMORY + (waiter->children != NULL ? sizeof *waiter : 0);
+    return sizeof *waiter + waiter->blocking.memory + waiter->blocking.key_count * each;
+}
+
+static size_t child_count(const struct waiter *waiter)
+{
+    return waiter->children != NULL ? waiter->blocking.key_count : 0;
+}
+
+/* The one that has the client's request. */
+static struct waiter *root_of(struct waiter *waiter)
+{
+    return waiter->parent != NULL ? waiter->parent : waiter;
+}
+
+struct waiter *waiter_find(struct node *node, uint64_t id)
+{
+    struct list *bucket = &waits_of(node)->waiters[id % WAIT_BUCKETS];
+    for (struct list *link = bucket->next; link != bucket; link = link->next) {
+        struct waiter *waiter = LIST_ITEM(link, struct waiter, id_link);
+        if (waiter->id == id) {
+            return waiter;
+        }
+    }
+    return NULL;
+}
+
+/* ---- the end ---- */
+
+static void withdraw(struct waiter *waiter)
+{
+    node_cancel(waiter->node, &waiter->step);
+    channel_leave(waiter);
+    list_remove(&waiter->id_link);
+}
+
+/* Afterwards nothing refers to it. */
+static void detach(struct waiter *waiter)
+{
+    struct waits *waits = waits_of(waiter->node);
+    withdraw(waiter);
+    for (size_t i = 0; i < child_count(waiter); i++) {
+        withdraw(&waiter->children[i]);
+    }
+    timer_heap_clear(&waits->timers, &waiter->timer);
+    waits->memory -= memory_of(waiter);
+    waiter->request->waiter = NULL;
+    request_move(waiter->request, REQUEST_DONE);
+}
+
+static void waiter_free(struct waiter *waiter)
+{
+    blocking_deinit(&waiter->blocking);
+    buf_deinit(&waiter->last_reply);
+    heap_free(waiter->children);
+    heap_free(waiter);
+}
+
+static void finish(struct waiter *waiter, struct bytes reply)
+{
+    struct node_request *request = waiter->request;
+    detach(waiter);
+    request->done(request, reply);
+    waiter_free(waiter);
+}
+
+static void time_out(struct waiter *waiter)
+{
+    const uint8_t nil = REPLY_NIL_ARRAY;
+    finish(waiter, bytes_of(&nil, 1));
+}
+
+static void refuse(struct waiter *waiter, const char *prefix, const char *text)
+{
+    struct node_request *request = waiter->request;
+    detach(waiter);
+    waiter_free(waiter);
+    request_refuse_unsubmitted(request, prefix, text);
+}
+
+void blocking_cancel(struct node *node, struct node_request *request)
+{
+    struct waiter *waiter = request->waiter;
+    Q_CHECK(waiter != NULL && waiter->node == node);
+    detach(waiter);
+    waiter_free(waiter);
+}
+
+bool node_unblock(struct node *node, struct node_request *request, struct bytes reply)
+{
+    struct waiter *waiter = request->state == REQUEST_BLOCKED ? request->waiter : NULL;
+    if (waiter == NULL || buf_size(&waiter->last_reply) > 0) {
+        return false;
+    }
+    Q_CHECK(waiter->node == node && reply.size > 0);
+    if (waiter->state == WAITER_TRYING) {
+        buf_append(&waiter->last_reply, reply);
+    } else {
+        finish(waiter, reply);
+    }
+    return true;
+}
+
+/* ---- steps ---- */
+
+static void on_step(struct node_request *step, struct bytes reply);
+
+static void send_step(struct waiter *waiter, enum waiter_state state, struct request request)
+{
+    node_cancel(waiter->node, &waiter->step);
+    waiter->state = state;
+    waiter->step = (struct node_request){
+        .request = request, .done = on_step, .owner = waiter, .token = waiter->request->token};
+    waiter->step.pipeline = waiter->parent == NULL ? waiter->request->pipeline : NULL;
+    node_submit(waiter->node, &waiter->step);
+}
+
+static void attempt(struct waiter *waiter, uint32_t key)
+{
+    struct bytes room[BLOCKING_ATTEMPT_WORDS];
+    const uint32_t from = waiter->is_overdue ? WAIT_ALL_KEYS : key;
+    send_step(waiter, WAITER_TRYING, blocking_attempt(&waiter->blocking, from, room));
+}
+
+static void locate(struct waiter *waiter)
+{
+    struct request read = waiter->blocking.condition;
+    read.a = blocking_needs_last_ids(&waiter->blocking) ? WAIT_LAST_ID : read.a;
+    send_step(waiter, WAITER_LOCATING, read);
+}
+
+/* A leader's silence does not show that nothing is there: it may have been deposed. */
+static void check(struct waiter *waiter)
+{
+    if (waiter->children != NULL) {
+        waiter->is_overdue = true; /* Only a transaction sees all its keys at one time. */
+        attempt(waiter, WAIT_ALL_KEYS);
+    } else {
+        send_step(waiter, WAITER_CHECKING, waiter->blocking.condition);
+    }
+}
+
+static void put_aside(struct waiter *waiter, uint64_t pause_ms)
+{
+    waiter->state = WAITER_UNPLACED;
+    list_remove(&waiter->link);
+    list_append(&waits_of(waiter->node)->unplaced, &waiter->link);
+    waits_tick_within(waiter->node, pause_ms);
+}
+
+static void take_place(struct waiter *waiter)
+{
+    if (waiter->channel == NULL) {
+        put_aside(waiter, 0);
+    } else {
+        waiter->state = WAITER_WAITING;
+        channel_register(waiter);
+    }
+}
+
+/* A child is TRYING while it has a grant. True: an attempt for one of them has begun. */
+static bool take_next_grant(struct waiter *parent)
+{
+    if (parent->granted != NULL) {
+        take_place(parent->granted);
+        parent->granted = NULL;
+    }
+    for (size_t i = 0; i < child_count(parent); i++) {
+        struct waiter *child = &parent->children[i];
+        if (child->state == WAITER_TRYING) {
+            parent->granted = child;
+            attempt(parent, (uint32_t)i);
+            return true;
+        }
+        if (child->is_new) {
+            const group_id group = keyspace_group_of(child->node, &child->blocking.condition);
+            child->is_new = false;
+            channel_join(child, group, channel_known_leader(child->node, group));
+            take_place(child);
+        }
+    }
+    parent->state = WAITER_WAITING;
+    return false;
+}
+
+/* After a step that has not ended it. */
+static void go_on_waiting(struct waiter *waiter)
+{
+    if (waiter->must_try_all) {
+        waiter->must_try_all = false;
+        attempt(waiter, WAIT_ALL_KEYS);
+        return;
+    }
+    if (waiter->children == NULL) {
+        take_place(waiter);
+    } else if (node_keyspace(waiter->node, waiter->blocking.command.keyspace) == NULL) {
+        attempt(waiter, WAIT_ALL_KEYS); /* It is refused. */
+        return;
+    } else if (take_next_grant(waiter)) {
+        return;
+    }
+    if (waiter->is_expired && !timer_is_set(&waiter->timer)) {
+        check(waiter);
+    }
+}
+
+static bool is_in_several_shards(const struct waiter *waiter)
+{
+    const struct request *condition = &waiter->blocking.condition;
+    if (condition->arg_count == 2 || node_keyspace(waiter->node, condition->keyspace) == NULL) {
+        return false;
+    }
+    const group_id first = keyspace_group_of(waiter->node, condition);
+    for (size_t i = 2; i < condition->arg_count; i += 2) {
+        if (node_group_of_key(waiter->node, condition->keyspace, condition->args[i]) != first) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A new command looks at its keys in order. The first one often decides, without a transaction. */
+static void add_children(struct waiter *parent)
+{
+    struct node *node = parent->node;
+    struct waits *waits = waits_of(node);
+    if (!keyspace_crosses_shards(node, node_keyspace(node, parent->blocking.command.keyspace))) {
+        refuse(parent, "CROSSSLOT",
+               "the keys of this command have been moved to different shards; nothing was done");
+        return;
+    }
+    waits->memory -= memory_of(parent);
+    parent->children = heap_alloc(parent->blocking.key_count * sizeof *parent->children);
+    waits->memory += memory_of(parent);
+    for (size_t i = 0; i < child_count(parent); i++) {
+        struct waiter *child = &parent->children[i];
+        *child = (struct waiter){.node = node,
+                                 .request = parent->request,
+                                 .parent = parent,
+                                 .blocking = {.command = parent->blocking.command,
+                                              .condition = parent->blocking.condition,
+                                              .key_count = 1},
+                                 .id = ++waits->last_id,
+                                 .began_ms = parent->began_ms,
+                                 .is_new = true};
+        child->blocking.condition.args += 2 * i;
+        child->blocking.condition.arg_count = 2;
+        list_init(&child->link);
+        list_append(&waits->waiters[child->id % WAIT_BUCKETS], &child->id_link);
+    }
+    const int64_t kind = parent->blocking.condition.a;
+    parent->must_try_all = parent->is_new && (kind == WAIT_LIST || kind == WAIT_SORTED_SET);
+    if (parent->is_new) {
+        attempt(parent, 0);
+    } else {
+        go_on_waiting(parent);
+    }
+}
+
+/* The step did nothing for a passing reason, which a command that has blocked outlasts. A shard
+ * without a leader for a whole request timeout is none: its client should ask another node. */
+static bool can_outlast(const struct waiter *waiter, struct bytes reply)
+{
+    const struct pipeline *pipeline = waiter->request->pipeline;
+    return waiter->is_blocked && !waiter->is_expired && buf_size(&waiter->last_reply) == 0 &&
+           (pipeline == NULL || !pipeline->is_halted) &&
+           reply_outcome_of(reply) == REPLY_OUTCOME_TRY_AGAIN;
+}
+
+static bool has_lost_group(const struct waiter *waiter, struct bytes reply)
+{
+    return waiter->blocking.condition.a == WAIT_GROUP && !waiter->is_new &&
+           (reply_is_error(reply, "NOGROUP") || reply_is_error(reply, "WRONGTYPE"));
+}
+
+static void take_location(struct waiter *waiter, struct bytes reply)
+{
+    if (waiter->step.request.a == WAIT_LAST_ID) {
+        blocking_take_last_ids(&waiter->blocking, reply);
+    }
+    if (is_in_several_shards(waiter)) {
+        add_children(waiter);
+        return;
+    }
+    const group_id group = waiter->step.group;
+    if (cluster_map_shard(waiter->node->view.map, group) != NULL) {
+        channel_join(waiter, group, channel_leader_of_read(waiter->node, &waiter->step));
+    }
+    go_on_waiting(waiter);
+}
+
+/* An element may be meant for an earlier waiter. If it is still there after a while, this one takes
+ * it without a grant. */
+static void take_check(struct waiter *waiter, struct bytes reply)
+{
+    struct node *node = waiter->node;
+    if (!condition_holds(reply)) {
+        time_out(waiter);
+        return;
+    }
+    waiter->state = waiter->channel != NULL ? WAITER_WAITING : WAITER_UNPLACED;
+    waiter->is_overdue = true;
+    timer_heap_set(&waits_of(node)->timers, &waiter->timer, node->now_ms + waits_ping_ms(node));
+}
+
+static void take_nothing(struct waiter *waiter)
+{
+    waiter->is_new = false;
+    if (buf_size(&waiter->last_reply) > 0) {
+        finish(waiter, buf_bytes(&waiter->last_reply));
+    } else if (waiter->is_overdue && !timer_is_set(&waiter->timer)) {
+        time_out(waiter);
+    } else {
+        go_on_waiting(waiter);
+    }
+}
+
+static void on_step(struct node_request *step, struct bytes reply)
+{
+    struct waiter *waiter = step->owner;
+    struct node_request *request = waiter->request;
+    request->group = step->group;
+    request->forwarded_to = step->forwarded_to;
+    const bool has_failed = reply_outcome_of(reply) != REPLY_OUTCOME_DONE;
+    if (waiter->parent != NULL && has_failed && waiter->parent->state != WAITER_TRYING &&
+        !can_outlast(waiter->parent, reply)) {
+        finish(waiter->parent, reply);
+    } else if (waiter->parent != NULL
+                   ? has_failed
+                   : can_outlast(waiter, reply) && waiter->state == WAITER_LOCATING) {
+        put_aside(waiter, PLACE_PAUSE_MS);
+    } else if (can_outlast(waiter, reply)) {
+        go_on_waiting(waiter);
+    } else if (has_lost_group(waiter, reply)) {
+        refuse(waiter, "NOGROUP",
+               "the stream key or consumer group this client was blocked on no longer exists");
+    } else if (has_failed) {
+        finish(waiter, reply);
+    } else if (waiter->state == WAITER_LOCATING) {
+        take_location(waiter, reply);
+    } else if (waiter->state == WAITER_CHECKING) {
+        take_check(waiter, reply);
+    } else if (blocking_found_nothing(reply)) {
+        take_nothing(waiter);
+    } else {
+        request->version = step->version;
+        finish(waiter, reply);
+    }
+}
+
+/* ---- events ---- */
+
+void blocking_submit(struct node *node, struct node_request *request)
+{
+    if (request->request.request_id.size > 0) {
+        request_refuse_unsubmitted(request, "ERR",
+                                   "a blocking command cannot have a REQID; nothing was done");
+        return;
+    }
+    struct waits *waits = waits_of(node);
+    struct waiter *waiter = heap_alloc(sizeof *waiter);
+    const bool fits = blocking_init(&waiter->blocking, &request->request);
+    node->now_ms = node->env->monotonic_ms(node->env->context);
+    waiter->node = node;
+    waiter->request = request;
+    waiter->id = ++waits->last_id;
+    waiter->timer.rank = waiter->id;
+    waiter->began_ms = node->now_ms;
+    waiter->is_new = true;
+    list_init(&waiter->link);
+    list_append(&waits->waiters[waiter->id % WAIT_BUCKETS], &waiter->id_link);
+    waits->memory += memory_of(waiter);
+    request->waiter = waiter;
+    request_move(request, REQUEST_BLOCKED);
+    if (!fits) {
+        refuse(waiter, "TOOBIG",
+               "a blocking command may wait for at most 16384 keys of 4 MiB in all");
+        return;
+    }
+    if (waits->memory > WAITING_BYTES_MAX) {
+        refuse(waiter, "BUSY", "too many blocking commands are waiting on this node");
+        return;
+    }
+    if (waiter->blocking.timeout_ms > 0) {
+        /* The clock has counted only part of this millisecond. */
+        timer_heap_set(&waits->timers, &waiter->timer,
+                       node->now_ms + waiter->blocking.timeout_ms + 1);
+    }
+    if (is_in_several_shards(waiter) && !blocking_needs_last_ids(&waiter->blocking)) {
+        add_children(waiter);
+        return;
+    }
+    const group_id group = keyspace_group_of(node, &waiter->blocking.condition);
+    const node_id leader = channel_known_leader(node, group);
+    const bool is_halted = request->pipeline != NULL && request->pipeline->is_halted;
+    /* A stream reader must not be shown entries that its own earlier commands add and delete. */
+    const bool must_follow = waiter->blocking.condition.a == WAIT_STREAM &&
+                             request->pipeline != NULL && request->pipeline->queued_count > 0;
+    if (leader == NODE_NONE || is_halted || must_follow ||
+        blocking_needs_last_ids(&waiter->blocking)) {
+        locate(waiter);
+        return;
+    }
+    channel_join(waiter, group, leader);
+    go_on_waiting(waiter);
+}
+
+void waiter_granted(struct waiter *waiter, uint32_t key)
+{
+    if (waiter->parent != NULL) {
+        waiter->state = WAITER_TRYING;
+        if (waiter->parent->state != WAITER_TRYING) {
+            (void)take_next_grant(waiter->parent); /* There is one. */
+        }
+    } else if (waiter->state != WAITER_TRYING) {
+        attempt(waiter, key);
+    }
+}
+
+void waiter_blocked(struct waiter *waiter)
+{
+    waiter = root_of(waiter);
+    if (!waiter->is_blocked) {
+        waiter->is_blocked = true;
+        waiter->request->blocked(waiter->request);
+    }
+}
+
+void waiter_missed(struct waiter *waiter, struct bytes reply)
+{
+    struct buf limited = {0};
+    waiter = root_of(waiter);
+    if (blocking_limit_entries(&waiter->blocking, reply, &limited)) {
+        finish(waiter, buf_bytes(&limited));
+    }
+    buf_deinit(&limited);
+}
+
+void waiter_cut_off(struct waiter *waiter)
+{
+    waiter = root_of(waiter);
+    if (waiter->state == WAITER_TRYING) {
+        return; /* It ends with its attempt, or is cut off later. */
+    }
+    Q_MARK(WAITER_CUT_OFF);
+    refuse(waiter, "CLUSTERDOWN",
+           "no leader has answered this node while the command was blocked; nothing was done");
+}
+
+void waiter_displace(struct waiter *waiter)
+{
+    waiter->channel = NULL;
+    list_remove(&waiter->link);
+    if (waiter->state == WAITER_WAITING) {
+        put_aside(waiter, 0);
+    }
+}
+
+void waiters_place(struct node *node)
+{
+    /* Moved aside first: one that is refused at once goes to the end of the same list. */
+    struct list *unplaced = &waits_of(node)->unplaced;
+    struct list due;
+    list_init(&due);
+    while (!list_is_empty(unplaced)) {
+        struct list *link = unplaced->next;
+        list_remove(link);
+        list_append(&due, link);
+    }
+    while (!list_is_empty(&due)) {
+        struct waiter *waiter = LIST_ITEM(due.next, struct waiter, link);
+        list_remove(&waiter->link);
+        if (waiter->state == WAITER_UNPLACED) {
+            locate(waiter);
+        }
+    }
+}
+
+void waiters_expire(struct node *node)
+{
+    struct waits *waits = waits_of(node);
+    while (timer_heap_next_ms(&waits->timers) <= node->now_ms) {
+        struct timer *timer = timer_heap_take(&waits->timers, node->now_ms);
+        struct waiter *waiter = LIST_ITEM(timer, struct waiter, timer);
+        waiter->is_expired = true;
+        if (waiter->state != WAITER_WAITING && waiter->state != WAITER_UNPLACED) {
+            continue; /* It ends with the step that is under way, or after it. */
+        }
+        if (waiter->is_overdue) {
+            attempt(waiter, WAIT_ALL_KEYS);
+        } else {
+            check(waiter);
+        }
+    }
+}
+
+void waiters_stop(struct node *node)
+{
+    struct waits *waits = waits_of(node);
+    for (size_t i = 0; i < WAIT_BUCKETS; i++) {
+        while (!list_is_empty(&waits->waiters[i])) {
+            refuse(root_of(LIST_ITEM(waits->waiters[i].next, struct waiter, id_link)),
+                   "CLUSTERDOWN", "this node is stopping; nothing was done");
+        }
+    }
+}

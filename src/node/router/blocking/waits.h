@@ -1,0 +1,142 @@
+/* The state of blocking commands on one node, and what only the files of this folder call. */
+#ifndef Q_NODE_ROUTER_BLOCKING_WAITS_H
+#define Q_NODE_ROUTER_BLOCKING_WAITS_H
+
+#include "base/os/timer_heap.h"
+#include "db/blocking.h"
+#include "node/router/blocking/wait_message.h"
+#include "node/router/requests.h"
+
+/* Of the tables of waiters and keys, and of those of shards. */
+#define WAIT_BUCKETS  2048
+#define SHARD_BUCKETS 64
+
+/* Made when the first command blocks or the first registration arrives. */
+struct waits {
+    /* For this node's clients. */
+    struct list waiters[WAIT_BUCKETS];   /* By id. */
+    struct list channels[SHARD_BUCKETS]; /* By group. */
+    struct list all_channels;
+    struct list unplaced; /* Waiters that have to find their shard again. */
+    /* The timeouts of waiters. The sorted list of request deadlines would not do: it relies on
+     * nearly all of them being equally long. */
+    struct timer_heap timers;
+    size_t memory;    /* Of all waiters. */
+    uint64_t last_id; /* Of waiters and epochs. */
+
+    /* As a leader. */
+    struct list sessions[SHARD_BUCKETS]; /* By group and node. */
+    struct list all_sessions;
+    struct list entries[WAIT_BUCKETS]; /* By session and waiter. */
+    struct list queues[WAIT_BUCKETS];  /* By key. */
+    struct list changed;               /* Queues to look at. */
+    struct list uncaptured;            /* Queues of stream readers whose key has just changed. */
+
+    struct buf loopback; /* Messages to this node itself: size u32, message. */
+    uint64_t tick_at_ms; /* The next look at channels and sessions; UINT64_MAX = there are none. */
+};
+
+enum waiter_state {
+    WAITER_UNPLACED, /* In waits->unplaced. */
+    WAITER_LOCATING, /* Its read finds the shard, the leader and what "$" means. */
+    WAITER_WAITING,
+    WAITER_CHECKING, /* Its time is up, and its read confirms that nothing is there. */
+    WAITER_TRYING    /* Its attempt is under way. */
+};
+
+struct waiter {
+    struct node *node;
+    struct node_request *request; /* Borrowed: the client's. */
+    struct blocking blocking;
+    struct node_request step; /* The read or attempt of its state. */
+    struct list id_link;
+    struct list link;             /* In its channel, or in waits->unplaced. */
+    struct wait_channel *channel; /* NULL = none. */
+    /* A waiter whose keys are in several shards has no channel. It has a child for each key, which
+     * waits in its place and passes grants on. */
+    struct waiter *children; /* Owned: blocking.key_count, or NULL. */
+    struct waiter *parent;
+    struct waiter *granted; /* The child for which the attempt is under way; NULL = none. */
+    struct buf last_reply;  /* Of node_unblock, while an attempt is under way. */
+    uint64_t id;
+    uint64_t began_ms;
+    struct timer timer;
+    enum waiter_state state;
+    bool must_try_all; /* A parent that has tried its first key only. */
+    bool is_new;       /* No leader has queued or granted it so far. */
+    bool is_blocked;   /* The client's request has been told so. */
+    bool is_expired;   /* Its time is up, ... */
+    bool is_overdue;   /* ... but there was an element: it ends with its next attempt. */
+};
+
+/* This node's waiters of one shard, and their session with its leader. */
+struct wait_channel {
+    struct node *node;
+    struct list bucket_link;
+    struct list link;
+    struct list waiters;        /* In order of arrival. */
+    struct node_request search; /* A read that finds the leader. */
+    uint64_t epoch;
+    uint64_t sent_count;
+    uint64_t received_count;
+    uint64_t heard_ms;
+    uint64_t pinged_ms;
+    group_id group;
+    node_id leader; /* NODE_NONE = it has no session. */
+    bool is_searching;
+};
+
+/* blocking.c */
+struct waits *waits_of(struct node *node);
+/* A message that cannot be sent is a gap for its receiver. */
+void waits_send(struct node *node, node_id to, const struct wait_message *message);
+/* Channels and sessions are looked at within `delay_ms`. */
+void waits_tick_within(struct node *node, uint64_t delay_ms);
+/* Between two pings; and the silence after which either side ends a session. */
+uint64_t waits_ping_ms(const struct node *node);
+uint64_t waits_silence_ms(const struct node *node);
+
+/* waiters.c */
+struct waiter *waiter_find(struct node *node, uint64_t id);
+void waiter_granted(struct waiter *waiter, uint32_t key);
+/* It will not be served at once. The last call on it: its client may end it. */
+void waiter_blocked(struct waiter *waiter);
+/* WAIT_MISSED. The last call on it. */
+void waiter_missed(struct waiter *waiter, struct bytes reply);
+/* No leader has answered for a request timeout: it ends with an error. */
+void waiter_cut_off(struct waiter *waiter);
+/* Takes it out of its channel: it has to find its shard again. */
+void waiter_displace(struct waiter *waiter);
+void waiters_place(struct node *node);
+void waiters_expire(struct node *node);
+void waiters_stop(struct node *node);
+
+/* wait_channels.c */
+/* The leader that a waiter of the group could register with at once; NODE_NONE = none is known. */
+node_id channel_known_leader(struct node *node, group_id group);
+/* The node that answered a linearizable read. */
+node_id channel_leader_of_read(const struct node *node, const struct node_request *read);
+/* Adds the waiter to the group's channel. `leader` is used if the channel has none. */
+void channel_join(struct waiter *waiter, group_id group, node_id leader);
+void channel_register(struct waiter *waiter);
+void channel_leave(struct waiter *waiter);
+/* Sends a message that names a waiter, if the channel has a session. */
+void channel_tell(struct wait_channel *channel, enum wait_message_kind kind, uint64_t waiter);
+void channels_receive(struct node *node, node_id from, const struct wait_message *message);
+void channels_leader_changed(struct node *node, group_id group, node_id leader);
+void channels_peer_lost(struct node *node, node_id peer);
+void channels_group_gone(struct node *node, group_id group);
+void channels_tick(struct node *node);
+/* No waiter may be left. */
+void channels_stop(struct node *node);
+
+/* wait_sessions.c */
+void sessions_receive(struct node *node, node_id from, const struct wait_message *message);
+/* Keys of the group may have gone to another shard. */
+void sessions_note_handover(struct node *node, group_id group);
+void sessions_end_group(struct node *node, group_id group);
+void sessions_peer_lost(struct node *node, node_id peer);
+void sessions_tick(struct node *node);
+void sessions_stop(struct node *node);
+
+#endif

@@ -1,0 +1,464 @@
+#include "node/router/cross_shard/adapter.h"
+
+#include "base/os/heap.h"
+#include "db/flush.h"
+#include "db/transaction.h"
+#include "node/context/context.h"
+#include "node/context/payload.h"
+#include "node/links/cluster_clock.h"
+#include "node/raft/groups.h"
+#include "node/router/cross_shard/coordinator.h"
+#include "node/router/cross_shard/pause.h"
+#include "node/router/cross_shard/recovery.h"
+#include "node/router/private.h"
+#include "node/router/request_body.h"
+#include "node/router/resolver.h"
+#include "node/router/scripting.h"
+
+/* A request that has met locks so often, in 126 ms, queues for them. */
+#define LOCKED_TRIES_MAX 6
+#define WAITED_MS        126
+
+struct cross_shard {
+    struct node *node;
+    struct cross_shard_host host;
+    struct key_history history;
+    struct coordinator *coordinator; /* Owned. */
+    bool is_stopping;
+    struct lock_recovery recovery;
+    struct workspace_scratch scratch;
+};
+
+struct call {
+    struct node_request request;
+    struct shard_call asked;
+    struct node *node;
+};
+
+/* ---- the host: time and requests ---- */
+
+static uint64_t now_ms(void *context)
+{
+    struct node *node = context;
+    node->now_ms = node->env->monotonic_ms(node->env->context);
+    return node->now_ms;
+}
+
+static uint64_t wall_ms(void *node)
+{
+    return cluster_clock_now(node);
+}
+
+static uint64_t process(void *node)
+{
+    return resolver_process(node);
+}
+
+/* A refusal that comes long before the call's time is up is about the request, such as a full disk,
+ * unless the shard has gone. */
+static enum call_outcome outcome_of_error(const struct call *call, struct bytes reply)
+{
+    const struct node *node = call->node;
+    if (reply_outcome_of(reply) == REPLY_OUTCOME_IN_DOUBT) {
+        return CALL_IN_DOUBT;
+    }
+    const bool is_prompt = node->now_ms + call->asked.timeout_ms / 2 < call->request.deadline_ms;
+    return is_prompt && cluster_map_shard(node->view.map, call->asked.group) != NULL
+               ? CALL_REFUSED
+               : CALL_UNREACHED;
+}
+
+static void call_done(struct node_request *request, struct bytes reply)
+{
+    struct call *call = LIST_ITEM(request, struct call, request);
+    struct reader r = reader_of(reply);
+    struct reply_item item = {0};
+    struct call_result result = {.outcome = CALL_ANSWERED, .rest = reply};
+    if (reply_read(&r, &item) && item.kind == REPLY_BULK && item.bytes.size > 0) {
+        const uint8_t answer = item.bytes.data[0];
+        result.answer = answer < ANSWER_MALFORMED ? (enum shard_answer)answer : ANSWER_MALFORMED;
+        result.rest = bytes_of(item.bytes.data + 1, item.bytes.size - 1);
+    } else {
+        result.outcome = outcome_of_error(call, reply);
+    }
+    if (call->asked.done != NULL) {
+        call->asked.done(call->asked.owner, call->asked.detail, &result);
+    }
+    heap_free(call);
+}
+
+static void send(void *context, const struct shard_call *asked, const struct request *request)
+{
+    struct call *call = heap_alloc(sizeof *call);
+    call->node = context;
+    call->asked = *asked;
+    call->request.request = *request;
+    call->request.request.keyspace = asked->keyspace;
+    call->request.request.follows_version_3 = true;
+    call->request.timeout_ms = asked->timeout_ms;
+    call->request.token = asked->token;
+    call->request.done = call_done;
+    request_submit(call->node, &call->request, asked->group);
+}
+
+/* ---- the host: the map ---- */
+
+static uint64_t map_version(void *context)
+{
+    const struct node *node = context;
+    return node->view.map->version;
+}
+
+static const struct cluster_keyspace *keyspace(void *node, keyspace_id id)
+{
+    return node_keyspace(node, id);
+}
+
+static group_id locate(void *node, keyspace_id id, struct bytes key)
+{
+    return node_group_of_key(node, id, key);
+}
+
+static bool next_shard(void *context, keyspace_id id, size_t *at, group_id *out_group)
+{
+    const struct node *node = context;
+    const struct cluster_map *map = node->view.map;
+    while (*at < map->shard_count) {
+        const struct cluster_shard *shard = &map->shards[(*at)++];
+        if (shard->keyspace == id) {
+            *out_group = shard->group;
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool is_gone(void *context, group_id group, uint64_t version)
+{
+    const struct node *node = context;
+    return node->view.map->version >= version && cluster_map_shard(node->view.map, group) == NULL;
+}
+
+static void learn(void *context, group_id group, uint64_t reshard, uint16_t passed)
+{
+    struct node *node = context;
+    view_learn(&node->view, group, reshard, passed);
+}
+
+/* ---- the host: state ---- */
+
+static bool run(void *context, keyspace_id id, struct workspace *workspace, enum run_result *out)
+{
+    struct node *node = context;
+    struct workspace_scratch *scratch = &node->requests->cross_shard->scratch;
+    if (workspace->has_script) {
+        return scripting_run_in(node, id, workspace, scratch, out);
+    }
+    struct evaluation evaluation = {0};
+    *out = workspace_run(workspace, &evaluation, scratch);
+    return true;
+}
+
+static struct machine *machine_if_led(struct replica *replica)
+{
+    const bool leads = replica != NULL && replica->raft.role == RAFT_LEADER &&
+                       !snapshot_is_installing(replica) && !replica->fence.is_up;
+    return leads ? &replica->machine : NULL;
+}
+
+static struct machine *next_led(void *node, size_t *at)
+{
+    struct machine *machine = NULL;
+    while (machine == NULL && *at < node_replica_count(node)) {
+        machine = machine_if_led(node_replica_at(node, (*at)++));
+    }
+    return machine;
+}
+
+static struct machine *led(void *node, group_id group)
+{
+    return machine_if_led(node_replica(node, group));
+}
+
+static bool may_have_changed(void *node, group_id group, struct bytes list, bool counts_flush)
+{
+    const struct replica *replica = node_replica(node, group);
+    struct buf keys = {0};
+    bool has_changed = replica == NULL;
+    for (struct reader r = reader_of(list); !has_changed && reader_left(&r) > 0;) {
+        struct absent_key key = {.since = read_u64(&r)};
+        key.key = read_sized(&r);
+        buf_append(&keys, bytes_of(&key, sizeof key));
+        has_changed = (counts_flush && replica->changes.flushed > key.since) ||
+                      key.since > replica->machine.meta.applied_index;
+    }
+    has_changed =
+        has_changed || changes_may_have_touched(replica, (struct absent_key *)(void *)keys.data,
+                                                buf_size(&keys) / sizeof(struct absent_key));
+    buf_deinit(&keys);
+    return has_changed;
+}
+
+/* ---- life cycle ---- */
+
+struct cross_shard *cross_shard_new(struct node *node)
+{
+    struct cross_shard *cross_shard = heap_alloc(sizeof *cross_shard);
+    cross_shard->node = node;
+    cross_shard->host =
+        (struct cross_shard_host){.context = node,
+                                  .args = node->args,
+                                  .patience_ms = 2 * node->options.election_max_ms,
+                                  .decision_keep_ms = 2 * node->options.request_timeout_ms,
+                                  .run_ms_max = 4 * scripting_time_limit_ms(node),
+                                  .now_ms = now_ms,
+                                  .wall_ms = wall_ms,
+                                  .process = process,
+                                  .send = send,
+                                  .map_version = map_version,
+                                  .keyspace = keyspace,
+                                  .locate = locate,
+                                  .next_shard = next_shard,
+                                  .is_gone = is_gone,
+                                  .learn = learn,
+                                  .run = run,
+                                  .next_led = next_led,
+                                  .led = led};
+    cross_shard->history = (struct key_history){may_have_changed, node};
+    node->shared.history = &cross_shard->history;
+    cross_shard->coordinator = coordinator_new(&cross_shard->host);
+    cross_shard->recovery.host = &cross_shard->host;
+    return cross_shard;
+}
+
+void cross_shard_stop(struct cross_shard *cross_shard)
+{
+    cross_shard->is_stopping = true;
+    coordinator_stop(cross_shard->coordinator);
+}
+
+void cross_shard_free(struct cross_shard *cross_shard)
+{
+    coordinator_free(cross_shard->coordinator);
+    workspace_scratch_deinit(&cross_shard->scratch);
+    heap_free(cross_shard);
+}
+
+void cross_shard_turn(struct cross_shard *cross_shard)
+{
+    if (cross_shard_deadline(cross_shard) <= cross_shard->node->now_ms) {
+        coordinator_turn(cross_shard->coordinator);
+        lock_recovery_turn(&cross_shard->recovery);
+    }
+}
+
+uint64_t cross_shard_deadline(const struct cross_shard *cross_shard)
+{
+    const uint64_t step_ms = coordinator_deadline(cross_shard->coordinator);
+    const uint64_t look_ms = lock_recovery_deadline(&cross_shard->recovery);
+    return step_ms < look_ms ? step_ms : look_ms;
+}
+
+void cross_shard_watch(struct cross_shard *cross_shard)
+{
+    lock_recovery_watch(&cross_shard->recovery);
+}
+
+struct cross_shard_stats node_cross_shard_stats(const struct node *node)
+{
+    const struct cross_shard *cross_shard = node->requests->cross_shard;
+    struct cross_shard_stats stats = *coordinator_stats(cross_shard->coordinator);
+    stats.recovered = cross_shard->recovery.count;
+    return stats;
+}
+
+/* ---- which requests ---- */
+
+/* Bytes of a write set for each key, beyond its name and value. */
+#define KEY_CHANGE_OVERHEAD 48
+#define ATOMIC_KEYS_MAX     100000
+
+struct spread {
+    const struct node *node;
+    keyspace_id keyspace;
+    group_id group; /* Of the keys so far; 0 = there was none. */
+};
+
+static bool is_in_same_shard(void *context, struct bytes key)
+{
+    struct spread *spread = context;
+    const group_id group = node_group_of_key(spread->node, spread->keyspace, key);
+    const bool is_same = spread->group == 0 || spread->group == group;
+    spread->group = group;
+    return is_same;
+}
+
+/* Release 0.2.0 split MSET, DEL, MGET and EXISTS by shard, at any size. That stays so where one
+ * transaction would outlast the request timeout, or its rows and those of its request id might not
+ * fit. The rule looks at the request alone, so that a client can know it. */
+static bool stays_split(const struct request *request)
+{
+    if (!request_splits(request)) {
+        return false;
+    }
+    const size_t step = (size_t)op_infos[request->op].keys.step;
+    size_t size = 0;
+    for (size_t i = 0; op_writes(request->op) && i < request->arg_count; i++) {
+        size +=
+            i % step == 0 ? 2 * request->args[i].size + KEY_CHANGE_OVERHEAD : request->args[i].size;
+    }
+    return size > REQUEST_SIZE_MAX || request->arg_count / step > ATOMIC_KEYS_MAX;
+}
+
+/* What is about keys and may be part of a transaction. A weak read of several keys promises no
+ * snapshot, and is split instead. */
+static bool can_run_across(const struct node *node, const struct request *request)
+{
+    const unsigned flags = op_infos[request->op].flags;
+    const bool is_weak_read = request_splits(request) && !op_writes(request->op) &&
+                              (request->level == LEVEL_LOCAL || request->level == LEVEL_CAUSAL);
+    const bool is_about_keys = (flags & COMMAND_MAY_HAVE_SCRIPT) != 0 ||
+                               request->op == flush_op() ||
+                               ((flags & COMMAND_IN_MULTI) == 0 && transaction_takes(request->op));
+    return is_about_keys && !is_weak_read && !stays_split(request) &&
+           keyspace_crosses_shards(node, node_keyspace(node, request->keyspace));
+}
+
+bool cross_shard_is_only_way(const struct node *node, const struct request *request)
+{
+    const bool may_reach = request->op == OP_EXEC || request->a == SORT_READS_ANY_KEY;
+    return may_reach && !op_has(request->op, COMMAND_IN_MULTI) &&
+           request_may_reach_all_keys(request, node->args) &&
+           keyspace_has_several_shards(node_keyspace(node, request->keyspace));
+}
+
+bool cross_shard_is_needed(const struct node *node, const struct request *request)
+{
+    const struct key_spec *keys = &op_infos[request->op].keys;
+    const bool has_one_key = key_spec_has_keys(keys) && !key_spec_has_many(keys);
+    if ((has_one_key && request->a != SORT_READS_ANY_KEY) ||
+        !keyspace_has_several_shards(node_keyspace(node, request->keyspace))) {
+        return false;
+    }
+    struct spread spread = {node, request->keyspace, 0};
+    return cross_shard_is_only_way(node, request) ||
+           (can_run_across(node, request) &&
+            (request->op == flush_op() ||
+             !request_all_keys(request, node->args, REQUEST_ARGS_MAX, is_in_same_shard, &spread)));
+}
+
+bool cross_shard_can_take(const struct node *node, const struct node_request *request)
+{
+    return node_has_version(node, CLUSTER_VERSION_3) &&
+           (request->group == GROUP_SEVERAL ||
+            (!request->is_part && can_run_across(node, &request->request))) &&
+           node_keyspace(node, request->request.keyspace) != NULL;
+}
+
+/* Whatever a lock can turn away may queue for it, also WATCH and a part of a split request. */
+bool cross_shard_takes_over(const struct node_request *request,
+                            const struct reply_elsewhere *elsewhere)
+{
+    return elsewhere->cause == ELSEWHERE_SPANS ||
+           (elsewhere->cause == ELSEWHERE_LOCKED && request->turned_away >= LOCKED_TRIES_MAX &&
+            !stays_split(&request->request));
+}
+
+/* ---- requests ---- */
+
+static void transaction_done(void *owner, const struct transaction_end *end)
+{
+    struct node_request *request = owner;
+    struct node *node = end->context;
+    const bool is_lost_read = end->outcome == TRANSACTION_IN_DOUBT && !request_is_write(request);
+    struct buf error = {0};
+    if (is_lost_read) {
+        reply_error(&error, "TRYAGAIN", "a shard did not answer in time; nothing was done");
+    } else if (end->outcome == TRANSACTION_REFUSED && request->maybe_executed) {
+        reply_error(&error, "OUTCOMEUNKNOWN",
+                    "- an earlier try of the write may or may not take effect");
+    }
+    const struct bytes reply = buf_size(&error) > 0 ? buf_bytes(&error) : end->reply;
+    if (request->token != NULL) {
+        token_merge(request->token, end->token);
+    }
+    request->group = end->home;
+    request->version = (struct dot){end->version, ORIGIN_RAFT};
+    request->refused =
+        is_lost_read || (end->outcome == TRANSACTION_REFUSED && !request->maybe_executed);
+    lanes_end_transaction(node, request, reply_outcome_of(reply));
+    request->done(request, reply);
+    buf_deinit(&error);
+}
+
+static void cancel_transaction(void *coordinator, struct node_request *request)
+{
+    coordinator_cancel(coordinator, request);
+}
+
+void cross_shard_take(struct cross_shard *cross_shard, struct node_request *request)
+{
+    struct node *node = cross_shard->node;
+    if (cross_shard->is_stopping) {
+        request_refuse(node, request, "CLUSTERDOWN", "this node is stopping; nothing was done");
+        return;
+    }
+    if (coordinator_bytes(cross_shard->coordinator) > WAITING_BYTES_MAX) {
+        request_refuse(node, request, "BUSY", "too many transactions are in flight on this node");
+        return;
+    }
+    if (!request_is_well_formed(&request->request, node->args)) {
+        request_refuse(node, request, "ERR", "this request is malformed; nothing was done");
+        return;
+    }
+    coordinator_begin(cross_shard->coordinator,
+                      &(struct transaction_order){
+                          .keyspace = node_keyspace(node, request->request.keyspace)->id,
+                          .request = payload_bytes(request_body_payload(request)),
+                          .request_id = request->request.request_id,
+                          .deadline_ms = request->deadline_ms,
+                          .waited_ms = request->turned_away >= LOCKED_TRIES_MAX ? WAITED_MS : 0,
+                          .token = request->token,
+                          .done = transaction_done,
+                          .owner = request});
+    request_unlink(node, request);
+    request_scatter(request, cross_shard->coordinator, cancel_transaction);
+}
+
+/* ---- pauses ---- */
+
+static void pause_done(void *owner, const struct transaction_end *end)
+{
+    struct write_pause *pause = owner;
+    struct reader r = reader_of(end->reply);
+    struct reply_item item = {0};
+    pause->is_held = end->outcome == TRANSACTION_DONE && reply_read(&r, &item);
+    pause->number = (uint64_t)item.integer;
+    pause->done(pause);
+}
+
+void node_pause_begin(struct node *node,
+                      struct write_pause *pause,
+                      keyspace_id id,
+                      uint32_t limit_ms)
+{
+    coordinator_pause(node->requests->cross_shard->coordinator,
+                      &(struct transaction_order){.keyspace = id,
+                                                  .deadline_ms = now_ms(node) + limit_ms,
+                                                  .done = pause_done,
+                                                  .owner = pause});
+}
+
+void node_pause_end(struct node *node, struct write_pause *pause)
+{
+    pause->is_held = false;
+    if (!coordinator_resume(node->requests->cross_shard->coordinator, pause->number, pause_done,
+                            pause)) {
+        pause->done(pause);
+    }
+}
+
+void node_pause_cancel(struct node *node, struct write_pause *pause)
+{
+    coordinator_cancel(node->requests->cross_shard->coordinator, pause);
+}

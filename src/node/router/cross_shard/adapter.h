@@ -1,0 +1,37 @@
+/* Connects transactions across shards to the node: it takes requests from the router, and is the
+ * host (host.h) of the coordinator and of recovery. */
+#ifndef Q_NODE_ROUTER_CROSS_SHARD_ADAPTER_H
+#define Q_NODE_ROUTER_CROSS_SHARD_ADAPTER_H
+
+#include "node/router/requests.h"
+
+/* As the group of a request: it is to run as a transaction, once its pipeline lets it. */
+#define GROUP_SEVERAL ((group_id)UINT32_MAX)
+
+struct cross_shard;
+struct reply_elsewhere;
+
+/* The caller owns the result. */
+struct cross_shard *cross_shard_new(struct node *node);
+/* Ends its transactions, after the node's other requests have ended. */
+void cross_shard_stop(struct cross_shard *cross_shard);
+void cross_shard_free(struct cross_shard *cross_shard);
+void cross_shard_turn(struct cross_shard *cross_shard);
+uint64_t cross_shard_deadline(const struct cross_shard *cross_shard);
+/* A replica that has rows of transactions has applied entries. */
+void cross_shard_watch(struct cross_shard *cross_shard);
+
+/* Whether a request that is being submitted must run as a transaction. */
+bool cross_shard_is_needed(const struct node *node, const struct request *request);
+/* Whether one shard alone would give it a wrong answer, and it cannot be split: it has a SORT with
+ * patterns, or a command on all keys inside MULTI. */
+bool cross_shard_is_only_way(const struct node *node, const struct request *request);
+/* Whether a request that was turned away for this reason is to run as one. */
+bool cross_shard_takes_over(const struct node_request *request,
+                            const struct reply_elsewhere *elsewhere);
+/* Whether one that was submitted can. */
+bool cross_shard_can_take(const struct node *node, const struct node_request *request);
+/* Runs it. It is in no list but `deadlines`, and keeps its place in its pipeline. */
+void cross_shard_take(struct cross_shard *cross_shard, struct node_request *request);
+
+#endif

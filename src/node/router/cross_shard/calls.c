@@ -1,0 +1,309 @@
+/* The requests that a transaction sends to its shards, and what their answers mean for it. */
+#include "node/router/cross_shard/coordination.h"
+
+typedef void (*answer_fn)(void *owner, void *detail, const struct call_result *result);
+
+static void conclude(struct coordination *transaction, enum verdict verdict)
+{
+    transaction->verdict = verdict > transaction->verdict ? verdict : transaction->verdict;
+}
+
+void coordination_fail(struct coordination *transaction, const char *prefix, const char *text)
+{
+    buf_clear(&transaction->error);
+    reply_error(&transaction->error, prefix, "%s; nothing was done", text);
+    conclude(transaction, VERDICT_FAIL);
+}
+
+void coordination_fail_too_big(struct coordination *transaction)
+{
+    coordination_fail(transaction, "TOOBIG",
+                      "a transaction across shards may read 128 MiB, write 36 MiB and reply with "
+                      "64 MiB");
+}
+
+/* A call that must be repeated until it succeeds may take all the time that is left. */
+static void send(struct coordination *transaction,
+                 struct workspace_shard *shard,
+                 const struct request *request,
+                 answer_fn done)
+{
+    const struct cross_shard_host *host = transaction->coordinator->host;
+    const uint64_t now_ms = host->now_ms(host->context);
+    const uint64_t deadline_ms = transaction->order.deadline_ms;
+    const uint64_t left_ms = deadline_ms > now_ms ? deadline_ms - now_ms : 1;
+    const bool is_bounded = !transaction->may_be_decided && transaction->head.patience_ms < left_ms;
+    const struct shard_call call = {.group = shard->group,
+                                    .keyspace = transaction->order.keyspace,
+                                    .timeout_ms = is_bounded ? transaction->head.patience_ms
+                                                             : (uint32_t)left_ms,
+                                    .token = transaction->token,
+                                    .done = done,
+                                    .owner = transaction,
+                                    .detail = shard};
+    transaction->open_count++;
+    host->send(host->context, &call, request);
+}
+
+static struct buf *begin_head(const struct coordination *transaction)
+{
+    buf_clear(&transaction->coordinator->head);
+    return &transaction->coordinator->head;
+}
+
+static struct buf *begin_body(const struct coordination *transaction)
+{
+    buf_clear(&transaction->coordinator->body);
+    return &transaction->coordinator->body;
+}
+
+/* ---- before the decision ---- */
+
+static void take_abort(struct coordination *transaction, struct reader *r)
+{
+    struct coordinator *coordinator = transaction->coordinator;
+    const uint64_t number = read_u64(r);
+    coordinator->last_number =
+        number > coordinator->last_number ? number : coordinator->last_number;
+    if (transaction->head.round > 1 || transaction->may_be_decided) {
+        transaction->head.patience_ms *= transaction->head.patience_ms < UINT32_MAX / 2 ? 2 : 1;
+    }
+    conclude(transaction, VERDICT_RESTART);
+}
+
+/* Anything but ANSWER_OK. */
+static void take_setback(struct coordination *transaction,
+                         struct workspace_shard *shard,
+                         const struct call_result *result)
+{
+    const struct cross_shard_host *host = transaction->coordinator->host;
+    struct reader r = reader_of(result->rest);
+    if (result->outcome == CALL_REFUSED) {
+        buf_clear(&transaction->error);
+        buf_append(&transaction->error, result->rest);
+        conclude(transaction, VERDICT_FAIL);
+    } else if (result->outcome != CALL_ANSWERED) {
+        transaction->unreached = shard->group;
+        conclude(transaction, VERDICT_UNREACHED);
+    } else if (result->answer == ANSWER_WAIT) {
+        const uint32_t ahead = read_u32(&r);
+        transaction->ahead = ahead > transaction->ahead ? ahead : transaction->ahead;
+        workspace_unload(&transaction->workspace, shard);
+        conclude(transaction, VERDICT_WAIT);
+    } else if (result->answer == ANSWER_MOVED) {
+        const uint64_t reshard = read_u64(&r);
+        host->learn(host->context, shard->group, reshard, read_u16(&r));
+        conclude(transaction, VERDICT_RESTART);
+    } else if (result->answer == ANSWER_ABORTED) {
+        take_abort(transaction, &r);
+    } else if (result->answer == ANSWER_TOO_BIG) {
+        coordination_fail(transaction, "TOOBIG",
+                          "the row of one key and of its request id exceed 36 MiB");
+    } else {
+        conclude(transaction, VERDICT_RESTART);
+    }
+}
+
+static bool is_ok(const struct call_result *result)
+{
+    return result->outcome == CALL_ANSWERED && result->answer == ANSWER_OK;
+}
+
+typedef bool (*load_fn)(struct workspace *, struct workspace_shard *, struct bytes answer);
+
+static void take_answer(struct coordination *transaction,
+                        struct workspace_shard *shard,
+                        const struct call_result *result,
+                        load_fn load)
+{
+    struct workspace *workspace = &transaction->workspace;
+    if (!is_ok(result)) {
+        take_setback(transaction, shard, result);
+    } else if (workspace_is_too_big(workspace)) {
+        coordination_fail_too_big(transaction);
+    } else if (!coordination_has_room(transaction, result->rest.size) ||
+               !load(workspace, shard, result->rest)) {
+        conclude(transaction, VERDICT_RESTART);
+    }
+    coordination_answered(transaction);
+}
+
+static void rows_answered(void *owner, void *shard, const struct call_result *result)
+{
+    take_answer(owner, shard, result, workspace_load);
+}
+
+void call_for_rows(struct coordination *transaction, struct workspace_shard *shard)
+{
+    const struct workspace *workspace = &transaction->workspace;
+    struct buf *head = begin_head(transaction);
+    struct buf *keys = begin_body(transaction);
+    lock_head_write(head, &transaction->head);
+    workspace_missing_keys(shard, keys);
+    if (buf_size(keys) > CROSS_SHARD_MESSAGE_MAX) {
+        coordination_fail(transaction, "TOOBIG", "the keys of the transaction exceed 36 MiB");
+        return;
+    }
+    const struct bytes args[] = {buf_bytes(head), buf_bytes(keys)};
+    const bool locks = transaction->takes_locks;
+    const enum op lock = workspace->adds_data ? OP_LOCK : OP_LOCK_TO_FREE;
+    transaction->may_hold_locks |= locks;
+    send(transaction, shard,
+         &(struct request){.op = locks ? lock : OP_READ_KEYS,
+                           .a = workspace->detail,
+                           .request_id = buf_bytes(&transaction->request_id),
+                           .args = locks ? args : args + 1,
+                           .arg_count = locks ? 2 : 1},
+         rows_answered);
+}
+
+static void pages_answered(void *owner, void *shard, const struct call_result *result)
+{
+    take_answer(owner, shard, result, workspace_load_pages);
+}
+
+void call_for_pages(struct coordination *transaction)
+{
+    struct request request;
+    struct bytes args[2];
+    struct workspace_shard *shard =
+        workspace_ask_pages(&transaction->workspace, &request, args, begin_body(transaction));
+    send(transaction, shard, &request, pages_answered);
+}
+
+static void listing_answered(void *owner, void *shard, const struct call_result *result)
+{
+    take_answer(owner, shard, result, workspace_load_listing);
+}
+
+void call_for_listing(struct coordination *transaction, struct workspace_shard *shard)
+{
+    struct request request;
+    if (workspace_ask_listing(&transaction->workspace, shard, &request)) {
+        send(transaction, shard, &request, listing_answered);
+    }
+}
+
+static void validation_answered(void *owner, void *shard, const struct call_result *result)
+{
+    struct coordination *transaction = owner;
+    const bool has_changed = result->outcome == CALL_ANSWERED && result->answer == ANSWER_CHANGED;
+    if (has_changed && transaction->takes_locks) {
+        transaction->workspace.has_watch_failed = true;
+    } else if (!is_ok(result)) {
+        take_setback(transaction, shard, result);
+    }
+    coordination_answered(transaction);
+}
+
+static void send_validation(struct coordination *transaction,
+                            struct workspace_shard *shard,
+                            struct request request)
+{
+    struct buf *head = begin_head(transaction);
+    attempt_id_write(head, transaction->head.id);
+    buf_append_uint(head, shard->state.reshard, 8);
+    const struct bytes args[] = {buf_bytes(head), buf_bytes(&transaction->coordinator->body)};
+    request.op = OP_VALIDATE;
+    request.args = args;
+    request.arg_count = 2;
+    if (args[1].size > CROSS_SHARD_MESSAGE_MAX) {
+        conclude(transaction, VERDICT_RESTART);
+    } else if (args[1].size > 0) {
+        send(transaction, shard, &request, validation_answered);
+    }
+}
+
+void call_to_validate(struct coordination *transaction, struct workspace_shard *shard)
+{
+    const uint64_t earliest_ms = workspace_list_reads(shard, begin_body(transaction));
+    send_validation(transaction, shard, (struct request){.a = (int64_t)earliest_ms});
+}
+
+void call_to_check_watches(struct coordination *transaction, struct workspace_shard *shard)
+{
+    workspace_ask_watches(&transaction->workspace, shard, begin_body(transaction));
+    send_validation(transaction, shard, (struct request){.b = 1});
+}
+
+/* ---- the decision ---- */
+
+static struct bytes outcome_head(const struct coordination *transaction, hlc_time stamp)
+{
+    struct buf *head = begin_head(transaction);
+    attempt_id_write(head, transaction->head.id);
+    buf_append_uint(head, stamp, 8);
+    return buf_bytes(head);
+}
+
+static void decision_answered(void *owner, void *shard, const struct call_result *result)
+{
+    struct coordination *transaction = owner;
+    const bool is_answered = result->outcome == CALL_ANSWERED;
+    const bool is_aborted =
+        is_answered && (result->answer == ANSWER_ABORTED || result->answer == ANSWER_MALFORMED);
+    const bool is_refused = !is_answered && result->outcome != CALL_IN_DOUBT;
+    if (is_aborted || (is_refused && !transaction->has_lost_answer)) {
+        take_setback(transaction, shard, result);
+        transaction->may_be_decided = false;
+    } else if (!is_ok(result)) {
+        transaction->has_lost_answer = true;
+        conclude(transaction, is_answered ? VERDICT_FAIL : VERDICT_WAIT);
+    }
+    coordination_answered(transaction);
+}
+
+void call_to_decide(struct coordination *transaction)
+{
+    const struct workspace *workspace = &transaction->workspace;
+    struct workspace_shard *home = workspace->shards[0];
+    struct buf *deliveries = begin_body(transaction);
+    const struct cross_shard_host *host = transaction->coordinator->host;
+    buf_append_uint(deliveries, host->map_version(host->context), 8);
+    for (size_t i = 1; i < workspace->shard_count; i++) {
+        const struct workspace_shard *shard = workspace->shards[i];
+        delivery_write(deliveries, &(struct delivery){shard->group, shard->state.stamp,
+                                                      buf_bytes(&shard->writes)});
+    }
+    const struct bytes args[] = {outcome_head(transaction, home->state.stamp),
+                                 buf_bytes(&home->writes), buf_bytes(deliveries)};
+    transaction->may_be_decided = true;
+    send(transaction, home,
+         &(struct request){.op = OP_DECIDE,
+                           .request_id = buf_bytes(&transaction->request_id),
+                           .args = args,
+                           .arg_count = 3},
+         decision_answered);
+}
+
+static void commit_answered(void *owner, void *shard, const struct call_result *result)
+{
+    struct coordination *transaction = owner;
+    if (is_ok(result)) {
+        workspace_unload(&transaction->workspace, shard);
+    } else {
+        conclude(transaction, VERDICT_WAIT);
+    }
+    coordination_answered(transaction);
+}
+
+void call_to_commit(struct coordination *transaction, struct workspace_shard *shard)
+{
+    const struct bytes args[] = {outcome_head(transaction, shard->state.stamp),
+                                 buf_bytes(&shard->writes)};
+    send(transaction, shard,
+         &(struct request){.op = OP_COMMIT,
+                           .request_id = buf_bytes(&transaction->request_id),
+                           .args = args,
+                           .arg_count = 2},
+         commit_answered);
+}
+
+void call_to_release(struct coordination *transaction, const struct workspace_shard *shard)
+{
+    const struct cross_shard_host *host = transaction->coordinator->host;
+    const struct bytes args[] = {outcome_head(transaction, 0), bytes_of("", 0)};
+    host->send(host->context,
+               &(struct shard_call){.group = shard->group, .timeout_ms = host->patience_ms},
+               &(struct request){.op = OP_COMMIT, .args = args, .arg_count = 2});
+}

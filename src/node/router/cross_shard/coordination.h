@@ -1,0 +1,115 @@
+/* The state of a coordinator and of its transactions, for the files that make up the coordinator.
+ */
+#ifndef Q_NODE_ROUTER_CROSS_SHARD_COORDINATION_H
+#define Q_NODE_ROUTER_CROSS_SHARD_COORDINATION_H
+
+#include "node/router/cross_shard/coordinator.h"
+
+/* What a transaction waits for. */
+enum phase {
+    PHASE_NEW, /* The time for its next attempt. */
+    PHASE_READING,
+    PHASE_LOCKING,
+    PHASE_QUEUED, /* The time to ask for its locks again. */
+    PHASE_FETCHING,
+    PHASE_WATCHING,
+    PHASE_RUNNABLE, /* Its script's text, or its turn. */
+    PHASE_VALIDATING,
+    PHASE_PAUSING, /* coordinator_resume. */
+    PHASE_DECIDING,
+    PHASE_IN_DOUBT, /* The time to send DECIDE again. */
+    PHASE_COMMITTING
+};
+
+/* What the answers of a step add up to. The highest one counts. */
+enum verdict {
+    VERDICT_GO_ON,
+    VERDICT_WAIT,
+    VERDICT_RESTART,
+    VERDICT_UNREACHED,
+    VERDICT_FAIL /* `error` has the reply. */
+};
+
+struct coordination {
+    struct coordinator *coordinator;
+    struct list link;     /* In coordinator->all. */
+    struct list due_link; /* In coordinator->due while no call is open. */
+    struct transaction_order order;
+    struct buf request;
+    struct buf request_id;
+    struct token *token; /* Owned; may be NULL. */
+    struct workspace workspace;
+    struct lock_head head;
+    enum phase phase;
+    enum verdict verdict;
+    struct buf error;
+    uint64_t due_ms;
+    size_t open_count;
+    size_t row_bytes;   /* Of its workspace, as counted in the coordinator. */
+    group_id unreached; /* The shard that the last attempt did not reach; 0 = none. */
+    uint32_t attempt_count;
+    uint32_t ahead;      /* Of it in the longest queue, by the last round, ... */
+    uint32_t was_ahead;  /* ... and by the one before. */
+    uint32_t idle_count; /* Rounds in which that has not changed. */
+    uint32_t run_ms;
+    bool takes_locks;
+    bool may_hold_locks;
+    bool has_paused; /* A pause that was lost cannot begin again. */
+    bool may_be_decided;
+    bool has_lost_answer; /* To a DECIDE of this attempt. */
+};
+
+struct coordinator {
+    const struct cross_shard_host *host;
+    struct list all;
+    struct list due;  /* By due_ms. */
+    size_t bytes;     /* Of the requests. */
+    size_t row_bytes; /* Of the workspaces. */
+    uint64_t last_number;
+    struct buf finished;   /* Decisions to be forgotten: struct finished. */
+    uint64_t forget_at_ms; /* UINT64_MAX = there are none. */
+    struct buf head;       /* Scratch for the arguments of a call. */
+    struct buf body;
+    struct cross_shard_stats stats;
+};
+
+/* ---- coordinator.c ---- */
+
+/* Its next step begins after so long, and once its calls are answered. */
+void coordination_wait(struct coordination *transaction, enum phase phase, uint64_t delay_ms);
+/* The call is answered, and has been noted. */
+void coordination_answered(struct coordination *transaction);
+/* Whether it may keep an answer of that size. Where the rows of all transactions would exceed
+ * WAITING_BYTES_MAX, only the oldest may. */
+bool coordination_has_room(const struct coordination *transaction, size_t size);
+/* Answers its owner, who hears nothing more. */
+void coordination_answer(struct coordination *transaction,
+                         enum transaction_outcome outcome,
+                         struct bytes reply);
+void coordination_free(struct coordination *transaction);
+/* All shards have applied it: its home may forget it. */
+void coordination_forget(const struct coordination *transaction);
+
+/* ---- steps.c ---- */
+
+/* Takes the next step. It may free the transaction. */
+void coordination_advance(struct coordination *transaction);
+/* Ends it because the node stops. */
+void coordination_stop(struct coordination *transaction);
+
+/* ---- calls.c: each sends one request, and notes its answer in the transaction ---- */
+
+void call_for_rows(struct coordination *transaction, struct workspace_shard *shard);
+void call_for_pages(struct coordination *transaction);
+void call_for_listing(struct coordination *transaction, struct workspace_shard *shard);
+void call_to_validate(struct coordination *transaction, struct workspace_shard *shard);
+void call_to_check_watches(struct coordination *transaction, struct workspace_shard *shard);
+void call_to_decide(struct coordination *transaction);
+/* An answer unloads the shard. */
+void call_to_commit(struct coordination *transaction, struct workspace_shard *shard);
+/* Nobody waits for the answer. */
+void call_to_release(struct coordination *transaction, const struct workspace_shard *shard);
+void coordination_fail(struct coordination *transaction, const char *prefix, const char *text);
+void coordination_fail_too_big(struct coordination *transaction);
+
+#endif

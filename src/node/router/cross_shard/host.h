@@ -1,0 +1,67 @@
+/* All that transactions across shards need from their node. The protocol does no I/O itself. */
+#ifndef Q_NODE_ROUTER_CROSS_SHARD_HOST_H
+#define Q_NODE_ROUTER_CROSS_SHARD_HOST_H
+
+#include "core/leaderless/token.h"
+#include "db/cross_shard/workspace.h"
+
+enum call_outcome {
+    CALL_ANSWERED,
+    CALL_REFUSED,   /* The shard takes no such request now, and nothing was done. */
+    CALL_UNREACHED, /* Nothing was done, for want of a leader. */
+    CALL_IN_DOUBT
+};
+
+struct call_result {
+    enum call_outcome outcome;
+    enum shard_answer answer; /* If it was answered. */
+    struct bytes rest;        /* What follows the answer; else the error reply. Borrowed. */
+};
+
+/* One request to a shard. */
+struct shard_call {
+    group_id group;
+    keyspace_id keyspace;
+    uint32_t timeout_ms;
+    struct token *token; /* Borrowed until the end; may be NULL. */
+    /* Called exactly once, maybe from within `send`. It must not send. NULL = nobody waits. */
+    void (*done)(void *owner, void *detail, const struct call_result *result);
+    void *owner;
+    void *detail;
+};
+
+struct cross_shard_host {
+    void *context;
+    struct bytes *args;   /* Scratch of REQUEST_ARGS_MAX, good within one call. */
+    uint32_t patience_ms; /* Longer than an election takes. */
+    uint32_t decision_keep_ms;
+    uint32_t run_ms_max; /* That running scripts may add to a deadline. */
+
+    uint64_t (*now_ms)(void *context);  /* Monotonic. */
+    uint64_t (*wall_ms)(void *context); /* Only for fairness. */
+    uint64_t (*process)(void *context);
+    void (*send)(void *context, const struct shard_call *call, const struct request *request);
+
+    /* The cluster map. */
+    uint64_t (*map_version)(void *context);
+    /* NULL = it was dropped. Borrowed for this call. */
+    const struct cluster_keyspace *(*keyspace)(void *context, keyspace_id id);
+    group_id (*locate)(void *context, keyspace_id id, struct bytes key);
+    /* The keyspace's shards, from *at 0 on. False: there are no more. */
+    bool (*next_shard)(void *context, keyspace_id id, size_t *at, group_id *out_group);
+    /* Whether a shard that this version of the map had has been removed. */
+    bool (*is_gone)(void *context, group_id group, uint64_t map_version);
+    void (*learn)(void *context, group_id group, uint64_t reshard, uint16_t passed);
+
+    /* workspace_run, with what a script needs. False: it cannot run just now. */
+    bool (*run)(void *context,
+                keyspace_id id,
+                struct workspace *workspace,
+                enum run_result *out_result);
+
+    /* The shards that this node leads. The first returns NULL when there are no more. */
+    struct machine *(*next_led)(void *context, size_t *at);
+    struct machine *(*led)(void *context, group_id group);
+};
+
+#endif

@@ -1,0 +1,164 @@
+#include "node/router/cross_shard/recovery.h"
+
+#include "base/os/heap.h"
+#include "db/cross_shard/lock_table.h"
+
+#define LOOKS_PER_PATIENCE 8
+
+/* The calls for one row of a shard. */
+struct errand {
+    const struct cross_shard_host *host;
+    group_id group;
+    struct attempt_id id;
+    enum shard_answer wanted;
+    size_t open_count;
+    bool has_failed;
+};
+
+static void errand_answered(void *owner, void *detail, const struct call_result *result)
+{
+    (void)detail;
+    struct errand *errand = owner;
+    errand->has_failed |=
+        result != NULL && (result->outcome != CALL_ANSWERED || result->answer != errand->wanted);
+    if (--errand->open_count > 0) {
+        return;
+    }
+    const struct cross_shard_host *host = errand->host;
+    const struct machine *machine = host->led(host->context, errand->group);
+    struct lock_owner *row = machine != NULL ? lock_owner_find(machine, errand->id) : NULL;
+    const bool is_delivery = errand->wanted == ANSWER_OK;
+    if (row != NULL && !errand->has_failed && is_delivery == (row->state == LOCK_COMMITTED)) {
+        row->is_settled = true;
+        row->recover_at_ms =
+            host->now_ms(host->context) + (is_delivery ? host->decision_keep_ms : 0);
+    }
+    heap_free(errand);
+}
+
+/* `errand` is NULL when nobody waits for the answer. */
+static void send(const struct cross_shard_host *host,
+                 struct errand *errand,
+                 group_id group,
+                 const struct request *request)
+{
+    if (errand != NULL) {
+        errand->open_count++;
+    }
+    host->send(host->context,
+               &(struct shard_call){.group = group,
+                                    .timeout_ms = host->decision_keep_ms,
+                                    .done = errand != NULL ? errand_answered : NULL,
+                                    .owner = errand},
+               request);
+}
+
+static void send_commit(const struct cross_shard_host *host,
+                        struct errand *errand,
+                        struct attempt_id id,
+                        const struct delivery *delivery)
+{
+    struct buf head = {0};
+    attempt_id_write(&head, id);
+    buf_append_uint(&head, delivery->stamp, 8);
+    const struct bytes args[] = {buf_bytes(&head), delivery->writes};
+    send(host, errand, delivery->group,
+         &(struct request){.op = OP_COMMIT, .args = args, .arg_count = 2});
+    buf_deinit(&head);
+}
+
+static void send_id(const struct cross_shard_host *host,
+                    struct errand *errand,
+                    group_id group,
+                    struct request request,
+                    struct attempt_id id)
+{
+    struct buf encoded = {0};
+    attempt_id_write(&encoded, id);
+    const struct bytes arg = buf_bytes(&encoded);
+    request.args = &arg;
+    request.arg_count = 1;
+    send(host, errand, group, &request);
+    buf_deinit(&encoded);
+}
+
+/* A shard is removed only after its locks and decisions are: one that is gone waits for no writes,
+ * and has committed nothing that is still to be delivered. */
+static void settle(const struct cross_shard_host *host,
+                   group_id group,
+                   const struct lock_owner *row)
+{
+    const bool is_committed = row->state == LOCK_COMMITTED;
+    struct errand *errand = heap_alloc(sizeof *errand);
+    *errand = (struct errand){.host = host,
+                              .group = group,
+                              .id = row->head.id,
+                              .wanted = is_committed ? ANSWER_OK : ANSWER_ABORTED,
+                              .open_count = 1};
+    struct reader r = reader_of(buf_bytes(&row->deliveries));
+    const uint64_t map_version = is_committed ? read_u64(&r) : row->head.map_version;
+    while (reader_left(&r) > 0 && !r.failed) {
+        const struct delivery delivery = delivery_read(&r);
+        if (!host->is_gone(host->context, delivery.group, map_version)) {
+            send_commit(host, errand, row->head.id, &delivery);
+        }
+    }
+    if (!is_committed && !host->is_gone(host->context, row->head.home, map_version)) {
+        send_id(host, errand, row->head.home, (struct request){.op = OP_ABORT}, row->head.id);
+    }
+    errand_answered(errand, NULL, NULL);
+}
+
+static void look_at(struct lock_recovery *recovery,
+                    group_id group,
+                    struct lock_owner *row,
+                    uint64_t now_ms)
+{
+    const struct cross_shard_host *host = recovery->host;
+    if (row->recover_at_ms > now_ms) {
+        return;
+    }
+    const bool is_idle = row->recover_at_ms != 0;
+    row->recover_at_ms = now_ms + row->head.patience_ms;
+    if (!is_idle) {
+        return;
+    }
+    if (!row->is_settled) {
+        recovery->count++;
+        settle(host, group, row);
+    } else if (row->state == LOCK_COMMITTED) {
+        send_id(host, NULL, group, (struct request){.op = OP_FORGET, .a = 1}, row->head.id);
+    } else {
+        send_commit(host, NULL, row->head.id, &(struct delivery){.group = group});
+    }
+}
+
+void lock_recovery_watch(struct lock_recovery *recovery)
+{
+    const struct cross_shard_host *host = recovery->host;
+    if (recovery->look_at_ms == 0) {
+        recovery->look_at_ms =
+            host->now_ms(host->context) + 1 + host->patience_ms / LOOKS_PER_PATIENCE;
+    }
+}
+
+void lock_recovery_turn(struct lock_recovery *recovery)
+{
+    const struct cross_shard_host *host = recovery->host;
+    const uint64_t now_ms = recovery->look_at_ms != 0 ? host->now_ms(host->context) : 0;
+    if (recovery->look_at_ms == 0 || now_ms < recovery->look_at_ms) {
+        return;
+    }
+    recovery->look_at_ms = 0;
+    size_t at = 0;
+    for (const struct machine *machine = host->next_led(host->context, &at); machine != NULL;
+         machine = host->next_led(host->context, &at)) {
+        for (size_t i = 0; i < machine->meta.layout.lock_rows; i++) {
+            struct lock_owner *row = lock_owner_at(machine, i);
+            if (row != NULL) {
+                look_at(recovery, machine->group, row, now_ms);
+                lock_recovery_watch(recovery);
+            }
+        }
+    }
+}

@@ -1,0 +1,371 @@
+/* The steps of one transaction: what it does next, given the answers to its last step. */
+#include "base/check.h"
+#include "node/router/cross_shard/coordination.h"
+
+/* Between two attempts, and between two requests for a lock that stays held. */
+#define PAUSE_MS_MAX 50
+/* Before a DECIDE or a COMMIT is repeated. */
+#define REPEAT_MS 10
+
+static uint64_t now_ms_of(const struct coordination *transaction)
+{
+    const struct cross_shard_host *host = transaction->coordinator->host;
+    return host->now_ms(host->context);
+}
+
+static bool is_late(const struct coordination *transaction)
+{
+    return now_ms_of(transaction) >= transaction->order.deadline_ms;
+}
+
+static bool is_pause(const struct coordination *transaction)
+{
+    return transaction->head.scope == LOCK_WRITES;
+}
+
+static uint64_t capped(uint64_t pause_ms)
+{
+    return pause_ms < PAUSE_MS_MAX ? pause_ms : PAUSE_MS_MAX;
+}
+
+/* ---- ends ---- */
+
+static void release(struct coordination *transaction)
+{
+    Q_CHECK(!transaction->may_be_decided);
+    for (size_t i = 0; transaction->may_hold_locks && i < transaction->workspace.shard_count; i++) {
+        call_to_release(transaction, transaction->workspace.shards[i]);
+    }
+    transaction->may_hold_locks = false;
+}
+
+static void end(struct coordination *transaction, enum transaction_outcome outcome)
+{
+    struct cross_shard_stats *stats = &transaction->coordinator->stats;
+    const bool is_done = outcome == TRANSACTION_DONE;
+    if (!is_pause(transaction)) {
+        ++*(!is_done                   ? &stats->failed
+            : transaction->takes_locks ? &stats->committed
+                                       : &stats->read);
+    }
+    coordination_answer(transaction, outcome,
+                        buf_bytes(is_done ? &transaction->workspace.reply : &transaction->error));
+    coordination_free(transaction);
+}
+
+static void refuse(struct coordination *transaction)
+{
+    release(transaction);
+    end(transaction, TRANSACTION_REFUSED);
+}
+
+static void give_up(struct coordination *transaction)
+{
+    if (transaction->phase == PHASE_FETCHING) {
+        coordination_fail(
+            transaction, "TRYAGAIN",
+            "fetching the data from its shards took longer than the request may take");
+    } else if (transaction->unreached != 0) {
+        coordination_fail(transaction, "CLUSTERDOWN",
+                          "a shard of the transaction has no leader that a majority confirms");
+    } else {
+        coordination_fail(transaction, "TRYAGAIN",
+                          "the keys stayed locked, or on their way to another shard, for longer "
+                          "than the request may take");
+    }
+    refuse(transaction);
+}
+
+/* The leaders of its shards finish it or abort it. */
+static void end_in_doubt(struct coordination *transaction)
+{
+    buf_clear(&transaction->error);
+    reply_error(&transaction->error, "OUTCOMEUNKNOWN",
+                "- the transaction takes effect in all its shards or in none");
+    end(transaction, TRANSACTION_IN_DOUBT);
+}
+
+void coordination_stop(struct coordination *transaction)
+{
+    const bool is_committed =
+        transaction->phase == PHASE_COMMITTING ||
+        (transaction->phase == PHASE_DECIDING && transaction->verdict == VERDICT_GO_ON);
+    if (is_committed) {
+        end(transaction, TRANSACTION_DONE);
+    } else if (transaction->may_be_decided) {
+        end_in_doubt(transaction);
+    } else {
+        coordination_fail(transaction, "CLUSTERDOWN", "this node is stopping");
+        end(transaction, TRANSACTION_REFUSED);
+    }
+}
+
+/* ---- gathering rows ---- */
+
+/* `asks_all`: also the shards that have granted everything, so that they can pass the keys to an
+ * older transaction. While a shard may be down, only that one is asked: the keys of the others stay
+ * free. */
+static void ask_for_rows(struct coordination *transaction, bool asks_all)
+{
+    const struct workspace *workspace = &transaction->workspace;
+    bool probes = false;
+    for (size_t i = 0; i < workspace->shard_count; i++) {
+        const struct workspace_shard *shard = workspace->shards[i];
+        probes |= shard->group == transaction->unreached && !shard->is_loaded;
+    }
+    transaction->head.round++;
+    transaction->ahead = 0;
+    for (size_t i = 0; i < workspace->shard_count; i++) {
+        struct workspace_shard *shard = workspace->shards[i];
+        if (probes ? shard->group == transaction->unreached
+                   : asks_all || workspace_needs_rows(shard)) {
+            call_for_rows(transaction, shard);
+        }
+    }
+    coordination_wait(transaction, transaction->takes_locks ? PHASE_LOCKING : PHASE_READING, 0);
+}
+
+static group_id locate(void *context, struct bytes key)
+{
+    const struct coordination *transaction = context;
+    const struct cross_shard_host *host = transaction->coordinator->host;
+    return host->locate(host->context, transaction->order.keyspace, key);
+}
+
+static void add_all_shards(struct coordination *transaction)
+{
+    const struct cross_shard_host *host = transaction->coordinator->host;
+    group_id group = 0;
+    for (size_t at = 0;
+         host->next_shard(host->context, transaction->order.keyspace, &at, &group);) {
+        (void)workspace_shard_of(&transaction->workspace, group);
+    }
+    transaction->workspace.has_all_shards = true;
+}
+
+static void begin_attempt(struct coordination *transaction)
+{
+    struct coordinator *coordinator = transaction->coordinator;
+    const struct cross_shard_host *host = coordinator->host;
+    struct workspace *workspace = &transaction->workspace;
+    if (transaction->head.scope == LOCK_SHARD &&
+        host->keyspace(host->context, transaction->order.keyspace)->next_count > 0) {
+        coordination_fail(transaction, "TRYAGAIN", "the keyspace is being resharded");
+        refuse(transaction);
+        return;
+    }
+    *workspace = (struct workspace){.request = buf_bytes(&transaction->request),
+                                    .args = host->args,
+                                    .locate = locate,
+                                    .context = transaction,
+                                    .seed = transaction->head.age ^ host->process(host->context)};
+    if (!is_pause(transaction)) {
+        workspace_init(workspace);
+    }
+    if (transaction->head.scope != LOCK_KEYS) {
+        add_all_shards(transaction);
+    }
+    Q_CHECK(workspace->shards != NULL);
+    transaction->takes_locks |= !workspace->is_read_only;
+    transaction->has_lost_answer = false;
+    transaction->head.id =
+        (struct attempt_id){++coordinator->last_number, host->process(host->context)};
+    transaction->head.home = workspace->shards[0]->group;
+    transaction->head.map_version = host->map_version(host->context);
+    transaction->head.round = 0;
+    ask_for_rows(transaction, true);
+}
+
+static void restart(struct coordination *transaction)
+{
+    release(transaction);
+    workspace_deinit(&transaction->workspace);
+    const uint32_t count = transaction->attempt_count++;
+    transaction->coordinator->stats.restarts++;
+    /* A read tries twice without locks: most conflicts are over by then. */
+    transaction->takes_locks |= count > 0;
+    coordination_wait(transaction, PHASE_NEW, count < 2 ? count : capped(count * count / 2));
+}
+
+/* The next in a queue asks at once, so that its entry follows the release closely. */
+static void wait_in_queue(struct coordination *transaction)
+{
+    const uint32_t ahead = transaction->ahead;
+    transaction->idle_count = ahead == transaction->was_ahead ? transaction->idle_count + 1 : 0;
+    transaction->was_ahead = ahead;
+    transaction->coordinator->stats.waits++;
+    coordination_wait(transaction, PHASE_QUEUED,
+                      capped((ahead > 0 ? ahead - 1 : 0) + transaction->idle_count / 3));
+}
+
+/* ---- running ---- */
+
+static void decide(struct coordination *transaction)
+{
+    call_to_decide(transaction);
+    coordination_wait(transaction, PHASE_DECIDING, 0);
+}
+
+static void call_each(struct coordination *transaction,
+                      void (*call)(struct coordination *, struct workspace_shard *),
+                      enum phase phase)
+{
+    for (size_t i = 0; i < transaction->workspace.shard_count; i++) {
+        call(transaction, transaction->workspace.shards[i]);
+    }
+    coordination_wait(transaction, phase, 0);
+}
+
+static void act_on(struct coordination *transaction, enum run_result result)
+{
+    switch (result) {
+    case RUN_COMPLETE:
+        if (transaction->takes_locks) {
+            decide(transaction);
+        } else {
+            call_each(transaction, call_to_validate, PHASE_VALIDATING);
+        }
+        return;
+    case RUN_NEEDS_KEYS: ask_for_rows(transaction, false); return;
+    case RUN_NEEDS_PAGES:
+        call_for_pages(transaction);
+        coordination_wait(transaction, PHASE_FETCHING, 0);
+        return;
+    case RUN_NEEDS_LISTING: call_each(transaction, call_for_listing, PHASE_FETCHING); return;
+    case RUN_NEEDS_WATCH: call_each(transaction, call_to_check_watches, PHASE_WATCHING); return;
+    case RUN_NEEDS_SHARDS:
+        transaction->head.scope = LOCK_SHARD;
+        transaction->takes_locks = true;
+        restart(transaction);
+        return;
+    case RUN_IS_STALE: restart(transaction); return;
+    case RUN_TOO_BIG:
+        coordination_fail_too_big(transaction);
+        refuse(transaction);
+        return;
+    }
+}
+
+static void run(struct coordination *transaction)
+{
+    const struct cross_shard_host *host = transaction->coordinator->host;
+    const uint64_t began_ms = now_ms_of(transaction);
+    enum run_result result = RUN_COMPLETE;
+    if (!host->run(host->context, transaction->order.keyspace, &transaction->workspace, &result)) {
+        coordination_wait(transaction, PHASE_RUNNABLE, 1);
+        return;
+    }
+    /* The time of a long script is not that of its shards. */
+    const uint64_t took_ms = now_ms_of(transaction) - began_ms;
+    if (transaction->run_ms + took_ms <= host->run_ms_max) {
+        transaction->run_ms += (uint32_t)took_ms;
+        transaction->order.deadline_ms += took_ms;
+    }
+    if (took_ms > transaction->head.patience_ms / 4) {
+        transaction->head.patience_ms += 4 * (uint32_t)took_ms;
+    }
+    act_on(transaction, result);
+}
+
+static void hold_pause(struct coordination *transaction)
+{
+    struct buf *reply = &transaction->workspace.reply;
+    reply_integer(reply, (int64_t)transaction->head.id.number);
+    coordination_wait(transaction, PHASE_PAUSING, UINT64_MAX);
+    coordination_answer(transaction, TRANSACTION_DONE, buf_bytes(reply));
+}
+
+static void go_on(struct coordination *transaction)
+{
+    const struct workspace *workspace = &transaction->workspace;
+    bool is_loaded = true;
+    for (size_t i = 0; i < workspace->shard_count; i++) {
+        is_loaded = is_loaded && !workspace_needs_rows(workspace->shards[i]);
+    }
+    transaction->unreached = 0;
+    if (transaction->phase == PHASE_VALIDATING) {
+        end(transaction, TRANSACTION_DONE);
+    } else if (transaction->phase == PHASE_PAUSING) {
+        transaction->has_paused = true;
+        decide(transaction); /* It commits only if no shard has let go of its lock. */
+    } else if (!is_loaded) {
+        ask_for_rows(transaction, false);
+    } else {
+        (is_pause(transaction) ? hold_pause : run)(transaction);
+    }
+}
+
+static void advance_undecided(struct coordination *transaction, enum verdict verdict)
+{
+    const struct cross_shard_host *host = transaction->coordinator->host;
+    const bool is_valid = transaction->phase == PHASE_VALIDATING && verdict == VERDICT_GO_ON;
+    if (host->keyspace(host->context, transaction->order.keyspace) == NULL) {
+        coordination_fail(transaction, "ERR", "the keyspace was dropped");
+        refuse(transaction);
+    } else if (verdict == VERDICT_FAIL) {
+        refuse(transaction);
+    } else if (transaction->order.done == NULL || transaction->has_paused ||
+               (is_late(transaction) && !is_valid)) {
+        give_up(transaction);
+    } else if (transaction->phase == PHASE_NEW) {
+        begin_attempt(transaction);
+    } else if (transaction->phase == PHASE_QUEUED) {
+        ask_for_rows(transaction, true);
+    } else if (verdict == VERDICT_GO_ON) {
+        go_on(transaction);
+    } else if (verdict == VERDICT_WAIT && transaction->takes_locks) {
+        transaction->unreached = 0;
+        wait_in_queue(transaction);
+    } else {
+        restart(transaction);
+    }
+}
+
+/* ---- after DECIDE ---- */
+
+/* The client is answered when all shards show the writes, or when its time is up. */
+static void commit(struct coordination *transaction)
+{
+    const struct cross_shard_host *host = transaction->coordinator->host;
+    const struct workspace *workspace = &transaction->workspace;
+    const bool may_send = transaction->phase == PHASE_DECIDING || !is_late(transaction);
+    bool is_delivered = true;
+    for (size_t i = 1; i < workspace->shard_count; i++) {
+        struct workspace_shard *shard = workspace->shards[i];
+        /* A shard is removed only after its locks are. */
+        if (shard->is_loaded && !host->is_gone(host->context, shard->group, 0)) {
+            is_delivered = false;
+            if (may_send) {
+                call_to_commit(transaction, shard);
+            }
+        }
+    }
+    if (!is_delivered && may_send) {
+        coordination_wait(transaction, PHASE_COMMITTING, 0);
+        return;
+    }
+    if (is_delivered) {
+        coordination_forget(transaction);
+    }
+    end(transaction, TRANSACTION_DONE);
+}
+
+void coordination_advance(struct coordination *transaction)
+{
+    const enum verdict verdict = transaction->verdict;
+    transaction->verdict = VERDICT_GO_ON;
+    if (!transaction->may_be_decided) {
+        advance_undecided(transaction, verdict);
+    } else if (transaction->phase == PHASE_COMMITTING && verdict != VERDICT_GO_ON) {
+        coordination_wait(transaction, PHASE_COMMITTING, REPEAT_MS);
+    } else if (transaction->phase == PHASE_COMMITTING ||
+               (transaction->phase == PHASE_DECIDING && verdict == VERDICT_GO_ON)) {
+        commit(transaction);
+    } else if (verdict == VERDICT_FAIL || is_late(transaction)) {
+        end_in_doubt(transaction);
+    } else if (transaction->phase == PHASE_DECIDING) {
+        coordination_wait(transaction, PHASE_IN_DOUBT, REPEAT_MS);
+    } else {
+        decide(transaction);
+    }
+}

@@ -1,0 +1,45 @@
+/* Reads that wait for the disk outside the loop (docs/decisions/0081-reads-off-the-loop.md).
+ *
+ * A read is tried without I/O. If it misses, its reply is dropped, the fetcher of node/env.h brings
+ * the block into the engine's cache, and the read runs again on the state of that time. A fetch
+ * carries no data back, so it cannot make a read stale. Without a fetcher, reads wait where they
+ * are.
+ */
+#ifndef Q_NODE_ROUTER_FETCHING_H
+#define Q_NODE_ROUTER_FETCHING_H
+
+#include "node/node.h"
+
+struct replica;
+
+struct fetching {
+    struct list jobs; /* Owned: the fetches under way. */
+    size_t size;      /* Their bytes. */
+    bool is_trying;
+    uint64_t fetches_total;
+};
+
+void fetching_init(struct node *node);
+/* The fetcher has stopped, and the requests have ended. */
+void fetching_deinit(struct node *node);
+
+/* In the following, `request` is a read in no list but `deadlines`, and true means that it now
+ * waits for the disk. */
+
+/* Before a confirmed read: it waits behind the earlier read of its pipeline, if that waits. */
+bool fetching_follows(struct replica *replica, struct node_request *request);
+/* Around a read of the replica's state. If it has to wait, its reply and its error are void. */
+void fetching_begin_read(struct node *node, const struct node_request *request);
+bool fetching_end_read(struct replica *replica, struct node_request *request);
+/* Before a request to a leaderless shard: a read waits until the copy here has its key in memory.
+ */
+bool fetching_awaits_key(struct node *node, struct node_request *request);
+
+/* Starts fetching the keys of the entries [first, last], so that applying them waits less. */
+void fetching_warm_entries(struct replica *replica, raft_index first, raft_index last);
+
+/* From the fetcher: it is done with the fetch, which is freed. */
+void node_fetched(struct node *node, struct fetch *fetch);
+uint64_t node_fetches_total(const struct node *node);
+
+#endif

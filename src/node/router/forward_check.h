@@ -1,0 +1,33 @@
+/* Finds forwards whose request or answer was lost, and a path to a leader that cannot be reached
+ * directly (docs/decisions/0091-lost-answers.md).
+ *
+ * When a forward stays unanswered, its node asks the peer which forwards it is still working on.
+ * The question follows the forwards and the answer follows their replies, so every other forward is
+ * lost: a read is sent again, and a write is repeated by its id or resolved. A node whose
+ * connection was replaced sends that list unasked.
+ *
+ * When the question stays unanswered too, it is also sent through other nodes (node/links/relay.h).
+ * The first path that brings an answer carries the requests, until the direct one answers again. A
+ * replica that hears no leader asks the other replicas for the leader's name first.
+ *
+ * Before cluster version 3 only the time limits of this module apply.
+ */
+#ifndef Q_NODE_ROUTER_FORWARD_CHECK_H
+#define Q_NODE_ROUTER_FORWARD_CHECK_H
+
+#include "node/router/requests.h"
+
+/* A request has begun to wait for a leader, or for its answer: forward_check_tick will look. */
+void forward_check_arm(struct node *node);
+/* A request needs another path to the peer than the direct one, or uses one. */
+void forward_check_path(struct node *node, struct peer *peer);
+void forward_check_tick(struct node *node);
+/* This node's connection to the peer is new: replies on the old one may be lost. */
+void forward_check_reconnected(struct node *node, node_id peer);
+/* PEER_FORWARD_CHECK. */
+void forward_check_receive(struct node *node,
+                           node_id from,
+                           const struct peer_header *header,
+                           struct reader *r);
+
+#endif

@@ -1,0 +1,266 @@
+#include "node/router/keyspaces.h"
+
+#include "base/check.h"
+#include "db/reply.h"
+#include "db/same_point.h"
+#include "db/transaction.h"
+#include "node/context/context.h"
+#include "node/router/private.h"
+#include "node/router/requests.h"
+
+#include <stdio.h>
+
+const struct cluster_keyspace *node_keyspace(const struct node *node, keyspace_id id)
+{
+    const struct cluster_map *map = node->view.map;
+    return id == KEYSPACE_NONE ? cluster_map_keyspace_by_number(map, 0)
+                               : cluster_map_keyspace(map, id);
+}
+
+/* A node that joins has the cluster's map one turn before node_map shows it. Callers that find any
+ * keyspace but the default one rely on node_map. */
+static const struct cluster_keyspace *if_shown(const struct node *node,
+                                               const struct cluster_keyspace *keyspace)
+{
+    return keyspace != NULL && (node->booted || keyspace->number == 0) ? keyspace : NULL;
+}
+
+const struct cluster_keyspace *node_keyspace_by_number(const struct node *node, uint16_t number)
+{
+    return number == CLUSTER_NUMBER_NONE
+               ? NULL
+               : if_shown(node, cluster_map_keyspace_by_number(node->view.map, number));
+}
+
+const struct cluster_keyspace *node_keyspace_by_name(const struct node *node, struct bytes name)
+{
+    const struct cluster_keyspace *keyspace = cluster_map_keyspace_by_name(node->view.map, name);
+    return keyspace != NULL && !keyspace->is_provisional ? if_shown(node, keyspace) : NULL;
+}
+
+size_t node_keyspace_count(const struct node *node)
+{
+    const struct cluster_map *map = node->view.map;
+    size_t count = 0;
+    for (size_t i = 0; i < map->keyspace_count; i++) {
+        count += map->keyspaces[i].succeeds == KEYSPACE_NONE;
+    }
+    return count;
+}
+
+const struct cluster_keyspace *node_keyspace_at(const struct node *node, size_t place)
+{
+    const struct cluster_map *map = node->view.map;
+    for (size_t i = 0; i < map->keyspace_count; i++) {
+        if (map->keyspaces[i].succeeds == KEYSPACE_NONE && place-- == 0) {
+            return &map->keyspaces[i];
+        }
+    }
+    Q_CHECK(false);
+    return NULL;
+}
+
+const char *node_keyspace_missing(const struct node *node, keyspace_id id, const char **out_prefix)
+{
+    if (!node->booted && node->view.map->keyspace_count == 0) {
+        *out_prefix = "CLUSTERDOWN";
+        return "this node is not a member of a cluster yet; see /status";
+    }
+    *out_prefix = "ERR";
+    return id == KEYSPACE_NONE
+               ? "there is no keyspace of number 0; SELECT another one: `quorate keyspace list` "
+                 "shows them"
+               : "the keyspace was dropped; nothing was done. SELECT another one: `quorate "
+                 "keyspace list` shows them";
+}
+
+static const struct placement *placement_of(const struct node *node, keyspace_id keyspace)
+{
+    const struct placement *placement = view_placement(&node->view, keyspace);
+    Q_CHECK(placement != NULL);
+    return placement;
+}
+
+group_id node_group_of_key(const struct node *node, keyspace_id keyspace, struct bytes key)
+{
+    return view_group_of_key(&node->view, keyspace, key);
+}
+
+group_id node_group_of_slot(const struct node *node, keyspace_id keyspace, uint16_t slot)
+{
+    return view_group_of_slot(&node->view, keyspace, slot);
+}
+
+bool keyspace_crosses_shards(const struct node *node, const struct cluster_keyspace *keyspace)
+{
+    return keyspace != NULL && keyspace->engine == CLUSTER_ENGINE_RAFT &&
+           !keyspace->refuses_cross_shard &&
+           (node_has_version(node, CLUSTER_VERSION_3) || !node->booted);
+}
+
+bool keyspace_has_slot_rule(const struct node *node, const struct cluster_keyspace *keyspace)
+{
+    return keyspace_has_several_shards(keyspace) && !keyspace_crosses_shards(node, keyspace);
+}
+
+uint64_t node_point_of_key(const struct node *node, keyspace_id keyspace, struct bytes key)
+{
+    return keyspace_has_several_shards(node_keyspace(node, keyspace))
+               ? placement_point_of_key(placement_of(node, keyspace), key)
+               : 0;
+}
+
+void keyspace_note_cross_slot(struct node *node, keyspace_id id)
+{
+    const struct cluster_keyspace *keyspace = node_keyspace(node, id);
+    if (keyspace != NULL && !keyspace->has_cross_slot) {
+        node->requests->cross_slot = keyspace->id;
+    }
+}
+
+keyspace_id keyspace_take_cross_slot(struct node *node)
+{
+    const keyspace_id id = node->requests->cross_slot;
+    node->requests->cross_slot = KEYSPACE_NONE;
+    return id;
+}
+
+static void watch_for_cross_slot(struct node *node,
+                                 const struct placement *placement,
+                                 const struct request *request)
+{
+    const bool has_many = request->op == OP_EXEC || key_spec_has_many(&op_infos[request->op].keys);
+    if (placement->shard_count > 1 || !has_many || request_splits(request)) {
+        return;
+    }
+    struct same_point keys = {.placement = placement};
+    if (!node_keyspace(node, request->keyspace)->has_cross_slot &&
+        !request_all_keys(request, node->args, REQUEST_ARGS_MAX, same_point_visit, &keys)) {
+        keyspace_note_cross_slot(node, request->keyspace);
+    }
+}
+
+/* A probe where there is no keyspace to be asked for. */
+static bool answer_nothing(const struct node *node, struct node_request *request)
+{
+    if (!node->booted) {
+        const char *prefix = NULL;
+        const char *text = node_keyspace_missing(node, KEYSPACE_NONE, &prefix);
+        request_refuse_unsubmitted(request, prefix, text);
+        return false;
+    }
+    struct buf reply = {0};
+    reply_status(&reply, "OK");
+    request_move(request, REQUEST_DONE);
+    request->done(request, buf_bytes(&reply));
+    buf_deinit(&reply);
+    return false;
+}
+
+bool keyspace_is_leaderless(const struct node *node, keyspace_id id)
+{
+    const struct cluster_keyspace *keyspace = node_keyspace(node, id);
+    return keyspace != NULL && keyspace->engine == CLUSTER_ENGINE_LEADERLESS;
+}
+
+/* In the log of a leaderless shard, a record without a key is not a write. */
+static bool writes_empty_key(const struct request *request)
+{
+    const struct key_spec *keys = &op_infos[request->op].keys;
+    const bool has_several = key_spec_has_many(keys);
+    const size_t step = keys->step > 1 ? (size_t)keys->step : 1;
+    for (size_t i = 0; i < request->arg_count && (i == 0 || has_several); i += step) {
+        if (request->args[i].size == 0) {
+            return op_writes(request->op);
+        }
+    }
+    return false;
+}
+
+/* NULL: the keyspace has that command. */
+static const char *why_not(const struct node *node, const struct request *request)
+{
+    const struct cluster_keyspace *keyspace = node_keyspace(node, request->keyspace);
+    if (request_is_about_siblings(request->op) && !keyspace->keeps_siblings) {
+        return "this keyspace keeps no siblings: make one with quorate keyspace create NAME "
+               "--conflicts siblings";
+    }
+    if (request->op == OP_RESTORE && keyspace->engine != CLUSTER_ENGINE_LEADERLESS) {
+        return "Q.RESTORE is for leaderless keyspaces";
+    }
+    if (request->op == OP_RESTORE && !node_has_version(node, CLUSTER_VERSION_2)) {
+        return "Q.RESTORE needs cluster version 2: run `quorate upgrade finalize` first";
+    }
+    if (keyspace->engine == CLUSTER_ENGINE_LEADERLESS) {
+        const char *why = request_needs_order(request);
+        return why == NULL && writes_empty_key(request)
+                   ? "a key in a leaderless keyspace cannot be empty; nothing was done"
+                   : why;
+    }
+    return NULL;
+}
+
+/* The version gate: older nodes could neither read the request nor apply it. */
+static bool is_understood(const struct node *node, struct node_request *request)
+{
+    enum op op = OP_NOTHING;
+    const uint16_t version = request_cluster_version(&request->request, &op);
+    if (node_has_version(node, version)) {
+        return true;
+    }
+    if (!node->booted) {
+        request_refuse_unsubmitted(request, "CLUSTERDOWN",
+                                   "the cluster has not formed yet; see /status");
+        return false;
+    }
+    char text[128];
+    (void)snprintf(text, sizeof text,
+                   "%s needs cluster version %u: run `quorate upgrade finalize` first",
+                   op_infos[op].name, (unsigned)version);
+    request_refuse_unsubmitted(request, "ERR", text);
+    return false;
+}
+
+bool keyspace_admits(struct node *node, struct node_request *request)
+{
+    const enum op op = request->request.op;
+    if (op == OP_NOTHING) {
+        return node->view.map->shard_count > 0 || answer_nothing(node, request);
+    }
+    const struct placement *placement = view_placement(&node->view, request->request.keyspace);
+    if (placement == NULL) {
+        const char *prefix = NULL;
+        const char *text = node_keyspace_missing(node, request->request.keyspace, &prefix);
+        request_refuse_unsubmitted(request, prefix, text);
+        return false;
+    }
+    const char *why = why_not(node, &request->request);
+    if (why != NULL) {
+        request_refuse_unsubmitted(request, "ERR", why);
+        return false;
+    }
+    const bool has_slots = placement->kind == CLUSTER_PLACEMENT_SLOTS;
+    if (op_has(op, COMMAND_OF_SLOT) && !has_slots) {
+        request_refuse_unsubmitted(request, "ERR",
+                                   "this keyspace is not placed by hash slots: ask for a keyspace "
+                                   "that is, or use SCAN");
+        return false;
+    }
+    watch_for_cross_slot(node, placement, &request->request);
+    return is_understood(node, request);
+}
+
+group_id keyspace_group_of(const struct node *node, const struct request *request)
+{
+    if (request->op == OP_NOTHING) {
+        Q_CHECK(node->view.map->shard_count > 0);
+        return node->view.map->shards[0].group;
+    }
+    if (op_has(request->op, COMMAND_OF_SLOT)) {
+        return node_group_of_slot(node, request->keyspace, (uint16_t)request->a);
+    }
+    if (request->arg_count > 0 && request->op != OP_SCAN) {
+        return node_group_of_key(node, request->keyspace, request_first_key(request));
+    }
+    return placement_of(node, request->keyspace)->points[0].group;
+}

@@ -1,0 +1,93 @@
+/* Reads under the leader's lease (core/raft/lease.h): which may use it, and when it is renewed. */
+#include "base/check.h"
+#include "base/mark.h"
+#include "node/context/context.h"
+#include "node/raft/groups.h"
+#include "node/raft/liveness.h"
+#include "node/raft/replica.h"
+#include "node/router/private.h"
+#include "node/router/requests.h"
+
+/* Only reads of named keys. What moves and backups rest on asks a majority, so that a wrong clock
+ * costs no more than a stale read; and who walks or polls counts on a pause between two answers. */
+static bool may_use_lease(const struct node_request *request)
+{
+    return !op_has(request->request.op, COMMAND_OF_SHARD);
+}
+
+/* A renewal is a write to every disk: in vain when reads are further apart than it lasts. */
+static void keep_lease(struct replica *replica, uint64_t now_ms)
+{
+    struct raft *raft = &replica->raft;
+    const uint64_t pause_ms = now_ms - replica->read_at_ms;
+    replica->read_at_ms = now_ms;
+    if (!raft_lease_needs_renewal(raft, now_ms) ||
+        pause_ms >= raft_lease_read_ms(raft->config.lease_ms)) {
+        return;
+    }
+    replica_make_room(replica, 1);
+    replica_wake(replica);
+    raft_lease_renew(raft);
+    replica_sync_payloads(replica);
+    replica_touch(replica);
+}
+
+static void confirm(struct replica *replica, struct node_request *request, raft_index index)
+{
+    replica->node->counters.lease_reads_total++;
+    request_make_ready(replica, request, index);
+}
+
+/* The lease is as good for reads that wait for a round. Were they overtaken, the first of two in a
+ * pipeline could show the newer value. */
+static void confirm_earlier(struct replica *replica, raft_index index)
+{
+    struct list *link = replica->reading.next;
+    while (link != &replica->reading) {
+        struct node_request *request = LIST_ITEM(link, struct node_request, link);
+        link = link->next;
+        if (may_use_lease(request)) {
+            Q_MARK(LEASING_CONFIRMS_EARLIER);
+            confirm(replica, request, index);
+        }
+    }
+}
+
+bool leasing_read(struct replica *replica, struct node_request *request)
+{
+    if (replica->raft.config.lease_ms == 0 || !may_use_lease(request)) {
+        return false;
+    }
+    /* Never the time of the turn: the process may have stood still since. */
+    const struct node *node = replica->node;
+    const uint64_t now_ms = node->env->monotonic_ms(node->env->context);
+    keep_lease(replica, now_ms);
+    raft_index index = 0;
+    if (!raft_lease_read(&replica->raft, now_ms, &index)) {
+        replica->missed_lease = true;
+        return false;
+    }
+    if (replica->missed_lease) {
+        replica->missed_lease = false;
+        confirm_earlier(replica, index);
+    }
+    const bool is_first = list_is_empty(&replica->ready);
+    confirm(replica, request, index);
+    if (index <= replica->raft.applied_index && is_first && !node_has_read_enough(node)) {
+        list_remove(&request->link);
+        request_read_again(replica, request);
+    } else {
+        replica_touch(replica);
+    }
+    return true;
+}
+
+void leasing_turn(struct replica *replica)
+{
+    if (!raft_lease_needs_announcing(&replica->raft) || snapshot_is_installing(replica)) {
+        return;
+    }
+    raft_index index = 0;
+    const int err = replica_change_members(replica, &replica->raft.configuration, &index);
+    Q_CHECK(err == Q_OK);
+}

@@ -1,0 +1,28 @@
+#include "node/router/pipeline.h"
+
+#include "base/check.h"
+#include "base/os/heap.h"
+#include "node/node.h"
+
+void pipeline_deinit(struct pipeline *pipeline, struct node *node)
+{
+    Q_CHECK(pipeline->queued_count == 0);
+    if (pipeline->barrier != NULL) {
+        node_cancel(node, pipeline->barrier);
+        heap_free(pipeline->barrier);
+    }
+    buf_deinit(&pipeline->doubts);
+    heap_free(pipeline->raft_writes);
+    *pipeline = (struct pipeline){0};
+}
+
+void pipeline_note_outcome(struct pipeline *pipeline, enum reply_outcome outcome)
+{
+    pipeline->is_halted |= pipeline->halts_on_error && reply_outcome_is_transient(outcome);
+}
+
+void pipeline_resume(struct pipeline *pipeline, bool halts_on_error)
+{
+    pipeline->halts_on_error = halts_on_error;
+    pipeline->is_halted = false;
+}

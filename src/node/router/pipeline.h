@@ -1,0 +1,77 @@
+/* Keeps the requests of one client connection in the order in which they were submitted.
+ *
+ * DESIGN (docs/decisions/0040-pipeline-order.md)
+ *
+ * Requests that must stay in order share a lane: one per Raft shard, one per leaderless key, and
+ * one for all keyspaces with full order. Only the head of a lane is routed freely: it may be
+ * parked, retried or sent to another shard. A request behind it goes out early only if it can
+ * follow its predecessor exactly: to the same leader, in the same term. Otherwise it is held until
+ * it is the head.
+ *
+ * - The leader appends a write only behind its predecessor (node/router/forwarding.c), and Raft
+ *   commits a log prefix, so the write cannot take effect without it.
+ * - A read whose answer comes before its predecessor's runs again.
+ * - A held read need not hold up the write behind it (node/router/attached_reads.h).
+ *
+ * While a keyspace is resharded, a key stays in the lane of its old shard. Lanes are redrawn only
+ * when they are empty: after a keyspace has changed, new requests wait in the backlog until the
+ * earlier ones are answered. A request with keys in several lanes runs alone in the same way.
+ */
+#ifndef Q_NODE_ROUTER_PIPELINE_H
+#define Q_NODE_ROUTER_PIPELINE_H
+
+#include "base/bytes.h"
+#include "base/ids.h"
+#include "base/list.h"
+#include "base/os/buf.h"
+#include "core/raft/log.h"
+#include "db/reply_outcome.h"
+
+struct node;
+struct node_request;
+struct token;
+
+/* One connection's ordering state. Zeroed = new. It must not move while requests refer to it. */
+struct pipeline {
+    /* After an error that a client would retry, it refuses all requests until pipeline_resume. */
+    bool halts_on_error;
+    bool keeps_writes; /* In: its requests share no token, so it remembers their writes itself. */
+    bool is_halted;
+    bool is_exclusive;  /* The one request in a lane has keys of several lanes. */
+    bool has_script;    /* One that may cross shards was queued: only its lane may be used. */
+    uint64_t only_lane; /* Of all requests since the lanes were last empty, if they have one. */
+    uint32_t window;    /* Held requests to release together; restarts at 1 after a rejection. */
+    uint64_t id;        /* 0 = not used yet. */
+    size_t queued_count;
+    uint64_t map_version;      /* Of the cluster map when the lanes were last empty. */
+    uint64_t progress_ms;      /* When a success last released a held request. */
+    hlc_time newest_write;     /* Largest stamp of its acknowledged leaderless writes. */
+    struct token *raft_writes; /* Owned: its acknowledged writes to Raft shards; NULL = none. */
+    struct list backlog;
+    struct buf doubts; /* Full order: group_id of each shard that has a write in doubt. */
+    struct node_request *barrier; /* Owned: the write that settles the last of them, or NULL. */
+};
+
+/* A request's place in its pipeline. Zeroed = none. */
+struct pipeline_place {
+    struct node_request *previous; /* In its lane; NULL = it is the head. */
+    struct node_request *next;
+    struct list link; /* In the backlog, or in the table of lane tails. */
+    uint64_t lane;
+    raft_term term;   /* A write in flight: the only term in which it can enter the log. */
+    uint64_t carrier; /* A read: id of the write that it is attached to; 0 = none. */
+    bool is_queued;   /* It is in a lane. */
+    bool is_in_backlog;
+    bool is_exempt;    /* In: it bypasses the lanes, because another request holds its place. */
+    bool is_chainable; /* The next request of the lane may follow this attempt. */
+    bool is_stale;     /* This attempt followed one that was given up. */
+};
+
+/* Releases what it owns. None of its caller's requests may be in flight. */
+void pipeline_deinit(struct pipeline *pipeline, struct node *node);
+/* A command of the connection has ended with this outcome, in the node or in the front. */
+void pipeline_note_outcome(struct pipeline *pipeline, enum reply_outcome outcome);
+/* Accepts requests again after a halt, and says whether to halt again. */
+void pipeline_resume(struct pipeline *pipeline, bool halts_on_error);
+
+#endif

@@ -1,0 +1,495 @@
+#include "node/router/resolver.h"
+
+#include "base/check.h"
+#include "base/mark.h"
+#include "base/os/heap.h"
+#include "db/reply.h"
+#include "node/context/context.h"
+#include "node/context/payload.h"
+#include "node/links/peers.h"
+#include "node/raft/groups.h"
+#include "node/router/outcome_message.h"
+#include "node/router/private.h"
+
+#include <stdlib.h>
+
+#define QUESTION_SIZE 16
+/* After an OP_RESOLVE that did not resolve everything. */
+#define PAUSE_MS 20
+/* Between two rounds of questions to the replicas. */
+#define RECALL_EVERY_MS 50
+/* An OP_RESOLVE gets one election time, and twice as long after each failure: the node that it
+ * went to may be dead, or slow. */
+#define DOUBLINGS_MAX 2
+
+/* The writes of one shard that are in doubt. */
+struct inquiry {
+    struct list link;
+    struct node *node;
+    struct list waiting;   /* Not asked about yet. */
+    struct list asked;     /* In the OP_RESOLVE under way, by sequence. */
+    struct list recalling; /* No leader can tell: the replicas are asked. */
+    struct buf questions;
+    struct node_request resolve;
+    struct token token;
+    uint64_t again_ms;
+    uint64_t recall_at_ms;
+    group_id group;
+    uint32_t failures;
+    bool is_asking;
+};
+
+static struct node_request *request_at(struct list *link)
+{
+    return LIST_ITEM(link, struct node_request, link);
+}
+
+static uint64_t process_of(node_id id, uint64_t incarnation)
+{
+    return (uint64_t)id << 32 | (uint32_t)incarnation;
+}
+
+uint64_t resolver_process(const struct node *node)
+{
+    return process_of(node->self, node->identity.incarnation);
+}
+
+/* ---- before a write is in doubt ---- */
+
+struct request_origin resolver_origin(const struct node *node, const struct node_request *request)
+{
+    /* Only a pipeline's writes are bound to a term. One with an id is simply repeated. */
+    const bool can_resolve = request->pipeline != NULL && request != request->pipeline->barrier &&
+                             request_is_write(request) && request->request.request_id.size == 0 &&
+                             node_has_version(node, CLUSTER_VERSION_2) &&
+                             node->view.map->node_count > 1 &&
+                             !group_is_leaderless(node, request->group);
+    return can_resolve ? (struct request_origin){resolver_process(node), request->id}
+                       : (struct request_origin){0};
+}
+
+bool resolver_covers(const struct node_request *request)
+{
+    return request->request.origin.process != 0 && !request_is_remote(request);
+}
+
+void resolver_note_attempt(struct node *node, struct node_request *request)
+{
+    const struct route *route = node_route(node, request->group);
+    const hlc_time here = route->replica != NULL ? route->replica->machine.meta.shard_time : 0;
+    request->attempt = (struct request_attempt){
+        .sent_ms = node->now_ms,
+        .after = here > route->committed_time ? here : route->committed_time};
+}
+
+void resolver_note_committed(struct node *node, group_id group, hlc_time time)
+{
+    struct route *route = node_route(node, group);
+    route->committed_time = time > route->committed_time ? time : route->committed_time;
+    route->committed_at_ms = node->now_ms;
+}
+
+bool resolver_lacks_recent_commit(const struct node *node, group_id group)
+{
+    const struct route *route = node_route(node, group);
+    return !route_knows_leader(route) &&
+           node->now_ms > route->committed_at_ms + node->options.election_max_ms;
+}
+
+/* ---- asking ---- */
+
+static struct inquiry *find_inquiry(const struct node *node, group_id group)
+{
+    struct list *all = &node->requests->inquiries;
+    for (struct list *link = all->next; link != all; link = link->next) {
+        struct inquiry *inquiry = LIST_ITEM(link, struct inquiry, link);
+        if (inquiry->group == group) {
+            return inquiry;
+        }
+    }
+    return NULL;
+}
+
+static void move_to(struct list *list, struct node_request *request)
+{
+    list_remove(&request->link);
+    list_append(list, &request->link);
+}
+
+static bool is_empty(const struct inquiry *inquiry)
+{
+    return list_is_empty(&inquiry->waiting) && list_is_empty(&inquiry->asked) &&
+           list_is_empty(&inquiry->recalling);
+}
+
+/* Only the former replicas of a shard that is gone can tell. Those of a dropped keyspace keep
+ * nothing. */
+static void recall_from_gone(struct inquiry *inquiry, struct node_request *request)
+{
+    if (node_keyspace(inquiry->node, request->request.keyspace) == NULL) {
+        request_say_unknown(inquiry->node, request);
+        return;
+    }
+    request->attempt.resolved = OUTCOME_SHARD_GONE;
+    move_to(&inquiry->recalling, request);
+}
+
+void resolver_begin(struct node *node, struct node_request *request)
+{
+    Q_CHECK(resolver_covers(request));
+    if (request->state == REQUEST_RESOLVING) {
+        return;
+    }
+    if (request->state == REQUEST_FORWARDED && request->order.term == 0) {
+        request_retry(node, request); /* No leader takes a write that names no term. */
+        return;
+    }
+    struct inquiry *inquiry = find_inquiry(node, request->group);
+    if (inquiry == NULL) {
+        inquiry = heap_alloc(sizeof *inquiry);
+        inquiry->node = node;
+        inquiry->group = request->group;
+        list_init(&inquiry->waiting);
+        list_init(&inquiry->asked);
+        list_init(&inquiry->recalling);
+        list_append(&node->requests->inquiries, &inquiry->link);
+    }
+    request_move(request, REQUEST_RESOLVING);
+    request->order.is_chainable = false;
+    if (node_route(node, request->group)->is_gone) {
+        recall_from_gone(inquiry, request);
+    } else {
+        move_to(&inquiry->waiting, request);
+    }
+}
+
+static void take_outcome(struct inquiry *inquiry,
+                         struct node_request *request,
+                         struct outcome_lookup outcome)
+{
+    struct node *node = inquiry->node;
+    switch (outcome.kind) {
+    case OUTCOME_FORGOTTEN: move_to(&inquiry->recalling, request); return;
+    case OUTCOME_ABSENT:
+        Q_MARK(RESOLVED_ABSENT);
+        request_retry(node, request);
+        return;
+    case OUTCOME_APPLIED:
+        Q_MARK(RESOLVED_APPLIED);
+        request->version = (struct dot){outcome.version, ORIGIN_RAFT};
+        if (request->token != NULL) {
+            token_merge(request->token, &inquiry->token);
+            token_need(request->token, request->group, request->version);
+        }
+        request_finish(node, request, outcome.reply);
+        return;
+    }
+}
+
+static bool read_outcome(struct reader *r, struct outcome_lookup *outcome)
+{
+    struct reply_item item = {0};
+    if (!reply_read(r, &item)) {
+        return false;
+    }
+    if (item.kind != REPLY_ARRAY) {
+        outcome->kind = item.kind == REPLY_INTEGER ? OUTCOME_ABSENT : OUTCOME_FORGOTTEN;
+        return true;
+    }
+    struct reply_item reply = {0};
+    const bool is_whole = reply_read(r, &item) && reply_read(r, &reply) && reply.bytes.size > 0;
+    outcome->kind = OUTCOME_APPLIED;
+    outcome->version = (hlc_time)item.integer;
+    outcome->reply = reply.bytes;
+    return is_whole;
+}
+
+static void on_outcomes(struct node_request *resolve, struct bytes reply)
+{
+    struct inquiry *inquiry = resolve->owner;
+    struct reader questions = reader_of(buf_bytes(&inquiry->questions));
+    struct reader r = reader_of(reply);
+    struct reply_item head = {0};
+    const bool is_answer = reply_read(&r, &head) && head.kind == REPLY_ARRAY &&
+                           resolve->group == inquiry->group && resolve->version.hlc != 0;
+    struct outcome_lookup outcome = {0};
+    while (is_answer && !list_is_empty(&inquiry->asked) && read_outcome(&r, &outcome)) {
+        outcome.sequence = read_u64(&questions);
+        (void)read_u64(&questions);
+        /* Some have been answered or cancelled meanwhile. */
+        struct node_request *request = request_at(inquiry->asked.next);
+        if (request->request.origin.sequence == outcome.sequence) {
+            request->attempt.resolved = resolve->version.hlc;
+            take_outcome(inquiry, request, outcome);
+        }
+    }
+    inquiry->failures = is_answer ? 0 : inquiry->failures + 1;
+    while (!list_is_empty(&inquiry->asked)) {
+        inquiry->again_ms = inquiry->node->now_ms + PAUSE_MS;
+        move_to(&inquiry->waiting, request_at(inquiry->asked.next));
+    }
+    inquiry->is_asking = false;
+}
+
+static int compare_sequences(const void *left, const void *right)
+{
+    const uint64_t a = (*(struct node_request *const *)left)->request.origin.sequence;
+    const uint64_t b = (*(struct node_request *const *)right)->request.origin.sequence;
+    return (a > b) - (a < b);
+}
+
+/* The first OUTCOME_ROWS_MAX writes of the list, by sequence. The caller frees the array. */
+static struct node_request **sorted_batch(struct list *writes, size_t *out_count)
+{
+    struct node_request **batch = heap_alloc_raw(OUTCOME_ROWS_MAX * sizeof(struct node_request *));
+    size_t count = 0;
+    for (struct list *link = writes->next; link != writes && count < OUTCOME_ROWS_MAX;
+         link = link->next) {
+        batch[count++] = request_at(link);
+    }
+    qsort(batch, count, sizeof(struct node_request *), compare_sequences);
+    *out_count = count;
+    return batch;
+}
+
+static void ask(struct inquiry *inquiry)
+{
+    struct node *node = inquiry->node;
+    size_t count = 0;
+    struct node_request **batch = sorted_batch(&inquiry->waiting, &count);
+    buf_clear(&inquiry->questions);
+    for (size_t i = 0; i < count; i++) {
+        move_to(&inquiry->asked, batch[i]);
+        buf_append_uint(&inquiry->questions, batch[i]->request.origin.sequence, 8);
+        buf_append_uint(&inquiry->questions, batch[i]->attempt.after, 8);
+    }
+    const keyspace_id keyspace = batch[0]->request.keyspace;
+    heap_free(batch);
+    const struct bytes questions = buf_bytes(&inquiry->questions);
+    const uint32_t doublings =
+        inquiry->failures < DOUBLINGS_MAX ? inquiry->failures : DOUBLINGS_MAX;
+    inquiry->token = (struct token){0};
+    inquiry->resolve = (struct node_request){
+        .request = {.op = OP_RESOLVE,
+                    .keyspace = keyspace,
+                    .a = (int64_t)resolver_process(node),
+                    .args = &questions,
+                    .arg_count = 1},
+        .timeout_ms = node->options.election_max_ms << doublings,
+        .done = on_outcomes,
+        .owner = inquiry,
+        .token = &inquiry->token,
+        .is_part = true,
+    };
+    inquiry->is_asking = true;
+    request_submit(node, &inquiry->resolve, inquiry->group);
+}
+
+/* ---- asking the replicas ---- */
+
+/* Takes the rows that tell an outcome. A row is about one attempt of its write: `resolved` says
+ * which. */
+static void take_recalled(struct inquiry *inquiry, struct outcome_lookup *rows, size_t count)
+{
+    /* Moved aside first: an answered client may cancel its other writes. */
+    struct list due;
+    list_init(&due);
+    while (!list_is_empty(&inquiry->recalling)) {
+        move_to(&due, request_at(inquiry->recalling.next));
+    }
+    while (!list_is_empty(&due)) {
+        struct node_request *request = request_at(due.next);
+        const struct outcome_lookup *row =
+            outcome_lookup_of(request->request.origin.sequence, rows, count);
+        const bool is_told = row != NULL && row->resolved == request->attempt.resolved &&
+                             row->kind != OUTCOME_FORGOTTEN;
+        Q_MARK_IF(RESOLVED_BY_REPLICA, is_told);
+        take_outcome(inquiry, request,
+                     is_told ? *row : (struct outcome_lookup){.kind = OUTCOME_FORGOTTEN});
+    }
+}
+
+static void send_rows(struct node *node, node_id to, const struct outcome_message *message)
+{
+    struct buf *out = node_send_begin(node, to, PEER_OUTCOMES);
+    if (out != NULL) {
+        outcome_message_write(out, message);
+        node_send_end(node, to);
+    }
+}
+
+static void recall(struct inquiry *inquiry)
+{
+    struct node *node = inquiry->node;
+    struct outcome_message question = {.group = inquiry->group};
+    struct node_request **batch = sorted_batch(&inquiry->recalling, &question.row_count);
+    question.rows = heap_alloc_raw(question.row_count * sizeof *question.rows);
+    for (size_t i = 0; i < question.row_count; i++) {
+        question.rows[i] = (struct outcome_lookup){.sequence = batch[i]->request.origin.sequence,
+                                                   .after = batch[i]->attempt.after,
+                                                   .resolved = batch[i]->attempt.resolved};
+    }
+    heap_free(batch);
+    inquiry->recall_at_ms = node->now_ms + RECALL_EVERY_MS;
+    /* The map does not say who had a replica of a shard that is gone. */
+    for (size_t i = 0; i < node_peer_count(node) && node_has_version(node, CLUSTER_VERSION_3);
+         i++) {
+        send_rows(node, node_peer_at(node, i)->id, &question);
+    }
+    outcomes_recall(node, inquiry->group, resolver_process(node), question.rows,
+                    question.row_count);
+    take_recalled(inquiry, question.rows, question.row_count);
+    heap_free(question.rows);
+}
+
+static void answer_peer(struct node *node,
+                        node_id from,
+                        uint64_t incarnation,
+                        struct outcome_message message)
+{
+    outcomes_recall(node, message.group, process_of(from, incarnation), message.rows,
+                    message.row_count);
+    message.is_answer = true;
+    for (size_t i = 0; i < message.row_count; i++) {
+        if (message.rows[i].kind != OUTCOME_FORGOTTEN) {
+            send_rows(node, from, &message);
+            return;
+        }
+    }
+}
+
+void resolver_receive(struct node *node,
+                      node_id from,
+                      const struct peer_header *header,
+                      struct reader *r)
+{
+    struct outcome_lookup *rows = heap_alloc_raw(OUTCOME_ROWS_MAX * sizeof *rows);
+    struct outcome_message message;
+    if (outcome_message_read(r, rows, &message)) {
+        struct inquiry *inquiry = find_inquiry(node, message.group);
+        if (!message.is_answer) {
+            answer_peer(node, from, header->from_incarnation, message);
+        } else if (inquiry != NULL && header->to_incarnation == node->identity.incarnation) {
+            take_recalled(inquiry, rows, message.row_count);
+        }
+    }
+    heap_free(rows);
+}
+
+/* ---- turns ---- */
+
+static void stop_asking(struct inquiry *inquiry)
+{
+    if (inquiry->is_asking) {
+        inquiry->is_asking = false;
+        node_cancel(inquiry->node, &inquiry->resolve);
+    }
+}
+
+static void inquiry_free(struct inquiry *inquiry)
+{
+    Q_CHECK(is_empty(inquiry));
+    stop_asking(inquiry);
+    list_remove(&inquiry->link);
+    buf_deinit(&inquiry->questions);
+    heap_free(inquiry);
+}
+
+bool resolver_group_gone(struct node *node, group_id group)
+{
+    struct inquiry *inquiry = find_inquiry(node, group);
+    if (inquiry == NULL) {
+        return true;
+    }
+    stop_asking(inquiry);
+    while (!list_is_empty(&inquiry->recalling)) {
+        move_to(&inquiry->asked, request_at(inquiry->recalling.next));
+    }
+    while (!list_is_empty(&inquiry->asked)) {
+        recall_from_gone(inquiry, request_at(inquiry->asked.next));
+    }
+    while (!list_is_empty(&inquiry->waiting)) {
+        recall_from_gone(inquiry, request_at(inquiry->waiting.next));
+    }
+    return is_empty(inquiry);
+}
+
+static uint64_t ask_at_ms(const struct inquiry *inquiry)
+{
+    return inquiry->is_asking || list_is_empty(&inquiry->waiting) ? UINT64_MAX : inquiry->again_ms;
+}
+
+static uint64_t recall_at_ms(const struct inquiry *inquiry)
+{
+    return list_is_empty(&inquiry->recalling) ? UINT64_MAX : inquiry->recall_at_ms;
+}
+
+void resolver_turn(struct node *node)
+{
+    outcomes_expire(node, node->now_ms);
+    struct list *all = &node->requests->inquiries;
+    for (struct list *link = all->next; link != all;) {
+        struct inquiry *inquiry = LIST_ITEM(link, struct inquiry, link);
+        link = link->next;
+        if (node->now_ms >= recall_at_ms(inquiry)) {
+            recall(inquiry);
+        }
+        if (is_empty(inquiry)) {
+            inquiry_free(inquiry);
+        } else if (node->now_ms >= ask_at_ms(inquiry)) {
+            ask(inquiry);
+        }
+    }
+}
+
+uint64_t resolver_deadline(const struct node *node)
+{
+    uint64_t at_ms = outcomes_deadline(node);
+    const struct list *all = &node->requests->inquiries;
+    for (struct list *link = all->next; link != all; link = link->next) {
+        const struct inquiry *inquiry = LIST_ITEM(link, struct inquiry, link);
+        at_ms = ask_at_ms(inquiry) < at_ms ? ask_at_ms(inquiry) : at_ms;
+        at_ms = recall_at_ms(inquiry) < at_ms ? recall_at_ms(inquiry) : at_ms;
+    }
+    return at_ms > node->now_ms ? at_ms : node->now_ms;
+}
+
+void resolver_deinit(struct node *node)
+{
+    while (!list_is_empty(&node->requests->inquiries)) {
+        inquiry_free(LIST_ITEM(node->requests->inquiries.next, struct inquiry, link));
+    }
+}
+
+/* ---- answering ---- */
+
+void resolver_answer(struct replica *replica, struct node_request *request)
+{
+    struct node *node = replica->node;
+    const struct bytes questions = request->request.args[0];
+    struct reader r = reader_of(questions);
+    const size_t asked = questions.size / QUESTION_SIZE;
+    const size_t count = asked < OUTCOME_ROWS_MAX ? asked : OUTCOME_ROWS_MAX;
+    struct outcome_lookup *outcomes = heap_alloc((count + 1) * sizeof *outcomes);
+    for (size_t i = 0; i < count; i++) {
+        outcomes[i].sequence = read_u64(&r);
+        outcomes[i].after = read_u64(&r);
+    }
+    outcomes_find(replica, (uint64_t)request->request.a, outcomes, count);
+    struct buf reply = {0};
+    reply_array(&reply, count);
+    for (size_t i = 0; i < count; i++) {
+        switch (outcomes[i].kind) {
+        case OUTCOME_FORGOTTEN: reply_nil(&reply); break;
+        case OUTCOME_ABSENT: reply_integer(&reply, 0); break;
+        case OUTCOME_APPLIED:
+            reply_array(&reply, 2);
+            reply_integer(&reply, (int64_t)outcomes[i].version);
+            reply_bulk(&reply, outcomes[i].reply);
+            break;
+        }
+    }
+    heap_free(outcomes);
+    request_finish(node, request, buf_bytes(&reply));
+    buf_deinit(&reply);
+}

@@ -1,0 +1,436 @@
+/* SCAN over the groups of a keyspace, in one of the orders of node/router/scan_cursor.h.
+ *
+ * A key that is there from the first call to the last is returned at least once.
+ *
+ * By place and by shard, the cursor names one group. A group that has nothing more passes on to the
+ * next; those without a key that fits are walked through in one call, up to a limit.
+ *
+ * A merged page asks every group (node/router/scan_page.h). During a reshard it asks each twice: a
+ * key moves at most once, so if it moved during the first pass, the second finds it.
+ *
+ * Outside slots, a page counts only if the keyspace has not changed meanwhile; else it is read
+ * again. A shard that knows of a newer reshard than this node does not answer
+ * (node/router/elsewhere.c).
+ */
+#include "base/check.h"
+#include "base/mark.h"
+#include "base/os/heap.h"
+#include "db/reply.h"
+#include "node/context/context.h"
+#include "node/links/upgrade.h"
+#include "node/raft/groups.h"
+#include "node/router/private.h"
+#include "node/router/requests.h"
+#include "node/router/scan_cursor.h"
+#include "node/router/scan_page.h"
+
+/* Groups without a key that fits that one call walks through, ... */
+#define GROUPS_MAX 64
+/* ... and the keys it may look at in them: all may be here, and answer within one turn. A keyspace
+ * of as many shards as the first one can be gone through in one call, as people at a prompt do. */
+#define KEYS_MAX 160000
+
+/* Groups that a merged page asks at a time. */
+#define PARTS_MAX 64
+
+/* The request to one group. */
+struct part {
+    struct node_request base;
+    bool is_open;
+};
+
+struct scan {
+    struct node *node;          /* Borrowed. */
+    struct node_request *whole; /* Borrowed. */
+    struct buf pattern;         /* Owned copy. */
+    bool has_pattern;
+    struct request request; /* As the client's, but for the pattern. */
+    uint64_t deadline_ms;
+    uint64_t cursor; /* Where the page begins. */
+    enum scan_order order;
+    uint64_t changed;      /* Of the keyspace, when the page began. */
+    struct scan_stop stop; /* What the cursor means; of a merged page, only the place. */
+    group_id *groups;      /* Owned: those to be asked for the page. */
+    size_t group_count;
+    size_t ask_count;    /* So far, for the page, ... */
+    size_t ask_total;    /* ... and in all: twice the groups during a reshard. */
+    size_t open_count;   /* Parts without an answer. */
+    size_t walked_count; /* Groups without a key that fits. */
+    bool is_going_on;    /* An answer that comes meanwhile is looked at afterwards. */
+    struct scan_page page;
+    struct buf reply; /* An error, or what the one group has said. */
+    size_t part_count;
+    struct part parts[];
+};
+
+/* Forgets what was asked for the page, and what has come. */
+static void drop_page(struct scan *scan)
+{
+    for (size_t i = 0; i < scan->part_count; i++) {
+        if (scan->parts[i].is_open) {
+            node_cancel(scan->node, &scan->parts[i].base);
+            scan->parts[i].is_open = false;
+        }
+    }
+    scan->open_count = 0;
+    scan->ask_count = 0;
+    scan->group_count = 0;
+    heap_free(scan->groups);
+    scan->groups = NULL;
+    scan_page_deinit(&scan->page);
+    buf_clear(&scan->reply);
+}
+
+static void scan_free(struct scan *scan)
+{
+    drop_page(scan);
+    buf_deinit(&scan->pattern);
+    buf_deinit(&scan->reply);
+    heap_free(scan);
+}
+
+/* Takes over `reply`, and returns it with the cursor that clients get. */
+static struct buf for_client(const struct scan *scan, struct buf *reply)
+{
+    uint64_t cursor = 0;
+    size_t count = 0;
+    struct bytes keys;
+    if (!scan_reply_read(buf_bytes(reply), &cursor, &count, &keys)) {
+        return buf_take_spare(reply);
+    }
+    struct buf out = {0};
+    uint8_t text[20];
+    cursor = scan_cursor_for_client(node_cluster_version(scan->node), scan->order, cursor);
+    reply_array(&out, 2);
+    reply_bulk(&out, bytes_of(text, bytes_from_int64((int64_t)cursor, text)));
+    reply_array(&out, count);
+    buf_append(&out, keys);
+    buf_deinit(reply);
+    return out;
+}
+
+/* Takes over `reply`. */
+static void scan_end(struct scan *scan, struct buf *reply)
+{
+    struct node_request *whole = scan->whole;
+    struct buf taken = for_client(scan, reply);
+    scan_free(scan);
+    request_move(whole, REQUEST_DONE);
+    whole->done(whole, buf_bytes(&taken));
+    buf_deinit(&taken);
+}
+
+/* ---- cursors ---- */
+
+static void stop_in_slots(const struct placement *placement,
+                          uint64_t cursor,
+                          struct scan_stop *out_stop)
+{
+    const uint64_t slot = cursor >> KEY_PLACE_HASH_BITS;
+    const struct placement_range range =
+        placement_range(placement, placement_place_of(placement, slot));
+    const uint64_t end = (range.last + 1) << KEY_PLACE_HASH_BITS;
+    *out_stop = (struct scan_stop){.group = range.group,
+                                   .place = cursor,
+                                   .place_end = end,
+                                   .next = end < KEY_PLACE_END ? end : 0};
+}
+
+bool scan_stop_at(const struct node *node,
+                  keyspace_id keyspace,
+                  uint64_t cursor,
+                  struct scan_stop *out_stop)
+{
+    const struct placement *placement = view_placement(&node->view, keyspace);
+    if (placement->kind == CLUSTER_PLACEMENT_SLOTS) {
+        if (cursor >= KEY_PLACE_END) {
+            return false;
+        }
+        stop_in_slots(placement, cursor, out_stop);
+        return true;
+    }
+    if (placement->shard_count == 1) { /* Its cursors are the machine's own. */
+        *out_stop = (struct scan_stop){
+            .group = placement->points[0].group, .place = cursor, .place_end = KEY_PLACE_END};
+        return cursor < KEY_PLACE_END;
+    }
+    const uint64_t index = cursor >> SCAN_PLACE_BITS;
+    const uint64_t base = index << SCAN_PLACE_BITS;
+    const uint64_t next = index + 1 < placement->shard_count ? (index + 1) << SCAN_PLACE_BITS : 0;
+    const keyspace_id id = node_keyspace(node, keyspace)->id;
+    const struct cluster_map *map = node->view.map;
+    for (size_t i = 0; i < map->shard_count; i++) {
+        if (map->shards[i].keyspace == id && map->shards[i].index == index) {
+            *out_stop = (struct scan_stop){.group = map->shards[i].group,
+                                           .place = (cursor - base) << KEY_PLACE_COARSE_BITS,
+                                           .place_end = KEY_PLACE_END,
+                                           .next = next,
+                                           .base = base,
+                                           .shift = KEY_PLACE_COARSE_BITS};
+            return true;
+        }
+    }
+    return false;
+}
+
+int64_t node_random_cursor(const struct node *node, keyspace_id keyspace, uint64_t random)
+{
+    const struct cluster_keyspace *known = node_keyspace(node, keyspace);
+    /* No client sees it, so it need not be one that release 0.1.0 reads. */
+    const enum scan_order order =
+        known != NULL ? scan_order_of(known, CLUSTER_VERSION_2, 0) : SCAN_BY_PLACE;
+    return (int64_t)scan_cursor_at(order, 0, random % KEY_PLACE_END);
+}
+
+/* The cursor that goes on from where a group stopped, 0 = it is at its end. */
+static uint64_t cursor_behind(const struct scan_stop *stop, uint64_t place)
+{
+    const bool is_inside = place != 0 && place < stop->place_end;
+    return is_inside ? stop->base + (place >> stop->shift) : stop->next;
+}
+
+void scan_reply_at(const struct scan_stop *stop,
+                   const struct request *request,
+                   struct bytes of_group,
+                   struct buf *out)
+{
+    uint64_t place = 0;
+    size_t count = 0;
+    struct bytes keys;
+    if (!scan_reply_read(of_group, &place, &count, &keys)) {
+        buf_append(out, of_group);
+        return;
+    }
+    const uint64_t cursor = cursor_behind(stop, place);
+    if (cursor == stop->next && stop->place_end < KEY_PLACE_END) {
+        /* Keys of the group's later stretches would be out of order here. */
+        struct scan_page page;
+        scan_page_init(&page, request);
+        page.end = stop->place_end;
+        (void)scan_page_add(&page, of_group);
+        scan_page_reply(&page, cursor, out);
+        scan_page_deinit(&page);
+        return;
+    }
+    uint8_t text[20];
+    reply_array(out, 2);
+    reply_bulk(out, bytes_of(text, bytes_from_int64((int64_t)cursor, text)));
+    reply_array(out, count);
+    buf_append(out, keys);
+}
+
+/* ---- one page ---- */
+
+static void add_group(struct scan *scan, group_id group)
+{
+    if (!scan->whole->only_here || node_copy(scan->node, group) != NULL) {
+        scan->groups[scan->group_count++] = group;
+    }
+}
+
+/* Finds the groups to ask; or leaves an error in scan->reply. */
+static void begin_page(struct scan *scan)
+{
+    const struct node *node = scan->node;
+    const struct cluster_map *map = node->view.map;
+    const struct cluster_keyspace *keyspace = node_keyspace(node, scan->request.keyspace);
+    drop_page(scan);
+    scan->ask_total = 0;
+    if (keyspace == NULL) {
+        const char *prefix = NULL;
+        const char *text = node_keyspace_missing(node, scan->request.keyspace, &prefix);
+        reply_error(&scan->reply, prefix, "%s", text);
+        return;
+    }
+    scan->changed = keyspace->changed;
+    scan->order = scan_order_of(keyspace, node_cluster_version(node), scan->cursor);
+    const bool is_merged = scan->order == SCAN_MERGED;
+    if (is_merged ? !scan_merged_place(scan->cursor, &scan->stop.place)
+                  : !scan_stop_at(node, keyspace->id, scan->cursor, &scan->stop)) {
+        reply_error(&scan->reply, "ERR", "invalid cursor");
+        return;
+    }
+    scan_page_init(&scan->page, &scan->request);
+    scan->groups = heap_alloc_raw((is_merged ? map->shard_count : 1) * sizeof *scan->groups);
+    for (size_t i = 0; is_merged && i < map->shard_count; i++) {
+        if (map->shards[i].keyspace == keyspace->id) {
+            add_group(scan, map->shards[i].group);
+        }
+    }
+    if (!is_merged) {
+        add_group(scan, scan->stop.group);
+    }
+    const bool keys_move = is_merged && view_is_resharded(&node->view, keyspace->id);
+    scan->ask_total = (keys_move ? 2 : 1) * scan->group_count;
+}
+
+static void part_done(struct node_request *request, struct bytes reply);
+
+static void ask_group(struct scan *scan)
+{
+    const struct node_request *whole = scan->whole;
+    const struct bytes pattern = buf_bytes(&scan->pattern);
+    struct part *part = scan->parts;
+    while (part->is_open) {
+        part++;
+    }
+    part->base = (struct node_request){.request = scan->request,
+                                       .timeout_ms = whole->timeout_ms,
+                                       .done = part_done,
+                                       .owner = scan,
+                                       .token = whole->token,
+                                       .is_part = scan->ask_count > 0};
+    struct request *request = &part->base.request;
+    request->a = (int64_t)scan->stop.place;
+    request->args = &pattern;
+    request->arg_count = scan->has_pattern ? 1 : 0;
+    if (scan->order == SCAN_MERGED) {
+        request->b = scan_merged_share(request->b, scan->group_count);
+    }
+    if (whole->only_here) {
+        request->level = LEVEL_ONE;
+    }
+    part->is_open = true;
+    scan->open_count++;
+    request_submit(scan->node, &part->base, scan->groups[scan->ask_count++ % scan->group_count]);
+}
+
+/* The second pass waits for all answers of the first. */
+static bool may_ask(const struct scan *scan)
+{
+    return scan->ask_count < scan->ask_total && scan->open_count < scan->part_count &&
+           (scan->ask_count != scan->group_count || scan->open_count == 0);
+}
+
+/* Keys may have moved between the groups that were asked. In slots each group says itself how far
+ * its answer is complete. */
+static bool is_outdated(const struct scan *scan)
+{
+    const struct cluster_keyspace *keyspace = node_keyspace(scan->node, scan->request.keyspace);
+    if (keyspace == NULL) {
+        return scan->ask_total > 0;
+    }
+    const bool has_groups_gone =
+        scan->group_count > 0 && cluster_map_shard(scan->node->view.map, scan->groups[0]) == NULL;
+    return keyspace->changed != scan->changed &&
+           (keyspace->placement != CLUSTER_PLACEMENT_SLOTS || has_groups_gone);
+}
+
+/* ---- the walk ---- */
+
+/* The groups asked so far had as many keys as the client wants to have looked at, at most. */
+static bool may_walk_on(const struct scan *scan)
+{
+    const uint64_t each = scan->request.b > 0 ? (uint64_t)scan->request.b : 1;
+    return scan->walked_count < GROUPS_MAX && scan->walked_count < KEYS_MAX / each &&
+           scan->node->now_ms < scan->deadline_ms;
+}
+
+/* Appends the reply to the page, all of whose groups have answered. False when it has no keys and
+ * the scan goes on with the next group instead. */
+static bool finish_page(struct scan *scan, struct buf *out)
+{
+    if (scan->order == SCAN_MERGED && buf_size(&scan->reply) == 0) {
+        scan_merged_reply(&scan->page, scan->request.b, scan->group_count, out);
+        return true;
+    }
+    if (buf_size(&scan->reply) == 0) {
+        scan_page_reply(&scan->page, 0, &scan->reply); /* Of a group that is left out. */
+    }
+    scan_reply_at(&scan->stop, &scan->request, buf_bytes(&scan->reply), out);
+    uint64_t cursor = 0;
+    size_t count = 0;
+    struct bytes keys;
+    scan->walked_count += scan->group_count;
+    if (!scan_reply_read(buf_bytes(out), &cursor, &count, &keys) || count > 0 || cursor == 0 ||
+        cursor != scan->stop.next || !may_walk_on(scan)) {
+        return true;
+    }
+    Q_MARK(SCAN_WALKS_ON);
+    scan->cursor = cursor;
+    buf_clear(out);
+    return false;
+}
+
+/* Asks groups until it has to wait for one, or the client has its reply. */
+static void go_on(struct scan *scan)
+{
+    struct buf reply = {0};
+    bool is_over = false;
+    scan->is_going_on = true;
+    while (!is_over) {
+        const bool has_reply = buf_size(&scan->reply) > 0;
+        if (is_outdated(scan)) {
+            begin_page(scan);
+        } else if (!has_reply && may_ask(scan)) {
+            ask_group(scan);
+        } else if (!has_reply && scan->open_count > 0) {
+            scan->is_going_on = false;
+            buf_deinit(&reply);
+            return;
+        } else if (finish_page(scan, &reply)) {
+            is_over = true;
+        } else {
+            begin_page(scan);
+        }
+    }
+    scan_end(scan, &reply);
+}
+
+static void part_done(struct node_request *request, struct bytes reply)
+{
+    struct scan *scan = request->owner;
+    LIST_ITEM(request, struct part, base)->is_open = false;
+    scan->open_count--;
+    if (scan->order != SCAN_MERGED || !scan_page_add(&scan->page, reply)) {
+        buf_clear(&scan->reply);
+        buf_append(&scan->reply, reply);
+    }
+    if (!scan->is_going_on) {
+        go_on(scan);
+    }
+}
+
+static void cancel_scan(void *scan, struct node_request *whole)
+{
+    (void)whole;
+    scan_free(scan);
+}
+
+bool scan_submit(struct node *node, struct node_request *whole)
+{
+    const struct request *request = &whole->request;
+    if (request->op != OP_SCAN || request->a < 0) {
+        return false; /* Any group refuses that cursor. */
+    }
+    const struct cluster_keyspace *keyspace = node_keyspace(node, request->keyspace);
+    const bool is_by_place = scan_order_of(keyspace, CLUSTER_VERSION_2, 0) == SCAN_BY_PLACE;
+    const uint64_t cursor =
+        scan_cursor_from_client(node_cluster_version(node), (uint64_t)request->a);
+    if (is_by_place && keyspace->shard_count == 1 && keyspace->next_count == 0 &&
+        !request->follows_version_3 && cursor == (uint64_t)request->a) {
+        return false; /* The group's own cursors will do. */
+    }
+    const size_t shard_count = is_by_place ? 1 : cluster_keyspace_shards(keyspace);
+    const size_t part_count = shard_count < PARTS_MAX ? shard_count : PARTS_MAX;
+    struct scan *scan = heap_alloc(sizeof *scan + part_count * sizeof *scan->parts);
+    scan->node = node;
+    scan->whole = whole;
+    scan->request = *request;
+    scan->cursor = cursor;
+    scan->part_count = part_count;
+    scan->has_pattern = request->arg_count > 0;
+    if (scan->has_pattern) {
+        buf_append(&scan->pattern, request->args[0]);
+    }
+    const uint32_t timeout_ms =
+        whole->timeout_ms > 0 ? whole->timeout_ms : node->options.request_timeout_ms;
+    scan->deadline_ms = node->env->monotonic_ms(node->env->context) + timeout_ms;
+    request_scatter(whole, scan, cancel_scan);
+    whole->request.args = NULL;
+    whole->request.arg_count = 0;
+    whole->refused = false;
+    begin_page(scan);
+    go_on(scan);
+    return true;
+}

@@ -1,0 +1,355 @@
+#include "node/router/scan_snapshot.h"
+
+#include "base/check.h"
+#include "base/os/heap.h"
+#include "core/hlc/hlc.h"
+#include "node/context/context.h"
+#include "node/links/upgrade.h"
+#include "node/raft/groups.h"
+#include "node/raft/replica.h"
+#include "node/router/private.h"
+#include "node/router/requests.h"
+#include "node/router/scan_cursor.h"
+#include "node/router/scan_page.h"
+
+/* Between two looks at whether the replicas have caught up. */
+#define WAIT_MS 5
+/* No replica gets there. */
+#define INDEX_UNKNOWN UINT64_MAX
+
+struct part {
+    group_id group;
+    struct node_request barrier;
+    raft_index index; /* Its answer. */
+    hlc_time time;    /* Of the shard in the snapshot, ... */
+    uint64_t job;     /* ... and its last reshard. */
+};
+
+struct scan_snapshot {
+    struct node *node; /* Borrowed; NULL = released. */
+    struct list link;  /* In node->requests->scan_snapshots until then. */
+    keyspace_id keyspace;
+    uint64_t changed;   /* Of the keyspace, at the start. */
+    struct part *parts; /* Owned: one for each shard. */
+    size_t part_count;
+    struct engine_snapshot *state; /* Owned; NULL = not taken yet, or released. */
+    uint64_t until_ms;             /* For taking it, and then for holding it. */
+    struct buf error;              /* Owned: the reply to all reads, once there is one. */
+    struct node_request *page;     /* Borrowed: waits for its reply; NULL = none. */
+    struct buf pattern;            /* Owned: of that page. */
+};
+
+static bool has_failed(const struct scan_snapshot *snapshot)
+{
+    return buf_size(&snapshot->error) > 0;
+}
+
+/* The first reason stays. */
+static void fail(struct scan_snapshot *snapshot, const char *why)
+{
+    if (!has_failed(snapshot)) {
+        reply_error(&snapshot->error, "NOSNAPSHOT", "%s", why);
+    }
+}
+
+static void release(struct scan_snapshot *snapshot)
+{
+    struct node *node = snapshot->node;
+    if (node == NULL) {
+        return;
+    }
+    for (size_t i = 0; i < snapshot->part_count; i++) {
+        node_cancel(node, &snapshot->parts[i].barrier);
+    }
+    if (snapshot->state != NULL) {
+        node->engine->ops->snapshot_free(node->engine, snapshot->state);
+    }
+    list_remove(&snapshot->link);
+    node->requests->scan_snapshot_count--;
+    snapshot->state = NULL;
+    snapshot->node = NULL;
+}
+
+/* Whether all shards are here, sound, and have the keys they had at the start. Fails it if not. */
+static bool check_shards(struct scan_snapshot *snapshot)
+{
+    static const char resharded[] =
+        "the keyspace is being resharded, or has changed; begin anew when that is over";
+    const struct node *node = snapshot->node;
+    const struct cluster_keyspace *keyspace = node_keyspace(node, snapshot->keyspace);
+    if (keyspace == NULL || keyspace->changed != snapshot->changed ||
+        view_is_resharded(&node->view, keyspace->id)) {
+        fail(snapshot, resharded);
+    }
+    for (size_t i = 0; i < snapshot->part_count && !has_failed(snapshot); i++) {
+        const struct part *part = &snapshot->parts[i];
+        const struct replica *replica = node_replica(node, part->group);
+        const uint64_t job = replica != NULL ? handover_job(&replica->machine.handover) : 0;
+        if (replica == NULL) {
+            fail(snapshot, "this node has no replica of some shard of the keyspace; ask one that "
+                           "has them all, or scan without a snapshot");
+        } else if (snapshot_is_installing(replica) || replica->fence.is_up) {
+            fail(snapshot, "a replica on this node is being rebuilt; ask another node");
+        } else if (job > node->view.map->version || (snapshot->state != NULL && job != part->job)) {
+            fail(snapshot, resharded);
+        }
+    }
+    return !has_failed(snapshot);
+}
+
+/* ---- taking it ---- */
+
+static void on_barrier(struct node_request *barrier, struct bytes reply)
+{
+    struct scan_snapshot *snapshot = barrier->owner;
+    struct reader r = reader_of(reply);
+    struct reply_item item = {0};
+    if (reply_read(&r, &item) && item.kind == REPLY_INTEGER) {
+        LIST_ITEM(barrier, struct part, barrier)->index = (raft_index)item.integer;
+    } else if (item.kind == REPLY_ERROR && !has_failed(snapshot)) {
+        buf_append(&snapshot->error, reply);
+    } else {
+        fail(snapshot, "the leader of a shard runs an older version; upgrade all nodes");
+    }
+}
+
+static void ask_shards(struct scan_snapshot *snapshot, const struct node_request *like)
+{
+    /* Replicas that lag on both sides of a reshard would have a key twice, or not at all. */
+    const bool has_changed =
+        snapshot->changed != node_keyspace(snapshot->node, snapshot->keyspace)->created;
+    const struct request barrier = {
+        .op = OP_NOTHING,
+        .a = MACHINE_SAY_INDEX,
+        .keyspace = snapshot->keyspace,
+        .level = has_changed ? LEVEL_LINEARIZABLE : like->request.level,
+        .max_stale_ms = has_changed ? 0 : like->request.max_stale_ms,
+    };
+    for (size_t i = 0; i < snapshot->part_count && !has_failed(snapshot); i++) {
+        struct part *part = &snapshot->parts[i];
+        part->barrier = (struct node_request){.request = barrier,
+                                              .timeout_ms = like->timeout_ms,
+                                              .token = like->token,
+                                              .done = on_barrier,
+                                              .owner = snapshot};
+        request_submit(snapshot->node, &part->barrier, part->group);
+    }
+}
+
+static void find_shards(struct scan_snapshot *snapshot, const struct cluster_keyspace *keyspace)
+{
+    const struct cluster_map *map = snapshot->node->view.map;
+    snapshot->keyspace = keyspace->id;
+    snapshot->changed = keyspace->changed;
+    snapshot->parts = heap_alloc(map->shard_count * sizeof *snapshot->parts);
+    for (size_t i = 0; i < map->shard_count; i++) {
+        if (map->shards[i].keyspace == keyspace->id) {
+            snapshot->parts[snapshot->part_count++] =
+                (struct part){.group = map->shards[i].group, .index = INDEX_UNKNOWN};
+        }
+    }
+}
+
+struct scan_snapshot *scan_snapshot_new(struct node *node, const struct node_request *like)
+{
+    struct scan_snapshot *snapshot = heap_alloc(sizeof *snapshot);
+    const struct cluster_keyspace *keyspace = node_keyspace(node, like->request.keyspace);
+    if (!node->booted || keyspace == NULL) {
+        fail(snapshot, "this node does not know the keyspace yet; see /status");
+        return snapshot;
+    }
+    if (node->requests->scan_snapshot_count >= SCAN_SNAPSHOTS_MAX) {
+        reply_error(&snapshot->error, "BUSY",
+                    "this node holds %d snapshots for scans; wait for one to end, or ask another",
+                    SCAN_SNAPSHOTS_MAX);
+        return snapshot;
+    }
+    snapshot->node = node;
+    list_init(&snapshot->link);
+    list_append(&node->requests->scan_snapshots, &snapshot->link);
+    node->requests->scan_snapshot_count++;
+    find_shards(snapshot, keyspace);
+    if (check_shards(snapshot)) {
+        ask_shards(snapshot, like);
+    }
+    snapshot->until_ms =
+        node->now_ms + (like->timeout_ms > 0 ? like->timeout_ms : node->options.request_timeout_ms);
+    return snapshot;
+}
+
+static void take_if_caught_up(struct scan_snapshot *snapshot)
+{
+    struct node *node = snapshot->node;
+    for (size_t i = 0; i < snapshot->part_count; i++) {
+        struct part *part = &snapshot->parts[i];
+        const struct machine *machine = &node_replica(node, part->group)->machine;
+        if (machine->meta.applied_index < part->index) {
+            return;
+        }
+        part->time = hlc_from_ms(machine_expiry_ms(machine));
+        part->job = handover_job(&machine->handover);
+    }
+    snapshot->state = node->engine->ops->snapshot_new(node->engine);
+    snapshot->until_ms = node->now_ms + SCAN_SNAPSHOT_MS;
+}
+
+/* ---- reading it ---- */
+
+/* The shard that a cursor is in; NULL = it is no cursor. */
+static const struct part *part_at(const struct scan_snapshot *snapshot,
+                                  uint64_t cursor,
+                                  struct scan_stop *out_stop)
+{
+    const bool is_cursor = scan_stop_at(snapshot->node, snapshot->keyspace, cursor, out_stop);
+    for (size_t i = 0; is_cursor && i < snapshot->part_count; i++) {
+        if (snapshot->parts[i].group == out_stop->group) {
+            return &snapshot->parts[i];
+        }
+    }
+    return NULL;
+}
+
+/* Appends what one shard has from `place` on, or the error of the engine. */
+static void read_part(const struct scan_snapshot *snapshot,
+                      const struct part *part,
+                      uint64_t place,
+                      int64_t count,
+                      struct buf *out)
+{
+    const struct bytes pattern = buf_bytes(&snapshot->pattern);
+    struct request request = snapshot->page->request;
+    request.a = (int64_t)place;
+    request.b = count;
+    request.args = &pattern;
+    const int err = machine_scan_snapshot(&node_replica(snapshot->node, part->group)->machine,
+                                          snapshot->state, part->time, &request, out);
+    if (err != Q_OK) {
+        buf_clear(out);
+        reply_error(out, "ERR", "storage: %s", err_text(err));
+    }
+    node_judge_read(snapshot->node, err);
+}
+
+static void read_merged(const struct scan_snapshot *snapshot, uint64_t place, struct buf *reply)
+{
+    const struct request *request = &snapshot->page->request;
+    const int64_t share = scan_merged_share(request->b, snapshot->part_count);
+    struct scan_page page;
+    scan_page_init(&page, request);
+    bool is_sound = true;
+    for (size_t i = 0; i < snapshot->part_count && is_sound; i++) {
+        buf_clear(reply);
+        read_part(snapshot, &snapshot->parts[i], place, share, reply);
+        is_sound = scan_page_add(&page, buf_bytes(reply));
+    }
+    if (is_sound) {
+        buf_clear(reply);
+        scan_merged_reply(&page, request->b, snapshot->part_count, reply);
+    }
+    scan_page_deinit(&page);
+}
+
+/* `reply` is empty. */
+static void read_page(const struct scan_snapshot *snapshot, struct buf *reply)
+{
+    const struct node *node = snapshot->node;
+    const struct request *request = &snapshot->page->request;
+    const uint64_t cursor = (uint64_t)request->a;
+    struct scan_stop stop;
+    const bool is_merged = scan_order_of(node_keyspace(node, snapshot->keyspace),
+                                         node_cluster_version(node), cursor) == SCAN_MERGED;
+    if (is_merged && scan_merged_place(cursor, &stop.place)) {
+        read_merged(snapshot, stop.place, reply);
+        return;
+    }
+    const struct part *part = is_merged ? NULL : part_at(snapshot, cursor, &stop);
+    if (part == NULL) {
+        reply_error(reply, "ERR", "invalid cursor");
+        return;
+    }
+    struct buf found = {0};
+    read_part(snapshot, part, stop.place, request->b, &found);
+    scan_reply_at(&stop, request, buf_bytes(&found), reply);
+    buf_deinit(&found);
+}
+
+/* Answers the page that waits, if that can be done by now. Who is answered may free it all. */
+static void serve(struct scan_snapshot *snapshot)
+{
+    struct node_request *page = snapshot->page;
+    if (has_failed(snapshot)) {
+        release(snapshot);
+    }
+    if (page == NULL || (snapshot->state == NULL && !has_failed(snapshot))) {
+        return;
+    }
+    struct buf reply = {0};
+    if (snapshot->state != NULL && check_shards(snapshot)) {
+        read_page(snapshot, &reply);
+    } else {
+        buf_append(&reply, buf_bytes(&snapshot->error));
+    }
+    snapshot->page = NULL;
+    page->done(page, buf_bytes(&reply));
+    buf_deinit(&reply);
+}
+
+void scan_snapshot_read(struct scan_snapshot *snapshot, struct node_request *page)
+{
+    Q_CHECK(snapshot->page == NULL && page->request.arg_count == 1);
+    snapshot->page = page;
+    buf_clear(&snapshot->pattern);
+    buf_append(&snapshot->pattern, page->request.args[0]);
+    serve(snapshot);
+}
+
+void scan_snapshot_free(struct scan_snapshot *snapshot)
+{
+    release(snapshot);
+    buf_deinit(&snapshot->error);
+    buf_deinit(&snapshot->pattern);
+    heap_free(snapshot->parts);
+    heap_free(snapshot);
+}
+
+/* ---- the turn ---- */
+
+void scan_snapshots_turn(struct node *node)
+{
+    struct list *link = node->requests->scan_snapshots.next;
+    while (link != &node->requests->scan_snapshots) {
+        struct scan_snapshot *snapshot = LIST_ITEM(link, struct scan_snapshot, link);
+        link = link->next;
+        if (snapshot->state == NULL && check_shards(snapshot)) {
+            take_if_caught_up(snapshot);
+        }
+        if (node->now_ms >= snapshot->until_ms) {
+            fail(snapshot, snapshot->state != NULL
+                               ? "the snapshot has expired; begin anew, and read faster or less"
+                               : "the replicas here have not caught up in time; ask another node");
+        }
+        serve(snapshot);
+    }
+}
+
+uint64_t scan_snapshots_deadline(const struct node *node)
+{
+    uint64_t at = UINT64_MAX;
+    const struct list *all = &node->requests->scan_snapshots;
+    for (struct list *link = all->next; link != all; link = link->next) {
+        const struct scan_snapshot *snapshot = LIST_ITEM(link, struct scan_snapshot, link);
+        const uint64_t due = snapshot->state != NULL ? snapshot->until_ms : node->now_ms + WAIT_MS;
+        at = due < at ? due : at;
+    }
+    return at;
+}
+
+void scan_snapshots_stop(struct node *node)
+{
+    while (node->requests->scan_snapshot_count > 0) {
+        struct scan_snapshot *snapshot =
+            LIST_ITEM(node->requests->scan_snapshots.next, struct scan_snapshot, link);
+        fail(snapshot, "this node is stopping; begin anew at another one");
+        serve(snapshot);
+    }
+}

@@ -1,0 +1,34 @@
+/* SCAN of a raft keyspace from one snapshot of this node's engine.
+ *
+ * DESIGN
+ *
+ * A barrier read of each shard, at the level asked for, tells the index that such a read sees. When
+ * all replicas here have applied theirs, one snapshot holds them all, whoever leads them; a cut
+ * (node/control/backup/cut.h) is of one shard, at its leader. Keys expire by the time that their
+ * shard had then.
+ *
+ * A snapshot keeps the engine from forgetting what was overwritten. So there are few, and the node
+ * releases one when its time is up, whatever its reader does.
+ */
+#ifndef Q_NODE_ROUTER_SCAN_SNAPSHOT_H
+#define Q_NODE_ROUTER_SCAN_SNAPSHOT_H
+
+#include "node/node.h"
+
+/* At a node: each may keep as much memory alive as store/table has in all. */
+#define SCAN_SNAPSHOTS_MAX 4
+/* From when it is taken. */
+#define SCAN_SNAPSHOT_MS 300000
+
+struct scan_snapshot;
+
+/* Begins to take one with the keyspace, level, token and time-out of `like`. What goes wrong is
+ * told by the reads. The caller frees it, before or after the node. */
+struct scan_snapshot *scan_snapshot_new(struct node *node, const struct node_request *like);
+/* As node_submit of an OP_SCAN with a pattern, one at a time. Errors of its own: BUSY, NOSNAPSHOT.
+ */
+void scan_snapshot_read(struct scan_snapshot *snapshot, struct node_request *page);
+/* A page that waits is not answered. */
+void scan_snapshot_free(struct scan_snapshot *snapshot);
+
+#endif

@@ -1,0 +1,195 @@
+#include "node/router/script_texts.h"
+
+#include "base/check.h"
+#include "base/err.h"
+#include "base/os/heap.h"
+#include "db/script/cache.h"
+#include "db/script/evaluate.h"
+#include "db/script/registry.h"
+#include "db/transaction.h"
+#include "node/context/context.h"
+#include "node/router/private.h"
+#include "node/router/requests.h"
+
+#define LOOKUPS_MAX 256
+/* For so long "not in the registry" waits for the request that asked. */
+#define MISSING_MS 1000
+
+enum lookup_state {
+    LOOKUP_FREE,
+    LOOKUP_NEAREST, /* That replica is to be asked, ... */
+    LOOKUP_LEADER,  /* ... or the leader. */
+    LOOKUP_ASKED,
+    LOOKUP_DROPPED, /* The registry has had no room for it. That answers one request. */
+    LOOKUP_FLUSHED  /* That answers all requests of the lookup's generation. */
+};
+
+struct lookup {
+    struct node_request fetch;
+    struct script_sha sha;
+    uint64_t generation; /* In which a front has seen the script. */
+    uint64_t until_ms;   /* Of a script that is not in the registry. */
+    enum lookup_state state;
+    bool is_library;
+    bool was_used; /* By the request that is being checked. */
+};
+
+struct script_texts {
+    struct node *node; /* Borrowed. */
+    struct script_cache cache;
+    struct lookup *lookups[LOOKUPS_MAX]; /* Owned. */
+    size_t lookup_count;
+};
+
+struct script_texts *script_texts_new(struct node *node)
+{
+    struct script_texts *texts = heap_alloc(sizeof *texts);
+    texts->node = node;
+    script_cache_init(&texts->cache);
+    return texts;
+}
+
+void script_texts_free(struct script_texts *texts)
+{
+    if (texts == NULL) {
+        return;
+    }
+    for (size_t i = 0; i < texts->lookup_count; i++) {
+        heap_free(texts->lookups[i]);
+    }
+    script_cache_clear(&texts->cache);
+    heap_free(texts);
+}
+
+static bool is_missing(const struct lookup *lookup)
+{
+    return lookup->state == LOOKUP_DROPPED || lookup->state == LOOKUP_FLUSHED;
+}
+
+/* After an error of the leader, the next try of the request starts another lookup. */
+static void on_fetched(struct node_request *fetch, struct bytes reply)
+{
+    struct script_texts *texts = fetch->owner;
+    struct lookup *lookup = LIST_ITEM(fetch, struct lookup, fetch);
+    struct reader r = reader_of(reply);
+    struct reply_item generation;
+    struct reply_item text;
+    const bool is_answer = reply_read(&r, &text) && text.kind == REPLY_ARRAY &&
+                           reply_read(&r, &generation) && reply_read(&r, &text);
+    lookup->state = LOOKUP_FREE;
+    if (is_answer && text.kind == REPLY_BULK) {
+        script_cache_put(&texts->cache, &lookup->sha, text.bytes);
+    } else if (fetch->request.level == LEVEL_LOCAL) {
+        lookup->state = LOOKUP_LEADER;
+    } else if (is_answer) {
+        const bool was_flushed =
+            !lookup->is_library && (uint64_t)generation.integer > lookup->generation;
+        lookup->state = was_flushed ? LOOKUP_FLUSHED : LOOKUP_DROPPED;
+        lookup->until_ms = texts->node->now_ms + MISSING_MS;
+    }
+    if (is_answer) {
+        requests_retry_parked(texts->node);
+    }
+}
+
+static void ask(struct script_texts *texts, struct lookup *lookup, enum level level)
+{
+    const struct bytes sha = script_sha_bytes(&lookup->sha);
+    lookup->state = LOOKUP_ASKED;
+    lookup->fetch =
+        (struct node_request){.request = {.op = OP_SCRIPT_FETCH,
+                                          .level = level,
+                                          .a = lookup->is_library ? SCRIPT_ALSO_LIBRARIES : 0,
+                                          .args = &sha,
+                                          .arg_count = 1},
+                              .done = on_fetched,
+                              .owner = texts};
+    node_submit(texts->node, &lookup->fetch);
+}
+
+void script_texts_turn(struct script_texts *texts)
+{
+    for (size_t i = texts->lookup_count; i-- > 0;) {
+        struct lookup *lookup = texts->lookups[i];
+        if (lookup->state == LOOKUP_NEAREST) {
+            ask(texts, lookup, LEVEL_LOCAL);
+        } else if (lookup->state == LOOKUP_LEADER) {
+            ask(texts, lookup, LEVEL_LINEARIZABLE);
+        } else if (lookup->state == LOOKUP_FREE ||
+                   (is_missing(lookup) && texts->node->now_ms >= lookup->until_ms)) {
+            heap_free(lookup);
+            texts->lookups[i] = texts->lookups[--texts->lookup_count];
+        }
+    }
+}
+
+/* Starts a lookup if there is none, and room for one. */
+static bool is_known_to_be_missing(struct script_texts *texts,
+                                   const struct script_sha *sha,
+                                   uint64_t generation,
+                                   bool is_library)
+{
+    for (size_t i = 0; i < texts->lookup_count; i++) {
+        struct lookup *lookup = texts->lookups[i];
+        if (lookup->state != LOOKUP_FREE && lookup->generation == generation &&
+            lookup->is_library == is_library && memcmp(&lookup->sha, sha, sizeof *sha) == 0) {
+            lookup->was_used = true;
+            return is_missing(lookup);
+        }
+    }
+    if (texts->lookup_count < LOOKUPS_MAX) {
+        struct lookup *lookup = heap_alloc(sizeof *lookup);
+        *lookup = (struct lookup){.sha = *sha,
+                                  .generation = generation,
+                                  .state = LOOKUP_NEAREST,
+                                  .is_library = is_library};
+        texts->lookups[texts->lookup_count++] = lookup;
+    }
+    return false;
+}
+
+static bool is_ready(struct script_texts *texts, const struct request *command)
+{
+    struct script_sha sha;
+    struct bytes function;
+    struct bytes text;
+    if ((command->op != OP_SCRIPT && command->op != OP_SCRIPT_RO) ||
+        !request_script_name(command, &sha, &function)) {
+        return true;
+    }
+    if ((command->a & SCRIPT_BY_HASH) == 0) {
+        script_cache_put(&texts->cache, &sha, command->args[SCRIPT_ARG_BODY]);
+        return true;
+    }
+    return script_cache_get(&texts->cache, &sha, &text) ||
+           is_known_to_be_missing(texts, &sha, (uint64_t)command->a >> SCRIPT_GENERATION_SHIFT,
+                                  function.size > 0);
+}
+
+bool script_texts_are_ready(struct script_texts *texts, const struct request *request)
+{
+    bool are_ready = is_ready(texts, request);
+    for (size_t i = 0; request->op == OP_EXEC && i < transaction_command_count(request); i++) {
+        struct request command;
+        const int err = request_decode_inner(transaction_command(request, i), &command,
+                                             texts->node->args + request->arg_count,
+                                             REQUEST_ARGS_MAX - request->arg_count);
+        Q_CHECK(err == Q_OK); /* request_decode has looked. */
+        are_ready = is_ready(texts, &command) && are_ready;
+    }
+    for (size_t i = 0; i < texts->lookup_count; i++) {
+        struct lookup *lookup = texts->lookups[i];
+        if (are_ready && lookup->was_used && lookup->state == LOOKUP_DROPPED) {
+            lookup->state = LOOKUP_FREE; /* The client may load the script again. */
+        }
+        lookup->was_used = false;
+    }
+    return are_ready;
+}
+
+bool script_texts_find(struct script_texts *texts,
+                       const struct script_sha *sha,
+                       struct bytes *out_text)
+{
+    return script_cache_get(&texts->cache, sha, out_text);
+}

@@ -1,0 +1,580 @@
+#include "node/router/scripting.h"
+
+#include "base/check.h"
+#include "base/os/heap.h"
+#include "base/os/log.h"
+#include "db/computed.h"
+#include "db/script/catalog.h"
+#include "db/script/evaluate.h"
+#include "db/script/function_store.h"
+#include "db/script/registry.h"
+#include "db/transaction.h"
+#include "node/context/context.h"
+#include "node/links/upgrade.h"
+#include "node/raft/busy.h"
+#include "node/raft/groups.h"
+#include "node/raft/speculation.h"
+#include "node/router/private.h"
+#include "node/router/script_texts.h"
+
+#define LOG_TEXT_MAX ((size_t)512)
+/* No script starts once others have taken this part of the time limit, or so long, since the last
+ * turn. */
+#define TURN_SHARE 4
+#define TURN_MS    50
+/* For applying pending entries to a speculation. */
+#define CATCH_UP_MS 20
+
+#define OFF_TEXT "scripts are switched off on this node (setting `scripts`)"
+
+/* Made when a node first needs it. */
+struct scripting {
+    struct sandbox *sandbox;    /* Owned; NULL until a script runs. */
+    struct computed *computed;  /* Owned; NULL until a write is evaluated. */
+    struct script_texts *texts; /* Owned. */
+    struct list speculations;
+    struct script_usage used; /* Since the node last had time for its heartbeats. */
+    bool was_spent;           /* When this turn began. */
+};
+
+/* The context of an evaluation's host. */
+struct asking {
+    struct node *node;
+    const struct replica *replica; /* NULL in a transaction across shards. */
+    const struct speculation *speculation;
+    keyspace_id keyspace;
+};
+
+static struct scripting *scripting_of(struct node *node)
+{
+    if (node->requests->scripting == NULL) {
+        node->requests->scripting = heap_alloc(sizeof *node->requests->scripting);
+        node->requests->scripting->texts = script_texts_new(node);
+        list_init(&node->requests->scripting->speculations);
+    }
+    return node->requests->scripting;
+}
+
+uint32_t scripting_time_limit_ms(const struct node *node)
+{
+    return node->options.script_time_ms > 0 ? node->options.script_time_ms : SCRIPT_TIME_DEFAULT_MS;
+}
+
+static struct sandbox *sandbox_for(struct node *node)
+{
+    struct scripting *scripting = scripting_of(node);
+    if (scripting->sandbox == NULL) {
+        const size_t memory = node->options.script_memory_max;
+        scripting->sandbox = sandbox_new(
+            &(struct script_limits){.time_ms = scripting_time_limit_ms(node),
+                                    .memory = memory > 0 ? memory : SCRIPT_MEMORY_DEFAULT,
+                                    .clock_ms = node->env->monotonic_ms,
+                                    .cpu_ms = node->env->cpu_ms,
+                                    .clock_context = node->env->context});
+    }
+    return scripting->sandbox;
+}
+
+static struct computed *computed_of(struct node *node)
+{
+    struct scripting *scripting = scripting_of(node);
+    if (scripting->computed == NULL) {
+        scripting->computed = computed_new();
+    }
+    return scripting->computed;
+}
+
+static struct speculation *speculation_at(struct list *link)
+{
+    return LIST_ITEM(link, struct speculation, link);
+}
+
+void scripting_free(struct scripting *scripting)
+{
+    if (scripting == NULL) {
+        return;
+    }
+    while (!list_is_empty(&scripting->speculations)) {
+        speculation_free(speculation_at(list_first(&scripting->speculations)));
+    }
+    computed_free(scripting->computed);
+    sandbox_free(scripting->sandbox);
+    script_texts_free(scripting->texts);
+    heap_free(scripting);
+}
+
+/* ---- the share of a turn ---- */
+
+static bool is_spent(const struct node *node)
+{
+    const struct script_usage *used = &node->requests->scripting->used;
+    const uint64_t most_ms = (uint64_t)TURN_MS * TURN_SHARE;
+    const uint64_t limit_ms =
+        scripting_time_limit_ms(node) < most_ms ? scripting_time_limit_ms(node) : most_ms;
+    return used->ms * TURN_SHARE > limit_ms ||
+           used->steps * TURN_SHARE > limit_ms * SCRIPT_STEPS_PER_MS;
+}
+
+static void note_usage(struct node *node, const struct script_usage *usage)
+{
+    scripting_of(node)->used.ms += usage->ms;
+    scripting_of(node)->used.steps += usage->steps;
+}
+
+static void try_later(struct node *node, struct node_request *request)
+{
+    (forward_is_ordered(request) ? forward_reply_retry : request_park)(node, request);
+}
+
+static void put_off(struct node *node, struct node_request *request)
+{
+    try_later(node, request);
+    requests_retry_parked(node);
+}
+
+void scripting_begin_turn(struct node *node)
+{
+    if (node->requests->scripting != NULL) {
+        node->requests->scripting->was_spent = is_spent(node);
+        script_texts_turn(node->requests->scripting->texts);
+    }
+}
+
+/* A turn that ran long scripts itself has sent its heartbeats by an old clock, so the next one
+ * runs none. */
+void scripting_end_turn(struct node *node)
+{
+    struct scripting *scripting = node->requests->scripting;
+    if (scripting == NULL) {
+        return;
+    }
+    if (scripting->was_spent || !is_spent(node)) {
+        scripting->used = (struct script_usage){0};
+    }
+    struct list *link = scripting->speculations.next;
+    while (link != &scripting->speculations) {
+        struct speculation *speculation = speculation_at(link);
+        const struct replica *replica = node_replica(node, speculation->machine.group);
+        link = link->next;
+        if (!speculation_is_usable(speculation, replica) ||
+            replica->raft.applied_index == replica->raft.log.last_index) {
+            speculation_free(speculation);
+        }
+    }
+}
+
+/* ---- the host of an evaluation ---- */
+
+static bool are_together(void *context, struct bytes key, struct bytes other)
+{
+    const struct asking *asking = context;
+    const struct node *node = asking->node;
+    return asking->keyspace != KEYSPACE_NONE &&
+           (!keyspace_has_slot_rule(node, node_keyspace(node, asking->keyspace)) ||
+            node_point_of_key(node, asking->keyspace, key) ==
+                node_point_of_key(node, asking->keyspace, other));
+}
+
+static bool is_in_shard(void *context, struct bytes key)
+{
+    const struct asking *asking = context;
+    return node_group_of_key(asking->node, asking->keyspace, key) == asking->replica->group;
+}
+
+/* The applied entries are in the replica's changes, and the others in the speculation. Where the
+ * changes do not reach back far enough, the watch fails. */
+static bool has_watch_failed(void *context, const struct request *exec)
+{
+    const struct asking *asking = context;
+    const struct replica *replica = asking->replica;
+    struct absent_key *keys = heap_alloc_raw(((size_t)exec->a + 1) * sizeof *keys);
+    size_t count = 0;
+    bool has_failed = false;
+    for (size_t i = 0; i < (size_t)exec->a && !has_failed; i++) {
+        const struct watched watched = transaction_watched(exec, i);
+        raft_index since = 0;
+        if (version_is_absent_since(watched.version)) {
+            has_failed = !absent_since_read(watched.version, replica->group, &since) ||
+                         speculation_has_changed(asking->speculation, watched.key, since);
+            keys[count++] = (struct absent_key){watched.key, since};
+        }
+    }
+    has_failed = has_failed || changes_may_have_touched(replica, keys, count);
+    heap_free(keys);
+    return has_failed;
+}
+
+static bool find_text(void *context, const struct script_sha *sha, struct bytes *out_text)
+{
+    const struct asking *asking = context;
+    return script_texts_find(asking->node->requests->scripting->texts, sha, out_text);
+}
+
+static void ask_audience(void *context, struct bytes question, struct buf *reply)
+{
+    const struct asking *asking = context;
+    const struct node *node = asking->node;
+    node->hooks->ask_receiver(node, question, reply);
+}
+
+static void log_line(void *context, int level, struct bytes text)
+{
+    (void)context;
+    char line[LOG_TEXT_MAX];
+    const size_t size = text.size < sizeof line ? text.size : sizeof line;
+    for (size_t i = 0; i < size; i++) {
+        const uint8_t c = text.data[i];
+        line[i] = (char)(c < ' ' || c > '~' || c == '"' || c == '\\' ? '?' : c);
+    }
+    if (level == SCRIPT_LOG_WARNING) {
+        log_event(LOG_WARN, "script_log", "text=\"%.*s\"", (int)size, line);
+    } else if (level == SCRIPT_LOG_NOTICE) {
+        log_event(LOG_INFO, "script_log", "text=\"%.*s\"", (int)size, line);
+    } else {
+        log_event(LOG_DEBUG, "script_log", "text=\"%.*s\"", (int)size, line);
+    }
+}
+
+/* What does not depend on a shard. `keyspace` may be NULL. */
+static struct evaluation_host host_in(struct asking *asking,
+                                      const struct cluster_keyspace *keyspace)
+{
+    const struct node *node = asking->node;
+    struct evaluation_host host = {.find_text = find_text,
+                                   .ask_audience = ask_audience,
+                                   .log = log_line,
+                                   .context = asking,
+                                   .cluster_version = node_cluster_version(node),
+                                   .has_several_shards = true,
+                                   .value_size_max = node->options.value_size_max};
+    if (keyspace != NULL && view_placement(&node->view, keyspace->id) != NULL) {
+        asking->keyspace = keyspace->id;
+        host.keyspace = keyspace;
+        host.is_only_database = node_keyspace_count(node) == 1;
+        host.has_several_shards = keyspace_has_several_shards(keyspace);
+        if (keyspace->value_size_max < host.value_size_max) {
+            host.value_size_max = keyspace->value_size_max;
+        }
+    }
+    return host;
+}
+
+static struct evaluation_host host_of(struct asking *asking, const struct request *request)
+{
+    const struct node *node = asking->node;
+    const struct cluster_shard *shard = cluster_map_shard(node->view.map, asking->replica->group);
+    const struct cluster_keyspace *keyspace =
+        shard != NULL ? cluster_map_keyspace(node->view.map, shard->keyspace) : NULL;
+    if (keyspace != NULL && keyspace->succeeds != KEYSPACE_NONE) {
+        keyspace = cluster_map_keyspace(node->view.map, keyspace->succeeds);
+    }
+    struct evaluation_host host = host_in(asking, keyspace);
+    host.has_watch_failed = has_watch_failed;
+    host.term = asking->replica->raft.hard.term;
+    /* The client's node may have learnt of the cluster version before this one, or after it. */
+    const bool may_span =
+        host.keyspace != NULL && request->follows_version_3 && !host.keyspace->refuses_cross_shard;
+    if (host.has_several_shards) {
+        host.is_in_shard = may_span ? is_in_shard : NULL;
+        host.are_together = may_span ? NULL : are_together;
+    }
+    return host;
+}
+
+/* ---- requests ---- */
+
+/* False after refusing it. */
+static bool compiles(struct node *node, struct node_request *request)
+{
+    struct script_usage usage = {0};
+    struct script_source source;
+    struct script_run run = {.usage = &usage};
+    struct buf error = {0};
+    bool is_good = script_source_read(request->request.args[1], &source, &error) &&
+                   script_sha_read(request->request.args[0], &run.sha);
+    run.code = is_good ? source.code : run.code;
+    is_good = is_good && sandbox_run(sandbox_for(node), &run, &error);
+    note_usage(node, &usage);
+    if (!is_good) {
+        request_move(request, REQUEST_DONE);
+        request->done(request, buf_bytes(&error));
+    }
+    buf_deinit(&error);
+    return is_good;
+}
+
+/* Runs the top level of a library, and appends what it registers to the catalog. False after
+ * appending an error. */
+static bool describe_library(struct node *node,
+                             struct bytes text,
+                             struct script_usage *usage,
+                             struct buf *catalog,
+                             struct buf *error)
+{
+    struct library_source source;
+    if (!library_source_read(text, &source, error)) {
+        return false;
+    }
+    const struct script_host host = {.log = log_line};
+    const struct script_run run = {.kind = SCRIPT_LISTS_FUNCTIONS,
+                                   .sha = script_sha_of(text),
+                                   .code = source.code,
+                                   .host = &host,
+                                   .usage = usage};
+    struct buf listed = {0};
+    if (!sandbox_run(sandbox_for(node), &run, &listed)) {
+        buf_append(error, buf_bytes(&listed));
+    } else if (buf_size(&listed) == 0) {
+        reply_error(error, "ERR", "No functions registered");
+    } else {
+        catalog_write_library(catalog,
+                              &(struct catalog_library){source.name, script_sha_bytes(&run.sha),
+                                                        (uint32_t)text.size, buf_bytes(&listed)});
+    }
+    buf_deinit(&listed);
+    return buf_size(error) == 0;
+}
+
+/* Fills in the catalog of an OP_FUNCTION_STORE, so that no replica runs Lua for it. */
+static void submit_libraries(struct node *node, struct node_request *request)
+{
+    const size_t count = request->request.arg_count;
+    struct bytes *args = heap_alloc_raw(count * sizeof *args);
+    memcpy(args, request->request.args, count * sizeof *args);
+    struct script_usage usage = {0};
+    struct buf catalog = {0};
+    struct buf error = {0};
+    size_t text_size = 0;
+    bool is_good = true;
+    for (size_t i = 1; i < count && is_good; i++) {
+        text_size += args[i].size;
+        is_good = (text_size <= CATALOG_TEXTS_MAX || catalog_refuse_size(&error)) &&
+                  describe_library(node, args[i], &usage, &catalog, &error) &&
+                  (buf_size(&catalog) <= CATALOG_SIZE_MAX || catalog_refuse_size(&error));
+    }
+    if (is_good) {
+        args[0] = buf_bytes(&catalog);
+        request->request.args = args;
+        request_submit(node, request, CLUSTER_GROUP_ROOT);
+    } else {
+        request_move(request, REQUEST_DONE);
+        request->done(request, buf_bytes(&error));
+    }
+    note_usage(node, &usage);
+    buf_deinit(&error);
+    buf_deinit(&catalog);
+    heap_free(args);
+}
+
+/* With scripts switched off, libraries can still be listed, deleted and backed up. */
+static bool needs_scripts(enum op op)
+{
+    return op != OP_FUNCTION_FETCH && op != OP_FUNCTION_DELETE && op != OP_SCRIPT_LIST;
+}
+
+bool scripting_submit(struct node *node, struct node_request *request)
+{
+    if (request->request.op == OP_VERSIONS && !node_has_version(node, CLUSTER_VERSION_2)) {
+        request->request.a = 0;
+    }
+    if (node->options.scripts_off && request_has_script(&request->request)) {
+        request_refuse_unsubmitted(request, "ERR", OFF_TEXT);
+        return true;
+    }
+    const enum op op = request->request.op;
+    if (!op_is_of_script_registry(op) && !op_is_of_function_store(op)) {
+        return false;
+    }
+    request->is_part = false;
+    if (node->options.scripts_off && needs_scripts(op)) {
+        request_refuse_unsubmitted(request, "ERR", OFF_TEXT);
+    } else if (!node->booted) {
+        request_refuse_unsubmitted(request, "CLUSTERDOWN",
+                                   "the cluster has not formed yet; see /status");
+    } else if (!node_has_version(node, op_cluster_version(op))) {
+        request_refuse_unsubmitted(
+            request, "ERR",
+            op_cluster_version(op) == CLUSTER_VERSION_2
+                ? "scripts need cluster version 2: run `quorate upgrade finalize` first"
+                : "functions need cluster version 3: run `quorate upgrade finalize` first");
+    } else if (op == OP_FUNCTION_STORE) {
+        submit_libraries(node, request);
+    } else if (op != OP_SCRIPT_STORE || compiles(node, request)) {
+        request_submit(node, request, CLUSTER_GROUP_ROOT);
+    }
+    return true;
+}
+
+/* False after refusing the request, or putting it off. */
+static bool may_run(struct node *node, struct node_request *request, const struct request *decoded)
+{
+    (void)scripting_of(node);
+    if (!request_has_script(decoded)) {
+        return true;
+    }
+    if (node->options.scripts_off) {
+        request_refuse(node, request, "ERR",
+                       "scripts are switched off on the shard's leader (setting `scripts`)");
+        return false;
+    }
+    if (is_spent(node)) {
+        put_off(node, request);
+        return false;
+    }
+    if (!script_texts_are_ready(node->requests->scripting->texts, decoded)) {
+        try_later(node, request);
+        return false;
+    }
+    return true;
+}
+
+/* The replica's speculation, at the end of its log. */
+static int speculate(struct replica *replica, struct speculation **out_speculation)
+{
+    struct node *node = replica->node;
+    struct list *all = &scripting_of(node)->speculations;
+    struct speculation *speculation = NULL;
+    for (struct list *link = all->next; link != all && speculation == NULL; link = link->next) {
+        speculation =
+            speculation_at(link)->machine.group == replica->group ? speculation_at(link) : NULL;
+    }
+    if (speculation != NULL && !speculation_is_usable(speculation, replica)) {
+        speculation_free(speculation);
+        speculation = NULL;
+    }
+    if (speculation == NULL) {
+        replica->machine.computed = computed_of(node);
+        const int err = speculation_new(replica, &speculation);
+        if (err != Q_OK) {
+            return err;
+        }
+        list_append(all, &speculation->link);
+    }
+    const uint64_t began_ms = node->env->monotonic_ms(node->env->context);
+    const int err = speculation_catch_up(speculation, replica, began_ms + CATCH_UP_MS);
+    if (err == Q_EAGAIN) {
+        note_usage(node, &(struct script_usage){.ms = CATCH_UP_MS});
+    } else if (err != Q_OK) {
+        speculation_free(speculation);
+        return err;
+    }
+    *out_speculation = speculation;
+    return err;
+}
+
+/* NULL when a replica could not decode it. */
+static struct payload *encode_entry(struct node *node, const struct request *entry)
+{
+    if (!request_is_well_formed(entry, node->args)) {
+        return NULL;
+    }
+    struct payload *payload = payload_new(request_encoded_size(entry));
+    struct writer w = writer_of(payload->data, payload->size);
+    request_encode(entry, &w);
+    return payload;
+}
+
+static void note_evaluation(struct node *node, const struct evaluation *evaluation)
+{
+    const struct asking *asking = evaluation->host->context;
+    note_usage(node, &evaluation->usage);
+    if (evaluation->usage.ms > node->options.election_min_ms) {
+        busy_note_own(node);
+    }
+    if (evaluation->is_cross_slot && !evaluation->host->has_several_shards) {
+        keyspace_note_cross_slot(node, asking->keyspace);
+    }
+}
+
+struct payload *scripting_evaluate(struct replica *replica,
+                                   struct node_request *request,
+                                   hlc_time *stamp)
+{
+    struct node *node = replica->node;
+    const struct request *decoded = &request->request;
+    if (!may_run(node, request, decoded)) {
+        return NULL;
+    }
+    struct sandbox *sandbox = request_has_script(decoded) ? sandbox_for(node) : NULL;
+    struct speculation *speculation = NULL;
+    int err = speculate(replica, &speculation);
+    struct payload *payload = NULL;
+    if (err == Q_OK) {
+        struct asking asking = {.node = node, .replica = replica, .speculation = speculation};
+        const struct evaluation_host host = host_of(&asking, &request->request);
+        struct evaluation evaluation = {
+            .sandbox = sandbox, .machine = &speculation->machine, .host = &host};
+        struct request entry;
+        *stamp = *stamp > replica->raft.last_hlc ? *stamp : replica->raft.last_hlc + 1;
+        err = evaluate_write(&evaluation, decoded, *stamp, &entry);
+        const bool is_turned_away = err == Q_OK && evaluation.is_turned_away;
+        payload = err == Q_OK && !is_turned_away ? encode_entry(node, &entry) : NULL;
+        note_evaluation(node, &evaluation);
+        if (is_turned_away) {
+            request_finish(node, request, buf_bytes(&evaluation.reply));
+        }
+        evaluation_deinit(&evaluation);
+        if (is_turned_away) {
+            return NULL;
+        }
+    }
+    if (err == Q_EAGAIN) {
+        put_off(node, request);
+    } else if (err == Q_ECORRUPT && request_is_remote(request)) {
+        forward_reply_retry(node, request); /* This node stops; the next leader can run it. */
+        node_judge_read(node, err);
+    } else if (payload == NULL) {
+        request_refuse(node, request, "ERR",
+                       err == Q_OK ? "this request is malformed; nothing was done"
+                                   : "storage: a read failed; nothing was done");
+        node_judge_read(node, err);
+    }
+    return payload;
+}
+
+void scripting_read(struct replica *replica,
+                    struct node_request *request,
+                    const struct request *decoded)
+{
+    struct node *node = replica->node;
+    if (!may_run(node, request, decoded)) {
+        return;
+    }
+    struct asking asking = {.node = node, .replica = replica};
+    const struct evaluation_host host = host_of(&asking, &request->request);
+    struct evaluation evaluation = {
+        .sandbox = sandbox_for(node), .machine = &replica->machine, .host = &host};
+    uint64_t due_ms = 0;
+    fetching_begin_read(node, request);
+    const int err = evaluate_read(&evaluation, decoded, request->read_now_ms, &due_ms);
+    note_evaluation(node, &evaluation);
+    node->requests->read_bytes += buf_size(&evaluation.reply);
+    if (!fetching_end_read(replica, request) &&
+        (err != Q_OK || !expiring_wait(replica, request, due_ms))) {
+        request_finish(node, request, buf_bytes(&evaluation.reply));
+    }
+    evaluation_deinit(&evaluation);
+    node_judge_read(node, err);
+}
+
+bool scripting_run_in(struct node *node,
+                      keyspace_id keyspace,
+                      struct workspace *workspace,
+                      struct workspace_scratch *scratch,
+                      enum run_result *out_result)
+{
+    struct request decoded;
+    const int err = request_decode(workspace->request, &decoded, node->args);
+    Q_CHECK(err == Q_OK);
+    struct script_texts *texts = scripting_of(node)->texts;
+    if (is_spent(node) || !script_texts_are_ready(texts, &decoded)) {
+        return false;
+    }
+    struct asking asking = {.node = node};
+    const struct evaluation_host host = host_in(&asking, node_keyspace(node, keyspace));
+    struct evaluation evaluation = {.sandbox = sandbox_for(node), .host = &host};
+    *out_result = workspace_run(workspace, &evaluation, scratch);
+    note_evaluation(node, &evaluation);
+    evaluation_deinit(&evaluation);
+    return true;
+}

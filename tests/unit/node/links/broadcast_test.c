@@ -1,0 +1,234 @@
+/* node/links: order, answers, outages and bounds, on three nodes. */
+#include "base/os/heap.h"
+#include "harness/node_world.h"
+#include "harness/test.h"
+#include "node/links/broadcast.h"
+
+#define NODES      3
+#define CALLS_MAX  200
+#define LARGE_SIZE ((size_t)4 * 1024 * 1024)
+
+/* What one node has received. Messages begin with their number, from 1. */
+struct inbox {
+    uint64_t last;
+    uint64_t count;
+    node_id id;
+};
+
+struct call {
+    struct broadcast broadcast;
+    uint64_t number;
+    unsigned answered_by; /* A bit for each node. */
+    bool is_done;
+};
+
+struct scene {
+    struct world world;
+    struct inbox inboxes[NODES + 1];
+    struct call calls[CALLS_MAX + 1];
+    uint64_t sent;
+    node_id deaf; /* Gets no message, though its links are up. */
+};
+
+static void receive(void *context, struct bytes message, size_t room, struct buf *answer)
+{
+    struct inbox *inbox = context;
+    struct reader r = reader_of(message);
+    const uint64_t number = read_u64(&r);
+    REQUIRE(number > inbox->last && room > 0);
+    inbox->last = number;
+    inbox->count++;
+    buf_append_uint(answer, number, 8);
+    buf_append_uint(answer, inbox->id, 1);
+}
+
+static void on_answer(struct broadcast *broadcast, struct bytes answer)
+{
+    struct call *call = LIST_ITEM(broadcast, struct call, broadcast);
+    struct reader r = reader_of(answer);
+    REQUIRE(!call->is_done && read_u64(&r) == call->number);
+    const unsigned bit = 1U << read_u8(&r);
+    REQUIRE((call->answered_by & bit) == 0);
+    call->answered_by |= bit;
+}
+
+static void on_done(struct broadcast *broadcast)
+{
+    struct call *call = LIST_ITEM(broadcast, struct call, broadcast);
+    REQUIRE(!call->is_done);
+    call->is_done = true;
+}
+
+static enum world_verdict judge(struct world *world, const struct world_message *message)
+{
+    const struct scene *scene = world->judge_context;
+    const bool is_lost =
+        message->to == scene->deaf && world_message_type(message) == PEER_BROADCAST;
+    return is_lost ? WORLD_DROP : WORLD_PASS;
+}
+
+static void listen_at(struct scene *scene, node_id id)
+{
+    scene->inboxes[id] = (struct inbox){.id = id};
+    node_set_receiver(scene->world.places[id].node, receive, &scene->inboxes[id]);
+}
+
+static struct scene *open_scene(void)
+{
+    struct scene *scene = heap_alloc(sizeof *scene);
+    world_prepare(&scene->world, NODES);
+    scene->world.dials = true;
+    scene->world.judge = judge;
+    scene->world.judge_context = scene;
+    for (node_id id = 1; id <= NODES; id++) {
+        world_start(&scene->world, id);
+        listen_at(scene, id);
+    }
+    (void)world_settle(&scene->world);
+    return scene;
+}
+
+static void close_scene(struct scene *scene)
+{
+    world_close(&scene->world);
+    heap_free(scene);
+}
+
+static struct node *sender(const struct scene *scene)
+{
+    return scene->world.places[1].node;
+}
+
+static struct call *send_sized(struct scene *scene, size_t size)
+{
+    struct call *call = &scene->calls[++scene->sent];
+    *call = (struct call){{.answered = on_answer, .done = on_done}, .number = scene->sent};
+    uint8_t *message = heap_alloc(size);
+    struct writer w = writer_of(message, size);
+    write_u64(&w, call->number);
+    node_broadcast(sender(scene), &call->broadcast, bytes_of(message, size));
+    heap_free(message);
+    return call;
+}
+
+/* Returns how many milliseconds it took. */
+static uint64_t wait_for(struct scene *scene, const struct call *call)
+{
+    const uint64_t began_ms = scene->world.now_ms;
+    while (!call->is_done) {
+        REQUIRE(scene->world.now_ms < began_ms + 20000);
+        world_step(&scene->world);
+    }
+    return scene->world.now_ms - began_ms;
+}
+
+#define ALL_NODES  0xeU
+#define BUT_NODE_3 0x6U
+
+TEST(each_node_gets_each_message_once_and_in_order_over_a_bad_network)
+{
+    struct scene *scene = open_scene();
+    scene->world.lose_percent = 10;
+    scene->world.twice_percent = 30;
+    scene->world.delay_max_ms = 15;
+    while (scene->sent < CALLS_MAX) {
+        (void)send_sized(scene, 8);
+        world_run_for(&scene->world, scene->sent % 12);
+    }
+    (void)wait_for(scene, &scene->calls[CALLS_MAX]);
+    for (size_t i = 1; i <= CALLS_MAX; i++) {
+        EXPECT(scene->calls[i].is_done && scene->calls[i].answered_by == ALL_NODES);
+    }
+    EXPECT(scene->inboxes[2].count == CALLS_MAX && scene->inboxes[3].count == CALLS_MAX);
+    EXPECT(broadcasts_deadline(sender(scene)) == UINT64_MAX);
+    close_scene(scene);
+}
+
+TEST(a_silent_node_delays_one_broadcast_and_catches_up)
+{
+    struct scene *scene = open_scene();
+    scene->deaf = 3;
+    EXPECT(wait_for(scene, send_sized(scene, 8)) >= BROADCAST_PATIENCE_MS);
+    EXPECT(wait_for(scene, send_sized(scene, 8)) < 10);
+    EXPECT(scene->calls[1].answered_by == BUT_NODE_3 && scene->inboxes[3].count == 0);
+    scene->deaf = NODE_NONE;
+    world_run_for(&scene->world, 1100);
+    EXPECT(scene->inboxes[3].count == 2 && broadcasts_dropped(sender(scene)) == 0);
+    (void)wait_for(scene, send_sized(scene, 8));
+    EXPECT(scene->calls[3].answered_by == ALL_NODES);
+    close_scene(scene);
+}
+
+TEST(old_messages_are_dropped_and_their_node_is_counted_again_when_it_is_back)
+{
+    struct scene *scene = open_scene();
+    scene->deaf = 3;
+    (void)send_sized(scene, 8);
+    world_run_for(&scene->world, BROADCAST_KEEP_MS + 10);
+    EXPECT(broadcasts_dropped(sender(scene)) == 1);
+    scene->deaf = NODE_NONE;
+    world_run_for(&scene->world, 1100);
+    (void)wait_for(scene, send_sized(scene, 8));
+    EXPECT(scene->calls[2].answered_by == ALL_NODES && scene->inboxes[3].count == 1);
+    close_scene(scene);
+}
+
+TEST(a_dead_node_is_not_waited_for_and_its_next_process_gets_nothing_old)
+{
+    struct scene *scene = open_scene();
+    world_crash(&scene->world, 3, SIZE_MAX);
+    EXPECT(wait_for(scene, send_sized(scene, 8)) < 10);
+    EXPECT(scene->calls[1].answered_by == BUT_NODE_3);
+    world_start(&scene->world, 3);
+    listen_at(scene, 3);
+    (void)wait_for(scene, send_sized(scene, 8));
+    EXPECT(scene->calls[2].answered_by == ALL_NODES && scene->inboxes[3].count == 1);
+    close_scene(scene);
+}
+
+TEST(the_queue_is_bounded_and_only_messages_that_have_ended_make_room)
+{
+    struct scene *scene = open_scene();
+    scene->deaf = 3;
+    while (node_broadcast_has_room(sender(scene), LARGE_SIZE)) {
+        (void)send_sized(scene, LARGE_SIZE);
+    }
+    EXPECT(scene->sent == BROADCAST_QUEUE_MAX / LARGE_SIZE - 1);
+    node_broadcast_cancel(sender(scene), &scene->calls[1].broadcast);
+    (void)wait_for(scene, &scene->calls[scene->sent]);
+    EXPECT(!scene->calls[1].is_done && scene->inboxes[2].count == scene->sent);
+    EXPECT(node_broadcast_has_room(sender(scene), LARGE_SIZE));
+    EXPECT(broadcasts_dropped(sender(scene)) == 1);
+    close_scene(scene);
+}
+
+TEST(malformed_batches_and_acknowledgements_change_nothing)
+{
+    struct scene *scene = open_scene();
+    struct prng prng;
+    prng_init(&prng, 66);
+    struct node *node = scene->world.places[2].node;
+    node_set_receiver(node, NULL, NULL);
+    const struct peer_header header = {.from_incarnation = 1};
+    for (size_t round = 0; round < 2000; round++) {
+        uint8_t body[40] = {0};
+        for (size_t i = 0; i < 4; i++) {
+            body[prng_below(&prng, sizeof body)] = (uint8_t)prng_below(&prng, i == 0 ? 256 : 3);
+        }
+        struct reader batch = reader_of(bytes_of(body, prng_below(&prng, sizeof body + 1)));
+        struct reader acknowledgement = batch;
+        broadcasts_receive(node, 3, &header, &batch);
+        broadcasts_acknowledged(sender(scene), 3, &header, &acknowledgement);
+    }
+    listen_at(scene, 2);
+    (void)wait_for(scene, send_sized(scene, 8));
+    EXPECT(scene->calls[1].answered_by == ALL_NODES);
+    close_scene(scene);
+}
+
+TEST_MAIN(CASE(each_node_gets_each_message_once_and_in_order_over_a_bad_network),
+          CASE(a_silent_node_delays_one_broadcast_and_catches_up),
+          CASE(old_messages_are_dropped_and_their_node_is_counted_again_when_it_is_back),
+          CASE(a_dead_node_is_not_waited_for_and_its_next_process_gets_nothing_old),
+          CASE(the_queue_is_bounded_and_only_messages_that_have_ended_make_room),
+          CASE(malformed_batches_and_acknowledgements_change_nothing))

@@ -1,0 +1,284 @@
+/* Blocking commands on several nodes: who gets an element, and when. */
+#include "base/os/heap.h"
+#include "harness/root_world.h"
+#include "node/router/blocking/unblock.h"
+#include "node/router/blocking/waits.h"
+#include "unit/node/router/caller.h"
+
+#define CALLERS 6
+
+static struct world world;
+static struct caller callers[CALLERS];
+static size_t caller_count;
+
+/* On a new connection; returns when the leader has heard of it. */
+static struct answer *block(node_id id, const char *text)
+{
+    REQUIRE(caller_count < CALLERS);
+    struct caller *caller = &callers[caller_count++];
+    *caller = (struct caller){.world = &world, .node = id};
+    struct answer *answer = caller_send(caller, text);
+    world_run_for(&world, 20);
+    return answer;
+}
+
+static void close_all(void)
+{
+    while (caller_count > 0) {
+        caller_close(&callers[--caller_count]);
+    }
+    world_close(&world);
+}
+
+static bool says(const struct answer *answer, const char *wanted)
+{
+    return answer_says(&world, answer, wanted);
+}
+
+static raft_index last_index(node_id leader)
+{
+    return shard_at(&world, leader)->raft.log.last_index;
+}
+
+TEST(waiters_on_any_node_are_served_in_order_of_arrival)
+{
+    const node_id leader = open_one_shard(&world, 5);
+    const struct answer *first = block(node_beside(&world, leader, false), "BLPOP q 0");
+    const struct answer *second = block(leader, "BLPOP other q 0");
+    const struct answer *third = block(node_beside(&world, leader, true), "BLPOP q 0");
+    const struct answer *fourth = block(leader, "BLPOP q 0");
+    const raft_index before = last_index(leader);
+    EXPECT(node_says(&world, leader, "RPUSH q a b c", "3"));
+    const struct answer *late = block(leader, "BLPOP q 0");
+    EXPECT(says(first, "q a") && says(second, "q b") && says(third, "q c"));
+    EXPECT(fourth->count == 0 && last_index(leader) == before + 4);
+    EXPECT(node_says(&world, leader, "RPUSH q d", "1"));
+    EXPECT(says(fourth, "q d") && late->count == 0);
+    close_all();
+}
+
+static enum world_verdict count_waits(struct world *same, const struct world_message *message)
+{
+    *(size_t *)same->judge_context += world_message_type(message) == PEER_WAIT;
+    return WORLD_PASS;
+}
+
+TEST(ten_thousand_idle_waiters_write_nothing_and_share_one_ping)
+{
+    const size_t count = 10000;
+    const node_id leader = open_one_shard(&world, 3);
+    const node_id follower = node_beside(&world, leader, true);
+    const raft_index before = last_index(leader);
+    const struct bytes args[] = {bytes_of_text("q"), bytes_of_text("0")};
+    struct answer *answers = heap_alloc(count * sizeof *answers);
+    for (size_t i = 0; i < count; i++) {
+        answers[i].request.blocked = caller_ignore_blocked;
+        answer_ask(&world, follower, &answers[i],
+                   (struct request){.op = command_rows[CMD_BLPOP].op, .args = args, .arg_count = 2},
+                   0);
+    }
+    world_run_for(&world, 100);
+    size_t messages = 0;
+    world.judge = count_waits;
+    world.judge_context = &messages;
+    world_run_for(&world, (uint64_t)world.options.request_timeout_ms + 1000);
+    EXPECT(last_index(leader) == before && messages <= 21);
+    EXPECT(node_says(&world, leader, "RPUSH q a", "1") && says(&answers[0], "q a"));
+    world_run_for(&world, 100);
+    EXPECT(last_index(leader) == before + 2 && answers[1].count == 0);
+    world_close(&world);
+    for (size_t i = 0; i < count; i++) {
+        EXPECT(answers[i].count == 1);
+        answer_deinit(&answers[i]);
+    }
+    heap_free(answers);
+}
+
+TEST(waiters_keep_their_order_through_an_election)
+{
+    for (int dies = 0; dies <= 1; dies++) {
+        const node_id leader = open_one_shard(&world, 5);
+        const node_id outside = node_beside(&world, leader, false);
+        const node_id follower = node_beside(&world, leader, true);
+        const struct answer *first = block(outside, "BRPOP q 0");
+        const struct answer *second = block(follower, "BRPOP q 0");
+        const struct answer *third = block(outside, "BRPOP q 0");
+        isolate(&world, leader, true);
+        if (dies) {
+            world_crash(&world, leader, 0);
+        }
+        world_run_for(&world, 4000);
+        EXPECT(node_says(&world, follower, "LPUSH q a b c", "3"));
+        EXPECT(says(first, "q a") && says(second, "q b") && says(third, "q c"));
+        close_all();
+    }
+}
+
+TEST(a_waiter_that_is_gone_takes_nothing)
+{
+    const node_id leader = open_one_shard(&world, 5);
+    const node_id follower = node_beside(&world, leader, true);
+    const node_id dead = node_beside(&world, leader, false);
+    struct answer *cancelled = block(follower, "BLPOP q 0");
+    const struct answer *expired = block(follower, "BLPOP q 0.1");
+    (void)block(dead, "BLPOP q 0");
+    world_crash(&world, dead, 0);
+    const node_id silent = node_beside(&world, leader, false);
+    const struct answer *cut_off = block(silent, "BLPOP q 0");
+    const struct answer *last = block(leader, "BLPOP q 0");
+    EXPECT(says(expired, "nil"));
+    isolate(&world, silent, true);
+    EXPECT(node_says(&world, leader, "RPUSH q a", "1"));
+    node_cancel(world.places[follower].node, &cancelled->request); /* Its grant is on the way. */
+    EXPECT(says(last, "q a") && cancelled->count == 0 && cut_off->count == 0);
+    isolate(&world, silent, false);
+    EXPECT(node_says(&world, leader, "RPUSH q b", "1") && says(cut_off, "q b"));
+    close_all();
+}
+
+static enum world_verdict lose_replies(struct world *unused, const struct world_message *message)
+{
+    (void)unused;
+    return world_message_type(message) == PEER_FORWARD_REPLY ? WORLD_DROP : WORLD_PASS;
+}
+
+TEST(an_element_in_flight_survives_the_timeout_an_unblock_and_the_leader)
+{
+    const node_id leader = open_one_shard(&world, 3);
+    const node_id follower = node_beside(&world, leader, true);
+    struct answer *waiter = block(follower, "BLPOP q 0.2");
+    world.judge = lose_replies;
+    EXPECT(node_says(&world, leader, "RPUSH q a", "1"));
+    world_run_for(&world, 500);
+    const uint8_t nil = REPLY_NIL_ARRAY;
+    EXPECT(node_unblock(world.places[follower].node, &waiter->request, bytes_of(&nil, 1)));
+    EXPECT(waiter->count == 0 && node_says(&world, leader, "LLEN q", "0"));
+    world_crash(&world, leader, 0);
+    world.judge = NULL;
+    EXPECT(says(waiter, "q a"));
+    close_all();
+}
+
+TEST(a_timeout_is_not_answered_by_a_deposed_leader)
+{
+    const node_id leader = open_one_shard(&world, 3);
+    const node_id follower = node_beside(&world, leader, true);
+    const struct answer *waiter = block(leader, "BLPOP q 2");
+    const struct answer *patient = block(leader, "BLPOP r 0");
+    isolate(&world, leader, true);
+    EXPECT(node_says(&world, follower, "RPUSH q a", "1"));
+    EXPECT(says(waiter, "CLUSTERDOWN") && says(patient, "CLUSTERDOWN"));
+    EXPECT(says(block(leader, "BLPOP q 0"), "CLUSTERDOWN"));
+    isolate(&world, leader, false);
+    EXPECT(node_says(&world, follower, "BLPOP q 0.001", "q a"));
+    EXPECT(node_says(&world, follower, "RPUSH r b", "1") &&
+           says(block(leader, "BLPOP r 0"), "r b"));
+    close_all();
+}
+
+TEST(another_type_fails_a_new_command_and_wakes_no_waiter)
+{
+    const node_id leader = open_one_shard(&world, 3);
+    const node_id follower = node_beside(&world, leader, true);
+    const struct answer *waiter = block(follower, "BLPOP a b 0");
+    EXPECT(node_says(&world, leader, "SET a text", "OK"));
+    EXPECT(node_says(&world, follower, "BLPOP a b 0", "WRONGTYPE"));
+    EXPECT(waiter->count == 0);
+    EXPECT(node_says(&world, leader, "RPUSH b x", "1") && says(waiter, "b x"));
+    close_all();
+}
+
+TEST(moves_and_counted_pops_wait)
+{
+    const node_id leader = open_one_shard(&world, 3);
+    const node_id follower = node_beside(&world, leader, true);
+    const struct answer *many = block(leader, "BLMPOP 0 2 x b RIGHT COUNT 5");
+    const struct answer *move = block(follower, "BLMOVE a b LEFT LEFT 0");
+    const struct answer *least = block(follower, "BZPOPMIN y z 0");
+    const struct answer *most = block(leader, "BZMPOP 0 2 y z MAX COUNT 2");
+    EXPECT(node_says(&world, leader, "RPUSH a 1", "1") && says(move, "1") && says(many, "b 1"));
+    EXPECT(node_says(&world, leader, "ZADD z 1 a 2 b 3 c", "3"));
+    EXPECT(says(least, "z a 1") && says(most, "z c 3 b 2"));
+    close_all();
+}
+
+TEST(all_readers_of_a_stream_get_an_entry_and_one_of_each_group)
+{
+    const node_id leader = open_one_shard(&world, 3);
+    const node_id follower = node_beside(&world, leader, true);
+    EXPECT(node_says(&world, leader, "XADD s 1-0 f old", "1-0"));
+    EXPECT(node_says(&world, leader, "XGROUP CREATE s g $", "OK"));
+    const struct answer *reader = block(follower, "XREAD BLOCK 0 STREAMS t s $ $");
+    const struct answer *ahead = block(leader, "XREAD BLOCK 0 STREAMS s 2-0");
+    const struct answer *one = block(follower, "XREADGROUP GROUP g one BLOCK 0 STREAMS s >");
+    const struct answer *two = block(follower, "XREADGROUP GROUP g two BLOCK 0 STREAMS s >");
+    EXPECT(node_says(&world, leader, "XADD s 2-0 f new", "2-0"));
+    EXPECT(says(reader, "s 2-0 f new") && says(one, "s 2-0 f new"));
+    EXPECT(ahead->count == 0 && two->count == 0);
+    EXPECT(node_says(&world, leader, "DEL s", "1") && says(two, "NOGROUP"));
+    EXPECT(node_says(&world, leader, "XADD s 3-0 f last", "3-0") && says(ahead, "s 3-0 f last"));
+    close_all();
+}
+
+TEST(waiters_follow_their_keys_through_reshards)
+{
+    static const char *const LINES[][3] = {{"BLPOP a 0", "RPUSH a 1", "a 1"},
+                                           {"BLPOP b 0", "RPUSH b 2", "b 2"},
+                                           {"BLPOP c 0", "RPUSH c 3", "c 3"}};
+    world_prepare(&world, 3);
+    root_open(&world);
+    for (uint16_t shards = 4; shards > 0; shards = shards == 4 ? 1 : 0) {
+        const struct answer *waiters[3];
+        for (node_id id = 1; id <= 3; id++) {
+            waiters[id - 1] = block(id, LINES[id - 1][0]);
+        }
+        const struct cluster_keyspace *keyspace = &root_map(&world)->keyspaces[0];
+        struct cluster_command command = {
+            .kind = CLUSTER_COMMAND_RESHARD, .made_for = keyspace->changed, .keyspace = *keyspace};
+        command.keyspace.shard_count = shards;
+        REQUIRE(root_change(&world, 1, &command) == Q_OK);
+        for (int i = 0; i < 60000 && root_map(&world)->keyspaces[0].next_count > 0; i++) {
+            world_step(&world);
+        }
+        for (size_t i = 0; i < 3; i++) {
+            EXPECT(node_says(&world, 1, LINES[i][1], "1") && says(waiters[i], LINES[i][2]));
+        }
+    }
+    close_all();
+}
+
+TEST(a_message_that_is_read_is_written_back_as_the_same_bytes)
+{
+    struct prng prng;
+    prng_init(&prng, 11);
+    size_t accepted = 0;
+    for (int i = 0; i < 20000; i++) {
+        uint8_t bytes[64];
+        for (size_t at = 0; at < sizeof bytes; at++) {
+            bytes[at] = (uint8_t)prng_below(&prng, at == 37 ? 3 : 12);
+        }
+        const struct bytes in = bytes_of(bytes, prng_below(&prng, sizeof bytes));
+        struct reader r = reader_of(in);
+        struct wait_message message;
+        if (wait_message_read(&r, &message)) {
+            struct buf out = {0};
+            wait_message_write(&out, &message);
+            EXPECT(bytes_equal(buf_bytes(&out), in));
+            buf_deinit(&out);
+            accepted++;
+        }
+    }
+    EXPECT(accepted > 100);
+}
+
+TEST_MAIN(CASE(waiters_on_any_node_are_served_in_order_of_arrival),
+          CASE(ten_thousand_idle_waiters_write_nothing_and_share_one_ping),
+          CASE(waiters_keep_their_order_through_an_election),
+          CASE(a_waiter_that_is_gone_takes_nothing),
+          CASE(an_element_in_flight_survives_the_timeout_an_unblock_and_the_leader),
+          CASE(a_timeout_is_not_answered_by_a_deposed_leader),
+          CASE(another_type_fails_a_new_command_and_wakes_no_waiter),
+          CASE(moves_and_counted_pops_wait),
+          CASE(all_readers_of_a_stream_get_an_entry_and_one_of_each_group),
+          CASE(waiters_follow_their_keys_through_reshards),
+          CASE(a_message_that_is_read_is_written_back_as_the_same_bytes))
