@@ -38,10 +38,11 @@ ROOMS = {
 }
 # The node's subsystems (folders of src/node), from the lowest up; "" is the folder itself. Each may
 # include and call those before it. docs/internals/node.md says what they do.
-SUBSYSTEMS = ["context", "links", "raft", "router", "leaderless", "control", "control/map",
+SUBSYSTEMS = ["context", "links", "raft", "router", "leaderless", "control/state.h", "control/map",
               "control/health", "control/rebalance", "control/lifecycle", "control/disaster",
-              "control/membership", "control/backup", "", "offline"]
-NODE_API = ("node/node.h", "node/env.h", "node/node_status.h")
+              "control/membership", "control/backup", "control", "", "offline", "compat"]
+NODE_API = ("node/parts.h", "node/env.h")
+NODE_INTERNALS = ("node/context/context.h", "node/control/state.h", "node/router/state.h")
 # The pure part of base must not lean on base/os, and neither must the pure rooms.
 NOT_OF_ROOM = {
     "base": ["base/os/"],
@@ -145,7 +146,9 @@ def subsystem_of(header):
     """Of a path below src/; None outside the node."""
     parts = header.split("/")
     if parts[0] != "node":
-        return None
+        return "compat" if in_its_room(header).startswith("node/") else None
+    if header == "node/control/state.h":
+        return "control/state.h"
     return "/".join(parts[1:-1][:2 if parts[1] == "control" else 1])
 
 
@@ -157,7 +160,7 @@ def subsystem_fault(path, header):
     if header.endswith("/private.h") and own != other:
         return f"{header} is private to its folder"
     if own is None:
-        return f"{header} is the node's own" if header == "node/context/context.h" else None
+        return f"{header} is the node's own" if header in NODE_INTERNALS else None
     if own not in SUBSYSTEMS or other not in SUBSYSTEMS:
         return "a new subsystem needs its place in SUBSYSTEMS"
     if SUBSYSTEMS.index(other) > SUBSYSTEMS.index(own):
@@ -308,19 +311,23 @@ def check_marks(texts):
 
 
 def check_node_calls(texts):
-    """Calls go down, also those of the public functions, which node.h declares for everybody."""
+    """Calls go down, and no part of the node takes the whole of it."""
     sources = {name: blank(text) for name, text in texts.items()
                if name.endswith(".c") and subsystem_of(name.removeprefix("src/")) in SUBSYSTEMS}
     rank = {name: SUBSYSTEMS.index(subsystem_of(name.removeprefix("src/"))) for name in sources}
     defined = {function: name for name, code in sources.items() for function in re.findall(
         r"^(?!static)[a-z][^\n;(]*[ *](\w+)\([^;{]*\)\n\{", code, re.M)}
     for name, code in sources.items():
+        whole = re.search(r"\bstruct node \*", code)
+        if whole and rank[name] < SUBSYSTEMS.index(""):
+            yield (name, code.count("\n", 0, whole.start()) + 1, "whole-node",
+                   "take the struct of this part, or of one below it (node/parts.h)")
         own = set(re.findall(r"^static [^\n;(]*?(\w+)\(", code, re.M))
         for call in re.finditer(r"(?<![\w.>])(\w+)\(", code):
             home = defined.get(call.group(1))
             if home and rank[home] > rank[name] and call.group(1) not in own:
                 yield (name, code.count("\n", 0, call.start()) + 1, "upward-call",
-                       f"{call.group(1)} is in {home}: report an event (node/context/hooks.h)")
+                       f"{call.group(1)} is in {home}: report an event (node/events.c)")
 
 
 def check_tree(root):
@@ -370,6 +377,9 @@ PLANTS = [
     ("subsystem", {"src/node/raft/a.c": '#include "node/router/requests.h"\n'}, None),
     ("subsystem", {"src/node/router/a.c": '#include "node/raft/private.h"\n'}, None),
     ("subsystem", {"src/front/a.c": '#include "node/context/context.h"\n'}, None),
+    ("subsystem", {"src/node/raft/a.c": '#include "node/node.h"\n'}, None),
+    ("subsystem", {"src/node/a.c": '#include "compat/common/node/policy.h"\n'}, None),
+    ("whole-node", {"src/node/router/a.c": "struct node *node;\n"}, None),
     ("upward-call", {"src/node/links/a.c": "int a = node_b();\n",
                      "src/node/router/b.c": "int node_b(void)\n{\n}\n"}, None),
     ("layer", {"src/compat/a/front/a.c": '#include "compat/a/server/b.h"\n'}, None),

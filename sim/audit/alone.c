@@ -62,7 +62,7 @@ static void judge_group(struct host *host, group_id group, const struct before *
         return;
     }
     check_state_hash(&host->world->oracles[group], host->id, raft->applied_index,
-                     node_state_hash(host->node, group));
+                     node_state_hash(host->node->groups, group));
     if (raft->log.last_index < before->applied) {
         report(host, group, "the end of its log", raft->log.last_index, before->applied);
     } else if (raft->applied_index > before->applied || raft->log.start_index > before->applied) {
@@ -77,9 +77,9 @@ static void judge_host(struct host *host)
     struct before before[SIM_GROUPS_MAX] = {0};
     bool is_known = false;
     for (size_t i = 0; i < host_group_count(host); i++) {
-        const group_id group = node_group_at(host->node, i);
+        const group_id group = node_group_at(host->node->groups, i);
         before[group] = (struct before){.applied = host_raft(host, group)->applied_index,
-                                        .hash = node_state_hash(host->node, group)};
+                                        .hash = node_state_hash(host->node->groups, group)};
         is_known = is_known || before[group].hash != 0;
     }
     if (!is_known) {

@@ -12,9 +12,9 @@ static void send_back(void *context, node_id to, struct bytes body)
     if (host->node == NULL || to == NODE_NONE) {
         return;
     }
-    const struct frame frame = {.from = node_self(host->node),
+    const struct frame frame = {.from = node_self(host->node->ctx),
                                 .to = to,
-                                .cluster_id = node_cluster_id(host->node),
+                                .cluster_id = node_cluster_id(host->node->ctx),
                                 .body = body};
     const struct network_way way = {
         .from = host->id, .to = to, .frame = &frame, .is_sent_back = true};
@@ -44,7 +44,7 @@ void health_watch(struct host *host)
 {
     const struct sim_options *options = &host->world->options;
     if (options->partition_nodes > 0 || options->benign != BENIGN_OFF || options->seed % 2 == 0) {
-        node_watch_links(host->node, send_back, reset_link);
+        node_watch_links(host->node->control, send_back, reset_link);
     }
 }
 
@@ -52,7 +52,7 @@ static uint32_t counted_by(const struct world *world, node_id asked)
 {
     uint32_t up = 0;
     for (node_id id = 1; id <= world->options.node_count; id++) {
-        up |= node_is_up(world->hosts[asked].node, id) ? node_bit(id) : 0;
+        up |= node_is_up(world->hosts[asked].node->control, id) ? node_bit(id) : 0;
     }
     return up;
 }

@@ -28,7 +28,7 @@ static struct bytes key_text(uint32_t key, char out[KEY_TEXT_SIZE])
 static struct copy *copy_at(const struct world *world, node_id id, group_id group)
 {
     const struct host *host = &world->hosts[id];
-    struct copy *copy = host_has_booted(host) ? node_copy(host->node, group) : NULL;
+    struct copy *copy = host_has_booted(host) ? groups_copy(host->node->groups, group) : NULL;
     return copy != NULL && !copy->is_new ? copy : NULL;
 }
 
@@ -57,7 +57,7 @@ static bool lacks(struct copy *copy, const struct audited_write *write)
 
 static bool holds_hint(struct node *node, node_id target, const struct audited_write *write)
 {
-    struct hint_queue *queue = hint_store_queue(hints_store(node), target, write->group);
+    struct hint_queue *queue = hint_store_queue(hints_store(node->copies), target, write->group);
     if (queue == NULL) {
         return false;
     }
@@ -114,7 +114,7 @@ void hint_audit_ask(struct rover *rover)
     struct world *world = rover->world;
     for (node_id id = 1; id <= world->options.node_count; id++) {
         const struct host *host = &world->hosts[id];
-        rover->maps.versions[id] = host_has_booted(host) ? node_map(host->node)->version : 0;
+        rover->maps.versions[id] = host_has_booted(host) ? node_map(host->node->ctx)->version : 0;
     }
     audit_all(world);
 }
@@ -129,7 +129,7 @@ static bool is_promised(const struct rover *rover,
     struct dot stored = {0};
     bool is_merged = false;
     return dot.origin != rover->host && rover->maps.versions[dot.origin] >= shard->changed &&
-           hints_dropped(world->hosts[rover->host].node) == 0 && copy != NULL &&
+           hints_dropped(world->hosts[rover->host].node->copies) == 0 && copy != NULL &&
            find_stored(copy, rover->ask.key, &stored, &is_merged) &&
            dot_compare(stored, dot) == 0 && !is_merged;
 }
@@ -145,7 +145,7 @@ void hint_audit_written(struct rover *rover, struct dot dot)
         return;
     }
     char text[KEY_TEXT_SIZE];
-    const group_id group = node_group_of_key(world->hosts[rover->host].node, keyspace->id,
+    const group_id group = node_group_of_key(world->hosts[rover->host].node->ctx, keyspace->id,
                                              key_text(rover->ask.key, text));
     const struct cluster_shard *shard = cluster_map_shard(world->maps.map, group);
     if (shard == NULL || !is_promised(rover, shard, dot)) {

@@ -56,7 +56,7 @@ static bool all_have_the_map(const struct world *world)
 {
     for (node_id id = 1; id <= world->options.node_count; id++) {
         const struct host *host = &world->hosts[id];
-        const struct cluster_map *map = host_has_booted(host) ? node_map(host->node) : NULL;
+        const struct cluster_map *map = host_has_booted(host) ? node_map(host->node->ctx) : NULL;
         if (atlas_is_in_core(world, id) &&
             (map == NULL || map->version != world->maps.map->version)) {
             return false;
@@ -111,9 +111,9 @@ uint64_t judge_times_apart_us(const struct world *world)
     uint64_t last_ms = 0;
     for (node_id id = 1; id <= world->options.node_count; id++) {
         const struct node *node = world->hosts[id].node;
-        for (size_t i = 0; node != NULL && i < node_copy_count(node); i++) {
+        for (size_t i = 0; node != NULL && i < node_copy_count(node->copies); i++) {
             struct copy_status status;
-            node_copy_status(node, i, &status);
+            node_copy_status(node->copies, i, &status);
             const uint64_t ms = hlc_to_ms(vector_time(&status.applied, id));
             first_ms = ms > 0 && ms < first_ms ? ms : first_ms;
             last_ms = ms > last_ms ? ms : last_ms;
@@ -179,7 +179,7 @@ bool judge_copies_agree(const struct world *world, const struct cluster_shard *s
             status.unapplied > 0) {
             return false;
         }
-        const uint64_t its = node_copy_hash(host->node, shard->group);
+        const uint64_t its = node_copy_hash(host->node->copies, shard->group);
         if (!is_first && its != hash) {
             return false;
         }
@@ -222,8 +222,8 @@ static void judge_states(struct world *world)
     for (node_id id = 1; id <= world->options.node_count; id++) {
         struct host *host = &world->hosts[id];
         for (size_t i = 0; i < host_group_count(host); i++) {
-            const group_id group = node_group_at(host->node, i);
-            const uint64_t hash = node_state_hash(host->node, group);
+            const group_id group = node_group_at(host->node->groups, i);
+            const uint64_t hash = node_state_hash(host->node->groups, group);
             if (silent_is_on(world, host, group)) {
                 continue; /* Outside the core, where nobody need find it. */
             }
@@ -284,7 +284,7 @@ static void judge_expired(struct world *world, group_id group)
             !leads(&world->hosts[raft->leader], group, raft->hard.term)) {
             continue;
         }
-        check_expired(&world->violation, id, node_next_expiry(host->node, group),
+        check_expired(&world->violation, id, node_next_expiry(host->node->groups, group),
                       node_clock_ms(world->hosts[raft->leader].node, group), EXPIRED_PATIENCE_MS);
     }
 }

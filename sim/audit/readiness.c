@@ -19,7 +19,7 @@ static void create_keyspace(struct world *world, struct host *host)
     struct readiness_audit *audit = &world->partition_watch.readiness;
     struct cluster_command command = {
         .kind = CLUSTER_COMMAND_CREATE,
-        .made_for = node_map(host->node)->version,
+        .made_for = node_map(host->node->ctx)->version,
         .keyspace = {.number = CLUSTER_NUMBER_NONE,
                      .engine = CLUSTER_ENGINE_RAFT,
                      .placement = CLUSTER_PLACEMENT_MOD,
@@ -32,13 +32,13 @@ static void create_keyspace(struct world *world, struct host *host)
     Q_CHECK(err == Q_OK);
     audit->is_creating = true;
     audit->creation = (struct map_change){.done = on_created, .owner = audit};
-    node_change_map(host->node, &audit->creation, &command, 0);
+    router_change_map(host->node->router, &audit->creation, &command, 0);
     host_touch(host);
 }
 
 static bool knows_keyspace(const struct host *host)
 {
-    return node_keyspace_by_name(host->node, bytes_of_text(KEYSPACE_NAME)) != NULL;
+    return node_keyspace_by_name(host->node->ctx, bytes_of_text(KEYSPACE_NAME)) != NULL;
 }
 
 bool readiness_audit_prepare(struct world *world)
@@ -71,7 +71,7 @@ void readiness_audit_step(struct world *world)
     for (node_id id = 1; id <= world->options.node_count; id++) {
         audit->probes[id] = (struct node_probe){
             .level = LEVEL_LINEARIZABLE, .done = on_probed, .owner = &audit->results[id]};
-        node_probe_start(world->hosts[id].node, &audit->probes[id]);
+        node_probe_start(world->hosts[id].node->control, &audit->probes[id]);
         host_touch(&world->hosts[id]);
     }
 }
@@ -114,7 +114,7 @@ static bool serves(const struct world *world,
 
 static bool should_pass(const struct world *world, const struct link_map *links, node_id id)
 {
-    const struct cluster_map *map = node_map(world->hosts[id].node);
+    const struct cluster_map *map = node_map(world->hosts[id].node->ctx);
     bool serves_all = true;
     for (size_t i = 0; i < map->shard_count; i++) {
         const group_id group = map->shards[i].group;

@@ -30,7 +30,8 @@ static void count_group(struct host *host, group_id group, struct tally_keys *ke
         struct reader r = reader_of(ops->iterator_value(iterator));
         struct value_header header;
         value_header_read(&r, &header);
-        if (header.expires_ms != 0 && header.expires_ms <= node_shard_ms(host->node, group)) {
+        if (header.expires_ms != 0 &&
+            header.expires_ms <= node_shard_ms(host->node->groups, group)) {
             continue; /* Gone, though its bytes are not yet. */
         }
         keys->fading += header.expires_ms != 0;

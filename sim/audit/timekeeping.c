@@ -33,9 +33,9 @@ void timekeeping_check(struct host *host)
     if (world->timekeeping.ahead == NODE_NONE || world->timekeeping.may_be_ahead) {
         return;
     }
-    for (size_t place = 0; place < node_group_count(host->node); place++) {
-        const group_id group = node_group_at(host->node, place);
-        const uint64_t shard_ms = node_shard_ms(host->node, group);
+    for (size_t place = 0; place < node_group_count(host->node->groups); place++) {
+        const group_id group = node_group_at(host->node->groups, place);
+        const uint64_t shard_ms = node_shard_ms(host->node->groups, group);
         if (shard_ms > right_ms + FAR_AHEAD_MS) {
             violation_report(&world->violation, "time",
                              "group %u is %llu ms ahead at node %u, though only the clock of node "
@@ -48,9 +48,9 @@ void timekeeping_check(struct host *host)
 
 static void judge_leaders(struct host *host, uint64_t now_ms)
 {
-    for (size_t place = 0; place < node_group_count(host->node); place++) {
+    for (size_t place = 0; place < node_group_count(host->node->groups); place++) {
         struct node_group_status group;
-        node_group_status(host->node, place, &group);
+        node_group_status(host->node->groups, place, &group);
         if (group.role == RAFT_LEADER && group.commit_index == group.last_index &&
             group.time_ms > now_ms + OFF_MAX_MS) {
             violation_report(&host->world->violation, "time",
@@ -63,8 +63,8 @@ static void judge_leaders(struct host *host, uint64_t now_ms)
 /* The host is a process of its own, and its wall clock shows that time. */
 static bool votes_for(const struct host *host, uint64_t now_ms)
 {
-    const struct cluster_map *map = node_map(host->node);
-    const struct cluster_node *member = cluster_map_node(map, node_self(host->node));
+    const struct cluster_map *map = node_map(host->node->ctx);
+    const struct cluster_node *member = cluster_map_node(map, node_self(host->node->ctx));
     struct prng jitter = host->world->prng; /* A copy: judging must not change the run. */
     const uint64_t wall_ms = sim_clock_wall_ms(&host->clock, &jitter, host->world->now_us);
     return member != NULL && member->first_cell == 0 && wall_ms <= now_ms + CLOCK_TOLERANCE_MS &&

@@ -13,7 +13,7 @@
 static int health_of(const struct node *node)
 {
     const char *error = NULL;
-    return node_health(node, &error);
+    return node_health(node->ctx, &error);
 }
 
 static struct seen_cluster *find_cluster(struct one_cluster *checker, uint64_t id)
@@ -50,7 +50,8 @@ static void check_fence(struct one_cluster *checker,
                         node_id place,
                         struct violation *violation)
 {
-    const struct fenced_directory own = {node_cluster_id(node), node_origin(node).nonce};
+    const struct fenced_directory own = {node_cluster_id(node->ctx),
+                                         node_origin(node->control).nonce};
     bool is_fenced = false;
     for (size_t i = 0; i < checker->fenced_count; i++) {
         is_fenced = is_fenced || (checker->fenced[i].cluster_id == own.cluster_id &&
@@ -79,25 +80,25 @@ static bool is_heard(const struct ward *ward, node_id from, node_id to)
 static bool claims(const struct ward *ward, node_id from, node_id to, uint64_t cluster_id)
 {
     const struct node *claimant = ward_node(ward, from);
-    if (claimant == NULL || node_cluster_id(claimant) == cluster_id ||
-        !node_has_version(claimant, CLUSTER_VERSION_3) || !is_heard(ward, from, to) ||
+    if (claimant == NULL || node_cluster_id(claimant->ctx) == cluster_id ||
+        !node_has_version(claimant->ctx, CLUSTER_VERSION_3) || !is_heard(ward, from, to) ||
         !is_heard(ward, to, from)) {
         return false;
     }
     const struct node *node = ward_node(ward, to);
-    const struct cluster_map *map = node_map(claimant);
+    const struct cluster_map *map = node_map(claimant->ctx);
     bool is_member = false;
     for (size_t i = 0; i < map->node_count; i++) {
         is_member = is_member || (map->nodes[i].state != CLUSTER_NODE_REMOVING &&
                                   strcmp(map->nodes[i].peer.text, ward->places[to].address) == 0);
     }
-    return is_member && cluster_map_node_by_nonce(map, node_origin(node).nonce) == NULL;
+    return is_member && cluster_map_node_by_nonce(map, node_origin(node->control).nonce) == NULL;
 }
 
 static bool reports(const struct node *node, uint64_t cluster_id)
 {
     struct foreign_status foreign[FOREIGN_CLUSTERS_MAX];
-    const size_t count = node_foreign_clusters(node, foreign);
+    const size_t count = node_foreign_clusters(node->control, foreign);
     for (size_t i = 0; i < count; i++) {
         if (foreign[i].cluster_id == cluster_id) {
             return true;
@@ -116,15 +117,16 @@ static void check_claim(struct one_cluster *checker,
     const struct node *claimant = ward_node(ward, from);
     const struct seen_process *process = &checker->processes[to];
     const uint64_t since_ms = process->claimed_since_ms[from];
-    if (node_cluster_id(node) == 0 || node_cluster_id(node) == node_cluster_id(claimant)) {
+    if (node_cluster_id(node->ctx) == 0 ||
+        node_cluster_id(node->ctx) == node_cluster_id(claimant->ctx)) {
         return;
     }
-    const struct seen_cluster *own = find_cluster(checker, node_cluster_id(node));
-    const struct seen_cluster *other = find_cluster(checker, node_cluster_id(claimant));
+    const struct seen_cluster *own = find_cluster(checker, node_cluster_id(node->ctx));
+    const struct seen_cluster *other = find_cluster(checker, node_cluster_id(claimant->ctx));
     if (!is_older(other, own) || own->is_resolved) {
         return;
     }
-    if (process->cluster_id == 0 && node_origin(node).is_founder &&
+    if (process->cluster_id == 0 && node_origin(node->control).is_founder &&
         since_ms == process->started_at_ms) {
         violation_report(violation, CHECKER,
                          "the node at %u has founded a second cluster, although the node at %u "
@@ -132,11 +134,12 @@ static void check_claim(struct one_cluster *checker,
                          to, from);
     } else if (ward->now_ms >= since_ms + NOTICE_MS &&
                ward->now_ms >= process->member_since_ms + NOTICE_MS &&
-               (!node_refuses_writes(node) || !reports(node, other->id) ||
+               (!node_refuses_writes(node->ctx) || !reports(node, other->id) ||
                 !reports(claimant, own->id))) {
         violation_report(violation, CHECKER,
                          "the older cluster at %u counts the node at %u as a member, which %s",
-                         from, to, node_refuses_writes(node) ? "is not reported" : "takes writes");
+                         from, to,
+                         node_refuses_writes(node->ctx) ? "is not reported" : "takes writes");
     }
 }
 
@@ -157,8 +160,8 @@ static void check_process(struct one_cluster *checker,
         }
         check_claim(checker, ward, from, place, violation);
     }
-    process->cluster_id = node_cluster_id(node);
-    if (node_refuses_writes(node)) {
+    process->cluster_id = node_cluster_id(node->ctx);
+    if (node_refuses_writes(node->ctx)) {
         const struct seen_cluster *own = find_cluster(checker, process->cluster_id);
         if (!own->is_resolved && is_oldest(checker, own)) {
             violation_report(violation, CHECKER, "the oldest cluster refuses writes at %u", place);
@@ -172,20 +175,21 @@ static void note_process(struct one_cluster *checker, const struct ward *ward, n
 {
     const struct node *node = ward_node(ward, place);
     struct seen_process *process = &checker->processes[place];
-    if (process->nonce != node_origin(node).nonce ||
-        process->incarnation != node_origin(node).incarnation) {
-        *process = (struct seen_process){
-            .nonce = node_origin(node).nonce,
-            .incarnation = node_origin(node).incarnation,
-            .started_at_ms = ward->now_ms,
-            .cluster_id = node_origin(node).is_first_start ? 0 : node_cluster_id(node)};
+    if (process->nonce != node_origin(node->control).nonce ||
+        process->incarnation != node_origin(node->control).incarnation) {
+        *process = (struct seen_process){.nonce = node_origin(node->control).nonce,
+                                         .incarnation = node_origin(node->control).incarnation,
+                                         .started_at_ms = ward->now_ms,
+                                         .cluster_id = node_origin(node->control).is_first_start
+                                                           ? 0
+                                                           : node_cluster_id(node->ctx)};
     }
     if (process->cluster_id == 0) {
         process->member_since_ms = ward->now_ms;
     }
-    if (node_cluster_id(node) != 0) {
-        struct seen_cluster *cluster = find_cluster(checker, node_cluster_id(node));
-        cluster->is_recovered = cluster->is_recovered || node_origin(node).is_recovered;
+    if (node_cluster_id(node->ctx) != 0) {
+        struct seen_cluster *cluster = find_cluster(checker, node_cluster_id(node->ctx));
+        cluster->is_recovered = cluster->is_recovered || node_origin(node->control).is_recovered;
     }
 }
 

@@ -24,9 +24,9 @@ struct letter {
 
 static const struct raft *raft_of(const struct rig *rig, size_t group)
 {
-    return rig->node == NULL || node_cluster_id(rig->node) == 0
+    return rig->node == NULL || node_cluster_id(rig->node->ctx) == 0
                ? NULL
-               : node_raft(rig->node, CRASH_GROUP + (group_id)group);
+               : node_raft(rig->node->groups, CRASH_GROUP + (group_id)group);
 }
 
 /* NULL, too, while the node has no replica of the group. */
@@ -449,7 +449,7 @@ static void look_at_state(struct rig *rig, struct rig_group *group, const struct
     if (applied == group->applied_seen || applied < group->chain->before) {
         return;
     }
-    const uint64_t hash = node_state_hash(rig->node, group->chain->group);
+    const uint64_t hash = node_state_hash(rig->node->groups, group->chain->group);
     if (hash == 0) {
         return; /* A snapshot is being installed. */
     }
@@ -465,7 +465,7 @@ static void look_at_state(struct rig *rig, struct rig_group *group, const struct
 static void look(struct rig *rig)
 {
     const char *error = NULL;
-    if (node_health(rig->node, &error) != Q_OK) {
+    if (node_health(rig->node->ctx, &error) != Q_OK) {
         if (rig->expects_failure) {
             return;
         }
@@ -497,7 +497,7 @@ static void deliver(struct rig *rig)
         if (letter->to != RIG_SELF) {
             peer_hears(rig, letter);
         } else if (rig->node != NULL) {
-            node_receive(rig->node, letter->from, node_cluster_id(rig->node),
+            node_receive(rig->node, letter->from, node_cluster_id(rig->node->ctx),
                          bytes_of(letter->body, letter->size));
         }
         heap_free(letter);
@@ -533,12 +533,12 @@ static void do_job(struct rig *rig)
 {
     rig->log_wanted = false;
     rig->log_is_busy = true;
-    int err = wal_job_write(node_wal(rig->node));
+    int err = wal_job_write(node_wal(rig->node->ctx));
     Q_CHECK(err == Q_OK);
     move_mail(&rig->held_mail, &rig->mail);
     deliver(rig);
     turn(rig);
-    err = wal_job_sync(node_wal(rig->node));
+    err = wal_job_sync(node_wal(rig->node->ctx));
     Q_CHECK(err == Q_OK || rig->expects_failure);
     if (err == Q_OK) {
         rig_confirm(rig);
@@ -644,7 +644,7 @@ void rig_submit_set(struct rig *rig, const char *key, struct bytes value)
     one->request.request = (struct request){.op = OP_SET, .args = args, .arg_count = 2};
     one->request.timeout_ms = PATIENCE_MS;
     one->request.done = request_done;
-    node_submit(rig->node, &one->request);
+    router_submit(rig->node->router, &one->request);
 }
 
 /* ---- life ---- */
@@ -749,8 +749,8 @@ void rig_stop(struct rig *rig)
         return;
     }
     rig->is_stopping = true;
-    if (wal_in_flight(node_wal(rig->node))) {
-        wal_job_end(node_wal(rig->node), Q_EIO);
+    if (wal_in_flight(node_wal(rig->node->ctx))) {
+        wal_job_end(node_wal(rig->node->ctx), Q_EIO);
     }
     node_free(rig->node);
     rig->node = NULL;

@@ -33,7 +33,7 @@ static void judge_state(struct trial *trial, raft_index persisted)
                          applied, history->before, crash_chain_last(history));
         return;
     }
-    const uint64_t hash = node_state_hash(trial->rig.node, history->group);
+    const uint64_t hash = node_state_hash(trial->rig.node->groups, history->group);
     if (hash != crash_chain_state_hash(history, applied)) {
         violation_report(&trial->violation, "state",
                          "group %u: after entry %" PRIu64 " the state is %016" PRIx64

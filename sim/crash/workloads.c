@@ -608,17 +608,17 @@ static void retire(struct crash_run *run)
     for (node_id peer = 2; peer <= RIG_NODES_MAX; peer++) {
         run->rig.peers[peer].is_mute = true;
     }
-    groups_retire(node, node_replica(node, group));
+    groups_retire(node->control, groups_replica(node->groups, group));
     rig_advance(&run->rig, 1500); /* And its rows are gone for good. */
     for (node_id peer = 2; peer <= RIG_NODES_MAX; peer++) {
         run->rig.peers[peer].is_mute = false;
     }
-    script_expect(run, node_replica(node, group) == NULL, "the replica has not gone");
+    script_expect(run, groups_replica(node->groups, group) == NULL, "the replica has not gone");
 }
 
 static void start_anew(struct crash_run *run)
 {
-    const int err = groups_start_replica_now(run->rig.node, rig_group_id(&run->rig));
+    const int err = groups_start_replica_now(run->rig.node->control, rig_group_id(&run->rig));
     rig_settle(&run->rig);
     script_expect(run, err == Q_OK && rig_raft(&run->rig)->promised_index > 0,
                   "the replica has not come back, or is bound by nothing");

@@ -166,7 +166,7 @@ static bool link_is_whole(const struct world *world, node_id from, node_id to)
 static bool is_ready(const struct host *other)
 {
     return other->is_condemned ||
-           (other->node != NULL && !host_is_paused(other) && node_takes_part(other->node) &&
+           (other->node != NULL && !host_is_paused(other) && node_takes_part(other->node->groups) &&
             other->stop.stage == STOP_NONE && other->crashes_left == 0 &&
             other->starved_until_us <= other->world->now_us &&
             other->hung_until_us <= other->world->now_us && other->damage.watch == WATCH_NOTHING);
@@ -489,7 +489,7 @@ static bool is_witnessed(const struct host *host)
 static bool holds_what_was_lost(const struct host *host)
 {
     for (size_t i = 0; i < host_group_count(host); i++) {
-        const group_id group = node_group_at(host->node, i);
+        const group_id group = node_group_at(host->node->groups, i);
         const struct raft *raft = host_raft(host, group);
         const struct mirror *mirror = &host->world->oracles[group].mirrors[host->id];
         if (host->damage.forgot[group]) {
@@ -518,9 +518,9 @@ static bool may_have_forgotten(const struct host *host)
  * nobody has, nobody can. */
 static bool has_forgotten_copy(const struct host *host)
 {
-    for (size_t i = 0; i < node_copy_count(host->node); i++) {
+    for (size_t i = 0; i < node_copy_count(host->node->copies); i++) {
         group_id group = 0;
-        const uint64_t applied = node_copy_applied(host->node, i, &group);
+        const uint64_t applied = node_copy_applied(host->node->copies, i, &group);
         if (applied < host->copy_applied[group]) {
             return true;
         }
@@ -611,7 +611,7 @@ void damage_look(struct host *host)
     }
     const bool is_late = host->world->now_us >= damage->judged_at_us;
     /* Others remember that start: the disk as it was before is an old copy from now on. */
-    damage->has_taken_part |= host->node != NULL && node_takes_part(host->node);
+    damage->has_taken_part |= host->node != NULL && node_takes_part(host->node->groups);
     switch (damage->watch) {
     case WATCH_STRANGER: look_at_stranger(host); return;
     case WATCH_STALE:

@@ -69,7 +69,7 @@ static bool run_until(struct scenario *scenario,
 static const struct cluster_map *map_at(const struct scenario *scenario, node_id place)
 {
     const struct node *node = ward_node(&scenario->ward, place);
-    return node != NULL ? node_map(node) : NULL;
+    return node != NULL ? node_map(node->ctx) : NULL;
 }
 
 /* The key's shard as that node sees it; NULL when it knows none. */
@@ -82,14 +82,14 @@ static const struct cluster_shard *shard_at(const struct scenario *scenario, nod
         return NULL;
     }
     const struct node *node = ward_node(&scenario->ward, place);
-    return cluster_map_shard(map, node_group_of_key(node, keyspace->id, bytes_of_text(KEY)));
+    return cluster_map_shard(map, node_group_of_key(node->ctx, keyspace->id, bytes_of_text(KEY)));
 }
 
 static bool has_formed(const struct scenario *scenario)
 {
     for (node_id place = 1; place <= NODES; place++) {
         if (map_at(scenario, place) == NULL ||
-            !node_takes_part(ward_node(&scenario->ward, place))) {
+            !node_takes_part(ward_node(&scenario->ward, place)->groups)) {
             return false;
         }
     }
@@ -139,9 +139,9 @@ static bool change_map(struct scenario *scenario, const struct cluster_command *
     struct node *node = ward_node(&scenario->ward, scenario->witness);
     struct map_change change = {.done = take_change, .owner = scenario};
     scenario->is_answered = false;
-    node_change_map(node, &change, command, 0);
+    router_change_map(node->router, &change, command, 0);
     const bool is_done = run_until(scenario, is_answered, "a change of the map has no answer");
-    node_change_map_cancel(node, &change);
+    router_change_map_cancel(node->router, &change);
     return is_done && change.result == Q_OK;
 }
 
@@ -181,9 +181,9 @@ static enum reply_kind ask(struct scenario *scenario, node_id place, enum op op,
                               .done = take_reply,
                               .owner = scenario};
     scenario->is_answered = false;
-    node_submit(node, &scenario->request);
+    router_submit(node->router, &scenario->request);
     if (!run_until(scenario, is_answered, "a request has no answer")) {
-        node_cancel(node, &scenario->request);
+        router_cancel(node->router, &scenario->request);
         return REPLY_ERROR;
     }
     return scenario->kind;

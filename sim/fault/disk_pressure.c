@@ -93,7 +93,7 @@ static void power_on(struct scenario *scenario, node_id id)
                                      .is_stalled = is_stalled,
                                      .log_shrink_min = LOG_MIN,
                                      .idle_after_ms = 300};
-    node_watch_disk(node_at(scenario, id), &probe);
+    node_watch_disk(node_at(scenario, id)->groups, &probe);
 }
 
 static void cut_power(struct scenario *scenario, node_id id)
@@ -114,7 +114,7 @@ static void run_for(struct scenario *scenario, uint64_t ms)
         ward_step(&scenario->ward);
         for (node_id id = 1; id <= scenario->count; id++) {
             const char *error = "";
-            if (node_health(node_at(scenario, id), &error) != Q_OK) {
+            if (node_health(node_at(scenario, id)->ctx, &error) != Q_OK) {
                 violation_report(scenario->violation, CHECKER, "node %u stops: %s", id, error);
             }
         }
@@ -164,11 +164,11 @@ static enum outcome attempt(struct scenario *scenario, enum op op, size_t key)
                                             .args = args,
                                             .arg_count = op == OP_SET ? 2 : 1};
     struct node *node = node_at(scenario, any_node(scenario));
-    node_submit(node, &call.request);
+    router_submit(node->router, &call.request);
     do {
         run_for(scenario, 2);
     } while (call.outcome == OUTCOME_NONE && goes_on(scenario));
-    node_cancel(node, &call.request);
+    router_cancel(node->router, &call.request);
     struct key *model = &scenario->keys[key];
     scenario->refusals += call.outcome == OUTCOME_NO_SPACE;
     if (op != OP_SET && call.outcome == OUTCOME_NO_SPACE) {
@@ -207,8 +207,10 @@ static bool has_room(const struct scenario *scenario, size_t key)
 {
     const uint8_t name = (uint8_t)('a' + key);
     const struct node *node = node_at(scenario, 1);
-    const group_id group = node_group_of_key(node, keyspace_of(scenario, key), bytes_of(&name, 1));
-    const struct cluster_members *replicas = &cluster_map_shard(node_map(node), group)->replicas;
+    const group_id group =
+        node_group_of_key(node->ctx, keyspace_of(scenario, key), bytes_of(&name, 1));
+    const struct cluster_members *replicas =
+        &cluster_map_shard(node_map(node->ctx), group)->replicas;
     size_t count = 0;
     for (size_t i = 0; i < replicas->count; i++) {
         count += scenario->machines[replicas->nodes[i]].free > RESERVE;
@@ -229,7 +231,7 @@ static void create_leaderless(struct scenario *scenario)
     while (made == NULL && goes_on(scenario)) {
         struct node *node = node_at(scenario, 1);
         const struct cluster_command command = {.kind = CLUSTER_COMMAND_CREATE,
-                                                .made_for = node_map(node)->version,
+                                                .made_for = node_map(node->ctx)->version,
                                                 .keyspace = {.name = {"loose"},
                                                              .number = 1,
                                                              .engine = CLUSTER_ENGINE_LEADERLESS,
@@ -240,10 +242,10 @@ static void create_leaderless(struct scenario *scenario)
                                                              .shard_count = 2,
                                                              .value_size_max = VALUE_SIZE}};
         struct map_change change = {.done = ignore};
-        node_change_map(node, &change, &command, 0);
+        router_change_map(node->router, &change, &command, 0);
         run_for(scenario, SETTLE_MS);
-        node_change_map_cancel(node, &change);
-        made = node_keyspace_by_number(node, 1);
+        router_change_map_cancel(node->router, &change);
+        made = node_keyspace_by_number(node->ctx, 1);
         if (scenario->ward.now_ms >= PATIENCE_MS) {
             violation_report(scenario->violation, CHECKER, "the keyspace is not created");
         }
@@ -281,7 +283,8 @@ static void judge_room(struct scenario *scenario)
         insist(scenario, OP_GET, key, OUTCOME_DONE);
     }
     for (node_id id = 1; id <= scenario->count && goes_on(scenario); id++) {
-        for (int i = 0; i < PATIENCE_MS / 10 && !node_takes_part(node_at(scenario, id)); i++) {
+        for (int i = 0; i < PATIENCE_MS / 10 && !node_takes_part(node_at(scenario, id)->groups);
+             i++) {
             run_for(scenario, 10);
         }
     }
@@ -299,8 +302,8 @@ static void say_busy(struct scenario *scenario, node_id from)
 {
     for (node_id to = 1; to <= scenario->count; to++) {
         struct buf body = {0};
-        if (node_write_busy(node_at(scenario, from), to, &body)) {
-            node_receive(node_at(scenario, to), from, node_cluster_id(node_at(scenario, from)),
+        if (node_write_busy(node_at(scenario, from)->groups, to, &body)) {
+            node_receive(node_at(scenario, to), from, node_cluster_id(node_at(scenario, from)->ctx),
                          buf_bytes(&body));
         }
         buf_deinit(&body);
@@ -312,10 +315,10 @@ static void hold_up_leader(struct scenario *scenario)
 {
     node_id leader = 1;
     while (leader < scenario->count &&
-           node_raft(node_at(scenario, leader), GROUP_FIRST)->role != RAFT_LEADER) {
+           node_raft(node_at(scenario, leader)->groups, GROUP_FIRST)->role != RAFT_LEADER) {
         leader++;
     }
-    const struct raft *raft = node_raft(node_at(scenario, leader), GROUP_FIRST);
+    const struct raft *raft = node_raft(node_at(scenario, leader)->groups, GROUP_FIRST);
     const raft_term term = raft->hard.term;
     const uint64_t until_ms = scenario->ward.now_ms + prng_between(&scenario->prng, 700, 2000);
     scenario->ward.places[leader].paused_until_ms = UINT64_MAX;
@@ -324,7 +327,7 @@ static void hold_up_leader(struct scenario *scenario)
         say_busy(scenario, leader);
     }
     scenario->ward.places[leader].paused_until_ms = 0;
-    node_was_busy(node_at(scenario, leader));
+    node_was_busy(node_at(scenario, leader)->groups);
     run_for(scenario, SETTLE_MS);
     if (goes_on(scenario) && (raft->role != RAFT_LEADER || raft->hard.term != term)) {
         violation_report(scenario->violation, CHECKER, "node %u was busy, and lost its term",
@@ -337,7 +340,7 @@ static void judge_logs(struct scenario *scenario)
     const uint64_t until_ms = scenario->ward.now_ms + PATIENCE_MS;
     for (node_id id = 1; id <= scenario->count; id++) {
         while (goes_on(scenario) &&
-               wal_stats(node_wal(node_at(scenario, id))).disk_bytes > LOG_MIN) {
+               wal_stats(node_wal(node_at(scenario, id)->ctx)).disk_bytes > LOG_MIN) {
             run_for(scenario, 100);
             if (scenario->ward.now_ms >= until_ms) {
                 violation_report(scenario->violation, CHECKER, "the log of node %u stays large",

@@ -152,7 +152,7 @@ static void check_node(struct scenario *scenario, node_id id)
 {
     const struct node *node = ward_node(&scenario->ward, id);
     const char *error = "";
-    const int health = node_health(node, &error);
+    const int health = node_health(node->ctx, &error);
     if (health == Q_EGONE && scenario->machines[id].is_wiped) {
         /* An old disk, or a new one that only lost nodes had let in: it is told, and starts over.
          */
@@ -160,9 +160,9 @@ static void check_node(struct scenario *scenario, node_id id)
         start(scenario, id);
     } else if (health != Q_OK) {
         violation_report(scenario->violation, CHECKER, "node %u stops: %s", id, error);
-    } else if (node_map(node) != NULL &&
-               node_map(node)->version != scenario->machines[id].map_version) {
-        check_map(scenario, id, node_map(node));
+    } else if (node_map(node->ctx) != NULL &&
+               node_map(node->ctx)->version != scenario->machines[id].map_version) {
+        check_map(scenario, id, node_map(node->ctx));
     }
 }
 
@@ -187,16 +187,16 @@ static const struct cluster_keyspace *keyspace_of(const struct cluster_map *map)
 
 static bool has_settled(const struct scenario *scenario)
 {
-    const struct cluster_map *map = node_map(ward_node(&scenario->ward, 1));
+    const struct cluster_map *map = node_map(ward_node(&scenario->ward, 1)->ctx);
     for (node_id id = 1; id <= scenario->count; id++) {
         const struct node *node = ward_node(&scenario->ward, id);
-        if (map == NULL || !node_takes_part(node) || node_map(node)->version != map->version ||
-            map_rebuild_holds_raft(node)) {
+        if (map == NULL || !node_takes_part(node->groups) ||
+            node_map(node->ctx)->version != map->version || map_rebuild_holds_raft(node->control)) {
             return false;
         }
     }
     struct node_move_status moves;
-    node_move_status(ward_node(&scenario->ward, 1), &moves);
+    node_move_status(ward_node(&scenario->ward, 1)->control, &moves);
     return keyspace_of(map) != NULL && map->node_count == scenario->count &&
            cluster_map_normal_count(map) == scenario->count &&
            map->root.replicas.count == cluster_voters_wanted(scenario->count) &&
@@ -236,15 +236,15 @@ static enum reply_kind ask(struct scenario *scenario, enum op op, enum level lev
                                      .request = {.done = awaited_call_answered, .owner = &call}};
         call.request.request = (struct request){.op = op,
                                                 .level = level,
-                                                .keyspace = keyspace_of(node_map(node))->id,
+                                                .keyspace = keyspace_of(node_map(node->ctx))->id,
                                                 .args = args,
                                                 .arg_count = op == OP_SET ? 2 : 1};
-        node_submit(node, &call.request);
+        router_submit(node->router, &call.request);
         do {
             run_for(scenario, 5);
         } while (!call.is_done && !scenario->violation->found);
         if (!call.is_done) {
-            node_cancel(node, &call.request);
+            router_cancel(node->router, &call.request);
         } else if (scenario->ward.now_ms >= until_ms) {
             violation_report(scenario->violation, CHECKER, "the shard of %s does not serve", text);
         }
@@ -257,12 +257,12 @@ static uint32_t holders_of(const struct scenario *scenario, size_t number)
 {
     char text[16];
     const struct node *node = ward_node(&scenario->ward, 1);
-    const struct cluster_map *map = node_map(node);
-    const group_id group = node_group_of_key(node, keyspace_of(map)->id, key_of(number, text));
+    const struct cluster_map *map = node_map(node->ctx);
+    const group_id group = node_group_of_key(node->ctx, keyspace_of(map)->id, key_of(number, text));
     uint32_t places = 0;
     for (node_id id = 1; id <= scenario->count; id++) {
         if (cluster_members_have(&cluster_map_shard(map, group)->replicas,
-                                 node_self(ward_node(&scenario->ward, id)))) {
+                                 node_self(ward_node(&scenario->ward, id)->ctx))) {
             places |= UINT32_C(1) << id;
         }
     }
@@ -303,21 +303,21 @@ static void fork_map(struct scenario *scenario, const bool *is_doomed, node_id a
         }
     }
     struct node *node = ward_node(&scenario->ward, at);
-    const struct cluster_keyspace *keyspace = keyspace_of(node_map(node));
+    const struct cluster_keyspace *keyspace = keyspace_of(node_map(node->ctx));
     struct cluster_command command = {
         .kind = CLUSTER_COMMAND_ALTER, .made_for = keyspace->changed, .keyspace = *keyspace};
     command.keyspace.value_size_max--;
     scenario->change = (struct map_change){.done = ignore};
-    node_change_map(node, &scenario->change, &command, 0);
+    router_change_map(node->router, &scenario->change, &command, 0);
     run_for(scenario, AWAY_MS);
-    node_change_map_cancel(node, &scenario->change);
+    router_change_map_cancel(node->router, &scenario->change);
 }
 
 /* The parked messages reach a survivor just after its promise, and it is not heard for a while. */
 static void haunt(struct scenario *scenario, node_id survivor)
 {
-    for (int i = 0;
-         i < AWAY_MS && map_rebuild_promise(ward_node(&scenario->ward, survivor))->count == 0;
+    for (int i = 0; i < AWAY_MS &&
+                    map_rebuild_promise(ward_node(&scenario->ward, survivor)->control)->count == 0;
          i++) {
         run_for(scenario, 1);
     }

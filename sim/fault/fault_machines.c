@@ -60,7 +60,8 @@ static bool holds_lease(const struct host *host)
     const uint64_t now_ms = sim_clock_monotonic_ms(&host->clock, host->world->now_us);
     for (size_t i = 0; i < host_group_count(host); i++) {
         raft_index index = 0;
-        if (raft_lease_read(node_raft(host->node, node_group_at(host->node, i)), now_ms, &index)) {
+        if (raft_lease_read(node_raft(host->node->groups, node_group_at(host->node->groups, i)),
+                            now_ms, &index)) {
             return true;
         }
     }
@@ -139,7 +140,7 @@ void fault_resign(struct world *world)
         struct host *host = &world->hosts[(first - 1 + i) % count + 1];
         if (host_leads(host) && !host_is_paused(host)) {
             world_trace(world, "node %u is asked to give its leadership away", host->id);
-            node_resign(host->node);
+            node_resign(host->node->groups);
             host_touch(host);
             return;
         }

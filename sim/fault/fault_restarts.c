@@ -37,7 +37,7 @@ void faults_stop(struct host *host, uint64_t down_us)
                                .resign_until_us = world->now_us + DRAIN_US / 2,
                                .drain_until_us = world->now_us + DRAIN_US,
                                .down_us = down_us};
-    node_resign(host->node);
+    node_resign(host->node->groups);
     host_touch(host);
     fault_ends_after(world, FAULT_STOP, LOOK_US, pack(host));
 }
@@ -112,7 +112,7 @@ static bool last_is_back(const struct world *world)
         return true;
     }
     for (size_t i = 0; i < host_group_count(host); i++) {
-        if (host_raft(host, node_group_at(host->node, i))->leader == NODE_NONE) {
+        if (host_raft(host, node_group_at(host->node->groups, i))->leader == NODE_NONE) {
             return false;
         }
     }

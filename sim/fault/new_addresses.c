@@ -47,7 +47,7 @@ static void run_for(struct scenario *scenario, uint64_t ms)
     for (node_id id = 1; id <= scenario->count && !scenario->violation->found; id++) {
         const char *error = "";
         if (ward_node(&scenario->ward, id) != NULL &&
-            node_health(ward_node(&scenario->ward, id), &error) != Q_OK) {
+            node_health(ward_node(&scenario->ward, id)->ctx, &error) != Q_OK) {
             violation_report(scenario->violation, CHECKER, "node %u stops: %s", id, error);
         }
     }
@@ -56,12 +56,12 @@ static void run_for(struct scenario *scenario, uint64_t ms)
 static bool knows_all(const struct scenario *scenario, node_id at)
 {
     const struct node *node = ward_node(&scenario->ward, at);
-    bool knows = node_takes_part(node) && node_self(node) == at &&
-                 node_map(node)->node_count == scenario->count;
+    bool knows = node_takes_part(node->groups) && node_self(node->ctx) == at &&
+                 node_map(node->ctx)->node_count == scenario->count;
     for (node_id id = 1; id <= scenario->count && knows; id++) {
         char address[NODE_ADDRESS_SIZE_MAX];
         ward_address(&scenario->ward, id, address);
-        const struct cluster_node *member = cluster_map_node(node_map(node), id);
+        const struct cluster_node *member = cluster_map_node(node_map(node->ctx), id);
         knows = member != NULL && strcmp(member->peer.text, address) == 0;
     }
     return knows;
@@ -102,11 +102,11 @@ static uint8_t insist(struct scenario *scenario, node_id at, enum op op, uint8_t
         call = (struct call){.request = {.done = answered, .owner = &call}};
         call.request.request =
             (struct request){.op = op, .args = args, .arg_count = op == OP_SET ? 2 : 1};
-        node_submit(ward_node(&scenario->ward, at), &call.request);
+        router_submit(ward_node(&scenario->ward, at)->router, &call.request);
         do {
             run_for(scenario, 10);
         } while (!call.is_answered && !scenario->violation->found);
-        node_cancel(ward_node(&scenario->ward, at), &call.request);
+        router_cancel(ward_node(&scenario->ward, at)->router, &call.request);
         if (!call.is_done && scenario->ward.now_ms >= until_ms) {
             violation_report(scenario->violation, CHECKER, "node %u never serves", at);
         }

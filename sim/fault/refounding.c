@@ -6,6 +6,7 @@
 #include "db/reply.h"
 #include "node/control/disaster/rescue.h"
 #include "node/control/membership/claims.h"
+#include "node/control/membership/joining.h"
 #include "sim/check/one_cluster.h"
 #include "sim/fault/awaited_call.h"
 #include "sim/world/clock.h"
@@ -103,7 +104,7 @@ static void run_for(struct scenario *scenario, uint64_t ms)
         for (node_id id = 1; id <= SIM_NODES_MAX; id++) {
             const char *error = "";
             const struct node *node = node_at(scenario, id);
-            const int health = node != NULL ? node_health(node, &error) : Q_OK;
+            const int health = node != NULL ? node_health(node->ctx, &error) : Q_OK;
             if (health == Q_EGONE) {
                 scenario->is_gone[id] = true;
                 power_off(scenario, id);
@@ -128,8 +129,9 @@ static void run_until(struct scenario *scenario, node_id id, condition_fn holds,
 static bool is_member(const struct scenario *scenario, node_id id)
 {
     const struct node *node = node_at(scenario, id);
-    return node != NULL && node_takes_part(node) &&
-           cluster_map_node(node_map(node), node_self(node))->state == CLUSTER_NODE_NORMAL;
+    return node != NULL && node_takes_part(node->groups) &&
+           cluster_map_node(node_map(node->ctx), node_self(node->ctx))->state ==
+               CLUSTER_NODE_NORMAL;
 }
 
 static bool is_gone(const struct scenario *scenario, node_id id)
@@ -141,7 +143,7 @@ static bool is_gone(const struct scenario *scenario, node_id id)
 static bool knows_cluster(const struct scenario *scenario, node_id id)
 {
     const struct node *node = node_at(scenario, id);
-    return node != NULL && (node_cluster_id(node) != 0 || node_is_outside(node));
+    return node != NULL && (node_cluster_id(node->ctx) != 0 || node_is_outside(node->control));
 }
 
 /* ---- keys ---- */
@@ -152,9 +154,10 @@ static enum reply_kind ask(struct scenario *scenario, node_id id, enum op op)
     struct node *node = node_at(scenario, id);
     const bool is_leaderless = scenario->options.own.keyspace.shard_count > 0;
     const struct cluster_keyspace *keyspace =
-        node == NULL ? NULL
-                     : cluster_map_keyspace_by_name(
-                           node_map(node), bytes_of_text(is_leaderless ? KEYSPACE : "default"));
+        node == NULL
+            ? NULL
+            : cluster_map_keyspace_by_name(node_map(node->ctx),
+                                           bytes_of_text(is_leaderless ? KEYSPACE : "default"));
     if (keyspace == NULL) {
         return REPLY_ERROR;
     }
@@ -167,13 +170,13 @@ static enum reply_kind ask(struct scenario *scenario, node_id id, enum op op)
                          .keyspace = keyspace->id,
                          .args = args,
                          .arg_count = op == OP_SET ? 2 : 1};
-    node_submit(node, &call.request);
+    router_submit(node->router, &call.request);
     ward_touch(&scenario->ward, id);
     while (!call.is_done && !has_failed(scenario)) {
         run_for(scenario, 1);
     }
     if (!call.is_done) {
-        node_cancel(node, &call.request);
+        router_cancel(node->router, &call.request);
     }
     return call.kind;
 }
@@ -215,7 +218,7 @@ static void add(struct scenario *scenario, node_id id, node_id contact)
     if (scenario->options.invited_only && !has_failed(scenario)) {
         char address[NODE_ADDRESS_SIZE_MAX];
         ward_address(&scenario->ward, id, address);
-        node_invite(node_at(scenario, contact), &invitation, address);
+        node_invite(node_at(scenario, contact)->control, &invitation, address);
         ward_touch(&scenario->ward, contact);
     }
     run_until(scenario, id, is_member, "joins");
@@ -298,14 +301,14 @@ static void resolve(struct scenario *scenario, const node_id *places, size_t cou
     struct prng *prng = &scenario->prng;
     const node_id asked = places[prng_below(prng, count)];
     const node_id other = places[prng_below(prng, count)];
-    const uint64_t newer = node_cluster_id(node_at(scenario, asked));
+    const uint64_t newer = node_cluster_id(node_at(scenario, asked)->ctx);
     const bool keeps_newer = prng_chance(prng, 1, 2);
     char error[512] = "";
     if (keeps_newer && other != asked) {
         power_off(scenario, other);
     }
     one_cluster_resolved(&scenario->checker, newer);
-    if (node_keep_cluster(node_at(scenario, asked), keeps_newer ? newer : older, error,
+    if (node_keep_cluster(node_at(scenario, asked)->control, keeps_newer ? newer : older, error,
                           sizeof error) != Q_OK) {
         violation_report(scenario->violation, CHECKER, "the operator is refused: %s", error);
     }

@@ -166,9 +166,9 @@ static void start(struct rest *rest, node_id id)
 static const struct raft *raft_of(const struct rest *rest, node_id place, group_id group)
 {
     const struct node *node = rest->ward.places[place].node;
-    for (size_t i = 0; i < node_group_count(node); i++) {
-        if (node_group_at(node, i) == group) {
-            return node_raft(node, group);
+    for (size_t i = 0; i < node_group_count(node->groups); i++) {
+        if (node_group_at(node->groups, i) == group) {
+            return node_raft(node->groups, group);
         }
     }
     return NULL;
@@ -180,7 +180,7 @@ static const struct raft *raft_of(const struct rest *rest, node_id place, group_
 static bool has_gone(const struct rest *rest, group_id group)
 {
     for (size_t i = 0; i < rest->count; i++) {
-        const struct cluster_map *map = node_map(rest->ward.places[rest->places[i]].node);
+        const struct cluster_map *map = node_map(rest->ward.places[rest->places[i]].node->ctx);
         if (map == NULL || !cluster_map_is_gone(map, CLUSTER_GONE_SHARD, group)) {
             return false;
         }
@@ -226,7 +226,7 @@ static void judge_log(const struct rest *rest, const struct rescue_group *group,
 static node_id place_of(const struct rest *rest, node_id node)
 {
     for (size_t i = 0; i < rest->count; i++) {
-        if (node_self(rest->ward.places[rest->places[i]].node) == node) {
+        if (node_self(rest->ward.places[rest->places[i]].node->ctx) == node) {
             return rest->places[i];
         }
     }
@@ -269,11 +269,11 @@ static bool copies_agree(const struct rest *rest, group_id group)
     bool has_any = false;
     for (size_t i = 0; i < rest->count; i++) {
         struct node *node = rest->ward.places[rest->places[i]].node;
-        const struct cluster_shard *shard = cluster_map_shard(node_map(node), group);
-        if (shard == NULL || !cluster_members_have(&shard->replicas, node_self(node))) {
+        const struct cluster_shard *shard = cluster_map_shard(node_map(node->ctx), group);
+        if (shard == NULL || !cluster_members_have(&shard->replicas, node_self(node->ctx))) {
             continue;
         }
-        const uint64_t here = node_copy_hash(node, group);
+        const uint64_t here = node_copy_hash(node->copies, group);
         if (here == 0 || (has_any && here != hash)) {
             return false;
         }
@@ -303,7 +303,8 @@ static bool has_settled(const struct rest *rest, group_id group)
         if (raft == NULL) {
             continue;
         }
-        const uint64_t here = node_state_hash(rest->ward.places[rest->places[i]].node, group);
+        const uint64_t here =
+            node_state_hash(rest->ward.places[rest->places[i]].node->groups, group);
         if (raft->applied_index != leader->log.last_index || here == 0 ||
             (hash != 0 && hash != here)) {
             return false;
@@ -319,7 +320,7 @@ static void report_unsettled(const struct rest *rest, group_id group)
     for (size_t i = 0; i < rest->count; i++) {
         struct node *node = rest->ward.places[rest->places[i]].node;
         trace_copies_of(node, &text);
-        trace_moves(node_map(node), &text);
+        trace_moves(node_map(node->ctx), &text);
     }
     violation_report(
         rest->violation, "rescue",
@@ -360,7 +361,7 @@ static void run(struct rest *rest)
         }
         for (size_t i = 0; i < rest->count; i++) {
             const char *error = "";
-            if (node_health(rest->ward.places[rest->places[i]].node, &error) != Q_OK) {
+            if (node_health(rest->ward.places[rest->places[i]].node->ctx, &error) != Q_OK) {
                 violation_report(rest->violation, "rescue", "node %u stops: %s", rest->places[i],
                                  error);
             }

@@ -51,7 +51,7 @@ void rollout_step(struct world *world)
 
 static void check_members(struct world *world, const struct host *asked)
 {
-    const struct cluster_map *map = node_map(asked->node);
+    const struct cluster_map *map = node_map(asked->node->ctx);
     for (size_t i = 0; i < map->node_count; i++) {
         const node_id id = map->nodes[i].id;
         if (id <= world->options.node_count && !world->steward.rollout.was_upgraded[id]) {
@@ -67,11 +67,11 @@ bool rollout_draw_finalize(struct host *host, struct cluster_command *out_comman
     struct world *world = host->world;
     struct rollout *rollout = &world->steward.rollout;
     if (!world->options.upgrades || !rollout->is_upgraded[host->id] ||
-        node_has_version(host->node, CLUSTER_VERSION_MAX) || prng_chance(&world->prng, 1, 5)) {
+        node_has_version(host->node->ctx, CLUSTER_VERSION_MAX) || prng_chance(&world->prng, 1, 5)) {
         return false;
     }
     struct buf why = {0};
-    const bool agrees = node_finalize_command(host->node, out_command, &why);
+    const bool agrees = node_finalize_command(host->node->links, out_command, &why);
     if (!agrees) {
         world_trace(world, "node %u refuses to finalize: %.*s", host->id, (int)buf_size(&why),
                     (const char *)buf_bytes(&why).data);

@@ -46,7 +46,7 @@ static bool may_strike(const struct world *world, const struct host *host)
 {
     return world->options.checksum_every_ms > 0 && world->silent.row_count < SILENT_MAX &&
            world->silent.node == NODE_NONE && host_has_booted(host) &&
-           node_takes_part(host->node) && !host->is_damaged && !host->is_condemned &&
+           node_takes_part(host->node->groups) && !host->is_damaged && !host->is_condemned &&
            !host->is_outside && atlas_may_damage(world, host) && host->damage.next == DAMAGE_NONE &&
            host->damage.done == DAMAGE_NONE && host->damage.old_disk == NULL &&
            host->crashes_left == 0;
@@ -92,7 +92,7 @@ static bool is_for_it(const struct host *host, struct bytes row, bool of_copy)
         return of_copy && world_is_leaderless(host->world, group) && key.data[0] == SILENT_SHELF &&
                has_majority_without(host, group);
     }
-    return host_raft(host, group) != NULL && !node_is_fenced(host->node, group);
+    return host_raft(host, group) != NULL && !node_is_fenced(host->node->groups, group);
 }
 
 /* Copies the `which`-th row there is for it; with `which` 0 only counts them. */
@@ -306,7 +306,7 @@ void silent_compare(struct world *world)
 
 void silent_check_copies(struct host *host)
 {
-    const uint64_t findings = node_copy_findings(host->node);
+    const uint64_t findings = node_copy_findings(host->node->copies);
     if (findings > 0 && !host->copy_was_wrong) {
         violation_report(&host->world->violation, "scrub",
                          "node %u found %" PRIu64 " keys of its leaderless copies wrong, and none "
@@ -338,14 +338,15 @@ static void probe(struct host *host)
     struct bytes key;
     if (silent->row_count == 0 ||
         !storage_key_split(buf_bytes(&silent->rows[silent->row_count - 1].key), &place, &key) ||
-        !node_is_fenced(host->node, node_group_of_key(host->node, KEYSPACE_NONE, key))) {
+        !node_is_fenced(host->node->groups,
+                        node_group_of_key(host->node->ctx, KEYSPACE_NONE, key))) {
         return;
     }
     struct probe asked = {
         .request = {.request = {.op = OP_GET, .level = LEVEL_LOCAL, .args = &key, .arg_count = 1},
                     .done = probe_done}};
-    node_submit(host->node, &asked.request);
-    node_cancel(host->node, &asked.request);
+    router_submit(host->node->router, &asked.request);
+    router_cancel(host->node->router, &asked.request);
     if (asked.is_answered && !asked.is_refused) {
         violation_report(&host->world->violation, "fence",
                          "node %u answers a local read though it is fenced", host->id);
@@ -402,7 +403,7 @@ void silent_hurry(struct world *world)
         const struct raft *raft = host_is_paused(host) ? NULL : host_raft(host, silent->group);
         if (raft != NULL && raft->role == RAFT_LEADER) {
             world_trace(world, "node %u is asked to hand over, so that states are compared", id);
-            node_resign(host->node);
+            node_resign(host->node->groups);
             host_touch(host);
         }
     }

@@ -40,14 +40,14 @@ static void check_node(struct scenario *scenario, node_id id)
 {
     const struct node *node = ward_node(&scenario->ward, id);
     const char *error = "";
-    const uint64_t cluster_id = node_cluster_id(node);
+    const uint64_t cluster_id = node_cluster_id(node->ctx);
     if (scenario->cluster_id == 0) {
         scenario->cluster_id = cluster_id;
     }
     if (cluster_id != 0 && cluster_id != scenario->cluster_id) {
         violation_report(scenario->violation, "split_brain", "node %u has founded a second cluster",
                          id);
-    } else if (node_health(node, &error) != Q_OK) {
+    } else if (node_health(node->ctx, &error) != Q_OK) {
         violation_report(scenario->violation, "split_brain", "node %u stops: %s", id, error);
     }
 }
@@ -66,7 +66,7 @@ static void run_for(struct scenario *scenario, uint64_t ms)
 
 static bool is_member(const struct node *node)
 {
-    return node_takes_part(node);
+    return node_takes_part(node->groups);
 }
 
 static bool explains_waiting(const struct node *node)
@@ -94,9 +94,9 @@ static void run_until(struct scenario *scenario,
 
 static void expect_number(struct scenario *scenario, node_id id, node_id number)
 {
-    if (!scenario->violation->found && node_self(ward_node(&scenario->ward, id)) != number) {
+    if (!scenario->violation->found && node_self(ward_node(&scenario->ward, id)->ctx) != number) {
         violation_report(scenario->violation, "split_brain", "the node at %u is node %u, not %u",
-                         id, node_self(ward_node(&scenario->ward, id)), number);
+                         id, node_self(ward_node(&scenario->ward, id)->ctx), number);
     }
 }
 

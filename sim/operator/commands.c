@@ -35,17 +35,17 @@ static void await_answer(struct session *session, node_id via)
 bool command_send(struct session *session, node_id via, struct cluster_command *command)
 {
     struct node *node = ward_node(&session->fleet.ward, via);
-    if (!node_sees_majority(node)) {
-        node_ask_silent(node);
+    if (!node_sees_majority(node->control)) {
+        node_ask_silent(node->control);
         fleet_trace(&session->fleet, "  no majority");
         return false;
     }
     if (command->kind == CLUSTER_COMMAND_CREATE || command->kind == CLUSTER_COMMAND_RESHARD) {
-        dead_nodes_name(node, node_map(node), command);
+        dead_nodes_name(node->control, node_map(node->ctx), command);
     }
     session->is_answered = false;
     session->change = (struct map_change){.done = changed, .owner = session};
-    node_change_map(node, &session->change, command, 0);
+    router_change_map(node->router, &session->change, command, 0);
     await_answer(session, via);
     fleet_trace(&session->fleet, "  %s %s", err_text(session->change.result), session->change.text);
     return session->is_answered && session->change.result == Q_OK;
@@ -60,7 +60,7 @@ bool command_set_state(struct session *session, node_id number, enum cluster_nod
     }
     fleet_trace(fleet, "operator: node %u is to be %s", number, cluster_node_state_text(state));
     struct cluster_command command;
-    cluster_command_for_state(node_map(ward_node(&fleet->ward, via)), number, state, &command);
+    cluster_command_for_state(node_map(ward_node(&fleet->ward, via)->ctx), number, state, &command);
     return command_send(session, via, &command);
 }
 
@@ -85,7 +85,7 @@ bool command_invite(struct session *session, node_id place, node_id old)
     struct fleet *fleet = &session->fleet;
     const node_id via = fleet_draw_reachable(fleet);
     if (via == NODE_NONE || place == NODE_NONE || place == via ||
-        !node_sees_majority(ward_node(&fleet->ward, via))) {
+        !node_sees_majority(ward_node(&fleet->ward, via)->control)) {
         return false;
     }
     fleet_trace(fleet, "operator: machine %u is invited, to replace node %u", place, old);
@@ -93,7 +93,7 @@ bool command_invite(struct session *session, node_id place, node_id old)
     session->is_answered = false;
     session->invitation =
         (struct node_invitation){.replaces = old, .done = invited, .owner = session};
-    node_invite(ward_node(&fleet->ward, via), &session->invitation,
+    node_invite(ward_node(&fleet->ward, via)->control, &session->invitation,
                 fleet->ward.places[place].address);
     await_answer(session, via);
     fleet_trace(fleet, "  %s %s", err_text(session->invitation.result), session->invitation.text);

@@ -135,7 +135,8 @@ node_id fleet_draw_reachable(struct fleet *fleet)
     for (size_t i = 0; i < count; i++) {
         const node_id number = fleet->map->nodes[(first + i) % count].id;
         const node_id place = fleet_place_of(fleet, number);
-        if (fleet_is_reachable(fleet, number) && node_map(ward_node(&fleet->ward, place)) != NULL) {
+        if (fleet_is_reachable(fleet, number) &&
+            node_map(ward_node(&fleet->ward, place)->ctx) != NULL) {
             return place;
         }
     }
@@ -216,7 +217,7 @@ void fleet_start(struct fleet *fleet, node_id place)
     }
     /* As the server does. Nodes that share no group hear of each other only through this list. */
     const struct client_address none = {0};
-    node_advertise(ward_node(&fleet->ward, place), &none, 0);
+    node_advertise(ward_node(&fleet->ward, place)->control, &none, 0);
 }
 
 void fleet_stop(struct fleet *fleet, node_id place)
@@ -259,12 +260,12 @@ static void sample(struct fleet *fleet)
         const node_id number = map->nodes[i].id;
         const struct ward_place *place = &fleet->ward.places[fleet_place_of(fleet, number)];
         const bool is_reachable = place->node != NULL && !place->is_isolated;
-        const bool takes_part = is_reachable && node_takes_part(place->node);
+        const bool takes_part = is_reachable && node_takes_part(place->node->groups);
         /* A newcomer has its number before its disk has. */
         const bool may_answer = is_reachable || map->nodes[i].state == CLUSTER_NODE_JOINING;
         tolerance_note_node(&fleet->tolerance, number, may_answer, takes_part, fleet->ward.now_ms);
         if (takes_part) {
-            const struct raft *raft = node_raft(place->node, CLUSTER_GROUP_ROOT);
+            const struct raft *raft = node_raft(place->node->groups, CLUSTER_GROUP_ROOT);
             term = raft->role == RAFT_LEADER && raft->hard.term > term ? raft->hard.term : term;
             voters += cluster_members_have(&map->root.replicas, number);
         }
@@ -290,14 +291,14 @@ static void follow_map(struct fleet *fleet, const struct cluster_map *map)
 static void look_at(struct fleet *fleet, node_id place)
 {
     const struct node *node = ward_node(&fleet->ward, place);
-    const struct cluster_map *map = node_map(node);
+    const struct cluster_map *map = node_map(node->ctx);
     if (map != NULL) {
         fleet->machines[place].cluster_id = map->cluster_id;
-        fleet->machines[place].number = node_self(node);
+        fleet->machines[place].number = node_self(node->ctx);
         follow_map(fleet, map);
     }
     const char *error = "";
-    const int health = node_health(node, &error);
+    const int health = node_health(node->ctx, &error);
     if (health != Q_OK) {
         handle_exit(fleet, place, health, error);
     }

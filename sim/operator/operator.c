@@ -130,7 +130,7 @@ static void restart_founders_empty(struct session *session)
 static void create(struct session *session, node_id via, enum cluster_engine engine)
 {
     struct fleet *fleet = &session->fleet;
-    const struct cluster_map *map = node_map(ward_node(&fleet->ward, via));
+    const struct cluster_map *map = node_map(ward_node(&fleet->ward, via)->ctx);
     struct cluster_command command;
     keyspace_draw_create(&fleet->prng, map, engine, (uint16_t)prng_between(&fleet->prng, 1, 3),
                          &command);
@@ -147,7 +147,7 @@ static void change_keyspace(struct session *session, node_id via)
 {
     struct fleet *fleet = &session->fleet;
     struct prng *prng = &fleet->prng;
-    const struct cluster_map *map = node_map(ward_node(&fleet->ward, via));
+    const struct cluster_map *map = node_map(ward_node(&fleet->ward, via)->ctx);
     struct cluster_command command;
     const uint64_t kind = prng_below(prng, 10);
     if (kind == 0) {

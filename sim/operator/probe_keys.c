@@ -38,7 +38,7 @@ static void submit(struct session *session, node_id via, size_t number, enum op 
                                           .arg_count = op == OP_SET ? 2 : 1},
                               .done = answered,
                               .owner = key};
-    node_submit(ward_node(&fleet->ward, via), &key->request);
+    router_submit(ward_node(&fleet->ward, via)->router, &key->request);
     ward_touch(&fleet->ward, via);
 }
 

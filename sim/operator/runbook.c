@@ -41,8 +41,8 @@ static bool is_in_service(const struct fleet *fleet, const struct cluster_node *
 {
     const struct node *node = ward_node(&fleet->ward, fleet_place_of(fleet, member->id));
     return (member->state == CLUSTER_NODE_NORMAL || member->state == CLUSTER_NODE_DRAINING) &&
-           fleet_is_reachable(fleet, member->id) && node_takes_part(node) &&
-           node_map(node)->version == fleet->map->version;
+           fleet_is_reachable(fleet, member->id) && node_takes_part(node->groups) &&
+           node_map(node->ctx)->version == fleet->map->version;
 }
 
 bool runbook_is_whole(const struct session *session)
@@ -85,7 +85,7 @@ static bool has_lost_raft_quorum(const struct fleet *fleet, const struct cluster
             continue;
         }
         survivors[count++] = (struct raft_tally){fleet->machines[place].number, 1};
-        const struct raft *raft = node_raft(node, shard->group);
+        const struct raft *raft = node_raft(node->groups, shard->group);
         if (raft->role == RAFT_LEADER) {
             return false;
         }
@@ -198,7 +198,8 @@ static bool is_rebuilding(const struct fleet *fleet)
 {
     for (node_id place = 1; place <= SIM_NODES_MAX; place++) {
         const struct node *node = ward_node(&fleet->ward, place);
-        if (node != NULL && fleet_is_member(fleet, place) && map_rebuild_holds_raft(node)) {
+        if (node != NULL && fleet_is_member(fleet, place) &&
+            map_rebuild_holds_raft(node->control)) {
             return true;
         }
     }

@@ -231,7 +231,8 @@ static void make_leader(struct world *world)
     if (leader != world->options.partition_leader) {
         watch->steady_us = 0;
         if (leader != NODE_NONE) {
-            node_transfer(world->hosts[leader].node, GROUP_FIRST, world->options.partition_leader);
+            node_transfer(world->hosts[leader].node->groups, GROUP_FIRST,
+                          world->options.partition_leader);
             host_touch(&world->hosts[leader]);
         }
         return;

@@ -156,13 +156,14 @@ void trace_copies(struct reader *r, struct buf *out)
 
 void trace_copies_of(struct node *node, struct buf *out)
 {
-    const size_t count = node != NULL ? node_copy_count(node) : 0;
+    const size_t count = node != NULL ? node_copy_count(node->copies) : 0;
     for (size_t i = 0; i < count; i++) {
         struct copy_status status;
-        node_copy_status(node, i, &status);
+        node_copy_status(node->copies, i, &status);
         buf_append_format(out, "; node %u copy %u: %s, %" PRIu64 " to apply, hash %04x, V",
-                          node_self(node), status.group, status.is_whole ? "whole" : "new",
-                          status.unapplied, (unsigned)node_copy_hash(node, status.group) & 0xffff);
+                          node_self(node->ctx), status.group, status.is_whole ? "whole" : "new",
+                          status.unapplied,
+                          (unsigned)node_copy_hash(node->copies, status.group) & 0xffff);
         trace_vector(&status.applied, out);
     }
 }

@@ -70,7 +70,7 @@ static bool begin_reading(struct cache *cache)
     struct host *host = &world->hosts[prng_between(&cache->prng, 1, world->options.node_count)];
     const struct cluster_keyspace *keyspace =
         host_has_booted(host) && !host_is_paused(host)
-            ? node_keyspace_by_number(host->node, ROVER_KEYSPACE)
+            ? node_keyspace_by_number(host->node->ctx, ROVER_KEYSPACE)
             : NULL;
     if (keyspace == NULL) {
         return false;
@@ -97,14 +97,15 @@ static bool begin_reading(struct cache *cache)
 static void compare(struct cache *cache, struct host *host, const struct feed_place *place)
 {
     const keyspace_id keyspace = cache->feed.keyspace;
-    if (!host_has_booted(host) || node_keyspace(host->node, keyspace) == NULL) {
+    if (!host_has_booted(host) || node_keyspace(host->node->ctx, keyspace) == NULL) {
         return;
     }
     for (size_t i = 0; i < ROVER_CLOSED; i++) {
         const struct bytes key = bytes_of_text(KEYS[i]);
         uint64_t hash = 0;
-        if (node_group_of_key(host->node, keyspace, key) != place->group ||
-            !node_copy_key_hash(host->node, place->group, place->source, place->next, key, &hash)) {
+        if (node_group_of_key(host->node->ctx, keyspace, key) != place->group ||
+            !node_copy_key_hash(host->node->copies, place->group, place->source, place->next, key,
+                                &hash)) {
             continue;
         }
         if (cache->keys[i].is_valid && cache->keys[i].hash != hash) {

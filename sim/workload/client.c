@@ -315,7 +315,8 @@ static void send_slots(struct client *client)
         }
         client->sent[client->sent_count++] = (uint8_t)i;
         const struct node *node = world->hosts[client->host].node;
-        slot->operation.is_unchecked |= node == NULL || !node_has_version(node, CLUSTER_VERSION_2);
+        slot->operation.is_unchecked |=
+            node == NULL || !node_has_version(node->ctx, CLUSTER_VERSION_2);
         operation_encode(&slot->operation, &client->request);
         trace_request(client, &slot->operation);
     }

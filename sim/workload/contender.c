@@ -49,15 +49,16 @@ static bool times_agree(const struct world *world)
     uint64_t latest_ms = 0;
     for (node_id id = 1; id <= world->options.node_count; id++) {
         const struct node *node = world->hosts[id].node;
-        if (!atlas_is_in_core(world, id) || node == NULL || !copies_know_time(node)) {
+        if (!atlas_is_in_core(world, id) || node == NULL || !copies_know_time(node->copies)) {
             continue;
         }
-        uint64_t ms = copies_time_ms(node);
+        uint64_t ms = copies_time_ms(node->copies);
         earliest_ms = ms < earliest_ms ? ms : earliest_ms;
-        for (size_t i = 0; i < node_copy_count(node); i++) {
+        for (size_t i = 0; i < node_copy_count(node->copies); i++) {
             struct copy_status status;
-            node_copy_status(node, i, &status);
-            const uint64_t stamped_ms = hlc_to_ms(vector_time(&status.applied, node_self(node)));
+            node_copy_status(node->copies, i, &status);
+            const uint64_t stamped_ms =
+                hlc_to_ms(vector_time(&status.applied, node_self(node->ctx)));
             ms = stamped_ms > ms ? stamped_ms : ms;
         }
         latest_ms = ms > latest_ms ? ms : latest_ms;
@@ -72,13 +73,13 @@ static enum causal_level level_owed(const struct actor *actor)
     const struct cluster_map *map = world->maps.map;
     const struct cluster_keyspace *keyspace = find_keyspace(world);
     const struct node *node = world->hosts[actor->connection.host].node;
-    if (node_map(node)->version != map->version ||
+    if (node_map(node->ctx)->version != map->version ||
         cluster_map_successor(map, keyspace->id) != NULL || !times_agree(world)) {
         return CAUSAL_ONE;
     }
     const struct bytes key = bytes_of_text(KEYS[contender_of(actor)->key]);
     const struct cluster_shard *shard =
-        cluster_map_shard(map, node_group_of_key(node, keyspace->id, key));
+        cluster_map_shard(map, node_group_of_key(node->ctx, keyspace->id, key));
     size_t sound = 0;
     for (size_t i = 0; i < shard->replicas.count; i++) {
         sound += atlas_is_in_core(world, shard->replicas.nodes[i]);

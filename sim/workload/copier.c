@@ -178,7 +178,8 @@ static const struct handover *handover_of_cut(const struct copier *copier)
     if (opening->reshard == 0 || opening->cut.reshard != opening->reshard) {
         return NULL;
     }
-    return &node_replica(copier->world->hosts[copier->host].node, opening->group)->machine.handover;
+    return &groups_replica(copier->world->hosts[copier->host].node->groups, opening->group)
+                ->machine.handover;
 }
 
 /* Whether a stored key belongs to the cut, by the two placements and the sources' progress. */
@@ -345,7 +346,7 @@ static void open_cut(struct copier *copier)
     copier->state = COPIER_OPENING;
     copier->opening = (struct cut_opening){.group = group, .done = on_opened, .owner = copier};
     ask_for_share(copier);
-    node_cut_open(host->node, &copier->opening);
+    node_cut_open(host->node->control, &copier->opening);
     host_touch(host);
 }
 
@@ -422,7 +423,7 @@ static void read_page(struct copier *copier)
                                      .number = number,
                                      .done = on_page,
                                      .owner = copier};
-    node_cut_read(host->node, &copier->page);
+    node_cut_read(host->node->control, &copier->page);
     host_touch(host);
 }
 
@@ -433,7 +434,7 @@ static void close_cut(struct copier *copier)
     copier->state = COPIER_IDLE;
     if (host->node != NULL && !host_is_paused(host) && host->incarnation == copier->incarnation &&
         prng_chance(&copier->prng, 3, 4)) {
-        (void)node_cut_close(host->node, copier->opening.cut.id);
+        (void)node_cut_close(host->node->control, copier->opening.cut.id);
     }
 }
 

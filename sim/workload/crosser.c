@@ -40,7 +40,8 @@ static bool is_on_lists(const struct crosser *crosser)
 
 static bool host_crosses_shards(const struct actor *actor)
 {
-    return node_has_version(actor->world->hosts[actor->connection.host].node, CLUSTER_VERSION_3);
+    return node_has_version(actor->world->hosts[actor->connection.host].node->ctx,
+                            CLUSTER_VERSION_3);
 }
 
 /* ---- asking ---- */
@@ -366,13 +367,14 @@ static void pauser_act(struct actor *actor)
     }
     if (crossers->step == PAUSE_READING) {
         crossers->step = PAUSE_ENDING;
-        node_pause_end(node, &crossers->pause);
+        node_pause_end(node->router, &crossers->pause);
     } else if (crossers->step == PAUSE_NONE && host_crosses_shards(actor) &&
                actor->world->now_us >= crossers->pause_at_us) {
         crossers->step = PAUSE_BEGINNING;
         crossers->pause_at_us = actor->world->now_us + actor->gap_mean_us;
         crossers->pause = (struct write_pause){.done = pause_done, .owner = actor->world};
-        node_pause_begin(node, &crossers->pause, node_keyspace(node, KEYSPACE_NONE)->id, PAUSE_MS);
+        node_pause_begin(node->router, &crossers->pause,
+                         node_keyspace(node->ctx, KEYSPACE_NONE)->id, PAUSE_MS);
     }
     actor_say(actor, "PING");
 }

@@ -18,7 +18,7 @@ static void act(struct actor *actor)
     struct world *world = actor->world;
     const struct host *host = &world->hosts[actor->connection.host];
     struct expiry_hold *hold = &world->expiry_hold;
-    if (!host_has_booted(host) || !node_has_version(host->node, CLUSTER_VERSION_3)) {
+    if (!host_has_booted(host) || !node_has_version(host->node->ctx, CLUSTER_VERSION_3)) {
         return;
     }
     hold->step = world->phase == PHASE_FIRE ? hold->step : HOLD_ENDS;

@@ -15,7 +15,7 @@ static bool has_no_work(const struct actor *actor)
 static bool has_functions(const struct actor *actor)
 {
     const struct host *host = &actor->world->hosts[actor->connection.host];
-    return host_has_booted(host) && node_has_version(host->node, CLUSTER_VERSION_3);
+    return host_has_booted(host) && node_has_version(host->node->ctx, CLUSTER_VERSION_3);
 }
 
 /* ---- changes ---- */

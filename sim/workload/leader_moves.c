@@ -46,7 +46,7 @@ static bool may_lead(const struct world *world, node_id id)
     const struct cluster_node *node = cluster_map_node(world->maps.map, id);
     return node->state == CLUSTER_NODE_NORMAL && !node->evicts_leaders &&
            atlas_is_in_core(world, id) && host_has_booted(&world->hosts[id]) &&
-           node_disk_level(world->hosts[id].node, id) == DISK_OK;
+           node_disk_level(world->hosts[id].node->groups, id) == DISK_OK;
 }
 
 static bool is_misled(const struct world *world, const struct cluster_shard *shard, node_id leader)

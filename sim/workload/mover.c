@@ -24,7 +24,7 @@ static void act(struct actor *actor)
     const struct host *host = &actor->world->hosts[actor->connection.host];
     struct mover *mover = &actor->world->mover;
     const unsigned database = actor->world->options.database;
-    if (!host_has_booted(host) || !node_has_version(host->node, CLUSTER_VERSION_3)) {
+    if (!host_has_booted(host) || !node_has_version(host->node->ctx, CLUSTER_VERSION_3)) {
         return;
     }
     switch (mover->step) {

@@ -148,8 +148,8 @@ static bool begin_reading(struct onlooker *onlooker,
                           uint64_t wait_ms,
                           size_t most)
 {
-    const struct cluster_map *map = node_map(host->node);
-    const struct cluster_keyspace *keyspace = node_keyspace(host->node, KEYSPACE_NONE);
+    const struct cluster_map *map = node_map(host->node->ctx);
+    const struct cluster_keyspace *keyspace = node_keyspace(host->node->ctx, KEYSPACE_NONE);
     if (map == NULL || keyspace == NULL || keyspace->engine != CLUSTER_ENGINE_RAFT) {
         return false;
     }
@@ -241,8 +241,8 @@ static struct host *find_whole(struct world *world, const struct cluster_keyspac
     for (node_id id = 1; id <= world->options.node_count; id++) {
         struct host *host = &world->hosts[id];
         const struct cluster_map *map =
-            atlas_is_in_core(world, id) && host_has_booted(host) ? node_map(host->node) : NULL;
-        *out_keyspace = map != NULL ? node_keyspace(host->node, KEYSPACE_NONE) : NULL;
+            atlas_is_in_core(world, id) && host_has_booted(host) ? node_map(host->node->ctx) : NULL;
+        *out_keyspace = map != NULL ? node_keyspace(host->node->ctx, KEYSPACE_NONE) : NULL;
         bool is_whole = *out_keyspace != NULL && !host->is_damaged;
         for (size_t i = 0; is_whole && i < map->shard_count; i++) {
             is_whole = map->shards[i].keyspace != (*out_keyspace)->id ||
@@ -270,7 +270,7 @@ void onlooker_judge(struct onlooker *onlooker)
             return;
         }
     } while (onlooker->changes > before);
-    const struct cluster_map *map = node_map(host->node);
+    const struct cluster_map *map = node_map(host->node->ctx);
     size_t there = 0;
     for (size_t i = 0; i < map->shard_count; i++) {
         there += map->shards[i].keyspace == keyspace->id

@@ -123,7 +123,7 @@ void pipeliner_send_run(struct pipeliner *pipeliner)
     const uint32_t one_read_in = count % 2 == 0 ? 2 : 5;
     enum order_key key = (enum order_key)prng_below(prng, ORDER_LEADERLESS);
     pipeliner->order.fences_doubts =
-        node_has_version(pipeliner->world->hosts[pipeliner->host].node, CLUSTER_VERSION_2);
+        node_has_version(pipeliner->world->hosts[pipeliner->host].node->ctx, CLUSTER_VERSION_2);
     for (uint64_t i = 0;
          i < count && pipeliner->pending_count < depth && pipeliner->writes_left > 0; i++) {
         const bool reads = has_reads && (i + 1 == count || prng_chance(prng, 1, one_read_in));

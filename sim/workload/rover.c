@@ -100,7 +100,7 @@ static void make_keyspace(struct rover *rover)
     const node_id id = (node_id)prng_between(&rover->prng, 1, world->founder_count);
     struct host *host = &world->hosts[id];
     const struct cluster_map *map =
-        host_has_booted(host) && !host_is_paused(host) ? node_map(host->node) : NULL;
+        host_has_booted(host) && !host_is_paused(host) ? node_map(host->node->ctx) : NULL;
     if (world->roving.is_changing || map == NULL) {
         return;
     }
@@ -119,7 +119,7 @@ static void make_keyspace(struct rover *rover)
     (void)cluster_name_set(&command.keyspace.name, bytes_of_text("rovers"));
     world->roving.is_changing = true;
     world->roving.change = (struct map_change){.done = answered_change, .owner = world};
-    node_change_map(host->node, &world->roving.change, &command, 0);
+    router_change_map(host->node->router, &world->roving.change, &command, 0);
     host_touch(host);
 }
 
@@ -451,11 +451,13 @@ static bool has_quorum(const struct world *world, uint32_t key)
     }
     for (node_id id = 1; id <= world->options.node_count; id++) {
         const struct host *host = &world->hosts[id];
-        if (!atlas_is_in_core(world, id) || host->node == NULL || node_map(host->node) == NULL ||
-            cluster_map_keyspace(node_map(host->node), keyspace->id) == NULL) {
+        if (!atlas_is_in_core(world, id) || host->node == NULL ||
+            node_map(host->node->ctx) == NULL ||
+            cluster_map_keyspace(node_map(host->node->ctx), keyspace->id) == NULL) {
             continue;
         }
-        const group_id group = node_group_of_key(host->node, keyspace->id, bytes_of_text(text));
+        const group_id group =
+            node_group_of_key(host->node->ctx, keyspace->id, bytes_of_text(text));
         const struct cluster_shard *shard = cluster_map_shard(map, group);
         return shard != NULL &&
                count_in_core(world, &shard->replicas) > shard->replicas.count / 2 &&

@@ -219,7 +219,7 @@ static void ask(struct world *world)
     const node_id id = (node_id)prng_between(&world->prng, 1, world->options.node_count);
     struct host *host = &world->hosts[id];
     const struct cluster_map *map =
-        host_has_booted(host) && !host_is_paused(host) ? node_map(host->node) : NULL;
+        host_has_booted(host) && !host_is_paused(host) ? node_map(host->node->ctx) : NULL;
     struct cluster_command command;
     if (steward->is_busy || map == NULL) {
         return;
@@ -233,7 +233,7 @@ static void ask(struct world *world)
     steward->is_busy = true;
     steward->asked++;
     steward->change = (struct map_change){.done = answered, .owner = steward};
-    node_change_map(host->node, &steward->change, &command, 0);
+    router_change_map(host->node->router, &steward->change, &command, 0);
     host_touch(host);
 }
 

@@ -218,6 +218,6 @@ void cold_engine_fetched(struct host *host)
     list_remove(link);
     struct fetch *fetch = LIST_ITEM(link, struct fetch, link);
     fetch->has_failed = prng_chance(prng, 1, 32);
-    node_fetched(host->node, fetch);
+    router_fetched(host->node->router, fetch);
     host_touch(host);
 }

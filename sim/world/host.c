@@ -19,30 +19,31 @@
 
 size_t host_group_count(const struct host *host)
 {
-    return host->node == NULL ? 0 : node_group_count(host->node);
+    return host->node == NULL ? 0 : node_group_count(host->node->groups);
 }
 
 bool host_has_booted(const struct host *host)
 {
-    return host->node != NULL && node_cluster_id(host->node) != 0;
+    return host->node != NULL && node_cluster_id(host->node->ctx) != 0;
 }
 
 bool host_has_version_2(const struct host *host)
 {
-    return host_has_booted(host) && node_has_version(host->node, CLUSTER_VERSION_2);
+    return host_has_booted(host) && node_has_version(host->node->ctx, CLUSTER_VERSION_2);
 }
 
 const struct raft *host_raft(const struct host *host, group_id group)
 {
-    const struct replica *replica = host->node != NULL ? node_replica(host->node, group) : NULL;
+    const struct replica *replica =
+        host->node != NULL ? groups_replica(host->node->groups, group) : NULL;
     return replica != NULL ? &replica->raft : NULL;
 }
 
 bool host_copy(const struct host *host, group_id group, struct copy_status *out_status)
 {
-    const size_t count = host->node != NULL ? node_copy_count(host->node) : 0;
+    const size_t count = host->node != NULL ? node_copy_count(host->node->copies) : 0;
     for (size_t i = 0; i < count; i++) {
-        node_copy_status(host->node, i, out_status);
+        node_copy_status(host->node->copies, i, out_status);
         if (out_status->group == group) {
             return true;
         }
@@ -58,13 +59,14 @@ bool host_has_replica(const struct host *host, group_id group)
 
 group_id host_group_of_key(const struct host *host, struct bytes key)
 {
-    return node_group_of_key(host->node, KEYSPACE_NONE, key);
+    return node_group_of_key(host->node->ctx, KEYSPACE_NONE, key);
 }
 
 bool host_leads(const struct host *host)
 {
     for (size_t i = 0; i < host_group_count(host); i++) {
-        if (node_raft(host->node, node_group_at(host->node, i))->role == RAFT_LEADER) {
+        if (node_raft(host->node->groups, node_group_at(host->node->groups, i))->role ==
+            RAFT_LEADER) {
             return true;
         }
     }
@@ -128,9 +130,10 @@ static void env_peer_end(void *context, node_id to)
     /* Until it knows its cluster a process has no number, and strangers have none (net/peer_link).
      */
     const bool has_number = host_has_booted(host);
-    const struct frame frame = {.from = has_number ? node_self(host->node) : NODE_NONE,
+    const struct frame frame = {.from = has_number ? node_self(host->node->ctx) : NODE_NONE,
                                 .to = has_number && !is_stranger ? to : NODE_NONE,
-                                .cluster_id = host->node == NULL ? 0 : node_cluster_id(host->node),
+                                .cluster_id =
+                                    host->node == NULL ? 0 : node_cluster_id(host->node->ctx),
                                 .body = buf_bytes(&host->outgoing)};
     const struct network_way way = {.from = host->id, .to = to, .frame = &frame};
     host_check_leaving(host, to, frame.body);
@@ -147,7 +150,7 @@ static void env_log_start(void *context)
     Q_CHECK(!host->log_wanted && !host->log_is_busy);
     host->log_wanted = true;
     for (size_t i = 0; i < host_group_count(host); i++) {
-        const group_id group = node_group_at(host->node, i);
+        const group_id group = node_group_at(host->node->groups, i);
         const struct raft *raft = host_raft(host, group);
         host->groups[group].saving_index = raft->saving_index;
         host->groups[group].hard = raft->saved_hard;
@@ -178,7 +181,7 @@ static void note_job(struct host *host)
 {
     struct world *world = host->world;
     for (size_t i = 0; i < host_group_count(host); i++) {
-        const group_id group = node_group_at(host->node, i);
+        const group_id group = node_group_at(host->node->groups, i);
         if (damage_is_judged_here(host, group)) {
             continue;
         }
@@ -201,7 +204,7 @@ static void start_log_job(struct host *host)
     host->log_is_busy = true;
     host->log_started_us = world->now_us;
     note_job(host);
-    const int err = wal_job_write(node_wal(host->node));
+    const int err = wal_job_write(node_wal(host->node->ctx));
     uint64_t takes_us = 10 + draw_exponential(&world->prng, world->options.sync_mean_us);
     if (world->now_us < host->hung_until_us) {
         takes_us = host->hung_until_us - world->now_us;
@@ -295,7 +298,7 @@ void host_turn(struct host *host)
     node_turn(host->node);
     host_check_turn(host);
     const char *error = NULL;
-    const int err = node_health(host->node, &error);
+    const int err = node_health(host->node->ctx, &error);
     if (err == Q_EGONE) {
         host_leave(host);
         return;
@@ -421,7 +424,7 @@ void host_log(struct host *host, const struct event *event)
     int result = -(int)event->a;
     if (result == Q_OK) {
         const uint64_t syncs = disk_sync_count(host->disk);
-        result = wal_job_sync(node_wal(host->node));
+        result = wal_job_sync(node_wal(host->node->ctx));
         if (result == Q_OK && disk_sync_count(host->disk) > syncs) {
             note_sync(host);
         }

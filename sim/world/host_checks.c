@@ -36,7 +36,7 @@ static void look_at_recovery(struct host *host, group_id group)
 /* The last thing that it did may have been to store the map without the group. */
 static bool has_heard_it_is_gone(const struct host *host, group_id group)
 {
-    const struct cluster_map *map = node_map(host->node);
+    const struct cluster_map *map = node_map(host->node->ctx);
     return map != NULL && cluster_map_is_gone(map, CLUSTER_GONE_SHARD, group);
 }
 
@@ -268,7 +268,7 @@ static void check_state(struct host *host, group_id group, const struct raft *ra
     check_handover(oracle, mirror, raft);
     /* A key may get its time to live and be due within one turn. */
     const uint64_t expiring_before = of->expiring_keys;
-    of->expiring_keys = node_expiring_keys(host->node, group);
+    of->expiring_keys = node_expiring_keys(host->node->groups, group);
     /* With full order a connection also sends ticks, as barriers behind writes in doubt. */
     if (!world->steward.has_asked_full_order) {
         check_ticks(oracle, mirror, raft, expiring_before + of->expiring_keys);
@@ -304,14 +304,14 @@ static void check_group(struct host *host,
         check_leases(world, group);
     }
     if (group == CLUSTER_GROUP_ROOT) {
-        map_book_follow(&world->maps, raft, decides_alone(raft) ? node_map(host->node) : NULL);
+        map_book_follow(&world->maps, raft, decides_alone(raft) ? node_map(host->node->ctx) : NULL);
         check_copies_apart(world);
     }
     check_quiet(oracle, mirror, raft, turn->heard, turn->now_ms);
     if (raft->role == RAFT_LEADER) {
         check_reads(oracle, mirror, raft->read_round_context,
-                    node_reads_waiting(host->node, group, mirror->round_sent),
-                    node_reads_waiting(host->node, group, raft->read_round_context));
+                    router_reads_waiting(host->node->router, group, mirror->round_sent),
+                    router_reads_waiting(host->node->router, group, raft->read_round_context));
     }
     if (turn->is_healthy) { /* One that stops itself owes nobody anything any more. */
         check_signs_of_life(host, group, raft, turn->connected);
@@ -351,7 +351,7 @@ static void check_node(struct host *host, bool is_healthy)
     struct node_load load;
     node_load(host->node, &load);
     for (size_t i = 0; i < limits.groups; i++) {
-        const struct replica *replica = node_replica_at(host->node, i);
+        const struct replica *replica = groups_replica_at(host->node->groups, i);
         const group_id group = replica->group;
         const struct raft_log *log = &replica->raft.log;
         limits.entries += log->last_index - log->start_index;
@@ -371,7 +371,7 @@ static void check_node(struct host *host, bool is_healthy)
  * map says, and nothing is compared. */
 static uint64_t owners_by(const struct host *host)
 {
-    const struct cluster_map *map = node_map(host->node);
+    const struct cluster_map *map = node_map(host->node->ctx);
     uint64_t hash = 0;
     for (size_t i = 0; i < map->keyspace_count; i++) {
         if (map->keyspaces[i].next_count > 0) {
@@ -388,7 +388,7 @@ static uint64_t owners_by(const struct host *host)
 static void look_at_map(struct host *host)
 {
     struct world *world = host->world;
-    const struct cluster_map *map = node_map(host->node);
+    const struct cluster_map *map = node_map(host->node->ctx);
     if (map == NULL || map->version == host->map_version) {
         return;
     }
@@ -403,9 +403,9 @@ static void look_at_map(struct host *host)
     world_note(world, map->version, host->id);
     host->map_version = map->version;
     world_meet_groups(world, map->next_group);
-    if (node_self(host->node) != host->id) {
+    if (node_self(host->node->ctx) != host->id) {
         violation_report(&world->violation, "map", "the node at place %u has number %u", host->id,
-                         node_self(host->node));
+                         node_self(host->node->ctx));
     }
     check_map(&world->maps, host->id, map, owners_by(host), &host->map_least);
 }
@@ -415,7 +415,7 @@ static void look_who_left(struct host *host, size_t count)
 {
     uint64_t present = 0;
     for (size_t i = 0; i < count; i++) {
-        const group_id group = node_replica_at(host->node, i)->group;
+        const group_id group = groups_replica_at(host->node->groups, i)->group;
         present |= group < SIM_GROUPS_MAX ? UINT64_C(1) << group : 0;
     }
     for (group_id group = CLUSTER_GROUP_ROOT; group < host->world->group_end; group++) {
@@ -432,9 +432,9 @@ static void look_who_left(struct host *host, size_t count)
 /* What is applied is durable. */
 static void look_at_copies(struct host *host)
 {
-    for (size_t i = 0; i < node_copy_count(host->node); i++) {
+    for (size_t i = 0; i < node_copy_count(host->node->copies); i++) {
         group_id group = 0;
-        const uint64_t applied = node_copy_applied(host->node, i, &group);
+        const uint64_t applied = node_copy_applied(host->node->copies, i, &group);
         if (group < host->world->group_end) {
             host->copy_applied[group] = applied;
         }
@@ -452,12 +452,12 @@ void host_check_turn(struct host *host)
     if (!host->has_raft) {
         host_look_at_recovery(host);
     }
-    const bool is_healthy = node_health(host->node, &error) == Q_OK;
+    const bool is_healthy = node_health(host->node->ctx, &error) == Q_OK;
     check_cluster(&host->world->violation, &host->world->cluster_id, host->id,
-                  node_cluster_id(host->node));
+                  node_cluster_id(host->node->ctx));
     silent_look(host);
     if (is_healthy) { /* What could not be stored is not lived by. */
-        requests_check(host->node);
+        requests_check(host->node->router);
         look_at_map(host);
     }
     look_who_left(host, count);
@@ -468,7 +468,7 @@ void host_check_turn(struct host *host)
                                   .now_ms =
                                       sim_clock_monotonic_ms(&host->clock, host->world->now_us)};
     for (size_t i = 0; i < count; i++) {
-        const struct replica *replica = node_replica_at(host->node, i);
+        const struct replica *replica = groups_replica_at(host->node->groups, i);
         const group_id group = replica->group;
         if (group >= host->world->group_end) {
             violation_report(&host->world->violation, "runaway", "node %u has group %u", host->id,
@@ -495,7 +495,7 @@ static void sample_group(struct host *host, group_id group)
         silent_is_on(world, host, group)) {
         return;
     }
-    const uint64_t hash = node_state_hash(host->node, group);
+    const uint64_t hash = node_state_hash(host->node->groups, group);
     if (hash == 0) {
         return; /* A snapshot is being installed. */
     }
@@ -512,6 +512,6 @@ void host_sample(struct host *host)
         return;
     }
     for (size_t i = 0; i < host_group_count(host); i++) {
-        sample_group(host, node_group_at(host->node, i));
+        sample_group(host, node_group_at(host->node->groups, i));
     }
 }

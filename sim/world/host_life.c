@@ -162,7 +162,7 @@ static void advertise(const struct host *host)
     struct client_address address = {
         .name = LISTENER_DEFAULT, .protocol = CLIENT_RESP, .port = 7480};
     (void)snprintf(address.host, sizeof address.host, "10.1.0.%u", host->id);
-    node_advertise(host->node, &address, 1);
+    node_advertise(host->node->control, &address, 1);
 }
 
 /* It may only say so when group 0 has let it go. */
@@ -201,7 +201,7 @@ static bool start_node(struct host *host)
     const int err = node_start(&options, &host->env, &host->node, error, sizeof error);
     host->is_in_start = false;
     if (err == Q_OK && rovers_message_size_max(world) != SIZE_MAX) {
-        pieces_set_limit(host->node, rovers_message_size_max(world));
+        pieces_set_limit(host->node->copies, rovers_message_size_max(world));
     }
     if (err == Q_OK) {
         advertise(host);
@@ -241,8 +241,8 @@ static void tear_down(struct host *host)
     struct node *node = host->node;
     host->node = NULL; /* From here nothing it says leaves the machine. */
     host->paused_until_us = 0;
-    if (wal_in_flight(node_wal(node))) {
-        wal_job_end(node_wal(node), Q_EIO);
+    if (wal_in_flight(node_wal(node->ctx))) {
+        wal_job_end(node_wal(node->ctx), Q_EIO);
     }
     node_free(node);
     host->log_wanted = false;

@@ -26,9 +26,9 @@ node_id host_place_of(const struct host *host, node_id id)
     if (id < LINK_STRANGER_FIRST || host->node == NULL) {
         return id <= host->world->options.node_count ? id : NODE_NONE;
     }
-    for (size_t i = 0; i < node_link_count(host->node); i++) {
+    for (size_t i = 0; i < node_link_count(host->node->links); i++) {
         struct node_link link;
-        node_link_at(host->node, i, &link);
+        node_link_at(host->node->links, i, &link);
         if (link.id == id) {
             return place_at(host->world, link.address);
         }
@@ -52,7 +52,7 @@ static bool tell_if_refused(struct host *host, node_id id, node_id place)
     if (place == NODE_NONE || host->world->hosts[place].node != NULL) {
         return false;
     }
-    node_peer_refused(host->node, id);
+    node_peer_refused(host->node->groups, id);
     return true;
 }
 
@@ -83,9 +83,9 @@ void host_tell_links(struct host *host, node_id place, bool connected)
 {
     node_id ids[HOST_LINKS_MAX];
     size_t count = 0;
-    for (size_t i = 0; i < node_link_count(host->node) && count < HOST_LINKS_MAX; i++) {
+    for (size_t i = 0; i < node_link_count(host->node->links) && count < HOST_LINKS_MAX; i++) {
         struct node_link link;
-        node_link_at(host->node, i, &link);
+        node_link_at(host->node->links, i, &link);
         ids[count] = link.id;
         count += place_at(host->world, link.address) == place;
     }
@@ -96,16 +96,16 @@ void host_tell_links(struct host *host, node_id place, bool connected)
         }
         if (!connected && seems_to_have_exited(host, place)) {
             host->exit_told_ms[place] = sim_clock_monotonic_ms(&host->clock, host->world->now_us);
-            node_peer_exited(host->node, ids[i]);
+            node_peer_exited(host->node->groups, ids[i]);
         }
     }
 }
 
 static bool is_wanted(const struct host *host, node_id id)
 {
-    for (size_t i = 0; i < node_link_count(host->node); i++) {
+    for (size_t i = 0; i < node_link_count(host->node->links); i++) {
         struct node_link link;
-        node_link_at(host->node, i, &link);
+        node_link_at(host->node->links, i, &link);
         if (link.id == id) {
             return true;
         }
@@ -125,16 +125,16 @@ static void forget_unwanted(struct host *host)
 void host_follow_links(struct host *host)
 {
     struct world *world = host->world;
-    const uint64_t version = node_peers_version(host->node) + 1;
+    const uint64_t version = links_peers_version(host->node->links) + 1;
     if (host->links_version == version) {
         return;
     }
     host->links_version = version;
     forget_unwanted(host);
     bool any = false;
-    for (size_t i = 0; i < node_link_count(host->node); i++) {
+    for (size_t i = 0; i < node_link_count(host->node->links); i++) {
         struct node_link link;
-        node_link_at(host->node, i, &link);
+        node_link_at(host->node->links, i, &link);
         const node_id place = place_at(world, link.address);
         if (place != NODE_NONE && place != host->id &&
             network_is_connected(&world->network, host->id, place) &&

@@ -169,7 +169,7 @@ static void check_part_arrived(struct host *host,
 {
     struct oracle *oracle = &host->world->oracles[group];
     const struct raft *raft = host_raft(host, group);
-    const struct cluster_map *map = node_map(host->node);
+    const struct cluster_map *map = node_map(host->node->ctx);
     if (map == NULL || cluster_map_node(map, message->from) == NULL) {
         return; /* Nobody listens to one that has left. */
     }
@@ -198,7 +198,8 @@ static void check_arrived(struct host *host,
                           const struct before before[SIM_GROUPS_MAX])
 {
     const char *error = NULL;
-    const bool listens = node_takes_part(host->node) && node_health(host->node, &error) == Q_OK;
+    const bool listens =
+        node_takes_part(host->node->groups) && node_health(host->node->ctx, &error) == Q_OK;
     struct raft_part part;
     while (next_part(&parts, &part)) {
         struct raft_message message;
@@ -219,9 +220,9 @@ static bool is_refused_by_version(const struct host *host,
                                   node_id from,
                                   const struct peer_header *header)
 {
-    const uint16_t required = upgrade_required_version(host->node);
+    const uint16_t required = upgrade_required_version(host->node->links);
     return required > CLUSTER_VERSION_1 && header->cluster_version < required &&
-           node_supported_version(host->node, from) < required;
+           node_supported_version(host->node->links, from) < required;
 }
 
 /* A frame about Raft from a member of the cluster. */
@@ -256,11 +257,11 @@ static void receive_foreign(struct host *host, const struct frame *frame)
     const size_t count = host_group_count(host);
     struct raft *before = heap_alloc_raw(count * sizeof *before);
     for (size_t i = 0; i < count; i++) {
-        memcpy(&before[i], host_raft(host, node_group_at(host->node, i)), sizeof *before);
+        memcpy(&before[i], host_raft(host, node_group_at(host->node->groups, i)), sizeof *before);
     }
     node_receive(host->node, frame->from, frame->cluster_id, frame->body);
     for (size_t i = 0; i < count; i++) {
-        const group_id group = node_group_at(host->node, i);
+        const group_id group = node_group_at(host->node->groups, i);
         check_foreign(&host->world->oracles[group], host->id, &before[i], host_raft(host, group));
     }
     heap_free(before);
@@ -273,7 +274,8 @@ void host_receive(struct host *host, const struct frame *frame)
     peer_header_read(&r, &header);
     /* Who has no cluster yet may ask to be let in. */
     const bool is_foreign = frame->cluster_id != 0 || frame->from != NODE_NONE;
-    if (is_foreign && host_has_booted(host) && frame->cluster_id != node_cluster_id(host->node)) {
+    if (is_foreign && host_has_booted(host) &&
+        frame->cluster_id != node_cluster_id(host->node->ctx)) {
         receive_foreign(host, frame);
     } else if (!r.failed && is_raft(&header)) {
         const struct raft_parts parts = {.type = header.type, .rest = r};

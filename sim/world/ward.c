@@ -42,9 +42,9 @@ void ward_address(const struct ward *ward, node_id place_id, char out[NODE_ADDRE
 /* Where that link leads to; NULL when nobody is there. */
 static struct ward_place *find_place(const struct ward_place *from, node_id link_id)
 {
-    for (size_t i = 0; from->node != NULL && i < node_link_count(from->node); i++) {
+    for (size_t i = 0; from->node != NULL && i < node_link_count(from->node->links); i++) {
         struct node_link link;
-        node_link_at(from->node, i, &link);
+        node_link_at(from->node->links, i, &link);
         for (node_id id = 1; link.id == link_id && id <= SIM_NODES_MAX; id++) {
             struct ward_place *place = &from->ward->places[id];
             if (place->node != NULL && strcmp(place->address, link.address) == 0) {
@@ -67,7 +67,7 @@ static struct buf *peer_begin(void *context, node_id to)
 
 static node_id number_of(const struct node *node)
 {
-    return node_cluster_id(node) != 0 ? node_self(node) : NODE_NONE;
+    return node_cluster_id(node->ctx) != 0 ? node_self(node->ctx) : NODE_NONE;
 }
 
 static void peer_end(void *context, node_id to)
@@ -88,7 +88,7 @@ static void peer_end(void *context, node_id to)
         (struct letter){.from_id = from_id,
                         .to = receiver->id,
                         .to_id = from_id == NODE_NONE || to >= LINK_STRANGER_FIRST ? NODE_NONE : to,
-                        .cluster_id = node_cluster_id(place->node),
+                        .cluster_id = node_cluster_id(place->node->ctx),
                         .at_ms = place->ward->now_ms + 1,
                         .size = body.size};
     if (place->delayed_until_ms[letter->to] > letter->at_ms) {
@@ -225,7 +225,7 @@ static void deliver(struct ward *ward)
         const node_id self = to != NULL ? number_of(to) : NODE_NONE;
         if (to != NULL &&
             (self == NODE_NONE || letter->to_id == self || letter->to_id == NODE_NONE ||
-             letter->cluster_id != node_cluster_id(to))) {
+             letter->cluster_id != node_cluster_id(to->ctx))) {
             node_receive(to, letter->from_id, letter->cluster_id,
                          bytes_of(letter->body, letter->size));
             ward_touch(ward, letter->to);
@@ -264,18 +264,18 @@ static void redial(struct ward_place *place)
 
 static void tell_links(struct ward_place *place)
 {
-    const uint64_t version = node_peers_version(place->node);
+    const uint64_t version = links_peers_version(place->node->links);
     if (version == place->links_version) {
         return;
     }
     place->links_version = version;
-    for (size_t i = 0; i < node_link_count(place->node); i++) {
+    for (size_t i = 0; i < node_link_count(place->node->links); i++) {
         struct node_link link;
-        node_link_at(place->node, i, &link);
+        node_link_at(place->node->links, i, &link);
         const bool is_up = find_place(place, link.id) != NULL;
         node_peer_changed(place->node, link.id, is_up);
         if (!is_up && place->ward->is_event_driven) {
-            node_peer_refused(place->node, link.id);
+            node_peer_refused(place->node->groups, link.id);
         }
     }
 }
@@ -286,8 +286,8 @@ static void take_turn(struct ward_place *place)
     for (size_t jobs = 0; place->has_job; jobs++) {
         Q_CHECK(jobs < LIVELOCK_LOG_JOBS);
         place->has_job = false;
-        int err = wal_job_write(node_wal(place->node));
-        err = err == Q_OK ? wal_job_sync(node_wal(place->node)) : err;
+        int err = wal_job_write(node_wal(place->node->ctx));
+        err = err == Q_OK ? wal_job_sync(node_wal(place->node->ctx)) : err;
         node_log_done(place->node, err);
         node_turn(place->node);
     }

@@ -250,7 +250,7 @@ static bool ask_to_hand_over(struct world *world)
         world->asked_to_hand_over_us = world->now_us;
         is_asked[id] = true;
         any = true;
-        node_resign(world->hosts[id].node);
+        node_resign(world->hosts[id].node->groups);
         host_touch(&world->hosts[id]);
     }
     return any;
@@ -331,7 +331,7 @@ static uint64_t work_done(const struct world *world)
     uint64_t made = world->maps.map->version + world->is_closed + world->tally.steps;
     for (node_id id = 1; id <= world->options.node_count; id++) {
         const struct node *node = world->hosts[id].node;
-        made += node != NULL ? node_resharding_stats(node)->pieces : 0;
+        made += node != NULL ? node_resharding_stats(node->control)->pieces : 0;
     }
     return made;
 }

@@ -6,7 +6,7 @@
 #include "node/router/map_change.h"
 
 /* Lists the members of `map` that this node takes for dead in the command. */
-void dead_nodes_name(const struct node *node,
+void dead_nodes_name(const struct control *control,
                      const struct cluster_map *map,
                      struct cluster_command *command);
 

@@ -9,19 +9,19 @@
 
 static bool hears_majority(const struct node *node)
 {
-    const struct cluster_map *map = node_map(node);
+    const struct cluster_map *map = node_map(node->ctx);
     if (map == NULL) {
         return true; /* Requests wait for the cluster to form. */
     }
     /* Who allows requests more time has a slow network, or wants them to outlast an outage. */
-    const uint64_t scaled_ms = (uint64_t)node_request_timeout_ms(node) * 2 / 5;
+    const uint64_t scaled_ms = (uint64_t)node_request_timeout_ms(node->ctx) * 2 / 5;
     const uint64_t silence_ms = scaled_ms > FAILOVER_SILENCE_MS ? scaled_ms : FAILOVER_SILENCE_MS;
     const struct cluster_members *voters = &map->root.replicas;
     size_t heard = 0;
     for (size_t i = 0; i < voters->count; i++) {
-        heard += node_silent_ms(node, voters->nodes[i]) < silence_ms ? 1 : 0;
+        heard += links_silent_ms(node->links, voters->nodes[i]) < silence_ms ? 1 : 0;
     }
-    return 2 * heard > voters->count && !node_is_cut_off(node, node_self(node));
+    return 2 * heard > voters->count && !node_is_cut_off(node->control, node_self(node->ctx));
 }
 
 static void check_peers(struct front *front, uint64_t now_ms)
@@ -34,7 +34,7 @@ static void check_peers(struct front *front, uint64_t now_ms)
     }
     if (failover->doubt_at_ms == 0) {
         failover->doubt_at_ms = now_ms;
-        node_ask_silent(front->node);
+        node_ask_silent(front->node->control);
     }
     if (now_ms >= failover->doubt_at_ms + FAILOVER_CONFIRM_MS) {
         const bool is_new = !failover->is_isolated;

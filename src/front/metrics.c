@@ -146,7 +146,7 @@ static void print_numbers(struct buf *out, const struct number *numbers, size_t 
 
 static void print_cross_shard(struct buf *out, const struct front *front)
 {
-    const struct cross_shard_stats crossing = node_cross_shard_stats(front->node);
+    const struct cross_shard_stats crossing = node_cross_shard_stats(front->node->router);
     const struct number numbers[] = {
         {"quorate_cross_shard_transactions_total", "counter",
          "Transactions across shards that this node coordinated and committed.",
@@ -180,7 +180,7 @@ static void print_node(struct buf *out, const struct front *front)
         {"quorate_backup_timestamp_seconds", "gauge",
          "When a backup of the cluster was last completed through this node; 0 = not since it "
          "started.",
-         (double)node_last_backup_ms(front->node) / 1000},
+         (double)node_last_backup_ms(front->node->control) / 1000},
         {"quorate_clients", "gauge", "Connections of clients.", (double)front->session_count},
         {"quorate_connections_total", "counter", "Connections of clients since the start.",
          (double)(front->next_session_id - 1)},
@@ -236,12 +236,12 @@ static void print_node(struct buf *out, const struct front *front)
 
 static void print_peers(struct buf *out, const struct front *front)
 {
-    const struct cluster_map *map = node_map(front->node);
+    const struct cluster_map *map = node_map(front->node->ctx);
     metrics_family(out, "quorate_peer_alive", "gauge",
                    "1: it is up, as in /status; 0: it is down, hangs, or is cut off.");
     for (size_t i = 0; map != NULL && i < map->node_count; i++) {
         buf_append_format(out, "quorate_peer_alive{node=\"%u\"} %d\n", map->nodes[i].id,
-                          (int)node_is_up(front->node, map->nodes[i].id));
+                          (int)node_is_up(front->node->control, map->nodes[i].id));
     }
 }
 
@@ -255,10 +255,11 @@ static bool find_lag(const struct node *node,
     bool has_any = false;
     *out_entries = 0;
     *out_ms = 0;
-    for (size_t place = 0; place < node_group_count(node); place++) {
+    for (size_t place = 0; place < node_group_count(node->groups); place++) {
         uint64_t entries = 0;
-        if (node_group_lag(node, place, member, &entries)) {
-            const uint64_t age_ms = entries > 0 ? node_group_lag_ms(node, place, member) : 0;
+        if (node_group_lag(node->control, place, member, &entries)) {
+            const uint64_t age_ms =
+                entries > 0 ? node_group_lag_ms(node->control, place, member) : 0;
             has_any = true;
             *out_entries = entries > *out_entries ? entries : *out_entries;
             *out_ms = age_ms > *out_ms ? age_ms : *out_ms;
@@ -269,7 +270,7 @@ static bool find_lag(const struct node *node,
 
 static void print_lags(struct buf *out, const struct front *front)
 {
-    const struct cluster_map *map = node_map(front->node);
+    const struct cluster_map *map = node_map(front->node->ctx);
     struct buf seconds = {0};
     metrics_family(out, "quorate_peer_lag_entries", "gauge",
                    "Log entries that a node lacks of shards led here, at most.");
@@ -303,11 +304,11 @@ static void print_shards(struct buf *out, const struct front *front)
     };
     for (size_t family = 0; family < sizeof FAMILIES / sizeof FAMILIES[0]; family++) {
         metrics_family(out, FAMILIES[family].name, FAMILIES[family].type, FAMILIES[family].help);
-        for (size_t place = 0; place < node_group_count(front->node); place++) {
+        for (size_t place = 0; place < node_group_count(front->node->groups); place++) {
             struct node_group_status group;
-            node_group_status(front->node, place, &group);
-            const uint64_t values[] = {node_group_leader(front->node, group.group), group.term,
-                                       group.commit_index, group.applied_index};
+            node_group_status(front->node->groups, place, &group);
+            const uint64_t values[] = {node_group_leader(front->node->control, group.group),
+                                       group.term, group.commit_index, group.applied_index};
             buf_append_format(out, "%s{shard=\"%u\"} %" PRIu64 "\n", FAMILIES[family].name,
                               group.group, values[family]);
         }
@@ -316,14 +317,15 @@ static void print_shards(struct buf *out, const struct front *front)
 
 static void print_availability(struct buf *out, const struct node *node)
 {
-    const struct cluster_map *map = node_map(node);
+    const struct cluster_map *map = node_map(node->ctx);
     metrics_family(out, "quorate_keyspace_unavailable_shards", "gauge",
                    "Shards of the keyspace with too few running replicas for its default level.");
     for (size_t i = 0; map != NULL && i < map->keyspace_count; i++) {
         const struct cluster_keyspace *keyspace = &map->keyspaces[i];
         if (keyspace->succeeds == KEYSPACE_NONE) {
             buf_append_format(out, "quorate_keyspace_unavailable_shards{keyspace=\"%s\"} %zu\n",
-                              keyspace->name.text, keyspace_unavailable_count(node, keyspace->id));
+                              keyspace->name.text,
+                              keyspace_unavailable_count(node->control, keyspace->id));
         }
     }
 }
@@ -334,7 +336,7 @@ static void print_shard_requests(struct buf *out, const struct front *front)
     uint64_t requests = 0;
     metrics_family(out, "quorate_shard_requests_total", "counter",
                    "Requests for keys of the shard that clients sent to this node.");
-    for (size_t i = 0; node_shard_requests(front->node, i, &shard, &requests); i++) {
+    for (size_t i = 0; node_shard_requests(front->node->control, i, &shard, &requests); i++) {
         buf_append_format(out, "quorate_shard_requests_total{shard=\"%u\"} %" PRIu64 "\n", shard,
                           requests);
     }
@@ -343,7 +345,7 @@ static void print_shard_requests(struct buf *out, const struct front *front)
 static void print_copies(struct buf *out, const struct front *front)
 {
     struct copies_summary copies;
-    node_copies_summary(front->node, &copies);
+    node_copies_summary(front->node->copies, &copies);
     const struct number numbers[] = {
         {"quorate_copies", "gauge", "Replicas of leaderless shards that are here.",
          (double)copies.count},
@@ -366,7 +368,7 @@ static void print_copies(struct buf *out, const struct front *front)
          "Hints given up: over the limit, or their replica left the shard.",
          (double)copies.hints_dropped},
         {"quorate_conflicts_total", "counter", "Writes that lost against another one.",
-         (double)node_conflict_total(front->node)},
+         (double)node_conflict_total(front->node->copies)},
         {"quorate_copy_comparisons_total", "counter", "Comparisons of a copy with the others.",
          (double)copies.comparisons},
         {"quorate_copy_repairs_total", "counter", "Keys that were wrong here, and are mended.",
@@ -388,12 +390,12 @@ static void print_copies(struct buf *out, const struct front *front)
     }
 }
 
-size_t metrics_converting_count(const struct node *node)
+size_t metrics_converting_count(const struct groups *groups)
 {
     size_t count = 0;
-    for (size_t place = 0; place < node_group_count(node); place++) {
+    for (size_t place = 0; place < node_group_count(groups); place++) {
         struct node_group_status group;
-        node_group_status(node, place, &group);
+        node_group_status(groups, place, &group);
         count += group.is_converting;
     }
     return count;
@@ -405,12 +407,12 @@ void metrics_print(struct buf *out, const struct front *front)
     buf_append_text(out, "quorate_info{version=\"" QUORATE_VERSION "\"} 1\n");
     metrics_number(out, "quorate_cluster_version", "gauge",
                    "Cluster version at which the cluster is finalized; 0: not known yet.",
-                   node_cluster_version(front->node));
+                   node_cluster_version(front->node->ctx));
     metrics_number(out, "quorate_supported_cluster_version", "gauge",
                    "Newest cluster version that this node supports.", CLUSTER_VERSION_MAX);
     metrics_number(out, "quorate_converting_shards", "gauge",
                    "Replicas here that still convert keys of an older release after finalizing.",
-                   (double)metrics_converting_count(front->node));
+                   (double)metrics_converting_count(front->node->groups));
     print_node(out, front);
     print_cross_shard(out, front);
     print_peers(out, front);

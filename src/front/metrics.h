@@ -8,6 +8,7 @@
 #include "base/os/buf.h"
 #include "db/request.h"
 #include "front/command_stats.h"
+#include "node/parts.h"
 
 #define METRICS_OPS    OP_LIMIT
 #define METRICS_LEVELS (CLUSTER_LEVEL_ALL + 1)
@@ -16,7 +17,6 @@
 
 struct front;
 struct front_history;
-struct node;
 
 /* For INFO; of the whole process. */
 struct process_usage {
@@ -58,7 +58,7 @@ void metrics_judge(struct metrics *metrics, struct bytes reply);
 
 void metrics_print(struct buf *out, const struct front *front);
 /* Replicas on this node whose keys are still being converted after an upgrade. */
-size_t metrics_converting_count(const struct node *node);
+size_t metrics_converting_count(const struct groups *groups);
 
 /* ---- for those who print more of them ---- */
 

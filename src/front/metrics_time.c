@@ -20,13 +20,13 @@ static const struct {
 };
 
 /* A shard has a line only where the value is not 0, which is after a clock was wrong. */
-static void print_shards(struct buf *out, const struct node *node, uint64_t now_ms)
+static void print_shards(struct buf *out, const struct groups *groups, uint64_t now_ms)
 {
     for (size_t family = 0; family < FAMILY_COUNT; family++) {
         metrics_family(out, FAMILIES[family].name, "gauge", FAMILIES[family].help);
-        for (size_t place = 0; place < node_group_count(node); place++) {
+        for (size_t place = 0; place < node_group_count(groups); place++) {
             struct node_group_status group;
-            node_group_status(node, place, &group);
+            node_group_status(groups, place, &group);
             const uint64_t had_been_ms = group.rewound_to_ms + group.rewound_by_ms;
             const uint64_t values_ms[FAMILY_COUNT] = {
                 [AHEAD] = group.time_ms > now_ms + SHARD_AHEAD_MAX_MS ? group.time_ms - now_ms : 0,
@@ -44,13 +44,13 @@ static void print_shards(struct buf *out, const struct node *node, uint64_t now_
 
 static void print_holds(struct buf *out, const struct node *node)
 {
-    const struct cluster_map *map = node_map(node);
+    const struct cluster_map *map = node_map(node->ctx);
     metrics_family(out, "quorate_keyspace_expiry_held", "gauge",
                    "1 while an import with --follow stops expiry in the keyspace.");
     bool is_held[CLUSTER_KEYSPACES_MAX] = {0};
-    for (size_t place = 0; map != NULL && place < node_group_count(node); place++) {
+    for (size_t place = 0; map != NULL && place < node_group_count(node->groups); place++) {
         struct node_group_status group;
-        node_group_status(node, place, &group);
+        node_group_status(node->groups, place, &group);
         const struct cluster_shard *shard = cluster_map_shard(map, group.group);
         if (!group.holds_expiry || shard == NULL) {
             continue;
@@ -82,6 +82,6 @@ void metrics_print_time(struct buf *out, const struct node *node)
     metrics_number(out, "quorate_leaderless_time_lead_seconds", "gauge",
                    "How far their versions are ahead of that, after clocks were set back.",
                    (double)clock->leaderless_lead_ms / 1000);
-    print_shards(out, node, clock->now_ms);
+    print_shards(out, node->groups, clock->now_ms);
     print_holds(out, node);
 }

@@ -3,8 +3,7 @@
 #define Q_FRONT_METRICS_TIME_H
 
 #include "base/os/buf.h"
-
-struct node;
+#include "node/parts.h"
 
 void metrics_print_time(struct buf *out, const struct node *node);
 

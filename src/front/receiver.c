@@ -28,5 +28,5 @@ static void receive(void *context, struct bytes message, size_t room, struct buf
 
 void front_receive_broadcasts(struct front *front)
 {
-    node_set_receiver(front->node, receive, front);
+    links_set_receiver(front->node->links, receive, front);
 }

@@ -112,7 +112,7 @@ void session_free(struct session *session)
     resp_session_free(session->resp);
     http_session_free(session->http);
     ring_session_free(session->ring);
-    pipeline_deinit(&session->pipeline, session->front->node);
+    pipeline_deinit(&session->pipeline);
     buf_deinit(&session->input);
     buf_deinit(&session->output);
     list_remove(&session->link);
@@ -319,13 +319,13 @@ bool session_is_polling(const struct session *session)
 
 uint64_t session_cluster(const struct session *session)
 {
-    const struct cluster_map *map = node_map(session->front->node);
+    const struct cluster_map *map = node_map(session->front->node->ctx);
     return map != NULL ? map->cluster_id : 0;
 }
 
 bool session_take_token(const struct session *session, struct bytes text, struct token *token)
 {
-    const uint64_t former = node_former_cluster(session->front->node);
+    const uint64_t former = node_former_cluster(session->front->node->control);
     return causal_take(session_cluster(session), text, token) ||
            (former != 0 && causal_take(former, text, token));
 }

@@ -21,6 +21,7 @@
 #include "node/links/relay.h"
 #include "node/links/strangers.h"
 #include "node/links/upgrade.h"
+#include "node/node.h"
 #include "node/raft/busy.h"
 #include "node/raft/checksum.h"
 #include "node/raft/disk_space.h"
@@ -37,24 +38,24 @@
 /* Takes note of the sender's incarnation. False: the message is from an earlier one. */
 static bool note_incarnation(struct node *node, node_id from, const struct peer_header *header)
 {
-    struct peer *peer = node_peer(node, from);
+    struct peer *peer = links_peer(node->links, from);
     if (header->from_incarnation < peer->incarnation) {
         return false;
     }
     if (header->from_incarnation > peer->incarnation) {
         const bool known_before = peer->incarnation != 0;
         peer->incarnation = header->from_incarnation;
-        peer->resumes_at_ms = 0;
-        resume_driver_meet(node, from, header->from_incarnation);
+        copies_ignore_peer_until(peer, 0);
+        resume_driver_meet(node->groups, from, header->from_incarnation);
         peer->asked_at_ms = 0;
-        peer->forwards = (struct forwards_taken){0};
+        router_peer_restarted(peer);
         if (known_before) {
             Q_MARK(NODE_PEER_RESTARTED);
-            forward_peer_lost(node, from);
-            node_peer_exited(node, from);
+            forward_peer_lost(node->router, from);
+            node_peer_exited(node->groups, from);
         }
-        liveness_renewed(node, peer);
-        about_tell(node, peer, true);
+        liveness_renewed(node->ctx, peer);
+        about_tell(node->ctx, peer, true);
     }
     return true;
 }
@@ -62,20 +63,20 @@ static bool note_incarnation(struct node *node, node_id from, const struct peer_
 /* As note_incarnation, of a message that is a sign of life. */
 static bool note_peer(struct node *node, node_id from, const struct peer_header *header)
 {
-    struct peer *peer = node_peer(node, from);
-    if (header->from_incarnation == peer->incarnation && node->options.resume_delay_ms > 0 &&
-        sight_was_away(node, peer)) {
-        peer->resumes_at_ms = node->now_ms + node->options.resume_delay_ms;
+    struct peer *peer = links_peer(node->links, from);
+    if (header->from_incarnation == peer->incarnation && node->ctx->options.resume_delay_ms > 0 &&
+        sight_was_away(node->control, peer)) {
+        copies_ignore_peer_until(peer, node->ctx->now_ms + node->ctx->options.resume_delay_ms);
     }
     if (!note_incarnation(node, from, header)) {
         return false;
     }
-    peer->heard_at_ms = node->now_ms;
+    peer->heard_at_ms = node->ctx->now_ms;
     peer->may_have_restarted = false;
     return true;
 }
 
-static void receive_raft(struct node *node,
+static void receive_raft(struct groups *groups,
                          node_id from,
                          enum peer_message_type type,
                          struct reader *r)
@@ -83,28 +84,28 @@ static void receive_raft(struct node *node,
     group_id group = 0;
     struct bytes message;
     while (peer_raft_next(r, type, &group, &message)) {
-        struct replica *replica = node_replica(node, group);
+        struct replica *replica = groups_replica(groups, group);
         if (replica != NULL) {
             replica_receive(replica, from, message);
         }
     }
 }
 
-static void receive_chunk(struct node *node, node_id from, struct reader *r)
+static void receive_chunk(struct groups *groups, node_id from, struct reader *r)
 {
     struct snapshot_chunk chunk;
     snapshot_chunk_read(r, &chunk);
-    struct replica *replica = r->failed ? NULL : node_replica(node, chunk.group);
+    struct replica *replica = r->failed ? NULL : groups_replica(groups, chunk.group);
     if (replica != NULL && replica->resume.is_done) {
         snapshot_receive_chunk(replica, from, &chunk);
     }
 }
 
-static void receive_report(struct node *node, node_id from, struct reader *r)
+static void receive_report(struct groups *groups, node_id from, struct reader *r)
 {
     struct checksum_report report;
     checksum_report_read(r, &report);
-    struct replica *replica = r->failed ? NULL : node_replica(node, report.group);
+    struct replica *replica = r->failed ? NULL : groups_replica(groups, report.group);
     if (replica != NULL && replica->resume.is_done) {
         checksum_report_receive(replica, from, &report);
     }
@@ -117,17 +118,17 @@ static void receive_verdict(struct node *node,
 {
     struct checksum_verdict verdict;
     checksum_verdict_read(r, &verdict);
-    struct replica *replica = r->failed ? NULL : node_replica(node, verdict.group);
-    if (replica != NULL && header->to_incarnation == node->identity.incarnation) {
+    struct replica *replica = r->failed ? NULL : groups_replica(node->groups, verdict.group);
+    if (replica != NULL && header->to_incarnation == node->ctx->identity.incarnation) {
         checksum_verdict_receive(replica, from, &verdict);
     }
 }
 
-static void receive_rebuild(struct node *node, node_id from, struct reader *r)
+static void receive_rebuild(struct groups *groups, node_id from, struct reader *r)
 {
     struct rebuild_request request;
     rebuild_request_read(r, &request);
-    struct replica *replica = r->failed ? NULL : node_replica(node, request.group);
+    struct replica *replica = r->failed ? NULL : groups_replica(groups, request.group);
     if (replica != NULL && replica->resume.is_done) {
         fence_request_receive(replica, from, &request);
     }
@@ -150,42 +151,42 @@ static void receive_by_type(struct node *node,
     case PEER_PROBE:
     case PEER_PROBE_ANSWER: return; /* map_rebuild_intercepts. */
     case PEER_RAFT:
-    case PEER_RAFT_BATCH: receive_raft(node, from, header->type, r); return;
-    case PEER_RESUME: resume_driver_question(node, from, header, r); return;
-    case PEER_RESUME_ANSWER: resume_driver_answer(node, from, r); return;
+    case PEER_RAFT_BATCH: receive_raft(node->groups, from, header->type, r); return;
+    case PEER_RESUME: resume_driver_question(node->groups, from, header, r); return;
+    case PEER_RESUME_ANSWER: resume_driver_answer(node->groups, from, r); return;
     case PEER_FORWARD:
-    case PEER_FORWARD_ORDERED: forward_receive(node, from, header, r); return;
-    case PEER_FORWARD_CHECK: forward_check_receive(node, from, header, r); return;
-    case PEER_OUTCOMES: resolver_receive(node, from, header, r); return;
+    case PEER_FORWARD_ORDERED: forward_receive(node->router, from, header, r); return;
+    case PEER_FORWARD_CHECK: forward_check_receive(node->router, from, header, r); return;
+    case PEER_OUTCOMES: resolver_receive(node->router, from, header, r); return;
     case PEER_RELAY: return; /* receive_relayed. */
-    case PEER_BROADCAST: broadcasts_receive(node, from, header, r); return;
-    case PEER_BROADCAST_ACK: broadcasts_acknowledged(node, from, header, r); return;
+    case PEER_BROADCAST: broadcasts_receive(node->links, from, header, r); return;
+    case PEER_BROADCAST_ACK: broadcasts_acknowledged(node->links, from, header, r); return;
     case PEER_WAIT:
-    case PEER_WAIT_REPLY: blocking_receive(node, from, header, r); return;
-    case PEER_ABOUT: about_receive(node, from, r); return;
-    case PEER_ALIVE: liveness_heard(node, from, r); return;
-    case PEER_LINKS: reachability_receive(node, from, header, r); return;
-    case PEER_SPACE: disk_space_receive(node, from, r); return;
-    case PEER_BUSY: busy_receive(node, from); return;
-    case PEER_CLOCK: cluster_clock_receive(node, from, r); return;
-    case PEER_MAP_ASK: map_asked(node, from, r); return;
-    case PEER_MAP: map_answered(node, r); return;
+    case PEER_WAIT_REPLY: blocking_receive(node->router, from, header, r); return;
+    case PEER_ABOUT: about_receive(node->control, from, r); return;
+    case PEER_ALIVE: liveness_heard(node->groups, from, r); return;
+    case PEER_LINKS: reachability_receive(node->control, from, header, r); return;
+    case PEER_SPACE: disk_space_receive(node->groups, from, r); return;
+    case PEER_BUSY: busy_receive(node->groups, from); return;
+    case PEER_CLOCK: cluster_clock_receive(node->links, from, r); return;
+    case PEER_MAP_ASK: map_asked(node->control, from, r); return;
+    case PEER_MAP: map_answered(node->control, r); return;
     case PEER_FORWARD_REPLY:
-        if (header->to_incarnation == node->identity.incarnation) {
-            forward_reply_receive(node, from, r);
+        if (header->to_incarnation == node->ctx->identity.incarnation) {
+            forward_reply_receive(node->router, from, r);
         }
         return;
-    case PEER_CHECKSUM: receive_report(node, from, r); return;
-    case PEER_REBUILD: receive_rebuild(node, from, r); return;
-    case PEER_LEADERLESS: copies_receive(node, from, r); return;
-    case PEER_HINTS: hints_receive(node, from, header->map_version, r); return;
-    case PEER_HINTS_ACK: hints_acknowledged(node, from, r); return;
+    case PEER_CHECKSUM: receive_report(node->groups, from, r); return;
+    case PEER_REBUILD: receive_rebuild(node->groups, from, r); return;
+    case PEER_LEADERLESS: copies_receive(node->copies, from, r); return;
+    case PEER_HINTS: hints_receive(node->copies, from, header->map_version, r); return;
+    case PEER_HINTS_ACK: hints_acknowledged(node->copies, from, r); return;
     case PEER_CHECKSUM_VERDICT: receive_verdict(node, from, header, r); return;
-    case PEER_SNAPSHOT_CHUNK: receive_chunk(node, from, r); return;
+    case PEER_SNAPSHOT_CHUNK: receive_chunk(node->groups, from, r); return;
     case PEER_SNAPSHOT_ACK:
         snapshot_ack_read(r, &ack);
-        if (!r->failed && header->to_incarnation == node->identity.incarnation) {
-            snapshot_send_ack(node, from, &ack);
+        if (!r->failed && header->to_incarnation == node->ctx->identity.incarnation) {
+            snapshot_send_ack(node->groups, from, &ack);
         }
         return;
     }
@@ -195,8 +196,9 @@ static void receive_relayed(struct node *node, node_id relay, struct reader *r)
 {
     node_id sender = NODE_NONE;
     struct peer_header header;
-    if (relay_open(node, relay, r, &sender, &header) && note_incarnation(node, sender, &header)) {
-        struct peer *peer = node_peer(node, sender);
+    if (relay_open(node->links, relay, r, &sender, &header) &&
+        note_incarnation(node, sender, &header)) {
+        struct peer *peer = links_peer(node->links, sender);
         peer->map_version =
             header.map_version > peer->map_version ? header.map_version : peer->map_version;
         receive_by_type(node, sender, &header, r);
@@ -211,23 +213,23 @@ static bool receive_from_anybody(struct node *node,
                                  const struct peer_header *header,
                                  struct reader *r)
 {
-    const bool is_ours = node->booted && cluster_id == node_cluster_id(node);
+    const bool is_ours = node->ctx->booted && cluster_id == node_cluster_id(node->ctx);
     if (header->type == PEER_HELLO) {
-        boot_driver_receive(node, read_bytes(r, reader_left(r)));
+        boot_driver_receive(node->control, read_bytes(r, reader_left(r)));
     } else if (header->type == PEER_JOIN) {
-        hosting_receive(node, from, cluster_id, header, r);
+        hosting_receive(node->control, from, cluster_id, header, r);
     } else if (header->type == PEER_INVITE) {
-        joining_invited(node, cluster_id, r);
-    } else if (header->type == PEER_JOIN_ANSWER && node->booted) {
-        rescued_told(node, cluster_id, r);
+        joining_invited(node->control, cluster_id, r);
+    } else if (header->type == PEER_JOIN_ANSWER && node->ctx->booted) {
+        rescued_told(node->ctx, cluster_id, r);
     } else if (header->type == PEER_JOIN_ANSWER) {
-        joining_answered(node, r);
+        joining_answered(node->control, r);
     } else if (header->type == PEER_CLAIM) {
-        claims_receive(node, from, cluster_id, r);
+        claims_receive(node->control, from, cluster_id, r);
     } else if (header->type == PEER_WHO) {
-        joining_asked_who(node, r);
-    } else if (header->type == PEER_MAP && is_ours && node_peer(node, from) == NULL) {
-        map_answered(node, r); /* Of a member that came while this node was away. */
+        joining_asked_who(node->control, r);
+    } else if (header->type == PEER_MAP && is_ours && links_peer(node->links, from) == NULL) {
+        map_answered(node->control, r); /* Of a member that came while this node was away. */
     } else {
         return false;
     }
@@ -236,31 +238,31 @@ static bool receive_from_anybody(struct node *node,
 
 void node_receive(struct node *node, node_id from, uint64_t cluster_id, struct bytes body)
 {
-    if (node->failure != Q_OK) {
+    if (node->ctx->failure != Q_OK) {
         return;
     }
     /* Leases rest on this being read after the message has arrived. */
-    node->now_ms = node->env->monotonic_ms(node->env->context);
+    node->ctx->now_ms = node->ctx->env->monotonic_ms(node->ctx->env->context);
     struct reader r = reader_of(body);
     struct peer_header header;
     peer_header_read(&r, &header);
-    if (r.failed || !upgrade_can_read(node, &header)) {
+    if (r.failed || !upgrade_can_read(node->ctx, &header)) {
         return;
     }
-    if (node->booted && cluster_id != node_cluster_id(node)) {
-        rescued_hear(node, from, cluster_id);
+    if (node->ctx->booted && cluster_id != node_cluster_id(node->ctx)) {
+        rescued_hear(node->control, from, cluster_id);
     }
-    if (map_rebuild_intercepts(node, from, cluster_id, &header, &r) ||
+    if (map_rebuild_intercepts(node->control, from, cluster_id, &header, &r) ||
         receive_from_anybody(node, from, cluster_id, &header, &r)) {
         return;
     }
-    const bool is_ours = cluster_id == node_cluster_id(node);
+    const bool is_ours = cluster_id == node_cluster_id(node->ctx);
     if (!is_ours) {
-        claims_infer(node, cluster_id, &header);
+        claims_infer(node->control, cluster_id, &header);
     }
-    Q_MARK_IF(NODE_MESSAGE_UNBOOTED, !node->booted);
-    if (!node->booted || !is_ours || node_peer(node, from) == NULL ||
-        !upgrade_admits(node, from, &header, &r)) {
+    Q_MARK_IF(NODE_MESSAGE_UNBOOTED, !node->ctx->booted);
+    if (!node->ctx->booted || !is_ours || links_peer(node->links, from) == NULL ||
+        !upgrade_admits(node->links, from, &header, &r)) {
         return;
     }
     if (peer_message_is_sign_of_life(header.type) && !note_peer(node, from, &header)) {
@@ -271,31 +273,31 @@ void node_receive(struct node *node, node_id from, uint64_t cluster_id, struct b
     } else {
         receive_by_type(node, from, &header, &r);
     }
-    map_heard(node, from, header.map_version);
+    map_heard(node->control, from, header.map_version);
 }
 
 void node_peer_changed(struct node *node, node_id id, bool connected)
 {
-    struct peer *peer = node_peer(node, id);
-    node->now_ms = node->env->monotonic_ms(node->env->context);
+    struct peer *peer = links_peer(node->links, id);
+    node->ctx->now_ms = node->ctx->env->monotonic_ms(node->ctx->env->context);
     if (peer == NULL) {
-        strangers_changed(node, id, connected);
+        strangers_changed(node->links, id, connected);
         return;
     }
     peer->connected = connected;
     peer->may_have_restarted = true;
-    about_tell(node, peer, false);
-    if (!node->booted) {
+    about_tell(node->ctx, peer, false);
+    if (!node->ctx->booted) {
         return;
     }
-    schedule_peer_changed(node, id, connected);
+    schedule_peer_changed(node->groups, id, connected);
     if (connected) {
-        forward_check_reconnected(node, id);
-        claims_connected(node, id);
-        copies_met(node, id);
-        copies_rejoin(node, id);
-        resume_driver_hurry(node); /* It may not have got the last question. */
+        forward_check_reconnected(node->router, id);
+        claims_connected(node->control, id);
+        copies_met(node->copies, id);
+        copies_rejoin(node->copies, id);
+        resume_driver_hurry(node->groups); /* It may not have got the last question. */
     } else {
-        forward_peer_lost(node, id);
+        forward_peer_lost(node->router, id);
     }
 }

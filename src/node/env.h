@@ -14,7 +14,7 @@
 
 /* A block to be read into the engine's cache. The node owns it. */
 struct fetch {
-    struct list link; /* For the fetcher, from `start` to node_fetched. */
+    struct list link; /* For the fetcher, from `start` to router_fetched. */
     struct engine_miss miss;
     size_t ahead;    /* Bytes of the following rows that are wanted too. */
     bool has_failed; /* Set by the fetcher. */
@@ -30,7 +30,7 @@ struct fetcher {
      * try. */
     void (*begin_try)(void *context);
     bool (*end_try)(void *context, struct engine_miss *out_miss);
-    /* Has it done, and calls node_fetched later. */
+    /* Has it done, and calls router_fetched later. */
     void (*start)(void *context, struct fetch *fetch);
 };
 

@@ -10,136 +10,42 @@
 #include "node/links/broadcast.h"
 #include "node/links/cluster_clock.h"
 #include "node/links/peers.h"
+#include "node/node.h"
 #include "node/raft/groups.h"
 #include "node/raft/resume_driver.h"
 #include "node/router/requests.h"
 
 #include <stdio.h>
 
-size_t node_group_count(const struct node *node)
-{
-    return node_replica_count(node);
-}
-
-group_id node_group_at(const struct node *node, size_t place)
-{
-    Q_CHECK(place < node_replica_count(node));
-    return node_replica_at(node, place)->group;
-}
-
 void node_clock_status(const struct node *node, struct node_clock_status *out_status)
 {
-    const uint64_t now_ms = cluster_clock_peek(node);
-    const bool has_leaderless = copies_know_time(node);
-    const uint64_t leaderless_ms = copies_time_ms(node) - copy_time_lead_ms(node);
+    const uint64_t now_ms = cluster_clock_peek(node->links);
+    const bool has_leaderless = copies_know_time(node->copies);
+    const uint64_t leaderless_ms = copies_time_ms(node->copies) - copy_time_lead_ms(node->copies);
     *out_status = (struct node_clock_status){
         .now_ms = now_ms,
-        .sample_count = cluster_clock_sample_count(node),
-        .is_settled = cluster_clock_is_settled(node),
-        .is_confirmed = cluster_clock_is_confirmed(node, 0),
+        .sample_count = cluster_clock_sample_count(node->links),
+        .is_settled = cluster_clock_is_settled(node->links),
+        .is_confirmed = cluster_clock_is_confirmed(node->links, 0),
         .has_leaderless = has_leaderless,
         .leaderless_ahead_ms = has_leaderless ? (int64_t)(leaderless_ms - now_ms) : 0,
-        .leaderless_lead_ms = copy_time_lead_ms(node),
+        .leaderless_lead_ms = copy_time_lead_ms(node->copies),
     };
-}
-
-/* Ids of a client that is ahead by what it may be are evicted early under load: those don't count.
- */
-static struct id_range refused_ids(const struct machine *machine, uint64_t now_ms)
-{
-    const struct id_range all = {0, machine->meta.id_evicted_ms};
-    const struct id_range *next =
-        machine->time.is_stored ? id_ranges_next(&machine->time.evicted, now_ms) : &all;
-    if (next == NULL || all.to_ms <= now_ms + ID_AHEAD_MS) {
-        return (struct id_range){0};
-    }
-    return (struct id_range){next->from_ms > now_ms ? next->from_ms : now_ms, next->to_ms};
-}
-
-void node_group_status(const struct node *node, size_t place, struct node_group_status *out_status)
-{
-    Q_CHECK(place < node_replica_count(node));
-    const struct replica *replica = node_replica_at(node, place);
-    const struct raft *raft = &replica->raft;
-    const struct id_range refused = refused_ids(&replica->machine, cluster_clock_peek(node));
-    *out_status = (struct node_group_status){
-        .group = replica->group,
-        .leader = raft->leader,
-        .role = raft->role,
-        .term = raft->hard.term,
-        .commit_index = raft->commit_index,
-        .applied_index = raft->applied_index,
-        .last_index = raft->log.last_index,
-        .first_index = raft->log.start_index + 1,
-        .shard_time = replica->machine.meta.shard_time,
-        .time_ms = machine_ms(&replica->machine),
-        .rewound_by_ms = replica->machine.time.rewound_by_ms,
-        .rewound_to_ms = replica->machine.time.rewound_to_ms,
-        .ids_refused_from_ms = refused.from_ms,
-        .ids_refused_to_ms = refused.to_ms,
-        .takes_part = replica->resume.is_done,
-        .is_installing = snapshot_is_installing(replica),
-        .holds_expiry = replica->machine.meta.layout.expiry_held_ms != 0,
-        .is_converting = maintenance_is_converting(replica),
-    };
-}
-
-const struct raft *node_raft(const struct node *node, group_id group)
-{
-    static const struct raft nothing = {.role = RAFT_FOLLOWER};
-    const struct replica *replica = node_replica(node, group);
-    return replica != NULL ? &replica->raft : &nothing;
-}
-
-bool node_is_fenced(const struct node *node, group_id group)
-{
-    const struct replica *replica = node_replica(node, group);
-    return replica != NULL && replica->fence.is_up;
-}
-
-uint64_t node_state_hash(struct node *node, group_id group)
-{
-    struct replica *replica = node_replica(node, group);
-    const bool is_whole =
-        replica != NULL && !snapshot_is_installing(replica) && !replica->fence.is_up;
-    return is_whole ? machine_hash(&replica->machine) : 0;
-}
-
-uint64_t node_shard_ms(const struct node *node, group_id group)
-{
-    const struct replica *replica = node_replica(node, group);
-    return replica != NULL ? machine_ms(&replica->machine) : 0;
-}
-
-uint64_t node_expiring_keys(const struct node *node, group_id group)
-{
-    const struct replica *replica = node_replica(node, group);
-    return replica != NULL ? replica->machine.meta.expiring_count : 0;
-}
-
-uint64_t node_next_expiry(struct node *node, group_id group)
-{
-    struct replica *replica = node_replica(node, group);
-    uint64_t ms = UINT64_MAX;
-    if (replica != NULL && !snapshot_is_installing(replica)) {
-        node_judge_read(node, machine_next_expiry(&replica->machine, &ms));
-    }
-    return ms;
 }
 
 uint64_t node_clock_ms(const struct node *node, group_id group)
 {
-    const struct replica *replica = node_replica(node, group);
-    return replica != NULL ? expiring_clock_ms(replica) : 0;
+    const struct replica *replica = groups_replica(node->groups, group);
+    return replica != NULL ? expiring_clock_ms(node->router, replica) : 0;
 }
 
 void node_load(const struct node *node, struct node_load *out_load)
 {
-    *out_load = (struct node_load){.requests = requests_load(node).count,
-                                   .request_bytes = requests_load(node).bytes,
-                                   .is_installing = snapshot_installs_any(node)};
-    for (size_t i = 0; i < node_replica_count(node); i++) {
-        const struct replica *replica = node_replica_at(node, i);
+    *out_load = (struct node_load){.requests = requests_load(node->router).count,
+                                   .request_bytes = requests_load(node->router).bytes,
+                                   .is_installing = snapshot_installs_any(node->groups)};
+    for (size_t i = 0; i < groups_replica_count(node->groups); i++) {
+        const struct replica *replica = groups_replica_at(node->groups, i);
         out_load->gated_messages += replica->gated_count;
         out_load->gated_bytes += replica->gated_bytes;
         out_load->payloads += (size_t)(replica->payload_last + 1 - replica->payload_first);
@@ -150,9 +56,9 @@ void node_load(const struct node *node, struct node_load *out_load)
 }
 
 /* That of the first keyspace's first shard. A rebuilt map may have given it a new one. */
-static group_id first_group(const struct node *node)
+static group_id first_group(const struct node_context *ctx)
 {
-    const struct cluster_map *map = node->view.map;
+    const struct cluster_map *map = ctx->view.map;
     const keyspace_id first = cluster_map_keyspace_by_number(map, 0)->id;
     for (size_t i = 0; i < map->shard_count; i++) {
         if (map->shards[i].keyspace == first) {
@@ -167,12 +73,12 @@ static void peer_status(const struct node *node,
                         const struct peer *peer,
                         struct node_peer_status *out)
 {
-    out->id = peer != NULL ? peer->id : node->self;
-    (void)snprintf(out->address, sizeof out->address, "%s", node_address(node, out->id));
+    out->id = peer != NULL ? peer->id : node->ctx->self;
+    (void)snprintf(out->address, sizeof out->address, "%s", node_address(node->links, out->id));
     out->connected = peer == NULL || peer->connected;
-    out->heard = peer == NULL || (peer->heard_at_ms != 0 && node->now_ms - peer->heard_at_ms <=
-                                                                node->options.election_max_ms);
-    const struct raft *raft = node_raft(node, first_group(node));
+    out->heard = peer == NULL || (peer->heard_at_ms != 0 && node->ctx->now_ms - peer->heard_at_ms <=
+                                                                node->ctx->options.election_max_ms);
+    const struct raft *raft = node_raft(node->groups, first_group(node->ctx));
     const struct raft_configuration *members = &raft->configuration;
     out->is_learner = raft_configuration_has_member(members, out->id) &&
                       !raft_configuration_has_voter(members, out->id);
@@ -185,10 +91,11 @@ static void peer_status(const struct node *node,
 
 static void peer_statuses(const struct node *node, struct node_status *out)
 {
-    bool is_self_there = node->self == NODE_NONE;
-    for (size_t i = 0; i <= node_peer_count(node); i++) {
-        const struct peer *peer = i < node_peer_count(node) ? node_peer_at(node, i) : NULL;
-        if (!is_self_there && (peer == NULL || peer->id > node->self)) {
+    bool is_self_there = node->ctx->self == NODE_NONE;
+    for (size_t i = 0; i <= links_peer_count(node->links); i++) {
+        const struct peer *peer =
+            i < links_peer_count(node->links) ? links_peer_at(node->links, i) : NULL;
+        if (!is_self_there && (peer == NULL || peer->id > node->ctx->self)) {
             peer_status(node, NULL, &out->peers[out->peer_count++]);
             is_self_there = true;
         }
@@ -201,35 +108,36 @@ static void peer_statuses(const struct node *node, struct node_status *out)
 void node_status(const struct node *node, struct node_status *out_status)
 {
     *out_status = (struct node_status){0};
-    out_status->self = node->self;
-    out_status->booted = node->booted;
-    out_status->cluster_id = node_cluster_id(node);
-    out_status->waiting = requests_load(node).count;
-    out_status->forwarded = node->counters.forwarded_total;
-    out_status->elections = node->counters.elections_total;
-    out_status->lease_reads = node->counters.lease_reads_total;
-    out_status->read_index_reads = node->counters.read_index_reads_total;
-    out_status->checksums_pending = checksums_pending(node);
-    out_status->checksums = node->counters.checksums_proposed;
-    out_status->divergences = node->counters.divergences;
-    out_status->splits = node->counters.splits;
-    out_status->fences = node->counters.fences_total;
-    out_status->expired_keys = changes_expired_count(node);
-    out_status->messages_dropped = broadcasts_dropped(node);
-    for (size_t place = 0; place < node_group_count(node); place++) {
-        out_status->stored_keys +=
-            node_replica(node, node_group_at(node, place))->machine.meta.layout.key_count;
+    out_status->self = node->ctx->self;
+    out_status->booted = node->ctx->booted;
+    out_status->cluster_id = node_cluster_id(node->ctx);
+    out_status->waiting = requests_load(node->router).count;
+    out_status->forwarded = node->ctx->counters.forwarded_total;
+    out_status->elections = node->ctx->counters.elections_total;
+    out_status->lease_reads = node->ctx->counters.lease_reads_total;
+    out_status->read_index_reads = node->ctx->counters.read_index_reads_total;
+    out_status->checksums_pending = checksums_pending(node->groups);
+    out_status->checksums = node->ctx->counters.checksums_proposed;
+    out_status->divergences = node->ctx->counters.divergences;
+    out_status->splits = node->ctx->counters.splits;
+    out_status->fences = node->ctx->counters.fences_total;
+    out_status->expired_keys = changes_expired_count(node->groups);
+    out_status->messages_dropped = broadcasts_dropped(node->links);
+    for (size_t place = 0; place < node_group_count(node->groups); place++) {
+        out_status->stored_keys += groups_replica(node->groups, node_group_at(node->groups, place))
+                                       ->machine.meta.layout.key_count;
     }
-    out_status->wal = wal_stats(node->wal);
+    out_status->wal = wal_stats(node->ctx->wal);
     peer_statuses(node, out_status);
     node_clock_status(node, &out_status->clock);
-    membership_text(node, out_status->waiting_for, sizeof out_status->waiting_for);
-    const struct replica *replica = node_replica(node, first_group(node));
+    membership_text(node->control, out_status->waiting_for, sizeof out_status->waiting_for);
+    const struct replica *replica = groups_replica(node->groups, first_group(node->ctx));
     if (replica == NULL) {
         return;
     }
-    if (!groups_take_part(node) && out_status->waiting_for[0] == '\0') {
-        (void)resume_driver_text(node, out_status->waiting_for, sizeof out_status->waiting_for);
+    if (!groups_take_part(node->groups) && out_status->waiting_for[0] == '\0') {
+        (void)resume_driver_text(node->groups, out_status->waiting_for,
+                                 sizeof out_status->waiting_for);
     }
     const struct raft *raft = &replica->raft;
     out_status->leader = raft->leader;

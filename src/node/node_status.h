@@ -5,12 +5,11 @@
 #include "base/limits.h"
 #include "core/cluster/map.h"
 #include "core/raft/raft.h"
+#include "node/context/options.h"
 #include "node/env.h"
+#include "node/parts.h"
+#include "node/raft/group_status.h"
 #include "store/wal.h"
-
-struct node;
-
-#define NODE_ADDRESS_SIZE_MAX 262 /* host:port */
 
 struct node_peer_status {
     node_id id;
@@ -69,44 +68,6 @@ struct node_status {
 };
 void node_status(const struct node *node, struct node_status *out_status);
 
-/* False until this process has heard from the others that its directory is not an old copy: till
- * then it neither hears nor says anything of Raft. */
-bool node_takes_part(const struct node *node);
-
-/* A group this node has a replica of. */
-struct node_group_status {
-    group_id group;
-    node_id leader;
-    enum raft_role role;
-    raft_term term;
-    raft_index commit_index;
-    raft_index applied_index;
-    raft_index last_index;
-    raft_index first_index;
-    hlc_time shard_time;
-    uint64_t time_ms;       /* Shard time: the stamp above, less what rewinds have taken off. */
-    uint64_t rewound_by_ms; /* Of the last rewind; 0 = there was none. */
-    uint64_t rewound_to_ms;
-    /* The next times, from cluster time on, of which request ids are refused because a clock that
-     * was ahead has used them; 0 = none. */
-    uint64_t ids_refused_from_ms;
-    uint64_t ids_refused_to_ms;
-    bool takes_part;
-    bool is_installing;
-    bool holds_expiry;  /* By Q.HOLDEXPIRY. */
-    bool is_converting; /* To the storage layout of cluster version 2. */
-};
-/* By place, as node_group_at. */
-void node_group_status(const struct node *node, size_t place, struct node_group_status *out_status);
-
-/* The groups this node has a replica of, in order of id; place 0..node_group_count - 1. None before
- * it is booted. */
-size_t node_group_count(const struct node *node);
-group_id node_group_at(const struct node *node, size_t place);
-/* For the simulator's checkers, of a group that the node has; else an empty follower. Borrowed. */
-const struct raft *node_raft(const struct node *node, group_id group);
-/* Reads that wait for a ReadIndex round with this context or a smaller one. */
-size_t node_reads_waiting(const struct node *node, group_id group, uint64_t context);
 /* What the node holds that has a limit. */
 struct node_load {
     size_t requests;
@@ -120,19 +81,6 @@ struct node_load {
     uint64_t expiring_keys;
 };
 void node_load(const struct node *node, struct node_load *out_load);
-/* True while the node's replica of the group is fenced: its state was found to be wrong. */
-bool node_is_fenced(const struct node *node, group_id group);
-/* Hash of a group's applied state (data, request ids, shard time): equal at equal applied index.
- * O(n). 0 while there is no such state: not booted, fenced, or a snapshot is being installed. */
-uint64_t node_state_hash(struct node *node, group_id group);
-/* The earliest time, in ms since 1970, of a group's keys that expire and are still there;
- * UINT64_MAX when there are none, or no state to look at. */
-uint64_t node_next_expiry(struct node *node, group_id group);
-/* The time of a group's log, in ms since 1970: keys are gone by it. 0 when the node has no replica
- * of it. */
-uint64_t node_shard_ms(const struct node *node, group_id group);
-/* A group's stored keys that expire or have fields that do; 0 without a replica of it. */
-uint64_t node_expiring_keys(const struct node *node, group_id group);
 /* The node's clock for the expiry of a group's keys, in ms since 1970: what its next entry would be
  * stamped, were it leader. 0 when it has no replica of it. */
 uint64_t node_clock_ms(const struct node *node, group_id group);

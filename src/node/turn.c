@@ -7,6 +7,7 @@
 #include "node/control/health/sight.h"
 #include "node/control/lifecycle/lifecycle.h"
 #include "node/control/map/map_exchange.h"
+#include "node/control/map/own_keyspace.h"
 #include "node/control/map/root.h"
 #include "node/control/membership/about.h"
 #include "node/control/membership/claims.h"
@@ -25,6 +26,7 @@
 #include "node/links/cluster_clock.h"
 #include "node/links/strangers.h"
 #include "node/links/upgrade.h"
+#include "node/node.h"
 #include "node/raft/checksum.h"
 #include "node/raft/disk_space.h"
 #include "node/raft/fence.h"
@@ -36,6 +38,7 @@
 #include "node/raft/resume_driver.h"
 #include "node/router/blocking/blocking.h"
 #include "node/router/map_change.h"
+#include "node/router/pipeline_lanes.h"
 #include "node/router/requests.h"
 #include "node/router/scripting.h"
 
@@ -44,107 +47,81 @@ static void start_groups(struct node *node)
 {
     struct recovery *recovery = recovery_empty();
     char error[256] = "";
-    const int err = groups_start(node, recovery, error, sizeof error);
+    const int err = groups_start(node->control, recovery, error, sizeof error);
     recovery_free(recovery);
     if (err != Q_OK) {
-        node_fail(node, err, "%s", error);
+        node_fail(node->ctx, err, "%s", error);
         return;
     }
     log_event(LOG_INFO, "cluster_formed", "cluster=%016llx node=%u nodes=%zu",
-              (unsigned long long)node_cluster_id(node), node->self, node->list.count);
+              (unsigned long long)node_cluster_id(node->ctx), node->ctx->self,
+              node->ctx->list.count);
 }
 
-/* Periodic work of a subsystem, and when it is next due; either may be NULL. */
-struct task {
-    void (*tick)(struct node *node);
-    uint64_t (*deadline)(const struct node *node);
-};
-
-static uint64_t installing_deadline(const struct node *node)
-{
-    return snapshot_installs_any(node) ? node->now_ms + 1 : UINT64_MAX;
-}
+/* Periodic work, in the order in which it runs. Each row has a part, its function that does the
+ * work, and its function that says when the work is next due. */
 
 /* These run with or without a cluster, first in a turn. */
-static const struct task MEMBERSHIP_TASKS[] = {
-    {boot_driver_tick, boot_driver_deadline},
-    {joining_tick, joining_deadline},
-    {hosting_tick, hosting_deadline},
-    {strangers_tick, strangers_deadline},
-};
+#define MEMBERSHIP_TASKS(X)                                                                        \
+    X(control, boot_driver_tick, boot_driver_deadline)                                             \
+    X(control, joining_tick, joining_deadline)                                                     \
+    X(control, hosting_tick, hosting_deadline)                                                     \
+    X(links, strangers_tick, strangers_deadline)
 
 /* These run once the node has its cluster. */
-static const struct task MEMBER_TASKS[] = {
-    {cluster_clock_tick, cluster_clock_deadline},
-    {resume_driver_tick, resume_driver_deadline},
-    {liveness_tick, liveness_deadline},
-    {sight_tick, sight_deadline},
-    {reachability_tick, reachability_deadline},
-    {disk_space_tick, disk_space_deadline},
-    {schedule_tick, schedule_deadline},
-    {snapshot_receive_tick, installing_deadline},
-    {snapshot_send_tick, snapshot_send_deadline},
-    {about_tick, about_next_deadline},
-    {claims_tick, claims_deadline},
-    {map_tick, map_deadline},
-    {upgrade_turn, upgrade_deadline},
-    {counting_step, NULL},
-    {cuts_turn, cuts_deadline},
-    {scan_snapshots_turn, scan_snapshots_deadline},
-    {checksum_turn, checksum_deadline},
-    {fence_turn, fence_deadline},
-    {placing_turn, placing_deadline},
-    {resharding_turn, resharding_deadline},
-    {planning_turn, planning_deadline},
-    {own_keyspace_turn, own_keyspace_deadline},
-    {retire_tick, retire_deadline},
-    {map_rebuild_turn, map_rebuild_deadline},
-    {copies_turn, copies_deadline},
-    {hints_turn, hints_deadline},
-    {broadcasts_turn, broadcasts_deadline},
-    {NULL, gathering_deadline},  /* It ticks before the head start. */
-    {NULL, compaction_deadline}, /* It ticks last in the turn. */
-};
+#define MEMBER_TASKS(X)                                                                            \
+    X(links, cluster_clock_tick, cluster_clock_deadline)                                           \
+    X(groups, resume_driver_tick, resume_driver_deadline)                                          \
+    X(groups, liveness_tick, liveness_deadline)                                                    \
+    X(control, sight_tick, sight_deadline)                                                         \
+    X(control, reachability_tick, reachability_deadline)                                           \
+    X(groups, disk_space_tick, disk_space_deadline)                                                \
+    X(groups, schedule_tick, schedule_deadline)                                                    \
+    X(groups, snapshot_receive_tick, snapshot_receive_deadline)                                    \
+    X(groups, snapshot_send_tick, snapshot_send_deadline)                                          \
+    X(control, about_tick, about_next_deadline)                                                    \
+    X(control, claims_tick, claims_deadline)                                                       \
+    X(control, map_tick, map_deadline)                                                             \
+    X(links, upgrade_turn, upgrade_deadline)                                                       \
+    X(router, counting_step, counting_deadline)                                                    \
+    X(control, cuts_turn, cuts_deadline)                                                           \
+    X(router, scan_snapshots_turn, scan_snapshots_deadline)                                        \
+    X(groups, checksum_turn, checksum_deadline)                                                    \
+    X(groups, fence_turn, fence_deadline)                                                          \
+    X(control, placing_turn, placing_deadline)                                                     \
+    X(control, resharding_turn, resharding_deadline)                                               \
+    X(control, planning_turn, planning_deadline)                                                   \
+    X(control, own_keyspace_turn, own_keyspace_deadline)                                           \
+    X(control, retire_tick, retire_deadline)                                                       \
+    X(control, map_rebuild_turn, map_rebuild_deadline)                                             \
+    X(copies, copies_turn, copies_deadline)                                                        \
+    X(copies, hints_turn, hints_deadline)                                                          \
+    X(links, broadcasts_turn, broadcasts_deadline)
 
 /* Requests may wait for a cluster, so these always run. */
-static const struct task REQUEST_TASKS[] = {
-    {map_change_turn, map_change_deadline}, {seating_turn, seating_deadline},
-    {elsewhere_turn, elsewhere_deadline},   {blocking_turn, blocking_deadline},
-    {requests_tick, requests_deadline},
-};
+#define REQUEST_TASKS(X)                                                                           \
+    X(router, map_change_turn, map_change_deadline)                                                \
+    X(control, seating_turn, seating_deadline)                                                     \
+    X(router, elsewhere_turn, elsewhere_deadline)                                                  \
+    X(router, blocking_turn, blocking_deadline)                                                    \
+    X(router, requests_tick, requests_deadline)
 
-#define TASKS(table) (table), sizeof(table) / sizeof(table)[0]
+#define RUN(part, work, deadline)           work(node->part);
+#define NOTE_DEADLINE(part, work, deadline) at_ms = earlier(at_ms, deadline(node->part));
 
-static void run_tasks(struct node *node, const struct task *tasks, size_t count)
+static uint64_t earlier(uint64_t a_ms, uint64_t b_ms)
 {
-    for (size_t i = 0; i < count; i++) {
-        if (tasks[i].tick != NULL) {
-            tasks[i].tick(node);
-        }
-    }
+    return a_ms < b_ms ? a_ms : b_ms;
 }
 
-/* The earliest deadline of the tasks, or `at_ms` if that is earlier. */
-static uint64_t earliest(const struct node *node,
-                         const struct task *tasks,
-                         size_t count,
-                         uint64_t at_ms)
+static void start_log(struct node_context *ctx)
 {
-    for (size_t i = 0; i < count; i++) {
-        const uint64_t due_ms = tasks[i].deadline != NULL ? tasks[i].deadline(node) : UINT64_MAX;
-        at_ms = due_ms < at_ms ? due_ms : at_ms;
-    }
-    return at_ms;
-}
-
-static void start_log(struct node *node)
-{
-    if (node->failure == Q_OK && wal_job_begin(node->wal)) {
-        const uint64_t size = wal_appended(node->wal) - wal_durable(node->wal);
+    if (ctx->failure == Q_OK && wal_job_begin(ctx->wal)) {
+        const uint64_t size = wal_appended(ctx->wal) - wal_durable(ctx->wal);
         if (size >= LOG_WRITE_LARGE) {
-            node->log_due_ms = node->now_ms + size / LOG_BYTES_PER_MS_MIN;
+            ctx->log_due_ms = ctx->now_ms + size / LOG_BYTES_PER_MS_MIN;
         }
-        node->env->log_start(node->env->context);
+        ctx->env->log_start(ctx->env->context);
     }
 }
 
@@ -152,20 +129,20 @@ static void start_log(struct node *node)
  * work first, and do it during the rest of the turn (decision 0038). */
 static void give_head_start(struct node *node)
 {
-    schedule_collect_output(node);
-    if (node->failure == Q_OK) {
-        raft_batches_send(node);
-        start_log(node);
-        node->env->flush(node->env->context);
+    schedule_collect_output(node->groups);
+    if (node->ctx->failure == Q_OK) {
+        raft_batches_send(node->groups);
+        start_log(node->ctx);
+        node->ctx->env->flush(node->ctx->env->context);
     }
 }
 
 /* When a leader next has an entry of its own to propose. */
-static uint64_t proposal_deadline(struct replica *replica)
+static uint64_t proposal_deadline(struct router *router, struct replica *replica)
 {
-    const uint64_t expiring_ms = expiring_deadline(replica);
+    const uint64_t expiring_ms = expiring_deadline(router, replica);
     const uint64_t maintenance_ms = maintenance_deadline(replica);
-    return expiring_ms < maintenance_ms ? expiring_ms : maintenance_ms;
+    return earlier(expiring_ms, maintenance_ms);
 }
 
 /* Does what the touched replicas want, in the order in which they were touched; when the time is
@@ -173,89 +150,96 @@ static uint64_t proposal_deadline(struct replica *replica)
 static void collect(struct node *node)
 {
     bool in_time = true;
-    while (schedule_has_work(node) && map_rebuild_holds_raft(node)) {
-        (void)schedule_take(node); /* All are touched again when the hold ends. */
+    while (schedule_has_work(node->groups) && map_rebuild_holds_raft(node->control)) {
+        (void)schedule_take(node->groups); /* All are touched again when the hold ends. */
     }
-    while (in_time && node->failure == Q_OK && schedule_has_work(node)) {
-        struct replica *replica = schedule_take(node);
+    while (in_time && node->ctx->failure == Q_OK && schedule_has_work(node->groups)) {
+        struct replica *replica = schedule_take(node->groups);
         replica_tick(replica);
-        expiring_turn(replica);
+        expiring_turn(node->router, replica);
         maintenance_turn(replica);
         leasing_turn(replica);
-        requests_go_on_reading(replica);
-        in_time = replica_collect(replica) && !node_has_read_enough(node);
-        replica_schedule(replica,
-                         replica_is_running(replica) ? proposal_deadline(replica) : UINT64_MAX);
+        requests_go_on_reading(node->router, replica);
+        in_time = replica_collect(replica) && !router_has_read_enough(node->router);
+        replica_schedule(replica, replica_is_running(replica)
+                                      ? proposal_deadline(node->router, replica)
+                                      : UINT64_MAX);
     }
-    if (node->failure == Q_OK) {
-        raft_batches_send(node);
+    if (node->ctx->failure == Q_OK) {
+        raft_batches_send(node->groups);
     }
 }
 
 static void run_turn(struct node *node)
 {
-    node->now_ms = node->env->monotonic_ms(node->env->context);
-    requests_begin_turn(node);
-    gathering_turn(node);
-    if (schedule_has_work(node) && !map_rebuild_holds_raft(node)) {
+    node->ctx->now_ms = node->ctx->env->monotonic_ms(node->ctx->env->context);
+    requests_begin_turn(node->router);
+    gathering_turn(node->groups);
+    if (schedule_has_work(node->groups) && !map_rebuild_holds_raft(node->control)) {
         give_head_start(node);
     }
-    if (node->failure != Q_OK) {
+    if (node->ctx->failure != Q_OK) {
         return;
     }
-    run_tasks(node, TASKS(MEMBERSHIP_TASKS));
-    if (!node->booted && node->identity.cluster_id != 0 && node->failure == Q_OK) {
+    MEMBERSHIP_TASKS(RUN)
+    if (!node->ctx->booted && node->ctx->identity.cluster_id != 0 && node->ctx->failure == Q_OK) {
         start_groups(node);
     }
-    if (node->booted && node->failure == Q_OK) {
-        run_tasks(node, TASKS(MEMBER_TASKS));
+    if (node->ctx->booted && node->ctx->failure == Q_OK) {
+        MEMBER_TASKS(RUN)
     }
-    run_tasks(node, TASKS(REQUEST_TASKS));
+    REQUEST_TASKS(RUN)
     collect(node);
-    if (node->failure == Q_OK && !map_rebuild_holds_raft(node)) {
-        root_turn(node);
+    if (node->ctx->failure == Q_OK && !map_rebuild_holds_raft(node->control)) {
+        root_turn(node->control);
     }
-    if (node->failure == Q_OK) {
-        compaction_tick(node);
+    if (node->ctx->failure == Q_OK) {
+        compaction_tick(node->control);
     }
-    start_log(node);
+    start_log(node->ctx);
 }
 
 void node_turn(struct node *node)
 {
-    scripting_begin_turn(node);
+    scripting_begin_turn(node->router);
     run_turn(node);
-    scripting_end_turn(node);
-    seating_end_own_removal(node);
+    scripting_end_turn(node->router);
+    seating_end_own_removal(node->control);
 }
 
 uint64_t node_next_deadline(const struct node *node)
 {
-    if (node->failure != Q_OK) {
+    if (node->ctx->failure != Q_OK) {
         return UINT64_MAX; /* A turn does nothing any more: no time is worth waking for. */
     }
-    if (schedule_has_work(node) || requests_have_work(node)) {
-        return node->now_ms;
+    if (schedule_has_work(node->groups) || lanes_have_work(node->router)) {
+        return node->ctx->now_ms;
     }
-    uint64_t at_ms = earliest(node, TASKS(MEMBERSHIP_TASKS), UINT64_MAX);
-    at_ms = earliest(node, TASKS(REQUEST_TASKS), at_ms);
-    return node->booted ? earliest(node, TASKS(MEMBER_TASKS), at_ms) : at_ms;
+    uint64_t at_ms = UINT64_MAX;
+    MEMBERSHIP_TASKS(NOTE_DEADLINE)
+    REQUEST_TASKS(NOTE_DEADLINE)
+    if (node->ctx->booted) {
+        MEMBER_TASKS(NOTE_DEADLINE)
+        at_ms = earlier(at_ms, gathering_deadline(node->groups));
+        at_ms = earlier(at_ms, compaction_deadline(node->control));
+    }
+    return at_ms;
 }
 
 void node_log_done(struct node *node, int result)
 {
-    node->now_ms = node->env->monotonic_ms(node->env->context);
-    wal_job_end(node->wal, result);
+    node->ctx->now_ms = node->ctx->env->monotonic_ms(node->ctx->env->context);
+    wal_job_end(node->ctx->wal, result);
     if (result != Q_OK) {
         Q_MARK_IF(NODE_LOG_IO_ERROR, result == Q_EIO);
         Q_MARK_IF(NODE_LOG_NO_SPACE, result == Q_ENOSPC);
-        node_fail(node, result,
+        node_fail(node->ctx, result,
                   "writing the log failed (write or fdatasync below wal/; the kernel log may say "
                   "more); nothing more can be acknowledged");
         return;
     }
-    schedule_log_done(node);
-    copies_log_done(node);
-    hints_log_done(node);
-    raft_batches_send(node);
+    schedule_log_done(node->groups);
+    copies_log_done(node->copies);
+    hints_log_done(node->copies);
+    raft_batches_send(node->groups);
 }

@@ -303,7 +303,7 @@ void server_tell_addresses(struct server *server)
                       (unsigned)addresses[count - 1].port);
         }
     }
-    node_advertise(server->node, addresses, count);
+    node_advertise(server->node->control, addresses, count);
 }
 
 static int open_http_doors(struct server *server, char *error, size_t error_size)

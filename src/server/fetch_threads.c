@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/os/heap.h"
+#include "node/node.h"
 #include "node/router/fetching.h"
 #include "store/rocks_fetch.h"
 
@@ -70,7 +71,7 @@ static void report(uv_async_t *wakeup)
     struct fetch_threads *threads = wakeup->data;
     for (struct fetch *fetch = take_done(threads); fetch != NULL; fetch = take_done(threads)) {
         threads->fetch_count--;
-        node_fetched(*threads->node, fetch);
+        router_fetched((*threads->node)->router, fetch);
     }
 }
 

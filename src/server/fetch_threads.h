@@ -8,9 +8,9 @@
 
 #include "net/loop.h"
 #include "node/env.h"
+#include "node/parts.h"
 
 struct fetch_threads;
-struct node;
 
 /* `rocks` is borrowed, and so is `node`, where the node will be. The caller owns the result. */
 struct fetch_threads *fetch_threads_new(struct loop *loop,

@@ -12,7 +12,7 @@
 static void record_sample(const struct server *server)
 {
     const struct metrics *metrics = &server->metrics;
-    const struct cross_shard_stats crossing = node_cross_shard_stats(server->node);
+    const struct cross_shard_stats crossing = node_cross_shard_stats(server->node->router);
     struct node_status status;
     node_status(server->node, &status);
     struct history_totals totals = {
@@ -52,11 +52,11 @@ static void record_members(struct server *server)
 {
     struct history_recorder *recorder = &server->history_recorder;
     const struct history_recorder before = *recorder;
-    const struct cluster_map *map = node_map(server->node);
+    const struct cluster_map *map = node_map(server->node->ctx);
     recorder->member_count = 0;
     for (size_t i = 0; map != NULL && i < map->node_count; i++) {
         const node_id id = map->nodes[i].id;
-        const bool is_up = node_is_up(server->node, id);
+        const bool is_up = node_is_up(server->node->control, id);
         const struct watched_member *old = find_member(&before, id);
         if (old == NULL && !is_up) {
             continue;
@@ -100,9 +100,9 @@ static void record_replica(struct server *server, group_id group, const struct r
 static void record_elections(struct server *server)
 {
     struct replica_view view = {.now_ms = server->history_recorder.roles_seen_ms};
-    for (size_t place = 0; place < node_group_count(server->node); place++) {
-        const group_id group = node_group_at(server->node, place);
-        if (node_replica_view(server->node, group, &view)) {
+    for (size_t place = 0; place < node_group_count(server->node->groups); place++) {
+        const group_id group = node_group_at(server->node->groups, place);
+        if (node_replica_view(server->node->groups, group, &view)) {
             record_replica(server, group, &view);
         }
     }

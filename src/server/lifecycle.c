@@ -70,9 +70,9 @@ static void dump_state(struct server *server)
 static void start_draining(struct server *server, const struct node_status *status)
 {
     server->stage = SERVER_DRAINING;
-    const bool coordinates = node_copy_count(server->node) > 0;
+    const bool coordinates = node_copy_count(server->node->copies) > 0;
     if (coordinates) {
-        node_announce_stop(server->node);
+        router_announce_stop(server->node->router);
     }
     if ((server->was_leader || coordinates) && status->peer_count > 1) {
         server->stay_until_ms =
@@ -102,7 +102,7 @@ static void start_stopping(struct server *server, int number)
     struct node_status status;
     node_status(server->node, &status);
     server->was_leader = status.role == RAFT_LEADER;
-    node_resign(server->node);
+    node_resign(server->node->groups);
 }
 
 static bool are_all_drained(struct server *server)
@@ -127,7 +127,7 @@ void server_advance_stop(struct server *server)
     struct node_status status;
     node_status(server->node, &status);
     if (server->stage == SERVER_RESIGNING) {
-        const struct cluster_map *map = node_map(server->node);
+        const struct cluster_map *map = node_map(server->node->ctx);
         const bool is_alone =
             status.peer_count <= 1 || (map != NULL && cluster_count_processes(map, NULL) == 1);
         const bool is_replaced = status.role != RAFT_LEADER && status.leader != NODE_NONE;

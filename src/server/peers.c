@@ -13,7 +13,7 @@
 static uint64_t cluster_id(void *context)
 {
     const struct server *server = context;
-    return node_cluster_id(server->node);
+    return node_cluster_id(server->node->ctx);
 }
 
 /* Until the cluster is known, numbers are those of this node's list, and others may have another
@@ -21,7 +21,7 @@ static uint64_t cluster_id(void *context)
 static node_id self(void *context)
 {
     const struct server *server = context;
-    return node_cluster_id(server->node) != 0 ? node_self(server->node) : NODE_NONE;
+    return node_cluster_id(server->node->ctx) != 0 ? node_self(server->node->ctx) : NODE_NONE;
 }
 
 static void changed(void *context, node_id peer, bool connected)
@@ -33,10 +33,10 @@ static void changed(void *context, node_id peer, bool connected)
 static void refused(void *context, node_id peer)
 {
     struct server *server = context;
-    node_peer_refused(server->node, peer);
+    node_peer_refused(server->node->groups, peer);
     /* A proxy or firewall in front of a running peer refuses too, but leaves its own link open. */
     if (!peer_input_is_connected(server->peer_input, peer)) {
-        node_peer_exited(server->node, peer);
+        node_peer_exited(server->node->groups, peer);
     }
 }
 
@@ -144,7 +144,7 @@ static bool find_cell(const struct server *server, const struct node_link *wante
         return false;
     }
     const struct server_place *place = &server->place;
-    const struct cluster_map *map = node_map(server->node);
+    const struct cluster_map *map = node_map(server->node->ctx);
     const struct cluster_node *member = map != NULL ? cluster_map_node(map, wanted->id) : NULL;
     size_t cell = cell_config_at(place->process, wanted->address);
     for (size_t i = 0; member != NULL && i < server->config.cell_count; i++) {
@@ -214,9 +214,9 @@ static void make_link(struct server *server,
  * connected. Links that were up before and go on would never say so, and local ones never do. */
 static void tell_connected(struct server *server)
 {
-    for (size_t i = 0; i < node_link_count(server->node); i++) {
+    for (size_t i = 0; i < node_link_count(server->node->links); i++) {
         struct node_link wanted;
-        node_link_at(server->node, i, &wanted);
+        node_link_at(server->node->links, i, &wanted);
         const struct server_link *link = find_link(server, wanted.id);
         if (!wanted.connected && link != NULL && is_connected(link)) {
             node_peer_changed(server->node, wanted.id, true);
@@ -226,7 +226,7 @@ static void tell_connected(struct server *server)
 
 void server_follow_peers(struct server *server)
 {
-    const uint64_t version = node_peers_version(server->node);
+    const uint64_t version = links_peers_version(server->node->links);
     const uint32_t partition = lab_board_partition(server->lab);
     if (server->peer_input == NULL ||
         (version == server->peers_version && partition == server->partition)) {
@@ -234,12 +234,12 @@ void server_follow_peers(struct server *server)
     }
     server->partition = partition;
     server->peers_version = version;
-    node_watch_links(server->node, send_back, reset_link); /* The node may be a new one. */
-    const size_t count = node_link_count(server->node);
+    node_watch_links(server->node->control, send_back, reset_link); /* The node may be a new one. */
+    const size_t count = node_link_count(server->node->links);
     struct server_link *links = heap_alloc((count + 1) * sizeof *links);
     for (size_t i = 0; i < count; i++) {
         struct node_link wanted;
-        node_link_at(server->node, i, &wanted);
+        node_link_at(server->node->links, i, &wanted);
         make_link(server, &wanted, &links[i]);
     }
     struct server_link *old = server->links;

@@ -127,9 +127,9 @@ static int check_further_cell(const struct process *process,
 /* Is this the process that the map of its first cell describes? */
 static int check_against_map(const struct process *process, char *error, size_t error_size)
 {
-    const struct node *node = process->cells[0]->node;
-    const struct cluster_map *map = node_map(node);
-    const struct cluster_node *self = map != NULL ? cluster_map_node(map, node_self(node)) : NULL;
+    const struct node_context *ctx = process->cells[0]->node->ctx;
+    const struct cluster_map *map = node_map(ctx);
+    const struct cluster_node *self = map != NULL ? cluster_map_node(map, node_self(ctx)) : NULL;
     if (self == NULL) {
         return Q_OK;
     }
@@ -187,8 +187,8 @@ static int open_further_cell(struct process *process, size_t cell, char *error, 
         (void)snprintf(error, error_size, "cell %zu: %s", cell + 1, reason);
         return result;
     }
-    const uint64_t cluster_id = node_cluster_id(process->cells[cell]->node);
-    if (cluster_id != 0 && cluster_id != node_cluster_id(process->cells[0]->node)) {
+    const uint64_t cluster_id = node_cluster_id(process->cells[cell]->node->ctx);
+    if (cluster_id != 0 && cluster_id != node_cluster_id(process->cells[0]->node->ctx)) {
         (void)snprintf(error, error_size,
                        "%s is of another cluster than the first cell: quorate recover apply needs "
                        "the directory of each cell; move away one that was given up",

@@ -61,7 +61,7 @@ static void print_table(const struct server *server, struct buf *out)
                    (double)stats.misses);
     metrics_number(out, "quorate_table_fetches_total", "counter",
                    "Misses that other threads read from a slow disk.",
-                   (double)node_fetches_total(server->node));
+                   (double)node_fetches_total(server->node->router));
     metrics_number(out, "quorate_table_flushes_total", "counter",
                    "Layers of the table that were flushed.", (double)stats.flushes);
     metrics_number(out, "quorate_table_stalls_total", "counter",
@@ -72,7 +72,7 @@ static void print_table(const struct server *server, struct buf *out)
 static void print_memory(const struct server *server, struct buf *out)
 {
     const struct memory_budget *budget = &server->config.memory;
-    const struct log_memory_stats log = log_memory_stats(server->node);
+    const struct log_memory_stats log = log_memory_stats(server->node->ctx);
     metrics_number(out, "quorate_log_memory_bytes", "gauge", "Memory of the logs of all shards.",
                    (double)log.size);
     metrics_number(out, "quorate_log_memory_max_bytes", "gauge",

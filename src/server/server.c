@@ -63,7 +63,7 @@ static void flush(void *context)
 static int execute_log_job(void *context)
 {
     struct server *server = context;
-    struct wal *wal = node_wal(server->node);
+    struct wal *wal = node_wal(server->node->ctx);
     const int result = wal_job_write(wal);
     return result == Q_OK ? wal_job_sync(wal) : result;
 }
@@ -114,7 +114,7 @@ static void turn(void *context)
     histogram_add(&server->metrics.turns, clock_monotonic_us() - began_us);
     server_follow_peers(server);
     const char *reason = NULL;
-    const int health = node_health(server->node, &reason);
+    const int health = node_health(server->node->ctx, &reason);
     if (health == Q_EGONE && server->place.cell > 0) {
         log_event(LOG_WARN, "cell_left", "reason=\"%s\"", reason);
         loop_stop(server->loop);
@@ -125,14 +125,15 @@ static void turn(void *context)
         if (health == Q_ENOSPC || mark_damage(server, health, reason)) {
             server->hooks.start_again(server->hooks.context);
         } else if (health == Q_EGONE && server->config.starts_over &&
-                   !node_refuses_writes(server->node)) {
+                   !node_refuses_writes(server->node->ctx)) {
             /* The losing side of a split brain keeps its data. */
             loop_flush(server->loop, LOOP_CLIENTS); /* One of them may have asked for this. */
-            server->hooks.start_over(server->hooks.context, node_has_seen_removal(server->node));
+            server->hooks.start_over(server->hooks.context,
+                                     node_has_seen_removal(server->node->ctx));
         }
         _exit(EXIT_ERROR);
     }
-    if (server->endpoint != NULL && node_map(server->node) != NULL) {
+    if (server->endpoint != NULL && node_map(server->node->ctx) != NULL) {
         endpoint_advance(server->endpoint, CELL_SERVING);
     }
     server_advance_stop(server);
@@ -245,8 +246,8 @@ static void compare_list(const struct server *server)
     if (!has_list || !status.booted) {
         return;
     }
-    const size_t members = cluster_count_processes(node_map(server->node), NULL);
-    if (members > 1 && strcmp(node_address(server->node, status.self), options->self) != 0) {
+    const size_t members = cluster_count_processes(node_map(server->node->ctx), NULL);
+    if (members > 1 && strcmp(node_address(server->node->links, status.self), options->self) != 0) {
         return; /* A node that has moved uses its list to find the others. */
     }
     bool is_same = members == options->address_count;
@@ -319,7 +320,7 @@ int server_start_node(struct server *server, char *error, size_t error_size)
         result = node_start(options, &server->env, &server->node, error, error_size);
     }
     if (result == Q_OK) {
-        node_set_apply_timer(server->node,
+        node_set_apply_timer(server->node->ctx,
                              (struct apply_timer){clock_monotonic_us, &server->metrics.applies});
         storage_watch_start(server);
     }
@@ -418,7 +419,7 @@ void server_run(struct server *server)
     log_event(LOG_INFO, "serving",
               "version=%s pid=%ld node=%u resp=%s http=%s profile=%s "
               "data=\"%s\" peer=%s advertise=%s",
-              QUORATE_VERSION, (long)getpid(), node_self(server->node), resp, http,
+              QUORATE_VERSION, (long)getpid(), node_self(server->node->ctx), resp, http,
               server->config.profile != NULL ? server->config.profile : "-",
               server->config.data_directory, peer, server->config.node.self);
     if (server->place.cell == 0) {

@@ -56,7 +56,7 @@ static uint64_t lasting_free(struct server *server, uint64_t flushes)
         watch->looked_at_flushes = flushes;
         watch->rocks = rocks_usage(server->rocks);
     }
-    const uint64_t own = watch->rocks.size + wal_stats(node_wal(server->node)).disk_bytes;
+    const uint64_t own = watch->rocks.size + wal_stats(node_wal(server->node->ctx)).disk_bytes;
     if (looks && !watch->rocks.is_compacting) {
         watch->calm_room = watch->free + own;
     }
@@ -108,13 +108,13 @@ void storage_watch_start(struct server *server)
                                      .is_stalled = is_stalled,
                                      .log_shrink_min = LOG_SHRINK_MIN,
                                      .idle_after_ms = IDLE_AFTER_MS};
-    node_watch_disk(server->node, &probe);
+    node_watch_disk(server->node->groups, &probe);
 }
 
 void storage_watch_reclaim(struct server *server)
 {
     struct storage_watch *watch = &server->storage;
-    const struct disk_status status = node_disk_status(server->node);
+    const struct disk_status status = node_disk_status(server->node->groups);
     const bool needs_space = status.level != DISK_OK || status.is_over_quota;
     const bool is_eager = needs_space || status.is_idle;
     table_poll(server->table);
@@ -135,7 +135,7 @@ void storage_watch_reclaim(struct server *server)
 
 static void print_quotas(const struct server *server, struct buf *out)
 {
-    const struct cluster_map *map = node_map(server->node);
+    const struct cluster_map *map = node_map(server->node->ctx);
     metrics_family(out, "quorate_keyspace_quota_bytes", "gauge",
                    "Quota of a keyspace that has one.");
     for (size_t i = 0; map != NULL && i < map->keyspace_count; i++) {
@@ -150,7 +150,7 @@ static void print_quotas(const struct server *server, struct buf *out)
         if (map->keyspaces[i].quota > 0) {
             buf_append_format(out, "quorate_keyspace_size_bytes{keyspace=\"%s\"} %" PRIu64 "\n",
                               map->keyspaces[i].name.text,
-                              node_keyspace_size(server->node, map->keyspaces[i].id));
+                              node_keyspace_size(server->node->groups, map->keyspaces[i].id));
         }
     }
 }
@@ -158,7 +158,7 @@ static void print_quotas(const struct server *server, struct buf *out)
 void storage_watch_print(const struct server *server, struct buf *out)
 {
     const struct storage_watch *watch = &server->storage;
-    const struct disk_status status = node_disk_status(server->node);
+    const struct disk_status status = node_disk_status(server->node->groups);
     metrics_number(out, "quorate_disk_size_bytes", "gauge",
                    "Size of the file system of the data directory.", (double)watch->total);
     metrics_number(out, "quorate_disk_free_bytes", "gauge",

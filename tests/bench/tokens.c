@@ -80,7 +80,7 @@ static void ask(struct client *client)
                                             .timeout_ms = PATIENCE_MS,
                                             .token = &client->token};
     client->is_waiting = true;
-    node_submit(client->at->node, &client->request);
+    router_submit(client->at->node->router, &client->request);
     client->at->has_events = true;
 }
 

@@ -27,8 +27,8 @@ struct call {
 };
 
 struct rig {
-    struct node node;
-    struct peering peering;
+    struct node_context ctx;
+    struct links links;
     struct peer peer;
     struct buf sent;
     struct call calls[CALLS_MAX];
@@ -37,7 +37,7 @@ struct rig {
 
 static uint64_t monotonic_ms(void *context)
 {
-    return ((const struct rig *)context)->node.now_ms;
+    return ((const struct rig *)context)->ctx.now_ms;
 }
 
 static struct buf *peer_begin(void *context, node_id to)
@@ -90,20 +90,20 @@ static void take_step(struct rig *rig, enum step step, uint8_t incarnation, stru
     const struct peer_header header = {.from_incarnation = incarnation + UINT64_C(1)};
     struct reader r = reader_of(body);
     if (step == STEP_BATCH) {
-        broadcasts_receive(&rig->node, PEER, &header, &r);
+        broadcasts_receive(&rig->links, PEER, &header, &r);
     } else if (step == STEP_ACKNOWLEDGEMENT) {
-        broadcasts_acknowledged(&rig->node, PEER, &header, &r);
+        broadcasts_acknowledged(&rig->links, PEER, &header, &r);
     } else if (step == STEP_BROADCAST && body.size > 0 && rig->call_count < CALLS_MAX) {
         struct call *call = &rig->calls[rig->call_count++];
         call->broadcast = (struct broadcast){.answered = on_answer, .done = on_done};
-        node_broadcast(&rig->node, &call->broadcast, body);
+        links_broadcast(&rig->links, &call->broadcast, body);
     } else if (step == STEP_WAIT) {
-        rig->node.now_ms += UINT64_C(50) * read_u8(&r);
+        rig->ctx.now_ms += UINT64_C(50) * read_u8(&r);
     } else if (step == STEP_LINK) {
         rig->peer.connected = !rig->peer.connected;
     }
-    broadcasts_turn(&rig->node);
-    Q_CHECK(broadcasts_deadline(&rig->node) > rig->node.now_ms);
+    broadcasts_turn(&rig->links);
+    Q_CHECK(broadcasts_deadline(&rig->links) > rig->ctx.now_ms);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -116,20 +116,20 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct peer *peers[] = {&rig->peer};
     rig->peer.id = PEER;
     rig->peer.connected = true;
-    rig->peering.peers = peers;
-    rig->peering.peer_count = 1;
-    rig->node.env = &env;
-    rig->node.self = 1;
-    rig->node.now_ms = 1;
-    rig->node.identity.incarnation = 1;
-    rig->node.peering = &rig->peering;
-    rig->node.options.version_max = CLUSTER_VERSION_MAX;
+    rig->links.peers = peers;
+    rig->links.peer_count = 1;
+    rig->ctx.env = &env;
+    rig->ctx.self = 1;
+    rig->ctx.now_ms = 1;
+    rig->ctx.identity.incarnation = 1;
+    rig->links.ctx = &rig->ctx;
+    rig->ctx.options.version_max = CLUSTER_VERSION_MAX;
     struct disk *disk = disk_new(1);
     char error[128];
-    rig->node.files = disk_files(disk);
-    Q_CHECK(upgrade_start(&rig->node, error, sizeof error) == Q_OK); /* Headers state a version. */
-    broadcasts_init(&rig->node);
-    node_set_receiver(&rig->node, echo, NULL);
+    rig->ctx.files = disk_files(disk);
+    Q_CHECK(upgrade_start(&rig->links, error, sizeof error) == Q_OK); /* Headers state a version. */
+    broadcasts_init(&rig->links);
+    links_set_receiver(&rig->links, echo, NULL);
     struct reader r = reader_of(bytes_of(data, size));
     while (reader_left(&r) > 0 && !r.failed) {
         const enum step step = (enum step)(read_u8(&r) % STEP_COUNT);
@@ -137,11 +137,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         const size_t body_size = read_u8(&r);
         take_step(rig, step, incarnation, read_bytes(&r, body_size));
     }
-    broadcasts_deinit(&rig->node);
+    broadcasts_deinit(&rig->links);
     for (size_t i = 0; i < rig->call_count; i++) {
         Q_CHECK(rig->calls[i].is_done);
     }
-    upgrade_stop(&rig->node);
+    upgrade_stop(&rig->links);
     disk_free(disk);
     buf_deinit(&rig->sent);
     heap_free(rig);

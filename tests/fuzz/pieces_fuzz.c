@@ -38,26 +38,27 @@ static void check_message(struct bytes message, struct bytes piece, struct deliv
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct node *node = heap_alloc(sizeof *node);
+    struct copies *copies = heap_alloc(sizeof *copies);
+    copies->ctx = heap_alloc(sizeof *copies->ctx);
     struct delivered delivered[PEERS] = {{0}};
     struct reader r = reader_of(bytes_of(data, size));
-    node->identity.incarnation = 1;
-    node->peering = heap_alloc(sizeof *node->peering);
-    node->copies = heap_alloc(sizeof *node->copies);
-    node->copies->pieces = pieces_new();
+    copies->ctx->identity.incarnation = 1;
+    copies->links = heap_alloc(sizeof *copies->links);
+    copies->links->ctx = copies->ctx;
+    copies->pieces = pieces_new();
     while (reader_left(&r) > 0 && !r.failed) {
         const node_id peer = read_u8(&r) % PEERS;
         const struct bytes piece = read_bytes(&r, read_u8(&r));
         struct buf message;
-        if (pieces_receive(node, peer + 1, piece, &message)) {
+        if (pieces_receive(copies, peer + 1, piece, &message)) {
             check_message(buf_bytes(&message), piece, &delivered[peer]);
             buf_deinit(&message);
         }
-        Q_CHECK(pieces_incoming(node, peer + 1).size <= size);
+        Q_CHECK(pieces_incoming(copies, peer + 1).size <= size);
     }
-    pieces_free(node->copies->pieces);
-    heap_free(node->copies);
-    heap_free(node->peering);
-    heap_free(node);
+    pieces_free(copies->pieces);
+    heap_free(copies->ctx);
+    heap_free(copies->links);
+    heap_free(copies);
     return 0;
 }

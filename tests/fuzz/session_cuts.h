@@ -1,4 +1,5 @@
-/* The cuts of the fake node of session_fuzz.c, which includes this after defining struct node. */
+/* The cuts of the fake node of session_fuzz.c, which includes this after defining struct fake_node.
+ */
 #ifndef Q_TESTS_FUZZ_SESSION_CUTS_H
 #define Q_TESTS_FUZZ_SESSION_CUTS_H
 
@@ -6,7 +7,7 @@
 
 static const struct node_cut the_cut = {.id = 7, .group = 1, .index = 9, .term = 3, .time_ms = 5};
 
-static void end_opening(struct node *node)
+static void end_opening(struct fake_node *node)
 {
     static const int results[] = {Q_ENOTFOUND, Q_OK, Q_ENOTLEADER, Q_EUNAVAILABLE, Q_EBUSY};
     struct cut_opening *opening = node->opening;
@@ -17,7 +18,7 @@ static void end_opening(struct node *node)
     opening->done(opening);
 }
 
-static void end_page(struct node *node)
+static void end_page(struct fake_node *node)
 {
     struct cut_page *page = node->page;
     node->page = NULL;
@@ -26,31 +27,33 @@ static void end_page(struct node *node)
     page->done(page);
 }
 
-void node_pause_begin(struct node *node,
+void node_pause_begin(struct router *router,
                       struct write_pause *pause,
                       keyspace_id id,
                       uint32_t limit_ms)
 {
+    struct fake_node *node = fake_of(router);
     (void)id;
     (void)limit_ms;
-    node_pause_end(node, pause);
+    node_pause_end(node->parts.router, pause);
 }
 
-void node_pause_end(struct node *node, struct write_pause *pause)
+void node_pause_end(struct router *router, struct write_pause *pause)
 {
-    (void)node;
+    (void)router;
     pause->is_held = false;
     pause->done(pause);
 }
 
-void node_pause_cancel(struct node *node, struct write_pause *pause)
+void node_pause_cancel(struct router *router, struct write_pause *pause)
 {
-    (void)node;
+    (void)router;
     (void)pause;
 }
 
-void node_cut_open(struct node *node, struct cut_opening *opening)
+void node_cut_open(struct control *control, struct cut_opening *opening)
 {
+    struct fake_node *node = fake_of(control);
     Q_CHECK(node->opening == NULL);
     node->opening = opening;
     if (node->answers_at_once) {
@@ -64,8 +67,9 @@ void node_cut_open_cancel(struct cut_opening *opening)
     Q_CHECK(opening == NULL);
 }
 
-void node_cut_read(struct node *node, struct cut_page *page)
+void node_cut_read(struct control *control, struct cut_page *page)
 {
+    struct fake_node *node = fake_of(control);
     Q_CHECK(node->page == NULL && page->slot_from <= CUT_SLOT_END && page->slot_to <= CUT_SLOT_END);
     node->page = page;
     if (node->answers_at_once) {
@@ -78,27 +82,27 @@ void node_cut_read_cancel(struct cut_page *page)
     Q_CHECK(page == NULL);
 }
 
-bool node_cut_renew(struct node *node, uint64_t id, struct node_cut *out_cut)
+bool node_cut_renew(struct control *control, uint64_t id, struct node_cut *out_cut)
 {
-    (void)node;
+    (void)control;
     *out_cut = the_cut;
     return id == the_cut.id;
 }
 
-bool node_cut_close(struct node *node, uint64_t id)
+bool node_cut_close(struct control *control, uint64_t id)
 {
-    (void)node;
+    (void)control;
     return id == the_cut.id;
 }
 
-void node_note_backup(struct node *node)
+void node_note_backup(struct control *control)
 {
-    (void)node;
+    (void)control;
 }
 
-uint64_t node_last_backup_ms(const struct node *node)
+uint64_t node_last_backup_ms(const struct control *control)
 {
-    (void)node;
+    (void)control;
     return 0;
 }
 

@@ -13,8 +13,10 @@
 #include "front/resp/resp_swap.h"
 #include "front/resp/resp_transfer.h"
 #include "front/session.h"
+#include "fuzz/session_replies.h"
 #include "harness/cluster_maps.h"
 #include "harness/fake_claims.h"
+#include "harness/fake_parts.h"
 #include "harness/fake_peers.h"
 #include "harness/fake_probe.h"
 #include "harness/session_waits.h"
@@ -22,6 +24,7 @@
 #include "node/control/health/readiness.h"
 #include "node/control/health/sight.h"
 #include "node/control/map/events.h"
+#include "node/control/membership/joining.h"
 #include "node/control/rebalance/resharding.h"
 #include "node/leaderless/conflicts.h"
 #include "node/leaderless/copy_status.h"
@@ -40,7 +43,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 #define OPEN_MAX (SESSION_PIPELINE_MAX + 1)
 
-struct node {
+struct fake_node {
+    struct node parts;
     struct prng prng;
     bool answers_at_once;
     struct node_request *open[OPEN_MAX];
@@ -55,91 +59,7 @@ struct node {
     void *receiver;
 };
 
-/* Two pages, the second of which is the last one. */
-static void make_page(const struct request *request, struct buf *out)
-{
-    const bool has_values = (request->flags & REQUEST_SCAN_VALUES) != 0;
-    reply_array(out, 2);
-    reply_bulk(out, bytes_of_text(request->a == 0 ? "7" : "0"));
-    reply_array(out, has_values ? 3 : 1);
-    reply_bulk(out, bytes_of_text("a key"));
-    if (has_values) {
-        reply_bulk(out, bytes_of_text("\xff"));
-        reply_integer(out, 9);
-    }
-}
-
-static void make_reply(const struct request *request, struct buf *out);
-
-/* All of it, or the first watched key, or the first command is to blame. */
-static void make_all_or_none(const struct request *request, struct buf *out)
-{
-    const size_t count = transaction_command_count(request);
-    if (request->a % 3 == 0) {
-        reply_array(out, 1);
-        reply_array(out, count);
-        for (size_t i = 0; i < count; i++) {
-            reply_array(out, 2);
-            reply_integer(out, 1);
-            reply_integer(out, 9);
-        }
-        return;
-    }
-    reply_array(out, 2);
-    reply_integer(out, 0);
-    if (request->a % 3 == 1) {
-        reply_integer(out, 9);
-    } else {
-        reply_error(out, "WRONGTYPE", "not that");
-    }
-}
-
-/* A reply that depends on the request alone, of every shape there is. */
-static void make_reply(const struct request *request, struct buf *out)
-{
-    if ((request->flags & REQUEST_SAY_VERSION) != 0) {
-        struct request plain = *request;
-        plain.flags &= ~(uint32_t)REQUEST_SAY_VERSION;
-        reply_array(out, 2);
-        make_reply(&plain, out);
-        reply_integer(out, 9);
-        return;
-    }
-    if ((request->flags & REQUEST_IF_VERSION) != 0 && request->b % 2 != 0) {
-        reply_nil(out);
-        return;
-    }
-    if ((request->flags & REQUEST_ALL_OR_NONE) != 0) {
-        make_all_or_none(request, out);
-        return;
-    }
-    if (request->op == OP_NOTHING) {
-        reply_status(out, "OK");
-    } else if (request->op == OP_SCAN) {
-        make_page(request, out);
-    } else if (request->op == OP_VERSIONS) {
-        reply_array(out, request->arg_count);
-        for (size_t i = 0; i < request->arg_count; i++) {
-            reply_integer(out, (int64_t)request->args[i].size);
-        }
-    } else if (request->op == OP_EXEC && request->a % 2 == 0) {
-        reply_array(out, transaction_command_count(request));
-        for (size_t i = 0; i < transaction_command_count(request); i++) {
-            reply_bulk(out, transaction_command(request, i));
-        }
-    } else if (request->arg_count == 0 || request->op == OP_EXEC) {
-        reply_nil(out);
-    } else if (op_writes(request->op)) {
-        reply_integer(out, (int64_t)request->arg_count + request->a / 2);
-    } else {
-        reply_array(out, request->arg_count);
-        for (size_t i = 0; i < request->arg_count; i++) {
-            reply_bulk(out, request->args[i]);
-        }
-    }
-}
-
-static void answer(struct node *node, size_t index)
+static void answer(struct fake_node *node, size_t index)
 {
     struct node_request *request = node->open[index];
     struct buf reply = node->replies[index];
@@ -150,8 +70,9 @@ static void answer(struct node *node, size_t index)
     buf_deinit(&reply);
 }
 
-void node_submit(struct node *node, struct node_request *request)
+void router_submit(struct router *router, struct node_request *request)
 {
+    struct fake_node *node = fake_of(router);
     Q_CHECK(node->open_count < OPEN_MAX);
     const size_t index = node->open_count++;
     node->open[index] = request;
@@ -162,15 +83,17 @@ void node_submit(struct node *node, struct node_request *request)
     }
 }
 
-bool node_unblock(struct node *node, struct node_request *request, struct bytes reply)
+bool router_unblock(struct router *router, struct node_request *request, struct bytes reply)
 {
-    node_cancel(node, request);
+    struct fake_node *node = fake_of(router);
+    router_cancel(node->parts.router, request);
     request->done(request, reply);
     return true;
 }
 
-void node_cancel(struct node *node, struct node_request *request)
+void router_cancel(struct router *router, struct node_request *request)
 {
+    struct fake_node *node = fake_of(router);
     for (size_t i = 0; i < node->open_count; i++) {
         if (node->open[i] == request) {
             node->open_count--;
@@ -183,9 +106,9 @@ void node_cancel(struct node *node, struct node_request *request)
     Q_CHECK(false);
 }
 
-void node_status(const struct node *node, struct node_status *out_status)
+void node_status(const struct node *whole, struct node_status *out_status)
 {
-    (void)node;
+    (void)whole;
     *out_status = (struct node_status){.self = 1, .booted = true, .leader = 1, .peer_count = 2};
     out_status->peers[0].id = 1;
     out_status->peers[1].id = 2;
@@ -213,82 +136,92 @@ static const struct cluster_keyspace keyspaces[] = {
      .value_size_max = 100},
 };
 
-const struct cluster_keyspace *node_keyspace(const struct node *node, keyspace_id id)
+const struct cluster_keyspace *node_keyspace(const struct node_context *ctx, keyspace_id id)
 {
-    (void)node;
+    (void)ctx;
     return id <= 1 ? &keyspaces[0] : id == 2 ? &keyspaces[1] : NULL;
 }
 
-const struct cluster_keyspace *node_keyspace_by_number(const struct node *node, uint16_t number)
+const struct cluster_keyspace *node_keyspace_by_number(const struct node_context *ctx,
+                                                       uint16_t number)
 {
-    return node_keyspace(node, number + 1U);
+    const struct fake_node *node = fake_of(ctx);
+    return node_keyspace(node->parts.ctx, number + 1U);
 }
 
-const struct cluster_keyspace *node_keyspace_by_name(const struct node *node, struct bytes name)
+const struct cluster_keyspace *node_keyspace_by_name(const struct node_context *ctx,
+                                                     struct bytes name)
 {
-    return bytes_equal(name, bytes_of_text("other")) ? node_keyspace(node, 2) : NULL;
+    const struct fake_node *node = fake_of(ctx);
+    return bytes_equal(name, bytes_of_text("other")) ? node_keyspace(node->parts.ctx, 2) : NULL;
 }
 
-size_t node_keyspace_count(const struct node *node)
+size_t node_keyspace_count(const struct node_context *ctx)
 {
-    (void)node;
+    (void)ctx;
     return 2;
 }
 
-const struct cluster_keyspace *node_keyspace_at(const struct node *node, size_t place)
+const struct cluster_keyspace *node_keyspace_at(const struct node_context *ctx, size_t place)
 {
-    return node_keyspace(node, (keyspace_id)(place + 1));
+    const struct fake_node *node = fake_of(ctx);
+    return node_keyspace(node->parts.ctx, (keyspace_id)(place + 1));
 }
 
-const char *node_keyspace_missing(const struct node *node, keyspace_id id, const char **out_prefix)
+const char *node_keyspace_missing(const struct node_context *ctx,
+                                  keyspace_id id,
+                                  const char **out_prefix)
 {
-    (void)node;
+    (void)ctx;
     (void)id;
     *out_prefix = "ERR";
     return "the keyspace was dropped";
 }
 
 /* The slot rule is the front's part; transactions across shards are the node's. */
-bool keyspace_crosses_shards(const struct node *node, const struct cluster_keyspace *keyspace)
+bool keyspace_crosses_shards(const struct node_context *ctx,
+                             const struct cluster_keyspace *keyspace)
 {
-    (void)node;
+    (void)ctx;
     (void)keyspace;
     return false;
 }
 
-bool keyspace_has_slot_rule(const struct node *node, const struct cluster_keyspace *keyspace)
+bool keyspace_has_slot_rule(const struct node_context *ctx, const struct cluster_keyspace *keyspace)
 {
-    (void)node;
+    (void)ctx;
     return keyspace_has_several_shards(keyspace);
 }
 
-struct cross_shard_stats node_cross_shard_stats(const struct node *node)
+struct cross_shard_stats node_cross_shard_stats(const struct router *router)
 {
-    (void)node;
+    (void)router;
     return (struct cross_shard_stats){0};
 }
 
-void keyspace_note_cross_slot(struct node *node, keyspace_id id)
+void keyspace_note_cross_slot(struct router *router, keyspace_id id)
 {
-    (void)node;
+    (void)router;
     (void)id;
 }
 
-void node_set_receiver(struct node *node, broadcast_receiver_fn receive, void *context)
+void links_set_receiver(struct links *links, broadcast_receiver_fn receive, void *context)
 {
+    struct fake_node *node = fake_of(links);
     node->receive = receive;
     node->receiver = context;
 }
 
-bool node_broadcast_has_room(struct node *node, size_t size)
+bool links_broadcast_has_room(struct links *links, size_t size)
 {
-    (void)node;
+    (void)links;
     return size % 7 != 0;
 }
 
 /* It reaches this node alone, at once. */
-void node_broadcast(struct node *node, struct broadcast *broadcast, struct bytes message)
+void links_broadcast(struct links *links, struct broadcast *broadcast, struct bytes message)
 {
+    struct fake_node *node = fake_of(links);
     struct buf answer = {0};
     if (node->receive != NULL) {
         node->receive(node->receiver, message, BROADCAST_ANSWERS_MAX, &answer);
@@ -298,33 +231,36 @@ void node_broadcast(struct node *node, struct broadcast *broadcast, struct bytes
     broadcast->done(broadcast);
 }
 
-void node_broadcast_cancel(struct node *node, struct broadcast *broadcast)
+void links_broadcast_cancel(struct links *links, struct broadcast *broadcast)
 {
-    (void)node;
+    (void)links;
     (void)broadcast;
     abort();
 }
 
-uint64_t node_point_of_key(const struct node *node, keyspace_id keyspace, struct bytes key)
+uint64_t node_point_of_key(const struct node_context *ctx, keyspace_id keyspace, struct bytes key)
 {
-    const bool has_slots = node_keyspace(node, keyspace)->placement == CLUSTER_PLACEMENT_SLOTS;
+    const struct fake_node *node = fake_of(ctx);
+    const bool has_slots =
+        node_keyspace(node->parts.ctx, keyspace)->placement == CLUSTER_PLACEMENT_SLOTS;
     return has_slots ? slot_of_key(key) : key.size > 0 ? key.data[0] : 0;
 }
 
 /* Two nodes; the other one leads the upper half of the slots, so that there is something to say. */
-size_t node_shard_view_count(const struct node *node, keyspace_id keyspace)
+size_t node_shard_view_count(const struct node_context *ctx, keyspace_id keyspace)
 {
-    (void)node;
+    (void)ctx;
     (void)keyspace;
     return 2;
 }
 
-void node_shard_view_at(const struct node *node,
+void node_shard_view_at(const struct control *control,
                         keyspace_id keyspace,
                         size_t place,
                         struct node_shard_view *out_view)
 {
-    Q_CHECK(place < node_shard_view_count(node, keyspace));
+    const struct fake_node *node = fake_of(control);
+    Q_CHECK(place < node_shard_view_count(node->parts.ctx, keyspace));
     *out_view =
         (struct node_shard_view){.group = (group_id)(1 + place),
                                  .first_slot = place == 0 ? 0 : SLOT_COUNT / 2,
@@ -335,24 +271,25 @@ void node_shard_view_at(const struct node *node,
                                  .replica_count = 2};
 }
 
-bool node_shard_view_of(const struct node *node,
+bool node_shard_view_of(const struct control *control,
                         keyspace_id keyspace,
                         uint16_t slot,
                         struct node_shard_view *out_view)
 {
-    node_shard_view_at(node, keyspace, slot < SLOT_COUNT / 2 ? 0 : 1, out_view);
+    const struct fake_node *node = fake_of(control);
+    node_shard_view_at(node->parts.control, keyspace, slot < SLOT_COUNT / 2 ? 0 : 1, out_view);
     return true;
 }
 
-uint32_t node_request_timeout_ms(const struct node *node)
+uint32_t node_request_timeout_ms(const struct node_context *ctx)
 {
-    (void)node;
+    (void)ctx;
     return 5000;
 }
 
-int64_t node_random_cursor(const struct node *node, keyspace_id keyspace, uint64_t random)
+int64_t node_random_cursor(const struct node_context *ctx, keyspace_id keyspace, uint64_t random)
 {
-    (void)node;
+    (void)ctx;
     (void)keyspace;
     return (int64_t)(random >> 2);
 }
@@ -362,153 +299,163 @@ bool node_shard_view_has(const struct node_shard_view *view, node_id id)
     return id <= view->replica_count;
 }
 
-node_id node_self(const struct node *node)
+node_id node_self(const struct node_context *ctx)
 {
-    (void)node;
+    (void)ctx;
     return 1;
 }
 
-const struct cluster_map *node_map(const struct node *node)
+const struct cluster_map *node_map(const struct node_context *ctx)
 {
+    const struct fake_node *node = fake_of(ctx);
     return node->map;
 }
 
-const char *node_address(const struct node *node, node_id id)
+const char *node_address(const struct links *links, node_id id)
 {
+    const struct fake_node *node = fake_of(links);
     const struct cluster_node *found = cluster_map_node(node->map, id);
     return found != NULL ? found->peer.text : NULL;
 }
 
-group_id node_group_of_key(const struct node *node, keyspace_id keyspace, struct bytes key)
+group_id node_group_of_key(const struct node_context *ctx, keyspace_id keyspace, struct bytes key)
 {
-    (void)node;
+    (void)ctx;
     (void)keyspace;
     return (group_id)(1 + slot_of_key(key) % 4);
 }
 
-node_id node_group_leader(const struct node *node, group_id group)
+node_id node_group_leader(const struct control *control, group_id group)
 {
-    (void)node;
+    (void)control;
     return group % 3;
 }
 
-bool node_is_alive(const struct node *node, node_id id)
+bool node_is_alive(const struct control *control, node_id id)
 {
-    (void)node;
+    (void)control;
     return id < 3;
 }
 
-bool node_is_ready(struct node *node, bool is_local, char out_reason[READINESS_TEXT_SIZE])
+bool node_is_ready(struct control *control, bool is_local, char out_reason[READINESS_TEXT_SIZE])
 {
-    (void)node;
+    (void)control;
     out_reason[0] = '\0';
     return is_local;
 }
 
-uint64_t node_silent_ms(const struct node *node, node_id id)
+uint64_t links_silent_ms(const struct links *links, node_id id)
 {
-    (void)node;
+    (void)links;
     (void)id;
     return 0;
 }
 
-bool node_sees_majority(const struct node *node)
+bool node_sees_majority(const struct control *control)
 {
-    (void)node;
+    (void)control;
     return true;
 }
 
-bool node_can_go_on_alone(const struct node *node, node_id lost)
+bool node_can_go_on_alone(const struct node_context *ctx, node_id lost)
 {
-    (void)node;
+    (void)ctx;
     (void)lost;
     return false;
 }
 
-uint64_t node_former_cluster(const struct node *node)
+uint64_t node_former_cluster(const struct control *control)
 {
-    (void)node;
+    (void)control;
     return 0;
 }
 
-bool node_is_outside(const struct node *node)
+bool node_is_outside(const struct control *control)
 {
-    (void)node;
+    (void)control;
     return false;
 }
 
-bool node_is_up(const struct node *node, node_id id)
+bool node_is_up(const struct control *control, node_id id)
 {
-    return node_is_alive(node, id);
+    const struct fake_node *node = fake_of(control);
+    return node_is_alive(node->parts.control, id);
 }
 
-bool node_is_cut_off(const struct node *node, node_id id)
+bool node_is_cut_off(const struct control *control, node_id id)
 {
-    (void)node;
+    (void)control;
     (void)id;
     return false;
 }
 
-size_t node_broken_links(const struct node *node, const struct broken_link **out_links)
+size_t node_broken_links(const struct control *control, const struct broken_link **out_links)
 {
-    (void)node;
+    (void)control;
     *out_links = NULL;
     return 0;
 }
 
-bool node_may_answer(const struct node *node, node_id id)
+bool node_may_answer(const struct control *control, node_id id)
 {
-    return node_is_alive(node, id);
+    const struct fake_node *node = fake_of(control);
+    return node_is_alive(node->parts.control, id);
 }
 
-void node_ask_silent(struct node *node)
+void node_ask_silent(struct control *control)
 {
-    (void)node;
+    (void)control;
 }
 
-void node_load(const struct node *node, struct node_load *out_load)
+void node_load(const struct node *whole, struct node_load *out_load)
 {
-    (void)node;
+    (void)whole;
     *out_load = (struct node_load){0};
 }
 
-size_t node_group_count(const struct node *node)
+size_t node_group_count(const struct groups *groups)
 {
-    (void)node;
+    (void)groups;
     return 1;
 }
 
-void node_group_status(const struct node *node, size_t place, struct node_group_status *out_status)
+void node_group_status(const struct groups *groups,
+                       size_t place,
+                       struct node_group_status *out_status)
 {
-    Q_CHECK(place < node_group_count(node));
+    const struct fake_node *node = fake_of(groups);
+    Q_CHECK(place < node_group_count(node->parts.groups));
     *out_status = (struct node_group_status){.group = 1, .leader = 1, .role = RAFT_LEADER};
 }
 
-bool node_group_lag(const struct node *node, size_t place, node_id member, uint64_t *out_lag)
+bool node_group_lag(const struct control *control, size_t place, node_id member, uint64_t *out_lag)
 {
-    Q_CHECK(place < node_group_count(node));
+    const struct fake_node *node = fake_of(control);
+    Q_CHECK(place < node_group_count(node->parts.groups));
     *out_lag = member;
     return true;
 }
 
-uint64_t node_group_lag_ms(const struct node *node, size_t place, node_id member)
+uint64_t node_group_lag_ms(const struct control *control, size_t place, node_id member)
 {
-    Q_CHECK(place < node_group_count(node));
+    const struct fake_node *node = fake_of(control);
+    Q_CHECK(place < node_group_count(node->parts.groups));
     return member;
 }
 
-bool node_shard_requests(const struct node *node,
+bool node_shard_requests(const struct control *control,
                          size_t place,
                          group_id *out_shard,
                          uint64_t *out_count)
 {
+    const struct fake_node *node = fake_of(control);
     *out_shard = 1;
     *out_count = 1;
-    return place < node_group_count(node);
+    return place < node_group_count(node->parts.groups);
 }
 
 /* By what the command is about alone, so that it is the same at each try. */
-static void end_change(struct node *node)
+static void end_change(struct fake_node *node)
 {
     static const int results[] = {Q_OK, Q_EINVAL, Q_ESTALE, Q_EUNAVAILABLE, Q_EUNKNOWN};
     struct map_change *change = node->change;
@@ -517,7 +464,7 @@ static void end_change(struct node *node)
     change->done(change);
 }
 
-static void end_invitation(struct node *node)
+static void end_invitation(struct fake_node *node)
 {
     static const int results[] = {Q_OK, Q_EINVAL, Q_EUNAVAILABLE};
     struct node_invitation *invitation = node->invitation;
@@ -527,8 +474,9 @@ static void end_invitation(struct node *node)
     invitation->done(invitation);
 }
 
-void node_invite(struct node *node, struct node_invitation *invitation, const char *address)
+void node_invite(struct control *control, struct node_invitation *invitation, const char *address)
 {
+    struct fake_node *node = fake_of(control);
     Q_CHECK(node->invitation == NULL && address[0] != '\0');
     node->invitation = invitation;
     invitation->address[0] = 'x';
@@ -543,11 +491,12 @@ void node_invite_cancel(struct node_invitation *invitation)
     Q_CHECK(invitation == NULL);
 }
 
-void node_change_map(struct node *node,
-                     struct map_change *change,
-                     const struct cluster_command *command,
-                     uint32_t timeout_ms)
+void router_change_map(struct router *router,
+                       struct map_change *change,
+                       const struct cluster_command *command,
+                       uint32_t timeout_ms)
 {
+    struct fake_node *node = fake_of(router);
     Q_CHECK(node->change == NULL && timeout_ms == 0);
     change->id = command->node.id + (uint32_t)command->node.state + command->keyspace.shard_count;
     node->change = change;
@@ -556,16 +505,17 @@ void node_change_map(struct node *node,
     }
 }
 
-void node_change_map_cancel(struct node *node, struct map_change *change)
+void router_change_map_cancel(struct router *router, struct map_change *change)
 {
+    struct fake_node *node = fake_of(router);
     if (node->change == change) {
         node->change = NULL;
     }
 }
 
-size_t node_client_addresses(const struct node *node, node_id id, struct client_address *out)
+size_t node_client_addresses(const struct control *control, node_id id, struct client_address *out)
 {
-    (void)node;
+    (void)control;
     *out = (struct client_address){.name = LISTENER_DEFAULT,
                                    .protocol = CLIENT_RESP,
                                    .host = "h",
@@ -597,31 +547,32 @@ uint32_t resharding_pause_ms(size_t place)
 static const struct node_event events[] = {{.wall_ms = 1700000000000, .version = 2, .text = "one"},
                                            {.wall_ms = 1700000000001, .version = 3, .text = "two"}};
 
-size_t node_event_count(const struct node *node)
+size_t node_event_count(const struct control *control)
 {
-    (void)node;
+    (void)control;
     return sizeof events / sizeof events[0];
 }
 
-const struct node_event *node_event_at(const struct node *node, size_t place)
+const struct node_event *node_event_at(const struct control *control, size_t place)
 {
-    Q_CHECK(place < node_event_count(node));
+    const struct fake_node *node = fake_of(control);
+    Q_CHECK(place < node_event_count(node->parts.control));
     return &events[place];
 }
 
-uint64_t node_conflict_total(const struct node *node)
+uint64_t node_conflict_total(const struct copies *copies)
 {
-    (void)node;
+    (void)copies;
     return 2;
 }
 
-size_t node_conflict_count(const struct node *node)
+size_t node_conflict_count(const struct copies *copies)
 {
-    (void)node;
+    (void)copies;
     return 1;
 }
 
-const struct node_conflict *node_conflict_at(const struct node *node, size_t place)
+const struct node_conflict *node_conflict_at(const struct copies *copies, size_t place)
 {
     static const struct node_conflict conflict = {.keyspace = 1,
                                                   .wall_ms = 1700000000000,
@@ -633,32 +584,32 @@ const struct node_conflict *node_conflict_at(const struct node *node, size_t pla
                                                   .value_size = 3,
                                                   .key = "k",
                                                   .value = "old"};
-    (void)node;
+    (void)copies;
     (void)place;
     return &conflict;
 }
 
-uint64_t node_reshard_ms(const struct node *node, keyspace_id id)
+uint64_t node_reshard_ms(const struct control *control, keyspace_id id)
 {
-    (void)node;
+    (void)control;
     return id * (uint64_t)1000;
 }
 
-struct node_moves node_moves(const struct node *node)
+struct node_moves node_moves(const struct control *control)
 {
-    (void)node;
+    (void)control;
     return (struct node_moves){.since_ms = 5000, .done = 1};
 }
 
-void node_move_status(const struct node *node, struct node_move_status *out_status)
+void node_move_status(const struct control *control, struct node_move_status *out_status)
 {
-    (void)node;
+    (void)control;
     *out_status = (struct node_move_status){.moving = 2, .misplaced = 1, .planned = 1};
 }
 
-void node_copy_status(const struct node *node, size_t place, struct copy_status *out_status)
+void node_copy_status(const struct copies *copies, size_t place, struct copy_status *out_status)
 {
-    (void)node;
+    (void)copies;
     *out_status =
         (struct copy_status){.group = (group_id)(place + 2),
                              .is_whole = place == 0,
@@ -666,22 +617,22 @@ void node_copy_status(const struct node *node, size_t place, struct copy_status 
                              .last_writes = {7}};
 }
 
-void node_copies_summary(const struct node *node, struct copies_summary *out_summary)
+void node_copies_summary(const struct copies *copies, struct copies_summary *out_summary)
 {
-    (void)node;
+    (void)copies;
     *out_summary = (struct copies_summary){.count = 1, .peer_count = 1, .peers = {{.node = 2}}};
 }
 
-const struct resharding_stats *node_resharding_stats(const struct node *node)
+const struct resharding_stats *node_resharding_stats(const struct control *control)
 {
     static const struct resharding_stats stats = {.bytes = 1000, .pieces = 3, .pause_max_ms = 7};
-    (void)node;
+    (void)control;
     return &stats;
 }
 
 /* The owner's part: take the output, let the session go on, answer something. False when nothing
  * moved any more. */
-static bool turn(struct node *node, struct session *session, struct buf *written)
+static bool turn(struct fake_node *node, struct session *session, struct buf *written)
 {
     struct buf *output = session_output(session);
     const bool moved = buf_size(output) > 0 || node->open_count > 0 || node->change != NULL ||
@@ -707,13 +658,14 @@ static bool turn(struct node *node, struct session *session, struct buf *written
     return moved;
 }
 
-static void converse(struct node *node,
+static void converse(struct fake_node *node,
                      enum session_kind kind,
                      struct bytes in,
                      struct buf *written)
 {
     static const struct env env = {.monotonic_ms = fixed_ms, .wall_ms = fixed_ms};
-    struct front front = {.node = node, .env = &env, .value_size_max = 1000, .run_id = "0"};
+    struct front front = {
+        .node = fake_parts_init(&node->parts), .env = &env, .value_size_max = 1000, .run_id = "0"};
     struct session *session = session_new(&front, kind, "peer", no_wake, NULL);
     size_t given = 0;
     while (given < in.size && !session_wants_close(session)) {
@@ -751,7 +703,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         return 0;
     }
     const enum session_kind kind = data[0] % 4 == 3 ? SESSION_HTTP : SESSION_RESP;
-    static struct node node;
+    static struct fake_node node;
     const struct bytes in = bytes_of(data + 2, size - 2);
     struct buf at_once = {0};
     struct buf late = {0};

@@ -139,7 +139,7 @@ static void start(struct crowd_place *place, uint32_t quiet_after_ms)
     if (err != Q_OK) {
         print_message("# node %u: %s\n", place->id, error);
     }
-    REQUIRE(err == Q_OK && node_self(place->node) == place->id);
+    REQUIRE(err == Q_OK && node_self(place->node->ctx) == place->id);
 }
 
 void crowd_open(struct crowd *crowd,
@@ -232,7 +232,7 @@ static void turn(struct crowd_place *place)
     struct crowd *crowd = place->crowd;
     if (place->job) {
         place->job = false;
-        struct wal *wal = node_wal(place->node);
+        struct wal *wal = node_wal(place->node->ctx);
         int err = wal_job_write(wal);
         err = err == Q_OK ? wal_job_sync(wal) : err;
         node_log_done(place->node, err);
@@ -246,7 +246,7 @@ static void turn(struct crowd_place *place)
     crowd->turns++;
     node_turn(place->node);
     place->deadline_ms = node_next_deadline(place->node);
-    const bool is_well = node_health(place->node, &error) == Q_OK;
+    const bool is_well = node_health(place->node->ctx, &error) == Q_OK;
     if (!is_well) {
         print_message("# node %u: %s\n", place->id, error);
     }
@@ -268,7 +268,7 @@ void crowd_run(struct crowd *crowd, uint64_t ms)
 
 static const struct raft *raft_at(const struct crowd *crowd, node_id id, group_id group)
 {
-    return node_raft(crowd->places[id - 1].node, group);
+    return node_raft(crowd->places[id - 1].node->groups, group);
 }
 
 static node_id leader_of(const struct crowd *crowd, const struct cluster_shard *shard)
@@ -331,8 +331,8 @@ void crowd_write(struct crowd *crowd, size_t shard)
     }
     struct crowd_place *place = &crowd->places[leader - 1];
     char key[32] = "";
-    for (uint32_t i = 0;
-         i == 0 || node_group_of_key(place->node, KEYSPACE_NONE, bytes_of_text(key)) != of->group;
+    for (uint32_t i = 0; i == 0 || node_group_of_key(place->node->ctx, KEYSPACE_NONE,
+                                                     bytes_of_text(key)) != of->group;
          i++) {
         (void)snprintf(key, sizeof key, "k%u", i);
     }
@@ -341,7 +341,7 @@ void crowd_write(struct crowd *crowd, size_t shard)
     request->request = (struct request){.op = OP_SET, .args = args, .arg_count = 2};
     request->done = write_done;
     request->owner = crowd;
-    node_submit(place->node, request);
+    router_submit(place->node->router, request);
     place->has_events = true;
 }
 

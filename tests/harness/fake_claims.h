@@ -9,37 +9,38 @@
 
 #include <stdio.h>
 
-size_t node_foreign_clusters(const struct node *node,
+size_t node_foreign_clusters(const struct control *control,
                              struct foreign_status out[FOREIGN_CLUSTERS_MAX])
 {
-    (void)node;
+    (void)control;
     (void)out;
     return 0;
 }
 
-bool node_refuses_writes(const struct node *node)
+bool node_refuses_writes(const struct node_context *ctx)
 {
-    (void)node;
+    (void)ctx;
     return false;
 }
 
-bool node_is_claimed(const struct node *node)
+bool node_is_claimed(const struct control *control)
 {
-    (void)node;
+    (void)control;
     return false;
 }
 
-int node_keep_cluster(struct node *node, uint64_t cluster_id, char *error, size_t error_size)
+int node_keep_cluster(struct control *control, uint64_t cluster_id, char *error, size_t error_size)
 {
-    (void)node;
+    (void)control;
     (void)cluster_id;
     (void)snprintf(error, error_size, "this node has not met that cluster");
     return Q_EINVAL;
 }
 
-enum ignored_list node_ignored_list(const struct node *node, struct cluster_address *out_stranger)
+enum ignored_list node_ignored_list(const struct control *control,
+                                    struct cluster_address *out_stranger)
 {
-    (void)node;
+    (void)control;
     (void)out_stranger;
     return IGNORED_LIST_NONE;
 }

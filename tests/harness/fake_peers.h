@@ -4,21 +4,21 @@
 
 #include "node/links/peers.h"
 
-size_t node_peer_count(const struct node *node)
+size_t links_peer_count(const struct links *links)
 {
-    (void)node;
+    (void)links;
     return 0;
 }
 
-struct peer *node_peer_at(const struct node *node, size_t place)
+struct peer *links_peer_at(const struct links *links, size_t place)
 {
-    (void)node, (void)place;
+    (void)links, (void)place;
     return NULL;
 }
 
-struct peer *node_peer(const struct node *node, node_id id)
+struct peer *links_peer(const struct links *links, node_id id)
 {
-    (void)node, (void)id;
+    (void)links, (void)id;
     return NULL;
 }
 

@@ -5,6 +5,7 @@
 
 #include "base/os/heap.h"
 #include "db/reply.h"
+#include "harness/fake_parts.h"
 #include "node/control/health/probe.h"
 
 struct probe_run {
@@ -18,7 +19,7 @@ static void fake_probe_done(struct node_request *request, struct bytes reply)
     probe->done(probe, reply_error_text(reply));
 }
 
-void node_probe_start(struct node *node, struct node_probe *probe)
+void node_probe_start(struct control *control, struct node_probe *probe)
 {
     probe->run = heap_alloc(sizeof *probe->run);
     probe->run->request = (struct node_request){
@@ -26,12 +27,12 @@ void node_probe_start(struct node *node, struct node_probe *probe)
         .timeout_ms = PROBE_TIMEOUT_MS,
         .done = fake_probe_done,
         .owner = probe};
-    node_submit(node, &probe->run->request);
+    router_submit(fake_parts_of(control)->router, &probe->run->request);
 }
 
-void node_probe_cancel(struct node *node, struct node_probe *probe)
+void node_probe_cancel(struct control *control, struct node_probe *probe)
 {
-    node_cancel(node, &probe->run->request);
+    router_cancel(fake_parts_of(control)->router, &probe->run->request);
     heap_free(probe->run);
 }
 

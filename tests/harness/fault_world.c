@@ -86,7 +86,7 @@ void fault_world_step(struct fault_world *f)
         return;
     }
     const char *error = "";
-    const int err = node_health(f->world.places[f->victim].node, &error);
+    const int err = node_health(f->world.places[f->victim].node->ctx, &error);
     if (err != Q_OK) {
         take_down(f, VICTIM_STOPPED, err, error);
         fault_world_kill(f, f->victim, prng_below(&f->world.prng, 4));
@@ -107,12 +107,12 @@ static bool is_settled(const struct fault_world *f)
     if (leader == NODE_NONE) {
         return false;
     }
-    const struct raft *leading = node_raft(world->places[leader].node, GROUP_FIRST);
+    const struct raft *leading = node_raft(world->places[leader].node->groups, GROUP_FIRST);
     for (node_id id = 1; id <= world->count; id++) {
         const struct node *node = world->places[id].node;
         if (node != NULL &&
-            (node_raft(node, GROUP_FIRST)->leader != leader ||
-             node_raft(node, GROUP_FIRST)->applied_index < leading->term_start_index)) {
+            (node_raft(node->groups, GROUP_FIRST)->leader != leader ||
+             node_raft(node->groups, GROUP_FIRST)->applied_index < leading->term_start_index)) {
             return false;
         }
     }
@@ -448,7 +448,7 @@ void fault_world_leave_behind(struct fault_world *f)
     pledge_make_many(f, 20, 900);
     fault_world_run(f, 500); /* Five looks at the log's size. */
     const node_id leader = world_leader(&f->world);
-    REQUIRE(node_raft(f->world.places[leader].node, GROUP_FIRST)->log.start_index > 10);
+    REQUIRE(node_raft(f->world.places[leader].node->groups, GROUP_FIRST)->log.start_index > 10);
 }
 
 void fault_world_stage(struct fault_world *f)
@@ -458,11 +458,11 @@ void fault_world_stage(struct fault_world *f)
     fault_world_start(f, f->victim);
     for (int i = 0; i < 5000; i++) {
         fault_world_step(f);
-        if (snapshot_installs_any(f->world.places[f->victim].node)) {
+        if (snapshot_installs_any(f->world.places[f->victim].node->groups)) {
             break;
         }
     }
-    REQUIRE(snapshot_installs_any(f->world.places[f->victim].node));
+    REQUIRE(snapshot_installs_any(f->world.places[f->victim].node->groups));
     /* All but META got to the disk by itself. */
     fault_world_kill(f, f->victim, memory_engine_unflushed(f->world.places[f->victim].engine) - 1);
     f->engines[f->victim].flush_stalls = false;
@@ -473,9 +473,10 @@ bool fault_world_is_level(const struct fault_world *f)
 {
     const node_id leader = world_leader(&f->world);
     const struct node *node = f->world.places[f->victim].node;
-    return leader != NODE_NONE && node != NULL && node->booted && !snapshot_installs_any(node) &&
-           node_raft(node, GROUP_FIRST)->applied_index ==
-               node_raft(f->world.places[leader].node, GROUP_FIRST)->applied_index;
+    return leader != NODE_NONE && node != NULL && node->ctx->booted &&
+           !snapshot_installs_any(node->groups) &&
+           node_raft(node->groups, GROUP_FIRST)->applied_index ==
+               node_raft(f->world.places[leader].node->groups, GROUP_FIRST)->applied_index;
 }
 
 void fault_world_level(struct fault_world *f)
@@ -488,6 +489,7 @@ void fault_world_level(struct fault_world *f)
 void fault_world_expect_equal(struct fault_world *f)
 {
     REQUIRE(fault_world_is_level(f));
-    const uint64_t hash = node_state_hash(f->world.places[f->victim].node, GROUP_FIRST);
-    REQUIRE(hash == node_state_hash(f->world.places[world_leader(&f->world)].node, GROUP_FIRST));
+    const uint64_t hash = node_state_hash(f->world.places[f->victim].node->groups, GROUP_FIRST);
+    REQUIRE(hash ==
+            node_state_hash(f->world.places[world_leader(&f->world)].node->groups, GROUP_FIRST));
 }

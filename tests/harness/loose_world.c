@@ -23,7 +23,7 @@ static void wait_for_keyspace(void)
         root_step(&world);
         for (node_id at = 1; at <= world.count; at++) {
             const struct node *node = loose_node(at);
-            count += node == NULL || cluster_map_keyspace_by_number(node->view.map, 1) != NULL;
+            count += node == NULL || cluster_map_keyspace_by_number(node->ctx->view.map, 1) != NULL;
         }
         if (count == world.count) {
             loose = cluster_map_keyspace_by_number(root_map(&world), 1)->id;
@@ -76,7 +76,7 @@ void loose_close(void)
 
 group_id loose_shard(void)
 {
-    return node_group_of_key(loose_node(root_leader(&world)), loose, bytes_of_text("k"));
+    return node_group_of_key(loose_node(root_leader(&world))->ctx, loose, bytes_of_text("k"));
 }
 
 const struct reply_item *loose_run(
@@ -131,9 +131,9 @@ bool loose_agrees(void)
     }
     for (size_t i = 0; i < found->replicas.count; i++) {
         struct node *node = loose_node(found->replicas.nodes[i]);
-        const struct copy *copy = node != NULL ? node_copy(node, found->group) : NULL;
+        const struct copy *copy = node != NULL ? groups_copy(node->groups, found->group) : NULL;
         const uint64_t here =
-            copy != NULL && !copy->is_new ? node_copy_hash(node, loose_shard()) : 0;
+            copy != NULL && !copy->is_new ? node_copy_hash(node->copies, loose_shard()) : 0;
         if (here == 0 || (hash != 0 && here != hash)) {
             return false;
         }

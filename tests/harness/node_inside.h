@@ -17,10 +17,12 @@
 #include "node/control/rebalance/planning.h"
 #include "node/control/rebalance/private.h"
 #include "node/control/rebalance/seating.h"
+#include "node/control/state.h"
 #include "node/leaderless/copy_clock.h"
 #include "node/leaderless/private.h"
 #include "node/links/private.h"
 #include "node/links/upgrade.h"
+#include "node/node.h"
 #include "node/raft/private.h"
 #include "node/router/private.h"
 

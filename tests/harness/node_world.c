@@ -31,9 +31,9 @@ static const char *address_of(const struct world_place *place, char *out, size_t
 
 node_id world_place_of(const struct world_place *place, node_id id)
 {
-    for (size_t i = 0; place->node != NULL && i < node_link_count(place->node); i++) {
+    for (size_t i = 0; place->node != NULL && i < node_link_count(place->node->links); i++) {
         struct node_link link;
-        node_link_at(place->node, i, &link);
+        node_link_at(place->node->links, i, &link);
         char address[32];
         for (node_id at = 1; at <= place->world->count && link.id == id; at++) {
             const struct world_place *other = &place->world->places[at];
@@ -48,7 +48,7 @@ node_id world_place_of(const struct world_place *place, node_id id)
 /* As it goes into frames: server/peers.c. */
 static node_id number_of(const struct node *node)
 {
-    return node_cluster_id(node) != 0 ? node_self(node) : NODE_NONE;
+    return node_cluster_id(node->ctx) != 0 ? node_self(node->ctx) : NODE_NONE;
 }
 
 static struct buf *world_peer_begin(void *context, node_id id)
@@ -92,7 +92,7 @@ static void world_peer_end(void *context, node_id id)
                                       .to = world_place_of(place, id),
                                       .from_id = number_of(place->node),
                                       .to_id = id,
-                                      .cluster_id = node_cluster_id(place->node),
+                                      .cluster_id = node_cluster_id(place->node->ctx),
                                       .size = body.size};
     if (message->from_id == NODE_NONE || id >= LINK_STRANGER_FIRST) {
         message->to_id = NODE_NONE; /* As peer_link_end. */
@@ -133,10 +133,10 @@ static void world_tell_connected(struct world *world, node_id to, bool connected
 {
     for (node_id at = 1; at <= world->count; at++) {
         struct world_place *place = &world->places[at];
-        for (size_t i = 0; at != to && place->node != NULL && i < node_link_count(place->node);
-             i++) {
+        for (size_t i = 0;
+             at != to && place->node != NULL && i < node_link_count(place->node->links); i++) {
             struct node_link link;
-            node_link_at(place->node, i, &link);
+            node_link_at(place->node->links, i, &link);
             if (world_place_of(place, link.id) == to) {
                 node_peer_changed(place->node, link.id, connected);
             }
@@ -149,7 +149,7 @@ static void advertise(const struct world_place *place)
     struct client_address address = {.protocol = CLIENT_RESP, .port = (uint16_t)(place->port + 1)};
     (void)snprintf(address.name, sizeof address.name, "client");
     (void)snprintf(address.host, sizeof address.host, "127.0.0.1");
-    node_advertise(place->node, &address, 1);
+    node_advertise(place->node->control, &address, 1);
 }
 
 int world_try_start(struct world *world, node_id id, char *error, size_t error_size)
@@ -182,7 +182,7 @@ int world_try_start(struct world *world, node_id id, char *error, size_t error_s
         if (world->dials) {
             advertise(place);
         }
-        place->peers_version = world->dials ? 0 : node_peers_version(place->node);
+        place->peers_version = world->dials ? 0 : links_peers_version(place->node->links);
         world_tell_connected(world, id, true);
     }
     return err;
@@ -282,8 +282,8 @@ void world_do_job(struct world_place *place)
 {
     while (place->node != NULL && place->job && !place->disk_holds) {
         place->job = false;
-        int err = wal_job_write(node_wal(place->node));
-        err = err == Q_OK ? wal_job_sync(node_wal(place->node)) : err;
+        int err = wal_job_write(node_wal(place->node->ctx));
+        err = err == Q_OK ? wal_job_sync(node_wal(place->node->ctx)) : err;
         node_log_done(place->node, err);
         node_turn(place->node);
     }
@@ -313,14 +313,14 @@ void world_deliver(struct world *world)
 /* As server_follow_peers: links that are new are dialled. */
 static void follow_links(struct world_place *place)
 {
-    const uint64_t version = node_peers_version(place->node);
+    const uint64_t version = links_peers_version(place->node->links);
     if (version == place->peers_version) {
         return;
     }
     place->peers_version = version;
-    for (size_t i = 0; i < node_link_count(place->node); i++) {
+    for (size_t i = 0; i < node_link_count(place->node->links); i++) {
         struct node_link link;
-        node_link_at(place->node, i, &link);
+        node_link_at(place->node->links, i, &link);
         const node_id to = world_place_of(place, link.id);
         node_peer_changed(place->node, link.id, to != 0 && place->world->places[to].node != NULL);
     }
@@ -335,9 +335,9 @@ void world_turns(struct world *world)
             node_turn(place->node);
             world_do_job(place);
             follow_links(place);
-            const bool is_well = node_health(place->node, &error) == Q_OK;
+            const bool is_well = node_health(place->node->ctx, &error) == Q_OK;
             if (is_well) {
-                requests_check(place->node);
+                requests_check(place->node->router);
             }
             if (!is_well && !place->may_fail) {
                 print_message("# node %u: %s\n", id, error);
@@ -371,7 +371,7 @@ node_id world_leader(const struct world *world)
         if (node == NULL) {
             continue;
         }
-        const struct raft *raft = node_raft(node, GROUP_FIRST);
+        const struct raft *raft = node_raft(node->groups, GROUP_FIRST);
         if (raft->role == RAFT_LEADER && raft->hard.term > term) {
             leader = id;
             term = raft->hard.term;
@@ -382,12 +382,13 @@ node_id world_leader(const struct world *world)
 
 static bool has_replica(const struct node *node, group_id group)
 {
-    for (size_t i = 0; i < node_group_count(node); i++) {
-        if (node_group_at(node, i) == group) {
+    for (size_t i = 0; i < node_group_count(node->groups); i++) {
+        if (node_group_at(node->groups, i) == group) {
             return true;
         }
     }
-    return node_cluster_id(node) == 0 && node_self(node) != NODE_NONE; /* It will have one. */
+    return node_cluster_id(node->ctx) == 0 &&
+           node_self(node->ctx) != NODE_NONE; /* It will have one. */
 }
 
 node_id world_settle(struct world *world)
@@ -398,10 +399,11 @@ node_id world_settle(struct world *world)
         bool settled = leader != NODE_NONE;
         for (node_id id = 1; id <= world->count && settled; id++) {
             const struct node *node = world->places[id].node;
-            settled = node == NULL || world->cut[leader][id] || !has_replica(node, GROUP_FIRST) ||
-                      (node_raft(node, GROUP_FIRST)->leader == leader &&
-                       node_raft(node, GROUP_FIRST)->applied_index >=
-                           node_raft(world->places[leader].node, GROUP_FIRST)->term_start_index);
+            settled =
+                node == NULL || world->cut[leader][id] || !has_replica(node, GROUP_FIRST) ||
+                (node_raft(node->groups, GROUP_FIRST)->leader == leader &&
+                 node_raft(node->groups, GROUP_FIRST)->applied_index >=
+                     node_raft(world->places[leader].node->groups, GROUP_FIRST)->term_start_index);
         }
         if (settled) {
             return leader;
@@ -448,7 +450,7 @@ void answer_ask(struct world *world,
     answer->request.request = request;
     answer->request.timeout_ms = timeout_ms;
     answer->request.done = answer_done;
-    node_submit(world->places[id].node, &answer->request);
+    router_submit(world->places[id].node->router, &answer->request);
 }
 
 void answer_set(

@@ -7,7 +7,7 @@
 static const struct replica *root_replica(const struct world *world, node_id id)
 {
     const struct node *node = world->places[id].node;
-    return node != NULL ? node_replica(node, CLUSTER_GROUP_ROOT) : NULL;
+    return node != NULL ? groups_replica(node->groups, CLUSTER_GROUP_ROOT) : NULL;
 }
 
 node_id root_leader(const struct world *world)
@@ -58,7 +58,7 @@ void root_start(struct world *world, node_id id)
                                      .protocol = CLIENT_RESP,
                                      .host = "127.0.0.1",
                                      .port = (uint16_t)(6000 + id)};
-    node_advertise(node, &address, 1);
+    node_advertise(node->control, &address, 1);
     for (node_id other = 1; other <= world->count; other++) {
         if (other != id && world->places[other].node != NULL) {
             node_peer_changed(node, other, true);
@@ -95,7 +95,7 @@ void root_ask(struct world *world,
               uint32_t timeout_ms)
 {
     *asked = (struct asked_change){.change = {.done = change_done, .owner = asked}};
-    node_change_map(world->places[at].node, &asked->change, command, timeout_ms);
+    router_change_map(world->places[at].node->router, &asked->change, command, timeout_ms);
 }
 
 int root_wait(struct world *world, const struct asked_change *asked)

@@ -5,7 +5,7 @@
  * entry that changed it last, or 0 if it has never had a library.
  *
  *   OP_FUNCTION_STORE    catalog text...; a = enum function_policy, b = FUNCTION_MAY_REPEAT
- *                        The catalog describes the texts. node_submit fills it in.
+ *                        The catalog describes the texts. router_submit fills it in.
  *   OP_FUNCTION_DELETE   [name], else all; b = FUNCTION_MAY_REPEAT
  *   OP_FUNCTION_FETCH    a = a generation, b = FUNCTION_WITH_TEXTS; replies with the catalog, or
  *                        nil if it has generation `a`, and then with the text of each library

@@ -147,7 +147,7 @@ void directory_free(struct directory *directory)
 
 void directory_turn(struct directory *directory)
 {
-    const struct cluster_map *map = node_map(directory->front->node);
+    const struct cluster_map *map = node_map(directory->front->node->ctx);
     const bool had_map = directory->has_map;
     if (directory->initial != NULL && initial_admin_is_needed(map)) {
         directory->has_map = false;
@@ -225,11 +225,11 @@ bool session_has_keyspace(const struct session *session, const struct cluster_ke
 
 bool session_has_dialect(const struct session *session, const char *keyspace, bool writes)
 {
-    const struct node *node = session->front->node;
+    const struct node_context *ctx = session->front->node->ctx;
     const struct user *user = session_user(session);
     const struct cluster_keyspace *own = keyspace != NULL
-                                             ? node_keyspace_by_name(node, bytes_of_text(keyspace))
-                                             : node_keyspace(node, KEYSPACE_NONE);
+                                             ? node_keyspace_by_name(ctx, bytes_of_text(keyspace))
+                                             : node_keyspace(ctx, KEYSPACE_NONE);
     const struct bytes all = {0};
     return user != NULL && user_has_keyspace(user, own) &&
            (writes ? user->has_all_keys && user_may_run(user, "set") && user_may_run(user, "del")
@@ -238,13 +238,13 @@ bool session_has_dialect(const struct session *session, const char *keyspace, bo
 
 bool session_awaits_map(struct session *session)
 {
-    const struct node *node = session->front->node;
+    const struct node_context *ctx = session->front->node->ctx;
     struct login *login = &session->login;
     const uint64_t now_ms = directory_now_ms(session->front->directory);
     if (login->map_until_ms == 0) {
-        login->map_until_ms = now_ms + node_request_timeout_ms(node);
+        login->map_until_ms = now_ms + node_request_timeout_ms(ctx);
     }
     /* A node that knows no keyspace is not forming a cluster: it may wait for days. */
-    login->is_waiting = now_ms < login->map_until_ms && node_keyspace_count(node) > 0;
+    login->is_waiting = now_ms < login->map_until_ms && node_keyspace_count(ctx) > 0;
     return login->is_waiting;
 }

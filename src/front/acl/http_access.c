@@ -231,7 +231,7 @@ bool http_access_has_shard(struct http_session *http, group_id group)
     if (!http->session->front->checks_access) {
         return true;
     }
-    const struct cluster_map *map = node_map(http->session->front->node);
+    const struct cluster_map *map = node_map(http->session->front->node->ctx);
     const struct cluster_shard *shard = cluster_map_shard(map, group);
     const struct cluster_keyspace *keyspace =
         shard != NULL ? cluster_map_keyspace(map, shard->keyspace) : NULL;

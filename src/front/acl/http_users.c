@@ -194,7 +194,7 @@ void http_users_export(struct http_session *http, const struct http_words *words
     if (!has_directory(http)) {
         return;
     }
-    const struct cluster_map *map = node_map(http->session->front->node);
+    const struct cluster_map *map = node_map(http->session->front->node->ctx);
     json_t *users = json_array();
     for (size_t i = 0; i < map->user_count; i++) {
         (void)json_array_append_new(users, make_record(&map->users[i]));

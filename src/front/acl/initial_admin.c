@@ -84,7 +84,7 @@ static void propose(struct initial_admin *initial, const struct cluster_map *map
     initial->made_for = command.made_for;
     initial->proposal.done = on_proposed;
     initial->proposal.owner = initial;
-    node_change_map(initial->directory->front->node, &initial->proposal, &command, 0);
+    router_change_map(initial->directory->front->node->router, &initial->proposal, &command, 0);
 }
 
 struct initial_admin *initial_admin_new(struct directory *directory, struct bytes password)

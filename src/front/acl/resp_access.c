@@ -116,7 +116,7 @@ static enum access_verdict judge_without_map(struct call *call, bool logs_in)
         return ACCESS_HELD;
     }
     resp_print_error_format(call->out, "CLUSTERDOWN", "%s yet; see /status",
-                            node_keyspace_count(call->resp->session->front->node) > 0
+                            node_keyspace_count(call->resp->session->front->node->ctx) > 0
                                 ? "the cluster has not formed"
                                 : "this node is not a member of a cluster");
     return refuse(call);

@@ -34,12 +34,12 @@ static bool may_run(const struct call *call, const struct user *user)
 /* ---- keyspaces ---- */
 
 /* Of a database that SELECT would create, too. */
-static bool has_database(const struct node *node, const struct user *user, int64_t number)
+static bool has_database(const struct node_context *ctx, const struct user *user, int64_t number)
 {
     if (user->has_all_keyspaces || number < 0 || number > CLUSTER_NUMBER_MAX) {
         return user->has_all_keyspaces;
     }
-    const struct cluster_keyspace *keyspace = node_keyspace_by_number(node, (uint16_t)number);
+    const struct cluster_keyspace *keyspace = node_keyspace_by_number(ctx, (uint16_t)number);
     struct cluster_keyspace future = {.number = (uint16_t)number};
     if (keyspace == NULL && number < DATABASE_COUNT) {
         (void)snprintf(future.name.text, sizeof future.name.text, "db%u", future.number);
@@ -50,11 +50,11 @@ static bool has_database(const struct node *node, const struct user *user, int64
 static bool has_selected_keyspace(const struct call *call, const struct user *user)
 {
     const struct resp_session *resp = call->resp;
-    const struct node *node = resp->session->front->node;
-    const struct cluster_keyspace *keyspace = node_keyspace(node, resp->keyspace);
+    const struct node_context *ctx = resp->session->front->node->ctx;
+    const struct cluster_keyspace *keyspace = node_keyspace(ctx, resp->keyspace);
     /* One that is gone may be replaced by whatever has its number. */
     return keyspace != NULL ? user_has_keyspace(user, keyspace)
-                            : has_database(node, user, resp->keyspace_number);
+                            : has_database(ctx, user, resp->keyspace_number);
 }
 
 /* What Q.EXPLAIN asks about is checked when it is prepared. */
@@ -71,11 +71,11 @@ static bool has_keyspace(const struct call *call, const struct user *user)
     if (call->command->id != CMD_SELECT || call->arg_count != 2) {
         return !uses_keyspace(call->command) || has_selected_keyspace(call, user);
     }
-    const struct node *node = call->resp->session->front->node;
+    const struct node_context *ctx = call->resp->session->front->node->ctx;
     int64_t number = 0;
     return bytes_to_int64(call->args[1], &number)
-               ? has_database(node, user, number)
-               : user_has_keyspace(user, node_keyspace_by_name(node, call->args[1]));
+               ? has_database(ctx, user, number)
+               : user_has_keyspace(user, node_keyspace_by_name(ctx, call->args[1]));
 }
 
 /* Of MOVE and COPY to another database. */
@@ -83,7 +83,7 @@ static bool has_destination(const struct call *call, const struct user *user)
 {
     int64_t number = 0;
     return !transfer_names_database(call, &number) ||
-           has_database(call->resp->session->front->node, user, number);
+           has_database(call->resp->session->front->node->ctx, user, number);
 }
 
 /* ---- channels ---- */
@@ -127,7 +127,7 @@ static bool has_channel(const struct session *session,
     const int64_t number = notification_database(channel, is_pattern);
     return !is_notification_channel(channel) ||
            ((reads_all_keys(user) || has_notified_keys(user, channel, is_pattern)) &&
-            (number < 0 || has_database(session->front->node, user, number)));
+            (number < 0 || has_database(session->front->node->ctx, user, number)));
 }
 
 /* The position of the first channel that the user lacks; 0 = none. */

@@ -146,20 +146,20 @@ static void propose(struct user_change *change, const struct cluster_user *recor
 {
     struct node *node = change->directory->front->node;
     if ((rules_limit_channels(record) || rules_limit_keyspaces(record)) &&
-        !node_has_version(node, CLUSTER_VERSION_2)) {
+        !node_has_version(node->ctx, CLUSTER_VERSION_2)) {
         end(change, Q_EINVAL,
             rules_limit_channels(record)
                 ? "channel rules need cluster version 2: run `quorate upgrade finalize` first"
                 : "keyspace rules need cluster version 2: run `quorate upgrade finalize` first");
         return;
     }
-    if (rules_need_version_3(record) && !node_has_version(node, CLUSTER_VERSION_3)) {
+    if (rules_need_version_3(record) && !node_has_version(node->ctx, CLUSTER_VERSION_3)) {
         end(change, Q_EINVAL,
             "selectors, %R~ and %W~ need cluster version 3: run `quorate upgrade finalize` first");
         return;
     }
     if ((record->salt.is_prehashed != 0 || cluster_user_has_extended_name(record)) &&
-        !node_has_version(node, CLUSTER_VERSION_3)) {
+        !node_has_version(node->ctx, CLUSTER_VERSION_3)) {
         end(change, Q_EINVAL,
             "#hash and names with @ + : need cluster version 3: run `quorate upgrade finalize` "
             "first");
@@ -170,8 +170,8 @@ static void propose(struct user_change *change, const struct cluster_user *recor
             "nobody would be left who can log in and run ACL SETUSER: make such a user first");
         return;
     }
-    if (!node_sees_majority(node)) {
-        node_ask_silent(node);
+    if (!node_sees_majority(node->control)) {
+        node_ask_silent(node->control);
         end(change, Q_EUNAVAILABLE,
             "a majority of the voters of the cluster map is not heard of; nothing was done");
         return;
@@ -185,7 +185,7 @@ static void propose(struct user_change *change, const struct cluster_user *recor
     change->stage = STAGE_PROPOSED;
     change->proposal.done = on_proposed;
     change->proposal.owner = change;
-    node_change_map(node, &change->proposal, &command, 0);
+    router_change_map(node->router, &change->proposal, &command, 0);
 }
 
 /* ---- deciding ---- */
@@ -359,7 +359,7 @@ static void go_on_committed(struct user_change *change)
 static void go_on(struct user_change *change)
 {
     const struct directory *directory = change->directory;
-    const struct cluster_map *map = node_map(directory->front->node);
+    const struct cluster_map *map = node_map(directory->front->node->ctx);
     const bool is_late = directory_now_ms(directory) >= change->until_ms;
     if (change->stage == STAGE_COMMITTED) {
         if (is_late || (map != NULL && map->version >= change->proposal.version)) {
@@ -494,7 +494,7 @@ void user_change_cancel(struct user_change *change)
     change->session->login.change = NULL;
     change->session = NULL;
     if (change->stage != STAGE_HASHING) {
-        node_change_map_cancel(change->directory->front->node, &change->proposal);
+        router_change_map_cancel(change->directory->front->node->router, &change->proposal);
         release(change);
     }
 }

@@ -50,7 +50,7 @@ static void serve_metrics(struct http_session *http, const struct http_words *wo
 static void serve_status(struct http_session *http, const struct http_words *words)
 {
     (void)words;
-    node_ask_silent(http->session->front->node);
+    node_ask_silent(http->session->front->node->control);
     struct buf body = {0};
     http_status_print(&body, http->session->front);
     http_answer(http, 200, buf_bytes(&body));
@@ -250,7 +250,8 @@ static bool awaits_swap(struct http_session *http,
                         const struct http_words *words)
 {
     return route->need == HTTP_NEED_KEYS && words->count > 0 &&
-           http_awaits_swap(http, node_keyspace_by_name(http->session->front->node, words->at[0]));
+           http_awaits_swap(http,
+                            node_keyspace_by_name(http->session->front->node->ctx, words->at[0]));
 }
 
 static void serve(struct http_session *http)

@@ -59,7 +59,7 @@ static bool is_same_host(struct bytes a, struct bytes b)
 static bool is_own(const struct node *node, struct bytes host)
 {
     struct client_address addresses[LISTENERS_MAX];
-    const size_t count = node_client_addresses(node, node_self(node), addresses);
+    const size_t count = node_client_addresses(node->control, node_self(node->ctx), addresses);
     for (size_t i = 0; i < count; i++) {
         if (is_same_host(bytes_of_text(addresses[i].host), host)) {
             return true;
@@ -102,10 +102,12 @@ bool http_origin_is_at(struct bytes origin, const char *host, uint16_t port)
     return host_is_loopback ? origin_is_loopback : is_origin(origin, host, port);
 }
 
-bool http_origin_of_member(const struct node *node, node_id id, struct client_address *out_address)
+bool http_origin_of_member(const struct control *control,
+                           node_id id,
+                           struct client_address *out_address)
 {
     struct client_address addresses[LISTENERS_MAX];
-    const size_t count = node_client_addresses(node, id, addresses);
+    const size_t count = node_client_addresses(control, id, addresses);
     for (size_t i = 0; i < count; i++) {
         if (addresses[i].protocol == CLIENT_HTTP && strcmp(addresses[i].name, "http") == 0) {
             *out_address = addresses[i];
@@ -117,10 +119,10 @@ bool http_origin_of_member(const struct node *node, node_id id, struct client_ad
 
 static bool is_member(const struct node *node, struct bytes origin)
 {
-    const struct cluster_map *map = node_map(node);
+    const struct cluster_map *map = node_map(node->ctx);
     for (size_t i = 0; map != NULL && i < map->node_count; i++) {
         struct client_address address;
-        if (http_origin_of_member(node, map->nodes[i].id, &address) &&
+        if (http_origin_of_member(node->control, map->nodes[i].id, &address) &&
             http_origin_is_at(origin, address.host, address.port)) {
             return true;
         }

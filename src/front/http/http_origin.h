@@ -24,7 +24,9 @@ bool http_origin_share(struct http_session *http);
 bool http_origin_allow(struct http_session *http, struct bytes origin);
 
 /* The address of a member's native HTTP interface. False: it has announced none. */
-bool http_origin_of_member(const struct node *node, node_id id, struct client_address *out_address);
+bool http_origin_of_member(const struct control *control,
+                           node_id id,
+                           struct client_address *out_address);
 /* Whether `origin` is http:// or https:// at that address. All names of loopback count as one. */
 bool http_origin_is_at(struct bytes origin, const char *host, uint16_t port);
 

@@ -47,7 +47,7 @@ void http_session_free(struct http_session *http)
     } else if (http->errand != NULL) {
         http->errand->abandon(http->errand);
     } else if (http->is_waiting) {
-        node_cancel(http->session->front->node, &http->node_request);
+        router_cancel(http->session->front->node->router, &http->node_request);
     }
     http_overflow_release(http);
     buf_deinit(&http->headers);
@@ -76,7 +76,7 @@ void http_ask_node(struct http_session *http,
     http->node_request.pipeline = &http->session->pipeline;
     http->is_waiting = true;
     http->began_us = metrics_begin(http->session->front->metrics);
-    node_submit(http->session->front->node, &http->node_request);
+    router_submit(http->session->front->node->router, &http->node_request);
 }
 
 void http_note_time(const struct http_session *http,
@@ -84,7 +84,7 @@ void http_note_time(const struct http_session *http,
                     uint64_t began_us)
 {
     const struct front *front = http->session->front;
-    const struct cluster_keyspace *keyspace = node_keyspace(front->node, request->keyspace);
+    const struct cluster_keyspace *keyspace = node_keyspace(front->node->ctx, request->keyspace);
     if (keyspace != NULL) { /* Else it was dropped meanwhile. */
         (void)metrics_answered(front->metrics, request->op,
                                request_level_named(keyspace, request->level), began_us);

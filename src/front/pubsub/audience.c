@@ -134,8 +134,8 @@ void audience_receive(struct front *front, struct bytes message, struct buf *ans
     (void)read_u8(&r);
     const node_id id = read_u32(&r);
     const uint64_t sequence = read_u64(&r);
-    const struct peer *peer = node_peer(front->node, id);
-    if (r.failed || audience == NULL || (peer == NULL && id != node_self(front->node))) {
+    const struct peer *peer = links_peer(front->node->links, id);
+    if (r.failed || audience == NULL || (peer == NULL && id != node_self(front->node->ctx))) {
         return;
     }
     struct source *source = need_source(audience, id);
@@ -185,11 +185,11 @@ static void on_done(struct broadcast *broadcast)
     LIST_ITEM(broadcast, struct audience, broadcast)->is_in_flight = false;
 }
 
-static uint64_t hash_of_peers(const struct node *node)
+static uint64_t hash_of_peers(const struct links *links)
 {
     uint64_t hash = 1;
-    for (size_t i = 0; i < node_peer_count(node); i++) {
-        const struct peer *peer = node_peer_at(node, i);
+    for (size_t i = 0; i < links_peer_count(links); i++) {
+        const struct peer *peer = links_peer_at(links, i);
         const uint64_t parts[] = {peer->id, peer->connected ? peer->incarnation : 0};
         hash = hash_bytes_seeded(bytes_of(parts, sizeof parts), hash);
     }
@@ -216,7 +216,7 @@ bool audience_has_work(const struct front *front)
 
 void audience_turn(struct front *front, uint64_t now_ms)
 {
-    if (front->audience == NULL && node_has_version(front->node, CLUSTER_VERSION_3)) {
+    if (front->audience == NULL && node_has_version(front->node->ctx, CLUSTER_VERSION_3)) {
         front->audience = audience_new(front);
     }
     struct audience *audience = front->audience;
@@ -230,7 +230,7 @@ void audience_turn(struct front *front, uint64_t now_ms)
     }
     audience->peers_checked_ms = now_ms;
     /* A peer that has started or come back may lack anything. */
-    const uint64_t peers_hash = hash_of_peers(front->node);
+    const uint64_t peers_hash = hash_of_peers(front->node->links);
     audience->sends_all |= peers_hash != audience->peers_hash;
     audience->peers_hash = peers_hash;
     if (!audience_has_work(front)) {
@@ -244,7 +244,7 @@ void audience_turn(struct front *front, uint64_t now_ms)
     }
     struct buf message = {0};
     buf_append_uint(&message, AUDIENCE_TAG, 1);
-    buf_append_uint(&message, node_self(front->node), 4);
+    buf_append_uint(&message, node_self(front->node->ctx), 4);
     buf_append_uint(&message, audience->sequence++, 8);
     buf_append(&message, buf_bytes(&audience->changes));
     buf_deinit(&audience->changes);
@@ -252,7 +252,7 @@ void audience_turn(struct front *front, uint64_t now_ms)
         (struct broadcast){.answered = on_answer, .done = on_done, .is_advisory = true};
     audience->is_in_flight = true;
     audience->has_announced = true;
-    node_broadcast(front->node, &audience->broadcast, buf_bytes(&message));
+    links_broadcast(front->node->links, &audience->broadcast, buf_bytes(&message));
     buf_deinit(&message);
 }
 
@@ -263,7 +263,7 @@ void audience_stop(struct front *front)
         return;
     }
     if (audience->is_in_flight) {
-        node_broadcast_cancel(front->node, &audience->broadcast);
+        links_broadcast_cancel(front->node->links, &audience->broadcast);
     }
     remove_shares(audience, NULL);
     const struct list *end = &audience->sources;
@@ -280,10 +280,10 @@ void audience_stop(struct front *front)
 /* Those of a node that is gone or has restarted count no more. */
 static uint32_t live_count(const struct front *front, const struct share *share)
 {
-    const struct peer *peer = node_peer(front->node, share->source->id);
+    const struct peer *peer = links_peer(front->node->links, share->source->id);
     const bool is_live = peer != NULL
                              ? peer->connected && peer->incarnation == share->source->incarnation
-                             : share->source->id == node_self(front->node);
+                             : share->source->id == node_self(front->node->ctx);
     return is_live ? share->count : 0;
 }
 

@@ -101,7 +101,7 @@ void channels_note_all(struct front *front)
 
 bool channels_see_new_map(struct front *front)
 {
-    const struct cluster_map *map = front->channels != NULL ? node_map(front->node) : NULL;
+    const struct cluster_map *map = front->channels != NULL ? node_map(front->node->ctx) : NULL;
     if (map == NULL || map->version == front->channels->map_version) {
         return false;
     }

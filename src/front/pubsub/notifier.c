@@ -218,7 +218,7 @@ static void on_done(struct feed *feed, struct bytes error)
     struct followed *followed = feed->owner;
     struct resp_session *resp = followed->subscriber->resp;
     if (error.size > 0 && !followed->is_named &&
-        node_keyspace(feed->front->node, feed->keyspace) == NULL) {
+        node_keyspace(feed->front->node->ctx, feed->keyspace) == NULL) {
         return; /* It was dropped. */
     }
     if (error.size > 0) {
@@ -324,19 +324,19 @@ void notifier_update(struct subscriber *subscriber)
         notifier_free(subscriber);
         return;
     }
-    const struct node *node = subscriber->resp->session->front->node;
+    const struct node_context *ctx = subscriber->resp->session->front->node->ctx;
     const struct list *end = &notifier->followed;
     for (struct list *at = end->next, *next = at->next; at != end; at = next, next = at->next) {
         /* Of a dropped keyspace that was named, the feed tells the client. */
         if (!followed_at(at)->is_named &&
-            node_keyspace(node, followed_at(at)->feed.keyspace) == NULL) {
+            node_keyspace(ctx, followed_at(at)->feed.keyspace) == NULL) {
             unfollow(followed_at(at));
         }
     }
     keyspace_id known_max = notifier->known_max;
-    const size_t count = node_keyspace_count(node);
+    const size_t count = node_keyspace_count(ctx);
     for (size_t i = 0; i < count; i++) {
-        const struct cluster_keyspace *keyspace = node_keyspace_at(node, i);
+        const struct cluster_keyspace *keyspace = node_keyspace_at(ctx, i);
         update_keyspace(subscriber, keyspace);
         known_max = keyspace->id > known_max ? keyspace->id : known_max;
     }

@@ -20,7 +20,7 @@
 
 struct key_walk {
     struct resp_errand base;
-    struct node *node; /* Borrowed. */
+    struct router *router; /* Borrowed. */
     struct node_request request;
     keyspace_id keyspace;
     struct token *token; /* Borrowed: the session's. */
@@ -53,7 +53,7 @@ static void abandon(struct resp_errand *base)
 {
     struct key_walk *walk = LIST_ITEM(base, struct key_walk, base);
     if (!base->has_yielded) {
-        node_cancel(walk->node, &walk->request);
+        router_cancel(walk->router, &walk->request);
     }
     free_walk(walk);
 }
@@ -165,7 +165,7 @@ static void ask_once(struct key_walk *walk)
                               .owner = walk};
     buf_clear(&walk->answer);
     walk->is_asking = true;
-    node_submit(walk->node, &walk->request);
+    router_submit(walk->router, &walk->request);
     walk->is_asking = false;
 }
 
@@ -196,7 +196,7 @@ static struct key_walk *begin(struct call *call)
 {
     struct key_walk *walk = heap_alloc(sizeof *walk);
     walk->base = (struct resp_errand){.run = run, .abandon = abandon};
-    walk->node = call->resp->session->front->node;
+    walk->router = call->resp->session->front->node->router;
     walk->keyspace = call->keyspace->id;
     walk->token = resp_causal_token(call->resp);
     walk->protocol = call->protocol;
@@ -216,6 +216,7 @@ struct resp_errand *start_randomkey(struct call *call)
     walk->wants_one = true;
     walk->begins_anew = true;
     prng_init(&walk->prng, resp_session_random(call->resp));
-    walk->cursor = node_random_cursor(walk->node, walk->keyspace, resp_session_random(call->resp));
+    walk->cursor = node_random_cursor(call->resp->session->front->node->ctx, walk->keyspace,
+                                      resp_session_random(call->resp));
     return &walk->base;
 }

@@ -40,7 +40,8 @@ void resp_blocking_end(struct resp_session *resp)
 static bool unblock_with(struct resp_session *resp, struct bytes reply)
 {
     struct slot *slot = resp->blocking.slot;
-    return slot != NULL && node_unblock(resp->session->front->node, &slot->node_request, reply);
+    return slot != NULL &&
+           router_unblock(resp->session->front->node->router, &slot->node_request, reply);
 }
 
 bool resp_blocking_refuse(struct resp_session *resp, const char *prefix, const char *text)

@@ -67,12 +67,12 @@ void client_unregister(struct resp_session *resp)
 
 uint64_t client_id(const struct resp_session *resp)
 {
-    return node_self(resp->session->front->node) * CLIENT_IDS_PER_NODE + resp->session->id;
+    return node_self(resp->session->front->node->ctx) * CLIENT_IDS_PER_NODE + resp->session->id;
 }
 
 bool client_id_is_local(const struct front *front, uint64_t id)
 {
-    return id / CLIENT_IDS_PER_NODE == node_self(front->node);
+    return id / CLIENT_IDS_PER_NODE == node_self(front->node->ctx);
 }
 
 struct resp_session *client_find(const struct front *front, uint64_t id)

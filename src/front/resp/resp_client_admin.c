@@ -420,14 +420,14 @@ static void on_done(struct broadcast *broadcast)
 static void run(struct resp_errand *base)
 {
     struct survey *survey = LIST_ITEM(base, struct survey, base);
-    node_broadcast(survey->form.resp->session->front->node, &survey->broadcast,
-                   buf_bytes(&survey->message));
+    links_broadcast(survey->form.resp->session->front->node->links, &survey->broadcast,
+                    buf_bytes(&survey->message));
 }
 
 static void abandon(struct resp_errand *base)
 {
     struct survey *survey = LIST_ITEM(base, struct survey, base);
-    node_broadcast_cancel(survey->form.resp->session->front->node, &survey->broadcast);
+    links_broadcast_cancel(survey->form.resp->session->front->node->links, &survey->broadcast);
     free_survey(survey);
 }
 
@@ -441,7 +441,7 @@ bool client_admin_covers_cluster(const struct call *call)
     }
     return (session->listener->mode == LISTENER_STANDALONE || sub->id == CMD_CLIENT_PAUSE ||
             sub->id == CMD_CLIENT_UNPAUSE) &&
-           node_has_version(session->front->node, CLUSTER_VERSION_3);
+           node_has_version(session->front->node->ctx, CLUSTER_VERSION_3);
 }
 
 struct resp_errand *start_client_admin(struct call *call)

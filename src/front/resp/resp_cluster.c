@@ -45,7 +45,7 @@ struct picture {
 
 static void view_at(const struct picture *picture, size_t place, struct node_shard_view *out_view)
 {
-    node_shard_view_at(picture->front->node, picture->keyspace, place, out_view);
+    node_shard_view_at(picture->front->node->control, picture->keyspace, place, out_view);
 }
 
 static struct shown_node *node_of(struct picture *picture, node_id id)
@@ -118,7 +118,7 @@ static struct picture *picture_new(const struct call *call)
     picture->cluster_id = status->cluster_id;
     picture->self = status->self;
     picture->node_count = status->peer_count;
-    picture->view_count = node_shard_view_count(front->node, picture->keyspace);
+    picture->view_count = node_shard_view_count(front->node->ctx, picture->keyspace);
     for (size_t i = 0; i < status->peer_count; i++) {
         show_node(picture, call, i, &status->peers[i]);
     }

@@ -393,11 +393,11 @@ static bool print_key(void *context, struct bytes key)
 
 void answer_command_getkeys(struct call *call)
 {
-    struct call asked = {.resp = call->resp,
-                         .args = call->args + 2,
-                         .arg_count = call->arg_count - 2,
-                         .keyspace =
-                             node_keyspace(call->resp->session->front->node, call->resp->keyspace)};
+    struct call asked = {
+        .resp = call->resp,
+        .args = call->args + 2,
+        .arg_count = call->arg_count - 2,
+        .keyspace = node_keyspace(call->resp->session->front->node->ctx, call->resp->keyspace)};
     resp_options_resolve(&asked);
     const struct command *command = asked.command;
     if (command == NULL) {

@@ -137,9 +137,9 @@ static const char *set_acl_log_max(struct draft *draft, struct bytes text)
 /* What SELECT takes is below it; not all of that need be there. */
 static void get_databases(const struct front *front, struct buf *out)
 {
-    unsigned count = node_has_version(front->node, CLUSTER_VERSION_2) ? DATABASE_COUNT : 0;
-    for (size_t i = 0; i < node_keyspace_count(front->node); i++) {
-        const uint16_t number = node_keyspace_at(front->node, i)->number;
+    unsigned count = node_has_version(front->node->ctx, CLUSTER_VERSION_2) ? DATABASE_COUNT : 0;
+    for (size_t i = 0; i < node_keyspace_count(front->node->ctx); i++) {
+        const uint16_t number = node_keyspace_at(front->node->ctx, i)->number;
         count = number != CLUSTER_NUMBER_NONE && number >= count ? number + 1U : count;
     }
     buf_append_format(out, "%u", count);

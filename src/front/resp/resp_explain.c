@@ -47,10 +47,10 @@ static bool print_key(void *context, struct bytes key)
 {
     const struct call *call = context;
     const struct node *node = call->resp->session->front->node;
-    const group_id group = node_group_of_key(node, call->keyspace->id, key);
-    const struct cluster_map *map = node_map(node); /* NULL before the cluster has formed. */
+    const group_id group = node_group_of_key(node->ctx, call->keyspace->id, key);
+    const struct cluster_map *map = node_map(node->ctx); /* NULL before the cluster has formed. */
     const struct cluster_shard *shard = map != NULL ? cluster_map_shard(map, group) : NULL;
-    const node_id leader = node_group_leader(node, group);
+    const node_id leader = node_group_leader(node->control, group);
     struct buf *out = call->out;
     resp_print_map(out, call->protocol, 4);
     resp_print_text(out, "key");

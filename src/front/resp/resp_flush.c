@@ -34,7 +34,7 @@ static void free_flushing(struct flushing *flushing)
 static void abandon(struct resp_errand *base)
 {
     struct flushing *flushing = LIST_ITEM(base, struct flushing, base);
-    node_cancel(flushing->node, &flushing->request);
+    router_cancel(flushing->node->router, &flushing->request);
     free_flushing(flushing);
 }
 
@@ -63,7 +63,7 @@ static void submit(struct flushing *flushing, struct request request)
     flushing->request = (struct node_request){
         .request = request, .token = flushing->token, .done = on_answer, .owner = flushing};
     flushing->is_asking = true;
-    node_submit(flushing->node, &flushing->request);
+    router_submit(flushing->node->router, &flushing->request);
     flushing->is_asking = false;
 }
 
@@ -108,7 +108,7 @@ static bool step(struct flushing *flushing, struct bytes answer)
     }
     for (; flushing->done < flushing->count; flushing->done++) {
         const struct cluster_keyspace *keyspace =
-            node_keyspace(flushing->node, flushing->keyspaces[flushing->done]);
+            node_keyspace(flushing->node->ctx, flushing->keyspaces[flushing->done]);
         if (keyspace != NULL && keyspace->engine == CLUSTER_ENGINE_RAFT) {
             submit(flushing, (struct request){.op = flush_op()});
             return true;
@@ -173,10 +173,10 @@ static struct resp_errand *start(struct call *call, bool is_rest)
         return NULL;
     }
     struct node *node = call->resp->session->front->node;
-    const size_t count = node_keyspace_count(node);
+    const size_t count = node_keyspace_count(node->ctx);
     struct flushing *flushing = heap_alloc(sizeof *flushing + count * sizeof(keyspace_id));
     for (size_t i = 0; i < count; i++) {
-        const struct cluster_keyspace *keyspace = node_keyspace_at(node, i);
+        const struct cluster_keyspace *keyspace = node_keyspace_at(node->ctx, i);
         if (!is_wanted(call, keyspace, is_rest)) {
             continue;
         }

@@ -214,11 +214,11 @@ static void run(struct resp_errand *base)
 {
     struct function_errand *errand = LIST_ITEM(base, struct function_errand, base);
     struct node *node = errand->front->node;
-    if (!node_has_version(node, CLUSTER_VERSION_3) &&
+    if (!node_has_version(node->ctx, CLUSTER_VERSION_3) &&
         (!base->runs_alone || errand->id == CMD_FUNCTION_FLUSH)) {
         succeed(errand, bytes_of_text(""));
     } else {
-        node_submit(node, &errand->request);
+        router_submit(node->router, &errand->request);
     }
 }
 
@@ -228,7 +228,7 @@ static void abandon(struct resp_errand *base)
     if (errand->until_ms != 0) {
         list_remove(&errand->link);
     } else {
-        node_cancel(errand->front->node, &errand->request);
+        router_cancel(errand->front->node->router, &errand->request);
     }
     free_errand(errand);
 }

@@ -268,8 +268,8 @@ static void info_keyspace(struct buf *out, const struct report *report)
     const uint32_t sections = report->sections & ~WITH_SETTINGS;
     const bool is_alone = (sections & (sections - 1)) == 0;
     buf_append_text(out, "# Keyspace\r\n");
-    for (size_t i = 0; i < node_keyspace_count(report->front->node); i++) {
-        const struct cluster_keyspace *keyspace = node_keyspace_at(report->front->node, i);
+    for (size_t i = 0; i < node_keyspace_count(report->front->node->ctx); i++) {
+        const struct cluster_keyspace *keyspace = node_keyspace_at(report->front->node->ctx, i);
         if (keyspace->number == CLUSTER_NUMBER_NONE) {
             continue;
         }
@@ -318,7 +318,7 @@ static void info_http_address(struct buf *out, const struct front *front, node_i
 {
     struct client_address addresses[LISTENERS_MAX];
     const size_t count =
-        self != NODE_NONE ? node_client_addresses(front->node, self, addresses) : 0;
+        self != NODE_NONE ? node_client_addresses(front->node->control, self, addresses) : 0;
     for (size_t i = 0; i < count; i++) {
         if (strcmp(addresses[i].name, "http") == 0) {
             const bool is_v6 = strchr(addresses[i].host, ':') != NULL;
@@ -487,7 +487,7 @@ static void run(struct resp_errand *base)
                                                .timeout_ms = COUNT_WAIT_MS,
                                                .done = on_count,
                                                .owner = census};
-        node_submit(census->session->front->node, &count->request);
+        router_submit(census->session->front->node->router, &count->request);
     }
     close_one(census);
 }
@@ -497,7 +497,7 @@ static void abandon(struct resp_errand *base)
     struct census *census = LIST_ITEM(base, struct census, base);
     for (size_t i = 0; i < census->count; i++) {
         if (census->counts[i].is_open) {
-            node_cancel(census->session->front->node, &census->counts[i].request);
+            router_cancel(census->session->front->node->router, &census->counts[i].request);
         }
     }
     heap_free(census);
@@ -506,19 +506,19 @@ static void abandon(struct resp_errand *base)
 bool info_counts_keys(const struct call *call)
 {
     return (sections_of(call) & sections_named(bytes_of_text("KEYSPACE"))) != 0 &&
-           node_has_version(call->resp->session->front->node, CLUSTER_VERSION_2);
+           node_has_version(call->resp->session->front->node->ctx, CLUSTER_VERSION_2);
 }
 
 struct resp_errand *start_info(struct call *call)
 {
-    const struct node *node = call->resp->session->front->node;
-    const size_t count = node_keyspace_count(node);
+    const struct node_context *ctx = call->resp->session->front->node->ctx;
+    const size_t count = node_keyspace_count(ctx);
     struct census *census = heap_alloc(sizeof *census + count * sizeof census->counts[0]);
     census->base = (struct resp_errand){.run = run, .abandon = abandon};
     census->session = call->resp->session;
     census->sections = sections_of(call);
     for (size_t i = 0; i < count; i++) {
-        const struct cluster_keyspace *keyspace = node_keyspace_at(node, i);
+        const struct cluster_keyspace *keyspace = node_keyspace_at(ctx, i);
         if (keyspace->number != CLUSTER_NUMBER_NONE && keyspace->engine == CLUSTER_ENGINE_RAFT) {
             census->counts[census->count++].keyspace = keyspace->id;
         }

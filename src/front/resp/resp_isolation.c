@@ -8,12 +8,12 @@
 
 static bool reaches_a_leader(const struct node *node, keyspace_id keyspace)
 {
-    const struct cluster_map *map = node_map(node);
+    const struct cluster_map *map = node_map(node->ctx);
     for (size_t i = 0; map != NULL && i < map->shard_count; i++) {
         const node_id leader = map->shards[i].keyspace == keyspace
-                                   ? node_group_leader(node, map->shards[i].group)
+                                   ? node_group_leader(node->control, map->shards[i].group)
                                    : NODE_NONE;
-        if (leader != NODE_NONE && node_is_alive(node, leader)) {
+        if (leader != NODE_NONE && node_is_alive(node->control, leader)) {
             return true;
         }
     }
@@ -23,7 +23,7 @@ static bool reaches_a_leader(const struct node *node, keyspace_id keyspace)
 static bool is_unreachable(const struct front *front, keyspace_id id)
 {
     const struct cluster_keyspace *keyspace =
-        failover_is_isolated(front) ? node_keyspace(front->node, id) : NULL;
+        failover_is_isolated(front) ? node_keyspace(front->node->ctx, id) : NULL;
     return keyspace != NULL && keyspace->engine == CLUSTER_ENGINE_RAFT &&
            !reaches_a_leader(front->node, keyspace->id);
 }
@@ -84,7 +84,7 @@ static void give_up(struct slot *slot)
     } else {
         reply_error(&reply, "CLUSTERDOWN", CAUSE "nothing was done");
     }
-    node_cancel(slot->resp->session->front->node, request);
+    router_cancel(slot->resp->session->front->node->router, request);
     request->done(request, buf_bytes(&reply));
     buf_deinit(&reply);
 }

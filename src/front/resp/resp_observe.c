@@ -102,7 +102,7 @@ static void print_line(const struct call *call, struct buf *line)
 static void send_lines(const struct resp_session *resp, keyspace_id id, struct bytes lines)
 {
     const struct front *front = resp->session->front;
-    const struct cluster_keyspace *keyspace = node_keyspace(front->node, id);
+    const struct cluster_keyspace *keyspace = node_keyspace(front->node->ctx, id);
     for (struct list *at = front->monitors.next; at != &front->monitors; at = at->next) {
         struct resp_session *monitor = LIST_ITEM(at, struct resp_session, monitor_link);
         /* Its own commands would look like their replies. */
@@ -134,7 +134,7 @@ void monitors_show_trace(const struct slot *slot, struct bytes trace)
 {
     const struct front *front = slot->resp->session->front;
     const struct cluster_keyspace *keyspace =
-        node_keyspace(front->node, slot->node_request.request.keyspace);
+        node_keyspace(front->node->ctx, slot->node_request.request.keyspace);
     if (!monitors_are_there(front) || keyspace == NULL) {
         return;
     }

@@ -76,11 +76,11 @@ static bool sizes_fit(struct call *call)
 /* The keyspace that the connection selected may have been dropped since. */
 bool call_find_keyspace(struct call *call)
 {
-    const struct node *node = call->resp->session->front->node;
-    call->keyspace = node_keyspace(node, call->resp->keyspace);
+    const struct node_context *ctx = call->resp->session->front->node->ctx;
+    call->keyspace = node_keyspace(ctx, call->resp->keyspace);
     if (call->keyspace == NULL) {
         const char *prefix = NULL;
-        const char *text = node_keyspace_missing(node, call->resp->keyspace, &prefix);
+        const char *text = node_keyspace_missing(ctx, call->resp->keyspace, &prefix);
         resp_print_error_format(call->out, prefix, "%s", text);
         return false;
     }
@@ -132,9 +132,9 @@ static bool parse_arguments(struct call *call)
         .keyspace = call->keyspace,
         .value_size_max = value_limit(call),
         .has_newer_replies = session->listener->mode == LISTENER_STANDALONE &&
-                             node_has_version(session->front->node, CLUSTER_VERSION_3),
+                             node_has_version(session->front->node->ctx, CLUSTER_VERSION_3),
         .may_cross_shards = (command->flags & COMMAND_FAST) == 0 &&
-                            keyspace_crosses_shards(session->front->node, call->keyspace),
+                            keyspace_crosses_shards(session->front->node->ctx, call->keyspace),
         .may_read_any_key = !session->front->checks_access || may_read_any_key(call)};
     if (!command_parse(&parse)) {
         resp_print_reply(call->out, call->protocol, NULL, buf_bytes(&error));
@@ -143,7 +143,7 @@ static bool parse_arguments(struct call *call)
     }
     call->adapt = parse.adapt;
     if (parse.reads_any_key && !keyspace_has_several_shards(call->keyspace)) {
-        keyspace_note_cross_slot(session->front->node, call->keyspace->id);
+        keyspace_note_cross_slot(session->front->node->router, call->keyspace->id);
     }
     const bool is_whole = key_spec_has_many(&command->keys) && !request_splits(&call->request);
     return call_value_fits(call, parse.value_size, "string exceeds maximum allowed size: ") &&
@@ -155,7 +155,7 @@ static bool is_supported(struct call *call)
 {
     const enum command_id id = call->command->id;
     if ((id != CMD_ZRANK && id != CMD_ZREVRANK) || call->arg_count == 3 ||
-        node_has_version(call->resp->session->front->node, CLUSTER_VERSION_3)) {
+        node_has_version(call->resp->session->front->node->ctx, CLUSTER_VERSION_3)) {
         return true;
     }
     resp_print_error_format(

@@ -19,7 +19,7 @@ struct delivery {
 
 struct publishing {
     struct resp_errand base;
-    struct node *node;
+    struct links *links;
     struct buf text; /* Owned: the publication, or the reply that holds them. */
     void (*finish)(struct publishing *publishing);
     size_t open_count; /* One more while they are being sent. */
@@ -56,7 +56,7 @@ static void send(struct publishing *publishing, size_t place, struct bytes publi
                                   .publishing = publishing,
                                   .is_open = true};
     publishing->open_count++;
-    node_broadcast(publishing->node, &delivery->broadcast, publication);
+    links_broadcast(publishing->links, &delivery->broadcast, publication);
 }
 
 static void abandon(struct resp_errand *base)
@@ -64,7 +64,7 @@ static void abandon(struct resp_errand *base)
     struct publishing *publishing = LIST_ITEM(base, struct publishing, base);
     for (size_t i = 0; i < publishing->count; i++) {
         if (publishing->deliveries[i].is_open) {
-            node_broadcast_cancel(publishing->node, &publishing->deliveries[i].broadcast);
+            links_broadcast_cancel(publishing->links, &publishing->deliveries[i].broadcast);
         }
     }
     buf_deinit(&publishing->text);
@@ -76,7 +76,7 @@ static struct publishing *publishing_new(const struct resp_session *resp, size_t
     struct publishing *publishing =
         heap_alloc(sizeof *publishing + count * sizeof publishing->deliveries[0]);
     publishing->base.abandon = abandon;
-    publishing->node = resp->session->front->node;
+    publishing->links = resp->session->front->node->links;
     publishing->open_count = 1;
     publishing->count = count;
     return publishing;
@@ -87,16 +87,16 @@ static struct publishing *publishing_new(const struct resp_session *resp, size_t
 bool call_can_broadcast(struct call *call, size_t size)
 {
     struct node *node = call->resp->session->front->node;
-    if (node_map(node) == NULL) {
+    if (node_map(node->ctx) == NULL) {
         resp_print_error_format(call->out, "CLUSTERDOWN",
                                 "the cluster has not formed yet; see /status");
-    } else if (!node_has_version(node, CLUSTER_VERSION_2)) {
+    } else if (!node_has_version(node->ctx, CLUSTER_VERSION_2)) {
         resp_print_error_format(call->out, "ERR",
                                 "pub/sub needs cluster version 2: run `quorate upgrade finalize` "
                                 "first");
     } else if (size > BROADCAST_SIZE_MAX) {
         resp_print_error_format(call->out, "TOOBIG", "the arguments may have at most 17 MiB");
-    } else if (!node_broadcast_has_room(node, size)) {
+    } else if (!links_broadcast_has_room(node->links, size)) {
         resp_print_error_format(call->out, "BUSY",
                                 "too many messages are on their way to other nodes; nothing was "
                                 "done");

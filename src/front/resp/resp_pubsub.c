@@ -12,7 +12,7 @@
 struct survey {
     struct resp_errand base;
     struct broadcast broadcast;
-    struct node *node;
+    struct links *links;
     struct buf question; /* Owned. */
     uint64_t *counts;    /* Owned: NUMSUB's, one for each name. */
     size_t name_count;
@@ -109,13 +109,13 @@ static void on_done(struct broadcast *broadcast)
 static void run(struct resp_errand *base)
 {
     struct survey *survey = LIST_ITEM(base, struct survey, base);
-    node_broadcast(survey->node, &survey->broadcast, buf_bytes(&survey->question));
+    links_broadcast(survey->links, &survey->broadcast, buf_bytes(&survey->question));
 }
 
 static void abandon(struct resp_errand *base)
 {
     struct survey *survey = LIST_ITEM(base, struct survey, base);
-    node_broadcast_cancel(survey->node, &survey->broadcast);
+    links_broadcast_cancel(survey->links, &survey->broadcast);
     free_survey(survey);
 }
 
@@ -124,7 +124,7 @@ static struct survey *survey_new(const struct call *call, uint8_t question, enum
     struct survey *survey = heap_alloc(sizeof *survey);
     survey->base = (struct resp_errand){.run = run, .abandon = abandon};
     survey->broadcast = (struct broadcast){.answered = on_answer, .done = on_done};
-    survey->node = call->resp->session->front->node;
+    survey->links = call->resp->session->front->node->links;
     buf_append_uint(&survey->question, question, 1);
     buf_append_uint(&survey->question, kind, 1);
     return survey;

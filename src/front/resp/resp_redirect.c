@@ -14,7 +14,7 @@ bool cluster_address(const struct front *front,
                      struct client_address *out_address)
 {
     struct client_address addresses[LISTENERS_MAX];
-    const size_t count = node_client_addresses(front->node, id, addresses);
+    const size_t count = node_client_addresses(front->node->control, id, addresses);
     const struct client_address *found = NULL;
     for (size_t i = 0; i < count; i++) {
         if (addresses[i].protocol != CLIENT_RESP) {
@@ -39,7 +39,7 @@ bool cluster_lends_slot(const struct call *call)
 {
     const struct session *session = call->resp->session;
     const struct cluster_keyspace *keyspace =
-        node_keyspace(session->front->node, call->resp->keyspace);
+        node_keyspace(session->front->node->ctx, call->resp->keyspace);
     return session->listener->shows_two_masters && keyspace != NULL &&
            keyspace->placement == CLUSTER_PLACEMENT_SLOTS &&
            keyspace->engine == CLUSTER_ENGINE_RAFT && !keyspace_has_several_shards(keyspace);
@@ -95,7 +95,7 @@ bool call_redirects(struct call *call)
     }
     const struct front *front = call->resp->session->front;
     if (keyspace_has_several_shards(call->keyspace) &&
-        keyspace_crosses_shards(front->node, call->keyspace) &&
+        keyspace_crosses_shards(front->node->ctx, call->keyspace) &&
         (!is_one_slot || leaves_transaction_slot(call, slot))) {
         return false; /* No node is a better place than this one. */
     }
@@ -107,8 +107,8 @@ bool call_redirects(struct call *call)
     struct front_listener *listener = call->resp->session->listener;
     struct node_shard_view view;
     struct client_address address;
-    if (!node_shard_view_of(front->node, call->keyspace->id, slot, &view) ||
-        is_wanted_here(call, &view, node_self(front->node)) ||
+    if (!node_shard_view_of(front->node->control, call->keyspace->id, slot, &view) ||
+        is_wanted_here(call, &view, node_self(front->node->ctx)) ||
         !cluster_address(front, listener, view.leader, &address)) {
         return false;
     }

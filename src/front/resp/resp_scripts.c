@@ -139,7 +139,7 @@ static void ask(struct script_call *script, struct request request, uint32_t tim
     script->question = (struct node_request){
         .request = request, .timeout_ms = timeout_ms, .done = on_answer, .owner = script};
     scripts_of(front)->trusted_until_ms = now_ms(front) + TRUST_MS;
-    node_submit(front->node, &script->question);
+    router_submit(front->node->router, &script->question);
 }
 
 static void store(struct script_call *script, struct bytes body, enum script_queue queue)
@@ -244,7 +244,7 @@ static bool find_function(struct script_call *script, const struct call *call)
                 .timeout_ms = is_local && cache->generation != 0 ? TRUST_MS : 0,
                 .done = on_catalog,
                 .owner = script};
-            node_submit(front->node, &script->question);
+            router_submit(front->node->router, &script->question);
         }
     }
     const struct function_entry *entry = function_index_find(&cache->index, call->args[1]);
@@ -351,7 +351,7 @@ void resp_scripts_release(struct resp_session *resp)
         return;
     }
     if (script->is_waiting) {
-        node_cancel(resp->session->front->node, &script->question);
+        router_cancel(resp->session->front->node->router, &script->question);
     }
     buf_deinit(&script->answer);
     buf_deinit(&script->function);
@@ -536,7 +536,7 @@ static void describe_rights(const struct session *session, struct buf *rights, s
 static int64_t options_of(const struct call *call)
 {
     struct front *front = call->resp->session->front;
-    if (!node_has_version(front->node, CLUSTER_VERSION_3)) {
+    if (!node_has_version(front->node->ctx, CLUSTER_VERSION_3)) {
         return 0;
     }
     const int64_t common = (monitors_are_there(front) ? SCRIPT_TRACES_CALLS : 0) |

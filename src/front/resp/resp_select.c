@@ -18,10 +18,11 @@ struct database_change {
     bool is_under_way;
 };
 
-static const struct cluster_keyspace *keyspace_numbered(const struct node *node, int64_t number)
+static const struct cluster_keyspace *keyspace_numbered(const struct node_context *ctx,
+                                                        int64_t number)
 {
     return number >= 0 && number <= CLUSTER_NUMBER_MAX
-               ? node_keyspace_by_number(node, (uint16_t)number)
+               ? node_keyspace_by_number(ctx, (uint16_t)number)
                : NULL;
 }
 
@@ -34,11 +35,11 @@ static void choose(struct resp_session *resp, const struct cluster_keyspace *key
 
 void answer_select(struct call *call)
 {
-    const struct node *node = call->resp->session->front->node;
+    const struct node_context *ctx = call->resp->session->front->node->ctx;
     int64_t number = 0;
     const struct cluster_keyspace *keyspace = bytes_to_int64(call->args[1], &number)
-                                                  ? keyspace_numbered(node, number)
-                                                  : node_keyspace_by_name(node, call->args[1]);
+                                                  ? keyspace_numbered(ctx, number)
+                                                  : node_keyspace_by_name(ctx, call->args[1]);
     if (keyspace == NULL && !call_integer(call, call->args[1], &number)) {
         return; /* An unknown name gets the error of Redis. */
     }
@@ -67,7 +68,7 @@ static void name_database(const struct cluster_map *map, struct cluster_keyspace
 /* One shard, and otherwise like keyspace 0. */
 static void fill_create(const struct node *node, uint16_t number, struct cluster_command *command)
 {
-    const struct cluster_map *map = node_map(node);
+    const struct cluster_map *map = node_map(node->ctx);
     const struct cluster_keyspace *first = cluster_map_keyspace_by_number(map, 0);
     *command = (struct cluster_command){.kind = CLUSTER_COMMAND_CREATE,
                                         .made_for = map->version,
@@ -81,10 +82,10 @@ static void fill_create(const struct node *node, uint16_t number, struct cluster
                                                      .shard_count = 1,
                                                      .value_size_max = first->value_size_max}};
     name_database(map, &command->keyspace);
-    dead_nodes_name(node, map, command);
+    dead_nodes_name(node->control, map, command);
     size_t processes = 0;
     for (size_t i = 0; i < map->node_count; i++) {
-        processes += node_is_alive(node, map->nodes[i].id) &&
+        processes += node_is_alive(node->control, map->nodes[i].id) &&
                      map->nodes[i].state == CLUSTER_NODE_NORMAL && map->nodes[i].first_cell == 0;
     }
     /* With too few nodes alive, a replica on a dead node is better than a refusal. */
@@ -100,19 +101,19 @@ static bool find_change(struct call *call, struct cluster_command *out_command)
     const struct node *node = resp->session->front->node;
     int64_t number = 0;
     if (call->command->id == CMD_SELECT) {
-        const struct cluster_map *map = node_map(node);
+        const struct cluster_map *map = node_map(node->ctx);
         const bool is_missing = call->arg_count == 2 && bytes_to_int64(call->args[1], &number) &&
                                 number > 0 && number < DATABASE_COUNT && map != NULL &&
                                 map->cluster_version >= CLUSTER_VERSION_2 &&
-                                keyspace_numbered(node, number) == NULL;
+                                keyspace_numbered(node->ctx, number) == NULL;
         if (is_missing) {
             fill_create(node, (uint16_t)number, out_command);
         }
         return is_missing;
     }
     /* It may have been claimed meanwhile, or replaced by `quorate keyspace create`. */
-    const struct cluster_keyspace *keyspace = node_keyspace(node, resp->keyspace);
-    keyspace = keyspace != NULL ? keyspace : keyspace_numbered(node, resp->keyspace_number);
+    const struct cluster_keyspace *keyspace = node_keyspace(node->ctx, resp->keyspace);
+    keyspace = keyspace != NULL ? keyspace : keyspace_numbered(node->ctx, resp->keyspace_number);
     if (keyspace == NULL) {
         fill_create(node, resp->keyspace_number, out_command);
         return true;
@@ -128,14 +129,14 @@ static bool find_target_change(const struct node *node,
                                int64_t number,
                                struct cluster_command *out_command)
 {
-    const struct cluster_keyspace *keyspace = keyspace_numbered(node, number);
+    const struct cluster_keyspace *keyspace = keyspace_numbered(node->ctx, number);
     if (keyspace != NULL) {
         *out_command =
             (struct cluster_command){.kind = CLUSTER_COMMAND_USE, .keyspace = {.id = keyspace->id}};
         return keyspace->is_provisional;
     }
-    const bool may_create = number > 0 && number < DATABASE_COUNT && node_map(node) != NULL &&
-                            node_map(node)->cluster_version >= CLUSTER_VERSION_3;
+    const bool may_create = number > 0 && number < DATABASE_COUNT && node_map(node->ctx) != NULL &&
+                            node_map(node->ctx)->cluster_version >= CLUSTER_VERSION_3;
     if (may_create) {
         fill_create(node, (uint16_t)number, out_command);
     }
@@ -174,8 +175,8 @@ static enum access_verdict ask(struct resp_session *resp, const struct cluster_c
     }
     database->is_under_way = true;
     database->change = (struct map_change){.done = changed, .owner = database};
-    node_change_map(front->node, &database->change, command,
-                    (uint32_t)(database->until_ms - now_ms));
+    router_change_map(front->node->router, &database->change, command,
+                      (uint32_t)(database->until_ms - now_ms));
     return ACCESS_HELD;
 }
 
@@ -214,7 +215,7 @@ enum access_verdict resp_select_prepare(struct call *call)
 void resp_select_free(struct resp_session *resp)
 {
     if (resp->database != NULL) {
-        node_change_map_cancel(resp->session->front->node, &resp->database->change);
+        router_change_map_cancel(resp->session->front->node->router, &resp->database->change);
         heap_free(resp->database);
         resp->database = NULL;
     }

@@ -15,17 +15,17 @@
 /* NODE_NONE when no live leader is known: the client then asks the next node. */
 static node_id current_master(const struct front *front)
 {
-    const struct cluster_keyspace *keyspace = node_keyspace(front->node, KEYSPACE_NONE);
+    const struct cluster_keyspace *keyspace = node_keyspace(front->node->ctx, KEYSPACE_NONE);
     struct node_shard_view view;
-    if (keyspace == NULL || !node_shard_view_of(front->node, KEYSPACE_NONE, 0, &view)) {
+    if (keyspace == NULL || !node_shard_view_of(front->node->control, KEYSPACE_NONE, 0, &view)) {
         return NODE_NONE;
     }
     /* In other placements than slots the view names this node, whoever leads. */
     const bool is_raft = keyspace->engine == CLUSTER_ENGINE_RAFT;
-    const node_id known = is_raft ? node_group_leader(front->node, view.group) : NODE_NONE;
+    const node_id known = is_raft ? node_group_leader(front->node->control, view.group) : NODE_NONE;
     const node_id leader = known != NODE_NONE ? known : view.leader;
     const bool is_guess = is_raft && known == NODE_NONE;
-    return leader != NODE_NONE && node_is_alive(front->node, leader) &&
+    return leader != NODE_NONE && node_is_alive(front->node->control, leader) &&
                    !(is_guess && failover_is_isolated(front))
                ? leader
                : NODE_NONE;
@@ -37,7 +37,7 @@ static bool master_address(const struct session *session,
                            struct client_address *out_address)
 {
     const struct front_listener *own = session->listener;
-    return id != NODE_NONE && node_address(session->front->node, id) != NULL &&
+    return id != NODE_NONE && node_address(session->front->node->links, id) != NULL &&
            cluster_address(session->front, own->master != NULL ? own->master : own, id,
                            out_address);
 }
@@ -164,7 +164,7 @@ void sentinel_print_info(const struct session *session, struct buf *out)
     if (is_known) {
         buf_append_format(out, "master0:name=%s,status=ok,address=%s:%u,slaves=0,sentinels=%zu\r\n",
                           SENTINEL_MASTER_NAME, address.host, (unsigned)address.port,
-                          (size_t)node_map(session->front->node)->node_count);
+                          (size_t)node_map(session->front->node->ctx)->node_count);
     }
 }
 
@@ -193,7 +193,7 @@ static void print_instance(const struct call *call,
     resp_print_text(out, "num-slaves");
     print_number(out, 0);
     resp_print_text(out, "num-other-sentinels");
-    print_number(out, node_map(call->resp->session->front->node)->node_count - 1);
+    print_number(out, node_map(call->resp->session->front->node->ctx)->node_count - 1);
 }
 
 void answer_sentinel_address(struct call *call)
@@ -239,13 +239,13 @@ void answer_sentinel_sentinels(struct call *call)
 {
     const struct session *session = call->resp->session;
     const struct node *node = session->front->node;
-    const struct cluster_map *map = node_map(node);
+    const struct cluster_map *map = node_map(node->ctx);
     struct buf items = {0};
     size_t count = 0;
     for (size_t i = 0; map != NULL && i < map->node_count; i++) {
         const node_id id = map->nodes[i].id;
         struct client_address address;
-        if (id != node_self(node) && node_is_alive(node, id) &&
+        if (id != node_self(node->ctx) && node_is_alive(node->control, id) &&
             cluster_address(session->front, session->listener, id, &address)) {
             char name[CLUSTER_NODE_ID_SIZE];
             cluster_node_id(map->cluster_id, id, name);

@@ -90,7 +90,7 @@ void answer_lastsave(struct call *call)
 /* `started` is Redis's reply, which libraries compare with. */
 static void begin_checkpoint(struct call *call, const char *started)
 {
-    const int err = node_checkpoint(call->resp->session->front->node);
+    const int err = node_checkpoint(call->resp->session->front->node->control);
     if (err == Q_OK) {
         resp_print_status(call->out, bytes_of_text(started));
     } else if (err == Q_EBUSY) {

@@ -176,7 +176,7 @@ static void end_request(struct slot *slot)
     }
 }
 
-/* The node's reply to a slot's request. May come from within node_submit. */
+/* The node's reply to a slot's request. May come from within router_submit. */
 static void on_reply(struct node_request *request, struct bytes reply)
 {
     struct slot *slot = request->owner;
@@ -191,7 +191,7 @@ static void on_reply(struct node_request *request, struct bytes reply)
     fair_share_call(&resp->session->front->share, call_up);
     resp_count_answered(slot, reply);
     if (op_writes(request->request.op) && !is_error(reply)) {
-        written_note(&resp->written, resp->session->front->node, request, slot->level);
+        written_note(&resp->written, resp->session->front->node->ctx, request, slot->level);
     }
     resp->session->listener->forwarded += request->forwarded_to != NODE_NONE ? 1 : 0;
     const bool is_refused = !slot->is_silent && is_too_much(resp, request->request.op, reply);
@@ -242,7 +242,7 @@ void resp_session_free(struct resp_session *resp)
         } else if (!slot->is_done) {
             Q_MARK(FRONT_CANCELLED);
             end_request(slot);
-            node_cancel(resp->session->front->node, &slot->node_request);
+            router_cancel(resp->session->front->node->router, &slot->node_request);
         }
     }
     fair_share_leave(share, &resp->place, call_up);
@@ -407,9 +407,9 @@ static bool is_of_other_run(const struct call *call, bool by_errand)
     if (resp->in_flight == 0 || (run_of(call->command) == resp->run && !resp->is_mixed)) {
         return false;
     }
-    const struct node *node = resp->session->front->node;
+    const struct node_context *ctx = resp->session->front->node->ctx;
     return by_errand || resp->lane_keyspace == KEYSPACE_NONE ||
-           resp->lane_keyspace != lane_keyspace_of(call, node_keyspace(node, resp->keyspace));
+           resp->lane_keyspace != lane_keyspace_of(call, node_keyspace(ctx, resp->keyspace));
 }
 
 static void note_in_flight(const struct call *call, enum run run)
@@ -458,7 +458,7 @@ static void serve_by_node(struct call *call)
     slot->write_size = fair_share_begin_write(&resp->session->front->share, write_size_of(call));
     resp->session->listener->requests++;
     begin_request(slot, call);
-    node_submit(resp->session->front->node, &slot->node_request);
+    router_submit(resp->session->front->node->router, &slot->node_request);
     if (call->request.op == OP_EXEC) {
         transaction_reset(&resp->transaction, resp->session->front);
     }

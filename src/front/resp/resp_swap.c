@@ -86,7 +86,7 @@ static void ask_nodes(struct swap *swap)
     swap->broadcast = (struct broadcast){.answered = on_answer, .done = on_done};
     swap->is_ready = true;
     swap->step_at_ms = UINT64_MAX;
-    node_broadcast(swap->front->node, &swap->broadcast, buf_bytes(&message));
+    links_broadcast(swap->front->node->links, &swap->broadcast, buf_bytes(&message));
     buf_deinit(&message);
 }
 
@@ -100,8 +100,8 @@ static void enter(struct swap *swap, enum stage stage)
 static void change_map(struct swap *swap)
 {
     struct node *node = swap->front->node;
-    const struct cluster_keyspace *first = node_keyspace(node, swap->ids[0]);
-    const struct cluster_keyspace *second = node_keyspace(node, swap->ids[1]);
+    const struct cluster_keyspace *first = node_keyspace(node->ctx, swap->ids[0]);
+    const struct cluster_keyspace *second = node_keyspace(node->ctx, swap->ids[1]);
     if (first == NULL || second == NULL || first->number != swap->numbers[0] ||
         second->number != swap->numbers[1]) {
         fail(swap, "TRYAGAIN", "a database has changed meanwhile; nothing was done");
@@ -116,7 +116,7 @@ static void change_map(struct swap *swap)
     swap->stage = STAGE_CHANGE;
     swap->step_at_ms = UINT64_MAX;
     swap->change = (struct map_change){.done = on_changed, .owner = swap};
-    node_change_map(node, &swap->change, &command, 0);
+    router_change_map(node->router, &swap->change, &command, 0);
 }
 
 static void free_swap(struct swap *swap)
@@ -181,9 +181,9 @@ void swap_stop(struct front *front)
         return;
     }
     if (swap->step_at_ms == UINT64_MAX && swap->stage == STAGE_CHANGE) {
-        node_change_map_cancel(front->node, &swap->change);
+        router_change_map_cancel(front->node->router, &swap->change);
     } else if (swap->step_at_ms == UINT64_MAX) {
-        node_broadcast_cancel(front->node, &swap->broadcast);
+        links_broadcast_cancel(front->node->links, &swap->broadcast);
     }
     if (swap->has_client) {
         resp_errand_ended(&swap->base,
@@ -217,7 +217,7 @@ static const struct cluster_keyspace *find_database(struct call *call, size_t pl
     }
     const struct cluster_keyspace *keyspace =
         number >= 0 && number <= CLUSTER_NUMBER_MAX
-            ? node_keyspace_by_number(call->resp->session->front->node, (uint16_t)number)
+            ? node_keyspace_by_number(call->resp->session->front->node->ctx, (uint16_t)number)
             : NULL;
     if (keyspace == NULL || keyspace->engine != CLUSTER_ENGINE_RAFT) {
         resp_print_error_format(call->out, "ERR",
@@ -232,18 +232,18 @@ static const struct cluster_keyspace *find_database(struct call *call, size_t pl
 static bool all_nodes_can_take_part(struct call *call)
 {
     const struct node *node = call->resp->session->front->node;
-    if (!node_has_version(node, CLUSTER_VERSION_3)) {
+    if (!node_has_version(node->ctx, CLUSTER_VERSION_3)) {
         resp_print_error_format(
             call->out, "ERR",
             "SWAPDB needs cluster version 3: run `quorate upgrade finalize` first");
         return false;
     }
-    for (size_t i = 0; i < node_peer_count(node); i++) {
-        if (!node_peer_at(node, i)->connected) {
+    for (size_t i = 0; i < links_peer_count(node->links); i++) {
+        if (!links_peer_at(node->links, i)->connected) {
             resp_print_error_format(
                 call->out, "TRYAGAIN",
                 "SWAPDB needs every node, and node %u is not reachable; nothing was done",
-                (unsigned)node_peer_at(node, i)->id);
+                (unsigned)links_peer_at(node->links, i)->id);
             return false;
         }
     }

@@ -46,9 +46,9 @@ struct slot_check {
 
 static uint64_t slot_of(const struct call *call, struct bytes key)
 {
-    const struct node *node = call->resp->session->front->node;
-    return keyspace_has_slot_rule(node, call->keyspace)
-               ? node_point_of_key(node, call->keyspace->id, key)
+    const struct node_context *ctx = call->resp->session->front->node->ctx;
+    return keyspace_has_slot_rule(ctx, call->keyspace)
+               ? node_point_of_key(ctx, call->keyspace->id, key)
                : 0;
 }
 
@@ -399,7 +399,7 @@ static bool reaches_all_keys(struct call *call)
 {
     const struct command *command = call->command;
     if (key_spec_has_keys(&command->keys) || (command->flags & COMMAND_WRITE) == 0 ||
-        !keyspace_has_slot_rule(call->resp->session->front->node, call->keyspace)) {
+        !keyspace_has_slot_rule(call->resp->session->front->node->ctx, call->keyspace)) {
         return true;
     }
     resp_print_error_format(call->out, "ERR", "'%s' inside MULTI needs a keyspace of one shard",
@@ -559,7 +559,7 @@ bool prepare_exec(struct call *call)
         return false;
     }
     if (transaction->writes_all_keys &&
-        keyspace_has_slot_rule(call->resp->session->front->node, call->keyspace)) {
+        keyspace_has_slot_rule(call->resp->session->front->node->ctx, call->keyspace)) {
         resp_print_error_format(call->out, "EXECABORT",
                                 "Transaction discarded because of: the keyspace was resharded, and "
                                 "FLUSHDB inside MULTI needs one shard");
@@ -574,7 +574,7 @@ bool prepare_exec(struct call *call)
         return false;
     }
     if (transaction->is_spread && call->request.request_id.size > 0 &&
-        !keyspace_crosses_shards(front->node, call->keyspace)) {
+        !keyspace_crosses_shards(front->node->ctx, call->keyspace)) {
         /* What became of an id is remembered in one slot. */
         resp_print_error_format(call->out, "CROSSSLOT",
                                 "with REQID the keys of a transaction are in one hash slot: give "

@@ -25,7 +25,7 @@ struct transfer {
     struct resp_errand base;
     struct list link; /* In front->transfers, once it runs. */
     struct front *front;
-    struct node *node;
+    struct router *router;
     const struct env *env;
     struct token *token; /* Borrowed: the session's; NULL once the client has gone. */
     struct node_request request;
@@ -66,7 +66,7 @@ static void free_transfer(struct transfer *transfer)
 static void cancel(struct transfer *transfer)
 {
     if (transfer->repeat_at_ms == 0) {
-        node_cancel(transfer->node, &transfer->request);
+        router_cancel(transfer->router, &transfer->request);
     }
     free_transfer(transfer);
 }
@@ -81,7 +81,7 @@ static void abandon(struct resp_errand *base)
         return;
     }
     if (transfer->repeat_at_ms == 0) {
-        node_cancel(transfer->node, &transfer->request);
+        router_cancel(transfer->router, &transfer->request);
     }
     transfer->has_client = false;
     transfer->token = NULL;
@@ -111,7 +111,7 @@ static void submit(struct transfer *transfer, enum stage stage, struct request r
     transfer->request = (struct node_request){
         .request = request, .token = transfer->token, .done = on_answer, .owner = transfer};
     transfer->is_asking = true;
-    node_submit(transfer->node, &transfer->request);
+    router_submit(transfer->router, &transfer->request);
     transfer->is_asking = false;
 }
 
@@ -408,11 +408,11 @@ static const struct cluster_keyspace *find_target(struct call *call,
                                                   int64_t number,
                                                   struct bytes to)
 {
-    const struct node *node = call->resp->session->front->node;
+    const struct node_context *ctx = call->resp->session->front->node->ctx;
     const struct cluster_keyspace *target = number >= 0 && number <= CLUSTER_NUMBER_MAX
-                                                ? node_keyspace_by_number(node, (uint16_t)number)
+                                                ? node_keyspace_by_number(ctx, (uint16_t)number)
                                                 : NULL;
-    if (!node_has_version(node, CLUSTER_VERSION_3)) {
+    if (!node_has_version(ctx, CLUSTER_VERSION_3)) {
         resp_print_error_format(call->out, "ERR",
                                 "a key can change its database from cluster version 3 on: run "
                                 "`quorate upgrade finalize` first");
@@ -457,7 +457,7 @@ struct resp_errand *start_transfer(struct call *call)
                                   .random = resp_session_random(call->resp),
                                   .began_ms = front->env->monotonic_ms(front->env->context),
                                   .has_client = true,
-                                  .node = front->node,
+                                  .router = front->node->router,
                                   .env = front->env,
                                   .token = resp_causal_token(call->resp),
                                   .source = call->keyspace->id,

@@ -16,13 +16,13 @@
 #define WAIT_MS_MAX (INT64_C(60) * 60 * 1000)
 
 void written_note(struct written *written,
-                  const struct node *node,
+                  const struct node_context *ctx,
                   const struct node_request *request,
                   enum cluster_level level)
 {
-    const struct cluster_map *map = node_map(node);
+    const struct cluster_map *map = node_map(ctx);
     const struct cluster_shard *shard = map != NULL ? cluster_map_shard(map, request->group) : NULL;
-    const struct cluster_keyspace *keyspace = node_keyspace(node, request->request.keyspace);
+    const struct cluster_keyspace *keyspace = node_keyspace(ctx, request->request.keyspace);
     if (keyspace != NULL && keyspace->engine == CLUSTER_ENGINE_LEADERLESS) {
         const size_t others =
             shard != NULL && shard->replicas.count > 0 ? shard->replicas.count - 1 : 0;
@@ -71,7 +71,7 @@ static void free_errand(struct wait_errand *errand)
 static void abandon(struct resp_errand *base)
 {
     struct wait_errand *errand = LIST_ITEM(base, struct wait_errand, base);
-    node_cancel(errand->front->node, &errand->request);
+    router_cancel(errand->front->node->router, &errand->request);
     free_errand(errand);
 }
 
@@ -91,7 +91,7 @@ static void end(struct wait_errand *errand)
 /* What any answered write of the shard is on, besides its leader. */
 static int64_t sure_of(const struct front *front, group_id group)
 {
-    const struct cluster_shard *shard = cluster_map_shard(node_map(front->node), group);
+    const struct cluster_shard *shard = cluster_map_shard(node_map(front->node->ctx), group);
     return shard != NULL ? (int64_t)(shard->replicas.count / 2) : 0;
 }
 
@@ -118,7 +118,7 @@ static void go_on(struct wait_errand *errand)
             .done = on_answer,
             .owner = errand};
         errand->is_answered = false;
-        node_submit(errand->front->node, &errand->request);
+        router_submit(errand->front->node->router, &errand->request);
         if (!errand->is_answered) {
             errand->is_asking = false;
             return;
@@ -152,7 +152,7 @@ static void run(struct resp_errand *base)
  * none: then it is about what others have written. */
 static void take_groups(struct wait_errand *errand, const struct written *written)
 {
-    const struct cluster_map *map = node_map(errand->front->node);
+    const struct cluster_map *map = node_map(errand->front->node->ctx);
     const bool is_all =
         written->count == WRITTEN_GROUPS_MAX || (written->count == 0 && !written->has_leaderless);
     const size_t shard_count = is_all && map != NULL ? map->shard_count : 0;

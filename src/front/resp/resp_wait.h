@@ -17,7 +17,7 @@ struct written {
 
 /* A write was answered, and not with an error. */
 void written_note(struct written *written,
-                  const struct node *node,
+                  const struct node_context *ctx,
                   const struct node_request *request,
                   enum cluster_level level);
 

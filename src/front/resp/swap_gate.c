@@ -16,13 +16,13 @@ static struct session *session_at(struct list *link)
 /* ---- following the map ---- */
 
 /* The queued commands were checked against the shards of the former keyspace. */
-static void move_transaction(const struct node *node,
+static void move_transaction(const struct node_context *ctx,
                              struct transaction *transaction,
                              const struct cluster_keyspace *to)
 {
     transaction->keyspace = to->id;
     transaction->is_aborted |=
-        transaction->queued_count > 0 && keyspace_has_slot_rule(node, to) && transaction->is_spread;
+        transaction->queued_count > 0 && keyspace_has_slot_rule(ctx, to) && transaction->is_spread;
     for (size_t i = 0; i < transaction->watch_count; i++) {
         struct writer w = writer_of(transaction->watches[i].version, VERSION_SIZE);
         write_u64(&w, VERSION_OF_NO_KEY);
@@ -35,8 +35,8 @@ static const struct cluster_keyspace *heir_of(const struct front *front, keyspac
     for (size_t i = 0; i < front->swapping.known_count; i++) {
         const struct known_database *known = &front->swapping.known[i];
         const struct cluster_keyspace *now =
-            known->id == id ? node_keyspace_by_number(front->node, known->number) : NULL;
-        if (now != NULL && now->id != id && node_keyspace(front->node, id) != NULL &&
+            known->id == id ? node_keyspace_by_number(front->node->ctx, known->number) : NULL;
+        if (now != NULL && now->id != id && node_keyspace(front->node->ctx, id) != NULL &&
             bytes_equal(cluster_name_bytes(&now->name), cluster_name_bytes(&known->name))) {
             return now;
         }
@@ -52,7 +52,7 @@ static void move_session(const struct front *front, struct resp_session *resp)
     }
     heir = resp->transaction.has_key ? heir_of(front, resp->transaction.keyspace) : NULL;
     if (heir != NULL) {
-        move_transaction(front->node, &resp->transaction, heir);
+        move_transaction(front->node->ctx, &resp->transaction, heir);
     }
     tracking_flush_client(resp);
 }
@@ -60,7 +60,7 @@ static void move_session(const struct front *front, struct resp_session *resp)
 void swap_gate_follow_map(struct front *front)
 {
     struct swapping *swapping = &front->swapping;
-    const struct cluster_map *map = node_map(front->node);
+    const struct cluster_map *map = node_map(front->node->ctx);
     if (map == NULL || map->version == swapping->map_version) {
         return;
     }
@@ -89,7 +89,7 @@ bool swap_gate_is_closed(const struct front *front, keyspace_id id)
 {
     const struct swapping *swapping = &front->swapping;
     const struct cluster_keyspace *keyspace =
-        swapping->closed_until_ms != 0 ? node_keyspace(front->node, id) : NULL;
+        swapping->closed_until_ms != 0 ? node_keyspace(front->node->ctx, id) : NULL;
     return keyspace != NULL &&
            (keyspace->id == swapping->ids[0] || keyspace->id == swapping->ids[1]);
 }

@@ -140,7 +140,7 @@ static void on_done(struct broadcast *broadcast)
     const node_id owner = (node_id)(tracker->redirect / CLIENT_IDS_PER_NODE);
     relay->is_in_flight = false;
     tracking_of(tracker)->has_work = true;
-    if (relay->answer == ANSWER_GONE || node_address(front->node, owner) == NULL) {
+    if (relay->answer == ANSWER_GONE || node_address(front->node->links, owner) == NULL) {
         report_broken_redirect(tracker);
     } else if (relay->answer == ANSWER_DELIVERED) {
         relay->failing_since_ms = 0;
@@ -155,9 +155,9 @@ void relay_turn(struct tracker *tracker, uint64_t now_ms)
     if (relay->waiting.count == 0 && !relay->waiting.is_all) {
         return;
     }
-    struct node *node = tracker->resp->session->front->node;
+    struct links *links = tracker->resp->session->front->node->links;
     if (relay->is_in_flight || now_ms < relay->retry_at_ms ||
-        !node_broadcast_has_room(node, buf_size(&relay->waiting.keys))) {
+        !links_broadcast_has_room(links, buf_size(&relay->waiting.keys))) {
         tracking_of(tracker)->has_relays = true;
         return;
     }
@@ -170,14 +170,15 @@ void relay_turn(struct tracker *tracker, uint64_t now_ms)
     relay->broadcast = (struct broadcast){.answered = on_answer, .done = on_done};
     relay->answer = ANSWER_NONE;
     relay->is_in_flight = true;
-    node_broadcast(node, &relay->broadcast, buf_bytes(&message));
+    links_broadcast(links, &relay->broadcast, buf_bytes(&message));
     buf_deinit(&message);
 }
 
 void relay_end(struct tracker *tracker)
 {
     if (tracker->relay.is_in_flight) {
-        node_broadcast_cancel(tracker->resp->session->front->node, &tracker->relay.broadcast);
+        links_broadcast_cancel(tracker->resp->session->front->node->links,
+                               &tracker->relay.broadcast);
     }
     key_list_clear(&tracker->relay.waiting);
     tracker->relay = (struct relay){0};

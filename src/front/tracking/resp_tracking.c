@@ -36,10 +36,10 @@ static bool take_redirect(struct call *call, struct bytes word, struct tracking_
     const bool is_local = client_id_is_local(front, options->redirect);
     const uint64_t owner = options->redirect / CLIENT_IDS_PER_NODE;
     if (is_local ? client_find(front, options->redirect) == NULL
-                 : id <= 0 || node_address(front->node, (node_id)owner) == NULL) {
+                 : id <= 0 || node_address(front->node->links, (node_id)owner) == NULL) {
         return refuse(call, "The client ID you want redirect to does not exist");
     }
-    return is_local || node_has_version(front->node, CLUSTER_VERSION_3) ||
+    return is_local || node_has_version(front->node->ctx, CLUSTER_VERSION_3) ||
            refuse(call, "a redirection to another node needs cluster version 3: run `quorate "
                         "upgrade finalize` first");
 }

@@ -49,7 +49,7 @@ bool tracking_holds_command(const struct call *call)
     if (resp->tracker == NULL || !command_takes_options(call->command)) {
         return false;
     }
-    const struct cluster_keyspace *keyspace = node_keyspace(front->node, resp->keyspace);
+    const struct cluster_keyspace *keyspace = node_keyspace(front->node->ctx, resp->keyspace);
     return keyspace != NULL && keyspace->engine == CLUSTER_ENGINE_RAFT &&
            !followed_need(front->tracking, keyspace)->is_started;
 }

@@ -35,8 +35,8 @@ bool followed_is_own(const struct followed *followed,
         if (slot->is_done && slot->tracked != NULL && slot->tracked->writes &&
             request->version.hlc == change->version.hlc &&
             request->version.origin == change->version.origin &&
-            request->group == node_group_of_key(followed->feed.front->node, followed->feed.keyspace,
-                                                change->key)) {
+            request->group == node_group_of_key(followed->feed.front->node->ctx,
+                                                followed->feed.keyspace, change->key)) {
             return true;
         }
     }
@@ -87,7 +87,7 @@ static void tell_broadcaster(struct tracker *tracker, const struct followed *fol
     const struct session *session = tracker->resp->session;
     const struct front *front = session->front;
     if ((front->checks_access && session_user(session) == NULL) ||
-        !session_has_keyspace(session, node_keyspace(front->node, followed->feed.keyspace))) {
+        !session_has_keyspace(session, node_keyspace(front->node->ctx, followed->feed.keyspace))) {
         return;
     }
     struct reader r = reader_of(buf_bytes(&tracker->prefixes.keys));
@@ -188,13 +188,13 @@ static void begin_pass(struct followed *followed)
 static bool is_in_contact(const struct feed *feed)
 {
     const struct node *node = feed->front->node;
-    const struct cluster_keyspace *keyspace = node_keyspace(node, feed->keyspace);
+    const struct cluster_keyspace *keyspace = node_keyspace(node->ctx, feed->keyspace);
     for (size_t i = 0; keyspace->engine == CLUSTER_ENGINE_RAFT && i < feed->place_count; i++) {
         const struct cluster_shard *shard =
-            cluster_map_shard(node_map(node), feed->places[i].group);
-        const node_id leader = node_group_leader(node, feed->places[i].group);
-        if (shard != NULL && cluster_members_have(&shard->replicas, node_self(node)) &&
-            (leader == NODE_NONE || !node_is_alive(node, leader))) {
+            cluster_map_shard(node_map(node->ctx), feed->places[i].group);
+        const node_id leader = node_group_leader(node->control, feed->places[i].group);
+        if (shard != NULL && cluster_members_have(&shard->replicas, node_self(node->ctx)) &&
+            (leader == NODE_NONE || !node_is_alive(node->control, leader))) {
             return false;
         }
     }
@@ -293,11 +293,11 @@ struct followed *followed_need(struct tracking *tracking, const struct cluster_k
 /* A keyspace that is new to broadcasters may have been written before this node heard of it. */
 bool followed_need_all(struct tracking *tracking)
 {
-    const struct node *node = tracking->front->node;
+    const struct node_context *ctx = tracking->front->node->ctx;
     const bool is_new = !list_is_empty(&tracking->broadcasters);
     bool are_started = true;
-    for (size_t i = 0; i < node_keyspace_count(node); i++) {
-        const struct cluster_keyspace *keyspace = node_keyspace_at(node, i);
+    for (size_t i = 0; i < node_keyspace_count(ctx); i++) {
+        const struct cluster_keyspace *keyspace = node_keyspace_at(ctx, i);
         const struct followed *followed = followed_find(tracking, keyspace->id);
         if (followed == NULL && keyspace->number != CLUSTER_NUMBER_NONE) {
             followed =
@@ -310,17 +310,17 @@ bool followed_need_all(struct tracking *tracking)
 
 void followed_turn(struct tracking *tracking, uint64_t now_ms)
 {
-    const struct node *node = tracking->front->node;
+    const struct node_context *ctx = tracking->front->node->ctx;
     const struct list *end = &tracking->followed;
     for (struct list *at = end->next, *next = at->next; at != end; at = next, next = at->next) {
-        if (node_keyspace(node, followed_at(at)->feed.keyspace) != NULL) {
+        if (node_keyspace(ctx, followed_at(at)->feed.keyspace) != NULL) {
             drive(tracking, followed_at(at), now_ms);
         } else {
             lose(tracking, followed_at(at));
             unfollow(followed_at(at));
         }
     }
-    const struct cluster_map *map = node_map(node);
+    const struct cluster_map *map = node_map(ctx);
     if (map != NULL && map->version != tracking->map_version &&
         !list_is_empty(&tracking->broadcasters)) {
         tracking->map_version = map->version;

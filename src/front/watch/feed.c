@@ -10,7 +10,7 @@
 
 static uint32_t cluster_digits(const struct feed *feed)
 {
-    const struct cluster_map *map = node_map(feed->front->node);
+    const struct cluster_map *map = node_map(feed->front->node->ctx);
     return map != NULL ? (uint32_t)map->cluster_id : 0;
 }
 
@@ -28,8 +28,8 @@ static struct feed_place *find_place(struct feed_place *places, size_t count, gr
  * gone may have had changes that were not read. */
 static void follow_map(struct feed *feed)
 {
-    const struct cluster_map *map = node_map(feed->front->node);
-    const struct cluster_keyspace *keyspace = node_keyspace(feed->front->node, feed->keyspace);
+    const struct cluster_map *map = node_map(feed->front->node->ctx);
+    const struct cluster_keyspace *keyspace = node_keyspace(feed->front->node->ctx, feed->keyspace);
     if (map == NULL || keyspace == NULL) {
         return; /* Whoever is asked says so. */
     }
@@ -147,7 +147,7 @@ void feed_set_prefix(struct feed *feed, struct bytes prefix)
 void feed_deinit(struct feed *feed)
 {
     if (feed->state == FEED_ASKING) {
-        node_cancel(feed->front->node, &feed->request);
+        router_cancel(feed->front->node->router, &feed->request);
     }
     list_remove(&feed->link);
     list_remove(&feed->poll_link);
@@ -203,7 +203,7 @@ static void on_answer(struct node_request *request, struct bytes reply);
 static bool needs_leader(const struct feed *feed, const struct feed_place *place)
 {
     return feed->asks_leader || feed->is_confirming ||
-           (node_shard_contact(feed->front->node, place->group) == SHARD_UNCERTAIN &&
+           (node_shard_contact(feed->front->node->router, place->group) == SHARD_UNCERTAIN &&
             feed_hub_is_ahead(feed, place));
 }
 
@@ -232,7 +232,7 @@ static void ask(struct feed *feed)
     buf_clear(&feed->answer);
     feed->is_answered = false;
     feed->state = FEED_ASKING;
-    node_submit(feed->front->node, &feed->request);
+    router_submit(feed->front->node->router, &feed->request);
 }
 
 /* Most shards have nothing new when one has. But what the client has written itself the hub may
@@ -254,7 +254,7 @@ static bool is_time_up(const struct feed *feed)
 static bool needs_confirming(const struct feed *feed)
 {
     const struct feed_place *place = &feed->places[feed->at];
-    if (node_shard_contact(feed->front->node, place->group) == SHARD_IN_CONTACT) {
+    if (node_shard_contact(feed->front->node->router, place->group) == SHARD_IN_CONTACT) {
         return false;
     }
     return is_time_up(feed) || feed_hub_has_lost(feed, place);
@@ -269,7 +269,8 @@ static bool ask_shards(struct feed *feed)
             continue;
         }
         if (feed->is_confirming &&
-            node_shard_contact(feed->front->node, feed->places[feed->at].group) == SHARD_CUT_OFF) {
+            node_shard_contact(feed->front->node->router, feed->places[feed->at].group) ==
+                SHARD_CUT_OFF) {
             finish(feed, bytes_of_text("NOREPLICAS this node reaches too few replicas to tell "
                                        "whether anything has changed; ask another node"));
             return false;

@@ -187,7 +187,7 @@ static void ask(struct poll *poll)
         .done = on_answer,
         .owner = poll,
     };
-    node_submit(poll->hub->front->node, &poll->request);
+    router_submit(poll->hub->front->node->router, &poll->request);
 }
 
 /* Lets go of polls that are gone, and ends when nobody waits. */
@@ -302,15 +302,15 @@ static void on_answer(struct node_request *request, struct bytes reply)
     struct change_page page = {0};
     struct bytes error = {0};
     const bool is_error = !change_page_read(reply, &page, &error);
-    poll->is_gone = is_error
-                        ? cluster_map_shard(node_map(poll->hub->front->node), poll->group) == NULL
-                        : page.next != 0 && !change_source_is_same(page.source, poll->source);
-    const struct node *node = poll->hub->front->node;
+    poll->is_gone =
+        is_error ? cluster_map_shard(node_map(poll->hub->front->node->ctx), poll->group) == NULL
+                 : page.next != 0 && !change_source_is_same(page.source, poll->source);
+    const struct router *router = poll->hub->front->node->router;
     /* An immediate refusal, as from a node that is stopping, counts as an error: a lost poll is
      * repeated, and that would never end. */
     const bool has_waited = clock_ms(poll->hub) > poll->asked_at_ms;
     poll->is_lost = has_waited && (reply_outcome_of(reply) == REPLY_OUTCOME_NO_LEADER ||
-                                   node_shard_contact(node, poll->group) == SHARD_CUT_OFF);
+                                   node_shard_contact(router, poll->group) == SHARD_CUT_OFF);
     if (poll->is_gone || poll->is_lost) {
         /* They have to look for the new shards, or wait for an election by reads of their own. */
         wake_all(poll->hub);

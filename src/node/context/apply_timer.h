@@ -4,8 +4,7 @@
 #define Q_NODE_CONTEXT_APPLY_TIMER_H
 
 #include "base/histogram.h"
-
-struct node;
+#include "node/parts.h"
 
 /* Zeroed: nothing is timed. */
 struct apply_timer {
@@ -13,7 +12,7 @@ struct apply_timer {
     struct histogram *histogram; /* Borrowed. */
 };
 
-void node_set_apply_timer(struct node *node, struct apply_timer timer);
+void node_set_apply_timer(struct node_context *ctx, struct apply_timer timer);
 
 static inline uint64_t apply_timer_begin(const struct apply_timer *timer)
 {

@@ -1,12 +1,47 @@
-/* The services that every subsystem uses: failure, identity and the cached map. */
 #include "node/context/context.h"
+
+#include "base/os/heap.h"
+#include "base/os/pages.h"
 
 #include <stdarg.h>
 #include <stdio.h>
 
-void node_fail(struct node *node, int err, const char *format, ...)
+struct node_context *node_context_new(const struct node_options *options, const struct env *env)
 {
-    if (node->failure != Q_OK) {
+    struct node_context *ctx = heap_alloc(sizeof *ctx);
+    ctx->options = *options;
+    if (ctx->options.shard_count == 0) {
+        ctx->options.shard_count = 1;
+    }
+    if (ctx->options.version_max == 0) {
+        ctx->options.version_max = CLUSTER_VERSION_MAX;
+    }
+    ctx->env = env;
+    ctx->files = env->files;
+    ctx->engine = env->engine;
+    ctx->now_ms = env->monotonic_ms(env->context);
+    prng_init(&ctx->prng, options->seed);
+    ctx->args = pages_new(REQUEST_ARGS_MAX * sizeof *ctx->args);
+    ctx->shared.args = ctx->args;
+    list_init(&ctx->shared.tables);
+    ctx->started_at_ms = ctx->now_ms;
+    view_init(&ctx->view);
+    return ctx;
+}
+
+void node_context_free(struct node_context *ctx)
+{
+    wal_close(ctx->wal);
+    view_deinit(&ctx->view);
+    machine_scratch_deinit(&ctx->machine_scratch);
+    buf_deinit(&ctx->scratch);
+    pages_free(ctx->args, REQUEST_ARGS_MAX * sizeof *ctx->args);
+    heap_free(ctx);
+}
+
+void node_fail(struct node_context *ctx, int err, const char *format, ...)
+{
+    if (ctx->failure != Q_OK) {
         return;
     }
     char text[960];
@@ -14,56 +49,56 @@ void node_fail(struct node *node, int err, const char *format, ...)
     va_start(arguments, format);
     (void)vsnprintf(text, sizeof text, format, arguments);
     va_end(arguments);
-    node->failure = err;
-    (void)snprintf(node->failure_text, sizeof node->failure_text, "%s: %s", text, err_text(err));
+    ctx->failure = err;
+    (void)snprintf(ctx->failure_text, sizeof ctx->failure_text, "%s: %s", text, err_text(err));
 }
 
-void node_fail_storage(struct node *node, int err, const char *what)
+void node_fail_storage(struct node_context *ctx, int err, const char *what)
 {
-    const char *text = node->engine->ops->error_text(node->engine);
-    node_fail(node, err, "%s (%s)%s", what, text[0] != '\0' ? text : "no more is known",
+    const char *text = ctx->engine->ops->error_text(ctx->engine);
+    node_fail(ctx, err, "%s (%s)%s", what, text[0] != '\0' ? text : "no more is known",
               err == Q_ECORRUPT ? "; leave this node stopped and let the others go on" : "");
 }
 
-void node_judge_read(struct node *node, int err)
+void node_judge_read(struct node_context *ctx, int err)
 {
     if (err == Q_ECORRUPT) {
-        node_fail_storage(node, err, "reading db/ failed");
+        node_fail_storage(ctx, err, "reading db/ failed");
     }
 }
 
-void node_set_apply_timer(struct node *node, struct apply_timer timer)
+void node_set_apply_timer(struct node_context *ctx, struct apply_timer timer)
 {
-    node->apply_timer = timer;
+    ctx->apply_timer = timer;
 }
 
-struct wal *node_wal(struct node *node)
+struct wal *node_wal(struct node_context *ctx)
 {
-    return node->wal;
+    return ctx->wal;
 }
 
-uint64_t node_cluster_id(const struct node *node)
+uint64_t node_cluster_id(const struct node_context *ctx)
 {
-    return node->booted ? node->identity.cluster_id : 0;
+    return ctx->booted ? ctx->identity.cluster_id : 0;
 }
 
-uint32_t node_request_timeout_ms(const struct node *node)
+uint32_t node_request_timeout_ms(const struct node_context *ctx)
 {
-    return node->options.request_timeout_ms;
+    return ctx->options.request_timeout_ms;
 }
 
-node_id node_self(const struct node *node)
+node_id node_self(const struct node_context *ctx)
 {
-    return node->self;
+    return ctx->self;
 }
 
-const struct cluster_map *node_map(const struct node *node)
+const struct cluster_map *node_map(const struct node_context *ctx)
 {
-    return node->booted ? node->view.map : NULL;
+    return ctx->booted ? ctx->view.map : NULL;
 }
 
-int node_health(const struct node *node, const char **out_error)
+int node_health(const struct node_context *ctx, const char **out_error)
 {
-    *out_error = node->failure_text;
-    return node->failure;
+    *out_error = ctx->failure_text;
+    return ctx->failure;
 }

@@ -1,5 +1,5 @@
-/* What all subsystems of a node share. Their own state is behind opaque pointers, and is defined
- * in the private.h of their folder (docs/internals/node.md). */
+/* What all parts of a node share: options, clock, storage, identity and the cached cluster map.
+ * The context has no pointer to any part. */
 #ifndef Q_NODE_CONTEXT_CONTEXT_H
 #define Q_NODE_CONTEXT_CONTEXT_H
 
@@ -7,10 +7,11 @@
 #include "base/prng.h"
 #include "db/machine/machine.h"
 #include "node/context/apply_timer.h"
-#include "node/context/hooks.h"
+#include "node/context/facts.h"
 #include "node/context/identity.h"
+#include "node/context/options.h"
 #include "node/context/view.h"
-#include "node/node.h"
+#include "node/env.h"
 #include "store/wal.h"
 
 /* For metrics, since the start of the process. */
@@ -26,7 +27,7 @@ struct node_counters {
     uint64_t splits; /* Comparisons in which nobody could tell who is wrong. */
 };
 
-struct node {
+struct node_context {
     struct node_options options;
     const struct env *env; /* Borrowed. */
     struct files *files;   /* Borrowed. */
@@ -57,32 +58,17 @@ struct node {
     struct machine_shared shared; /* `args` above, and tables of reshards. */
     struct machine_scratch machine_scratch;
     struct buf scratch;
-
-    const struct node_hooks *hooks;
-    const struct leaderless_ops *leaderless;
-
-    /* The subsystems, from the lowest up; owned. */
-    struct peering *peering;
-    struct groups *groups;
-    struct disk_space *disk_space;
-    struct requests *requests;
-    struct metadata *metadata;
-    struct copies *copies;
-    struct health *health;
-    struct rebalance *rebalance;
-    struct lifecycle *lifecycle;
-    struct rescued *rescued; /* NULL = the directory has never been recovered. */
-    struct membership *membership;
-    struct broadcasts *broadcasts;
-    struct cuts *cuts; /* NULL = nobody has asked for a backup. */
 };
 
-void node_fail(struct node *node, int err, const char *format, ...)
+struct node_context *node_context_new(const struct node_options *options, const struct env *env);
+void node_context_free(struct node_context *ctx);
+
+void node_fail(struct node_context *ctx, int err, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 /* As node_fail; `what` failed in db/, and the engine may know more. */
-void node_fail_storage(struct node *node, int err, const char *what);
+void node_fail_storage(struct node_context *ctx, int err, const char *what);
 /* What a read of the engine came to. Damaged data stop the node: another replica has them whole,
  * and this one would answer with errors for ever. Any other failure may pass. */
-void node_judge_read(struct node *node, int err);
+void node_judge_read(struct node_context *ctx, int err);
 
 #endif

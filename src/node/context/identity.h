@@ -10,6 +10,7 @@
 #define Q_NODE_CONTEXT_IDENTITY_H
 
 #include "core/cluster/genesis.h"
+#include "node/parts.h"
 #include "store/file.h"
 
 #define IDENTITY_PATH     "identity"
@@ -31,11 +32,9 @@ int identity_load(struct files *files, struct identity *out_identity);
 /* Durable when it returns Q_OK. Q_EIO, Q_ENOSPC: the old content stays. */
 int identity_store(struct files *files, const struct identity *identity);
 
-struct node;
-
 /* identity_check.c */
 /* The map is newer, or was loaded: is this node still in it, and where? Q_OK; Q_EGONE with a text:
  * it has left the cluster; Q_EINVAL likewise: it runs in the place of another member. */
-int identity_check_map(struct node *node, char *error, size_t error_size);
+int identity_check_map(struct node_context *ctx, char *error, size_t error_size);
 
 #endif

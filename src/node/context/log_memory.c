@@ -5,21 +5,21 @@
 /* Smaller rings are not worth shrinking. */
 #define RING_KEPT 256
 
-struct log_memory_stats log_memory_stats(const struct node *node)
+struct log_memory_stats log_memory_stats(const struct node_context *ctx)
 {
-    return (struct log_memory_stats){.size = node->log_memory,
-                                     .stalls = node->counters.log_memory_stalls};
+    return (struct log_memory_stats){.size = ctx->log_memory,
+                                     .stalls = ctx->counters.log_memory_stalls};
 }
 
-bool log_is_over_memory(const struct node *node)
+bool log_is_over_memory(const struct node_context *ctx)
 {
-    return node->options.log_memory_max > 0 && node->log_memory > node->options.log_memory_max;
+    return ctx->options.log_memory_max > 0 && ctx->log_memory > ctx->options.log_memory_max;
 }
 
-bool log_is_behind(const struct node *node)
+bool log_is_behind(const struct node_context *ctx)
 {
-    const size_t max = node->options.log_pending_max;
-    return wal_appended(node->wal) - wal_durable(node->wal) > (max > 0 ? max : LOG_PENDING_MAX);
+    const size_t max = ctx->options.log_pending_max;
+    return wal_appended(ctx->wal) - wal_durable(ctx->wal) > (max > 0 ? max : LOG_PENDING_MAX);
 }
 
 size_t log_ring_shrunk(size_t capacity, size_t count)

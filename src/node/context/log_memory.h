@@ -1,15 +1,15 @@
 /* The memory that the logs of a node take, Raft's and the leaderless ones together.
  *
- * node->log_memory is the sum; lifecycle/compaction.c keeps it below options.log_memory_max.
+ * ctx->log_memory is the sum; lifecycle/compaction.c keeps it below options.log_memory_max.
  */
 #ifndef Q_NODE_CONTEXT_LOG_MEMORY_H
 #define Q_NODE_CONTEXT_LOG_MEMORY_H
 
+#include "node/parts.h"
+
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
-
-struct node;
 
 /* What an entry takes besides its payload: the headers of its allocation, and its slots in rings
  * that are partly empty. */
@@ -20,10 +20,10 @@ struct log_memory_stats {
     uint64_t stalls; /* Times that the node waited for a flush to get below the limit. */
 };
 
-struct log_memory_stats log_memory_stats(const struct node *node);
-bool log_is_over_memory(const struct node *node);
+struct log_memory_stats log_memory_stats(const struct node_context *ctx);
+bool log_is_over_memory(const struct node_context *ctx);
 /* Too much waits for the log device to take more from others. */
-bool log_is_behind(const struct node *node);
+bool log_is_behind(const struct node_context *ctx);
 /* The capacity that a ring with `count` entries should shrink to; `capacity` when it should not.
  * Else every shard that was busy once would keep a ring for the whole node's log. */
 size_t log_ring_shrunk(size_t capacity, size_t count);

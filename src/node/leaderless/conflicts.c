@@ -20,24 +20,24 @@ static size_t keep(uint8_t *to, size_t room, struct bytes from)
     return from.size;
 }
 
-void conflicts_look(struct node *node,
+void conflicts_look(struct copies *copies,
                     group_id shard,
                     const struct leaderless_record *won,
                     const struct leaderless_record *lost)
 {
-    const struct cluster_shard *of = cluster_map_shard(node->view.map, shard);
+    const struct cluster_shard *of = cluster_map_shard(copies->ctx->view.map, shard);
     if (of == NULL || (won->has_deps && token_has(&won->deps, shard, lost->version.dot))) {
         return;
     }
     Q_MARK(LEADERLESS_CONFLICT);
-    if (node->copies->conflicts == NULL) {
-        node->copies->conflicts = heap_alloc(sizeof *node->copies->conflicts);
+    if (copies->conflicts == NULL) {
+        copies->conflicts = heap_alloc(sizeof *copies->conflicts);
     }
     struct node_conflict *conflict =
-        &node->copies->conflicts->ring[node->copies->conflicts->total++ % NODE_CONFLICTS_MAX];
+        &copies->conflicts->ring[copies->conflicts->total++ % NODE_CONFLICTS_MAX];
     *conflict = (struct node_conflict){
         .keyspace = of->keyspace,
-        .wall_ms = node->env->wall_ms(node->env->context),
+        .wall_ms = copies->ctx->env->wall_ms(copies->ctx->env->context),
         .won_by = won->version.dot.origin,
         .won_ms = hlc_to_ms(won->version.dot.hlc),
         .lost_by = lost->version.dot.origin,
@@ -53,20 +53,20 @@ void conflicts_free(struct conflicts *conflicts)
     heap_free(conflicts);
 }
 
-uint64_t node_conflict_total(const struct node *node)
+uint64_t node_conflict_total(const struct copies *copies)
 {
-    return node->copies->conflicts != NULL ? node->copies->conflicts->total : 0;
+    return copies->conflicts != NULL ? copies->conflicts->total : 0;
 }
 
-size_t node_conflict_count(const struct node *node)
+size_t node_conflict_count(const struct copies *copies)
 {
-    const uint64_t total = node_conflict_total(node);
+    const uint64_t total = node_conflict_total(copies);
     return total < NODE_CONFLICTS_MAX ? (size_t)total : NODE_CONFLICTS_MAX;
 }
 
-const struct node_conflict *node_conflict_at(const struct node *node, size_t place)
+const struct node_conflict *node_conflict_at(const struct copies *copies, size_t place)
 {
-    Q_CHECK(place < node_conflict_count(node));
-    const uint64_t first = node->copies->conflicts->total - node_conflict_count(node);
-    return &node->copies->conflicts->ring[(first + place) % NODE_CONFLICTS_MAX];
+    Q_CHECK(place < node_conflict_count(copies));
+    const uint64_t first = copies->conflicts->total - node_conflict_count(copies);
+    return &copies->conflicts->ring[(first + place) % NODE_CONFLICTS_MAX];
 }

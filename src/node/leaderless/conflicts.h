@@ -13,12 +13,12 @@
 
 #include "core/cluster/map.h"
 #include "core/leaderless/record.h"
+#include "node/parts.h"
 
 #define NODE_CONFLICTS_MAX       256
 #define NODE_CONFLICT_KEY_SIZE   256
 #define NODE_CONFLICT_VALUE_SIZE 1024
 
-struct node;
 struct conflicts;
 
 struct node_conflict {
@@ -37,15 +37,15 @@ struct node_conflict {
 };
 
 /* `lost` has just come as an operation of another origin, and found `won`, a write of this node. */
-void conflicts_look(struct node *node,
+void conflicts_look(struct copies *copies,
                     group_id shard,
                     const struct leaderless_record *won,
                     const struct leaderless_record *lost);
 void conflicts_free(struct conflicts *conflicts);
 
 /* Since the start; those kept, oldest first. Borrowed until the next turn. */
-uint64_t node_conflict_total(const struct node *node);
-size_t node_conflict_count(const struct node *node);
-const struct node_conflict *node_conflict_at(const struct node *node, size_t place);
+uint64_t node_conflict_total(const struct copies *copies);
+size_t node_conflict_count(const struct copies *copies);
+const struct node_conflict *node_conflict_at(const struct copies *copies, size_t place);
 
 #endif

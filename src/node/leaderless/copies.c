@@ -20,6 +20,7 @@
 #include "node/raft/groups.h"
 #include "node/raft/liveness.h"
 #include "node/raft/replica.h"
+#include "node/router/requests.h"
 
 #include <stdio.h>
 
@@ -29,10 +30,16 @@
 /* Signs of life to those who share a shard with this node, in an election timeout. */
 #define SIGNS_PER_TIMEOUT 3
 
-void copies_init(struct node *node)
+struct copies *copies_new(struct node_context *ctx,
+                          struct links *links,
+                          struct groups *groups,
+                          struct router *router)
 {
     struct copies *copies = heap_alloc(sizeof *copies);
-    node->copies = copies;
+    copies->ctx = ctx;
+    copies->links = links;
+    copies->groups = groups;
+    copies->router = router;
     list_init(&copies->all);
     list_init(&copies->logging);
     list_init(&copies->news);
@@ -43,21 +50,21 @@ void copies_init(struct node *node)
     copies->merging = merging_new();
     copies->pieces = pieces_new();
     copies->hints = hints_new();
-    rounds_init(node);
+    rounds_init(copies);
+    router_set_leaderless(router, &LEADERLESS_OPS, copies);
+    return copies;
 }
 
-void copies_stop(struct node *node)
+void copies_stop(struct copies *copies)
 {
-    struct copies *copies = node->copies;
     while (!list_is_empty(&copies->all)) {
         copy_free(LIST_ITEM(copies->all.next, struct copy, link));
     }
 }
 
-void copies_deinit(struct node *node)
+void copies_free(struct copies *copies)
 {
-    struct copies *copies = node->copies;
-    rounds_deinit(node);
+    rounds_deinit(copies);
     merging_free(copies->merging);
     pieces_free(copies->pieces);
     hints_free(copies->hints);
@@ -66,25 +73,14 @@ void copies_deinit(struct node *node)
     heap_free(copies);
 }
 
-size_t copies_count(const struct node *node)
+size_t copies_count(const struct copies *copies)
 {
-    return node->copies->count;
+    return copies->count;
 }
 
 /* ---- what the map says ---- */
 
-/* Heard lately; before anything was, as long as it takes to hear something. */
-bool node_peer_is_live(const struct node *node, node_id id)
-{
-    if (id == node->self) {
-        return true;
-    }
-    const struct peer *peer = node_peer(node, id);
-    return peer != NULL && peer->connected &&
-           node_silent_ms(node, id) < node->options.election_max_ms;
-}
-
-static void add_holder(const struct node *node,
+static void add_holder(const struct copies *copies,
                        const struct cluster_shard *shard,
                        node_id id,
                        struct holders *holders)
@@ -98,62 +94,62 @@ static void add_holder(const struct node *node,
         .origin = id, /* A node's id is that of its data directory, and is never given again. */
         .is_now = cluster_members_have(&shard->replicas, id),
         .is_next = is_changing && cluster_members_have(&shard->target, id),
-        .is_live = node_peer_is_live(node, id),
+        .is_live = peer_is_live(copies->links, id),
     };
 }
 
-struct holders copy_holders(const struct node *node, group_id group)
+struct holders copy_holders(const struct copies *copies, group_id group)
 {
-    const struct cluster_shard *shard = cluster_map_shard(node->view.map, group);
-    struct holders holders = {.map_version = node->view.map->version,
-                              .stable = node->copies->stable.time};
+    const struct cluster_shard *shard = cluster_map_shard(copies->ctx->view.map, group);
+    struct holders holders = {.map_version = copies->ctx->view.map->version,
+                              .stable = copies->stable.time};
     if (shard == NULL) {
         return holders;
     }
     const struct cluster_members *sets[] = {&shard->replicas, &shard->target, &shard->abandoned};
     for (size_t i = 0; i < 3; i++) {
-        if (cluster_members_have(sets[i], node->self)) {
-            add_holder(node, shard, node->self, &holders);
+        if (cluster_members_have(sets[i], copies->ctx->self)) {
+            add_holder(copies, shard, copies->ctx->self, &holders);
         }
     }
     for (size_t i = 0; i < 3; i++) {
         for (size_t k = 0; k < sets[i]->count; k++) {
-            add_holder(node, shard, sets[i]->nodes[k], &holders);
+            add_holder(copies, shard, sets[i]->nodes[k], &holders);
         }
     }
     return holders;
 }
 
-bool copies_may_run(const struct node *node)
+bool copies_may_run(const struct copies *copies)
 {
-    return node->booted && groups_take_part(node);
+    return copies->ctx->booted && groups_take_part(copies->groups);
 }
 
 bool copy_is_member(const struct copy *copy)
 {
-    const struct node *node = copy->node;
-    const struct cluster_shard *shard = cluster_map_shard(node->view.map, copy->group);
-    return shard != NULL && cluster_members_have(&shard->replicas, node->self);
+    const struct node_context *ctx = copy->ctx;
+    const struct cluster_shard *shard = cluster_map_shard(ctx->view.map, copy->group);
+    return shard != NULL && cluster_members_have(&shard->replicas, ctx->self);
 }
 
 bool copy_may_serve(const struct copy *copy)
 {
-    return copies_may_run(copy->node) && !copy->is_new && copy_is_member(copy);
+    return copies_may_run(copy->copies) && !copy->is_new && copy_is_member(copy);
 }
 
 /* All nodes that have, or are to have, a leaderless replica: time is stable when it is for them. */
-static void find_stable_nodes(struct node *node)
+static void find_stable_nodes(struct copies *copies)
 {
-    const struct cluster_map *map = node->view.map;
+    const struct cluster_map *map = copies->ctx->view.map;
     node_id nodes[CLUSTER_NODES_MAX];
     size_t count = 0;
     uint64_t since = 0;
     bool has[CLUSTER_NODES_MAX] = {false};
     for (size_t i = 0; i < map->shard_count; i++) {
-        if (!group_is_leaderless(node, map->shards[i].group)) {
+        if (!group_is_leaderless(copies->groups, map->shards[i].group)) {
             continue;
         }
-        const struct holders holders = copy_holders(node, map->shards[i].group);
+        const struct holders holders = copy_holders(copies, map->shards[i].group);
         since = map->shards[i].changed > since ? map->shards[i].changed : since;
         for (size_t k = 0; k < holders.count; k++) {
             const struct cluster_node *found = cluster_map_node(map, holders.members[k].node);
@@ -165,22 +161,22 @@ static void find_stable_nodes(struct node *node)
             nodes[count++] = map->nodes[i].id;
         }
     }
-    stable_set_nodes(&node->copies->stable, since, nodes, count);
-    if (count == 1 && nodes[0] == node->self) {
-        node->copies->knows_stable = true;
+    stable_set_nodes(&copies->stable, since, nodes, count);
+    if (count == 1 && nodes[0] == copies->ctx->self) {
+        copies->knows_stable = true;
     }
 }
 
 /* A replica is one no more, its node is to go, and it does not answer: it has passed on nothing. */
 static bool has_lost_a_peer(const struct copy *copy, const struct holders *holders)
 {
-    const struct node *node = copy->node;
+    const struct copies *copies = copy->copies;
     for (size_t i = 0; i < copy->core.peer_count; i++) {
         const node_id id = copy->core.peers[i].node;
-        const struct cluster_node *member = cluster_map_node(node->view.map, id);
+        const struct cluster_node *member = cluster_map_node(copies->ctx->view.map, id);
         const bool is_going = member == NULL || member->state == CLUSTER_NODE_REMOVING;
         if (holders_place(holders, id) == holders->count && is_going &&
-            !node_peer_is_live(node, id)) {
+            !peer_is_live(copies->links, id)) {
             return true;
         }
     }
@@ -192,9 +188,9 @@ static bool has_lost_a_peer(const struct copy *copy, const struct holders *holde
 static bool has_yet_to_speak(const struct copy *copy)
 {
     const struct vector *applied = &copy->core.applied;
-    const size_t own = vector_place(applied, copy->node->self);
+    const size_t own = vector_place(applied, copy->ctx->self);
     return !copy->is_new && copy_is_member(copy) && own < applied->count &&
-           applied->entries[own].hlc < copy->node->copies->stable.time;
+           applied->entries[own].hlc < copy->copies->stable.time;
 }
 
 /* A new copy on a seat that was vacant has to be filled although the map moves nothing. */
@@ -202,49 +198,48 @@ static bool is_moving(const struct copy *copy)
 {
     return copy->is_new || copy->is_apart || successor_is(copy) ||
            copy->successor != KEYSPACE_NONE ||
-           cluster_shard_is_moving(cluster_map_shard(copy->node->view.map, copy->group));
+           cluster_shard_is_moving(cluster_map_shard(copy->ctx->view.map, copy->group));
 }
 
-void copies_follow_map(struct node *node)
+void copies_follow_map(struct copies *copies)
 {
-    struct copies *copies = node->copies;
-    for (size_t i = 0; i < node_peer_count(node); i++) {
-        node_peer_at(node, i)->shares_shard = false;
+    for (size_t i = 0; i < links_peer_count(copies->links); i++) {
+        links_peer_at(copies->links, i)->leaderless->shares_shard = false;
     }
     const uint64_t since = copies->stable.since;
-    find_stable_nodes(node);
-    if (copies->stable.since != since && copies_know_time(node)) {
+    find_stable_nodes(copies);
+    if (copies->stable.since != since && copies_know_time(copies)) {
         /* A replica may have left. Tokens that name its lost writes are waived once they are
          * stable, even if another replica is down by then. */
-        copies_await_stable(node, hlc_from_ms(copies_time_ms(node)));
+        copies_await_stable(copies, hlc_from_ms(copies_time_ms(copies)));
     }
     copies->is_moving = false;
     for (struct list *link = copies->all.next; link != &copies->all; link = link->next) {
         struct copy *copy = LIST_ITEM(link, struct copy, link);
-        const struct holders holders = copy_holders(node, copy->group);
+        const struct holders holders = copy_holders(copies, copy->group);
         if (has_lost_a_peer(copy, &holders)) {
             copy_fall_apart(copy);
         }
-        leaderless_set_peers(&copy->core, &holders, node->self);
+        leaderless_set_peers(&copy->core, &holders, copies->ctx->self);
         predecessor_follow_map(copy);
         copies->is_parting = copies->is_parting || parting_is_due(copy);
         copies->is_moving = copies->is_moving || is_moving(copy);
         for (size_t i = 0; i < copy->core.peer_count; i++) {
-            struct peer *peer = node_peer(node, copy->core.peers[i].node);
+            struct peer *peer = links_peer(copies->links, copy->core.peers[i].node);
             if (peer != NULL) {
-                peer->shares_shard = true;
+                peer->leaderless->shares_shard = true;
             }
         }
         if (has_yet_to_speak(copy)) {
-            copies_saw(node, copies->stable.time + 1);
+            copies_saw(copies, copies->stable.time + 1);
         }
         copy_touch(copy);
     }
     if (copies->is_moving) {
-        copies_are_busy(node);
-        copies->beat_at_ms = node->now_ms; /* Somebody may wait for what there is to say. */
+        copies_are_busy(copies);
+        copies->beat_at_ms = copies->ctx->now_ms; /* Somebody may wait for what there is to say. */
     }
-    rounds_hurry(node);
+    rounds_hurry(copies);
 }
 
 /* ---- life ---- */
@@ -285,16 +280,16 @@ static raft_index take_entries(struct copy *copy, const struct copy_log_found *f
 
 static void add_origins(struct copy *copy)
 {
-    const struct holders holders = copy_holders(copy->node, copy->group);
+    const struct holders holders = copy_holders(copy->copies, copy->group);
     leaderless_init(&copy->core, copy->group);
-    copy->core.self = copy->node->self;
+    copy->core.self = copy->ctx->self;
     copy->core.applied.floor = copy->gone.floor;
     for (size_t i = 0; i < copy->gone.count; i++) {
         (void)leaderless_add_origin(&copy->core, copy->gone.entries[i].origin,
                                     copy->gone.entries[i].hlc);
     }
     for (size_t i = 0; i <= holders.count; i++) {
-        const origin_id origin = i < holders.count ? holders.members[i].origin : copy->node->self;
+        const origin_id origin = i < holders.count ? holders.members[i].origin : copy->ctx->self;
         if (vector_place(&copy->core.applied, origin) == copy->core.applied.count) {
             (void)leaderless_add_origin(&copy->core, origin, 0);
         }
@@ -304,7 +299,7 @@ static void add_origins(struct copy *copy)
 /* Others may not have it all yet, and there may be deletions to be forgotten. */
 static void note_what_is_left(const struct copy *copy)
 {
-    struct copies *copies = copy->node->copies;
+    struct copies *copies = copy->copies;
     const uint64_t due_ms = copy->machine.meta.expiring_from_ms;
     if (due_ms != 0 && (copies->clean_at_ms == 0 || due_ms < copies->clean_at_ms)) {
         copies->clean_at_ms = due_ms;
@@ -323,10 +318,11 @@ static void note_own_stream(struct copy *copy, bool was_whole)
     copy->found_logged = was_whole ? own->logged : UINT64_MAX;
 }
 
-static struct copy *copy_new(struct node *node, group_id group)
+static struct copy *copy_new(struct copies *copies, group_id group)
 {
     struct copy *copy = heap_alloc(sizeof *copy);
-    copy->node = node;
+    copy->copies = copies;
+    copy->ctx = copies->ctx;
     copy->group = group;
     copy->first = 1;
     list_init(&copy->link);
@@ -339,8 +335,8 @@ static struct copy *copy_new(struct node *node, group_id group)
 
 static void add(struct copy *copy)
 {
-    struct copies *copies = copy->node->copies;
-    struct route *route = node_route(copy->node, copy->group);
+    struct copies *copies = copy->copies;
+    struct route *route = groups_route(copy->copies->groups, copy->group);
     Q_CHECK(route != NULL && route->copy == NULL);
     route->copy = copy;
     list_append(&copies->all, &copy->link);
@@ -356,11 +352,11 @@ static void add(struct copy *copy)
  */
 static bool is_seated_late(const struct copy *copy)
 {
-    const struct node *node = copy->node;
-    const struct cluster_map *map = node->view.map;
+    const struct node_context *ctx = copy->ctx;
+    const struct cluster_map *map = ctx->view.map;
     const struct cluster_members *replicas = &cluster_map_shard(map, copy->group)->replicas;
-    const struct cluster_node *self = cluster_map_node(map, node->self);
-    for (size_t i = 0; i < replicas->count && node->has_joined && !node->booted; i++) {
+    const struct cluster_node *self = cluster_map_node(map, ctx->self);
+    for (size_t i = 0; i < replicas->count && ctx->has_joined && !ctx->booted; i++) {
         const struct cluster_node *other = cluster_map_node(map, replicas->nodes[i]);
         if (other->nonce != cluster_vacant_nonce(other->id) && other->changed < self->changed) {
             return true;
@@ -371,7 +367,7 @@ static bool is_seated_late(const struct copy *copy)
 
 static bool is_of_successor(const struct copy *copy)
 {
-    const struct cluster_map *map = copy->node->view.map;
+    const struct cluster_map *map = copy->ctx->view.map;
     const struct cluster_shard *shard = cluster_map_shard(map, copy->group);
     return shard != NULL && cluster_map_keyspace(map, shard->keyspace)->succeeds != KEYSPACE_NONE;
 }
@@ -386,13 +382,13 @@ static void take_state(struct copy *copy, const struct copy_state *state)
     copy->filled = state->filled;
 }
 
-int copy_start(struct node *node,
+int copy_start(struct copies *copies,
                group_id group,
                const struct copy_log_found *found,
                char *error,
                size_t error_size)
 {
-    struct copy *copy = copy_new(node, group);
+    struct copy *copy = copy_new(copies, group);
     if (found->state != NULL) {
         take_state(copy, found->state);
     } else {
@@ -400,11 +396,11 @@ int copy_start(struct node *node,
         copy->is_new = !copy_is_member(copy) || is_of_successor(copy) || is_seated_late(copy);
     }
     const raft_index log_first = take_entries(copy, found);
-    int err = machine_init_with(&copy->machine, node->engine, group, &node->shared);
+    int err = machine_init_with(&copy->machine, copies->ctx->engine, group, &copies->ctx->shared);
     if (err != Q_OK) {
         (void)snprintf(error, error_size,
                        "the state of shard %u in db/ cannot be read: %s (%s); " ADVICE, group,
-                       err_text(err), node->engine->ops->error_text(node->engine));
+                       err_text(err), copies->ctx->engine->ops->error_text(copies->ctx->engine));
     } else {
         err = judge(copy, found, log_first, error, error_size);
     }
@@ -412,9 +408,9 @@ int copy_start(struct node *node,
         add_origins(copy);
         err = copy_apply_recovered(copy);
         if (err != Q_OK) {
-            (void)snprintf(error, error_size,
-                           "applying the log of shard %u to db/ failed: %s (%s); " ADVICE, group,
-                           err_text(err), node->engine->ops->error_text(node->engine));
+            (void)snprintf(
+                error, error_size, "applying the log of shard %u to db/ failed: %s (%s); " ADVICE,
+                group, err_text(err), copies->ctx->engine->ops->error_text(copies->ctx->engine));
         }
     }
     if (err != Q_OK) {
@@ -423,7 +419,7 @@ int copy_start(struct node *node,
     }
     note_what_is_left(copy);
     /* What others have told of times without writes is forgotten, and comes again. */
-    leaderless_recovered(&copy->core, &node->copies->clock, node->self, 0);
+    leaderless_recovered(&copy->core, &copies->clock, copies->ctx->self, 0);
     note_own_stream(copy, found->state != NULL && !copy->is_new);
     if (found->state == NULL) {
         copy_save_state(copy);
@@ -432,11 +428,12 @@ int copy_start(struct node *node,
     return Q_OK;
 }
 
-struct copy *copy_new_shadow(struct node *node, group_id group, const struct copy_state *state)
+struct copy *copy_new_shadow(struct copies *copies, group_id group, const struct copy_state *state)
 {
-    struct copy *copy = copy_new(node, group);
+    struct copy *copy = copy_new(copies, group);
     take_state(copy, state);
-    if (machine_init_with(&copy->machine, node->engine, group, &node->shared) != Q_OK) {
+    if (machine_init_with(&copy->machine, copies->ctx->engine, group, &copies->ctx->shared) !=
+        Q_OK) {
         copy_free(copy);
         return NULL;
     }
@@ -446,8 +443,8 @@ struct copy *copy_new_shadow(struct node *node, group_id group, const struct cop
 
 void copy_free(struct copy *copy)
 {
-    struct node *node = copy->node;
-    struct route *route = node_route(node, copy->group);
+    struct copies *copies = copy->copies;
+    struct route *route = groups_route(copies->groups, copy->group);
     transfer_stop(copy);
     moving_stop(copy);
     successor_stop(copy);
@@ -455,8 +452,8 @@ void copy_free(struct copy *copy)
     copy_drop_held(copy);
     if (route != NULL && route->copy == copy) {
         route->copy = NULL;
-        node->copies->count--;
-        rounds_leave(node, copy->group, copy->sealed);
+        copies->count--;
+        rounds_leave(copies, copy->group, copy->sealed);
     }
     copy_feed_deinit(copy); /* Those who ask again must not find it. */
     list_remove(&copy->link);
@@ -472,28 +469,27 @@ void copy_free(struct copy *copy)
 
 /* ---- turns ---- */
 
-void copies_met(struct node *node, node_id peer)
+void copies_met(struct copies *copies, node_id peer)
 {
-    struct peer *met = node_peer(node, peer);
+    struct peer *met = links_peer(copies->links, peer);
     if (met != NULL) {
-        met->is_greeted = false;
+        met->leaderless->is_greeted = false;
     }
-    hints_met(node, peer);
+    hints_met(copies, peer);
 }
 
 /* Even when all is quiet: one of the two may have lost something, or been away for long. */
-static void greet_peers(struct node *node)
+static void greet_peers(struct copies *copies)
 {
-    const struct copies *copies = node->copies;
-    for (size_t i = 0; i < node_peer_count(node); i++) {
-        struct peer *peer = node_peer_at(node, i);
-        if (peer->is_greeted || !peer->connected || !peer->shares_shard) {
+    for (size_t i = 0; i < links_peer_count(copies->links); i++) {
+        struct peer *peer = links_peer_at(copies->links, i);
+        if (peer->leaderless->is_greeted || !peer->connected || !peer->leaderless->shares_shard) {
             continue;
         }
-        peer->is_greeted = true;
+        peer->leaderless->is_greeted = true;
         for (struct list *link = copies->all.next; link != &copies->all; link = link->next) {
             struct copy *copy = LIST_ITEM(link, struct copy, link);
-            const struct holders holders = copy_holders(node, copy->group);
+            const struct holders holders = copy_holders(copies, copy->group);
             if (holders_place(&holders, peer->id) < holders.count) {
                 copy_report(copy, peer->id, true);
             }
@@ -502,26 +498,25 @@ static void greet_peers(struct node *node)
 }
 
 /* Others count on a node for their quorums as long as they hear something of it. */
-static void show_life(struct node *node)
+static void show_life(struct copies *copies)
 {
-    const uint64_t every_ms = node->options.election_min_ms / SIGNS_PER_TIMEOUT + 1;
-    if (node->now_ms < node->copies->life_at_ms) {
+    const uint64_t every_ms = copies->ctx->options.election_min_ms / SIGNS_PER_TIMEOUT + 1;
+    if (copies->ctx->now_ms < copies->life_at_ms) {
         return;
     }
-    node->copies->life_at_ms = node->now_ms + every_ms;
-    for (size_t i = 0; i < node_peer_count(node); i++) {
-        const struct peer *peer = node_peer_at(node, i);
-        if (peer->shares_shard && peer->connected &&
-            node->now_ms >= peer->life.sent_at_ms + every_ms) {
-            liveness_say(node, peer->id);
+    copies->life_at_ms = copies->ctx->now_ms + every_ms;
+    for (size_t i = 0; i < links_peer_count(copies->links); i++) {
+        const struct peer *peer = links_peer_at(copies->links, i);
+        if (peer->leaderless->shares_shard && peer->connected &&
+            copies->ctx->now_ms >= peer->sent_at_ms + every_ms) {
+            liveness_say(copies->groups, peer->id);
         }
     }
 }
 
 /* Successors go on by themselves: a page after the other, and not all of them in one turn. */
-static void fill(struct node *node)
+static void fill(struct copies *copies)
 {
-    struct copies *copies = node->copies;
     copies->fill_at_ms = UINT64_MAX;
     copies->own_pages = 0;
     for (struct list *link = copies->all.next; link != &copies->all; link = link->next) {
@@ -529,26 +524,25 @@ static void fill(struct node *node)
     }
 }
 
-void copies_turn(struct node *node)
+void copies_turn(struct copies *copies)
 {
-    struct copies *copies = node->copies;
-    if (!copies_may_run(node)) {
+    if (!copies_may_run(copies)) {
         return;
     }
     if (copies->count == 0) {
-        copies_flush(node); /* That there is nothing here is an answer, too. */
+        copies_flush(copies); /* That there is nothing here is an answer, too. */
         return;
     }
-    const uint32_t pace_ms = copies_pace_ms(node);
-    copies_reserve(node);
-    copies_watch_wall(node);
-    show_life(node);
-    greet_peers(node);
-    if (pace_ms > 0 && node->now_ms >= copies->beat_at_ms) {
-        copies->beat_at_ms = node->now_ms + pace_ms;
-        copies_beat(node);
-        copies_report(node);
-        fill(node);
+    const uint32_t pace_ms = copies_pace_ms(copies);
+    copies_reserve(copies);
+    copies_watch_wall(copies);
+    show_life(copies);
+    greet_peers(copies);
+    if (pace_ms > 0 && copies->ctx->now_ms >= copies->beat_at_ms) {
+        copies->beat_at_ms = copies->ctx->now_ms + pace_ms;
+        copies_beat(copies);
+        copies_report(copies);
+        fill(copies);
         copies->is_parting = false;
         copies->is_moving = false;
         for (struct list *link = copies->all.next; link != &copies->all; link = link->next) {
@@ -559,40 +553,58 @@ void copies_turn(struct node *node)
             copies->is_parting = copies->is_parting || parting_is_due(copy);
             copies->is_moving = copies->is_moving || is_moving(copy);
         }
-    } else if (node->now_ms >= copies->fill_at_ms) {
-        fill(node);
+    } else if (copies->ctx->now_ms >= copies->fill_at_ms) {
+        fill(copies);
     }
-    scrubs_turn(node);
-    copies_push(node);
-    rounds_turn(node);
-    copies_flush(node);
+    scrubs_turn(copies);
+    copies_push(copies);
+    rounds_turn(copies);
+    copies_flush(copies);
 }
 
-uint64_t copies_deadline(const struct node *node)
+uint64_t copies_deadline(const struct copies *copies)
 {
-    const struct copies *copies = node->copies;
-    if (!copies_may_run(node)) {
+    if (!copies_may_run(copies)) {
         return UINT64_MAX;
     }
     if (!list_is_empty(&copies->talking)) {
-        return node->now_ms;
+        return copies->ctx->now_ms;
     }
-    const uint64_t pieces_ms = pieces_deadline(node);
+    const uint64_t pieces_ms = pieces_deadline(copies);
     if (copies->count == 0) {
         return pieces_ms;
     }
-    const uint64_t scrub_ms = scrubs_deadline(node);
-    uint64_t at_ms = rounds_deadline(node);
+    const uint64_t scrub_ms = scrubs_deadline(copies);
+    uint64_t at_ms = rounds_deadline(copies);
     at_ms = scrub_ms < at_ms ? scrub_ms : at_ms;
     at_ms = pieces_ms < at_ms ? pieces_ms : at_ms;
-    const uint64_t push_ms = copies_push_deadline(node);
+    const uint64_t push_ms = copies_push_deadline(copies);
     at_ms = push_ms < at_ms ? push_ms : at_ms;
     const uint64_t clean_at_ms = copies->clean_at_ms - (uint64_t)copies->time_ahead_ms;
-    if (copies_pace_ms(node) > 0) {
+    if (copies_pace_ms(copies) > 0) {
         at_ms = copies->beat_at_ms < at_ms ? copies->beat_at_ms : at_ms;
     } else if (copies->clean_at_ms != 0 && clean_at_ms < at_ms) {
         at_ms = clean_at_ms;
     }
     at_ms = copies->fill_at_ms < at_ms ? copies->fill_at_ms : at_ms;
     return copies->life_at_ms < at_ms ? copies->life_at_ms : at_ms;
+}
+
+void copies_peer_added(struct peer *peer)
+{
+    peer->leaderless = heap_alloc(sizeof *peer->leaderless);
+    peer->leaderless->peer = peer;
+    list_init(&peer->leaderless->said_link);
+}
+
+void copies_peer_freed(struct peer *peer)
+{
+    list_remove(&peer->leaderless->said_link);
+    buf_deinit(&peer->leaderless->said);
+    heap_free(peer->leaderless);
+}
+
+void copies_ignore_peer_until(struct peer *peer, uint64_t at_ms)
+{
+    peer->leaderless->resumes_at_ms = at_ms;
 }

@@ -35,9 +35,9 @@
 #include "node/leaderless/copy_feed.h"
 #include "node/leaderless/moves/parting.h"
 #include "node/leaderless/repair/scrub.h"
+#include "node/parts.h"
 #include "store/wal.h"
 
-struct node;
 struct copy_state;
 
 struct transfer;
@@ -67,7 +67,8 @@ struct transfer_progress {
 };
 
 struct copy {
-    struct node *node; /* Borrowed. */
+    struct copies *copies; /* Borrowed, like the next. */
+    struct node_context *ctx;
     group_id group;
     struct leaderless core;
     struct machine machine;
@@ -124,32 +125,38 @@ struct copy {
 
 /* ---- copies.c: life ---- */
 
-void copies_init(struct node *node);
-/* Frees the copies; copies_deinit then frees the rest. */
-void copies_stop(struct node *node);
-void copies_deinit(struct node *node);
-size_t copies_count(const struct node *node);
+struct copies *copies_new(struct node_context *ctx,
+                          struct links *links,
+                          struct groups *groups,
+                          struct router *router);
+/* Frees the copies; copies_free then frees the rest. */
+void copies_stop(struct copies *copies);
+void copies_free(struct copies *copies);
+/* Allocate and free this part's state of a peer. */
+void copies_peer_added(struct peer *peer);
+void copies_peer_freed(struct peer *peer);
+/* The peer's writes are not taken before then (node_options.resume_delay_ms). */
+void copies_ignore_peer_until(struct peer *peer, uint64_t at_ms);
+size_t copies_count(const struct copies *copies);
 /* Starts one, with what the log has of it. Takes the payloads. */
-int copy_start(struct node *node,
+int copy_start(struct copies *copies,
                group_id group,
                const struct copy_log_found *found,
                char *error,
                size_t error_size);
 /* For recovery: one that only takes copy_replay and never runs. NULL when db/ cannot be read. */
-struct copy *copy_new_shadow(struct node *node, group_id group, const struct copy_state *state);
+struct copy *copy_new_shadow(struct copies *copies, group_id group, const struct copy_state *state);
 void copy_free(struct copy *copy);
 /* Peers, and whom stable time is about, as the map has them now. */
-void copies_follow_map(struct node *node);
+void copies_follow_map(struct copies *copies);
 /* A connection came up. */
-void copies_met(struct node *node, node_id peer);
-void copies_turn(struct node *node);
-uint64_t copies_deadline(const struct node *node);
-/* Connected, and heard within an election timeout; true of this node. */
-bool node_peer_is_live(const struct node *node, node_id id);
+void copies_met(struct copies *copies, node_id peer);
+void copies_turn(struct copies *copies);
+uint64_t copies_deadline(const struct copies *copies);
 /* The replicas of the shard as this node sees them, itself first. */
-struct holders copy_holders(const struct node *node, group_id group);
+struct holders copy_holders(const struct copies *copies, group_id group);
 /* Its disk is no old copy of itself, as far as the Raft groups here know, so it may speak. */
-bool copies_may_run(const struct node *node);
+bool copies_may_run(const struct copies *copies);
 /* Until it has, and is one of the shard's replicas, others are asked. */
 bool copy_may_serve(const struct copy *copy);
 /* One of the shard's replicas by this node's map; else it is to come, or to go. */
@@ -189,7 +196,7 @@ void copy_log_jump(struct copy *copy, const struct vector *to);
 /* As copy_log, for what the log has already: at start. */
 void copy_log_again(struct copy *copy, enum copy_entry_kind kind, struct payload *payload);
 /* Applies what is durable by now. */
-void copies_log_done(struct node *node);
+void copies_log_done(struct copies *copies);
 /* The same at start. Q_OK, or why the state cannot be used. */
 int copy_apply_recovered(struct copy *copy);
 /* Takes the next entry of the log, applies it unless the state has it, and drops it. */
@@ -208,7 +215,7 @@ const struct vector *copy_had(const struct copy *copy);
 /* Lets go of what nobody needs, and of more above its part of the node's `keep_bytes`. */
 void copy_trim(struct copy *copy, uint64_t keep_bytes);
 /* The same for all copies. */
-void copies_trim(struct node *node, uint64_t keep_bytes);
+void copies_trim(struct copies *copies, uint64_t keep_bytes);
 /* The log wants the segment back in which entries up to `index` are. */
 void copy_let_go(struct copy *copy, raft_index index);
 /* Room for that many more operations of an origin. */
@@ -216,27 +223,27 @@ void copy_make_stream_room(struct copy *copy, origin_id origin, size_t count);
 
 /* ---- copy_talk.c ---- */
 
-void copies_receive(struct node *node, node_id from, struct reader *r);
+void copies_receive(struct copies *copies, node_id from, struct reader *r);
 /* A message about a shard, which leaves with copies_flush together with others to that peer. The
  * caller appends what stands behind it, of `tail_size` bytes, to the result (copy_append_record);
  * NULL when it cannot be sent. */
-struct buf *copy_send(struct node *node,
+struct buf *copy_send(struct copies *copies,
                       node_id to,
                       group_id group,
                       const struct leaderless_message *message,
                       size_t tail_size);
 /* Likewise; the caller appends all `size` bytes of the message. */
-struct buf *copy_send_bytes(struct node *node, node_id to, group_id group, size_t size);
+struct buf *copy_send_bytes(struct copies *copies, node_id to, group_id group, size_t size);
 void copy_append_record(struct buf *out, struct bytes record);
-void copies_flush(struct node *node);
+void copies_flush(struct copies *copies);
 /* Streams to core.peers[place] what it lacks. */
 void copy_push(struct copy *copy, size_t place);
 void copy_report(struct copy *copy, node_id to, bool asks);
 /* Tells the time, V and what is stable to whom it concerns. */
-void copies_beat(struct node *node);
-void copies_report(struct node *node);
+void copies_beat(struct copies *copies);
+void copies_report(struct copies *copies);
 /* Has all nodes beat and report until that time is stable; nothing if it is in the future. */
-void copies_await_stable(struct node *node, hlc_time time);
+void copies_await_stable(struct copies *copies, hlc_time time);
 
 /* ---- copy_pacing.c ---- */
 
@@ -245,15 +252,15 @@ void copy_touch(struct copy *copy);
 /* A durable write waits for that level: the stream leaves in this turn for the peers it needs. */
 void copy_hurry(struct copy *copy, enum leaderless_level level);
 /* A quorum write is acknowledged: the replicas that have not confirmed it are spare. */
-void copies_note_quorum(struct node *node,
+void copies_note_quorum(struct copies *copies,
                         const struct holders *holders,
                         const struct write_round *write);
-bool node_peer_is_spare(const struct node *node, node_id id);
+bool node_peer_is_spare(const struct copies *copies, node_id id);
 /* The holders that are live and not spare, a bit each. */
-uint32_t copies_fastest(const struct node *node, const struct holders *holders);
+uint32_t copies_fastest(const struct copies *copies, const struct holders *holders);
 /* Sends the streams that are due. */
-void copies_push(struct node *node);
-uint64_t copies_push_deadline(const struct node *node);
+void copies_push(struct copies *copies);
+uint64_t copies_push_deadline(const struct copies *copies);
 
 /* ---- copy_answers.c ---- */
 

@@ -33,30 +33,30 @@ struct held {
 
 /* ---- reading ---- */
 
-/* The version as a record in node->scratch; empty when there is none. */
-static struct bytes record_of(struct node *node,
+/* The version as a record in ctx->scratch; empty when there is none. */
+static struct bytes record_of(struct copies *copies,
                               const struct leaderless_record *found,
                               bool with_value)
 {
     struct leaderless_record record = *found;
-    buf_clear(&node->scratch);
+    buf_clear(&copies->ctx->scratch);
     if (!version_exists(&record.version)) {
         return bytes_of(NULL, 0);
     }
     /* All that a stable version rests on is everywhere, but for what it rests on in raft shards. */
-    token_settle(&record.deps, node->copies->stable.time);
-    record.has_deps = record.has_deps && token_is_kept(&record.deps, node->copies->stable.time);
+    token_settle(&record.deps, copies->stable.time);
+    record.has_deps = record.has_deps && token_is_kept(&record.deps, copies->stable.time);
     if (!with_value) {
         record.is_head = true;
         record.key = bytes_of(NULL, 0);
         record.value = leaderless_record_head(&record);
     }
     const size_t most = LEADERLESS_RECORD_HEAD_MAX + record.key.size + record.value.size;
-    struct writer w = writer_of(buf_reserve(&node->scratch, most), most);
+    struct writer w = writer_of(buf_reserve(&copies->ctx->scratch, most), most);
     leaderless_record_encode(&record, &w);
     Q_CHECK(!w.failed);
-    buf_added(&node->scratch, writer_size(&w));
-    return buf_bytes(&node->scratch);
+    buf_added(&copies->ctx->scratch, writer_size(&w));
+    return buf_bytes(&copies->ctx->scratch);
 }
 
 void copy_answer(struct copy *copy,
@@ -64,25 +64,25 @@ void copy_answer(struct copy *copy,
                  struct bytes key,
                  bool with_value)
 {
-    struct node *node = copy->node;
+    struct copies *copies = copy->copies;
     struct stored_version stored;
     const int err = stored_read(&copy->machine, key, &stored);
     if (err != Q_OK) {
-        node_judge_read(node, err);
+        node_judge_read(copies->ctx, err);
         return;
     }
     const struct leaderless_message message = {
         .kind = LEADERLESS_MSG_ANSWER,
-        .map_version = node->view.map->version,
+        .map_version = copies->ctx->view.map->version,
         .request = answer_to->request,
         .number = answer_to->number,
         .applied = *copy_had(copy),
-        .record = record_of(node, &stored.record, with_value),
+        .record = record_of(copies, &stored.record, with_value),
     };
-    if (answer_to->node == node->self) {
-        rounds_answered(node, node->self, &message);
+    if (answer_to->node == copies->ctx->self) {
+        rounds_answered(copies, copies->ctx->self, &message);
     } else {
-        (void)copy_send(node, answer_to->node, copy->group, &message, 0);
+        (void)copy_send(copies, answer_to->node, copy->group, &message, 0);
     }
     stored_release(&copy->machine, &stored);
 }
@@ -91,7 +91,7 @@ void copy_answer(struct copy *copy,
  * that is over: of a replica that has gone, or older than deletions that were forgotten. */
 static bool is_up_to_date(const struct copy *copy, const struct leaderless_message *question)
 {
-    const struct cluster_shard *shard = cluster_map_shard(copy->node->view.map, copy->group);
+    const struct cluster_shard *shard = cluster_map_shard(copy->ctx->view.map, copy->group);
     return shard != NULL && question->map_version >= shard->changed;
 }
 
@@ -104,7 +104,7 @@ void copy_asked(struct copy *copy, node_id from, const struct leaderless_message
     }
     /* Nothing is written here up to now: who asks may depend on that. */
     hlc_time time = 0;
-    if (!copy->is_new && copies_stamp(copy->node, 0, &time)) {
+    if (!copy->is_new && copies_stamp(copy->copies, 0, &time)) {
         leaderless_beat(&copy->core, time);
     }
     copy_answer(copy, &answer_to, question->key, question->asks);
@@ -136,10 +136,10 @@ static bool join_pending_repair(struct copy *copy,
 
 bool copy_repair(struct copy *copy, struct bytes record, const struct copy_return *answer_to)
 {
-    struct node *node = copy->node;
+    struct copies *copies = copy->copies;
     const hlc_time time = leaderless_record_dot(record).hlc;
-    if (log_is_behind(node) ||
-        !origin_clock_take(&node->copies->clock, copies_wall_ms(node), time)) {
+    if (log_is_behind(copies->ctx) ||
+        !origin_clock_take(&copies->clock, copies_wall_ms(copies), time)) {
         return false;
     }
     if (join_pending_repair(copy, record, answer_to)) {
@@ -148,7 +148,7 @@ bool copy_repair(struct copy *copy, struct bytes record, const struct copy_retur
     Q_MARK(LEADERLESS_REPAIR);
     struct payload *payload = payload_new(record.size);
     memcpy(payload->data, record.data, record.size);
-    copies_saw(node, time);
+    copies_saw(copies, time);
     copy_log(copy, COPY_REPAIR, payload, answer_to);
     return true;
 }
@@ -164,13 +164,13 @@ static void confirm(struct copy *copy,
 {
     const struct leaderless_message message = {
         .kind = LEADERLESS_MSG_CONFIRMED,
-        .map_version = copy->node->view.map->version,
+        .map_version = copy->ctx->view.map->version,
         .request = request,
         .dot = dot,
         .newest = newest,
-        .has_parts = has_parts && node_has_version(copy->node, CLUSTER_VERSION_2),
+        .has_parts = has_parts && node_has_version(copy->ctx, CLUSTER_VERSION_2),
     };
-    (void)copy_send(copy->node, to, copy->group, &message, 0);
+    (void)copy_send(copy->copies, to, copy->group, &message, 0);
 }
 
 /* The write is in the state; what is the key by now? */
@@ -180,7 +180,7 @@ static void confirm_by_state(
     struct stored_version stored;
     const int err = stored_read(&copy->machine, key, &stored);
     if (err != Q_OK) {
-        node_judge_read(copy->node, err);
+        node_judge_read(copy->ctx, err);
         return;
     }
     confirm(copy, to, request, dot, merging_newest(copy, &stored.record),
@@ -203,7 +203,7 @@ static bool make_receipt(struct copy *copy,
         Q_CHECK(err == Q_OK);
         err = stored_read(&copy->machine, record.key, &stored);
         if (err != Q_OK) {
-            node_judge_read(copy->node, err);
+            node_judge_read(copy->ctx, err);
             return false;
         }
         newest = merging_newest(copy, &stored.record);
@@ -220,7 +220,7 @@ void copy_send_receipts(struct copy *copy, node_id origin, raft_index first, raf
 {
     uint8_t bytes[RECEIPTS_SIZE_MAX];
     struct leaderless_message message = {.kind = LEADERLESS_MSG_APPLIED,
-                                         .map_version = copy->node->view.map->version};
+                                         .map_version = copy->ctx->view.map->version};
     raft_index next = first;
     while (next <= last) {
         struct writer w = writer_of(bytes, sizeof bytes);
@@ -236,7 +236,7 @@ void copy_send_receipts(struct copy *copy, node_id origin, raft_index first, raf
         Q_CHECK(!w.failed);
         message.receipts = bytes_of(bytes, writer_size(&w));
         if (message.receipts.size > 0) {
-            (void)copy_send(copy->node, origin, copy->group, &message, 0);
+            (void)copy_send(copy->copies, origin, copy->group, &message, 0);
         }
     }
 }
@@ -250,7 +250,7 @@ static void hold(struct copy *copy, node_id from, const struct leaderless_messag
     *held = (struct held){.from = from,
                           .request = question->request,
                           .dot = question->dot,
-                          .until_ms = copy->node->now_ms + HELD_MS,
+                          .until_ms = copy->ctx->now_ms + HELD_MS,
                           .key_size = question->key.size};
     memcpy(held->key, question->key.data, question->key.size);
     list_append(&copy->held, &held->link);
@@ -291,7 +291,7 @@ void copy_answer_held(struct copy *copy)
             confirm_by_state(copy, held->from, held->request, held->dot,
                              bytes_of(held->key, held->key_size));
             drop_held(copy, held);
-        } else if (copy->node->now_ms >= held->until_ms) {
+        } else if (copy->ctx->now_ms >= held->until_ms) {
             drop_held(copy, held);
         }
     }
@@ -311,8 +311,8 @@ void copy_answer_entry(struct copy *copy, const struct copy_entry *entry)
         return;
     }
     if (entry->kind == COPY_WRITE) {
-        if (answer_to->node == copy->node->self) {
-            rounds_written(copy->node, entry);
+        if (answer_to->node == copy->ctx->self) {
+            rounds_written(copy->copies, entry);
         }
         return;
     }

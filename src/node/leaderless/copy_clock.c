@@ -51,9 +51,9 @@
 
 /* ---- the common time ---- */
 
-static int64_t own_wall_ahead(const struct node *node)
+static int64_t own_wall_ahead(const struct node_context *ctx)
 {
-    const struct env *env = node->env;
+    const struct env *env = ctx->env;
     return (int64_t)env->wall_ms(env->context) - (int64_t)env->monotonic_ms(env->context);
 }
 
@@ -71,28 +71,30 @@ static void add_clock(struct clocks *clocks, int64_t ahead_ms)
     clocks->ahead_ms[at] = ahead_ms;
 }
 
-static bool is_fresh(const struct node *node, const struct peer *peer)
+static bool is_fresh(const struct node_context *ctx, const struct peer *peer)
 {
-    return peer->has_wall && node->now_ms <= peer->wall_heard_at_ms + FRESH_MS;
+    return peer->leaderless->has_wall &&
+           ctx->now_ms <= peer->leaderless->wall_heard_at_ms + FRESH_MS;
 }
 
 /* A peer with a wrong wall clock may have started alone, and have taken its time from it. Of two
  * nodes one must follow the other all the same, or they would refuse each other's writes. */
-static bool is_misled(const struct node *node, const struct peer *peer)
+static bool is_misled(const struct copies *copies, const struct peer *peer)
 {
-    return cluster_clock_outvotes(node, peer) &&
-           peer->wall_ahead_ms > node->copies->time_ahead_ms + ORIGIN_CLOCK_DRIFT_MS &&
-           (!peer->is_wall_set || node->copies->stable.count > 2);
+    return cluster_clock_outvotes(copies->links, peer) &&
+           peer->leaderless->wall_ahead_ms > copies->time_ahead_ms + ORIGIN_CLOCK_DRIFT_MS &&
+           (!peer->leaderless->is_wall_set || copies->stable.count > 2);
 }
 
 /* Those of the peers: all that were heard lately, or those that go by the common time. All nodes
  * with leaderless shards hear each other, so that they come to the same median. */
-static void add_peers(const struct node *node, bool only_set, struct clocks *clocks)
+static void add_peers(const struct copies *copies, bool only_set, struct clocks *clocks)
 {
-    for (size_t i = 0; i < node_peer_count(node); i++) {
-        const struct peer *peer = node_peer_at(node, i);
-        if (is_fresh(node, peer) && (peer->is_wall_set || !only_set) && !is_misled(node, peer)) {
-            add_clock(clocks, peer->wall_ahead_ms);
+    for (size_t i = 0; i < links_peer_count(copies->links); i++) {
+        const struct peer *peer = links_peer_at(copies->links, i);
+        if (is_fresh(copies->ctx, peer) && (peer->leaderless->is_wall_set || !only_set) &&
+            !is_misled(copies, peer)) {
+            add_clock(clocks, peer->leaderless->wall_ahead_ms);
         }
     }
 }
@@ -103,13 +105,12 @@ static int64_t median(const struct clocks *clocks)
     return clocks->ahead_ms[clocks->count / 2];
 }
 
-static void tell_if_off(struct node *node, int64_t wall_ahead_ms)
+static void tell_if_off(struct copies *copies, int64_t wall_ahead_ms)
 {
-    struct copies *copies = node->copies;
     const int64_t off_ms = wall_ahead_ms - copies->time_ahead_ms;
     const bool is_off = off_ms > ORIGIN_CLOCK_DRIFT_MS || off_ms < -ORIGIN_CLOCK_DRIFT_MS;
     Q_MARK_IF(LEADERLESS_CLOCK_OFF, is_off);
-    if (node_has_version(node, CLUSTER_VERSION_2)) {
+    if (node_has_version(copies->ctx, CLUSTER_VERSION_2)) {
         return; /* cluster_clock.c tells, for all engines. */
     }
     if (is_off && !copies->is_wall_off) {
@@ -120,26 +121,25 @@ static void tell_if_off(struct node *node, int64_t wall_ahead_ms)
     copies->is_wall_off = is_off;
 }
 
-static void follow_steps(struct node *node)
+static void follow_steps(struct copies *copies)
 {
-    for (size_t i = 0; i < node_peer_count(node); i++) {
-        const struct peer *peer = node_peer_at(node, i);
-        if (peer->is_stepping && is_fresh(node, peer) &&
-            peer->wall_ahead_ms > node->copies->time_ahead_ms + ORIGIN_CLOCK_DRIFT_MS) {
-            copy_time_step(node, peer->wall_ahead_ms);
+    for (size_t i = 0; i < links_peer_count(copies->links); i++) {
+        const struct peer *peer = links_peer_at(copies->links, i);
+        if (peer->leaderless->is_stepping && is_fresh(copies->ctx, peer) &&
+            peer->leaderless->wall_ahead_ms > copies->time_ahead_ms + ORIGIN_CLOCK_DRIFT_MS) {
+            copy_time_step(copies, peer->leaderless->wall_ahead_ms);
         }
     }
 }
 
 /* `elapsed_ms` since the last look: time may stand still, and never goes back. */
-static void go_with_the_others(struct node *node, uint64_t elapsed_ms)
+static void go_with_the_others(struct copies *copies, uint64_t elapsed_ms)
 {
-    struct copies *copies = node->copies;
-    follow_steps(node);
+    follow_steps(copies);
     const int64_t counted_ms = (int64_t)(elapsed_ms < 1000 ? elapsed_ms : 1000);
     struct clocks clocks = {.count = 0};
     add_clock(&clocks, copies->time_ahead_ms);
-    add_peers(node, true, &clocks);
+    add_peers(copies, true, &clocks);
     int64_t change_ms = median(&clocks) - copies->time_ahead_ms;
     /* Of an even number, those that are behind may hear other nodes, and so never come forward. */
     const int64_t lower_ms = clocks.ahead_ms[(clocks.count - 1) / 2] - copies->time_ahead_ms;
@@ -149,28 +149,28 @@ static void go_with_the_others(struct node *node, uint64_t elapsed_ms)
     if (clocks.count >= copies->stable.count &&
         clocks.ahead_ms[0] > copies->time_ahead_ms - ORIGIN_CLOCK_DRIFT_MS) {
         /* A majority is not enough: some of it may restart before they have stored the step. */
-        node->copies->copy_time.is_stepping = false;
+        copies->copy_time.is_stepping = false;
     }
     if (change_ms < TOLERANCE_MS && change_ms > -TOLERANCE_MS) {
         /* Whoever hears nobody must not go away from the others. */
         const bool may_draw = clocks.count > copies->stable.count / 2;
         const int64_t draw_ms = may_draw ? counted_ms * DRAW_PER_MILLE / 1000 : 0;
-        change_ms = copy_time_target(node) > copies->time_ahead_ms ? draw_ms : -draw_ms;
+        change_ms = copy_time_target(copies) > copies->time_ahead_ms ? draw_ms : -draw_ms;
     }
     copies->time_ahead_ms += change_ms < -counted_ms ? -counted_ms : change_ms;
-    copy_time_follow(node, median(&clocks));
-    tell_if_off(node, own_wall_ahead(node));
+    copy_time_follow(copies, median(&clocks));
+    tell_if_off(copies, own_wall_ahead(copies->ctx));
 }
 
 /* Nodes whose time is awaited, this one included. One that resumes alone has waited already for
  * those that are not connected. */
-static size_t count_awaited(const struct node *node)
+static size_t count_awaited(const struct copies *copies)
 {
-    const struct stable *stable = &node->copies->stable;
-    const bool has_waited = node->options.resume_alone && copies_may_run(node);
+    const struct stable *stable = &copies->stable;
+    const bool has_waited = copies->ctx->options.resume_alone && copies_may_run(copies);
     size_t count = 0;
     for (size_t i = 0; i < stable->count; i++) {
-        const struct peer *peer = node_peer(node, stable->reports[i].node);
+        const struct peer *peer = links_peer(copies->links, stable->reports[i].node);
         count += !has_waited || peer == NULL || peer->connected;
     }
     return count;
@@ -178,69 +178,67 @@ static size_t count_awaited(const struct node *node)
 
 /* By those who have a common time; when nobody has, all agree on one. Not before everybody has said
  * what time it is, or nobody will. */
-static void set_clock(struct node *node)
+static void set_clock(struct copies *copies)
 {
-    struct copies *copies = node->copies;
-    const struct env *env = node->env;
+    const struct env *env = copies->ctx->env;
     struct clocks set = {.count = 0};
     struct clocks all = {.count = 0};
     if (copies->clock_asked_ms == 0) {
-        copies->clock_asked_ms = node->now_ms;
+        copies->clock_asked_ms = copies->ctx->now_ms;
         /* Read once: what others were told is what they go by, if the wall clock is set meanwhile.
          */
-        copies->time_ahead_ms = own_wall_ahead(node) - copies->wall_off_ms;
+        copies->time_ahead_ms = own_wall_ahead(copies->ctx) - copies->wall_off_ms;
     }
-    if (!cluster_clock_is_settled(node)) {
+    if (!cluster_clock_is_settled(copies->links)) {
         return;
     }
-    const bool knows_lead = node->copies->copy_time.is_recovered || copies->clock.ceiling == 0;
-    if (knows_lead && cluster_clock_is_confirmed(node, 0)) {
-        copies->time_ahead_ms = copy_time_target(node);
+    const bool knows_lead = copies->copy_time.is_recovered || copies->clock.ceiling == 0;
+    if (knows_lead && cluster_clock_is_confirmed(copies->links, 0)) {
+        copies->time_ahead_ms = copy_time_target(copies);
     }
-    add_peers(node, true, &set);
-    add_peers(node, false, &all);
+    add_peers(copies, true, &set);
+    add_peers(copies, false, &all);
     add_clock(&all, copies->time_ahead_ms);
-    if (all.count < count_awaited(node) && node->now_ms < copies->clock_asked_ms + PATIENCE_MS) {
+    if (all.count < count_awaited(copies) &&
+        copies->ctx->now_ms < copies->clock_asked_ms + PATIENCE_MS) {
         return;
     }
     const int64_t median_ms = median(set.count > 0 ? &set : &all);
     const int64_t least_ms = (int64_t)hlc_to_ms(copies->clock.ceiling) - ORIGIN_CLOCK_RESERVE_MS -
                              (int64_t)env->monotonic_ms(env->context);
     copies->time_ahead_ms = median_ms > least_ms ? median_ms : least_ms;
-    node->copies->copy_time.is_stepping =
-        node->copies->copy_time.saved_is_stepping && least_ms > median_ms;
-    if (set.count > 0 && cluster_clock_is_confirmed(node, 0)) {
+    copies->copy_time.is_stepping = copies->copy_time.saved_is_stepping && least_ms > median_ms;
+    if (set.count > 0 && cluster_clock_is_confirmed(copies->links, 0)) {
         /* The others' time comes with the lead that they have built up meanwhile. */
-        node->copies->copy_time.lead_ms = copy_time_lead_of(node, median_ms);
+        copies->copy_time.lead_ms = copy_time_lead_of(copies, median_ms);
     }
     copies->is_clock_set = true;
-    copies->looked_at_ms = node->now_ms;
+    copies->looked_at_ms = copies->ctx->now_ms;
 }
 
-uint64_t copies_wall_ms(struct node *node)
+uint64_t copies_wall_ms(struct copies *copies)
 {
-    struct copies *copies = node->copies;
     if (!copies->is_clock_set) {
-        set_clock(node);
-    } else if (node->now_ms >= copies->looked_at_ms + LOOK_MS) {
-        go_with_the_others(node, node->now_ms - copies->looked_at_ms);
-        copies->looked_at_ms = node->now_ms;
+        set_clock(copies);
+    } else if (copies->ctx->now_ms >= copies->looked_at_ms + LOOK_MS) {
+        go_with_the_others(copies, copies->ctx->now_ms - copies->looked_at_ms);
+        copies->looked_at_ms = copies->ctx->now_ms;
     }
-    return copies_time_ms(node);
+    return copies_time_ms(copies);
 }
 
-uint64_t copies_time_ms(const struct node *node)
+uint64_t copies_time_ms(const struct copies *copies)
 {
-    const struct env *env = node->env;
-    return (uint64_t)((int64_t)env->monotonic_ms(env->context) + node->copies->time_ahead_ms);
+    const struct env *env = copies->ctx->env;
+    return (uint64_t)((int64_t)env->monotonic_ms(env->context) + copies->time_ahead_ms);
 }
 
-uint64_t copies_earliest_ms(struct node *node)
+uint64_t copies_earliest_ms(struct copies *copies)
 {
-    const struct env *env = node->env;
-    const uint64_t own_ms = copies_wall_ms(node);
+    const struct env *env = copies->ctx->env;
+    const uint64_t own_ms = copies_wall_ms(copies);
     struct clocks others = {.count = 0};
-    add_peers(node, true, &others);
+    add_peers(copies, true, &others);
     if (others.count == 0) {
         return own_ms;
     }
@@ -249,22 +247,23 @@ uint64_t copies_earliest_ms(struct node *node)
     return their_ms < own_ms ? their_ms : own_ms;
 }
 
-uint64_t copies_tell_wall(struct node *node)
+uint64_t copies_tell_wall(struct copies *copies)
 {
-    const uint64_t wall_ms = copies_wall_ms(node);
-    const uint64_t stepping = node->copies->copy_time.is_stepping ? TOLD_STEPPING : 0;
-    return stepping | wall_ms << 1 | node->copies->is_clock_set;
+    const uint64_t wall_ms = copies_wall_ms(copies);
+    const uint64_t stepping = copies->copy_time.is_stepping ? TOLD_STEPPING : 0;
+    return stepping | wall_ms << 1 | copies->is_clock_set;
 }
 
-void copies_heard_wall(struct node *node, node_id from, uint64_t told)
+void copies_heard_wall(struct copies *copies, node_id from, uint64_t told)
 {
-    struct peer *peer = node_peer(node, from);
+    struct peer *peer = links_peer(copies->links, from);
     if (peer != NULL) {
-        peer->wall_ahead_ms = (int64_t)((told & ~TOLD_STEPPING) >> 1) - (int64_t)node->now_ms;
-        peer->is_stepping = (told & TOLD_STEPPING) != 0;
-        peer->is_wall_set = (told & 1) != 0;
-        peer->wall_heard_at_ms = node->now_ms;
-        peer->has_wall = true;
+        peer->leaderless->wall_ahead_ms =
+            (int64_t)((told & ~TOLD_STEPPING) >> 1) - (int64_t)copies->ctx->now_ms;
+        peer->leaderless->is_stepping = (told & TOLD_STEPPING) != 0;
+        peer->leaderless->is_wall_set = (told & 1) != 0;
+        peer->leaderless->wall_heard_at_ms = copies->ctx->now_ms;
+        peer->leaderless->has_wall = true;
     }
 }
 
@@ -275,11 +274,10 @@ static bool may_stamp(const struct copies *copies)
     return copies->knows_stable && copies->is_clock_set;
 }
 
-bool copies_stamp(struct node *node, hlc_time after, hlc_time *out_time)
+bool copies_stamp(struct copies *copies, hlc_time after, hlc_time *out_time)
 {
-    struct copies *copies = node->copies;
-    const uint64_t wall_ms = copies_wall_ms(node);
-    copies->wanted_until_ms = node->now_ms + WANTED_MS;
+    const uint64_t wall_ms = copies_wall_ms(copies);
+    copies->wanted_until_ms = copies->ctx->now_ms + WANTED_MS;
     if (!may_stamp(copies) ||
         origin_clock_stamp(&copies->clock, wall_ms, after, out_time) != Q_OK) {
         return false;
@@ -288,69 +286,65 @@ bool copies_stamp(struct node *node, hlc_time after, hlc_time *out_time)
     return true;
 }
 
-void copies_saw(struct node *node, hlc_time time)
+void copies_saw(struct copies *copies, hlc_time time)
 {
-    struct copies *copies = node->copies;
     if (time > copies->newest) {
         copies->newest = time;
-        copies_are_busy(node);
+        copies_are_busy(copies);
     }
 }
 
-void copies_are_busy(struct node *node)
+void copies_are_busy(struct copies *copies)
 {
-    struct copies *copies = node->copies;
-    copies->busy_until_ms = node->now_ms + WANTED_MS;
-    copies->wanted_until_ms = node->now_ms + WANTED_MS;
-    if (copies->beat_at_ms > node->now_ms + PACE_MS) {
-        copies->beat_at_ms = node->now_ms + PACE_MS; /* It was set at the slow pace. */
+    copies->busy_until_ms = copies->ctx->now_ms + WANTED_MS;
+    copies->wanted_until_ms = copies->ctx->now_ms + WANTED_MS;
+    if (copies->beat_at_ms > copies->ctx->now_ms + PACE_MS) {
+        copies->beat_at_ms = copies->ctx->now_ms + PACE_MS; /* It was set at the slow pace. */
     }
 }
 
 /* Such a peer's writes are refused here. It waits for the others only while it hears their time, so
  * they must keep reporting even if they have nothing else to say. */
-static bool has_peer_ahead(const struct node *node)
+static bool has_peer_ahead(const struct copies *copies)
 {
-    for (size_t i = 0; i < node_peer_count(node); i++) {
-        const struct peer *peer = node_peer_at(node, i);
-        if (is_fresh(node, peer) && peer->is_wall_set &&
-            peer->wall_ahead_ms > node->copies->time_ahead_ms + ORIGIN_CLOCK_DRIFT_MS) {
+    for (size_t i = 0; i < links_peer_count(copies->links); i++) {
+        const struct peer *peer = links_peer_at(copies->links, i);
+        if (is_fresh(copies->ctx, peer) && peer->leaderless->is_wall_set &&
+            peer->leaderless->wall_ahead_ms > copies->time_ahead_ms + ORIGIN_CLOCK_DRIFT_MS) {
             return true;
         }
     }
     return false;
 }
 
-uint32_t copies_pace_ms(const struct node *node)
+uint32_t copies_pace_ms(const struct copies *copies)
 {
-    const struct copies *copies = node->copies;
     if (copies->count > 0 && !may_stamp(copies)) {
         return PACE_MS;
     }
     /* A deletion is forgotten a millisecond later. */
     const bool is_clean = hlc_to_ms(copies->newest) + 1 < hlc_to_ms(copies->cleaned);
-    const bool is_due = copies->clean_at_ms != 0 && copies->clean_at_ms <= copies_time_ms(node);
+    const bool is_due = copies->clean_at_ms != 0 && copies->clean_at_ms <= copies_time_ms(copies);
     /* See copy_rejoin.h. */
     const bool is_comparing =
-        node->options.replaces_stopped && node->now_ms < copies->busy_until_ms;
+        copies->ctx->options.replaces_stopped && copies->ctx->now_ms < copies->busy_until_ms;
     const bool has_work = copies->is_moving || copies->is_parting || copies->transfer_count > 0 ||
                           is_due || is_comparing || (copies->newest != 0 && !is_clean);
-    if (copies->count == 0 || !(has_work || has_peer_ahead(node))) {
+    if (copies->count == 0 || !(has_work || has_peer_ahead(copies))) {
         return 0;
     }
-    return node->now_ms < copies->busy_until_ms ? PACE_MS : PACE_SLOW_MS;
+    return copies->ctx->now_ms < copies->busy_until_ms ? PACE_MS : PACE_SLOW_MS;
 }
 
 /* Into the log: times up to the ceiling may be given out when it is durable. */
-static void save_clock(struct node *node, hlc_time ceiling)
+static void save_clock(struct copies *copies, hlc_time ceiling)
 {
-    struct copies *copies = node->copies;
     copies->ceiling = ceiling;
-    copies->wall_off_ms = own_wall_ahead(node) - copies->time_ahead_ms;
-    copies->wall_saved_at_ms = node->now_ms;
-    node->copies->copy_time.saved_lead_ms = node->copies->copy_time.lead_ms;
-    node->copies->copy_time.saved_is_stepping = node->copies->copy_time.is_stepping;
-    const bool has_lead = node_has_version(node, CLUSTER_VERSION_2);
+    copies->wall_off_ms = own_wall_ahead(copies->ctx) - copies->time_ahead_ms;
+    copies->wall_saved_at_ms = copies->ctx->now_ms;
+    copies->copy_time.saved_lead_ms = copies->copy_time.lead_ms;
+    copies->copy_time.saved_is_stepping = copies->copy_time.is_stepping;
+    const bool has_lead = node_has_version(copies->ctx, CLUSTER_VERSION_2);
     uint8_t state[STATE_SIZE_MAX];
     struct writer w = writer_of(state, sizeof state);
     write_u8(&w, has_lead ? STATE_FORMAT_LEAD : STATE_FORMAT);
@@ -358,55 +352,51 @@ static void save_clock(struct node *node, hlc_time ceiling)
     write_u64(&w, copies->stable.time);
     write_u64(&w, (uint64_t)copies->wall_off_ms);
     if (has_lead) {
-        write_u64(&w, node->copies->copy_time.lead_ms);
-        write_u8(&w, node->copies->copy_time.is_stepping ? 1 : 0);
+        write_u64(&w, copies->copy_time.lead_ms);
+        write_u8(&w, copies->copy_time.is_stepping ? 1 : 0);
     }
     Q_CHECK(!w.failed);
     copies->clock_ticket =
-        wal_append_state(node->wal, GROUP_CLOCK, bytes_of(state, writer_size(&w)));
+        wal_append_state(copies->ctx->wal, GROUP_CLOCK, bytes_of(state, writer_size(&w)));
 }
 
-void copies_reserve(struct node *node)
+void copies_reserve(struct copies *copies)
 {
-    struct copies *copies = node->copies;
-    const uint64_t wall_ms = copies_wall_ms(node);
-    if (node->now_ms >= copies->wanted_until_ms || copies->clock_ticket != 0 ||
+    const uint64_t wall_ms = copies_wall_ms(copies);
+    if (copies->ctx->now_ms >= copies->wanted_until_ms || copies->clock_ticket != 0 ||
         !may_stamp(copies)) {
         return;
     }
     const hlc_time ceiling = origin_clock_reserve(&copies->clock, wall_ms);
     if (ceiling != 0) {
-        save_clock(node, ceiling);
+        save_clock(copies, ceiling);
     }
 }
 
-void copies_watch_wall(struct node *node)
+void copies_watch_wall(struct copies *copies)
 {
-    struct copies *copies = node->copies;
-    const int64_t change_ms = own_wall_ahead(node) - copies->time_ahead_ms - copies->wall_off_ms;
-    const bool is_known =
-        change_ms < ORIGIN_CLOCK_DRIFT_MS && change_ms > -ORIGIN_CLOCK_DRIFT_MS &&
-        node->copies->copy_time.saved_lead_ms == node->copies->copy_time.lead_ms &&
-        node->copies->copy_time.saved_is_stepping == node->copies->copy_time.is_stepping;
+    const int64_t change_ms =
+        own_wall_ahead(copies->ctx) - copies->time_ahead_ms - copies->wall_off_ms;
+    const bool is_known = change_ms < ORIGIN_CLOCK_DRIFT_MS && change_ms > -ORIGIN_CLOCK_DRIFT_MS &&
+                          copies->copy_time.saved_lead_ms == copies->copy_time.lead_ms &&
+                          copies->copy_time.saved_is_stepping == copies->copy_time.is_stepping;
     if (copies->is_clock_set && !is_known && copies->clock_ticket == 0 &&
-        node->now_ms >= copies->wall_saved_at_ms + SAVE_WALL_MS) {
-        save_clock(node, copies->clock.asked);
+        copies->ctx->now_ms >= copies->wall_saved_at_ms + SAVE_WALL_MS) {
+        save_clock(copies, copies->clock.asked);
     }
 }
 
-void copies_reserved(struct node *node)
+void copies_reserved(struct copies *copies)
 {
-    struct copies *copies = node->copies;
-    if (copies->clock_ticket != 0 && copies->clock_ticket <= wal_durable(node->wal)) {
+    if (copies->clock_ticket != 0 && copies->clock_ticket <= wal_durable(copies->ctx->wal)) {
         copies->clock_ticket = 0;
         origin_clock_reserved(&copies->clock, copies->ceiling);
-        rounds_hurry(node);
+        rounds_hurry(copies);
     }
 }
 
-bool copies_recover_clock(struct node *node, struct bytes state)
+bool copies_recover_clock(struct copies *copies, struct bytes state)
 {
-    struct copies *copies = node->copies;
     struct reader r = reader_of(state);
     const uint8_t format = read_u8(&r);
     const bool has_lead = format == STATE_FORMAT_LEAD;
@@ -422,14 +412,14 @@ bool copies_recover_clock(struct node *node, struct bytes state)
     stable_adopt(&copies->stable, stable);
     copies->knows_stable = true;
     copies->wall_off_ms = wall_off_ms;
-    node->copies->copy_time = (struct copy_time){.lead_ms = lead_ms,
-                                                 .saved_lead_ms = lead_ms,
-                                                 .is_recovered = has_lead,
-                                                 .saved_is_stepping = is_stepping};
+    copies->copy_time = (struct copy_time){.lead_ms = lead_ms,
+                                           .saved_lead_ms = lead_ms,
+                                           .is_recovered = has_lead,
+                                           .saved_is_stepping = is_stepping};
     return true;
 }
 
-bool copies_know_time(const struct node *node)
+bool copies_know_time(const struct copies *copies)
 {
-    return node->copies->count > 0 && node->copies->is_clock_set;
+    return copies->count > 0 && copies->is_clock_set;
 }

@@ -6,6 +6,7 @@
 #include "node/context/context.h"
 #include "node/context/payload.h"
 #include "node/leaderless/copies.h"
+#include "node/leaderless/private.h"
 #include "node/links/peers.h"
 #include "node/router/requests.h"
 
@@ -22,10 +23,11 @@ void copy_feed_init(struct copy *copy)
 void copy_feed_deinit(struct copy *copy)
 {
     while (!list_is_empty(&copy->feed.waiting)) {
-        request_refuse(copy->node, LIST_ITEM(copy->feed.waiting.next, struct node_request, link),
-                       "TRYAGAIN", "the replica has gone; ask once more");
+        request_refuse(copy->copies->router,
+                       LIST_ITEM(copy->feed.waiting.next, struct node_request, link), "TRYAGAIN",
+                       "the replica has gone; ask once more");
     }
-    changes_clear(copy->node, &copy->feed.changes);
+    changes_clear(copy->copies->groups, &copy->feed.changes);
 }
 
 /* ---- remembering ---- */
@@ -38,7 +40,7 @@ static bool is_watched(const struct copy *copy)
 static void add(struct copy *copy, struct change change)
 {
     change.index = copy->feed.changes.last + 1;
-    changes_add(copy->node, &copy->feed.changes, &change);
+    changes_add(copy->copies->groups, &copy->feed.changes, &change);
 }
 
 /* What a write was, by the cells that it has left; OP_NOTHING when there are none. */
@@ -133,25 +135,26 @@ static struct change_source source_of(const struct request *asked)
     return asked->arg_count > 1 ? change_source_decode(asked->args[1]) : (struct change_source){0};
 }
 
-bool copy_feed_forward(struct node *node, struct node_request *request)
+bool copy_feed_forward(struct copies *copies, struct node_request *request)
 {
-    const struct peer *source = node_peer(node, source_of(&request->request).node);
+    const struct peer *source = links_peer(copies->links, source_of(&request->request).node);
     if (source == NULL || request_is_remote(request) || request->attempts > 0 ||
-        (source->asked_at_ms != 0 && node->now_ms >= source->asked_at_ms + SOURCE_PATIENCE_MS)) {
+        (source->asked_at_ms != 0 &&
+         copies->ctx->now_ms >= source->asked_at_ms + SOURCE_PATIENCE_MS)) {
         return false;
     }
     Q_MARK(CHANGES_SOURCE_ASKED);
     request->attempts++;
-    return forward_send(node, request, source->id);
+    return forward_send(copies->router, request, source->id);
 }
 
 void copy_feed_read(struct copy *copy, struct node_request *request)
 {
-    struct node *node = copy->node;
+    struct copies *copies = copy->copies;
     struct changes *changes = &copy->feed.changes;
     if (!is_watched(copy)) {
-        changes->source =
-            (struct change_source){node->self, prng_between(&node->prng, 1, CHANGE_EPOCH_MAX)};
+        changes->source = (struct change_source){
+            copies->ctx->self, prng_between(&copies->ctx->prng, 1, CHANGE_EPOCH_MAX)};
     }
     struct request asked = request->request;
     if (!change_source_is_same(source_of(&asked), changes->source)) {
@@ -162,5 +165,5 @@ void copy_feed_read(struct copy *copy, struct node_request *request)
         request_wait(request, REQUEST_DUE, &copy->feed.waiting);
         return;
     }
-    changes_answer(node, changes, request, &asked);
+    changes_answer(copies->router, changes, request, &asked);
 }

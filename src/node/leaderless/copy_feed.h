@@ -36,7 +36,7 @@ void copy_feed_note_purged(void *context, const struct leaderless_record *record
 void copy_feed_wake(struct copy *copy);
 
 /* Sends OP_CHANGES on to its source. False: that is here, or of no use; any copy is to answer. */
-bool copy_feed_forward(struct node *node, struct node_request *request);
+bool copy_feed_forward(struct copies *copies, struct node_request *request);
 /* Answers OP_CHANGES, at once or when there is something. */
 void copy_feed_read(struct copy *copy, struct node_request *request);
 

@@ -58,7 +58,7 @@ void copy_save_state(struct copy *copy)
     struct writer w = writer_of(bytes, sizeof bytes);
     copy_state_write(&w, &state);
     Q_CHECK(!w.failed);
-    (void)wal_append_state(copy->node->wal, copy->group, bytes_of(bytes, writer_size(&w)));
+    (void)wal_append_state(copy->ctx->wal, copy->group, bytes_of(bytes, writer_size(&w)));
     copy->released = state.released;
 }
 
@@ -66,8 +66,8 @@ void copy_save_drained(struct copy *copy)
 {
     copy->drained_ticket = UINT64_MAX; /* For the STATE, which has no ticket yet. */
     copy_save_state(copy);
-    copy->drained_ticket = wal_appended(copy->node->wal);
-    copy->node->copies->drained_ticket = copy->drained_ticket;
+    copy->drained_ticket = wal_appended(copy->ctx->wal);
+    copy->copies->drained_ticket = copy->drained_ticket;
 }
 
 void copy_fall_apart(struct copy *copy)
@@ -128,7 +128,7 @@ static struct copy_entry *add_entry(struct copy *copy,
     }
     copy->last++;
     copy->bytes += payload->size + ENTRY_OVERHEAD;
-    copy->node->log_memory += payload->size + LOG_ENTRY_MEMORY;
+    copy->ctx->log_memory += payload->size + LOG_ENTRY_MEMORY;
     struct copy_entry *entry = copy_entry_at(copy, copy->last);
     *entry = (struct copy_entry){.payload = payload, .kind = kind};
     if (kind != COPY_JUMP) {
@@ -154,10 +154,10 @@ void copy_log(struct copy *copy,
         .kind = (uint8_t)kind,
         .payload = payload_bytes(payload),
     };
-    entry->ticket = wal_append_entry(copy->node->wal, &record);
+    entry->ticket = wal_append_entry(copy->ctx->wal, &record);
     entry->answer_to = answer_to != NULL ? *answer_to : (struct copy_return){0};
     if (list_is_empty(&copy->log_link)) {
-        list_append(&copy->node->copies->logging, &copy->log_link);
+        list_append(&copy->copies->logging, &copy->log_link);
     }
 }
 
@@ -243,7 +243,7 @@ static void merge(struct copy *copy,
     if (entry->kind != COPY_WRITE || !vector_covers(copy_had(copy), news->version.dot)) {
         merging_store(copy, before, news);
     }
-    entry->has_replaced = !version_is_gone(&before->version, copy->node->copies->clock.hlc.last);
+    entry->has_replaced = !version_is_gone(&before->version, copy->copies->clock.hlc.last);
     entry->was_merged = true;
     entry->newest = merging_newest(copy, news);
     if (version_exists(&before->version)) {
@@ -278,11 +278,11 @@ static int store(struct copy *copy, struct copy_entry *entry)
     if (replaces) {
         stored_write(&copy->machine, &record, &before.record);
         copy_feed_note(copy, &current, &record, &record.version);
-    } else if (is_news && current.dot.origin == copy->core.self && copy->node->booted) {
-        conflicts_look(copy->node, copy->group, &before.record, &record);
+    } else if (is_news && current.dot.origin == copy->core.self && copy->ctx->booted) {
+        conflicts_look(copy->copies, copy->group, &before.record, &record);
     }
-    entry->has_replaced = !version_is_gone(&current, copy->node->copies->clock.hlc.last);
-    entry->newest = write_round_newest(stays, copy->node->copies->stable.time);
+    entry->has_replaced = !version_is_gone(&current, copy->copies->clock.hlc.last);
+    entry->newest = write_round_newest(stays, copy->copies->stable.time);
     stored_release(&copy->machine, &before);
     return Q_OK;
 }
@@ -322,7 +322,7 @@ int copy_apply_recovered(struct copy *copy)
 {
     const raft_index applied = copy->machine.meta.applied_index;
     int err = Q_OK;
-    machine_borrow(&copy->machine, &copy->node->machine_scratch);
+    machine_borrow(&copy->machine, &copy->ctx->machine_scratch);
     for (raft_index i = copy->first; i <= copy->last && err == Q_OK; i++) {
         err = i > applied ? apply_entry(copy, i) : Q_OK;
         if (err == Q_OK) {
@@ -336,15 +336,14 @@ int copy_apply_recovered(struct copy *copy)
         err = machine_commit(&copy->machine);
     }
     if (err == Q_OK) {
-        machine_give_back(&copy->machine, &copy->node->machine_scratch);
+        machine_give_back(&copy->machine, &copy->ctx->machine_scratch);
     }
     return err;
 }
 
 static bool is_durable(const struct copy *copy, raft_index index)
 {
-    return index <= copy->last &&
-           copy_entry_at(copy, index)->ticket <= wal_durable(copy->node->wal);
+    return index <= copy->last && copy_entry_at(copy, index)->ticket <= wal_durable(copy->ctx->wal);
 }
 
 /* V is raised entry by entry: what comes behind in the same batch is judged by it. */
@@ -387,7 +386,7 @@ static int apply_batch(struct copy *copy, raft_index *out_last)
     size_t bytes = 0;
     const raft_index first = copy->machine.meta.applied_index + 1;
     raft_index next = first;
-    machine_borrow(&copy->machine, &copy->node->machine_scratch);
+    machine_borrow(&copy->machine, &copy->ctx->machine_scratch);
     while (is_durable(copy, next) && bytes < APPLY_BYTES_MAX) {
         if ((next - first) % PREFETCH_REQUESTS_MAX == 0) {
             prefetch_entries(copy, next);
@@ -402,7 +401,7 @@ static int apply_batch(struct copy *copy, raft_index *out_last)
     }
     *out_last = next - 1;
     const int err = machine_commit(&copy->machine);
-    machine_give_back(&copy->machine, &copy->node->machine_scratch);
+    machine_give_back(&copy->machine, &copy->ctx->machine_scratch);
     return err;
 }
 
@@ -419,7 +418,7 @@ static void tell_of(struct copy *copy, raft_index first, raft_index last)
         while (at < count && origins[at] != entry.dot.origin) {
             at++;
         }
-        if (entry.kind == COPY_WRITE && at == count && entry.dot.origin != copy->node->self) {
+        if (entry.kind == COPY_WRITE && at == count && entry.dot.origin != copy->ctx->self) {
             origins[count++] = entry.dot.origin;
         }
         copy_answer_entry(copy, &entry);
@@ -434,32 +433,32 @@ static void tell_of(struct copy *copy, raft_index first, raft_index last)
 
 static void apply_durable(struct copy *copy)
 {
-    struct node *node = copy->node;
-    while (node->failure == Q_OK && is_durable(copy, copy->machine.meta.applied_index + 1)) {
+    struct node_context *ctx = copy->ctx;
+    while (ctx->failure == Q_OK && is_durable(copy, copy->machine.meta.applied_index + 1)) {
         const raft_index first = copy->machine.meta.applied_index + 1;
         raft_index last = first;
-        const uint64_t began_us = apply_timer_begin(&node->apply_timer);
+        const uint64_t began_us = apply_timer_begin(&ctx->apply_timer);
         const int err = apply_batch(copy, &last);
         if (err != Q_OK) {
-            node_fail_storage(node, err, "writing applied entries to db/ failed");
+            node_fail_storage(ctx, err, "writing applied entries to db/ failed");
             return;
         }
-        apply_timer_end(&node->apply_timer, began_us);
+        apply_timer_end(&ctx->apply_timer, began_us);
         tell_of(copy, first, last);
         scrub_schedule(copy);
     }
 }
 
-void copies_log_done(struct node *node)
+void copies_log_done(struct copies *copies)
 {
-    copies_reserved(node);
+    copies_reserved(copies);
     struct list waiting;
     list_init(&waiting);
-    struct list *link = list_first(&node->copies->logging);
+    struct list *link = list_first(&copies->logging);
     while (link != NULL) {
         list_remove(link);
         list_append(&waiting, link);
-        link = list_first(&node->copies->logging);
+        link = list_first(&copies->logging);
     }
     link = list_first(&waiting);
     while (link != NULL) {
@@ -467,7 +466,7 @@ void copies_log_done(struct node *node)
         list_remove(link);
         apply_durable(copy);
         if (copy->machine.meta.applied_index < copy->last && list_is_empty(&copy->log_link)) {
-            list_append(&node->copies->logging, &copy->log_link);
+            list_append(&copies->logging, &copy->log_link);
         }
         link = list_first(&waiting);
     }
@@ -494,7 +493,7 @@ static void drop_first(struct copy *copy)
         vector_compact(&copy->gone);
     }
     copy->bytes -= entry->payload->size + ENTRY_OVERHEAD;
-    copy->node->log_memory -= entry->payload->size + LOG_ENTRY_MEMORY;
+    copy->ctx->log_memory -= entry->payload->size + LOG_ENTRY_MEMORY;
     payload_unref(entry->payload);
     copy->first++;
 }
@@ -529,7 +528,7 @@ void copy_free_entries(struct copy *copy)
 {
     for (raft_index i = copy->first; i <= copy->last; i++) {
         struct payload *payload = copy_entry_at(copy, i)->payload;
-        copy->node->log_memory -= payload->size + LOG_ENTRY_MEMORY;
+        copy->ctx->log_memory -= payload->size + LOG_ENTRY_MEMORY;
         payload_unref(payload);
     }
     heap_free(copy->entries);
@@ -552,15 +551,15 @@ static void shrink_rings(struct copy *copy)
     }
 }
 
-static void flush(struct node *node)
+static void flush(struct copies *copies)
 {
-    if (node->now_ms < node->copies->flush_at_ms) {
+    if (copies->ctx->now_ms < copies->flush_at_ms) {
         return;
     }
-    node->copies->flush_at_ms = node->now_ms + FLUSH_MS;
-    const int err = node->engine->ops->flush(node->engine, false);
+    copies->flush_at_ms = copies->ctx->now_ms + FLUSH_MS;
+    const int err = copies->ctx->engine->ops->flush(copies->ctx->engine, false);
     if (err != Q_OK && err != Q_EBUSY) {
-        node_fail_storage(node, err, "flushing db/ failed");
+        node_fail_storage(copies->ctx, err, "flushing db/ failed");
     }
 }
 
@@ -574,7 +573,7 @@ static void drop_entries(struct copy *copy, uint64_t keep, raft_index wanted)
     }
     const int err = machine_persisted(&copy->machine, &persisted);
     if (err != Q_OK) {
-        node_fail_storage(copy->node, err, "making db/ persistent failed");
+        node_fail_storage(copy->ctx, err, "making db/ persistent failed");
         return;
     }
     while (copy->first <= copy->last && copy->first <= persisted) {
@@ -586,32 +585,33 @@ static void drop_entries(struct copy *copy, uint64_t keep, raft_index wanted)
         force_first(copy);
     }
     if (copy->first <= copy->last && (copy->bytes > keep || copy->first <= wanted)) {
-        flush(copy->node);
+        flush(copy->copies);
     }
 }
 
 static void release(struct copy *copy)
 {
     copy_save_state(copy);
-    wal_release(copy->node->wal, copy->group, copy->released);
-    copy->release_at_ms = copy->node->now_ms + RELEASE_MS;
+    wal_release(copy->ctx->wal, copy->group, copy->released);
+    copy->release_at_ms = copy->ctx->now_ms + RELEASE_MS;
 }
 
 void copy_trim(struct copy *copy, uint64_t keep_bytes)
 {
-    const struct node *node = copy->node;
-    leaderless_trim(&copy->core, node->copies->stable.time, SIZE_MAX);
-    drop_entries(copy, keep_bytes / node->copies->count, 0);
+    const struct copies *copies = copy->copies;
+    leaderless_trim(&copy->core, copies->stable.time, SIZE_MAX);
+    drop_entries(copy, keep_bytes / copies->count, 0);
     shrink_rings(copy);
-    if (copy->released < copy->first - 1 && node->now_ms >= copy->release_at_ms) {
+    if (copy->released < copy->first - 1 && copies->ctx->now_ms >= copy->release_at_ms) {
         release(copy);
     }
 }
 
-void copies_trim(struct node *node, uint64_t keep_bytes)
+void copies_trim(struct copies *copies, uint64_t keep_bytes)
 {
-    const struct list *all = &node->copies->all;
-    for (struct list *link = all->next; link != all && node->failure == Q_OK; link = link->next) {
+    const struct list *all = &copies->all;
+    for (struct list *link = all->next; link != all && copies->ctx->failure == Q_OK;
+         link = link->next) {
         copy_trim(LIST_ITEM(link, struct copy, link), keep_bytes);
     }
 }

@@ -18,45 +18,44 @@
 void copy_touch(struct copy *copy)
 {
     if (list_is_empty(&copy->news_link)) {
-        list_append(&copy->node->copies->news, &copy->news_link);
+        list_append(&copy->copies->news, &copy->news_link);
     }
 }
 
 void copy_hurry(struct copy *copy, enum leaderless_level level)
 {
     copy->urgency = level > copy->urgency ? level : copy->urgency;
-    copy->node->copies->is_urgent = true;
+    copy->copies->is_urgent = true;
     copy_touch(copy);
 }
 
-void copies_note_quorum(struct node *node,
+void copies_note_quorum(struct copies *copies,
                         const struct holders *holders,
                         const struct write_round *write)
 {
     for (size_t i = 0; i < holders->count; i++) {
-        struct peer *peer = node_peer(node, holders->members[i].node);
+        struct peer *peer = links_peer(copies->links, holders->members[i].node);
         if (peer != NULL) {
-            peer->is_spare = !write_round_has(write, peer->id);
+            peer->leaderless->is_spare = !write_round_has(write, peer->id);
         }
     }
-    struct copies *copies = node->copies;
-    const uint64_t linger_ms = node->options.linger_ms;
-    const uint64_t renewed_ms = node->now_ms + linger_ms;
+    const uint64_t linger_ms = copies->ctx->options.linger_ms;
+    const uint64_t renewed_ms = copies->ctx->now_ms + linger_ms;
     const uint64_t latest_ms = copies->spares_served_ms + SPARE_LINGERS * linger_ms;
     copies->spares_at_ms = renewed_ms < latest_ms ? renewed_ms : latest_ms;
 }
 
-bool node_peer_is_spare(const struct node *node, node_id id)
+bool node_peer_is_spare(const struct copies *copies, node_id id)
 {
-    const struct peer *peer = node_peer(node, id);
-    return peer != NULL && peer->is_spare;
+    const struct peer *peer = links_peer(copies->links, id);
+    return peer != NULL && peer->leaderless->is_spare;
 }
 
-uint32_t copies_fastest(const struct node *node, const struct holders *holders)
+uint32_t copies_fastest(const struct copies *copies, const struct holders *holders)
 {
     uint32_t fastest = holders_live(holders);
     for (size_t i = 0; i < holders->count; i++) {
-        fastest &= ~((uint32_t)node_peer_is_spare(node, holders->members[i].node) << i);
+        fastest &= ~((uint32_t)node_peer_is_spare(copies, holders->members[i].node) << i);
     }
     return fastest;
 }
@@ -64,12 +63,12 @@ uint32_t copies_fastest(const struct node *node, const struct holders *holders)
 /* To the peers that are not spare, or to all when the level needs more than those. */
 static void push_urgent(struct copy *copy)
 {
-    const struct holders holders = copy_holders(copy->node, copy->group);
-    const uint32_t fastest = copies_fastest(copy->node, &holders);
+    const struct holders holders = copy_holders(copy->copies, copy->group);
+    const uint32_t fastest = copies_fastest(copy->copies, &holders);
     const bool needs_spares = !holders_suffice(&holders, copy->urgency, fastest);
     copy->urgency = LEADERLESS_ONE;
     for (size_t i = 0; i < copy->core.peer_count; i++) {
-        if (needs_spares || !node_peer_is_spare(copy->node, copy->core.peers[i].node)) {
+        if (needs_spares || !node_peer_is_spare(copy->copies, copy->core.peers[i].node)) {
             copy_push(copy, i);
         }
     }
@@ -82,7 +81,7 @@ static bool push_lingering(struct copy *copy, bool serves_spares)
     for (size_t i = 0; i < copy->core.peer_count; i++) {
         const struct leaderless_peer *peer = &copy->core.peers[i];
         if (serves_spares || copy->awaited <= peer->sent ||
-            !node_peer_is_spare(copy->node, peer->node)) {
+            !node_peer_is_spare(copy->copies, peer->node)) {
             copy_push(copy, i);
         } else {
             is_complete = false;
@@ -91,12 +90,11 @@ static bool push_lingering(struct copy *copy, bool serves_spares)
     return is_complete;
 }
 
-static void push_news(struct node *node)
+static void push_news(struct copies *copies)
 {
-    struct copies *copies = node->copies;
-    const bool serves_spares = node->now_ms >= copies->spares_at_ms;
-    copies->spares_served_ms = serves_spares ? node->now_ms : copies->spares_served_ms;
-    copies->push_at_ms = node->now_ms + node->options.linger_ms;
+    const bool serves_spares = copies->ctx->now_ms >= copies->spares_at_ms;
+    copies->spares_served_ms = serves_spares ? copies->ctx->now_ms : copies->spares_served_ms;
+    copies->push_at_ms = copies->ctx->now_ms + copies->ctx->options.linger_ms;
     struct list unfinished;
     list_init(&unfinished);
     while (!list_is_empty(&copies->news)) {
@@ -115,9 +113,8 @@ static void push_news(struct node *node)
     }
 }
 
-void copies_push(struct node *node)
+void copies_push(struct copies *copies)
 {
-    struct copies *copies = node->copies;
     const struct list *news = &copies->news;
     for (struct list *link = news->next; link != news && copies->is_urgent; link = link->next) {
         struct copy *copy = LIST_ITEM(link, struct copy, news_link);
@@ -126,17 +123,16 @@ void copies_push(struct node *node)
         }
     }
     copies->is_urgent = false;
-    if (!list_is_empty(news) && node->now_ms >= copies->push_at_ms) {
-        push_news(node);
+    if (!list_is_empty(news) && copies->ctx->now_ms >= copies->push_at_ms) {
+        push_news(copies);
     }
 }
 
-uint64_t copies_push_deadline(const struct node *node)
+uint64_t copies_push_deadline(const struct copies *copies)
 {
-    const struct copies *copies = node->copies;
     if (list_is_empty(&copies->news)) {
         return UINT64_MAX;
     }
-    return copies->is_urgent || copies->push_at_ms < node->now_ms ? node->now_ms
-                                                                  : copies->push_at_ms;
+    return copies->is_urgent || copies->push_at_ms < copies->ctx->now_ms ? copies->ctx->now_ms
+                                                                         : copies->push_at_ms;
 }

@@ -4,12 +4,12 @@
 #include "node/leaderless/copy_clock.h"
 #include "node/leaderless/private.h"
 
-void copies_rejoin(struct node *node, node_id peer)
+void copies_rejoin(struct copies *copies, node_id peer)
 {
-    if (!node->options.replaces_stopped) {
+    if (!copies->ctx->options.replaces_stopped) {
         return;
     }
-    struct list *all = &node->copies->all;
+    struct list *all = &copies->all;
     for (struct list *link = all->next; link != all; link = link->next) {
         struct leaderless *core = &LIST_ITEM(link, struct copy, link)->core;
         for (size_t i = 0; i < core->peer_count; i++) {
@@ -19,5 +19,5 @@ void copies_rejoin(struct node *node, node_id peer)
             }
         }
     }
-    copies_are_busy(node);
+    copies_are_busy(copies);
 }

@@ -9,11 +9,10 @@
 #define Q_NODE_LEADERLESS_COPY_REJOIN_H
 
 #include "base/ids.h"
-
-struct node;
+#include "node/parts.h"
 
 /* The link to `peer` is up: its next report replaces the earlier ones, and the copies here exchange
  * reports for some seconds. Does nothing without the option. */
-void copies_rejoin(struct node *node, node_id peer);
+void copies_rejoin(struct copies *copies, node_id peer);
 
 #endif

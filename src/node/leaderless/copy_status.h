@@ -5,8 +5,7 @@
 #include "core/cluster/map.h"
 #include "core/leaderless/vector.h"
 #include "node/context/change_page.h"
-
-struct node;
+#include "node/parts.h"
 
 /* What a peer lacks of this node's writes. */
 struct copy_backlog {
@@ -34,15 +33,15 @@ struct copy_status {
 };
 
 /* The leaderless shards that this node has a copy of, in no order. */
-size_t node_copy_count(const struct node *node);
-void node_copy_status(const struct node *node, size_t place, struct copy_status *out_status);
+size_t node_copy_count(const struct copies *copies);
+void node_copy_status(const struct copies *copies, size_t place, struct copy_status *out_status);
 /* Entries of its log that are in the state, counted for ever; without the rest of its status. */
-uint64_t node_copy_applied(const struct node *node, size_t place, group_id *out_group);
+uint64_t node_copy_applied(const struct copies *copies, size_t place, group_id *out_group);
 /* The same for copies in which reads find the same; 0 = there is no copy here. O(n). */
-uint64_t node_copy_hash(struct node *node, group_id group);
+uint64_t node_copy_hash(struct copies *copies, group_id group);
 /* The same of one key, whose time to live is taken not to be over; 0 = there is none. False when
  * the copy here is not that source, has changes from `next` on, or cannot be read. */
-bool node_copy_key_hash(struct node *node,
+bool node_copy_key_hash(struct copies *copies,
                         group_id group,
                         struct change_source source,
                         uint64_t next,
@@ -66,8 +65,8 @@ struct copies_summary {
     struct copy_backlog peers[CLUSTER_NODES_MAX]; /* In order of number. */
 };
 /* O(writes that are kept for peers). */
-void node_copies_summary(const struct node *node, struct copies_summary *out_summary);
+void node_copies_summary(const struct copies *copies, struct copies_summary *out_summary);
 /* Keys that were found to be wrong here since the start, and those of which nobody can tell. */
-uint64_t node_copy_findings(const struct node *node);
+uint64_t node_copy_findings(const struct copies *copies);
 
 #endif

@@ -34,45 +34,45 @@
 
 /* ---- out ---- */
 
-static void flush_peer(struct node *node, struct peer *peer)
+static void flush_peer(struct copies *copies, struct peer *peer)
 {
-    list_remove(&peer->said_link);
-    struct buf *out = node_send_begin(node, peer->id, PEER_LEADERLESS);
+    list_remove(&peer->leaderless->said_link);
+    struct buf *out = links_send_begin(copies->links, peer->id, PEER_LEADERLESS);
     if (out != NULL) {
-        buf_append_uint(out, copies_tell_wall(node), 8);
-        buf_append(out, buf_bytes(&peer->said));
-        node_send_end(node, peer->id);
+        buf_append_uint(out, copies_tell_wall(copies), 8);
+        buf_append(out, buf_bytes(&peer->leaderless->said));
+        links_send_end(copies->links, peer->id);
     }
-    buf_clear(&peer->said);
-    if (peer->said.capacity > 2 * SAID_SIZE_MAX) {
-        buf_deinit(&peer->said);
+    buf_clear(&peer->leaderless->said);
+    if (peer->leaderless->said.capacity > 2 * SAID_SIZE_MAX) {
+        buf_deinit(&peer->leaderless->said);
     }
 }
 
-void copies_flush(struct node *node)
+void copies_flush(struct copies *copies)
 {
-    pieces_turn(node);
-    struct list *link = list_first(&node->copies->talking);
+    pieces_turn(copies);
+    struct list *link = list_first(&copies->talking);
     while (link != NULL) {
-        flush_peer(node, LIST_ITEM(link, struct peer, said_link));
-        link = list_first(&node->copies->talking);
+        flush_peer(copies, LIST_ITEM(link, struct copies_peer, said_link)->peer);
+        link = list_first(&copies->talking);
     }
 }
 
 /* Where the next message to that peer goes; NULL when it cannot be sent. */
-static struct buf *said_to(struct node *node, node_id to)
+static struct buf *said_to(struct copies *copies, node_id to)
 {
-    struct peer *peer = node_peer(node, to);
+    struct peer *peer = links_peer(copies->links, to);
     if (peer == NULL || !peer->connected) {
         return NULL;
     }
-    if (buf_size(&peer->said) > SAID_SIZE_MAX) {
-        flush_peer(node, peer);
+    if (buf_size(&peer->leaderless->said) > SAID_SIZE_MAX) {
+        flush_peer(copies, peer);
     }
-    if (list_is_empty(&peer->said_link)) {
-        list_append(&node->copies->talking, &peer->said_link);
+    if (list_is_empty(&peer->leaderless->said_link)) {
+        list_append(&copies->talking, &peer->leaderless->said_link);
     }
-    return &peer->said;
+    return &peer->leaderless->said;
 }
 
 /* What a repetition of a message that may be large has in common with it. */
@@ -90,7 +90,7 @@ static struct pieces_name name_of(enum leaderless_message_kind kind,
     return (struct pieces_name){{kind, message->request, message->dot.hlc}};
 }
 
-struct buf *copy_send(struct node *node,
+struct buf *copy_send(struct copies *copies,
                       node_id to,
                       group_id group,
                       const struct leaderless_message *message,
@@ -99,10 +99,10 @@ struct buf *copy_send(struct node *node,
     const size_t most = LEADERLESS_MESSAGE_HEAD_MAX + message->key.size + message->record.size +
                         message->receipts.size;
     struct buf *out =
-        pieces_are_needed(node, most + tail_size)
-            ? pieces_begin(node, to, PEER_LEADERLESS, name_of(message->kind, group, message),
+        pieces_are_needed(copies, most + tail_size)
+            ? pieces_begin(copies, to, PEER_LEADERLESS, name_of(message->kind, group, message),
                            8 + most + tail_size)
-            : said_to(node, to);
+            : said_to(copies, to);
     if (out == NULL) {
         return NULL;
     }
@@ -118,9 +118,9 @@ struct buf *copy_send(struct node *node,
     return out;
 }
 
-struct buf *copy_send_bytes(struct node *node, node_id to, group_id group, size_t size)
+struct buf *copy_send_bytes(struct copies *copies, node_id to, group_id group, size_t size)
 {
-    struct buf *out = said_to(node, to);
+    struct buf *out = said_to(copies, to);
     if (out != NULL) {
         buf_append_uint(out, size, 4);
         buf_append_uint(out, group, 4);
@@ -134,56 +134,56 @@ void copy_append_record(struct buf *out, struct bytes record)
     buf_append(out, record);
 }
 
-static struct leaderless_message message_of(const struct node *node,
+static struct leaderless_message message_of(const struct node_context *ctx,
                                             enum leaderless_message_kind kind)
 {
-    return (struct leaderless_message){.kind = kind, .map_version = node->view.map->version};
+    return (struct leaderless_message){.kind = kind, .map_version = ctx->view.map->version};
 }
 
 /* For who waits for a replica that leaves: there is nothing here that it could pass on. Who has
  * nothing itself waits for nobody, and is not answered: it would answer as well. */
-static void say_nothing_to_pass_on(struct node *node, node_id to, group_id group)
+static void say_nothing_to_pass_on(struct copies *copies, node_id to, group_id group)
 {
-    struct leaderless_message message = message_of(node, LEADERLESS_MSG_REPORT);
+    struct leaderless_message message = message_of(copies->ctx, LEADERLESS_MSG_REPORT);
     message.is_done = true;
-    (void)copy_send(node, to, group, &message, 0);
+    (void)copy_send(copies, to, group, &message, 0);
 }
 
 void copy_report(struct copy *copy, node_id to, bool asks)
 {
     const bool has_drained =
-        copy->drained_ticket != 0 && copy->drained_ticket <= wal_durable(copy->node->wal);
+        copy->drained_ticket != 0 && copy->drained_ticket <= wal_durable(copy->ctx->wal);
     if (copy->is_new) {
         /* Otherwise it would be sent streams that it cannot take yet. */
         if (has_drained) {
-            say_nothing_to_pass_on(copy->node, to, copy->group);
+            say_nothing_to_pass_on(copy->copies, to, copy->group);
         }
         return;
     }
-    struct leaderless_message message = message_of(copy->node, LEADERLESS_MSG_REPORT);
-    const size_t self = vector_place(&copy->core.applied, copy->node->self);
-    const bool is_wanted = groups_wants_replica(copy->node, copy->group);
+    struct leaderless_message message = message_of(copy->ctx, LEADERLESS_MSG_REPORT);
+    const size_t self = vector_place(&copy->core.applied, copy->ctx->self);
+    const bool is_wanted = groups_wants_replica(copy->ctx, copy->group);
     message.asks = asks;
     message.is_done = (has_drained || (copy->sealed != 0 && !copy->is_apart && is_wanted)) &&
                       copy->core.origins[self].logged <= copy->core.applied.entries[self].hlc;
     const size_t its = vector_place(&copy->core.applied, to);
     message.written = its < copy->core.applied.count ? copy->core.origins[its].written : 0;
     message.applied = copy->core.applied;
-    (void)copy_send(copy->node, to, copy->group, &message, 0);
+    (void)copy_send(copy->copies, to, copy->group, &message, 0);
 }
 
 static void send_stretch(struct copy *copy, node_id to, const struct stretch *stretch)
 {
     const struct origin_stream *stream = leaderless_stream(&copy->core, stretch->origin);
-    struct leaderless_message message = message_of(copy->node, LEADERLESS_MSG_STRETCH);
+    struct leaderless_message message = message_of(copy->ctx, LEADERLESS_MSG_STRETCH);
     size_t size = 0;
     message.stretch = *stretch;
     message.asks =
-        stretch->origin == copy->node->self && stretch->count > 0 && copy->awaited > stretch->prev;
+        stretch->origin == copy->ctx->self && stretch->count > 0 && copy->awaited > stretch->prev;
     for (size_t i = 0; i < stretch->count; i++) {
         size += 4 + origin_stream_at(stream, stretch->first + i)->payload.size;
     }
-    struct buf *out = copy_send(copy->node, to, copy->group, &message, size);
+    struct buf *out = copy_send(copy->copies, to, copy->group, &message, size);
     for (size_t i = 0; i < stretch->count && out != NULL; i++) {
         copy_append_record(out, origin_stream_at(stream, stretch->first + i)->payload);
     }
@@ -191,7 +191,7 @@ static void send_stretch(struct copy *copy, node_id to, const struct stretch *st
 
 static void say_gone(struct copy *copy, node_id to)
 {
-    const uint64_t now_ms = copy->node->now_ms;
+    const uint64_t now_ms = copy->ctx->now_ms;
     size_t at = 0;
     while (at < copy->core.peer_count && copy->core.peers[at].node != to) {
         at++;
@@ -201,18 +201,18 @@ static void say_gone(struct copy *copy, node_id to)
     }
     Q_MARK(LEADERLESS_STREAM_GONE);
     copy->core.peers[at].gone_at_ms = now_ms + GONE_AGAIN_MS;
-    const struct leaderless_message message = message_of(copy->node, LEADERLESS_MSG_GONE);
-    (void)copy_send(copy->node, to, copy->group, &message, 0);
+    const struct leaderless_message message = message_of(copy->ctx, LEADERLESS_MSG_GONE);
+    (void)copy_send(copy->copies, to, copy->group, &message, 0);
 }
 
 void copy_push(struct copy *copy, size_t place)
 {
     const node_id to = copy->core.peers[place].node;
-    const struct peer *peer = node_peer(copy->node, to);
+    const struct peer *peer = links_peer(copy->copies->links, to);
     struct stretch stretch;
     enum stream_found found = STREAM_NOTHING;
     while (peer != NULL && peer->connected &&
-           (found = leaderless_push(&copy->core, place, copy->node->now_ms, STRETCH_SIZE,
+           (found = leaderless_push(&copy->core, place, copy->ctx->now_ms, STRETCH_SIZE,
                                     &stretch)) == STREAM_STRETCH) {
         send_stretch(copy, to, &stretch);
     }
@@ -223,11 +223,10 @@ void copy_push(struct copy *copy, size_t place)
 
 /* ---- time ---- */
 
-void copies_beat(struct node *node)
+void copies_beat(struct copies *copies)
 {
     hlc_time time = 0;
-    const bool has_time = copies_stamp(node, 0, &time);
-    struct copies *copies = node->copies;
+    const bool has_time = copies_stamp(copies, 0, &time);
     for (struct list *link = copies->all.next; link != &copies->all; link = link->next) {
         struct copy *copy = LIST_ITEM(link, struct copy, link);
         if (has_time && copy_is_member(copy) && !copy->is_new) {
@@ -241,7 +240,7 @@ void copies_beat(struct node *node)
  */
 static bool misses_anybody(const struct copy *copy, const struct holders *holders)
 {
-    bool misses = !copy->node->copies->is_clock_set || parting_is_due(copy);
+    bool misses = !copy->copies->is_clock_set || parting_is_due(copy);
     for (size_t i = 0; i < holders->count; i++) {
         misses = misses || !holders->members[i].is_live;
     }
@@ -251,10 +250,10 @@ static bool misses_anybody(const struct copy *copy, const struct holders *holder
     return misses;
 }
 
-void copies_await_stable(struct node *node, hlc_time time)
+void copies_await_stable(struct copies *copies, hlc_time time)
 {
-    if (time > node->copies->stable.time && hlc_to_ms(time) <= copies_time_ms(node)) {
-        copies_saw(node, time);
+    if (time > copies->stable.time && hlc_to_ms(time) <= copies_time_ms(copies)) {
+        copies_saw(copies, time);
     }
 }
 
@@ -267,19 +266,18 @@ static hlc_time awaited_time(const struct copies *copies)
                                                 : hlc_from_ms(copies->clean_at_ms);
 }
 
-static void say_stable(struct node *node, node_id to)
+static void say_stable(struct copies *copies, node_id to)
 {
-    struct leaderless_message message = message_of(node, LEADERLESS_MSG_STABLE);
-    message.low = node->copies->low;
-    message.stable = node->copies->stable.time;
-    message.due = awaited_time(node->copies);
-    if (!node->copies->knows_stable &&
-        node->now_ms >= node->copies->clock_asked_ms + ASK_STABLE_MS) {
+    struct leaderless_message message = message_of(copies->ctx, LEADERLESS_MSG_STABLE);
+    message.low = copies->low;
+    message.stable = copies->stable.time;
+    message.due = awaited_time(copies);
+    if (!copies->knows_stable && copies->ctx->now_ms >= copies->clock_asked_ms + ASK_STABLE_MS) {
         /* It cannot write before it hears a stable time, and idle peers that have none are silent.
          * Asking for the earliest time makes them talk. */
         message.due = hlc_from_ms(1);
     }
-    (void)copy_send(node, to, CLUSTER_GROUP_ROOT, &message, 0);
+    (void)copy_send(copies, to, CLUSTER_GROUP_ROOT, &message, 0);
 }
 
 /* With merged values, a time is reported only when the peers have what this copy wrote before it
@@ -303,10 +301,10 @@ static hlc_time hold_back(struct copy *copy, hlc_time low)
 
 static hlc_time report_copy(struct copy *copy)
 {
-    const struct holders holders = copy_holders(copy->node, copy->group);
+    const struct holders holders = copy_holders(copy->copies, copy->group);
     const bool asks = misses_anybody(copy, &holders);
     for (size_t i = 0; i < holders.count; i++) {
-        if (holders.members[i].node != copy->node->self) {
+        if (holders.members[i].node != copy->ctx->self) {
             copy_report(copy, holders.members[i].node, asks);
         }
     }
@@ -316,11 +314,11 @@ static hlc_time report_copy(struct copy *copy)
     return is_incomplete ? 0 : hold_back(copy, leaderless_low(&copy->core, &holders));
 }
 
-void copies_report(struct node *node)
+void copies_report(struct copies *copies)
 {
-    struct copies *copies = node->copies;
-    struct stable_report report = {
-        .node = node->self, .map_version = node->view.map->version, .low = UINT64_MAX};
+    struct stable_report report = {.node = copies->ctx->self,
+                                   .map_version = copies->ctx->view.map->version,
+                                   .low = UINT64_MAX};
     copies->cleaned = copies->stable.time;
     copies->clean_at_ms = 0;
     for (struct list *link = copies->all.next; link != &copies->all; link = link->next) {
@@ -330,21 +328,21 @@ void copies_report(struct node *node)
         const int err = stored_purge(&copy->machine, copies->stable.time, PURGE_MAX,
                                      copy_feed_note_purged, copy);
         if (err != Q_OK) {
-            node_fail_storage(node, err, "forgetting deleted keys in db/ failed");
+            node_fail_storage(copies->ctx, err, "forgetting deleted keys in db/ failed");
             return;
         }
         const uint64_t due_ms = copy->machine.meta.expiring_from_ms;
         if (due_ms != 0 && (copies->clean_at_ms == 0 || due_ms < copies->clean_at_ms)) {
             copies->clean_at_ms = due_ms;
         }
-        copy_trim(copy, node->options.log_keep_bytes);
+        copy_trim(copy, copies->ctx->options.log_keep_bytes);
     }
     stable_reported(&copies->stable, &report);
     copies->low = report.low;
-    copies_await_stable(node, hlc_from_ms(copies->clean_at_ms));
+    copies_await_stable(copies, hlc_from_ms(copies->clean_at_ms));
     for (size_t i = 0; i < copies->stable.count; i++) {
-        if (copies->stable.reports[i].node != node->self) {
-            say_stable(node, copies->stable.reports[i].node);
+        if (copies->stable.reports[i].node != copies->ctx->self) {
+            say_stable(copies, copies->stable.reports[i].node);
         }
     }
 }
@@ -371,7 +369,7 @@ static bool knows(const struct copy *copy, const struct stretch *stretch)
  * others may have forgotten deletions that are newer. */
 static bool meet_origin(struct copy *copy, origin_id origin)
 {
-    const struct holders holders = copy_holders(copy->node, copy->group);
+    const struct holders holders = copy_holders(copy->copies, copy->group);
     return holders_has_origin(&holders, origin) &&
            (vector_place(&copy->core.applied, origin) < copy->core.applied.count ||
             leaderless_add_origin(&copy->core, origin, 0) != NULL);
@@ -381,7 +379,7 @@ static bool meet_origin(struct copy *copy, origin_id origin)
  * learns that from reports, and nothing else may give a reason for any (seed 4271037). */
 static void report_gap(struct copy *copy, node_id to)
 {
-    const uint64_t now_ms = copy->node->now_ms;
+    const uint64_t now_ms = copy->ctx->now_ms;
     if (now_ms >= copy->ask_at_ms) {
         copy->ask_at_ms = now_ms + ASK_AGAIN_MS;
         copy_report(copy, to, false);
@@ -390,10 +388,10 @@ static void report_gap(struct copy *copy, node_id to)
 
 /* Whoever was cut off is not up to date at once where that is wanted; what is not taken is sent
  * again. */
-static bool is_held_back(const struct node *node, node_id from)
+static bool is_held_back(const struct copies *copies, node_id from)
 {
-    const struct peer *peer = node_peer(node, from);
-    return peer != NULL && node->now_ms < peer->resumes_at_ms;
+    const struct peer *peer = links_peer(copies->links, from);
+    return peer != NULL && copies->ctx->now_ms < peer->leaderless->resumes_at_ms;
 }
 
 static void take_stretch(struct copy *copy,
@@ -401,14 +399,15 @@ static void take_stretch(struct copy *copy,
                          const struct leaderless_message *message,
                          struct origin_operation *operations)
 {
-    struct node *node = copy->node;
+    struct copies *copies = copy->copies;
     const struct stretch *stretch = &message->stretch;
     const struct copy_return receipt_to = {
         .node = message->asks && from == stretch->origin ? from : NODE_NONE};
     const bool has_no_room =
-        stretch->count > 0 && (log_is_behind(node) || disk_space_declines(node, copy->group));
+        stretch->count > 0 &&
+        (log_is_behind(copies->ctx) || disk_space_declines(copies->groups, copy->group));
     /* A new copy first gets what there is: streams do not say what was deleted before. */
-    if (copy->is_new || knows(copy, stretch) || has_no_room || is_held_back(node, from) ||
+    if (copy->is_new || knows(copy, stretch) || has_no_room || is_held_back(copies, from) ||
         !meet_origin(copy, stretch->origin)) {
         return;
     }
@@ -416,7 +415,7 @@ static void take_stretch(struct copy *copy,
     own_operations(operations, stretch->count);
     size_t new = stretch->count;
     const enum leaderless_taken taken = leaderless_take(
-        &copy->core, &node->copies->clock, copies_wall_ms(node), stretch, operations, &new);
+        &copy->core, &copies->clock, copies_wall_ms(copies), stretch, operations, &new);
     if (taken == LEADERLESS_GAP) {
         Q_MARK(LEADERLESS_GAP_MET);
         report_gap(copy, from);
@@ -428,7 +427,7 @@ static void take_stretch(struct copy *copy,
         if (i < first) {
             payload_unref(payload);
         } else {
-            copies_saw(node, operations[i].hlc);
+            copies_saw(copies, operations[i].hlc);
             copy_log(copy, COPY_WRITE, payload, &receipt_to);
         }
     }
@@ -441,7 +440,7 @@ static void take_stretch(struct copy *copy,
  * out. So an old copy is found out even after it has written alone, beyond what it lacks. */
 static bool is_forgotten(const struct copy *copy, hlc_time time, hlc_time found)
 {
-    const hlc_time first = copy->node->copies->first_stamp;
+    const hlc_time first = copy->copies->first_stamp;
     return time > found && time > copy->core.applied.floor && (first == 0 || time < first);
 }
 
@@ -449,7 +448,7 @@ static bool is_forgotten(const struct copy *copy, hlc_time time, hlc_time found)
  * copy of an earlier day, or has lost its end. (What the floor says is said of everybody.) */
 static bool is_from_before(const struct copy *copy, const struct leaderless_message *report)
 {
-    const node_id self = copy->node->self;
+    const node_id self = copy->ctx->self;
     const struct leaderless_origin *own =
         &copy->core.origins[vector_place(&copy->core.applied, self)];
     const hlc_time its = vector_time(&report->applied, self);
@@ -463,7 +462,7 @@ static bool is_from_before(const struct copy *copy, const struct leaderless_mess
  * writes of this node's earlier copy, which says nothing about this directory. */
 static bool predates_copy(const struct copy *copy, node_id peer)
 {
-    const struct cluster_shard *shard = cluster_map_shard(copy->node->view.map, copy->group);
+    const struct cluster_shard *shard = cluster_map_shard(copy->ctx->view.map, copy->group);
     const bool is_made_since_start = copy->found_logged == UINT64_MAX;
     return is_made_since_start && shard != NULL && cluster_members_have(&shard->abandoned, peer);
 }
@@ -472,7 +471,7 @@ static bool predates_copy(const struct copy *copy, node_id peer)
  * it since, together with others, while this one was none of the shard's (seed 5202959). */
 static bool is_left_behind(const struct copy *copy, const struct vector *its)
 {
-    const struct holders holders = copy_holders(copy->node, copy->group);
+    const struct holders holders = copy_holders(copy->copies, copy->group);
     const struct vector *own = &copy->core.applied;
     for (size_t i = 0; i < own->count; i++) {
         if (own->entries[i].hlc < its->floor) {
@@ -491,13 +490,13 @@ static bool is_left_behind(const struct copy *copy, const struct vector *its)
 /* The peer has more of a replica that sends it to this node no more, so it is to pass that on. */
 static bool is_to_ask(struct copy *copy, node_id from, const struct vector *its)
 {
-    const struct node *node = copy->node;
-    for (size_t i = 0; i < its->count && node->now_ms >= copy->ask_at_ms; i++) {
+    const struct copies *copies = copy->copies;
+    for (size_t i = 0; i < its->count && copies->ctx->now_ms >= copy->ask_at_ms; i++) {
         const struct dot has = its->entries[i];
         if (has.origin != from && !vector_covers(&copy->core.applied, has) &&
-            (!node_peer_is_live(node, has.origin) ||
-             leaderless_is_overdue(&copy->core, has, node->now_ms))) {
-            copy->ask_at_ms = node->now_ms + ASK_AGAIN_MS;
+            (!peer_is_live(copies->links, has.origin) ||
+             leaderless_is_overdue(&copy->core, has, copies->ctx->now_ms))) {
+            copy->ask_at_ms = copies->ctx->now_ms + ASK_AGAIN_MS;
             return true;
         }
     }
@@ -510,7 +509,7 @@ static void relay(struct copy *copy, node_id to, const struct vector *its)
     for (size_t i = 0; i < copy->core.applied.count; i++) {
         const origin_id origin = copy->core.applied.entries[i].origin;
         struct stretch stretch;
-        if (origin == copy->node->self || origin == to) {
+        if (origin == copy->ctx->self || origin == to) {
             continue;
         }
         const enum stream_found found =
@@ -526,7 +525,7 @@ static void relay(struct copy *copy, node_id to, const struct vector *its)
 
 static void take_report(struct copy *copy, node_id from, const struct leaderless_message *message)
 {
-    struct node *node = copy->node;
+    struct node_context *ctx = copy->ctx;
     moving_reported(copy, from, message);
     if (message->applied.count == 0 || successor_is(copy)) {
         return; /* It has nothing, and will not; or this one knows less still. */
@@ -534,15 +533,14 @@ static void take_report(struct copy *copy, node_id from, const struct leaderless
     predecessor_reported(copy, from, message);
     if (is_from_before(copy, message) && !predates_copy(copy, from)) {
         node_fail(
-            node, Q_ESTALE,
+            ctx, Q_ESTALE,
             "node %u has writes of this node that are not here: the data directory is an old "
             "copy of itself, or its disk has lost what was written. Put the newer one back; or "
             "leave this node stopped and start it on an empty directory, as a new member",
             from);
         return;
     }
-    leaderless_reported(&copy->core, from, vector_time(&message->applied, node->self),
-                        node->now_ms);
+    leaderless_reported(&copy->core, from, vector_time(&message->applied, ctx->self), ctx->now_ms);
     parting_reported(copy, from, message);
     copy_touch(copy);
     if (!copy->is_new && is_left_behind(copy, &message->applied)) {
@@ -558,19 +556,21 @@ static void take_report(struct copy *copy, node_id from, const struct leaderless
     }
 }
 
-static void take_stable(struct node *node, node_id from, const struct leaderless_message *message)
+static void take_stable(struct copies *copies,
+                        node_id from,
+                        const struct leaderless_message *message)
 {
     const struct stable_report report = {from, message->map_version, message->low};
-    if (message->map_version <= node->view.map->version) {
+    if (message->map_version <= copies->ctx->view.map->version) {
         /* Else it may be of replicas that this node does not know yet, and those without it. */
-        stable_reported(&node->copies->stable, &report);
+        stable_reported(&copies->stable, &report);
     }
-    stable_adopt(&node->copies->stable, message->stable);
-    hlc_observe(&node->copies->clock.hlc, node->copies->stable.time);
-    node->copies->knows_stable = true;
-    copies_await_stable(node, message->due);
-    if (message->stable < node->copies->stable.time && copies_pace_ms(node) == 0) {
-        say_stable(node, from); /* Who has everything is silent, and others wait for it. */
+    stable_adopt(&copies->stable, message->stable);
+    hlc_observe(&copies->clock.hlc, copies->stable.time);
+    copies->knows_stable = true;
+    copies_await_stable(copies, message->due);
+    if (message->stable < copies->stable.time && copies_pace_ms(copies) == 0) {
+        say_stable(copies, from); /* Who has everything is silent, and others wait for it. */
     }
 }
 
@@ -579,7 +579,7 @@ static void take_for_copy(struct copy *copy,
                           const struct leaderless_message *message,
                           struct origin_operation *operations)
 {
-    struct node *node = copy->node;
+    struct copies *copies = copy->copies;
     switch (message->kind) {
     case LEADERLESS_MSG_STRETCH: take_stretch(copy, from, message, operations); return;
     case LEADERLESS_MSG_REPORT: take_report(copy, from, message); return;
@@ -600,9 +600,9 @@ static void take_for_copy(struct copy *copy,
             transfer_answered(copy, from, message, operations);
         }
         return;
-    case LEADERLESS_MSG_CONFIRMED: rounds_confirmed(node, from, message); return;
-    case LEADERLESS_MSG_APPLIED: rounds_applied(node, from, message); return;
-    case LEADERLESS_MSG_ANSWER: rounds_answered(node, from, message); return;
+    case LEADERLESS_MSG_CONFIRMED: rounds_confirmed(copies, from, message); return;
+    case LEADERLESS_MSG_APPLIED: rounds_applied(copies, from, message); return;
+    case LEADERLESS_MSG_ANSWER: rounds_answered(copies, from, message); return;
     case LEADERLESS_MSG_COMPARE: scrub_asked(copy, from, message); return;
     case LEADERLESS_MSG_COMPARED: scrub_answered(copy, from, message, operations); return;
     case LEADERLESS_MSG_STABLE: return;
@@ -610,71 +610,72 @@ static void take_for_copy(struct copy *copy,
 }
 
 /* A repeated question whose large answer is on its way: reading the value again would be wasted. */
-static bool is_being_answered(const struct node *node,
+static bool is_being_answered(const struct copies *copies,
                               node_id from,
                               const struct leaderless_message *message)
 {
     if (message->kind == LEADERLESS_MSG_ASK && message->asks) {
-        return pieces_have(node, from, name_of(LEADERLESS_MSG_ANSWER, 0, message));
+        return pieces_have(copies, from, name_of(LEADERLESS_MSG_ANSWER, 0, message));
     }
     return message->kind == LEADERLESS_MSG_FETCH &&
-           pieces_have(node, from, name_of(LEADERLESS_MSG_STATE, 0, message));
+           pieces_have(copies, from, name_of(LEADERLESS_MSG_STATE, 0, message));
 }
 
 /* False when it is malformed. */
-static bool take_message(struct node *node, node_id from, group_id group, struct bytes body)
+static bool take_message(struct copies *copies, node_id from, group_id group, struct bytes body)
 {
-    struct origin_operation *operations = node->copies->operations;
+    struct origin_operation *operations = copies->operations;
     struct leaderless_message message;
     if (leaderless_message_decode(body, &message, operations, OPERATIONS_MAX) != Q_OK) {
         return false;
     }
-    struct copy *copy = node_copy(node, group);
+    struct copy *copy = groups_copy(copies->groups, group);
     if (message.kind == LEADERLESS_MSG_STABLE) {
-        take_stable(node, from, &message);
+        take_stable(copies, from, &message);
     } else if (copy == NULL && message.kind == LEADERLESS_MSG_REPORT && message.applied.count > 0 &&
-               group_is_leaderless(node, group) && !groups_wants_replica(node, group) &&
-               node->copies->drained_ticket <= wal_durable(node->wal)) {
-        say_nothing_to_pass_on(node, from, group);
-    } else if (copy != NULL && !is_being_answered(node, from, &message)) {
+               group_is_leaderless(copies->groups, group) &&
+               !groups_wants_replica(copies->ctx, group) &&
+               copies->drained_ticket <= wal_durable(copies->ctx->wal)) {
+        say_nothing_to_pass_on(copies, from, group);
+    } else if (copy != NULL && !is_being_answered(copies, from, &message)) {
         take_for_copy(copy, from, &message, operations);
     }
     return true;
 }
 
-static void take_piece(struct node *node, node_id from, struct bytes piece)
+static void take_piece(struct copies *copies, node_id from, struct bytes piece)
 {
     struct buf whole;
-    if (!pieces_receive(node, from, piece, &whole)) {
-        transfer_note_piece(node, from, pieces_incoming(node, from));
+    if (!pieces_receive(copies, from, piece, &whole)) {
+        transfer_note_piece(copies, from, pieces_incoming(copies, from));
         return;
     }
     struct reader r = reader_of(buf_bytes(&whole));
     const uint8_t type = read_u8(&r);
     if (type == PEER_FORWARD_REPLY) {
-        forward_reply_receive(node, from, &r);
+        forward_reply_receive(copies->router, from, &r);
     } else if (type == PEER_LEADERLESS) {
         const size_t size = read_u32(&r);
         const group_id group = read_u32(&r);
-        (void)take_message(node, from, group, read_bytes(&r, size)); /* Nothing follows it. */
+        (void)take_message(copies, from, group, read_bytes(&r, size)); /* Nothing follows it. */
     }
     buf_deinit(&whole);
 }
 
-void copies_receive(struct node *node, node_id from, struct reader *r)
+void copies_receive(struct copies *copies, node_id from, struct reader *r)
 {
-    struct copies *copies = node->copies;
-    copies_heard_wall(node, from, read_u64(r));
+    copies_heard_wall(copies, from, read_u64(r));
     if (copies->operations == NULL) {
         copies->operations = heap_alloc_raw(OPERATIONS_MAX * sizeof *copies->operations);
     }
-    while (reader_left(r) > 0 && !r->failed && copies_may_run(node) && node->failure == Q_OK) {
+    while (reader_left(r) > 0 && !r->failed && copies_may_run(copies) &&
+           copies->ctx->failure == Q_OK) {
         const size_t size = read_u32(r);
         const group_id group = read_u32(r);
         const struct bytes body = read_bytes(r, size);
         if (!r->failed && group == PIECES_GROUP) {
-            take_piece(node, from, body);
-        } else if (r->failed || !take_message(node, from, group, body)) {
+            take_piece(copies, from, body);
+        } else if (r->failed || !take_message(copies, from, group, body)) {
             return;
         }
     }

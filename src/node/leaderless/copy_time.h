@@ -9,10 +9,10 @@
 #ifndef Q_NODE_LEADERLESS_COPY_TIME_H
 #define Q_NODE_LEADERLESS_COPY_TIME_H
 
+#include "node/parts.h"
+
 #include <stdbool.h>
 #include <stdint.h>
-
-struct node;
 
 /* All zero at first. */
 struct copy_time {
@@ -27,14 +27,14 @@ struct copy_time {
 };
 
 /* The lead that a common time with that offset from the monotonic clock has. */
-uint64_t copy_time_lead_of(struct node *node, int64_t ahead_ms);
+uint64_t copy_time_lead_of(struct copies *copies, int64_t ahead_ms);
 /* Steps, or finds the lead. `median_ahead_ms`: the median of the nodes' common times, as an offset
  * from the monotonic clock. Does nothing before cluster version 2. */
-void copy_time_follow(struct node *node, int64_t median_ahead_ms);
+void copy_time_follow(struct copies *copies, int64_t median_ahead_ms);
 /* Sets the common time forward to that offset from the monotonic clock. */
-void copy_time_step(struct node *node, int64_t ahead_ms);
+void copy_time_step(struct copies *copies, int64_t ahead_ms);
 /* What the common time should be, as an offset from the monotonic clock. */
-int64_t copy_time_target(struct node *node);
+int64_t copy_time_target(struct copies *copies);
 
 /* Between a time of day and the common time, both in ms since 1970; 0 means never, and stays 0. */
 static inline uint64_t copy_time_from_real(uint64_t real_ms, uint64_t lead_ms)
@@ -47,6 +47,6 @@ static inline uint64_t copy_time_to_real(uint64_t common_ms, uint64_t lead_ms)
     return common_ms > lead_ms ? common_ms - lead_ms : common_ms > 0;
 }
 /* How far the time of copies is ahead of real time. */
-uint64_t copy_time_lead_ms(const struct node *node);
+uint64_t copy_time_lead_ms(const struct copies *copies);
 
 #endif

@@ -71,7 +71,7 @@ static struct cells cells_of(const struct leaderless_record *record, struct buf 
 static hlc_time settled_time(const struct copy *copy)
 {
     const struct vector *applied = copy_had(copy);
-    hlc_time time = copy->node->copies->stable.time;
+    hlc_time time = copy->copies->stable.time;
     for (size_t i = 0; i < applied->count; i++) {
         time = applied->entries[i].hlc < time ? applied->entries[i].hlc : time;
     }
@@ -80,7 +80,7 @@ static hlc_time settled_time(const struct copy *copy)
 
 static struct cells merge(struct copy *copy, const struct cells *held, const struct cells *news)
 {
-    struct buf *out = &copy->node->copies->merging->merged;
+    struct buf *out = &copy->copies->merging->merged;
     struct writer w = writer_into(out, CELLS_HEAD_MAX + held->bytes.size + news->bytes.size);
     cells_merge(held, news, copy_had(copy), settled_time(copy), &w);
     return read_sound(written(out, &w));
@@ -98,23 +98,23 @@ static void merge_tokens(const struct copy *copy,
     if (news->has_deps) {
         token_merge(&out->deps, &news->deps);
     }
-    token_settle(&out->deps, copy->node->copies->stable.time);
-    out->has_deps = token_is_kept(&out->deps, copy->node->copies->stable.time);
+    token_settle(&out->deps, copy->copies->stable.time);
+    out->has_deps = token_is_kept(&out->deps, copy->copies->stable.time);
 }
 
-size_t merging_tombstones_size(const struct node *node)
+size_t merging_tombstones_size(const struct copies *copies)
 {
-    const struct merging *merging = node->copies->merging;
-    return merging->tombstones_time > node->copies->stable.time ? merging->tombstones_size : 0;
+    const struct merging *merging = copies->merging;
+    return merging->tombstones_time > copies->stable.time ? merging->tombstones_size : 0;
 }
 
-static void note_tombstones(struct node *node, const struct cells *cells, hlc_time time)
+static void note_tombstones(struct copies *copies, const struct cells *cells, hlc_time time)
 {
-    const size_t most = merging_tombstones_size(node);
+    const size_t most = merging_tombstones_size(copies);
     const size_t size = cells->bytes.size > most ? cells_size_of(cells).tombstones : 0;
     if (size > most) {
-        node->copies->merging->tombstones_size = size;
-        node->copies->merging->tombstones_time = time;
+        copies->merging->tombstones_size = size;
+        copies->merging->tombstones_time = time;
     }
 }
 
@@ -122,7 +122,7 @@ void merging_store(struct copy *copy,
                    const struct leaderless_record *before,
                    const struct leaderless_record *news)
 {
-    struct merging *merging = copy->node->copies->merging;
+    struct merging *merging = copy->copies->merging;
     const struct cells held = cells_of(before, &merging->held);
     const struct cells added = cells_of(news, &merging->news);
     const struct cells cells = merge(copy, &held, &added);
@@ -133,7 +133,7 @@ void merging_store(struct copy *copy,
                              : before->version.dot;
     cells_describe(&cells, &record.version);
     merge_tokens(copy, before, news, &record);
-    note_tombstones(copy->node, &cells, record.version.dot.hlc);
+    note_tombstones(copy->copies, &cells, record.version.dot.hlc);
     Q_MARK(LEADERLESS_MERGED);
     if (!bytes_equal(cells.bytes, held.bytes)) {
         copy_feed_note(copy, &before->version, news, &record.version);
@@ -144,7 +144,7 @@ void merging_store(struct copy *copy,
 struct dot merging_newest(const struct copy *copy, const struct leaderless_record *record)
 {
     if (!record->is_merged) {
-        return write_round_newest(&record->version, copy->node->copies->stable.time);
+        return write_round_newest(&record->version, copy->copies->stable.time);
     }
     const struct cells cells = read_sound(record->value);
     return cells_text_dot(&cells);
@@ -173,7 +173,7 @@ bool merging_has_parts(struct copy *copy, struct bytes key)
     }
     const int err = stored_read(&copy->machine, key, &stored);
     if (err != Q_OK) {
-        node_judge_read(copy->node, err);
+        node_judge_read(copy->ctx, err);
         return true;
     }
     const bool has_parts = merging_record_has_parts(&stored.record);
@@ -190,7 +190,7 @@ struct merging_stored merging_stored_of(struct copy *copy, struct bytes key)
         found = (struct merging_stored){stored.record.version.dot.hlc, stored.record.value.size};
         stored_release(&copy->machine, &stored);
     }
-    node_judge_read(copy->node, err);
+    node_judge_read(copy->ctx, err);
     return found;
 }
 
@@ -205,7 +205,7 @@ bool merging_adds(enum op op)
 /* By the shard: a request of another node names no keyspace. */
 static const struct cluster_keyspace *keyspace_of(const struct round *round)
 {
-    const struct cluster_map *map = round->node->view.map;
+    const struct cluster_map *map = round->copies->ctx->view.map;
     const struct cluster_shard *shard = cluster_map_shard(map, round->request->group);
     return shard != NULL ? cluster_map_keyspace(map, shard->keyspace) : NULL;
 }
@@ -243,18 +243,18 @@ bool merging_is_due(const struct copy *copy, const struct round *round)
 {
     struct cover_gap gap;
     return round->is_addition || merging_is_used(copy) ||
-           (round_find_gap(round, copy, &gap) && node_has_version(copy->node, CLUSTER_VERSION_2));
+           (round_find_gap(round, copy, &gap) && node_has_version(copy->ctx, CLUSTER_VERSION_2));
 }
 
-/* The key as it will be when everything that the log has is applied. In node->copies->merging.held.
+/* The key as it will be when everything that the log has is applied. In copies->merging.held.
  */
 static bool foresee(struct copy *copy, struct bytes key, struct cells *out_cells)
 {
-    struct merging *merging = copy->node->copies->merging;
+    struct merging *merging = copy->copies->merging;
     struct stored_version stored;
     const int err = stored_read(&copy->machine, key, &stored);
     if (err != Q_OK) {
-        node_judge_read(copy->node, err);
+        node_judge_read(copy->ctx, err);
         return false;
     }
     *out_cells = cells_of(&stored.record, &merging->held);
@@ -339,15 +339,15 @@ static bool add_number(struct round *round,
         return refuse(round, "ERR", "value is not an integer or out of range");
     }
     const bool follows_sibling =
-        keeps_siblings(round) && node_has_version(round->node, CLUSTER_VERSION_2);
+        keeps_siblings(round) && node_has_version(round->copies->ctx, CLUSTER_VERSION_2);
     if (__builtin_add_overflow(view->number, by, &round->answer) ||
         !cells_add(held, dot, by, follows_sibling, w)) {
         return refuse(round, "ERR", "increment or decrement would overflow");
     }
-    if (node_has_version(round->node, CLUSTER_VERSION_2)) {
-        const struct holders holders = copy_holders(round->node, round->request->group);
+    if (node_has_version(round->copies->ctx, CLUSTER_VERSION_2)) {
+        const struct holders holders = copy_holders(round->copies, round->request->group);
         const bool are_all_live = holders_live(&holders) == (1u << holders.count) - 1;
-        cover_write_history(held, round->node->copies->stable.time,
+        cover_write_history(held, round->copies->stable.time,
                             are_all_live ? COVER_CHECKPOINTS_FEW : COVER_CHECKPOINTS_MAX, w);
     }
     return true;
@@ -486,7 +486,7 @@ static bool replace(struct round *round,
         }
     }
     /* Until values can go in pieces, they have to fit a frame. */
-    const bool has_pieces = node_has_version(round->node, CLUSTER_VERSION_2);
+    const bool has_pieces = node_has_version(round->copies->ctx, CLUSTER_VERSION_2);
     return fits(round, held, w,
                 has_pieces ? CELLS_SIBLINGS_SIZE_MAX : FRAME_SIZE_MAX - (size_t)1024 * 1024,
                 "the siblings of the key would have too many bytes: read them with Q.SIBLINGS, and "
@@ -495,7 +495,7 @@ static bool replace(struct round *round,
 
 bool merging_write(struct round *round, struct copy *copy, struct leaderless_record *record)
 {
-    struct merging *merging = copy->node->copies->merging;
+    struct merging *merging = copy->copies->merging;
     struct cells held;
     if (!foresee(copy, round->key, &held)) {
         return refuse(round, "ERR", "the storage failed");
@@ -517,7 +517,7 @@ bool merging_write(struct round *round, struct copy *copy, struct leaderless_rec
     }
     struct cover_gap gap;
     if (!is_addition && round_find_gap(round, copy, &gap) &&
-        node_has_version(copy->node, CLUSTER_VERSION_2)) {
+        node_has_version(copy->ctx, CLUSTER_VERSION_2)) {
         Q_MARK(LEADERLESS_COVERED);
         cover_write(&gap, record->version.dot, round->request->request.op == OP_REPLACE, &w);
     }

@@ -22,7 +22,7 @@ void merging_store(struct copy *copy,
                    const struct leaderless_record *before,
                    const struct leaderless_record *news);
 /* The most bytes of tombstones that are not stable yet in any one value here. */
-size_t merging_tombstones_size(const struct node *node);
+size_t merging_tombstones_size(const struct copies *copies);
 /* What a replica that has a write says of the key since (write_round_newest). */
 struct dot merging_newest(const struct copy *copy, const struct leaderless_record *record);
 

@@ -94,15 +94,15 @@ void pieces_free(struct pieces *pieces)
     heap_free(pieces);
 }
 
-void pieces_set_limit(struct node *node, size_t size)
+void pieces_set_limit(struct copies *copies, size_t size)
 {
-    node->copies->pieces->whole_size_max = size;
-    node->copies->pieces->piece_size = size;
+    copies->pieces->whole_size_max = size;
+    copies->pieces->piece_size = size;
 }
 
-static struct lane *find_lane(const struct node *node, node_id peer)
+static struct lane *find_lane(const struct copies *copies, node_id peer)
 {
-    struct list *lanes = &node->copies->pieces->lanes;
+    struct list *lanes = &copies->pieces->lanes;
     for (struct list *link = lanes->next; link != lanes; link = link->next) {
         struct lane *lane = LIST_ITEM(link, struct lane, link);
         if (lane->peer == peer) {
@@ -112,65 +112,66 @@ static struct lane *find_lane(const struct node *node, node_id peer)
     return NULL;
 }
 
-static struct lane *lane_to(struct node *node, node_id peer)
+static struct lane *lane_to(struct copies *copies, node_id peer)
 {
-    struct lane *lane = find_lane(node, peer);
+    struct lane *lane = find_lane(copies, peer);
     if (lane == NULL) {
         lane = heap_alloc(sizeof *lane);
         lane->peer = peer;
-        list_append(&node->copies->pieces->lanes, &lane->link);
+        list_append(&copies->pieces->lanes, &lane->link);
     }
     return lane;
 }
 
 /* ---- sending ---- */
 
-bool pieces_are_needed(const struct node *node, size_t size)
+bool pieces_are_needed(const struct copies *copies, size_t size)
 {
-    return size > node->copies->pieces->whole_size_max && node_has_version(node, CLUSTER_VERSION_2);
+    return size > copies->pieces->whole_size_max &&
+           node_has_version(copies->ctx, CLUSTER_VERSION_2);
 }
 
-bool pieces_have(const struct node *node, node_id to, struct pieces_name name)
+bool pieces_have(const struct copies *copies, node_id to, struct pieces_name name)
 {
-    const struct lane *lane = find_lane(node, to);
+    const struct lane *lane = find_lane(copies, to);
     for (size_t i = 0; lane != NULL && i < lane->count; i++) {
         if (memcmp(&lane->queue[i].name, &name, sizeof name) == 0) {
             return true;
         }
     }
-    return lane != NULL && node->now_ms < lane->last_until_ms &&
+    return lane != NULL && copies->ctx->now_ms < lane->last_until_ms &&
            memcmp(&lane->last, &name, sizeof name) == 0;
 }
 
-struct buf *pieces_begin(struct node *node,
+struct buf *pieces_begin(struct copies *copies,
                          node_id to,
                          enum peer_message_type type,
                          struct pieces_name name,
                          size_t size)
 {
-    const struct peer *peer = node_peer(node, to);
-    if (peer == NULL || pieces_have(node, to, name)) {
+    const struct peer *peer = links_peer(copies->links, to);
+    if (peer == NULL || pieces_have(copies, to, name)) {
         return NULL;
     }
-    struct lane *lane = lane_to(node, to);
+    struct lane *lane = lane_to(copies, to);
     size_t queued = size;
     for (size_t i = 0; i < lane->count; i++) {
         queued += buf_size(&lane->queue[i].message);
     }
-    const size_t size_max =
-        node->options.log_memory_max > 0 && node->options.log_memory_max < QUEUE_SIZE_MAX
-            ? node->options.log_memory_max
-            : QUEUE_SIZE_MAX;
+    const size_t size_max = copies->ctx->options.log_memory_max > 0 &&
+                                    copies->ctx->options.log_memory_max < QUEUE_SIZE_MAX
+                                ? copies->ctx->options.log_memory_max
+                                : QUEUE_SIZE_MAX;
     if (lane->count == QUEUE_COUNT_MAX || (lane->count > 0 && queued > size_max)) {
         return NULL;
     }
     if (lane->count == 0) {
-        lane->send_at_ms = node->now_ms;
-        lane->moved_at_ms = node->now_ms;
+        lane->send_at_ms = copies->ctx->now_ms;
+        lane->moved_at_ms = copies->ctx->now_ms;
     }
     struct outgoing *outgoing = &lane->queue[lane->count++];
     *outgoing = (struct outgoing){
-        .name = name, .id = ++node->copies->pieces->last_id, .incarnation = peer->incarnation};
+        .name = name, .id = ++copies->pieces->last_id, .incarnation = peer->incarnation};
     (void)buf_reserve(&outgoing->message, 1 + size);
     buf_append_uint(&outgoing->message, type, 1);
     return &outgoing->message;
@@ -185,24 +186,28 @@ static void append_head(
     buf_append_uint(out, offset, 8);
 }
 
-static void send_piece(struct node *node, struct lane *lane)
+static void send_piece(struct copies *copies, struct lane *lane)
 {
     const struct outgoing *outgoing = &lane->queue[0];
     const struct bytes message = buf_bytes(&outgoing->message);
     const size_t left = message.size - lane->taken;
-    const size_t most = node->copies->pieces->piece_size;
+    const size_t most = copies->pieces->piece_size;
     const struct bytes data = bytes_of(message.data + lane->taken, left < most ? left : most);
-    struct buf *out = copy_send_bytes(node, lane->peer, PIECES_GROUP, PIECES_HEAD_SIZE + data.size);
-    lane->send_at_ms = node->now_ms + RESEND_MS;
+    struct buf *out =
+        copy_send_bytes(copies, lane->peer, PIECES_GROUP, PIECES_HEAD_SIZE + data.size);
+    lane->send_at_ms = copies->ctx->now_ms + RESEND_MS;
     if (out != NULL) {
-        append_head(out, KIND_PIECE, node->identity.incarnation, outgoing->id, lane->taken);
+        append_head(out, KIND_PIECE, copies->ctx->identity.incarnation, outgoing->id, lane->taken);
         buf_append_uint(out, outgoing->incarnation, 8);
         buf_append_uint(out, message.size, 8);
         buf_append(out, data);
     }
 }
 
-static void note_taken(const struct node *node, struct lane *lane, uint64_t id, uint64_t offset)
+static void note_taken(const struct node_context *ctx,
+                       struct lane *lane,
+                       uint64_t id,
+                       uint64_t offset)
 {
     const struct outgoing *outgoing = &lane->queue[0];
     if (lane->count == 0 || outgoing->id != id || offset <= lane->taken) {
@@ -210,13 +215,13 @@ static void note_taken(const struct node *node, struct lane *lane, uint64_t id, 
     }
     if (offset >= buf_size(&outgoing->message)) {
         lane->last = outgoing->name;
-        lane->last_until_ms = node->now_ms + buf_size(&outgoing->message) / BYTES_PER_MS;
-        drop_first(lane, node->now_ms);
+        lane->last_until_ms = ctx->now_ms + buf_size(&outgoing->message) / BYTES_PER_MS;
+        drop_first(lane, ctx->now_ms);
         return;
     }
     lane->taken = offset;
-    lane->send_at_ms = node->now_ms;
-    lane->moved_at_ms = node->now_ms;
+    lane->send_at_ms = ctx->now_ms;
+    lane->moved_at_ms = ctx->now_ms;
 }
 
 /* ---- receiving ---- */
@@ -234,22 +239,23 @@ static bool follow(struct lane *lane, uint64_t incarnation, uint64_t id)
     return incarnation == lane->from_incarnation && id == lane->from_id;
 }
 
-bool pieces_receive(struct node *node, node_id from, struct bytes in, struct buf *out_message)
+bool pieces_receive(struct copies *copies, node_id from, struct bytes in, struct buf *out_message)
 {
     struct reader r = reader_of(in);
     const uint8_t kind = read_u8(&r);
     const uint64_t incarnation = read_u64(&r);
     const uint64_t id = read_u64(&r);
     const uint64_t offset = read_u64(&r);
-    struct lane *lane = lane_to(node, from);
-    if (kind == KIND_TAKEN && reader_is_done(&r) && incarnation == node->identity.incarnation) {
-        note_taken(node, lane, id, offset);
+    struct lane *lane = lane_to(copies, from);
+    if (kind == KIND_TAKEN && reader_is_done(&r) &&
+        incarnation == copies->ctx->identity.incarnation) {
+        note_taken(copies->ctx, lane, id, offset);
         return false;
     }
     const uint64_t to_incarnation = read_u64(&r);
     const uint64_t size = read_u64(&r);
     const struct bytes data = read_bytes(&r, reader_left(&r));
-    if (r.failed || kind != KIND_PIECE || to_incarnation != node->identity.incarnation ||
+    if (r.failed || kind != KIND_PIECE || to_incarnation != copies->ctx->identity.incarnation ||
         size > MESSAGE_SIZE_MAX || offset >= size || data.size == 0 || data.size > size - offset ||
         !follow(lane, incarnation, id)) {
         return false;
@@ -258,9 +264,9 @@ bool pieces_receive(struct node *node, node_id from, struct bytes in, struct buf
     if (is_next) {
         buf_append(&lane->incoming, data);
         lane->arrived += data.size;
-        lane->heard_at_ms = node->now_ms;
+        lane->heard_at_ms = copies->ctx->now_ms;
     }
-    struct buf *out = copy_send_bytes(node, from, PIECES_GROUP, PIECES_HEAD_SIZE - 16);
+    struct buf *out = copy_send_bytes(copies, from, PIECES_GROUP, PIECES_HEAD_SIZE - 16);
     if (out != NULL) {
         append_head(out, KIND_TAKEN, incarnation, id, lane->arrived);
     }
@@ -273,54 +279,54 @@ bool pieces_receive(struct node *node, node_id from, struct bytes in, struct buf
     return true;
 }
 
-struct bytes pieces_incoming(const struct node *node, node_id from)
+struct bytes pieces_incoming(const struct copies *copies, node_id from)
 {
-    const struct lane *lane = find_lane(node, from);
+    const struct lane *lane = find_lane(copies, from);
     return lane != NULL ? buf_bytes(&lane->incoming) : bytes_of(NULL, 0);
 }
 
-uint64_t pieces_heard_at_ms(const struct node *node, node_id from)
+uint64_t pieces_heard_at_ms(const struct copies *copies, node_id from)
 {
-    const struct lane *lane = find_lane(node, from);
+    const struct lane *lane = find_lane(copies, from);
     return lane != NULL ? lane->heard_at_ms : 0;
 }
 
 /* ---- time ---- */
 
-static void lane_turn(struct node *node, struct lane *lane, const struct peer *peer)
+static void lane_turn(struct copies *copies, struct lane *lane, const struct peer *peer)
 {
-    if (buf_size(&lane->incoming) > 0 && node->now_ms >= lane->heard_at_ms + GIVE_UP_MS) {
+    if (buf_size(&lane->incoming) > 0 && copies->ctx->now_ms >= lane->heard_at_ms + GIVE_UP_MS) {
         buf_deinit(&lane->incoming);
     }
     /* A peer that takes nothing has no use for what waits behind, either. */
-    const bool is_stuck = node->now_ms >= lane->moved_at_ms + GIVE_UP_MS;
+    const bool is_stuck = copies->ctx->now_ms >= lane->moved_at_ms + GIVE_UP_MS;
     while (lane->count > 0 && (is_stuck || lane->queue[0].incarnation != peer->incarnation)) {
-        drop_first(lane, node->now_ms);
+        drop_first(lane, copies->ctx->now_ms);
     }
-    if (lane->count > 0 && node->now_ms >= lane->send_at_ms) {
-        send_piece(node, lane);
+    if (lane->count > 0 && copies->ctx->now_ms >= lane->send_at_ms) {
+        send_piece(copies, lane);
     }
 }
 
-void pieces_turn(struct node *node)
+void pieces_turn(struct copies *copies)
 {
-    struct list *lanes = &node->copies->pieces->lanes;
+    struct list *lanes = &copies->pieces->lanes;
     struct list *link = lanes->next;
     while (link != lanes) {
         struct lane *lane = LIST_ITEM(link, struct lane, link);
-        const struct peer *peer = node_peer(node, lane->peer);
+        const struct peer *peer = links_peer(copies->links, lane->peer);
         link = link->next;
         if (peer == NULL) {
             lane_free(lane);
         } else {
-            lane_turn(node, lane, peer);
+            lane_turn(copies, lane, peer);
         }
     }
 }
 
-uint64_t pieces_deadline(const struct node *node)
+uint64_t pieces_deadline(const struct copies *copies)
 {
-    const struct list *lanes = &node->copies->pieces->lanes;
+    const struct list *lanes = &copies->pieces->lanes;
     uint64_t at_ms = UINT64_MAX;
     for (struct list *link = lanes->next; link != lanes; link = link->next) {
         const struct lane *lane = LIST_ITEM(link, struct lane, link);
@@ -331,5 +337,5 @@ uint64_t pieces_deadline(const struct node *node)
             at_ms = lane->heard_at_ms + GIVE_UP_MS;
         }
     }
-    return at_ms > node->now_ms ? at_ms : node->now_ms;
+    return at_ms > copies->ctx->now_ms ? at_ms : copies->ctx->now_ms;
 }

@@ -1,4 +1,4 @@
-/* The state of the leaderless subsystem. */
+/* The state of the leaderless shards. */
 #ifndef Q_NODE_LEADERLESS_PRIVATE_H
 #define Q_NODE_LEADERLESS_PRIVATE_H
 
@@ -6,8 +6,32 @@
 #include "node/leaderless/copies.h"
 #include "node/leaderless/copy_time.h"
 
+/* What the leaderless shards keep of a peer. */
+struct copies_peer {
+    struct peer *peer; /* Borrowed. */
+    bool shares_shard;
+    bool is_greeted; /* It was told once since it connected what the copies here have. */
+    bool is_spare;   /* The last quorum write to a shared shard was acknowledged without it. */
+    uint64_t resumes_at_ms; /* Its writes are not taken before (node_options.resume_delay_ms). */
+    struct buf said;        /* Messages that leave together. */
+    struct list said_link;  /* In copies->talking. */
+
+    /* Its clock (copy_clock.h). */
+    bool has_wall;         /* It has reported its time. */
+    bool is_wall_set;      /* It goes by the nodes' common time already. */
+    bool is_stepping;      /* Its time has stepped to cluster time, and the others are to follow. */
+    int64_t wall_ahead_ms; /* Its time minus this node's monotonic clock. */
+    uint64_t wall_heard_at_ms;
+};
+
 /* The node's copies. */
 struct copies {
+    /* The parts below; borrowed. */
+    struct node_context *ctx;
+    struct links *links;
+    struct groups *groups;
+    struct router *router;
+
     struct list all;
     size_t count;
     size_t transfer_count; /* Of them: are given a state. */

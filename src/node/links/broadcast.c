@@ -4,6 +4,7 @@
 #include "base/os/heap.h"
 #include "node/context/context.h"
 #include "node/links/peers.h"
+#include "node/links/private.h"
 
 /* A batch is full at either limit. */
 #define BATCH_SIZE      ((size_t)256 * 1024)
@@ -132,16 +133,16 @@ static void free_exchanges(struct broadcasts *all)
 }
 
 /* A new peer gets the messages from now on. */
-static void follow_peers(struct node *node)
+static void follow_peers(struct links *links)
 {
-    struct broadcasts *all = node->broadcasts;
-    if (all->exchanges != NULL && all->peers_version == node_peers_version(node)) {
+    struct broadcasts *all = links->broadcasts;
+    if (all->exchanges != NULL && all->peers_version == links_peers_version(links)) {
         return;
     }
-    const size_t count = node_peer_count(node);
+    const size_t count = links_peer_count(links);
     struct exchange *exchanges = heap_alloc((count + 1) * sizeof *exchanges);
     for (size_t i = 0; i < count; i++) {
-        const struct peer *peer = node_peer_at(node, i);
+        const struct peer *peer = links_peer_at(links, i);
         struct exchange *known = find_exchange(all, peer->id);
         exchanges[i] = (struct exchange){
             .id = peer->id, .incarnation = peer->incarnation, .acknowledged = all->last};
@@ -153,14 +154,14 @@ static void follow_peers(struct node *node)
     free_exchanges(all);
     all->exchanges = exchanges;
     all->exchange_count = count;
-    all->peers_version = node_peers_version(node);
+    all->peers_version = links_peers_version(links);
 }
 
 /* The exchange with the sender of a message; NULL when that is of an earlier process. */
-static struct exchange *meet(struct node *node, node_id from, uint64_t incarnation)
+static struct exchange *meet(struct links *links, node_id from, uint64_t incarnation)
 {
-    struct broadcasts *all = node->broadcasts;
-    follow_peers(node);
+    struct broadcasts *all = links->broadcasts;
+    follow_peers(links);
     struct exchange *exchange = find_exchange(all, from);
     if (exchange == NULL || incarnation < exchange->incarnation) {
         return NULL;
@@ -190,16 +191,16 @@ static uint64_t end_of_batch(const struct broadcasts *all, uint64_t after)
 }
 
 /* Without messages it asks a silent peer whether it is back. */
-static void send_batch(struct node *node, struct exchange *exchange)
+static void send_batch(struct links *links, struct exchange *exchange)
 {
-    const struct broadcasts *all = node->broadcasts;
+    const struct broadcasts *all = links->broadcasts;
     if (exchange->sent <= exchange->acknowledged) {
         exchange->sent = end_of_batch(all, exchange->acknowledged);
     }
     const uint32_t wait_ms = exchange->resend_ms == 0 ? RESEND_FIRST_MS : 2 * exchange->resend_ms;
     exchange->resend_ms = wait_ms < RESEND_MAX_MS ? wait_ms : RESEND_MAX_MS;
-    exchange->resend_at_ms = node->now_ms + exchange->resend_ms;
-    struct buf *out = node_send_begin(node, exchange->id, PEER_BROADCAST);
+    exchange->resend_at_ms = links->ctx->now_ms + exchange->resend_ms;
+    struct buf *out = links_send_begin(links, exchange->id, PEER_BROADCAST);
     if (out == NULL) {
         return;
     }
@@ -211,25 +212,25 @@ static void send_batch(struct node *node, struct exchange *exchange)
         buf_append_uint(out, message->size, 4);
         buf_append(out, bytes_of(message->data, message->size));
     }
-    node_send_end(node, exchange->id);
+    links_send_end(links, exchange->id);
 }
 
-static bool is_connected(const struct node *node, const struct exchange *exchange)
+static bool is_connected(const struct links *links, const struct exchange *exchange)
 {
-    const struct peer *peer = node_peer(node, exchange->id);
+    const struct peer *peer = links_peer(links, exchange->id);
     return peer != NULL && peer->connected;
 }
 
-static bool has_to_send(const struct node *node, const struct exchange *exchange)
+static bool has_to_send(const struct links *links, const struct exchange *exchange)
 {
-    return (exchange->acknowledged < node->broadcasts->last || exchange->is_silent) &&
-           is_connected(node, exchange);
+    return (exchange->acknowledged < links->broadcasts->last || exchange->is_silent) &&
+           is_connected(links, exchange);
 }
 
-static void exchange_turn(struct node *node, struct exchange *exchange)
+static void exchange_turn(struct links *links, struct exchange *exchange)
 {
-    const struct broadcasts *all = node->broadcasts;
-    if (!is_connected(node, exchange)) {
+    const struct broadcasts *all = links->broadcasts;
+    if (!is_connected(links, exchange)) {
         /* A new connection gets its batch at once, and the full patience. */
         exchange->excused = all->last;
         exchange->resend_at_ms = 0;
@@ -238,19 +239,19 @@ static void exchange_turn(struct node *node, struct exchange *exchange)
         exchange->is_silent = false;
         return;
     }
-    if (!has_to_send(node, exchange)) {
+    if (!has_to_send(links, exchange)) {
         exchange->silent_at_ms = 0;
         return;
     }
     if (exchange->silent_at_ms == 0) {
-        exchange->silent_at_ms = node->now_ms + BROADCAST_PATIENCE_MS;
+        exchange->silent_at_ms = links->ctx->now_ms + BROADCAST_PATIENCE_MS;
     }
-    exchange->is_silent |= node->now_ms >= exchange->silent_at_ms;
+    exchange->is_silent |= links->ctx->now_ms >= exchange->silent_at_ms;
     if (exchange->is_silent) {
         exchange->excused = all->last;
     }
-    if (node->now_ms >= exchange->resend_at_ms) {
-        send_batch(node, exchange);
+    if (links->ctx->now_ms >= exchange->resend_at_ms) {
+        send_batch(links, exchange);
     }
 }
 
@@ -268,70 +269,70 @@ static uint64_t last_settled(const struct broadcasts *all)
 }
 
 /* When the oldest message is dropped. A peer that is busy, as with a long script, will catch up. */
-static uint64_t keep_until_ms(const struct node *node)
+static uint64_t keep_until_ms(const struct links *links)
 {
-    const struct broadcasts *all = node->broadcasts;
+    const struct broadcasts *all = links->broadcasts;
     uint64_t until_ms = message_at(all, all->first)->queued_at_ms + BROADCAST_KEEP_MS;
-    for (size_t i = 0; i < node_peer_count(node); i++) {
-        const uint64_t busy_until_ms = node_peer_at(node, i)->busy_until_ms;
+    for (size_t i = 0; i < links_peer_count(links); i++) {
+        const uint64_t busy_until_ms = links_peer_at(links, i)->busy_until_ms;
         until_ms = busy_until_ms > until_ms ? busy_until_ms : until_ms;
     }
     return until_ms;
 }
 
-void broadcasts_turn(struct node *node)
+void broadcasts_turn(struct links *links)
 {
-    struct broadcasts *all = node->broadcasts;
+    struct broadcasts *all = links->broadcasts;
     if (all->is_idle) {
         return;
     }
-    follow_peers(node);
+    follow_peers(links);
     uint64_t acknowledged = all->last;
     bool has_silent = false;
     for (size_t i = 0; i < all->exchange_count; i++) {
         struct exchange *exchange = &all->exchanges[i];
-        exchange_turn(node, exchange);
+        exchange_turn(links, exchange);
         acknowledged =
             exchange->acknowledged < acknowledged ? exchange->acknowledged : acknowledged;
         has_silent |= exchange->is_silent;
     }
     end_up_to(all, last_settled(all));
     while (all->first <= all->ended &&
-           (all->first <= acknowledged || node->now_ms >= keep_until_ms(node))) {
+           (all->first <= acknowledged || links->ctx->now_ms >= keep_until_ms(links))) {
         drop_first(all);
     }
     all->is_idle = all->first > all->last && !has_silent;
 }
 
-static uint64_t exchange_deadline(const struct node *node, const struct exchange *exchange)
+static uint64_t exchange_deadline(const struct links *links, const struct exchange *exchange)
 {
-    const uint64_t last = node->broadcasts->last;
+    const uint64_t last = links->broadcasts->last;
     const bool is_awaited = exchange->acknowledged < last && exchange->excused < last;
-    if (is_awaited && (exchange->is_silent || !is_connected(node, exchange))) {
-        return node->now_ms;
+    if (is_awaited && (exchange->is_silent || !is_connected(links, exchange))) {
+        return links->ctx->now_ms;
     }
-    if (!has_to_send(node, exchange)) {
+    if (!has_to_send(links, exchange)) {
         return UINT64_MAX;
     }
     const bool waits = !exchange->is_silent && exchange->silent_at_ms < exchange->resend_at_ms;
     return waits ? exchange->silent_at_ms : exchange->resend_at_ms;
 }
 
-uint64_t broadcasts_deadline(const struct node *node)
+uint64_t broadcasts_deadline(const struct links *links)
 {
-    const struct broadcasts *all = node->broadcasts;
+    const struct broadcasts *all = links->broadcasts;
     if (all->is_idle) {
         return UINT64_MAX;
     }
-    uint64_t at_ms = all->ended < last_settled(all) ? node->now_ms : UINT64_MAX;
+    uint64_t at_ms = all->ended < last_settled(all) ? links->ctx->now_ms : UINT64_MAX;
     if (all->first <= all->ended && at_ms == UINT64_MAX) {
-        at_ms = keep_until_ms(node);
+        at_ms = keep_until_ms(links);
     }
     for (size_t i = 0; i < all->exchange_count; i++) {
-        const uint64_t due_ms = exchange_deadline(node, &all->exchanges[i]);
+        const uint64_t due_ms = exchange_deadline(links, &all->exchanges[i]);
         at_ms = due_ms < at_ms ? due_ms : at_ms;
     }
-    return at_ms > node->now_ms ? at_ms : node->now_ms;
+    return at_ms > links->ctx->now_ms ? at_ms : links->ctx->now_ms;
 }
 
 /* Whether the rest of a message is exactly so many items. */
@@ -343,19 +344,19 @@ static bool has_items(struct reader r, uint32_t count)
     return count <= BATCH_COUNT_MAX && reader_is_done(&r);
 }
 
-void broadcasts_acknowledged(struct node *node,
+void broadcasts_acknowledged(struct links *links,
                              node_id from,
                              const struct peer_header *header,
                              struct reader *r)
 {
-    struct broadcasts *all = node->broadcasts;
+    struct broadcasts *all = links->broadcasts;
     const uint64_t asker = read_u64(r);
     const uint64_t first = read_u64(r);
     const uint32_t count = read_u32(r);
-    if (!has_items(*r, count) || asker != node->identity.incarnation) {
+    if (!has_items(*r, count) || asker != links->ctx->identity.incarnation) {
         return;
     }
-    struct exchange *exchange = meet(node, from, header->from_incarnation);
+    struct exchange *exchange = meet(links, from, header->from_incarnation);
     if (exchange == NULL) {
         return;
     }
@@ -408,7 +409,7 @@ static void deliver_batch(const struct broadcasts *all,
     exchange->answered_first = first;
 }
 
-void broadcasts_receive(struct node *node,
+void broadcasts_receive(struct links *links,
                         node_id from,
                         const struct peer_header *header,
                         struct reader *r)
@@ -419,22 +420,22 @@ void broadcasts_receive(struct node *node,
     if (!has_items(*r, count) || first == 0 || first > INT64_MAX) {
         return;
     }
-    struct exchange *exchange = meet(node, from, header->from_incarnation);
+    struct exchange *exchange = meet(links, from, header->from_incarnation);
     if (exchange == NULL) {
         return;
     }
-    if (meant_for != 0 && meant_for != node->identity.incarnation) {
+    if (meant_for != 0 && meant_for != links->ctx->identity.incarnation) {
         count = 0; /* The acknowledgement tells the sender that this is another process. */
     }
     if (count > 0) {
         if (first + count - 1 > exchange->delivered) {
-            deliver_batch(node->broadcasts, exchange, first, count, r);
+            deliver_batch(links->broadcasts, exchange, first, count, r);
         }
         /* A repeat gets the answers to the last batch. */
         first = exchange->answered_first;
         count = (uint32_t)(exchange->delivered + 1 - first);
     }
-    struct buf *out = node_send_begin(node, from, PEER_BROADCAST_ACK);
+    struct buf *out = links_send_begin(links, from, PEER_BROADCAST_ACK);
     if (out == NULL) {
         return;
     }
@@ -444,53 +445,53 @@ void broadcasts_receive(struct node *node,
     if (count > 0) {
         buf_append(out, buf_bytes(&exchange->answers));
     }
-    node_send_end(node, from);
+    links_send_end(links, from);
 }
 
 /* ---- callers ---- */
 
-void node_set_receiver(struct node *node, broadcast_receiver_fn receive, void *context)
+void links_set_receiver(struct links *links, broadcast_receiver_fn receive, void *context)
 {
-    node->broadcasts->receive = receive;
-    node->broadcasts->receiver = context;
+    links->broadcasts->receive = receive;
+    links->broadcasts->receiver = context;
 }
 
-void node_ask_receiver(const struct node *node, struct bytes message, struct buf *answer)
+void links_ask_receiver(const struct links *links, struct bytes message, struct buf *answer)
 {
-    const struct broadcasts *all = node->broadcasts;
+    const struct broadcasts *all = links->broadcasts;
     if (all->receive != NULL) {
         all->receive(all->receiver, message, BROADCAST_ANSWERS_MAX, answer);
     }
 }
 
-bool node_broadcast_has_room(struct node *node, size_t size)
+bool links_broadcast_has_room(struct links *links, size_t size)
 {
-    struct broadcasts *all = node->broadcasts;
+    struct broadcasts *all = links->broadcasts;
     while (all->first <= all->ended && all->queued_bytes + size > BROADCAST_QUEUE_MAX) {
         drop_first(all);
     }
     return all->queued_bytes + size <= BROADCAST_QUEUE_MAX;
 }
 
-void node_broadcast(struct node *node, struct broadcast *broadcast, struct bytes message)
+void links_broadcast(struct links *links, struct broadcast *broadcast, struct bytes message)
 {
     Q_CHECK(message.size > 0 && message.size <= BROADCAST_SIZE_MAX);
-    struct broadcasts *all = node->broadcasts;
+    struct broadcasts *all = links->broadcasts;
     struct buf answer = {0};
     broadcast->silent = NODE_NONE;
     broadcast->disconnected = NODE_NONE;
-    node_ask_receiver(node, message, &answer);
+    links_ask_receiver(links, message, &answer);
     broadcast->answered(broadcast, buf_bytes(&answer));
     buf_deinit(&answer);
-    follow_peers(node);
+    follow_peers(links);
     if (all->exchange_count == 0 && all->ended == all->last) {
         broadcast->done(broadcast);
         return;
     }
-    (void)node_broadcast_has_room(node, message.size); /* Makes what room it can. */
+    (void)links_broadcast_has_room(links, message.size); /* Makes what room it can. */
     struct message *queued = heap_alloc_raw(sizeof *queued + message.size);
     queued->broadcast = broadcast;
-    queued->queued_at_ms = node->env->monotonic_ms(node->env->context);
+    queued->queued_at_ms = links->ctx->env->monotonic_ms(links->ctx->env->context);
     queued->is_advisory = broadcast->is_advisory;
     queued->size = message.size;
     memcpy(queued->data, message.data, message.size);
@@ -500,21 +501,21 @@ void node_broadcast(struct node *node, struct broadcast *broadcast, struct bytes
     all->is_idle = false;
 }
 
-void node_broadcast_cancel(struct node *node, struct broadcast *broadcast)
+void links_broadcast_cancel(struct links *links, struct broadcast *broadcast)
 {
-    message_at(node->broadcasts, broadcast->number)->broadcast = NULL;
+    message_at(links->broadcasts, broadcast->number)->broadcast = NULL;
 }
 
-void broadcasts_init(struct node *node)
+void broadcasts_init(struct links *links)
 {
-    node->broadcasts = heap_alloc(sizeof *node->broadcasts);
-    node->broadcasts->first = 1;
-    node->broadcasts->is_idle = true;
+    links->broadcasts = heap_alloc(sizeof *links->broadcasts);
+    links->broadcasts->first = 1;
+    links->broadcasts->is_idle = true;
 }
 
-void broadcasts_deinit(struct node *node)
+void broadcasts_deinit(struct links *links)
 {
-    struct broadcasts *all = node->broadcasts;
+    struct broadcasts *all = links->broadcasts;
     while (all->first <= all->last) {
         end_up_to(all, all->first);
         drop_first(all);
@@ -524,7 +525,7 @@ void broadcasts_deinit(struct node *node)
     heap_free(all);
 }
 
-uint64_t broadcasts_dropped(const struct node *node)
+uint64_t broadcasts_dropped(const struct links *links)
 {
-    return node->broadcasts->dropped;
+    return links->broadcasts->dropped;
 }

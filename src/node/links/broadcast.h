@@ -17,8 +17,8 @@
 #include "base/cursor.h"
 #include "base/ids.h"
 #include "base/os/buf.h"
+#include "node/parts.h"
 
-struct node;
 struct peer_header;
 
 #define BROADCAST_PATIENCE_MS 2000
@@ -30,8 +30,8 @@ struct peer_header;
 /* Of a node's answers to one batch. */
 #define BROADCAST_ANSWERS_MAX ((size_t)16 * 1024 * 1024)
 
-/* Owned by the caller until `done` or node_broadcast_cancel. Both functions may be called from
- * within node_broadcast. */
+/* Owned by the caller until `done` or links_broadcast_cancel. Both functions may be called from
+ * within links_broadcast. */
 struct broadcast {
     /* Once for each node that answers in time; empty from one without a receiver. Borrowed. */
     void (*answered)(struct broadcast *broadcast, struct bytes answer);
@@ -50,31 +50,31 @@ typedef void (*broadcast_receiver_fn)(void *context,
                                       struct buf *answer);
 
 /* NULL = messages are acknowledged and ignored. */
-void node_set_receiver(struct node *node, broadcast_receiver_fn receive, void *context);
+void links_set_receiver(struct links *links, broadcast_receiver_fn receive, void *context);
 /* Hands a message to this node's receiver alone. Appends nothing if there is none. */
-void node_ask_receiver(const struct node *node, struct bytes message, struct buf *answer);
+void links_ask_receiver(const struct links *links, struct bytes message, struct buf *answer);
 /* False: messages that peers have yet to answer fill the queue. */
-bool node_broadcast_has_room(struct node *node, size_t size);
+bool links_broadcast_has_room(struct links *links, size_t size);
 /* Copies the message. Needs cluster version 2. Past the room only for what cannot be refused. */
-void node_broadcast(struct node *node, struct broadcast *broadcast, struct bytes message);
+void links_broadcast(struct links *links, struct broadcast *broadcast, struct bytes message);
 /* The message is still delivered; `broadcast` is not called any more. */
-void node_broadcast_cancel(struct node *node, struct broadcast *broadcast);
+void links_broadcast_cancel(struct links *links, struct broadcast *broadcast);
 
 /* ---- for the node ---- */
 
-void broadcasts_init(struct node *node);
+void broadcasts_init(struct links *links);
 /* Ends the broadcasts that are under way. */
-void broadcasts_deinit(struct node *node);
-void broadcasts_turn(struct node *node);
-uint64_t broadcasts_deadline(const struct node *node);
+void broadcasts_deinit(struct links *links);
+void broadcasts_turn(struct links *links);
+uint64_t broadcasts_deadline(const struct links *links);
 /* Messages that were dropped before a peer had acknowledged them, once for each peer. */
-uint64_t broadcasts_dropped(const struct node *node);
+uint64_t broadcasts_dropped(const struct links *links);
 /* PEER_BROADCAST and PEER_BROADCAST_ACK (docs/formats/peer-messages.md). */
-void broadcasts_receive(struct node *node,
+void broadcasts_receive(struct links *links,
                         node_id from,
                         const struct peer_header *header,
                         struct reader *r);
-void broadcasts_acknowledged(struct node *node,
+void broadcasts_acknowledged(struct links *links,
                              node_id from,
                              const struct peer_header *header,
                              struct reader *r);

@@ -34,48 +34,48 @@ static uint64_t earlier(uint64_t a, uint64_t b)
     return a < b ? a : b;
 }
 
-static bool has_valid_sample(const struct node *node, const struct peer_clock *peer)
+static bool has_valid_sample(const struct node_context *ctx, const struct peer_clock *peer)
 {
     return peer->has_vote && peer->has_sample &&
-           node->now_ms <= peer->sampled_at_ms + SAMPLE_AGE_MAX_MS;
+           ctx->now_ms <= peer->sampled_at_ms + SAMPLE_AGE_MAX_MS;
 }
 
 /* ---- the vote ---- */
 
-void cluster_clock_poll(struct node *node, uint64_t since_ms)
+void cluster_clock_poll(struct links *links, uint64_t since_ms)
 {
-    struct cluster_clock *clock = &node->peering->clock;
+    struct cluster_clock *clock = &links->clock;
     if (clock->polled_at_ms >= since_ms) {
         return;
     }
-    clock->polled_at_ms = node->now_ms;
-    clock->next_at_ms = node->now_ms;
-    for (size_t i = 0; i < node->peering->peer_count; i++) {
-        node->peering->peers[i]->clock.wanted_since_ms = node->now_ms;
+    clock->polled_at_ms = links->ctx->now_ms;
+    clock->next_at_ms = links->ctx->now_ms;
+    for (size_t i = 0; i < links->peer_count; i++) {
+        links->peers[i]->clock.wanted_since_ms = links->ctx->now_ms;
     }
 }
 
-static bool majority_agrees(const struct node *node, int64_t offset_ms, uint64_t since_ms)
+static bool majority_agrees(const struct links *links, int64_t offset_ms, uint64_t since_ms)
 {
-    const struct cluster_clock *clock = &node->peering->clock;
+    const struct cluster_clock *clock = &links->clock;
     size_t count = distance(clock->wall_offset_ms, offset_ms) <= CLOCK_TOLERANCE_MS;
-    for (size_t i = 0; i < node->peering->peer_count; i++) {
-        const struct peer_clock *peer = &node->peering->peers[i]->clock;
-        count += has_valid_sample(node, peer) && peer->sampled_at_ms >= since_ms &&
+    for (size_t i = 0; i < links->peer_count; i++) {
+        const struct peer_clock *peer = &links->peers[i]->clock;
+        count += has_valid_sample(links->ctx, peer) && peer->sampled_at_ms >= since_ms &&
                  peer->sample.round_trip_ms <= ROUND_TRIP_EXACT_MS &&
                  clock_sample_agrees(peer->sample, offset_ms);
     }
     return 2 * count > clock->voter_count;
 }
 
-static struct clock_sample find_median(struct node *node)
+static struct clock_sample find_median(struct links *links)
 {
-    struct cluster_clock *clock = &node->peering->clock;
+    struct cluster_clock *clock = &links->clock;
     struct clock_sample samples[CLUSTER_NODES_MAX + 2] = {{.offset_ms = clock->wall_offset_ms}};
     size_t count = 1;
-    for (size_t i = 0; i < node->peering->peer_count; i++) {
-        if (has_valid_sample(node, &node->peering->peers[i]->clock)) {
-            samples[count++] = node->peering->peers[i]->clock.sample;
+    for (size_t i = 0; i < links->peer_count; i++) {
+        if (has_valid_sample(links->ctx, &links->peers[i]->clock)) {
+            samples[count++] = links->peers[i]->clock.sample;
         }
     }
     clock->sample_count = (uint32_t)count;
@@ -86,18 +86,18 @@ static struct clock_sample find_median(struct node *node)
     return clock_vote_median(samples, count);
 }
 
-static bool must_verify_step(struct node *node, int64_t offset_ms)
+static bool must_verify_step(struct links *links, int64_t offset_ms)
 {
-    struct cluster_clock *clock = &node->peering->clock;
+    struct cluster_clock *clock = &links->clock;
     if (!clock->was_confirmed || offset_ms <= clock->offset_ms + STEP_MS) {
         return false;
     }
     if (clock->step_seen_at_ms == 0) {
-        clock->step_seen_at_ms = node->now_ms;
-        cluster_clock_poll(node, node->now_ms);
+        clock->step_seen_at_ms = links->ctx->now_ms;
+        cluster_clock_poll(links, links->ctx->now_ms);
     }
-    return node->now_ms < clock->step_seen_at_ms + PATIENCE_MS &&
-           !majority_agrees(node, offset_ms, clock->step_seen_at_ms);
+    return links->ctx->now_ms < clock->step_seen_at_ms + PATIENCE_MS &&
+           !majority_agrees(links, offset_ms, clock->step_seen_at_ms);
 }
 
 static void log_if_off(struct cluster_clock *clock)
@@ -116,110 +116,110 @@ static void log_if_off(struct cluster_clock *clock)
 }
 
 /* Deadlines of expiry, and whether a shard is ahead, depend on cluster time. */
-static void touch_leaders(struct node *node)
+static void touch_leaders(struct links *links)
 {
-    struct cluster_clock *clock = &node->peering->clock;
+    struct cluster_clock *clock = &links->clock;
     /* A leader that is touched reads the clock: one that jumps at each reading must not keep the
      * turn from ending. */
-    clock->is_touch_due = clock->touched_at_ms == node->now_ms;
+    clock->is_touch_due = clock->touched_at_ms == links->ctx->now_ms;
     if (clock->is_touch_due) {
-        clock->vote_at_ms = node->now_ms + 1;
+        clock->vote_at_ms = links->ctx->now_ms + 1;
         clock->next_at_ms = earlier(clock->next_at_ms, clock->vote_at_ms);
         return;
     }
-    clock->touched_at_ms = node->now_ms;
-    node->hooks->clock_changed(node);
+    clock->touched_at_ms = links->ctx->now_ms;
+    links->events.clock_changed(links->events.owner);
 }
 
-static void vote(struct node *node)
+static void vote(struct links *links)
 {
-    struct cluster_clock *clock = &node->peering->clock;
+    struct cluster_clock *clock = &links->clock;
     const int64_t before_ms = clock->offset_ms;
-    const struct clock_sample median = find_median(node);
+    const struct clock_sample median = find_median(links);
     const bool own_agrees = clock_sample_agrees(median, clock->wall_offset_ms);
     const int64_t offset_ms = own_agrees ? clock->wall_offset_ms : median.offset_ms;
-    if (must_verify_step(node, offset_ms)) {
+    if (must_verify_step(links, offset_ms)) {
         clock->is_outvoted = true;
         clock->is_confirmed = false;
         clock->vote_at_ms = clock->step_seen_at_ms + PATIENCE_MS;
         return;
     }
     clock->step_seen_at_ms = 0;
-    clock->vote_at_ms = node->now_ms + REFRESH_MS;
+    clock->vote_at_ms = links->ctx->now_ms + REFRESH_MS;
     clock->offset_ms = offset_ms;
     clock->is_outvoted = !own_agrees;
-    clock->is_confirmed = majority_agrees(node, offset_ms, 0);
+    clock->is_confirmed = majority_agrees(links, offset_ms, 0);
     clock->was_confirmed = clock->was_confirmed || clock->is_confirmed;
     log_if_off(clock);
     if (clock->is_touch_due || distance(before_ms, offset_ms) > CLOCK_TOLERANCE_MS / 2) {
-        touch_leaders(node);
+        touch_leaders(links);
     }
 }
 
 /* ---- reading ---- */
 
 /* Reads the own wall clock, and votes again if it has stepped. */
-static uint64_t read_wall(struct node *node)
+static uint64_t read_wall(struct links *links)
 {
-    const struct env *env = node->env;
-    struct cluster_clock *clock = &node->peering->clock;
+    const struct env *env = links->ctx->env;
+    struct cluster_clock *clock = &links->clock;
     const uint64_t wall_ms = env->wall_ms(env->context);
     const int64_t slack_ms = CLOCK_TOLERANCE_MS / 2;
     if (!clock->is_started ||
-        distance((int64_t)(wall_ms - node->now_ms), clock->wall_offset_ms) <= slack_ms) {
+        distance((int64_t)(wall_ms - links->ctx->now_ms), clock->wall_offset_ms) <= slack_ms) {
         return wall_ms;
     }
     /* `now_ms` may just be old. */
     const int64_t offset_ms = (int64_t)(wall_ms - env->monotonic_ms(env->context));
     if (distance(offset_ms, clock->wall_offset_ms) > slack_ms) {
         clock->wall_offset_ms = offset_ms;
-        cluster_clock_poll(node, node->now_ms + 1); /* The questions announce the step. */
-        vote(node);
+        cluster_clock_poll(links, links->ctx->now_ms + 1); /* The questions announce the step. */
+        vote(links);
     }
     return wall_ms;
 }
 
-uint64_t cluster_clock_peek(const struct node *node)
+uint64_t cluster_clock_peek(const struct links *links)
 {
-    const struct env *env = node->env;
-    if (!node->peering->clock.is_started) {
+    const struct env *env = links->ctx->env;
+    if (!links->clock.is_started) {
         return env->wall_ms(env->context);
     }
-    const int64_t ms = (int64_t)env->monotonic_ms(env->context) + node->peering->clock.offset_ms;
+    const int64_t ms = (int64_t)env->monotonic_ms(env->context) + links->clock.offset_ms;
     return ms > 0 ? (uint64_t)ms : 0;
 }
 
-uint64_t cluster_clock_now(struct node *node)
+uint64_t cluster_clock_now(struct links *links)
 {
-    const uint64_t wall_ms = read_wall(node);
-    return node->peering->clock.is_outvoted ? cluster_clock_peek(node) : wall_ms;
+    const uint64_t wall_ms = read_wall(links);
+    return links->clock.is_outvoted ? cluster_clock_peek(links) : wall_ms;
 }
 
-bool cluster_clock_is_settled(const struct node *node)
+bool cluster_clock_is_settled(const struct links *links)
 {
-    return node->peering->clock.is_settled || !node_has_version(node, CLUSTER_VERSION_2);
+    return links->clock.is_settled || !node_has_version(links->ctx, CLUSTER_VERSION_2);
 }
 
-bool cluster_clock_is_confirmed(const struct node *node, uint64_t since_ms)
+bool cluster_clock_is_confirmed(const struct links *links, uint64_t since_ms)
 {
-    const struct cluster_clock *clock = &node->peering->clock;
+    const struct cluster_clock *clock = &links->clock;
     return clock->is_confirmed &&
-           (since_ms == 0 || majority_agrees(node, clock->offset_ms, since_ms));
+           (since_ms == 0 || majority_agrees(links, clock->offset_ms, since_ms));
 }
 
-bool cluster_clock_outvotes(const struct node *node, const struct peer *peer)
+bool cluster_clock_outvotes(const struct links *links, const struct peer *peer)
 {
-    return node->peering->clock.is_confirmed && has_valid_sample(node, &peer->clock) &&
-           !clock_sample_agrees(peer->clock.sample, node->peering->clock.offset_ms);
+    return links->clock.is_confirmed && has_valid_sample(links->ctx, &peer->clock) &&
+           !clock_sample_agrees(peer->clock.sample, links->clock.offset_ms);
 }
 
 /* ---- samples ---- */
 
 static void send_clock(
-    struct node *node, node_id to, bool is_answer, uint64_t incarnation, uint64_t asked_at_ms)
+    struct links *links, node_id to, bool is_answer, uint64_t incarnation, uint64_t asked_at_ms)
 {
-    const uint64_t wall_ms = read_wall(node);
-    struct buf *out = node_send_begin(node, to, PEER_CLOCK);
+    const uint64_t wall_ms = read_wall(links);
+    struct buf *out = links_send_begin(links, to, PEER_CLOCK);
     if (out == NULL) {
         return;
     }
@@ -227,25 +227,25 @@ static void send_clock(
     buf_append_uint(out, incarnation, 8);
     buf_append_uint(out, asked_at_ms, 8);
     buf_append_uint(out, wall_ms, 8);
-    node_send_end(node, to);
+    links_send_end(links, to);
 }
 
 /* A question shows the asker's clock too, but not how long it was under way. */
-static void note_question(struct node *node, struct peer_clock *peer, int64_t offset_ms)
+static void note_question(struct node_context *ctx, struct peer_clock *peer, int64_t offset_ms)
 {
     const int64_t delay_ms = peer->sample.round_trip_ms;
     const struct clock_sample expected = {peer->sample.offset_ms - delay_ms,
                                           2 * peer->sample.round_trip_ms};
-    if (!has_valid_sample(node, peer)) {
+    if (!has_valid_sample(ctx, peer)) {
         peer->asked_at_ms = 0;
     } else if (!clock_sample_agrees(expected, offset_ms)) {
-        peer->wanted_since_ms = node->now_ms;
+        peer->wanted_since_ms = ctx->now_ms;
     }
 }
 
-void cluster_clock_receive(struct node *node, node_id from, struct reader *r)
+void cluster_clock_receive(struct links *links, node_id from, struct reader *r)
 {
-    struct peer_clock *peer = &node_peer(node, from)->clock;
+    struct peer_clock *peer = &links_peer(links, from)->clock;
     const uint8_t is_answer = read_u8(r);
     const uint64_t incarnation = read_u64(r);
     const uint64_t asked_at_ms = read_u64(r);
@@ -253,146 +253,148 @@ void cluster_clock_receive(struct node *node, node_id from, struct reader *r)
     if (!reader_is_done(r) || is_answer > 1 || wall_ms > HLC_MS_MAX) {
         return;
     }
-    const int64_t offset_ms = (int64_t)wall_ms - (int64_t)node->now_ms;
+    const int64_t offset_ms = (int64_t)wall_ms - (int64_t)links->ctx->now_ms;
     if (is_answer == 0) {
-        note_question(node, peer, offset_ms);
-        send_clock(node, from, true, incarnation, asked_at_ms);
+        note_question(links->ctx, peer, offset_ms);
+        send_clock(links, from, true, incarnation, asked_at_ms);
         return;
     }
-    if (!node->peering->clock.is_started || incarnation != node->identity.incarnation ||
-        asked_at_ms > node->now_ms || node->now_ms - asked_at_ms > ROUND_TRIP_MAX_MS ||
+    if (!links->clock.is_started || incarnation != links->ctx->identity.incarnation ||
+        asked_at_ms > links->ctx->now_ms || links->ctx->now_ms - asked_at_ms > ROUND_TRIP_MAX_MS ||
         (peer->has_sample && asked_at_ms <= peer->sampled_at_ms)) {
         return;
     }
-    peer->sample = (struct clock_sample){offset_ms, (uint32_t)(node->now_ms - asked_at_ms)};
+    peer->sample = (struct clock_sample){offset_ms, (uint32_t)(links->ctx->now_ms - asked_at_ms)};
     peer->sampled_at_ms = asked_at_ms;
     peer->has_sample = true;
     peer->awaited_since_ms = 0;
-    vote(node);
+    vote(links);
 }
 
 /* Asks the peer if a sample is wanted; returns when to look again. */
-static uint64_t ask_if_due(struct node *node, struct peer *peer)
+static uint64_t ask_if_due(struct links *links, struct peer *peer)
 {
     struct peer_clock *clock = &peer->clock;
     if (peer->connected && !clock->was_connected) {
-        clock->wanted_since_ms = node->now_ms;
+        clock->wanted_since_ms = links->ctx->now_ms;
         clock->asked_at_ms = 0;
     }
     clock->was_connected = peer->connected;
     const bool is_current =
-        has_valid_sample(node, clock) && clock->sampled_at_ms >= clock->wanted_since_ms;
+        has_valid_sample(links->ctx, clock) && clock->sampled_at_ms >= clock->wanted_since_ms;
     if (is_current && clock->sample.round_trip_ms <= ROUND_TRIP_EXACT_MS) {
         return UINT64_MAX;
     }
     const bool is_heard = peer->heard_at_ms > clock->asked_at_ms ||
                           (clock->has_sample && clock->sampled_at_ms == clock->asked_at_ms);
     const uint64_t pause_ms = is_heard && !is_current ? RETRY_MS : RETRY_SILENT_MS;
-    if (clock->asked_at_ms != 0 && node->now_ms < clock->asked_at_ms + pause_ms) {
+    if (clock->asked_at_ms != 0 && links->ctx->now_ms < clock->asked_at_ms + pause_ms) {
         return clock->asked_at_ms + pause_ms;
     }
-    clock->asked_at_ms = node->now_ms;
-    send_clock(node, peer->id, false, node->identity.incarnation, node->now_ms);
-    return node->now_ms + RETRY_SILENT_MS;
+    clock->asked_at_ms = links->ctx->now_ms;
+    send_clock(links, peer->id, false, links->ctx->identity.incarnation, links->ctx->now_ms);
+    return links->ctx->now_ms + RETRY_SILENT_MS;
 }
 
 /* Until when the peer's first answer is awaited; 0 = it is not. */
-static uint64_t awaited_until_ms(const struct node *node, struct peer *peer)
+static uint64_t awaited_until_ms(const struct links *links, struct peer *peer)
 {
     struct peer_clock *clock = &peer->clock;
-    if (has_valid_sample(node, clock) ||
-        (node->options.resume_alone && !peer->connected && node->hooks->takes_part(node))) {
+    if (has_valid_sample(links->ctx, clock) ||
+        (links->ctx->options.resume_alone && !peer->connected &&
+         links->events.takes_part(links->events.owner))) {
         return 0;
     }
     if (clock->awaited_since_ms == 0 && peer->heard_at_ms != 0 &&
-        node->now_ms < peer->heard_at_ms + PATIENCE_MS) {
-        clock->awaited_since_ms = node->now_ms;
+        links->ctx->now_ms < peer->heard_at_ms + PATIENCE_MS) {
+        clock->awaited_since_ms = links->ctx->now_ms;
     }
     const uint64_t since_ms = clock->awaited_since_ms;
-    return (since_ms != 0 ? since_ms : node->peering->clock.started_at_ms) + PATIENCE_MS;
+    return (since_ms != 0 ? since_ms : links->clock.started_at_ms) + PATIENCE_MS;
 }
 
 /* ---- the turn ---- */
 
-static void count_voters(struct node *node)
+static void count_voters(struct links *links)
 {
-    const struct cluster_map *map = node->view.map;
-    node->peering->clock.map_version = map->version;
-    node->peering->clock.voter_count = 1;
-    for (size_t i = 0; i < node->peering->peer_count; i++) {
-        struct peer *peer = node->peering->peers[i];
+    const struct cluster_map *map = links->ctx->view.map;
+    links->clock.map_version = map->version;
+    links->clock.voter_count = 1;
+    for (size_t i = 0; i < links->peer_count; i++) {
+        struct peer *peer = links->peers[i];
         const struct cluster_node *member = cluster_map_node(map, peer->id);
         peer->clock.has_vote = member != NULL && member->first_cell == 0 &&
-                               !cluster_same_process(map, node->self, peer->id);
-        node->peering->clock.voter_count += peer->clock.has_vote;
+                               !cluster_same_process(map, links->ctx->self, peer->id);
+        links->clock.voter_count += peer->clock.has_vote;
     }
 }
 
-static void start(struct node *node)
+static void start(struct links *links)
 {
-    const struct env *env = node->env;
-    struct cluster_clock *clock = &node->peering->clock;
+    const struct env *env = links->ctx->env;
+    struct cluster_clock *clock = &links->clock;
     const uint64_t wall_ms = env->wall_ms(env->context);
     clock->wall_offset_ms = (int64_t)(wall_ms - env->monotonic_ms(env->context));
     clock->offset_ms = clock->wall_offset_ms;
-    clock->started_at_ms = node->now_ms;
-    clock->polled_at_ms = node->now_ms;
+    clock->started_at_ms = links->ctx->now_ms;
+    clock->polled_at_ms = links->ctx->now_ms;
     clock->is_started = true;
 }
 
-void cluster_clock_tick(struct node *node)
+void cluster_clock_tick(struct links *links)
 {
-    struct cluster_clock *clock = &node->peering->clock;
-    if (!node_has_version(node, CLUSTER_VERSION_2)) {
+    struct cluster_clock *clock = &links->clock;
+    if (!node_has_version(links->ctx, CLUSTER_VERSION_2)) {
         return;
     }
     if (!clock->is_started) {
-        start(node);
+        start(links);
     }
-    if (clock->map_version != node->view.map->version || node->now_ms >= clock->vote_at_ms) {
-        count_voters(node);
-        vote(node);
+    if (clock->map_version != links->ctx->view.map->version ||
+        links->ctx->now_ms >= clock->vote_at_ms) {
+        count_voters(links);
+        vote(links);
     }
-    (void)read_wall(node); /* For its side effect. */
-    if (node->now_ms >= clock->polled_at_ms + REFRESH_MS) {
-        cluster_clock_poll(node, node->now_ms);
+    (void)read_wall(links); /* For its side effect. */
+    if (links->ctx->now_ms >= clock->polled_at_ms + REFRESH_MS) {
+        cluster_clock_poll(links, links->ctx->now_ms);
     }
     clock->next_at_ms = earlier(clock->vote_at_ms, clock->polled_at_ms + REFRESH_MS);
     bool is_waiting = false;
-    for (size_t i = 0; i < node->peering->peer_count; i++) {
-        struct peer *peer = node->peering->peers[i];
+    for (size_t i = 0; i < links->peer_count; i++) {
+        struct peer *peer = links->peers[i];
         if (!peer->clock.has_vote) {
             continue;
         }
-        const uint64_t ask_at_ms = ask_if_due(node, peer);
+        const uint64_t ask_at_ms = ask_if_due(links, peer);
         clock->next_at_ms = earlier(clock->next_at_ms, ask_at_ms);
-        const uint64_t until_ms = clock->is_confirmed ? 0 : awaited_until_ms(node, peer);
-        if (until_ms > node->now_ms) {
+        const uint64_t until_ms = clock->is_confirmed ? 0 : awaited_until_ms(links, peer);
+        if (until_ms > links->ctx->now_ms) {
             is_waiting = true;
             clock->next_at_ms = earlier(clock->next_at_ms, until_ms);
         }
     }
     if (!is_waiting && !clock->is_settled) {
-        node->hooks->time_settled(node);
-        touch_leaders(node);
+        links->events.time_settled(links->events.owner);
+        touch_leaders(links);
     }
     clock->is_settled = !is_waiting;
 }
 
-uint64_t cluster_clock_deadline(const struct node *node)
+uint64_t cluster_clock_deadline(const struct links *links)
 {
-    if (!node_has_version(node, CLUSTER_VERSION_2)) {
+    if (!node_has_version(links->ctx, CLUSTER_VERSION_2)) {
         return UINT64_MAX;
     }
-    return node->peering->clock.is_started ? node->peering->clock.next_at_ms : node->now_ms;
+    return links->clock.is_started ? links->clock.next_at_ms : links->ctx->now_ms;
 }
 
-bool cluster_clock_was_settled(const struct node *node)
+bool cluster_clock_was_settled(const struct links *links)
 {
-    return node->peering->clock.is_settled;
+    return links->clock.is_settled;
 }
 
-uint32_t cluster_clock_sample_count(const struct node *node)
+uint32_t cluster_clock_sample_count(const struct links *links)
 {
-    return node->peering->clock.sample_count;
+    return links->clock.sample_count;
 }

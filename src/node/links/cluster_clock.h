@@ -17,8 +17,8 @@
 #include "base/cursor.h"
 #include "base/ids.h"
 #include "core/hlc/clock_vote.h"
+#include "node/parts.h"
 
-struct node;
 struct peer;
 
 /* A peer's part. Times are by the monotonic clock; all zero at first. */
@@ -56,26 +56,26 @@ struct cluster_clock {
 };
 
 /* Cluster time in ms since 1970. May go back. */
-uint64_t cluster_clock_now(struct node *node);
+uint64_t cluster_clock_now(struct links *links);
 /* The same without a new vote, so without regard to a step that has not been noticed yet. */
-uint64_t cluster_clock_peek(const struct node *node);
+uint64_t cluster_clock_peek(const struct links *links);
 /* False while answers are awaited that could still outvote the own clock: for one round trip after
  * a start, 2 s at most. Until then nothing may be stamped with cluster time. */
-bool cluster_clock_is_settled(const struct node *node);
+bool cluster_clock_is_settled(const struct links *links);
 /* Whether a majority of all processes agrees with cluster time, by samples that were asked for at
  * `since_ms` or later. */
-bool cluster_clock_is_confirmed(const struct node *node, uint64_t since_ms);
+bool cluster_clock_is_confirmed(const struct links *links, uint64_t since_ms);
 /* Whether the peer's wall clock disagrees with a confirmed cluster time. */
-bool cluster_clock_outvotes(const struct node *node, const struct peer *peer);
+bool cluster_clock_outvotes(const struct links *links, const struct peer *peer);
 /* Takes new samples, unless that was begun at `since_ms` or later. */
-void cluster_clock_poll(struct node *node, uint64_t since_ms);
+void cluster_clock_poll(struct links *links, uint64_t since_ms);
 
-void cluster_clock_receive(struct node *node, node_id from, struct reader *r);
-void cluster_clock_tick(struct node *node);
-uint64_t cluster_clock_deadline(const struct node *node);
+void cluster_clock_receive(struct links *links, node_id from, struct reader *r);
+void cluster_clock_tick(struct links *links);
+uint64_t cluster_clock_deadline(const struct links *links);
 /* cluster_clock_is_settled, as of the last tick. */
-bool cluster_clock_was_settled(const struct node *node);
+bool cluster_clock_was_settled(const struct links *links);
 /* Of the last vote. */
-uint32_t cluster_clock_sample_count(const struct node *node);
+uint32_t cluster_clock_sample_count(const struct links *links);
 
 #endif

@@ -1,4 +1,4 @@
-/* The state of the peer subsystem. */
+/* The state of the links. */
 #ifndef Q_NODE_LINKS_PRIVATE_H
 #define Q_NODE_LINKS_PRIVATE_H
 
@@ -6,13 +6,17 @@
 #include "node/links/peers.h"
 #include "node/links/strangers.h"
 
-struct peering {
+struct links {
+    struct node_context *ctx; /* Borrowed. */
+    struct links_events events;
+
     struct peer **peers; /* Owned: sorted by id, without this node. */
     size_t peer_count;
     uint64_t peers_version; /* Counts changes of them. */
     struct strangers strangers;
     struct cluster_clock clock;
-    struct upgrade *upgrade; /* Owned. */
+    struct upgrade *upgrade;       /* Owned. */
+    struct broadcasts *broadcasts; /* Owned. */
 };
 
 #endif

@@ -3,10 +3,14 @@
 #include "base/mark.h"
 #include "node/context/context.h"
 #include "node/links/peers.h"
+#include "node/links/private.h"
 
-static struct buf *begin_envelope(struct node *node, node_id next, node_id sender, node_id receiver)
+static struct buf *begin_envelope(struct links *links,
+                                  node_id next,
+                                  node_id sender,
+                                  node_id receiver)
 {
-    struct buf *out = node_send_begin(node, next, PEER_RELAY);
+    struct buf *out = links_send_begin(links, next, PEER_RELAY);
     if (out != NULL) {
         buf_append_uint(out, sender, 4);
         buf_append_uint(out, receiver, 4);
@@ -14,25 +18,25 @@ static struct buf *begin_envelope(struct node *node, node_id next, node_id sende
     return out;
 }
 
-struct buf *relay_send_begin(struct node *node,
+struct buf *relay_send_begin(struct links *links,
                              node_id to,
                              node_id via,
                              enum peer_message_type type)
 {
     if (via == NODE_NONE) {
-        return node_send_begin(node, to, type);
+        return links_send_begin(links, to, type);
     }
-    const struct peer *peer = node_peer(node, to);
-    struct buf *out = peer != NULL ? begin_envelope(node, via, node->self, to) : NULL;
+    const struct peer *peer = links_peer(links, to);
+    struct buf *out = peer != NULL ? begin_envelope(links, via, links->ctx->self, to) : NULL;
     if (out != NULL) {
-        node_write_header(node, out, type, peer->incarnation);
+        links_write_header(links, out, type, peer->incarnation);
     }
     return out;
 }
 
-void relay_send_end(struct node *node, node_id to, node_id via)
+void relay_send_end(struct links *links, node_id to, node_id via)
 {
-    node_send_end(node, via != NODE_NONE ? via : to);
+    links_send_end(links, via != NODE_NONE ? via : to);
 }
 
 static bool may_be_relayed(enum peer_message_type type)
@@ -41,19 +45,20 @@ static bool may_be_relayed(enum peer_message_type type)
            type == PEER_FORWARD_CHECK || type == PEER_WAIT || type == PEER_WAIT_REPLY;
 }
 
-static void pass_on(struct node *node, node_id sender, node_id receiver, struct bytes message)
+static void pass_on(struct links *links, node_id sender, node_id receiver, struct bytes message)
 {
     /* An envelope is a sign of life of this node, which it may give only once it takes part. */
-    struct buf *out =
-        node->hooks->takes_part(node) ? begin_envelope(node, receiver, sender, receiver) : NULL;
+    struct buf *out = links->events.takes_part(links->events.owner)
+                          ? begin_envelope(links, receiver, sender, receiver)
+                          : NULL;
     if (out != NULL) {
         Q_MARK(MESSAGE_RELAYED);
         buf_append(out, message);
-        node_send_end(node, receiver);
+        links_send_end(links, receiver);
     }
 }
 
-bool relay_open(struct node *node,
+bool relay_open(struct links *links,
                 node_id from,
                 struct reader *r,
                 node_id *out_sender,
@@ -65,12 +70,12 @@ bool relay_open(struct node *node,
         return false;
     }
     if (sender == from) {
-        pass_on(node, sender, receiver, read_bytes(r, reader_left(r)));
+        pass_on(links, sender, receiver, read_bytes(r, reader_left(r)));
         return false;
     }
     peer_header_read(r, out_header);
     out_header->via = from;
     *out_sender = sender;
-    return !r->failed && receiver == node->self && node_peer(node, sender) != NULL &&
+    return !r->failed && receiver == links->ctx->self && links_peer(links, sender) != NULL &&
            may_be_relayed(out_header->type);
 }

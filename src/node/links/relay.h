@@ -12,19 +12,18 @@
 
 #include "base/os/buf.h"
 #include "node/links/peer_message.h"
+#include "node/parts.h"
 
-struct node;
-
-/* As node_send_begin, through `via`; NODE_NONE = directly. End with relay_send_end. */
-struct buf *relay_send_begin(struct node *node,
+/* As links_send_begin, through `via`; NODE_NONE = directly. End with relay_send_end. */
+struct buf *relay_send_begin(struct links *links,
                              node_id to,
                              node_id via,
                              enum peer_message_type type);
-void relay_send_end(struct node *node, node_id to, node_id via);
+void relay_send_end(struct links *links, node_id to, node_id via);
 
 /* Reads the body of a PEER_RELAY that `from` has sent. True when it holds a message of a peer for
  * this node: `r` is then at that message's body, and out_header->via is `from`. */
-bool relay_open(struct node *node,
+bool relay_open(struct links *links,
                 node_id from,
                 struct reader *r,
                 node_id *out_sender,

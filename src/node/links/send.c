@@ -4,6 +4,7 @@
 #include "node/context/context.h"
 #include "node/links/peer_message.h"
 #include "node/links/peers.h"
+#include "node/links/private.h"
 #include "node/links/upgrade.h"
 
 /* Whoever only asks whether it may take part, or answers that, or asks for the map or tells it, has
@@ -18,17 +19,17 @@ bool peer_message_is_sign_of_life(enum peer_message_type type)
            type != PEER_VERSION;
 }
 
-void node_write_header(const struct node *node,
-                       struct buf *out,
-                       enum peer_message_type type,
-                       uint64_t to_incarnation)
+void links_write_header(const struct links *links,
+                        struct buf *out,
+                        enum peer_message_type type,
+                        uint64_t to_incarnation)
 {
     const struct peer_header header = {
         .type = type,
-        .from_incarnation = node->identity.incarnation,
+        .from_incarnation = links->ctx->identity.incarnation,
         .to_incarnation = to_incarnation,
-        .map_version = node->booted ? node->view.map->version : 0,
-        .cluster_version = upgrade_header_version(node, type),
+        .map_version = links->ctx->booted ? links->ctx->view.map->version : 0,
+        .cluster_version = upgrade_header_version(links, type),
     };
     struct writer w = writer_of(buf_reserve(out, PEER_HEADER_SIZE), PEER_HEADER_SIZE);
     peer_header_write(&w, &header);
@@ -36,21 +37,22 @@ void node_write_header(const struct node *node,
     buf_added(out, writer_size(&w));
 }
 
-struct buf *node_send_begin(struct node *node, node_id to, enum peer_message_type type)
+struct buf *links_send_begin(struct links *links, node_id to, enum peer_message_type type)
 {
-    struct peer *peer = node_peer(node, to);
-    struct buf *out = peer != NULL ? node->env->peer_begin(node->env->context, to) : NULL;
+    struct peer *peer = links_peer(links, to);
+    struct buf *out =
+        peer != NULL ? links->ctx->env->peer_begin(links->ctx->env->context, to) : NULL;
     if (out == NULL) {
         return NULL;
     }
-    node_write_header(node, out, type, peer->incarnation);
+    links_write_header(links, out, type, peer->incarnation);
     if (peer_message_is_sign_of_life(type)) {
-        peer->life.sent_at_ms = node->now_ms;
+        peer->sent_at_ms = links->ctx->now_ms;
     }
     return out;
 }
 
-void node_send_end(struct node *node, node_id to)
+void links_send_end(struct links *links, node_id to)
 {
-    node->env->peer_end(node->env->context, to);
+    links->ctx->env->peer_end(links->ctx->env->context, to);
 }

@@ -12,13 +12,12 @@
 #include "base/os/buf.h"
 #include "core/cluster/genesis.h"
 #include "node/links/peer_message.h"
+#include "node/parts.h"
 
 /* At a time: the oldest guest goes before another one comes. */
 #define STRANGERS_MAX 16
 /* A guest's link stays so long after it was told something last. */
 #define STRANGER_STAYS_MS 10000
-
-struct node;
 
 struct stranger {
     node_id id; /* From LINK_STRANGER_FIRST on, never given twice by a process. */
@@ -37,21 +36,21 @@ struct strangers {
 };
 
 /* Keeps a link to that address; nothing when there is one already. */
-void strangers_keep(struct node *node, const struct cluster_address *address);
+void strangers_keep(struct links *links, const struct cluster_address *address);
 /* Sends the message now, or when a link to that address is up. `body` is copied. */
-void strangers_tell(struct node *node,
+void strangers_tell(struct links *links,
                     const struct cluster_address *address,
                     enum peer_message_type type,
                     struct bytes body);
 /* A message of that type that still waits for a link to the address is not sent any more. */
-void strangers_unsay(struct node *node,
+void strangers_unsay(struct links *links,
                      const struct cluster_address *address,
                      enum peer_message_type type);
-void strangers_changed(struct node *node, node_id id, bool connected);
+void strangers_changed(struct links *links, node_id id, bool connected);
 /* Lets those go whose time is up. */
-void strangers_tick(struct node *node);
-uint64_t strangers_deadline(const struct node *node);
+void strangers_tick(struct links *links);
+uint64_t strangers_deadline(const struct links *links);
 /* Forgets all. */
-void strangers_forget(struct node *node);
+void strangers_forget(struct links *links);
 
 #endif

@@ -19,27 +19,27 @@ struct upgrade {
 
 /* ---- the gate ---- */
 
-uint16_t node_cluster_version(const struct node *node)
+uint16_t node_cluster_version(const struct node_context *ctx)
 {
-    return node->booted ? node->view.map->cluster_version : 0;
+    return ctx->booted ? ctx->view.map->cluster_version : 0;
 }
 
-bool node_has_version(const struct node *node, uint16_t cluster_version)
+bool node_has_version(const struct node_context *ctx, uint16_t cluster_version)
 {
-    return cluster_version <= CLUSTER_VERSION_1 || cluster_version <= node_cluster_version(node);
+    return cluster_version <= CLUSTER_VERSION_1 || cluster_version <= node_cluster_version(ctx);
 }
 
 /* ---- the data directory ---- */
 
-int upgrade_start(struct node *node, char *error, size_t error_size)
+int upgrade_start(struct links *links, char *error, size_t error_size)
 {
-    node->peering->upgrade = heap_alloc(sizeof *node->peering->upgrade);
+    links->upgrade = heap_alloc(sizeof *links->upgrade);
     uint16_t version = 0;
-    const int err = data_version_load(node->files, &version);
-    if (err == Q_OK && version > node->options.version_max) {
+    const int err = data_version_load(links->ctx->files, &version);
+    if (err == Q_OK && version > links->ctx->options.version_max) {
         (void)snprintf(error, error_size,
                        "the data directory has format version %u, this program reads up to %u",
-                       version, node->options.version_max);
+                       version, links->ctx->options.version_max);
         return Q_EINVAL;
     }
     if (err != Q_OK) {
@@ -47,109 +47,109 @@ int upgrade_start(struct node *node, char *error, size_t error_size)
                        DATA_VERSION_PATH, err_text(err));
         return err;
     }
-    node->peering->upgrade->version = version;
+    links->upgrade->version = version;
     return Q_OK;
 }
 
-void upgrade_stop(struct node *node)
+void upgrade_stop(struct links *links)
 {
-    heap_free(node->peering->upgrade);
-    node->peering->upgrade = NULL;
+    heap_free(links->upgrade);
+    links->upgrade = NULL;
 }
 
-static int raise_version(struct node *node, uint16_t version)
+static int raise_version(struct links *links, uint16_t version)
 {
-    if (version <= node->peering->upgrade->version || node->options.is_in_jar) {
+    if (version <= links->upgrade->version || links->ctx->options.is_in_jar) {
         return Q_OK;
     }
-    const int err = data_version_raise(node->files, version);
+    const int err = data_version_raise(links->ctx->files, version);
     if (err == Q_OK) {
-        node->peering->upgrade->version = version;
+        links->upgrade->version = version;
     }
     return err;
 }
 
-int upgrade_follow_map(struct node *node)
+int upgrade_follow_map(struct links *links)
 {
-    return raise_version(node, node->view.map->cluster_version);
+    return raise_version(links, links->ctx->view.map->cluster_version);
 }
 
 /* A peer says that the cluster is finalized at that version. */
-static void follow_peer(struct node *node, uint16_t version)
+static void follow_peer(struct links *links, uint16_t version)
 {
-    if (version > node->options.version_max) {
-        node_fail(node, Q_EINVAL,
+    if (version > links->ctx->options.version_max) {
+        node_fail(links->ctx, Q_EINVAL,
                   "the cluster is finalized at version %u, but this program supports only %u: "
                   "start this node with the release that the other nodes run",
-                  version, node->options.version_max);
+                  version, links->ctx->options.version_max);
         return;
     }
-    const int err = raise_version(node, version);
+    const int err = raise_version(links, version);
     if (err != Q_OK) {
-        node_fail(node, err, UPGRADE_WRITE_FAILED);
+        node_fail(links->ctx, err, UPGRADE_WRITE_FAILED);
     }
 }
 
-uint16_t upgrade_required_version(const struct node *node)
+uint16_t upgrade_required_version(const struct links *links)
 {
-    return node->peering->upgrade->version;
+    return links->upgrade->version;
 }
 
 /* ---- announcing ---- */
 
-static bool is_pending(const struct node *node)
+static bool is_pending(const struct node_context *ctx)
 {
-    return node->booted && node->options.version_max > CLUSTER_VERSION_1 &&
-           node->options.version_max > node_cluster_version(node);
+    return ctx->booted && ctx->options.version_max > CLUSTER_VERSION_1 &&
+           ctx->options.version_max > node_cluster_version(ctx);
 }
 
-static void announce(struct node *node, node_id to)
+static void announce(struct links *links, node_id to)
 {
-    struct buf *out = node_send_begin(node, to, PEER_VERSION);
+    struct buf *out = links_send_begin(links, to, PEER_VERSION);
     if (out != NULL) {
-        buf_append_uint(out, node->options.version_max, 2);
-        node_send_end(node, to);
+        buf_append_uint(out, links->ctx->options.version_max, 2);
+        links_send_end(links, to);
     }
 }
 
-void upgrade_turn(struct node *node)
+void upgrade_turn(struct links *links)
 {
-    if (node->now_ms < upgrade_deadline(node)) {
+    if (links->ctx->now_ms < upgrade_deadline(links)) {
         return;
     }
-    node->peering->upgrade->announce_at_ms = node->now_ms + UPGRADE_ANNOUNCE_EVERY_MS;
-    for (size_t i = 0; i < node->peering->peer_count; i++) {
-        announce(node, node->peering->peers[i]->id);
+    links->upgrade->announce_at_ms = links->ctx->now_ms + UPGRADE_ANNOUNCE_EVERY_MS;
+    for (size_t i = 0; i < links->peer_count; i++) {
+        announce(links, links->peers[i]->id);
     }
 }
 
-uint64_t upgrade_deadline(const struct node *node)
+uint64_t upgrade_deadline(const struct links *links)
 {
-    return is_pending(node) ? node->peering->upgrade->announce_at_ms : UINT64_MAX;
+    return is_pending(links->ctx) ? links->upgrade->announce_at_ms : UINT64_MAX;
 }
 
-uint16_t upgrade_header_version(const struct node *node, enum peer_message_type type)
+uint16_t upgrade_header_version(const struct links *links, enum peer_message_type type)
 {
     /* A node of any release must be able to ask to join, and to read why it is refused. */
     if (type == PEER_HELLO || type == PEER_WHO || type == PEER_JOIN_ANSWER) {
         return 0;
     }
     const uint16_t version =
-        type == PEER_JOIN ? node->options.version_max : node->peering->upgrade->version;
+        type == PEER_JOIN ? links->ctx->options.version_max : links->upgrade->version;
     return version > CLUSTER_VERSION_1 ? version : 0;
 }
 
 /* ---- hearing ---- */
 
-bool upgrade_can_read(const struct node *node, const struct peer_header *header)
+bool upgrade_can_read(const struct node_context *ctx, const struct peer_header *header)
 {
     const bool is_of_version_1 =
         header->type != PEER_VERSION && (header->cluster_version == 0 || header->type == PEER_JOIN);
-    return is_of_version_1 || node->options.version_max > CLUSTER_VERSION_1;
+    return is_of_version_1 || ctx->options.version_max > CLUSTER_VERSION_1;
 }
 
 /* `version` is 0 for a message that says nothing about it. */
-static void note_support(struct node *node,
+static void note_support(struct links *links,
                          struct peer *peer,
                          uint64_t incarnation,
                          uint16_t version)
@@ -160,84 +160,84 @@ static void note_support(struct node *node,
     if (incarnation > peer->version_incarnation) {
         peer->version_incarnation = incarnation;
         peer->version_max = 0;
-        node->peering->upgrade->announce_at_ms =
-            node->now_ms; /* The new process has not heard ours. */
+        links->upgrade->announce_at_ms =
+            links->ctx->now_ms; /* The new process has not heard ours. */
     }
     if (version != 0 && version >= peer->version_max) {
         peer->version_max = version;
-        peer->version_heard_at_ms = node->now_ms;
+        peer->version_heard_at_ms = links->ctx->now_ms;
     }
 }
 
 /* A supported program that only missed the finalization learns of it from the answer's header. */
-static void refuse(struct node *node, struct peer *peer, uint64_t incarnation)
+static void refuse(struct links *links, struct peer *peer, uint64_t incarnation)
 {
-    if (node->now_ms < peer->version_tell_at_ms) {
+    if (links->ctx->now_ms < peer->version_tell_at_ms) {
         return;
     }
-    peer->version_tell_at_ms = node->now_ms + UPGRADE_TELL_EVERY_MS;
-    announce(node, peer->id);
+    peer->version_tell_at_ms = links->ctx->now_ms + UPGRADE_TELL_EVERY_MS;
+    announce(links, peer->id);
     if (peer->refusal_logged_for != incarnation) {
         peer->refusal_logged_for = incarnation;
         log_event(LOG_WARN, "peer_version_refused",
                   "node=%u address=\"%s\" cluster_version=%u reason=\"it has not announced support "
                   "for this version; if that lasts, upgrade it\"",
-                  peer->id, peer->address.text, node->peering->upgrade->version);
+                  peer->id, peer->address.text, links->upgrade->version);
     }
 }
 
-bool upgrade_admits(struct node *node,
+bool upgrade_admits(struct links *links,
                     node_id from,
                     const struct peer_header *header,
                     struct reader *r)
 {
-    struct peer *peer = node_peer(node, from);
+    struct peer *peer = links_peer(links, from);
     Q_CHECK(peer != NULL);
-    follow_peer(node, header->cluster_version);
-    if (node->failure != Q_OK) {
+    follow_peer(links, header->cluster_version);
+    if (links->ctx->failure != Q_OK) {
         return false;
     }
     /* Later releases may append to an announcement. */
     const uint16_t stated = header->type == PEER_VERSION ? read_u16(r) : header->cluster_version;
-    note_support(node, peer, header->from_incarnation, stated);
-    const uint16_t required = node->peering->upgrade->version;
+    note_support(links, peer, header->from_incarnation, stated);
+    const uint16_t required = links->upgrade->version;
     const bool has_announced =
         header->from_incarnation == peer->version_incarnation && peer->version_max >= required;
     if (required == CLUSTER_VERSION_1 || stated >= required || has_announced) {
         return true;
     }
-    refuse(node, peer, header->from_incarnation);
+    refuse(links, peer, header->from_incarnation);
     return false;
 }
 
 /* ---- finalizing ---- */
 
-uint16_t node_supported_version(const struct node *node, node_id id)
+uint16_t node_supported_version(const struct links *links, node_id id)
 {
-    if (id == node->self) {
-        return node->options.version_max;
+    if (id == links->ctx->self) {
+        return links->ctx->options.version_max;
     }
-    const struct peer *peer = node_peer(node, id);
+    const struct peer *peer = links_peer(links, id);
     if (peer == NULL) {
         return 0;
     }
-    const uint64_t now_ms = node->env->monotonic_ms(node->env->context);
+    const uint64_t now_ms = links->ctx->env->monotonic_ms(links->ctx->env->context);
     const bool is_recent =
         peer->connected && now_ms < peer->version_heard_at_ms + UPGRADE_ANNOUNCEMENT_VALID_MS;
-    return is_recent || !is_pending(node) ? peer->version_max : 0;
+    return is_recent || !is_pending(links->ctx) ? peer->version_max : 0;
 }
 
-bool node_finalize_command(const struct node *node,
+bool node_finalize_command(const struct links *links,
                            struct cluster_command *out_command,
                            struct buf *why)
 {
-    Q_CHECK(node->booted && node->options.version_max > CLUSTER_VERSION_1);
-    const struct cluster_map *map = node->view.map;
-    const uint16_t version = node->options.version_max;
+    Q_CHECK(links->ctx->booted && links->ctx->options.version_max > CLUSTER_VERSION_1);
+    const struct cluster_map *map = links->ctx->view.map;
+    const uint16_t version = links->ctx->options.version_max;
     size_t missing = 0;
-    for (size_t i = 0; i < map->node_count && is_pending(node); i++) {
+    for (size_t i = 0; i < map->node_count && is_pending(links->ctx); i++) {
         const struct cluster_node *member = &map->nodes[i];
-        if (node_supported_version(node, member->id) >= version) {
+        if (node_supported_version(links, member->id) >= version) {
             continue;
         }
         if (missing++ == 0) {

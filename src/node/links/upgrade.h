@@ -17,9 +17,10 @@
 #ifndef Q_NODE_LINKS_UPGRADE_H
 #define Q_NODE_LINKS_UPGRADE_H
 
+#include "base/os/buf.h"
 #include "core/cluster/change/change.h"
+#include "node/context/facts.h"
 #include "node/links/peer_message.h"
-#include "node/node.h"
 
 #define UPGRADE_ANNOUNCE_EVERY_MS 1000
 /* Finalizing needs an announcement this recent: a silent node may have been rolled back. */
@@ -30,42 +31,42 @@
 /* ---- for operators ---- */
 
 /* The version at which this node's map says the cluster is finalized; 0 while it has no map. */
-uint16_t node_cluster_version(const struct node *node);
+uint16_t node_cluster_version(const struct node_context *ctx);
 /* The newest cluster version that a member supports, this node included. 0 when its running process
  * has announced none, or not recently while an upgrade is pending. */
-uint16_t node_supported_version(const struct node *node, node_id id);
+uint16_t node_supported_version(const struct links *links, node_id id);
 /* Makes the command that finalizes the cluster at the version that this node supports. False when
  * some members have not announced it: a sentence that names them is appended to `why`. The node
  * must have a map. */
-bool node_finalize_command(const struct node *node,
+bool node_finalize_command(const struct links *links,
                            struct cluster_command *out_command,
                            struct buf *why);
 
 /* ---- for the node ---- */
 
 /* Reads the version of the data directory. Q_OK or Q_EIO. */
-int upgrade_start(struct node *node, char *error, size_t error_size);
-void upgrade_stop(struct node *node);
+int upgrade_start(struct links *links, char *error, size_t error_size);
+void upgrade_stop(struct links *links);
 /* Raises the version of the data directory to that of the map: call it before anything is stored or
  * sent under a new one. Q_OK, Q_EIO or Q_ENOSPC. */
 #define UPGRADE_WRITE_FAILED "writing the file VERSION of the data directory failed"
-int upgrade_follow_map(struct node *node);
+int upgrade_follow_map(struct links *links);
 /* Sends the announcements that are due. */
-void upgrade_turn(struct node *node);
-uint64_t upgrade_deadline(const struct node *node);
+void upgrade_turn(struct links *links);
+uint64_t upgrade_deadline(const struct links *links);
 
 /* What the header of an outgoing message says (peer_header.cluster_version). */
-uint16_t upgrade_header_version(const struct node *node, enum peer_message_type type);
+uint16_t upgrade_header_version(const struct links *links, enum peer_message_type type);
 /* False for a message that a program with this node's node_options.version_max would drop unread.
  */
-bool upgrade_can_read(const struct node *node, const struct peer_header *header);
+bool upgrade_can_read(const struct node_context *ctx, const struct peer_header *header);
 /* Call for every message of a member, before its body (`r`) is used; takes announcements in. False:
  * drop the message. May fail the node. */
-bool upgrade_admits(struct node *node,
+bool upgrade_admits(struct links *links,
                     node_id from,
                     const struct peer_header *header,
                     struct reader *r);
 /* The lowest cluster version that a node must support to be let in. */
-uint16_t upgrade_required_version(const struct node *node);
+uint16_t upgrade_required_version(const struct links *links);
 
 #endif

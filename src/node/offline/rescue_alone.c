@@ -19,12 +19,12 @@ static const struct whole_file kind = {.path = ALONE_PATH,
                                        .version = 1,
                                        .body_max = SURVEY_SIZE_MAX};
 
-bool node_can_go_on_alone(const struct node *node, node_id lost)
+bool node_can_go_on_alone(const struct node_context *ctx, node_id lost)
 {
-    const struct cluster_map *map = node->view.map;
+    const struct cluster_map *map = ctx->view.map;
     const struct cluster_members voter = {.count = 1, .nodes = {lost}};
-    return node->options.goes_on_alone && node->booted && lost != node->self &&
-           map->node_count == 2 && cluster_map_node(map, lost) != NULL &&
+    return ctx->options.goes_on_alone && ctx->booted && lost != ctx->self && map->node_count == 2 &&
+           cluster_map_node(map, lost) != NULL &&
            cluster_members_same(&map->root.replicas, &voter) &&
            !cluster_shard_is_moving(&map->root);
 }

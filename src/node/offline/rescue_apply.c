@@ -167,19 +167,19 @@ static int keep_copies(const struct rescue *rescue)
 /* The directory is what the plan was made from. */
 static bool is_as_surveyed(const struct node *node, const struct rescue_survey *survey)
 {
-    bool is_same = node_replica_count(node) == survey->row_count;
+    bool is_same = groups_replica_count(node->groups) == survey->row_count;
     for (size_t i = 0; is_same && i < survey->row_count; i++) {
         const struct rescue_row *row = &survey->rows[i];
-        const struct raft *raft = &node_replica_at(node, i)->raft;
-        is_same = node_replica_at(node, i)->group == row->group && raft->hard.term == row->term &&
-                  raft->log.last_index == row->last_index &&
+        const struct raft *raft = &groups_replica_at(node->groups, i)->raft;
+        is_same = groups_replica_at(node->groups, i)->group == row->group &&
+                  raft->hard.term == row->term && raft->log.last_index == row->last_index &&
                   raft_log_last_term(&raft->log) == row->last_term;
     }
     for (size_t i = 0; is_same && i < survey->copy_count; i++) {
-        const struct copy *copy = node_copy(node, survey->copies[i].group);
+        const struct copy *copy = groups_copy(node->groups, survey->copies[i].group);
         is_same = copy != NULL && copy->last == survey->copies[i].last_index;
     }
-    return is_same && copies_count(node) == survey->copy_count;
+    return is_same && copies_count(node->copies) == survey->copy_count;
 }
 
 /* From here on this replica votes alone. */
@@ -189,7 +189,7 @@ static void take_over(struct replica *replica, raft_term term)
     if (raft_log_last_term(&raft->log) == term) {
         return; /* Done at an earlier try. */
     }
-    const struct raft_configuration alone = {.voters = {replica->node->self}, .voter_count = 1};
+    const struct raft_configuration alone = {.voters = {replica->ctx->self}, .voter_count = 1};
     uint8_t payload[RAFT_CONFIGURATION_SIZE_MAX];
     struct writer w = writer_of(payload, sizeof payload);
     raft_configuration_encode(&alone, &w);
@@ -199,7 +199,7 @@ static void take_over(struct replica *replica, raft_term term)
                                     .hlc = hlc_now(&replica->clock, 0),
                                     .kind = RAFT_ENTRY_CONFIG,
                                     .payload = bytes_of(payload, writer_size(&w))};
-    (void)wal_append_entry(replica->node->wal, &entry);
+    (void)wal_append_entry(replica->ctx->wal, &entry);
     replica->fence.at = 0; /* There is no better state to replace this one by. */
     (void)replica_save_state(replica, (struct raft_hard_state){.term = term});
 }
@@ -208,7 +208,7 @@ static void take_over(struct replica *replica, raft_term term)
  * promised to it; one that begins anew is not. */
 static void give_up(struct node *node, group_id group, bool begins_anew)
 {
-    const struct replica *replica = node_replica(node, group);
+    const struct replica *replica = groups_replica(node->groups, group);
     struct group_state state = {.is_retired = true};
     if (!begins_anew && replica != NULL) {
         state = retire_state_left(replica);
@@ -218,8 +218,8 @@ static void give_up(struct node *node, group_id group, bool begins_anew)
     struct writer w = writer_of(bytes, sizeof bytes);
     group_state_write(&w, &state);
     Q_CHECK(!w.failed);
-    (void)wal_append_state(node->wal, group, bytes_of(bytes, writer_size(&w)));
-    (void)wal_append_reset(node->wal, group);
+    (void)wal_append_state(node->ctx->wal, group, bytes_of(bytes, writer_size(&w)));
+    (void)wal_append_reset(node->ctx->wal, group);
 }
 
 /* Only a source that is not the best log, because the state of that one is wrong, has others that
@@ -249,9 +249,9 @@ static bool is_given_up(const struct rescue *rescue, const struct rescue_group *
  * ever had everything, what one has is the whole now. */
 static void go_on_with_copy(const struct rescue *rescue,
                             const struct rescue_group *group,
-                            const struct node *node)
+                            const struct groups *groups)
 {
-    struct copy *copy = node_copy(node, group->group);
+    struct copy *copy = groups_copy(groups, group->group);
     if (copy == NULL || !cluster_members_have(&group->copies, rescue->survey->self)) {
         return;
     }
@@ -265,11 +265,11 @@ static void change_log(const struct rescue *rescue, struct node *node)
         const struct rescue_group *group = &rescue->plan->groups[i];
         const bool is_root = group->group == CLUSTER_GROUP_ROOT;
         if (group->is_leaderless) {
-            go_on_with_copy(rescue, group, node);
+            go_on_with_copy(rescue, group, node->groups);
         } else if (is_given_up(rescue, group)) {
             give_up(node, group->group, group->fate == RESCUE_EMPTY || is_root);
         } else if (group->fate == RESCUE_FORCED && group->source == rescue->survey->self) {
-            struct replica *replica = node_replica(node, group->group);
+            struct replica *replica = groups_replica(node->groups, group->group);
             Q_CHECK(replica != NULL);
             take_over(replica, group->term);
         }
@@ -278,15 +278,15 @@ static void change_log(const struct rescue *rescue, struct node *node)
 
 /* After the log: rows without a record that ends them would be taken for a lost log. The removal of
  * a staged snapshot is made durable first, or the next start could install it in their place. */
-static int delete_rows(const struct rescue *rescue, struct node *node)
+static int delete_rows(const struct rescue *rescue, struct node_context *ctx)
 {
-    int err = snapshot_sync_names(node);
+    int err = snapshot_sync_names(ctx);
     for (size_t i = 0; i < rescue->plan->group_count && err == Q_OK; i++) {
         if (is_given_up(rescue, &rescue->plan->groups[i])) {
-            err = groups_delete_rows(node, rescue->plan->groups[i].group);
+            err = groups_delete_rows(ctx, rescue->plan->groups[i].group);
         }
     }
-    return err == Q_OK ? node->engine->ops->flush(node->engine, true) : err;
+    return err == Q_OK ? ctx->engine->ops->flush(ctx->engine, true) : err;
 }
 
 static int begin(const struct rescue *rescue, const struct node *node)
@@ -321,7 +321,7 @@ static int change_groups(const struct rescue *rescue)
         err = err == Q_OK ? Q_OK : complain(rescue, "writing the log", err);
     }
     if (err == Q_OK) {
-        err = delete_rows(rescue, jar.node);
+        err = delete_rows(rescue, jar.node->ctx);
         err = err == Q_OK ? Q_OK : complain(rescue, "deleting from db/", err);
     }
     jar_close(&jar);

@@ -87,7 +87,7 @@ void jar_close(struct jar *jar)
 
 int jar_write_log(struct jar *jar)
 {
-    struct wal *wal = node_wal(jar->node);
+    struct wal *wal = node_wal(jar->node->ctx);
     if (!wal_job_begin(wal)) {
         return Q_OK; /* There is nothing to write. */
     }

@@ -81,12 +81,12 @@ static struct rescue_copy look_at_copy(const struct copy_status *status)
     return copy;
 }
 
-static void look_at_copies(const struct node *node, struct rescue_survey *out)
+static void look_at_copies(const struct copies *copies, struct rescue_survey *out)
 {
-    out->copies = heap_alloc((node_copy_count(node) + 1) * sizeof *out->copies);
-    for (size_t i = 0; i < node_copy_count(node); i++) {
+    out->copies = heap_alloc((node_copy_count(copies) + 1) * sizeof *out->copies);
+    for (size_t i = 0; i < node_copy_count(copies); i++) {
         struct copy_status status;
-        node_copy_status(node, i, &status);
+        node_copy_status(copies, i, &status);
         const struct rescue_copy copy = look_at_copy(&status);
         size_t at = out->copy_count++;
         for (; at > 0 && out->copies[at - 1].group > copy.group; at--) {
@@ -98,9 +98,9 @@ static void look_at_copies(const struct node *node, struct rescue_survey *out)
 
 /* The map after all entries of group 0's log. They are applied here and nowhere else: nothing of it
  * is written into the engine. */
-static struct cluster_map *replay_root(struct node *node)
+static struct cluster_map *replay_root(struct groups *groups)
 {
-    struct replica *root = node_replica(node, CLUSTER_GROUP_ROOT);
+    struct replica *root = groups_replica(groups, CLUSTER_GROUP_ROOT);
     if (root == NULL || root->fence.is_up) {
         return NULL;
     }
@@ -119,16 +119,16 @@ static struct cluster_map *replay_root(struct node *node)
 
 static void look(struct node *node, struct rescue_survey *out)
 {
-    *out = (struct rescue_survey){.self = node->self,
-                                  .nonce = node->identity.nonce,
-                                  .cluster_id = node->identity.cluster_id,
-                                  .map = copy_map(node->view.map)};
-    out->rows = heap_alloc((node_replica_count(node) + 1) * sizeof *out->rows);
-    for (size_t i = 0; i < node_replica_count(node); i++) {
-        out->rows[out->row_count++] = look_at_replica(node_replica_at(node, i));
+    *out = (struct rescue_survey){.self = node->ctx->self,
+                                  .nonce = node->ctx->identity.nonce,
+                                  .cluster_id = node->ctx->identity.cluster_id,
+                                  .map = copy_map(node->ctx->view.map)};
+    out->rows = heap_alloc((groups_replica_count(node->groups) + 1) * sizeof *out->rows);
+    for (size_t i = 0; i < groups_replica_count(node->groups); i++) {
+        out->rows[out->row_count++] = look_at_replica(groups_replica_at(node->groups, i));
     }
-    look_at_copies(node, out);
-    out->root_map = replay_root(node);
+    look_at_copies(node->copies, out);
+    out->root_map = replay_root(node->groups);
 }
 
 int rescue_survey_take(const struct rescue_disk *disk,

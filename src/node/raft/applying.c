@@ -21,25 +21,25 @@ static bool is_large(const struct replica *replica, raft_index first, raft_index
 /* Makes what was applied up to `last` one batch of the engine and delivers its replies. */
 static bool finish_batch(struct replica *replica, raft_index last, uint64_t began_us)
 {
-    struct node *node = replica->node;
+    struct groups *groups = replica->groups;
     const int err = machine_commit(&replica->machine);
     if (err != Q_OK) {
-        node_fail_storage(node, err, "writing applied entries to db/ failed");
+        node_fail_storage(groups->ctx, err, "writing applied entries to db/ failed");
         return false;
     }
-    apply_timer_end(&node->apply_timer, began_us);
+    apply_timer_end(&groups->ctx->apply_timer, began_us);
     raft_applied(&replica->raft, last);
-    node->hooks->batch_committed(replica);
-    if (buf_size(&node->groups->replies) > APPLY_REPLIES_MAX) {
-        buf_deinit(&node->groups->replies); /* Too much to keep for what hardly ever happens. */
+    groups->events.batch_committed(groups->events.owner, replica);
+    if (buf_size(&groups->replies) > APPLY_REPLIES_MAX) {
+        buf_deinit(&groups->replies); /* Too much to keep for what hardly ever happens. */
     }
-    buf_clear(&node->groups->replies);
+    buf_clear(&groups->replies);
     return true;
 }
 
 static void fail_undecodable(struct replica *replica, raft_index index, struct bytes payload)
 {
-    node_fail(replica->node, Q_EPROTO,
+    node_fail(replica->ctx, Q_EPROTO,
               "committed log entry %llu of shard %u (operation %u, %zu bytes) cannot be decoded by "
               "this program, which supports cluster versions up to %u; it was not applied: start "
               "this node with the release that the other nodes run",
@@ -66,23 +66,25 @@ static bool serve_reads_before(struct replica *replica,
                                const struct raft_entry *entry,
                                uint64_t until_ms)
 {
-    struct node *node = replica->node;
-    while (node->hooks->entry_due(replica, index, entry, &node->groups->replies)) {
-        if (buf_size(&node->groups->replies) > APPLY_REPLIES_MAX ||
-            node->env->monotonic_ms(node->env->context) > until_ms) {
+    struct groups *groups = replica->groups;
+    while (
+        groups->events.entry_due(groups->events.owner, replica, index, entry, &groups->replies)) {
+        if (buf_size(&groups->replies) > APPLY_REPLIES_MAX ||
+            groups->ctx->env->monotonic_ms(groups->ctx->env->context) > until_ms) {
             return false;
         }
     }
-    return node->failure == Q_OK;
+    return groups->ctx->failure == Q_OK;
 }
 
 /* Stops early when its time is up. False when the node has failed. */
 static bool apply_entries(struct replica *replica, raft_index first, raft_index last)
 {
-    struct node *node = replica->node;
-    buf_clear(&node->groups->replies);
-    const uint64_t until_ms = node->env->monotonic_ms(node->env->context) + APPLY_MS_MAX;
-    uint64_t began_us = apply_timer_begin(&node->apply_timer);
+    struct groups *groups = replica->groups;
+    buf_clear(&groups->replies);
+    const uint64_t until_ms =
+        groups->ctx->env->monotonic_ms(groups->ctx->env->context) + APPLY_MS_MAX;
+    uint64_t began_us = apply_timer_begin(&groups->ctx->apply_timer);
     struct placed_key keys[PREFETCH_REQUESTS_MAX];
     for (raft_index i = first; i <= last; i++) {
         if ((i - first) % PREFETCH_REQUESTS_MAX == 0) {
@@ -91,30 +93,32 @@ static bool apply_entries(struct replica *replica, raft_index first, raft_index 
         /* A copy: who is answered may ask for more, and then the ring of the log grows. */
         const struct raft_entry entry = *raft_log_at(&replica->raft.log, i);
         if (!serve_reads_before(replica, i, &entry, until_ms)) {
-            return node->failure == Q_OK && finish_batch(replica, i - 1, began_us);
+            return groups->ctx->failure == Q_OK && finish_batch(replica, i - 1, began_us);
         }
-        const size_t start = buf_size(&node->groups->replies);
+        const size_t start = buf_size(&groups->replies);
         const hlc_time time_before = replica->machine.meta.shard_time;
         replica->machine.placed = keys[(i - first) % PREFETCH_REQUESTS_MAX];
-        const int err = machine_apply(&replica->machine, i, &entry, &node->groups->replies);
+        const int err = machine_apply(&replica->machine, i, &entry, &groups->replies);
         replica->machine.placed = (struct placed_key){0};
         if (err == Q_EPROTO) {
             fail_undecodable(replica, i, entry.payload);
             return false;
         }
         if (err != Q_OK) {
-            node_fail_storage(node, err, "reading db/ to apply an entry failed");
+            node_fail_storage(groups->ctx, err, "reading db/ to apply an entry failed");
             return false;
         }
         changes_note(replica, i);
-        const struct bytes replies = buf_bytes(&node->groups->replies);
+        const struct bytes replies = buf_bytes(&groups->replies);
         outcomes_note(replica, i, &entry, time_before,
                       bytes_of(replies.data + start, replies.size - start));
-        node->hooks->entry_applied(replica, i, entry.term, start);
-        const bool is_full = buf_size(&node->groups->replies) > APPLY_REPLIES_MAX ||
+        groups->events.entry_applied(groups->events.owner, replica, i, entry.term, start);
+        const bool is_full = buf_size(&groups->replies) > APPLY_REPLIES_MAX ||
                              replica->machine.overlay.bytes > APPLY_WRITES_MAX;
         const bool is_checksum = checksum_is_entry(&entry);
-        last = i < last && node->env->monotonic_ms(node->env->context) > until_ms ? i : last;
+        last = i < last && groups->ctx->env->monotonic_ms(groups->ctx->env->context) > until_ms
+                   ? i
+                   : last;
         const bool ends_batch = is_full || is_checksum || i == last;
         if (ends_batch && !finish_batch(replica, i, began_us)) {
             return false;
@@ -125,7 +129,7 @@ static bool apply_entries(struct replica *replica, raft_index first, raft_index 
             checksum_written(replica, i);
         }
         if (ends_batch && i < last) {
-            began_us = apply_timer_begin(&node->apply_timer);
+            began_us = apply_timer_begin(&groups->ctx->apply_timer);
         }
     }
     return true;
@@ -139,39 +143,39 @@ bool replica_read_before(struct replica *replica,
     struct machine *machine = &replica->machine;
     const int err = machine->overlay.operation_count > 0 ? machine_commit(machine) : Q_OK;
     if (err != Q_OK) {
-        node_fail_storage(replica->node, err, "writing applied entries to db/ failed");
+        node_fail_storage(replica->ctx, err, "writing applied entries to db/ failed");
         return false;
     }
-    node_judge_read(replica->node, machine_read_before(machine, entry, read, reply));
+    node_judge_read(replica->ctx, machine_read_before(machine, entry, read, reply));
     return true;
 }
 
 void replica_apply(struct replica *replica, raft_index first, raft_index last)
 {
-    struct node *node = replica->node;
+    struct groups *groups = replica->groups;
     if (snapshot_is_installing(replica) || replica->fence.is_up) {
         return; /* The snapshot holds these entries' effects; raft_restore moves past them. */
     }
-    replica->is_stalled = disk_is_stalled(node);
+    replica->is_stalled = disk_is_stalled(groups);
     if (replica->is_stalled) {
         return; /* The loop must not wait for the flush: heartbeats would. */
     }
     if (is_large(replica, first, last)) {
-        raft_batches_send(node); /* What waits there must not wait for this. */
+        raft_batches_send(groups); /* What waits there must not wait for this. */
     }
-    machine_borrow(&replica->machine, &node->machine_scratch);
-    replica->machine.notifications = node->groups->change_memory.notifications;
+    machine_borrow(&replica->machine, &groups->ctx->machine_scratch);
+    replica->machine.notifications = groups->change_memory.notifications;
     const bool is_applied = apply_entries(replica, first, last);
     replica->machine.notifications = NULL;
     if (!is_applied) {
         return;
     }
-    machine_give_back(&replica->machine, &node->machine_scratch);
+    machine_give_back(&replica->machine, &groups->ctx->machine_scratch);
     if (replica->raft.applied_index >= replica->fresh_wanted &&
         replica->fresh_wanted_at_ms > replica->fresh_at_ms) {
         Q_MARK(REPLICA_FRESH_BY_APPLYING);
         replica->fresh_at_ms = replica->fresh_wanted_at_ms;
     }
     checksum_schedule(replica);
-    node->hooks->state_advanced(replica);
+    groups->events.state_advanced(groups->events.owner, replica);
 }

@@ -9,18 +9,17 @@
 
 #include "base/ids.h"
 #include "base/os/buf.h"
-
-struct node;
+#include "node/parts.h"
 
 /* Appends the body of a BUSY for that peer; it may be sent any number of times. False: none may be
  * sent yet. */
-bool node_write_busy(const struct node *node, node_id to, struct buf *out);
+bool node_write_busy(const struct groups *groups, node_id to, struct buf *out);
 /* Right after a long piece of work. */
-void busy_note_own(struct node *node);
+void busy_note_own(struct node_context *ctx);
 /* Before the first turn after BUSY was sent. */
-void node_was_busy(struct node *node);
-void busy_receive(struct node *node, node_id from);
+void node_was_busy(struct groups *groups);
+void busy_receive(struct groups *groups, node_id from);
 /* Whether a replica of the Raft group is held up, here or elsewhere, or was a moment ago. */
-bool busy_holds_up_group(const struct node *node, group_id group);
+bool busy_holds_up_group(const struct groups *groups, group_id group);
 
 #endif

@@ -61,9 +61,9 @@ static void begin_anew(struct change_memory *memory, struct changes *changes, ra
     changes->flushed = 0;
 }
 
-void changes_clear(struct node *node, struct changes *changes)
+void changes_clear(struct groups *groups, struct changes *changes)
 {
-    begin_anew(&node->groups->change_memory, changes, 1);
+    begin_anew(&groups->change_memory, changes, 1);
 }
 
 /* The oldest of the node goes, but for the one that is being written. */
@@ -121,13 +121,13 @@ static void add(struct change_memory *memory, struct changes *changes, const str
     memory->bytes += block->counted;
 }
 
-void changes_add(struct node *node, struct changes *changes, const struct change *change)
+void changes_add(struct groups *groups, struct changes *changes, const struct change *change)
 {
     Q_CHECK(change->index == changes->last + 1);
     struct change with_events = *change;
     with_events.events = events_of(change->op, change->is_gone);
-    add(&node->groups->change_memory, changes, &with_events);
-    keep_within_limit(&node->groups->change_memory);
+    add(&groups->change_memory, changes, &with_events);
+    keep_within_limit(&groups->change_memory);
 }
 
 void changes_note(struct replica *replica, raft_index index)
@@ -135,9 +135,9 @@ void changes_note(struct replica *replica, raft_index index)
     struct changes *changes = &replica->changes;
     if (index != changes->last + 1) {
         /* The state came by a snapshot, or this is the first entry since the start. */
-        begin_anew(&replica->node->groups->change_memory, changes, index);
+        begin_anew(&replica->groups->change_memory, changes, index);
     }
-    struct change_memory *memory = &replica->node->groups->change_memory;
+    struct change_memory *memory = &replica->groups->change_memory;
     struct change change = {.index = index, .version = {replica->machine.entry_hlc, ORIGIN_RAFT}};
     struct reader notifications = notifications_take(&replica->machine);
     struct notification next;
@@ -164,7 +164,7 @@ void changes_note(struct replica *replica, raft_index index)
         changes->flushed = index;
     }
     changes->last = index;
-    keep_within_limit(&replica->node->groups->change_memory);
+    keep_within_limit(&replica->groups->change_memory);
 }
 
 /* ---- answering ---- */
@@ -316,15 +316,15 @@ bool changes_may_have_touched(const struct replica *replica, struct absent_key *
     return false;
 }
 
-uint64_t changes_expired_count(const struct node *node)
+uint64_t changes_expired_count(const struct groups *groups)
 {
-    return notifications_expired_count(node->groups->change_memory.notifications);
+    return notifications_expired_count(groups->change_memory.notifications);
 }
 
-void changes_skip_to(struct node *node, struct changes *changes, raft_index applied)
+void changes_skip_to(struct groups *groups, struct changes *changes, raft_index applied)
 {
     if (changes->last != applied) {
-        begin_anew(&node->groups->change_memory, changes, applied + 1);
+        begin_anew(&groups->change_memory, changes, applied + 1);
     }
 }
 

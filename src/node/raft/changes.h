@@ -26,8 +26,8 @@
 #include "db/machine/notify.h"
 #include "db/request.h"
 #include "node/context/change_page.h"
+#include "node/parts.h"
 
-struct node;
 struct replica;
 
 /* Bytes remembered by a node. */
@@ -66,15 +66,15 @@ struct change_memory {
 
 void changes_init(struct changes *changes);
 /* Forgets all; the next entry is the first. */
-void changes_clear(struct node *node, struct changes *changes);
+void changes_clear(struct groups *groups, struct changes *changes);
 /* Remembers the only change of entry changes->last + 1. */
-void changes_add(struct node *node, struct changes *changes, const struct change *change);
+void changes_add(struct groups *groups, struct changes *changes, const struct change *change);
 /* The machine has just applied the entry, and not committed its batch. */
 void changes_note(struct replica *replica, raft_index index);
 /* Keys that the Raft replicas here have removed since the start because they had expired. */
-uint64_t changes_expired_count(const struct node *node);
+uint64_t changes_expired_count(const struct groups *groups);
 /* Starts anew behind `applied` if the state got there without entries, as by a snapshot. */
-void changes_skip_to(struct node *node, struct changes *changes, raft_index applied);
+void changes_skip_to(struct groups *groups, struct changes *changes, raft_index applied);
 struct absent_key {
     struct bytes key;
     raft_index since;

@@ -37,7 +37,7 @@
 
 /* A step under way. Steps are done one after the other. */
 struct checksumming {
-    struct list link; /* In node->groups->checksums. */
+    struct list link; /* In groups->checksums. */
     struct replica *replica;
     raft_term term;
     raft_index index;
@@ -53,34 +53,34 @@ void checks_init(struct checks *checks)
     list_init(&checks->report_link);
 }
 
-static void checksumming_free(struct node *node, struct checksumming *step)
+static void checksumming_free(struct groups *groups, struct checksumming *step)
 {
     list_remove(&step->link);
     step->replica->checks.is_hashing = false;
-    node->engine->ops->iterator_free(step->iterator);
-    node->groups->checksum_count--;
+    groups->ctx->engine->ops->iterator_free(step->iterator);
+    groups->checksum_count--;
     buf_deinit(&step->last);
     heap_free(step);
 }
 
-void checksum_stop(struct node *node)
+void checksum_stop(struct groups *groups)
 {
-    struct list *link = list_first(&node->groups->checksums);
+    struct list *link = list_first(&groups->checksums);
     while (link != NULL) {
-        checksumming_free(node, LIST_ITEM(link, struct checksumming, link));
-        link = list_first(&node->groups->checksums);
+        checksumming_free(groups, LIST_ITEM(link, struct checksumming, link));
+        link = list_first(&groups->checksums);
     }
 }
 
 void checks_leave(struct replica *replica)
 {
-    struct node *node = replica->node;
-    struct list *link = node->groups->checksums.next;
-    while (link != &node->groups->checksums) {
+    struct groups *groups = replica->groups;
+    struct list *link = groups->checksums.next;
+    while (link != &groups->checksums) {
         struct checksumming *step = LIST_ITEM(link, struct checksumming, link);
         link = link->next;
         if (step->replica == replica) {
-            checksumming_free(node, step);
+            checksumming_free(groups, step);
         }
     }
     list_remove(&replica->checks.due_link);
@@ -105,7 +105,7 @@ void checksum_written(struct replica *replica, raft_index index)
  */
 static int hash_meta(struct replica *replica, uint64_t *out_hash)
 {
-    struct engine *engine = replica->node->engine;
+    struct engine *engine = replica->ctx->engine;
     struct storage_key key;
     storage_key_meta(&key, replica->group);
     struct engine_value value;
@@ -120,7 +120,7 @@ static int hash_meta(struct replica *replica, uint64_t *out_hash)
 /* Rows of the group from `start` on, which is a storage key without its group. */
 static struct engine_iterator *iterator_from(struct replica *replica, struct bytes start)
 {
-    struct engine *engine = replica->node->engine;
+    struct engine *engine = replica->ctx->engine;
     struct storage_key from;
     struct storage_key to;
     storage_key_space(&from, replica->group, SPACE_META);
@@ -136,12 +136,12 @@ static struct engine_iterator *iterator_from(struct replica *replica, struct byt
 
 static void begin(struct replica *replica, raft_index index, const struct request *request)
 {
-    struct node *node = replica->node;
+    struct groups *groups = replica->groups;
     struct checks *checks = &replica->checks;
     uint64_t hash = 0;
     const int err = hash_meta(replica, &hash);
     if (err != Q_OK) {
-        node_judge_read(node, err);
+        node_judge_read(groups->ctx, err);
         return;
     }
     struct checksumming *step = heap_alloc(sizeof *step);
@@ -153,27 +153,27 @@ static void begin(struct replica *replica, raft_index index, const struct reques
     step->bytes_left = request->a;
     step->iterator = iterator_from(replica, request->args[0]);
     buf_append(&step->last, request->args[0]);
-    list_append(&node->groups->checksums, &step->link);
-    node->groups->checksum_count++;
+    list_append(&groups->checksums, &step->link);
+    groups->checksum_count++;
     checks->is_hashing = true;
 }
 
 void checksum_applied(struct replica *replica, raft_index index, const struct raft_entry *entry)
 {
-    struct node *node = replica->node;
+    struct groups *groups = replica->groups;
     struct checks *checks = &replica->checks;
     struct request request;
-    if (request_decode(entry->payload, &request, node->args) != Q_OK || request.a <= 0 ||
+    if (request_decode(entry->payload, &request, groups->ctx->args) != Q_OK || request.a <= 0 ||
         request.args[0].size + 4 > STORAGE_KEY_MAX) {
         return; /* Of a version that knows better: each replica leaves it out. */
     }
     checks->step_index = index;
-    checks->applied_at_ms = node->now_ms;
+    checks->applied_at_ms = groups->ctx->now_ms;
     if (request.args[0].size == 0) {
         checks->round_index = index;
         checks->round_is_whole = true;
     }
-    const bool is_full = checks->is_hashing || node->groups->checksum_count >= CHECKSUMS_MAX;
+    const bool is_full = checks->is_hashing || groups->checksum_count >= CHECKSUMS_MAX;
     Q_MARK_IF(CHECKSUM_SKIPPED, is_full);
     if (!is_full) {
         begin(replica, index, &request);
@@ -183,7 +183,7 @@ void checksum_applied(struct replica *replica, raft_index index, const struct ra
 /* ---- hashing ---- */
 
 /* The step ends behind the last row hashed, or with the group. */
-static void finish(struct node *node, struct checksumming *step, bool is_end)
+static void finish(struct groups *groups, struct checksumming *step, bool is_end)
 {
     struct replica *replica = step->replica;
     struct checks *checks = &replica->checks;
@@ -196,7 +196,7 @@ static void finish(struct node *node, struct checksumming *step, bool is_end)
     }
     checks->result =
         (struct checksum_result){.term = step->term, .index = step->index, .hash = step->hash};
-    checksumming_free(node, step);
+    checksumming_free(groups, step);
     checksum_deliver(replica);
 }
 
@@ -214,32 +214,32 @@ static void hash_row(struct checksumming *step, struct bytes key, struct bytes v
 }
 
 /* One slice of the first step that waits. */
-static void hash_slice(struct node *node)
+static void hash_slice(struct groups *groups)
 {
-    const struct engine_ops *ops = node->engine->ops;
-    struct checksumming *step = LIST_ITEM(node->groups->checksums.next, struct checksumming, link);
-    const uint64_t part = LEISURE_PART >> (node->groups->checksum_count - 1);
-    const uint64_t rate = node->options.background_rate / (part > 0 ? part : 1);
+    const struct engine_ops *ops = groups->ctx->engine->ops;
+    struct checksumming *step = LIST_ITEM(groups->checksums.next, struct checksumming, link);
+    const uint64_t part = LEISURE_PART >> (groups->checksum_count - 1);
+    const uint64_t rate = groups->ctx->options.background_rate / (part > 0 ? part : 1);
     const size_t slice = throttle_slice(SLICE_MS * rate, SLICE_BYTES);
     size_t bytes = 0;
     for (size_t i = 0; i < SLICE_ROWS && bytes < slice; i++) {
         if (!ops->iterator_next(step->iterator)) {
             const int err = ops->iterator_error(step->iterator);
             if (err != Q_OK) {
-                checksumming_free(node, step);
-                node_judge_read(node, err);
+                checksumming_free(groups, step);
+                node_judge_read(groups->ctx, err);
                 return;
             }
-            finish(node, step, true);
+            finish(groups, step, true);
             return;
         }
         const struct bytes key = ops->iterator_key(step->iterator);
         const struct bytes value = ops->iterator_value(step->iterator);
         bytes += key.size + value.size;
-        throttle_spend(&node->groups->hashing, rate, node->now_ms, key.size + value.size);
+        throttle_spend(&groups->hashing, rate, groups->ctx->now_ms, key.size + value.size);
         hash_row(step, key, value);
         if (step->bytes_left <= 0) {
-            finish(node, step, false);
+            finish(groups, step, false);
             return;
         }
     }
@@ -256,12 +256,12 @@ static bool may_propose(const struct replica *replica)
 
 void checksum_propose(struct replica *replica)
 {
-    struct node *node = replica->node;
+    struct node_context *ctx = replica->ctx;
     if (!may_propose(replica)) {
         return;
     }
     const struct bytes start = buf_bytes(&replica->checks.cursor);
-    const uint64_t wanted = node->options.checksum_step_bytes;
+    const uint64_t wanted = ctx->options.checksum_step_bytes;
     const uint64_t step_bytes = wanted > 0 ? wanted : CHECKSUM_STEP_BYTES;
     const struct request request = {
         .op = OP_CHECKSUM,
@@ -285,19 +285,19 @@ void checksum_propose(struct replica *replica)
     replica_set_payload(replica, index, payload);
     replica->checks.proposed_index = index;
     replica_touch(replica);
-    node->counters.checksums_proposed++;
+    ctx->counters.checksums_proposed++;
 }
 
 /* Every member has been heard lately. In a quiet group their nodes have. */
 static bool all_are_heard(const struct replica *replica)
 {
-    const struct node *node = replica->node;
+    const struct node_context *ctx = replica->ctx;
     const struct raft *raft = &replica->raft;
     for (size_t i = 0; i < raft->progress_count && !raft->quiet; i++) {
         const struct raft_progress *progress = &raft->progress[i];
-        if (progress->id != node->self &&
+        if (progress->id != ctx->self &&
             (progress->heard_at_ms == 0 ||
-             node->now_ms - progress->heard_at_ms > node->options.election_max_ms)) {
+             ctx->now_ms - progress->heard_at_ms > ctx->options.election_max_ms)) {
             return false;
         }
     }
@@ -323,7 +323,7 @@ static bool step_is_open(const struct replica *replica)
         return true;
     }
     return checks->step_index > 0 && !step_is_unanimous(replica) &&
-           replica->node->now_ms < checks->applied_at_ms + RESULTS_WITHIN_MS;
+           replica->ctx->now_ms < checks->applied_at_ms + RESULTS_WITHIN_MS;
 }
 
 /* What came of the last step. */
@@ -356,11 +356,11 @@ static enum wish wish_of(const struct replica *replica)
 /* Nearly always the place is the end of the list. */
 static void link_due(struct replica *replica, uint64_t wait_ms)
 {
-    struct node *node = replica->node;
+    struct groups *groups = replica->groups;
     struct checks *checks = &replica->checks;
-    checks->due_ms = node->now_ms + wait_ms;
-    struct list *before = &node->groups->checks_due;
-    while (before->previous != &node->groups->checks_due &&
+    checks->due_ms = groups->ctx->now_ms + wait_ms;
+    struct list *before = &groups->checks_due;
+    while (before->previous != &groups->checks_due &&
            LIST_ITEM(before->previous, struct replica, checks.due_link)->checks.due_ms >
                checks->due_ms) {
         before = before->previous;
@@ -371,9 +371,9 @@ static void link_due(struct replica *replica, uint64_t wait_ms)
 /* The backoff between repeats of a round delays neither new writes nor the next leadership. */
 static void cancel_backoff(struct replica *replica)
 {
-    const struct node *node = replica->node;
+    const struct node_context *ctx = replica->ctx;
     struct checks *checks = &replica->checks;
-    if (checks->due_ms > node->now_ms + node->options.checksum_every_ms &&
+    if (checks->due_ms > ctx->now_ms + ctx->options.checksum_every_ms &&
         (replica->raft.role != RAFT_LEADER || checks->written_index > checks->round_index)) {
         list_remove(&checks->due_link);
     }
@@ -383,9 +383,9 @@ void checksum_schedule(struct replica *replica)
 {
     const struct checks *checks = &replica->checks;
     cancel_backoff(replica);
-    if (replica->node->options.checksum_every_ms > 0 && may_propose(replica) &&
+    if (replica->ctx->options.checksum_every_ms > 0 && may_propose(replica) &&
         list_is_empty(&checks->due_link) && wish_of(replica) != WISH_NOTHING) {
-        link_due(replica, replica->node->options.checksum_every_ms);
+        link_due(replica, replica->ctx->options.checksum_every_ms);
     }
 }
 
@@ -393,7 +393,7 @@ void checksum_schedule(struct replica *replica)
 static void consider(struct replica *replica)
 {
     struct checks *checks = &replica->checks;
-    uint64_t wait_ms = replica->node->options.checksum_every_ms;
+    uint64_t wait_ms = replica->ctx->options.checksum_every_ms;
     if (!may_propose(replica)) {
         return; /* It is scheduled again when it leads. */
     }
@@ -419,44 +419,45 @@ static void consider(struct replica *replica)
     link_due(replica, wait_ms);
 }
 
-static uint64_t next_proposal(const struct node *node)
+static uint64_t next_proposal(const struct groups *groups)
 {
-    if (list_is_empty(&node->groups->checks_due)) {
+    if (list_is_empty(&groups->checks_due)) {
         return UINT64_MAX;
     }
     const struct replica *first =
-        LIST_ITEM(node->groups->checks_due.next, struct replica, checks.due_link);
+        LIST_ITEM(groups->checks_due.next, struct replica, checks.due_link);
     const uint64_t due_ms = first->checks.due_ms;
-    return due_ms > node->groups->checks_at_ms ? due_ms : node->groups->checks_at_ms;
+    return due_ms > groups->checks_at_ms ? due_ms : groups->checks_at_ms;
 }
 
-void checksum_turn(struct node *node)
+void checksum_turn(struct groups *groups)
 {
-    if (!list_is_empty(&node->groups->checksums) &&
-        throttle_due_ms(&node->groups->hashing, node->now_ms) == node->now_ms) {
-        hash_slice(node);
+    if (!list_is_empty(&groups->checksums) &&
+        throttle_due_ms(&groups->hashing, groups->ctx->now_ms) == groups->ctx->now_ms) {
+        hash_slice(groups);
     }
-    checksum_reports_turn(node);
-    if (node->now_ms >= next_proposal(node)) {
+    checksum_reports_turn(groups);
+    if (groups->ctx->now_ms >= next_proposal(groups)) {
         struct replica *replica =
-            LIST_ITEM(node->groups->checks_due.next, struct replica, checks.due_link);
+            LIST_ITEM(groups->checks_due.next, struct replica, checks.due_link);
         list_remove(&replica->checks.due_link);
-        node->groups->checks_at_ms = node->now_ms + node->options.checksum_every_ms / SPACING_PART;
+        groups->checks_at_ms =
+            groups->ctx->now_ms + groups->ctx->options.checksum_every_ms / SPACING_PART;
         consider(replica);
     }
 }
 
-uint64_t checksum_deadline(const struct node *node)
+uint64_t checksum_deadline(const struct groups *groups)
 {
-    if (!list_is_empty(&node->groups->checksums)) {
-        return throttle_due_ms(&node->groups->hashing, node->now_ms);
+    if (!list_is_empty(&groups->checksums)) {
+        return throttle_due_ms(&groups->hashing, groups->ctx->now_ms);
     }
-    const uint64_t reports = checksum_reports_deadline(node);
-    const uint64_t proposal = next_proposal(node);
+    const uint64_t reports = checksum_reports_deadline(groups);
+    const uint64_t proposal = next_proposal(groups);
     return reports < proposal ? reports : proposal;
 }
 
-size_t checksums_pending(const struct node *node)
+size_t checksums_pending(const struct groups *groups)
 {
-    return node->groups->checksum_count;
+    return groups->checksum_count;
 }

@@ -19,9 +19,9 @@
 #include "base/list.h"
 #include "base/os/buf.h"
 #include "node/links/peer_message.h"
+#include "node/parts.h"
 #include "node/raft/comparison.h"
 
-struct node;
 struct replica;
 struct raft_entry;
 
@@ -36,7 +36,7 @@ struct checksum_result {
 
 /* What a replica knows of its checks. */
 struct checks {
-    struct list due_link; /* In node->groups->checks_due: it leads, and has something to check. */
+    struct list due_link; /* In groups->checks_due: it leads, and has something to check. */
     uint64_t due_ms;
     struct buf cursor;         /* Owned: where the next step begins; empty = at the beginning. */
     raft_index written_index;  /* Last entry applied that may have changed the state. */
@@ -47,9 +47,9 @@ struct checks {
     uint64_t applied_at_ms;    /* When step_index was. */
     bool round_is_whole;       /* So far. */
     uint32_t repeats;          /* Of a round that somebody took no part in. */
-    bool is_hashing;           /* In node->groups->checksums. */
+    bool is_hashing;           /* In groups->checksums. */
     struct checksum_result result;
-    struct list report_link; /* In node->groups->reports: the result has no answer yet. */
+    struct list report_link; /* In groups->reports: the result has no answer yet. */
     struct comparison comparison;
 };
 
@@ -67,17 +67,17 @@ void checksum_applied(struct replica *replica, raft_index index, const struct ra
 void checksum_schedule(struct replica *replica);
 /* Proposes the next step at once, whether something is to be checked or not. Leader only. */
 void checksum_propose(struct replica *replica);
-void checksum_turn(struct node *node);
+void checksum_turn(struct groups *groups);
 /* When checksum_turn has something to do, absolute. */
-uint64_t checksum_deadline(const struct node *node);
-void checksum_stop(struct node *node);
+uint64_t checksum_deadline(const struct groups *groups);
+void checksum_stop(struct groups *groups);
 
 /* checksum_report.c */
 /* The replica's own result is there: compared here, or sent to the leader. */
 void checksum_deliver(struct replica *replica);
 /* Sends again what got no answer. */
-void checksum_reports_turn(struct node *node);
-uint64_t checksum_reports_deadline(const struct node *node);
+void checksum_reports_turn(struct groups *groups);
+uint64_t checksum_reports_deadline(const struct groups *groups);
 void checksum_report_receive(struct replica *replica,
                              node_id from,
                              const struct checksum_report *report);
@@ -85,6 +85,6 @@ void checksum_verdict_receive(struct replica *replica,
                               node_id from,
                               const struct checksum_verdict *verdict);
 /* Being hashed, or waiting for it. */
-size_t checksums_pending(const struct node *node);
+size_t checksums_pending(const struct groups *groups);
 
 #endif

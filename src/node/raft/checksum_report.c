@@ -18,9 +18,9 @@
 
 static void send_report(struct replica *replica, node_id to)
 {
-    struct node *node = replica->node;
+    struct groups *groups = replica->groups;
     const struct checksum_result *result = &replica->checks.result;
-    struct buf *out = node_send_begin(node, to, PEER_CHECKSUM);
+    struct buf *out = links_send_begin(groups->links, to, PEER_CHECKSUM);
     if (out == NULL) {
         return;
     }
@@ -32,7 +32,7 @@ static void send_report(struct replica *replica, node_id to)
     checksum_report_write(&w, &report);
     Q_CHECK(!w.failed);
     buf_added(out, writer_size(&w));
-    node_send_end(node, to);
+    links_send_end(groups->links, to);
 }
 
 static void send_verdict(struct replica *replica,
@@ -41,8 +41,8 @@ static void send_verdict(struct replica *replica,
                          enum checksum_status status,
                          uint64_t hash)
 {
-    struct node *node = replica->node;
-    struct buf *out = node_send_begin(node, to, PEER_CHECKSUM_VERDICT);
+    struct groups *groups = replica->groups;
+    struct buf *out = links_send_begin(groups->links, to, PEER_CHECKSUM_VERDICT);
     if (out == NULL) {
         return;
     }
@@ -55,7 +55,7 @@ static void send_verdict(struct replica *replica,
     checksum_verdict_write(&w, &verdict);
     Q_CHECK(!w.failed);
     buf_added(out, writer_size(&w));
-    node_send_end(node, to);
+    links_send_end(groups->links, to);
 }
 
 /* ---- the leader ---- */
@@ -64,9 +64,9 @@ static void report_divergence(struct replica *replica,
                               const struct comparison_result *result,
                               uint64_t hash)
 {
-    struct node *node = replica->node;
+    struct node_context *ctx = replica->ctx;
     Q_MARK(CHECKSUM_DIVERGES);
-    node->counters.divergences++;
+    ctx->counters.divergences++;
     log_event(LOG_ERROR, "replica_diverged",
               "group=%u node=%u index=%llu hash=%016llx others=%016llx", replica->group,
               result->node, (unsigned long long)replica->checks.comparison.index,
@@ -76,7 +76,7 @@ static void report_divergence(struct replica *replica,
 /* Acts on one result of a comparison with a majority. */
 static void tell(struct replica *replica, struct comparison_result *result, uint64_t hash)
 {
-    struct node *node = replica->node;
+    struct node_context *ctx = replica->ctx;
     const struct comparison *comparison = &replica->checks.comparison;
     const bool diverges = result->hash != hash;
     const struct checksum_report report = {
@@ -85,7 +85,7 @@ static void tell(struct replica *replica, struct comparison_result *result, uint
         report_divergence(replica, result, hash);
     }
     result->is_told = true;
-    if (result->node == node->self) {
+    if (result->node == ctx->self) {
         if (diverges) {
             fence_raise(replica);
         }
@@ -97,12 +97,12 @@ static void tell(struct replica *replica, struct comparison_result *result, uint
 
 static void tell_split(struct replica *replica)
 {
-    struct node *node = replica->node;
+    struct node_context *ctx = replica->ctx;
     struct comparison *comparison = &replica->checks.comparison;
     const struct checksum_report report = {
         .group = replica->group, .term = comparison->term, .index = comparison->index};
     if (!comparison->is_split) {
-        node->counters.splits++;
+        ctx->counters.splits++;
     }
     for (size_t i = 0; i < comparison->count; i++) {
         const struct comparison_result *result = &comparison->results[i];
@@ -113,7 +113,7 @@ static void tell_split(struct replica *replica)
                       replica->group, result->node, (unsigned long long)comparison->index,
                       (unsigned long long)result->hash);
         }
-        if (result->node != node->self) {
+        if (result->node != ctx->self) {
             send_verdict(replica, result->node, &report, CHECKSUM_UNKNOWN, 0);
         }
     }
@@ -155,7 +155,7 @@ static void take(struct replica *replica, node_id from, const struct checksum_re
     struct comparison *comparison = &replica->checks.comparison;
     if (!is_compared(replica, report)) {
         Q_MARK(CHECKSUM_REPORT_LATE);
-        if (from != replica->node->self) {
+        if (from != replica->ctx->self) {
             send_verdict(replica, from, report, CHECKSUM_UNKNOWN, 0);
         }
         return;
@@ -181,11 +181,11 @@ void checksum_report_receive(struct replica *replica,
 
 static void link_report(struct replica *replica)
 {
-    struct node *node = replica->node;
+    struct groups *groups = replica->groups;
     struct checks *checks = &replica->checks;
-    struct list *before = &node->groups->reports;
+    struct list *before = &groups->reports;
     while (
-        before->previous != &node->groups->reports &&
+        before->previous != &groups->reports &&
         LIST_ITEM(before->previous, struct replica, checks.report_link)->checks.result.again_at_ms >
             checks->result.again_at_ms) {
         before = before->previous;
@@ -195,7 +195,7 @@ static void link_report(struct replica *replica)
 
 void checksum_deliver(struct replica *replica)
 {
-    struct node *node = replica->node;
+    struct node_context *ctx = replica->ctx;
     struct checksum_result *result = &replica->checks.result;
     list_remove(&replica->checks.report_link);
     if (replica->raft.role == RAFT_LEADER) {
@@ -203,32 +203,32 @@ void checksum_deliver(struct replica *replica)
                                                .term = result->term,
                                                .index = result->index,
                                                .hash = result->hash};
-        take(replica, node->self, &report);
+        take(replica, ctx->self, &report);
         return;
     }
     if (replica->raft.leader != NODE_NONE) {
         send_report(replica, replica->raft.leader);
     }
     if (result->tries < TRIES_MAX) {
-        result->again_at_ms = node->now_ms + ((uint64_t)AGAIN_FIRST_MS << result->tries);
+        result->again_at_ms = ctx->now_ms + ((uint64_t)AGAIN_FIRST_MS << result->tries);
         result->tries++;
         link_report(replica);
     }
 }
 
-void checksum_reports_turn(struct node *node)
+void checksum_reports_turn(struct groups *groups)
 {
-    while (checksum_reports_deadline(node) <= node->now_ms) {
+    while (checksum_reports_deadline(groups) <= groups->ctx->now_ms) {
         Q_MARK(CHECKSUM_REPORT_AGAIN);
-        checksum_deliver(LIST_ITEM(node->groups->reports.next, struct replica, checks.report_link));
+        checksum_deliver(LIST_ITEM(groups->reports.next, struct replica, checks.report_link));
     }
 }
 
-uint64_t checksum_reports_deadline(const struct node *node)
+uint64_t checksum_reports_deadline(const struct groups *groups)
 {
-    return list_is_empty(&node->groups->reports)
+    return list_is_empty(&groups->reports)
                ? UINT64_MAX
-               : LIST_ITEM(node->groups->reports.next, struct replica, checks.report_link)
+               : LIST_ITEM(groups->reports.next, struct replica, checks.report_link)
                      ->checks.result.again_at_ms;
 }
 
@@ -248,7 +248,7 @@ void checksum_verdict_receive(struct replica *replica,
     if (verdict->status == CHECKSUM_DIVERGES && verdict->hash != checks->result.hash) {
         log_event(LOG_ERROR, "replica_diverged",
                   "group=%u node=%u index=%llu hash=%016llx others=%016llx", replica->group,
-                  replica->node->self, (unsigned long long)verdict->index,
+                  replica->ctx->self, (unsigned long long)verdict->index,
                   (unsigned long long)checks->result.hash, (unsigned long long)verdict->hash);
         fence_raise(replica);
     }

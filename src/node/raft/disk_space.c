@@ -6,6 +6,7 @@
 #include "node/links/peers.h"
 #include "node/raft/groups.h"
 #include "node/raft/liveness.h"
+#include "node/raft/private.h"
 
 #include <stdio.h>
 
@@ -38,9 +39,9 @@ struct disk_space {
     size_t size_count;
 };
 
-static bool is_watched(const struct node *node)
+static bool is_watched(const struct groups *groups)
 {
-    return node->disk_space->probe.measure != NULL;
+    return groups->disk_space->probe.measure != NULL;
 }
 
 /* ---- this node's disk ---- */
@@ -63,27 +64,27 @@ static void log_level(const struct disk_status *status)
               status->level == DISK_EXHAUSTED, "delete keys, or give this node more space");
 }
 
-static void measure(struct node *node)
+static void measure(struct groups *groups)
 {
-    struct disk_space *space = node->disk_space;
+    struct disk_space *space = groups->disk_space;
     struct disk_status *status = &space->status;
     const struct disk_usage usage = space->probe.measure(space->probe.context);
     const enum disk_level before = status->level;
-    space->measure_at_ms = node->now_ms + MEASURE_MS;
+    space->measure_at_ms = groups->ctx->now_ms + MEASURE_MS;
     status->usage = usage;
     status->level = is_below(usage.free, usage.floor, before == DISK_EXHAUSTED) ? DISK_EXHAUSTED
                     : is_below(usage.free, usage.reserve, before != DISK_OK)    ? DISK_LOW
                                                                                 : DISK_OK;
     if (status->level != before) {
         log_level(status);
-        space->report_at_ms = node->now_ms;
+        space->report_at_ms = groups->ctx->now_ms;
         space->reports_left = ALL_CLEAR_REPEATS;
     }
-    if (wal_appended(node->wal) - space->calm_from > space->probe.log_shrink_min / 4) {
-        space->calm_from = wal_appended(node->wal);
-        space->calm_since_ms = node->now_ms;
+    if (wal_appended(groups->ctx->wal) - space->calm_from > space->probe.log_shrink_min / 4) {
+        space->calm_from = wal_appended(groups->ctx->wal);
+        space->calm_since_ms = groups->ctx->now_ms;
     }
-    status->is_idle = node->now_ms >= space->calm_since_ms + space->probe.idle_after_ms;
+    status->is_idle = groups->ctx->now_ms >= space->calm_since_ms + space->probe.idle_after_ms;
 }
 
 /* ---- quotas ---- */
@@ -94,9 +95,9 @@ static bool has_quota(const struct cluster_map *map, const struct cluster_shard 
     return keyspace != NULL && keyspace->quota > 0;
 }
 
-static uint64_t measure_shard(const struct node *node, group_id group)
+static uint64_t measure_shard(const struct groups *groups, group_id group)
 {
-    const struct disk_probe *probe = &node->disk_space->probe;
+    const struct disk_probe *probe = &groups->disk_space->probe;
     struct storage_key from;
     struct storage_key to;
     storage_key_space(&from, group, SPACE_META);
@@ -104,31 +105,31 @@ static uint64_t measure_shard(const struct node *node, group_id group)
     return probe->size_of(probe->context, storage_key_bytes(&from), storage_key_bytes(&to));
 }
 
-static uint64_t measure_keyspace(struct node *node, keyspace_id id)
+static uint64_t measure_keyspace(struct groups *groups, keyspace_id id)
 {
-    const struct cluster_map *map = node->view.map;
+    const struct cluster_map *map = groups->ctx->view.map;
     uint64_t size = 0;
     for (size_t i = 0; i < map->shard_count; i++) {
         const struct cluster_shard *shard = &map->shards[i];
-        struct route *route = shard->keyspace == id ? node_route(node, shard->group) : NULL;
-        if (route != NULL && cluster_members_have(&shard->replicas, node->self)) {
-            route->stored_size = measure_shard(node, shard->group);
+        struct route *route = shard->keyspace == id ? groups_route(groups, shard->group) : NULL;
+        if (route != NULL && cluster_members_have(&shard->replicas, groups->ctx->self)) {
+            route->stored_size = measure_shard(groups, shard->group);
         }
         size += route != NULL ? route->stored_size : 0;
     }
     return size;
 }
 
-static void measure_quotas(struct node *node)
+static void measure_quotas(struct groups *groups)
 {
-    struct disk_space *space = node->disk_space;
-    const struct cluster_map *map = node->view.map;
+    struct disk_space *space = groups->disk_space;
+    const struct cluster_map *map = groups->ctx->view.map;
     space->size_count = 0;
     space->status.is_over_quota = false;
     for (size_t i = 0; i < map->keyspace_count; i++) {
         const struct cluster_keyspace *keyspace = &map->keyspaces[i];
         if (keyspace->quota > 0) {
-            const uint64_t size = measure_keyspace(node, keyspace->id);
+            const uint64_t size = measure_keyspace(groups, keyspace->id);
             space->sizes[space->size_count].id = keyspace->id;
             space->sizes[space->size_count++].size = size;
             space->status.is_over_quota |= size >= keyspace->quota;
@@ -139,13 +140,13 @@ static void measure_quotas(struct node *node)
 /* ---- reports ---- */
 
 /* The sizes of shards that are here and not with that peer. */
-static void append_sizes(const struct node *node, node_id to, struct buf *out)
+static void append_sizes(const struct groups *groups, node_id to, struct buf *out)
 {
-    const struct cluster_map *map = node->view.map;
-    for (size_t i = 0; i < map->shard_count && node->disk_space->size_count > 0; i++) {
+    const struct cluster_map *map = groups->ctx->view.map;
+    for (size_t i = 0; i < map->shard_count && groups->disk_space->size_count > 0; i++) {
         const struct cluster_shard *shard = &map->shards[i];
-        const struct route *route = node_route(node, shard->group);
-        if (route != NULL && cluster_members_have(&shard->replicas, node->self) &&
+        const struct route *route = groups_route(groups, shard->group);
+        if (route != NULL && cluster_members_have(&shard->replicas, groups->ctx->self) &&
             !cluster_members_have(&shard->replicas, to) && has_quota(map, shard)) {
             buf_append_uint(out, shard->group, 4);
             buf_append_uint(out, route->stored_size, 8);
@@ -153,42 +154,42 @@ static void append_sizes(const struct node *node, node_id to, struct buf *out)
     }
 }
 
-static void report(struct node *node)
+static void report(struct groups *groups)
 {
-    struct disk_space *space = node->disk_space;
-    if (!node_has_version(node, CLUSTER_VERSION_2) || !groups_any_takes_part(node)) {
+    struct disk_space *space = groups->disk_space;
+    if (!node_has_version(groups->ctx, CLUSTER_VERSION_2) || !groups_any_takes_part(groups)) {
         return;
     }
     const bool has_news = space->status.level != DISK_OK || space->reports_left > 0;
     space->reports_left -= space->reports_left > 0;
-    for (size_t i = 0; i < node_peer_count(node); i++) {
-        const node_id to = node_peer_at(node, i)->id;
-        buf_clear(&node->scratch);
-        append_sizes(node, to, &node->scratch);
-        const bool is_due = has_news || buf_size(&node->scratch) > 0;
-        struct buf *out = is_due ? node_send_begin(node, to, PEER_SPACE) : NULL;
+    for (size_t i = 0; i < links_peer_count(groups->links); i++) {
+        const node_id to = links_peer_at(groups->links, i)->id;
+        buf_clear(&groups->ctx->scratch);
+        append_sizes(groups, to, &groups->ctx->scratch);
+        const bool is_due = has_news || buf_size(&groups->ctx->scratch) > 0;
+        struct buf *out = is_due ? links_send_begin(groups->links, to, PEER_SPACE) : NULL;
         if (out != NULL) {
             buf_append_uint(out, space->status.level, 1);
-            buf_append(out, buf_bytes(&node->scratch));
-            node_send_end(node, to);
+            buf_append(out, buf_bytes(&groups->ctx->scratch));
+            links_send_end(groups->links, to);
         }
     }
 }
 
-void disk_space_receive(struct node *node, node_id from, struct reader *r)
+void disk_space_receive(struct groups *groups, node_id from, struct reader *r)
 {
     const uint8_t level = read_u8(r);
     if (r->failed || level > DISK_EXHAUSTED || reader_left(r) % 12 != 0) {
         return;
     }
-    struct peer *peer = node_peer(node, from);
-    peer->disk_level = level;
-    peer->disk_level_until_ms = node->now_ms + REPORT_VALID_MS;
+    struct peer *peer = links_peer(groups->links, from);
+    peer->raft->disk_level = level;
+    peer->raft->disk_level_until_ms = groups->ctx->now_ms + REPORT_VALID_MS;
     if (level != DISK_OK) {
-        node->disk_space->short_until_ms = peer->disk_level_until_ms;
+        groups->disk_space->short_until_ms = peer->raft->disk_level_until_ms;
     }
     while (reader_left(r) > 0) {
-        struct route *route = node_route(node, read_u32(r));
+        struct route *route = groups_route(groups, read_u32(r));
         const uint64_t size = read_u64(r);
         if (route != NULL) {
             route->stored_size = size;
@@ -204,16 +205,18 @@ struct census {
     bool has_majority;
 };
 
-static struct census take_census(const struct node *node, const struct cluster_members *replicas)
+static struct census take_census(const struct groups *groups,
+                                 const struct cluster_members *replicas)
 {
     struct census census = {.short_one = NODE_NONE};
     for (size_t i = 0; i < replicas->count; i++) {
         const node_id id = replicas->nodes[i];
-        const struct peer *peer = node_peer(node, id);
-        if (node_disk_level(node, id) != DISK_OK) {
+        const struct peer *peer = links_peer(groups->links, id);
+        if (node_disk_level(groups, id) != DISK_OK) {
             census.short_one = id;
-        } else if (id == node->self || (peer != NULL && peer->connected &&
-                                        node_silent_ms(node, id) < REPORT_VALID_MS)) {
+        } else if (id == groups->ctx->self ||
+                   (peer != NULL && peer->connected &&
+                    links_silent_ms(groups->links, id) < REPORT_VALID_MS)) {
             census.with_room++;
         }
     }
@@ -224,23 +227,23 @@ static struct census take_census(const struct node *node, const struct cluster_m
 /* A leader cannot decline entries, so one that is short of space hands over. */
 static void hand_over(struct replica *replica)
 {
-    struct node *node = replica->node;
+    struct groups *groups = replica->groups;
     const struct raft *raft = &replica->raft;
     if (raft->role != RAFT_LEADER || raft->transfer_target != NODE_NONE) {
         return;
     }
-    const struct cluster_shard *shard = cluster_map_shard(node->view.map, replica->group);
-    if (shard == NULL || !take_census(node, &shard->replicas).has_majority) {
+    const struct cluster_shard *shard = cluster_map_shard(groups->ctx->view.map, replica->group);
+    if (shard == NULL || !take_census(groups, &shard->replicas).has_majority) {
         return;
     }
     for (size_t i = 0; i < shard->replicas.count; i++) {
         const node_id id = shard->replicas.nodes[(i + replica->group) % shard->replicas.count];
         const struct raft_progress *progress = raft_progress_of(raft, id);
         if (progress != NULL && progress->match_index >= raft->commit_index &&
-            node_disk_level(node, id) == DISK_OK &&
-            node_silent_ms(node, id) < node->options.election_min_ms) {
+            node_disk_level(groups, id) == DISK_OK &&
+            links_silent_ms(groups->links, id) < groups->ctx->options.election_min_ms) {
             replica_wake(replica);
-            node_transfer(node, replica->group, id);
+            node_transfer(groups, replica->group, id);
             return;
         }
     }
@@ -248,31 +251,31 @@ static void hand_over(struct replica *replica)
 
 /* ---- what others call ---- */
 
-void node_watch_disk(struct node *node, const struct disk_probe *probe)
+void node_watch_disk(struct groups *groups, const struct disk_probe *probe)
 {
-    node->disk_space->probe = *probe;
-    node->disk_space->calm_since_ms = node->now_ms;
-    measure(node);
+    groups->disk_space->probe = *probe;
+    groups->disk_space->calm_since_ms = groups->ctx->now_ms;
+    measure(groups);
 }
 
-struct disk_status node_disk_status(const struct node *node)
+struct disk_status node_disk_status(const struct groups *groups)
 {
-    return node->disk_space->status;
+    return groups->disk_space->status;
 }
 
-enum disk_level node_disk_level(const struct node *node, node_id id)
+enum disk_level node_disk_level(const struct groups *groups, node_id id)
 {
-    if (id == node->self) {
-        return node->disk_space->status.level;
+    if (id == groups->ctx->self) {
+        return groups->disk_space->status.level;
     }
-    const struct peer *peer = node_peer(node, id);
-    const bool is_known = peer != NULL && node->now_ms < peer->disk_level_until_ms;
-    return is_known ? (enum disk_level)peer->disk_level : DISK_OK;
+    const struct peer *peer = links_peer(groups->links, id);
+    const bool is_known = peer != NULL && groups->ctx->now_ms < peer->raft->disk_level_until_ms;
+    return is_known ? (enum disk_level)peer->raft->disk_level : DISK_OK;
 }
 
-uint64_t node_keyspace_size(const struct node *node, keyspace_id id)
+uint64_t node_keyspace_size(const struct groups *groups, keyspace_id id)
 {
-    const struct disk_space *space = node->disk_space;
+    const struct disk_space *space = groups->disk_space;
     for (size_t i = 0; i < space->size_count; i++) {
         if (space->sizes[i].id == id) {
             return space->sizes[i].size;
@@ -281,63 +284,66 @@ uint64_t node_keyspace_size(const struct node *node, keyspace_id id)
     return 0;
 }
 
-void disk_space_init(struct node *node)
+void disk_space_init(struct groups *groups)
 {
-    node->disk_space = heap_alloc(sizeof *node->disk_space);
+    groups->disk_space = heap_alloc(sizeof *groups->disk_space);
 }
 
-void disk_space_deinit(struct node *node)
+void disk_space_deinit(struct groups *groups)
 {
-    heap_free(node->disk_space);
+    heap_free(groups->disk_space);
 }
 
-void disk_space_tick(struct node *node)
+void disk_space_tick(struct groups *groups)
 {
-    struct disk_space *space = node->disk_space;
-    if (!is_watched(node)) {
+    struct disk_space *space = groups->disk_space;
+    if (!is_watched(groups)) {
         return;
     }
-    if (node->now_ms >= space->measure_at_ms) {
-        measure(node);
+    if (groups->ctx->now_ms >= space->measure_at_ms) {
+        measure(groups);
     }
-    if (node->now_ms < space->report_at_ms) {
+    if (groups->ctx->now_ms < space->report_at_ms) {
         return;
     }
-    space->report_at_ms = node->now_ms + REPORT_MS;
-    measure_quotas(node);
-    report(node);
-    for (size_t i = 0; i < node_replica_count(node) && space->status.level != DISK_OK; i++) {
-        hand_over(node_replica_at(node, i));
+    space->report_at_ms = groups->ctx->now_ms + REPORT_MS;
+    measure_quotas(groups);
+    report(groups);
+    for (size_t i = 0; i < groups_replica_count(groups) && space->status.level != DISK_OK; i++) {
+        hand_over(groups_replica_at(groups, i));
     }
 }
 
-uint64_t disk_space_deadline(const struct node *node)
+uint64_t disk_space_deadline(const struct groups *groups)
 {
-    return is_watched(node) ? node->disk_space->report_at_ms : UINT64_MAX;
+    return is_watched(groups) ? groups->disk_space->report_at_ms : UINT64_MAX;
 }
 
-bool disk_space_is_short(const struct node *node, group_id group, char out_why[DISK_REFUSAL_SIZE])
+bool disk_space_is_short(const struct groups *groups,
+                         group_id group,
+                         char out_why[DISK_REFUSAL_SIZE])
 {
-    const struct disk_space *space = node->disk_space;
+    const struct disk_space *space = groups->disk_space;
     if (space->status.level == DISK_OK && !space->status.is_over_quota &&
-        node->now_ms >= space->short_until_ms) {
+        groups->ctx->now_ms >= space->short_until_ms) {
         return false;
     }
-    const struct cluster_shard *shard = cluster_map_shard(node->view.map, group);
+    const struct cluster_shard *shard = cluster_map_shard(groups->ctx->view.map, group);
     if (shard == NULL || group == CLUSTER_GROUP_ROOT) {
         return false;
     }
-    const struct census census = take_census(node, &shard->replicas);
+    const struct census census = take_census(groups, &shard->replicas);
     const bool is_exhausted = space->status.level == DISK_EXHAUSTED;
     if (is_exhausted || (census.short_one != NODE_NONE && !census.has_majority)) {
         (void)snprintf(out_why, DISK_REFUSAL_SIZE,
                        "the disk of node %u is nearly full; nothing was done. Reads and deletes "
                        "go on, and writes resume when space is free",
-                       is_exhausted ? node->self : census.short_one);
+                       is_exhausted ? groups->ctx->self : census.short_one);
         return true;
     }
-    const struct cluster_keyspace *keyspace = cluster_map_keyspace(node->view.map, shard->keyspace);
-    if (keyspace->quota == 0 || node_keyspace_size(node, keyspace->id) < keyspace->quota) {
+    const struct cluster_keyspace *keyspace =
+        cluster_map_keyspace(groups->ctx->view.map, shard->keyspace);
+    if (keyspace->quota == 0 || node_keyspace_size(groups, keyspace->id) < keyspace->quota) {
         return false;
     }
     (void)snprintf(out_why, DISK_REFUSAL_SIZE,
@@ -347,39 +353,39 @@ bool disk_space_is_short(const struct node *node, group_id group, char out_why[D
     return true;
 }
 
-void disk_space_count_refusal(struct node *node)
+void disk_space_count_refusal(struct groups *groups)
 {
-    node->disk_space->status.refusals++;
+    groups->disk_space->status.refusals++;
 }
 
-bool disk_space_declines(const struct node *node, group_id group)
+bool disk_space_declines(const struct groups *groups, group_id group)
 {
-    if (node->disk_space->status.level != DISK_EXHAUSTED || group == CLUSTER_GROUP_ROOT) {
+    if (groups->disk_space->status.level != DISK_EXHAUSTED || group == CLUSTER_GROUP_ROOT) {
         return false;
     }
-    const struct cluster_shard *shard = cluster_map_shard(node->view.map, group);
-    return shard != NULL && take_census(node, &shard->replicas).has_majority;
+    const struct cluster_shard *shard = cluster_map_shard(groups->ctx->view.map, group);
+    return shard != NULL && take_census(groups, &shard->replicas).has_majority;
 }
 
-bool disk_space_fits(const struct node *node, uint64_t size)
+bool disk_space_fits(const struct groups *groups, uint64_t size)
 {
-    const struct disk_usage *usage = &node->disk_space->status.usage;
+    const struct disk_usage *usage = &groups->disk_space->status.usage;
     return usage->reserve == 0 || usage->free >= usage->floor + size;
 }
 
-uint64_t disk_space_log_target(const struct node *node)
+uint64_t disk_space_log_target(const struct groups *groups)
 {
-    const struct disk_space *space = node->disk_space;
+    const struct disk_space *space = groups->disk_space;
     const struct disk_usage *usage = &space->status.usage;
-    const uint64_t size = is_watched(node) ? wal_stats(node->wal).disk_bytes : 0;
+    const uint64_t size = is_watched(groups) ? wal_stats(groups->ctx->wal).disk_bytes : 0;
     const uint64_t spare = usage->free > usage->reserve ? usage->free - usage->reserve : 0;
     const bool is_in_the_way =
         size > spare || (space->status.is_idle && size > usage->data / LOG_PART);
     return size > space->probe.log_shrink_min && is_in_the_way ? space->probe.log_shrink_min : 0;
 }
 
-bool disk_is_stalled(const struct node *node)
+bool disk_is_stalled(const struct groups *groups)
 {
-    const struct disk_probe *probe = &node->disk_space->probe;
-    return is_watched(node) && probe->is_stalled(probe->context);
+    const struct disk_probe *probe = &groups->disk_space->probe;
+    return is_watched(groups) && probe->is_stalled(probe->context);
 }

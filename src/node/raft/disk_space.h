@@ -15,8 +15,7 @@
 
 #include "base/cursor.h"
 #include "core/cluster/map.h"
-
-struct node;
+#include "node/parts.h"
 
 /* Sent to peers. */
 enum disk_level {
@@ -54,30 +53,32 @@ struct disk_status {
 };
 
 /* Without it a node takes its disk for endless, and still heeds what its peers say. */
-void node_watch_disk(struct node *node, const struct disk_probe *probe);
-struct disk_status node_disk_status(const struct node *node);
+void node_watch_disk(struct groups *groups, const struct disk_probe *probe);
+struct disk_status node_disk_status(const struct groups *groups);
 /* Of this node or a peer, as far as is known. */
-enum disk_level node_disk_level(const struct node *node, node_id id);
+enum disk_level node_disk_level(const struct groups *groups, node_id id);
 /* Bytes in one replica of each shard. Measured only for keyspaces with a quota. */
-uint64_t node_keyspace_size(const struct node *node, keyspace_id id);
+uint64_t node_keyspace_size(const struct groups *groups, keyspace_id id);
 
-void disk_space_init(struct node *node);
-void disk_space_deinit(struct node *node);
-void disk_space_tick(struct node *node);
-uint64_t disk_space_deadline(const struct node *node);
-void disk_space_receive(struct node *node, node_id from, struct reader *r);
+void disk_space_init(struct groups *groups);
+void disk_space_deinit(struct groups *groups);
+void disk_space_tick(struct groups *groups);
+uint64_t disk_space_deadline(const struct groups *groups);
+void disk_space_receive(struct groups *groups, node_id from, struct reader *r);
 
 #define DISK_REFUSAL_SIZE 256
 /* True, with the reason, when the shard has no room for a write that adds data. */
-bool disk_space_is_short(const struct node *node, group_id group, char out_why[DISK_REFUSAL_SIZE]);
-void disk_space_count_refusal(struct node *node);
+bool disk_space_is_short(const struct groups *groups,
+                         group_id group,
+                         char out_why[DISK_REFUSAL_SIZE]);
+void disk_space_count_refusal(struct groups *groups);
 /* True when this node is to take no further entries of the shard from others. */
-bool disk_space_declines(const struct node *node, group_id group);
+bool disk_space_declines(const struct groups *groups, group_id group);
 /* True when `size` more bytes can be stored without going below the floor. */
-bool disk_space_fits(const struct node *node, uint64_t size);
+bool disk_space_fits(const struct groups *groups, uint64_t size);
 /* The log takes space that is needed, or is large beside the data of an idle node: the size to cut
  * it down to. 0 = it is fine. */
-uint64_t disk_space_log_target(const struct node *node);
-bool disk_is_stalled(const struct node *node);
+uint64_t disk_space_log_target(const struct groups *groups);
+bool disk_is_stalled(const struct groups *groups);
 
 #endif

@@ -25,17 +25,17 @@ void fence_init(struct fence *fence)
 
 bool fence_is_durable(const struct replica *replica)
 {
-    return wal_durable(replica->node->wal) >= replica->fence.ticket;
+    return wal_durable(replica->ctx->wal) >= replica->fence.ticket;
 }
 
 static void put_up(struct replica *replica, raft_index at)
 {
     struct fence *fence = &replica->fence;
-    struct node *node = replica->node;
+    struct groups *groups = replica->groups;
     fence->is_up = true;
     fence->at = at;
-    fence->ask_at_ms = node->now_ms;
-    list_append(&node->groups->fenced, &fence->link);
+    fence->ask_at_ms = groups->ctx->now_ms;
+    list_append(&groups->fenced, &fence->link);
     replica_wake(replica);
     raft_fence(&replica->raft, true);
 }
@@ -44,7 +44,7 @@ static void put_up(struct replica *replica, raft_index at)
 static bool count_raise(struct replica *replica)
 {
     struct fence *fence = &replica->fence;
-    const uint64_t now_ms = replica->node->now_ms;
+    const uint64_t now_ms = replica->ctx->now_ms;
     if (fence->count == 0 || now_ms >= fence->since_ms + RAISES_WITHIN_MS) {
         fence->count = 0;
         fence->since_ms = now_ms;
@@ -55,7 +55,7 @@ static bool count_raise(struct replica *replica)
 
 void fence_raise(struct replica *replica)
 {
-    struct node *node = replica->node;
+    struct groups *groups = replica->groups;
     struct fence *fence = &replica->fence;
     if (fence->is_up || snapshot_is_installing(replica)) {
         return; /* The state that differed is being replaced. */
@@ -63,16 +63,16 @@ void fence_raise(struct replica *replica)
     Q_MARK(FENCE_RAISED);
     Q_MARK_IF(FENCE_RAISED_LEADER, replica->raft.role == RAFT_LEADER);
     Q_CHECK(replica->machine.meta.applied_index == replica->raft.applied_index);
-    node->counters.fences_total++;
+    groups->ctx->counters.fences_total++;
     put_up(replica, replica->raft.applied_index);
     log_event(LOG_ERROR, "replica_fenced", "group=%u applied=%llu", replica->group,
               (unsigned long long)fence->at);
     fence->ticket = replica_save_state(replica, replica->raft.hard);
     snapshot_send_leave(replica);
-    node->hooks->replica_fenced(replica);
+    groups->events.replica_fenced(groups->events.owner, replica);
     replica_touch(replica);
     if (count_raise(replica)) {
-        node_fail(node, Q_ECORRUPT,
+        node_fail(groups->ctx, Q_ECORRUPT,
                   "the state of group %u in db/ came to differ from the other replicas' %u times "
                   "within an hour, each time after it had been rebuilt: the memory or the disk of "
                   "this machine is bad; have both tested before this node is started again",
@@ -112,12 +112,12 @@ void fence_lift(struct replica *replica)
 /* False when there is nobody to ask now. */
 static bool ask(struct replica *replica)
 {
-    struct node *node = replica->node;
+    struct groups *groups = replica->groups;
     const node_id leader = replica->raft.leader;
-    if (leader == NODE_NONE || leader == node->self || snapshot_is_installing(replica)) {
+    if (leader == NODE_NONE || leader == groups->ctx->self || snapshot_is_installing(replica)) {
         return false;
     }
-    struct buf *out = node_send_begin(node, leader, PEER_REBUILD);
+    struct buf *out = links_send_begin(groups->links, leader, PEER_REBUILD);
     if (out == NULL) {
         return false;
     }
@@ -127,28 +127,27 @@ static bool ask(struct replica *replica)
     rebuild_request_write(&w, &request);
     Q_CHECK(!w.failed);
     buf_added(out, writer_size(&w));
-    node_send_end(node, leader);
+    links_send_end(groups->links, leader);
     return true;
 }
 
-void fence_turn(struct node *node)
+void fence_turn(struct groups *groups)
 {
-    for (struct list *link = node->groups->fenced.next; link != &node->groups->fenced;
-         link = link->next) {
+    for (struct list *link = groups->fenced.next; link != &groups->fenced; link = link->next) {
         struct replica *replica = LIST_ITEM(link, struct replica, fence.link);
-        if (replica->resume.is_done && node->now_ms >= replica->fence.ask_at_ms) {
+        if (replica->resume.is_done && groups->ctx->now_ms >= replica->fence.ask_at_ms) {
             const bool has_asked = ask(replica);
             replica->fence.ask_at_ms =
-                node->now_ms + (has_asked ? ASK_EVERY_MS : node->options.heartbeat_ms);
+                groups->ctx->now_ms +
+                (has_asked ? ASK_EVERY_MS : groups->ctx->options.heartbeat_ms);
         }
     }
 }
 
-uint64_t fence_deadline(const struct node *node)
+uint64_t fence_deadline(const struct groups *groups)
 {
     uint64_t at = UINT64_MAX;
-    for (struct list *link = node->groups->fenced.next; link != &node->groups->fenced;
-         link = link->next) {
+    for (struct list *link = groups->fenced.next; link != &groups->fenced; link = link->next) {
         const struct replica *replica = LIST_ITEM(link, struct replica, fence.link);
         if (replica->resume.is_done && replica->fence.ask_at_ms < at) {
             at = replica->fence.ask_at_ms;

@@ -17,9 +17,9 @@
 
 #include "base/list.h"
 #include "core/raft/log.h"
+#include "node/parts.h"
 #include "store/wal.h"
 
-struct node;
 struct replica;
 struct rebuild_request;
 
@@ -27,7 +27,7 @@ struct fence {
     bool is_up;
     raft_index at;     /* Applied index of the state that is not to be trusted; 0 = no fence. */
     wal_ticket ticket; /* The fence is durable once the log is so up to here. */
-    struct list link;  /* In node->groups->fenced. */
+    struct list link;  /* In groups->fenced. */
     uint64_t ask_at_ms;
     uint32_t count; /* How often it has gone up since `since_ms`. */
     uint64_t since_ms;
@@ -43,8 +43,8 @@ void fence_lift(struct replica *replica);
 /* A crash now would leave the fence up: the state may be taken away. */
 bool fence_is_durable(const struct replica *replica);
 /* Asks leaders for new states. */
-void fence_turn(struct node *node);
-uint64_t fence_deadline(const struct node *node);
+void fence_turn(struct groups *groups);
+uint64_t fence_deadline(const struct groups *groups);
 /* A fenced replica asks this one for its state. */
 void fence_request_receive(struct replica *replica,
                            node_id from,

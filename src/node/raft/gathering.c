@@ -18,9 +18,9 @@ static struct replica *dirty_at(struct list *link)
 }
 
 /* The touched leaders apply a small batch in this turn. */
-static bool answers_small_batch(const struct node *node)
+static bool answers_small_batch(const struct groups *groups)
 {
-    struct list *dirty = &node->groups->dirty;
+    const struct list *dirty = &groups->dirty;
     size_t entries = 0;
     size_t bytes = 0;
     for (struct list *link = dirty->next; link != dirty; link = link->next) {
@@ -37,10 +37,10 @@ static bool answers_small_batch(const struct node *node)
     return entries >= ANSWERED_MIN;
 }
 
-static void hold_touched_leaders(struct node *node)
+static void hold_touched_leaders(struct groups *groups)
 {
-    struct gathering *gathering = &node->groups->gathering;
-    struct list *dirty = &node->groups->dirty;
+    struct gathering *gathering = &groups->gathering;
+    struct list *dirty = &groups->dirty;
     for (struct list *link = dirty->next;
          link != dirty && gathering->held_count < GATHERING_GROUPS_MAX; link = link->next) {
         if (raft_hold_appends(&dirty_at(link)->raft)) {
@@ -49,22 +49,22 @@ static void hold_touched_leaders(struct node *node)
     }
 }
 
-static uint64_t count_waiting(const struct node *node)
+static uint64_t count_waiting(const struct groups *groups)
 {
-    const struct gathering *gathering = &node->groups->gathering;
+    const struct gathering *gathering = &groups->gathering;
     uint64_t count = 0;
     for (size_t i = 0; i < gathering->held_count; i++) {
-        const struct replica *replica = node_replica(node, gathering->held[i]);
+        const struct replica *replica = groups_replica(groups, gathering->held[i]);
         count += replica != NULL ? replica->raft.log.last_index - replica->raft.saving_index : 0;
     }
     return count;
 }
 
-static void release(struct node *node)
+static void release(struct groups *groups)
 {
-    struct gathering *gathering = &node->groups->gathering;
+    struct gathering *gathering = &groups->gathering;
     while (gathering->held_count > 0) {
-        struct replica *replica = node_replica(node, gathering->held[--gathering->held_count]);
+        struct replica *replica = groups_replica(groups, gathering->held[--gathering->held_count]);
         if (replica != NULL) {
             raft_release_appends(&replica->raft);
             replica_touch(replica);
@@ -72,28 +72,28 @@ static void release(struct node *node)
     }
 }
 
-void gathering_turn(struct node *node)
+void gathering_turn(struct groups *groups)
 {
-    struct gathering *gathering = &node->groups->gathering;
+    struct gathering *gathering = &groups->gathering;
     const bool begins = gathering->held_count == 0;
-    if (begins && (node->options.linger_ms == 0 || !answers_small_batch(node))) {
+    if (begins && (groups->ctx->options.linger_ms == 0 || !answers_small_batch(groups))) {
         return;
     }
-    hold_touched_leaders(node);
-    const uint64_t waiting = count_waiting(node);
+    hold_touched_leaders(groups);
+    const uint64_t waiting = count_waiting(groups);
     if (begins) {
-        gathering->began_ms = node->now_ms;
+        gathering->began_ms = groups->ctx->now_ms;
         gathering->turns = 0;
     }
     if ((!begins && waiting <= gathering->waiting) || waiting >= ENTRIES_MAX ||
         ++gathering->turns > TURNS_MAX ||
-        node->now_ms >= gathering->began_ms + node->options.linger_ms) {
-        release(node);
+        groups->ctx->now_ms >= gathering->began_ms + groups->ctx->options.linger_ms) {
+        release(groups);
     }
     gathering->waiting = waiting;
 }
 
-uint64_t gathering_deadline(const struct node *node)
+uint64_t gathering_deadline(const struct groups *groups)
 {
-    return node->groups->gathering.held_count > 0 ? node->now_ms : UINT64_MAX;
+    return groups->gathering.held_count > 0 ? groups->ctx->now_ms : UINT64_MAX;
 }

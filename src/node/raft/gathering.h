@@ -8,10 +8,9 @@
 #define Q_NODE_RAFT_GATHERING_H
 
 #include "base/ids.h"
+#include "node/parts.h"
 
 #include <stddef.h>
-
-struct node;
 
 #define GATHERING_GROUPS_MAX 64
 
@@ -25,8 +24,8 @@ struct gathering {
 };
 
 /* Before the output of a turn is collected: holds appends, or lets them go. */
-void gathering_turn(struct node *node);
+void gathering_turn(struct groups *groups);
 /* At once while anything is held, else UINT64_MAX. */
-uint64_t gathering_deadline(const struct node *node);
+uint64_t gathering_deadline(const struct groups *groups);
 
 #endif

@@ -11,34 +11,35 @@
 #include "node/links/peers.h"
 #include "node/raft/changes.h"
 #include "node/raft/checksum.h"
+#include "node/raft/disk_space.h"
 #include "node/raft/liveness.h"
 #include "node/raft/private.h"
 #include "node/raft/replica.h"
 
-bool groups_wants_replica(const struct node *node, group_id group)
+bool groups_wants_replica(const struct node_context *ctx, group_id group)
 {
-    const struct cluster_shard *shard = cluster_map_shard(node->view.map, group);
-    return shard != NULL && (cluster_members_have(&shard->replicas, node->self) ||
-                             cluster_members_have(&shard->target, node->self));
+    const struct cluster_shard *shard = cluster_map_shard(ctx->view.map, group);
+    return shard != NULL && (cluster_members_have(&shard->replicas, ctx->self) ||
+                             cluster_members_have(&shard->target, ctx->self));
 }
 
-bool groups_keeps_replica(const struct node *node, group_id group)
+bool groups_keeps_replica(const struct node_context *ctx, group_id group)
 {
-    const struct cluster_shard *shard = cluster_map_shard(node->view.map, group);
-    return groups_wants_replica(node, group) ||
-           (shard != NULL && cluster_members_have(&shard->abandoned, node->self));
+    const struct cluster_shard *shard = cluster_map_shard(ctx->view.map, group);
+    return groups_wants_replica(ctx, group) ||
+           (shard != NULL && cluster_members_have(&shard->abandoned, ctx->self));
 }
 
-node_id groups_guess_leader(const struct node *node, group_id group, uint64_t salt)
+node_id groups_guess_leader(const struct groups *groups, group_id group, uint64_t salt)
 {
-    const struct cluster_shard *shard = cluster_map_shard(node->view.map, group);
+    const struct cluster_shard *shard = cluster_map_shard(groups->ctx->view.map, group);
     const size_t count = shard != NULL ? shard->replicas.count : 0;
     node_id best = NODE_NONE;
     int best_chance = 0;
     for (size_t i = 0; i < count; i++) {
         const node_id id = shard->replicas.nodes[(salt + i) % count];
-        const struct peer *peer = node_peer(node, id);
-        const int chance = peer != NULL ? 1 + peer->connected + peer_answers(node, peer) : 0;
+        const struct peer *peer = links_peer(groups->links, id);
+        const int chance = peer != NULL ? 1 + peer->connected + peer_answers(groups->ctx, peer) : 0;
         if (chance > best_chance) {
             best = id;
             best_chance = chance;
@@ -49,116 +50,122 @@ node_id groups_guess_leader(const struct node *node, group_id group, uint64_t sa
 
 /* ---- the table ---- */
 
-void groups_init(struct node *node)
+struct groups *groups_new(struct node_context *ctx,
+                          struct links *links,
+                          struct groups_events events)
 {
-    node->groups = heap_alloc(sizeof *node->groups);
-    list_init(&node->groups->streams);
-    list_init(&node->groups->streams_wanted);
-    list_init(&node->groups->checks_due);
-    list_init(&node->groups->checksums);
-    list_init(&node->groups->reports);
-    list_init(&node->groups->fenced);
-    list_init(&node->groups->dirty);
-    list_init(&node->groups->saving);
-    list_init(&node->groups->batches);
-    list_init(&node->groups->kept_outcomes);
-    liveness_init(node);
-    list_init(&node->groups->change_memory.blocks);
-    node->groups->change_memory.notifications = notifications_new();
-    const size_t changes_max = node->options.changes_bytes_max;
-    node->groups->change_memory.bytes_max = changes_max > 0 ? changes_max : CHANGES_BYTES_MAX;
+    struct groups *groups = heap_alloc(sizeof *groups);
+    groups->ctx = ctx;
+    groups->links = links;
+    disk_space_init(groups);
+    list_init(&groups->streams);
+    list_init(&groups->streams_wanted);
+    list_init(&groups->checks_due);
+    list_init(&groups->checksums);
+    list_init(&groups->reports);
+    list_init(&groups->fenced);
+    list_init(&groups->dirty);
+    list_init(&groups->saving);
+    list_init(&groups->batches);
+    list_init(&groups->kept_outcomes);
+    liveness_init(groups);
+    list_init(&groups->change_memory.blocks);
+    groups->change_memory.notifications = notifications_new();
+    const size_t changes_max = groups->ctx->options.changes_bytes_max;
+    groups->change_memory.bytes_max = changes_max > 0 ? changes_max : CHANGES_BYTES_MAX;
+    groups->events = events;
+    return groups;
 }
 
-void groups_deinit(struct node *node)
+void groups_free(struct groups *groups)
 {
-    Q_CHECK(node->groups->replica_count == 0);
-    groups_free_routes(node);
-    outcomes_expire(node, UINT64_MAX);
-    timer_heap_deinit(&node->groups->timers);
-    buf_deinit(&node->groups->replies);
-    notifications_free(node->groups->change_memory.notifications);
-    heap_free(node->groups->replicas);
-    heap_free(node->groups->routes);
-    heap_free(node->groups);
+    Q_CHECK(groups->replica_count == 0);
+    disk_space_deinit(groups);
+    groups_free_routes(groups);
+    outcomes_expire(groups, UINT64_MAX);
+    timer_heap_deinit(&groups->timers);
+    buf_deinit(&groups->replies);
+    notifications_free(groups->change_memory.notifications);
+    heap_free(groups->replicas);
+    heap_free(groups->routes);
+    heap_free(groups);
 }
 
-static void add_route(struct node *node, group_id group, bool is_leaderless)
+static void add_route(struct groups *groups, group_id group, bool is_leaderless)
 {
-    const size_t place = route_place(node, group);
-    if (place < node->groups->route_count && node->groups->routes[place]->group == group) {
+    const size_t place = route_place(groups, group);
+    if (place < groups->route_count && groups->routes[place]->group == group) {
         return;
     }
     struct route *route = heap_alloc(sizeof *route);
     route->group = group;
     route->is_leaderless = is_leaderless;
-    list_init(&route->parked);
-    list_init(&route->forwarded);
-    memmove(node->groups->routes + place + 1, node->groups->routes + place,
-            (node->groups->route_count - place) * sizeof *node->groups->routes);
-    node->groups->routes[place] = route;
-    node->groups->route_count++;
+    groups->events.route_added(route);
+    memmove(groups->routes + place + 1, groups->routes + place,
+            (groups->route_count - place) * sizeof *groups->routes);
+    groups->routes[place] = route;
+    groups->route_count++;
 }
 
-void groups_add_routes(struct node *node)
+void groups_add_routes(struct groups *groups)
 {
-    const struct cluster_map *map = node->view.map;
-    const size_t room = node->groups->route_count + 1 + map->shard_count;
-    node->groups->routes = heap_realloc(node->groups->routes, room * sizeof *node->groups->routes);
-    node->groups->replicas =
-        heap_realloc(node->groups->replicas, room * sizeof *node->groups->replicas);
-    add_route(node, CLUSTER_GROUP_ROOT, false);
+    const struct cluster_map *map = groups->ctx->view.map;
+    const size_t room = groups->route_count + 1 + map->shard_count;
+    groups->routes = heap_realloc(groups->routes, room * sizeof *groups->routes);
+    groups->replicas = heap_realloc(groups->replicas, room * sizeof *groups->replicas);
+    add_route(groups, CLUSTER_GROUP_ROOT, false);
     for (size_t i = 0; i < map->shard_count; i++) {
         const struct cluster_keyspace *keyspace =
             cluster_map_keyspace(map, map->shards[i].keyspace);
-        add_route(node, map->shards[i].group, keyspace->engine == CLUSTER_ENGINE_LEADERLESS);
+        add_route(groups, map->shards[i].group, keyspace->engine == CLUSTER_ENGINE_LEADERLESS);
     }
 }
 
-void groups_free_routes(struct node *node)
+void groups_free_routes(struct groups *groups)
 {
-    for (size_t i = 0; i < node->groups->route_count; i++) {
-        heap_free(node->groups->routes[i]);
+    while (groups->route_count > 0) {
+        groups_free_route(groups, groups->route_count - 1);
     }
-    node->groups->route_count = 0;
 }
 
-void groups_free_route(struct node *node, size_t place)
+void groups_free_route(struct groups *groups, size_t place)
 {
-    heap_free(node->groups->routes[place]);
-    node->groups->route_count--;
-    memmove(node->groups->routes + place, node->groups->routes + place + 1,
-            (node->groups->route_count - place) * sizeof *node->groups->routes);
+    groups->events.route_freed(groups->routes[place]);
+    heap_free(groups->routes[place]);
+    groups->route_count--;
+    memmove(groups->routes + place, groups->routes + place + 1,
+            (groups->route_count - place) * sizeof *groups->routes);
 }
 
-size_t node_route_count(const struct node *node)
+size_t groups_route_count(const struct groups *groups)
 {
-    return node->groups->route_count;
+    return groups->route_count;
 }
 
-struct route *node_route_at(const struct node *node, size_t place)
+struct route *groups_route_at(const struct groups *groups, size_t place)
 {
-    Q_CHECK(place < node->groups->route_count);
-    return node->groups->routes[place];
+    Q_CHECK(place < groups->route_count);
+    return groups->routes[place];
 }
 
-size_t node_replica_count(const struct node *node)
+size_t groups_replica_count(const struct groups *groups)
 {
-    return node->groups->replica_count;
+    return groups->replica_count;
 }
 
-struct replica *node_replica_at(const struct node *node, size_t place)
+struct replica *groups_replica_at(const struct groups *groups, size_t place)
 {
-    Q_CHECK(place < node->groups->replica_count);
-    return node->groups->replicas[place];
+    Q_CHECK(place < groups->replica_count);
+    return groups->replicas[place];
 }
 
-size_t route_place(const struct node *node, group_id group)
+size_t route_place(const struct groups *groups, group_id group)
 {
     size_t low = 0;
-    size_t high = node->groups->route_count;
+    size_t high = groups->route_count;
     while (low < high) {
         const size_t middle = (low + high) / 2;
-        if (node->groups->routes[middle]->group < group) {
+        if (groups->routes[middle]->group < group) {
             low = middle + 1;
         } else {
             high = middle;
@@ -167,47 +174,46 @@ size_t route_place(const struct node *node, group_id group)
     return low;
 }
 
-struct route *node_route(const struct node *node, group_id group)
+struct route *groups_route(const struct groups *groups, group_id group)
 {
     /* A request asks some eight times. Until a group goes, its number is its place. */
-    if (group < node->groups->route_count && node->groups->routes[group]->group == group) {
-        return node->groups->routes[group];
+    if (group < groups->route_count && groups->routes[group]->group == group) {
+        return groups->routes[group];
     }
-    const size_t place = route_place(node, group);
-    const bool is_there =
-        place < node->groups->route_count && node->groups->routes[place]->group == group;
-    return is_there ? node->groups->routes[place] : NULL;
+    const size_t place = route_place(groups, group);
+    const bool is_there = place < groups->route_count && groups->routes[place]->group == group;
+    return is_there ? groups->routes[place] : NULL;
 }
 
-struct replica *node_replica(const struct node *node, group_id group)
+struct replica *groups_replica(const struct groups *groups, group_id group)
 {
-    const struct route *route = node_route(node, group);
+    const struct route *route = groups_route(groups, group);
     return route != NULL ? route->replica : NULL;
 }
 
-struct copy *node_copy(const struct node *node, group_id group)
+struct copy *groups_copy(const struct groups *groups, group_id group)
 {
-    const struct route *route = node_route(node, group);
+    const struct route *route = groups_route(groups, group);
     return route != NULL ? route->copy : NULL;
 }
 
-bool group_is_leaderless(const struct node *node, group_id group)
+bool group_is_leaderless(const struct groups *groups, group_id group)
 {
-    const struct route *route = node_route(node, group);
+    const struct route *route = groups_route(groups, group);
     return route != NULL && route->is_leaderless;
 }
 
-void groups_add(struct node *node, struct replica *replica)
+void groups_add(struct groups *groups, struct replica *replica)
 {
-    struct route *route = node_route(node, replica->group);
+    struct route *route = groups_route(groups, replica->group);
     Q_CHECK(route != NULL && route->replica == NULL);
     route->replica = replica;
-    size_t place = node->groups->replica_count++;
-    while (place > 0 && node->groups->replicas[place - 1]->group > replica->group) {
-        node->groups->replicas[place] = node->groups->replicas[place - 1];
+    size_t place = groups->replica_count++;
+    while (place > 0 && groups->replicas[place - 1]->group > replica->group) {
+        groups->replicas[place] = groups->replicas[place - 1];
         place--;
     }
-    node->groups->replicas[place] = replica;
+    groups->replicas[place] = replica;
     replica_note_log(replica);
     replica_touch(replica);
 }
@@ -216,54 +222,53 @@ void groups_add(struct node *node, struct replica *replica)
  * silent until a majority has answered: it could commit nothing without one. */
 static bool lets_node_take_part(const struct replica *replica)
 {
-    const struct node *node = replica->node;
+    const struct node_context *ctx = replica->ctx;
     return replica->resume.is_done ||
-           (node->options.resume_alone && node->now_ms >= replica->resume.grace_until_ms);
+           (ctx->options.resume_alone && ctx->now_ms >= replica->resume.grace_until_ms);
 }
 
-void groups_take_out(struct node *node, struct replica *replica)
+void groups_take_out(struct groups *groups, struct replica *replica)
 {
     snapshot_send_leave(replica);
     snapshot_receive_leave(replica);
     checks_leave(replica);
     list_remove(&replica->fence.link);
     liveness_leave(replica);
-    node_route(node, replica->group)->replica = NULL;
+    groups_route(groups, replica->group)->replica = NULL;
     size_t place = 0;
-    while (node->groups->replicas[place] != replica) {
+    while (groups->replicas[place] != replica) {
         place++;
     }
-    node->groups->replica_count--;
-    memmove(node->groups->replicas + place, node->groups->replicas + place + 1,
-            (node->groups->replica_count - place) * sizeof(struct replica *));
+    groups->replica_count--;
+    memmove(groups->replicas + place, groups->replicas + place + 1,
+            (groups->replica_count - place) * sizeof(struct replica *));
 }
 
-bool groups_any_takes_part(const struct node *node)
+bool groups_any_takes_part(const struct groups *groups)
 {
     size_t place = 0;
-    while (place < node->groups->replica_count &&
-           !lets_node_take_part(node->groups->replicas[place])) {
+    while (place < groups->replica_count && !lets_node_take_part(groups->replicas[place])) {
         place++;
     }
-    return place < node->groups->replica_count || place == 0;
+    return place < groups->replica_count || place == 0;
 }
 
-bool groups_take_part(const struct node *node)
+bool groups_take_part(const struct groups *groups)
 {
-    for (size_t i = 0; i < node->groups->replica_count; i++) {
-        if (!lets_node_take_part(node->groups->replicas[i])) {
+    for (size_t i = 0; i < groups->replica_count; i++) {
+        if (!lets_node_take_part(groups->replicas[i])) {
             return false;
         }
     }
     return true;
 }
 
-bool node_takes_part(const struct node *node)
+bool node_takes_part(const struct groups *groups)
 {
-    return node->booted && groups_take_part(node);
+    return groups->ctx->booted && groups_take_part(groups);
 }
 
-int groups_delete_rows(struct node *node, group_id group)
+int groups_delete_rows(struct node_context *ctx, group_id group)
 {
     struct storage_key from;
     struct storage_key to;
@@ -274,10 +279,28 @@ int groups_delete_rows(struct node *node, group_id group)
         .key = storage_key_bytes(&from),
         .value = storage_key_bytes(&to),
     };
-    return node->engine->ops->write(node->engine, &operation, 1);
+    return ctx->engine->ops->write(ctx->engine, &operation, 1);
 }
 
-uint64_t groups_log_bytes(const struct node *node)
+uint64_t groups_log_bytes(const struct groups *groups)
 {
-    return node->groups->log_bytes;
+    return groups->log_bytes;
+}
+
+void groups_peer_added(struct peer *peer)
+{
+    peer->raft = heap_alloc(sizeof *peer->raft);
+    peer->raft->peer = peer;
+    list_init(&peer->raft->batch_link);
+    list_init(&peer->raft->watched);
+    list_init(&peer->raft->life_link);
+}
+
+void groups_peer_freed(struct peer *peer)
+{
+    Q_CHECK(list_is_empty(&peer->raft->watched));
+    list_remove(&peer->raft->batch_link);
+    buf_deinit(&peer->raft->batch);
+    buf_deinit(&peer->raft->resume_rows);
+    heap_free(peer->raft);
 }

@@ -17,24 +17,24 @@
 
 static struct peer *peer_of(struct list *link)
 {
-    return LIST_ITEM(link, struct peer, life.link);
+    return LIST_ITEM(link, struct raft_peer, life_link)->peer;
 }
 
-static uint64_t sign_every_ms(const struct node *node)
+static uint64_t sign_every_ms(const struct node_context *ctx)
 {
-    const uint64_t every_ms = node->options.election_min_ms / SIGNS_PER_TIMEOUT;
+    const uint64_t every_ms = ctx->options.election_min_ms / SIGNS_PER_TIMEOUT;
     return every_ms > 0 ? every_ms : 1;
 }
 
-void liveness_init(struct node *node)
+void liveness_init(struct groups *groups)
 {
-    list_init(&node->groups->lives);
-    node->groups->lives_at_ms = UINT64_MAX;
+    list_init(&groups->lives);
+    groups->lives_at_ms = UINT64_MAX;
 }
 
-uint32_t liveness_quiet_after_ms(const struct node *node)
+uint32_t liveness_quiet_after_ms(const struct node_context *ctx)
 {
-    const struct node_options *options = &node->options;
+    const struct node_options *options = &ctx->options;
     const uint32_t least_ms = options->election_min_ms + HEARTBEATS_SPARE * options->heartbeat_ms;
     if (options->quiet_after_ms == 0) {
         return 0;
@@ -46,14 +46,14 @@ uint32_t liveness_quiet_after_ms(const struct node *node)
 
 static void rest_on(struct replica *replica, struct peer *peer)
 {
-    struct node *node = replica->node;
+    struct groups *groups = replica->groups;
     struct watch *watch = &replica->watches.of[replica->watches.count++];
     watch->replica = replica;
-    if (list_is_empty(&peer->life.watched)) {
-        list_append(&node->groups->lives, &peer->life.link);
-        node->groups->lives_at_ms = node->now_ms; /* It may be silent already. */
+    if (list_is_empty(&peer->raft->watched)) {
+        list_append(&groups->lives, &peer->raft->life_link);
+        groups->lives_at_ms = groups->ctx->now_ms; /* It may be silent already. */
     }
-    list_append(&peer->life.watched, &watch->link);
+    list_append(&peer->raft->watched, &watch->link);
 }
 
 /* A leader rests on all its followers, learners too: they wait for what it may have to send. A
@@ -61,12 +61,12 @@ static void rest_on(struct replica *replica, struct peer *peer)
 static bool enter(struct replica *replica)
 {
     const struct raft *raft = &replica->raft;
-    const struct node *node = replica->node;
+    const struct groups *groups = replica->groups;
     replica->watches.leader = raft->leader;
     for (size_t i = 0; i < raft->progress_count; i++) {
         const node_id id = raft->progress[i].id;
-        struct peer *peer = node_peer(node, id);
-        if (id == node->self || (raft->role != RAFT_LEADER && id != raft->leader)) {
+        struct peer *peer = links_peer(groups->links, id);
+        if (id == groups->ctx->self || (raft->role != RAFT_LEADER && id != raft->leader)) {
             continue;
         }
         if (peer == NULL) {
@@ -86,7 +86,7 @@ void liveness_leave(struct replica *replica)
         struct list *next = watches->of[i].link.next;
         list_remove(&watches->of[i].link);
         if (list_is_empty(next)) { /* It was the last one: what is left is the list's head. */
-            list_remove(&LIST_ITEM(next, struct peer, life.watched)->life.link);
+            list_remove(&LIST_ITEM(next, struct raft_peer, watched)->life_link);
         }
     }
     watches->count = 0;
@@ -103,7 +103,7 @@ void liveness_follow(struct replica *replica)
     liveness_leave(replica);
     if (raft->quiet && !enter(replica)) {
         liveness_leave(replica);
-        raft_wake(&replica->raft, replica->node->now_ms); /* Nobody would. */
+        raft_wake(&replica->raft, replica->ctx->now_ms); /* Nobody would. */
     }
 }
 
@@ -115,14 +115,14 @@ void replica_wake(struct replica *replica)
         return;
     }
     Q_MARK(NODE_WOKEN_BY_REQUEST);
-    raft_wake(&replica->raft, replica->node->now_ms);
+    raft_wake(&replica->raft, replica->ctx->now_ms);
     liveness_leave(replica);
     replica_touch(replica);
 }
 
 static struct replica *take_first(struct peer *peer)
 {
-    struct list *link = list_first(&peer->life.watched);
+    struct list *link = list_first(&peer->raft->watched);
     if (link == NULL) {
         return NULL;
     }
@@ -132,129 +132,122 @@ static struct replica *take_first(struct peer *peer)
     return replica;
 }
 
-void liveness_renewed(struct node *node, struct peer *peer)
+void liveness_renewed(struct node_context *ctx, struct peer *peer)
 {
     struct replica *replica = take_first(peer);
     while (replica != NULL) {
         Q_MARK(NODE_WOKEN_BY_RESTART);
-        raft_wake(&replica->raft, node->now_ms);
+        raft_wake(&replica->raft, ctx->now_ms);
         replica = take_first(peer);
     }
 }
 
-static void fell_silent(struct node *node, struct peer *peer)
+static void fell_silent(struct node_context *ctx, struct peer *peer)
 {
     struct replica *replica = take_first(peer);
     while (replica != NULL) {
         Q_MARK_IF(NODE_LEADER_WOKEN_BY_SILENCE, replica->raft.role == RAFT_LEADER);
         Q_MARK_IF(NODE_FOLLOWER_WOKEN_BY_SILENCE, replica->raft.role != RAFT_LEADER);
-        raft_wake_by_silence(&replica->raft, node->now_ms);
+        raft_wake_by_silence(&replica->raft, ctx->now_ms);
         replica = take_first(peer);
     }
 }
 
 /* While this node was held up it could not hear the peer, so the timeout begins again. */
-static uint64_t silent_at_ms(const struct node *node, const struct peer *peer)
+static uint64_t silent_at_ms(const struct groups *groups, const struct peer *peer)
 {
-    const uint64_t busy_ms =
-        peer_was_silent_before_busy(node, peer) ? 0 : node->groups->was_busy_at_ms;
+    const uint64_t busy_ms = peer_was_silent_before_busy(groups, peer) ? 0 : groups->was_busy_at_ms;
     return (peer->heard_at_ms > busy_ms ? peer->heard_at_ms : busy_ms) +
-           node->options.election_min_ms;
+           groups->ctx->options.election_min_ms;
 }
 
 /* ---- signs of life ---- */
 
-static void say(struct node *node, node_id to, bool asks)
+static void say(struct groups *groups, node_id to, bool asks)
 {
-    struct buf *out = node_send_begin(node, to, PEER_ALIVE);
+    struct buf *out = links_send_begin(groups->links, to, PEER_ALIVE);
     if (out != NULL) {
         if (asks) {
             buf_append_uint(out, 1, 1);
         }
-        node_send_end(node, to);
+        links_send_end(groups->links, to);
     }
 }
 
 /* Not in the same rhythm as what else is sent: at the latest after one and a half times the pause.
  */
-static void give_sign(struct node *node, const struct peer *peer)
+static void give_sign(struct groups *groups, const struct peer *peer)
 {
-    if (node->now_ms < peer->life.sent_at_ms + sign_every_ms(node) / 2) {
+    if (groups->ctx->now_ms < peer->sent_at_ms + sign_every_ms(groups->ctx) / 2) {
         return;
     }
-    say(node, peer->id, false);
+    say(groups, peer->id, false);
 }
 
-void liveness_say(struct node *node, node_id to)
+void liveness_say(struct groups *groups, node_id to)
 {
-    say(node, to, false);
+    say(groups, to, false);
 }
 
-void liveness_ask(struct node *node, node_id to)
+void liveness_ask(struct groups *groups, node_id to)
 {
-    say(node, to, true);
+    say(groups, to, true);
 }
 
-void liveness_heard(struct node *node, node_id from, struct reader *r)
+void liveness_heard(struct groups *groups, node_id from, struct reader *r)
 {
     /* One that does not take part yet has not lived, as far as others remember. */
-    if (reader_left(r) > 0 && node_takes_part(node)) {
-        say(node, from, false);
+    if (reader_left(r) > 0 && node_takes_part(groups)) {
+        say(groups, from, false);
     }
 }
 
-void node_peer_refused(struct node *node, node_id id)
+void node_peer_refused(struct groups *groups, node_id id)
 {
-    struct peer *peer = node_peer(node, id);
-    node->now_ms = node->env->monotonic_ms(node->env->context);
+    struct peer *peer = links_peer(groups->links, id);
+    groups->ctx->now_ms = groups->ctx->env->monotonic_ms(groups->ctx->env->context);
     if (peer != NULL) {
-        peer->life.refused_at_ms = node->now_ms;
-        node->groups->resume_at_ms = node->now_ms;
+        peer->refused_at_ms = groups->ctx->now_ms;
+        groups->resume_at_ms = groups->ctx->now_ms;
     }
 }
 
-void node_peer_exited(struct node *node, node_id id)
+void node_peer_exited(struct groups *groups, node_id id)
 {
-    node->now_ms = node->env->monotonic_ms(node->env->context);
-    for (size_t i = 0; i < node_replica_count(node); i++) {
-        struct replica *replica = node_replica_at(node, i);
+    groups->ctx->now_ms = groups->ctx->env->monotonic_ms(groups->ctx->env->context);
+    for (size_t i = 0; i < groups_replica_count(groups); i++) {
+        struct replica *replica = groups_replica_at(groups, i);
         if (replica->raft.leader == id) {
-            raft_peer_exited(&replica->raft, node->now_ms, id);
+            raft_peer_exited(&replica->raft, groups->ctx->now_ms, id);
             replica_touch(replica);
         }
     }
 }
 
-bool peer_is_stopped(const struct peer *peer)
+void liveness_tick(struct groups *groups)
 {
-    return !peer->connected && peer->life.refused_at_ms > peer->heard_at_ms;
-}
-
-void liveness_tick(struct node *node)
-{
-    if (node->now_ms < node->groups->lives_at_ms) {
+    if (groups->ctx->now_ms < groups->lives_at_ms) {
         return;
     }
-    const uint64_t every_ms = sign_every_ms(node);
-    uint64_t next_ms = (node->now_ms / every_ms + 1) * every_ms;
-    struct list *link = node->groups->lives.next;
-    while (link != &node->groups->lives) {
+    const uint64_t every_ms = sign_every_ms(groups->ctx);
+    uint64_t next_ms = (groups->ctx->now_ms / every_ms + 1) * every_ms;
+    struct list *link = groups->lives.next;
+    while (link != &groups->lives) {
         struct peer *peer = peer_of(link);
         link = link->next;
-        const uint64_t silent_ms = silent_at_ms(node, peer);
-        if (node->now_ms >= silent_ms) {
-            fell_silent(node, peer);
-            link = node->groups->lives
-                       .next; /* Any of the others may have gone from the list with it. */
+        const uint64_t silent_ms = silent_at_ms(groups, peer);
+        if (groups->ctx->now_ms >= silent_ms) {
+            fell_silent(groups->ctx, peer);
+            link = groups->lives.next; /* Any of the others may have gone from the list with it. */
             continue;
         }
-        give_sign(node, peer);
+        give_sign(groups, peer);
         next_ms = silent_ms < next_ms ? silent_ms : next_ms;
     }
-    node->groups->lives_at_ms = next_ms;
+    groups->lives_at_ms = next_ms;
 }
 
-uint64_t liveness_deadline(const struct node *node)
+uint64_t liveness_deadline(const struct groups *groups)
 {
-    return list_is_empty(&node->groups->lives) ? UINT64_MAX : node->groups->lives_at_ms;
+    return list_is_empty(&groups->lives) ? UINT64_MAX : groups->lives_at_ms;
 }

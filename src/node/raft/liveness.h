@@ -17,10 +17,10 @@
 #include "base/ids.h"
 #include "base/limits.h"
 #include "base/list.h"
+#include "node/parts.h"
 
 #include <stdint.h>
 
-struct node;
 struct peer;
 struct replica;
 
@@ -37,28 +37,26 @@ struct watches {
     node_id leader; /* Who led when it went quiet. */
 };
 
-void liveness_init(struct node *node);
+void liveness_init(struct groups *groups);
 /* The least quiet_after_ms that is proof enough: see struct raft_config. 0 stays 0: never. */
-uint32_t liveness_quiet_after_ms(const struct node *node);
+uint32_t liveness_quiet_after_ms(const struct node_context *ctx);
 /* The replica may have gone quiet, or may be so no more. */
 void liveness_follow(struct replica *replica);
 /* The replica goes. */
 void liveness_leave(struct replica *replica);
 /* The peer is a new process, or is no peer any more: wakes the groups that rest on it. */
-void liveness_renewed(struct node *node, struct peer *peer);
+void liveness_renewed(struct node_context *ctx, struct peer *peer);
 /* Ends the quiet of a replica because something is asked of it: before raft_propose,
  * raft_propose_configuration, raft_read_index and raft_fence. */
 void replica_wake(struct replica *replica);
 /* Sends signs of life, and wakes the groups that rest on a peer that gives none. */
-void liveness_tick(struct node *node);
+void liveness_tick(struct groups *groups);
 /* Gives a peer a sign of life, and asks it for one. */
-void liveness_say(struct node *node, node_id to);
-void liveness_ask(struct node *node, node_id to);
+void liveness_say(struct groups *groups, node_id to);
+void liveness_ask(struct groups *groups, node_id to);
 /* A sign of life came, which may ask for one. */
-void liveness_heard(struct node *node, node_id from, struct reader *r);
-/* Its address has refused a connection, and it has not been heard since: no process runs there. */
-bool peer_is_stopped(const struct peer *peer);
+void liveness_heard(struct groups *groups, node_id from, struct reader *r);
 /* When liveness_tick will have something to do; UINT64_MAX while no group here is quiet. */
-uint64_t liveness_deadline(const struct node *node);
+uint64_t liveness_deadline(const struct groups *groups);
 
 #endif

@@ -15,7 +15,7 @@
 static bool may_switch(const struct replica *replica)
 {
     return !machine_has_trees(&replica->machine) && replica->group != CLUSTER_GROUP_ROOT &&
-           node_has_version(replica->node, CLUSTER_VERSION_2);
+           node_has_version(replica->ctx, CLUSTER_VERSION_2);
 }
 
 struct payload *maintenance_entry(struct replica *replica,
@@ -44,7 +44,7 @@ static bool has_old_keys(struct replica *replica)
         return false;
     }
     const int err = machine_find_any_key(&replica->machine);
-    node_judge_read(replica->node, err);
+    node_judge_read(replica->ctx, err);
     maintenance->empty_index = err == Q_ENOTFOUND ? applied : 0;
     return maintenance->empty_index == 0;
 }
@@ -63,15 +63,15 @@ static bool has_work(struct replica *replica)
 bool maintenance_is_converting(const struct replica *replica)
 {
     const struct shard_meta *meta = &replica->machine.meta;
-    return node_has_version(replica->node, CLUSTER_VERSION_2) &&
+    return node_has_version(replica->ctx, CLUSTER_VERSION_2) &&
            (meta->list_count > 0 ||
             (meta->layout.is_on && meta->layout.counted_to < KEY_PLACE_END));
 }
 
-void maintenance_follow_map(struct node *node)
+void maintenance_follow_map(struct groups *groups)
 {
-    for (size_t i = 0; i < node_replica_count(node); i++) {
-        struct replica *replica = node_replica_at(node, i);
+    for (size_t i = 0; i < groups_replica_count(groups); i++) {
+        struct replica *replica = groups_replica_at(groups, i);
         if (has_work(replica)) {
             replica_touch(replica);
         }
@@ -86,10 +86,10 @@ void maintenance_turn(struct replica *replica)
         log_event(LOG_INFO, "conversion_done", "group=%u", replica->group);
     }
     maintenance->was_converting = is_converting;
-    if (replica->node->now_ms < maintenance->at_ms || !has_work(replica)) {
+    if (replica->ctx->now_ms < maintenance->at_ms || !has_work(replica)) {
         return;
     }
-    maintenance->at_ms = replica->node->now_ms + PAUSE_MS;
+    maintenance->at_ms = replica->ctx->now_ms + PAUSE_MS;
     if (shard_clock_propose(replica, &(struct request){.op = OP_MAINTAIN})) {
         maintenance->term = replica->raft.hard.term;
         maintenance->index = replica->raft.log.last_index;
@@ -99,6 +99,6 @@ void maintenance_turn(struct replica *replica)
 uint64_t maintenance_deadline(struct replica *replica)
 {
     const uint64_t at_ms = replica->maintenance.at_ms;
-    const uint64_t now_ms = replica->node->now_ms;
+    const uint64_t now_ms = replica->ctx->now_ms;
     return !has_work(replica) ? UINT64_MAX : at_ms > now_ms ? at_ms : now_ms;
 }

@@ -4,8 +4,8 @@
 #define Q_NODE_RAFT_MAINTENANCE_H
 
 #include "core/raft/log.h"
+#include "node/parts.h"
 
-struct node;
 struct payload;
 struct replica;
 struct request;
@@ -27,7 +27,7 @@ struct payload *maintenance_entry(struct replica *replica,
 /* The cluster is finalized, and the replica still has keys of release 0.1.0 to count or convert. */
 bool maintenance_is_converting(const struct replica *replica);
 /* Wakes the leaders that have keys to count and convert, now that the cluster may be finalized. */
-void maintenance_follow_map(struct node *node);
+void maintenance_follow_map(struct groups *groups);
 void maintenance_turn(struct replica *replica);
 /* When maintenance_turn will have something to do; UINT64_MAX = not before more is applied. */
 uint64_t maintenance_deadline(struct replica *replica);

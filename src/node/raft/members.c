@@ -34,7 +34,7 @@ int replica_change_members(struct replica *replica,
 
 static void resign(struct replica *replica)
 {
-    struct node *node = replica->node;
+    struct node_context *ctx = replica->ctx;
     struct raft *raft = &replica->raft;
     if (raft->role != RAFT_LEADER) {
         return;
@@ -43,7 +43,7 @@ static void resign(struct replica *replica)
     raft_index best_match = 0;
     for (size_t i = 0; i < raft->progress_count; i++) {
         const struct raft_progress *progress = &raft->progress[i];
-        if (progress->id != node->self && progress->recently_active &&
+        if (progress->id != ctx->self && progress->recently_active &&
             raft_configuration_keeps_voter(&raft->configuration, progress->id) &&
             progress->match_index >= best_match) {
             best = progress->id;
@@ -52,23 +52,24 @@ static void resign(struct replica *replica)
     }
     Q_MARK_IF(NODE_NOBODY_TO_RESIGN_TO, best == NODE_NONE && raft->configuration.voter_count > 1);
     if (best != NODE_NONE) {
-        (void)raft_transfer(raft, node->env->monotonic_ms(node->env->context), best);
+        (void)raft_transfer(raft, ctx->env->monotonic_ms(ctx->env->context), best);
         replica_touch(replica);
     }
 }
 
-void node_resign(struct node *node)
+void node_resign(struct groups *groups)
 {
-    for (size_t i = 0; i < node->groups->replica_count; i++) {
-        resign(node->groups->replicas[i]);
+    for (size_t i = 0; i < groups->replica_count; i++) {
+        resign(groups->replicas[i]);
     }
 }
 
-void node_transfer(struct node *node, group_id group, node_id to)
+void node_transfer(struct groups *groups, group_id group, node_id to)
 {
-    struct replica *replica = node_replica(node, group);
+    struct replica *replica = groups_replica(groups, group);
     if (replica != NULL) {
-        (void)raft_transfer(&replica->raft, node->env->monotonic_ms(node->env->context), to);
+        (void)raft_transfer(&replica->raft,
+                            groups->ctx->env->monotonic_ms(groups->ctx->env->context), to);
         replica_touch(replica);
     }
 }

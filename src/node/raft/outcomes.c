@@ -50,17 +50,17 @@ void outcomes_init(struct outcomes *outcomes)
     list_init(&outcomes->blocks);
 }
 
-static uint64_t keep_ms(const struct node *node)
+static uint64_t keep_ms(const struct node_context *ctx)
 {
-    return (uint64_t)2 * node->options.request_timeout_ms;
+    return (uint64_t)2 * ctx->options.request_timeout_ms;
 }
 
-static void drop_oldest(struct node *node, struct outcomes *outcomes)
+static void drop_oldest(struct groups *groups, struct outcomes *outcomes)
 {
     struct outcome_block *block = block_at(outcomes->blocks.next);
     outcomes->complete_after = block->newest;
     outcomes->bytes -= block->capacity;
-    node->groups->outcome_bytes -= block->capacity;
+    groups->outcome_bytes -= block->capacity;
     list_remove(&block->link);
     heap_free(block);
 }
@@ -68,7 +68,7 @@ static void drop_oldest(struct node *node, struct outcomes *outcomes)
 void outcomes_clear(struct replica *replica)
 {
     while (!list_is_empty(&replica->outcomes.blocks)) {
-        drop_oldest(replica->node, &replica->outcomes);
+        drop_oldest(replica->groups, &replica->outcomes);
     }
     replica->outcomes.last = 0;
 }
@@ -77,19 +77,19 @@ void outcomes_clear(struct replica *replica)
  * is electing a leader. */
 static void make_room(struct replica *replica, size_t size)
 {
-    const struct node *node = replica->node;
+    const struct groups *groups = replica->groups;
     struct outcomes *outcomes = &replica->outcomes;
-    const size_t replica_count = node->groups->replica_count;
+    const size_t replica_count = groups->replica_count;
     const size_t share = OUTCOMES_BYTES_MAX / (replica_count > 0 ? replica_count : 1);
     while (!list_is_empty(&outcomes->blocks)) {
-        const bool is_old =
-            block_at(outcomes->blocks.next)->written_at_ms + keep_ms(node) < node->now_ms;
-        const bool is_full = node->groups->outcome_bytes + size > OUTCOMES_BYTES_MAX &&
-                             outcomes->bytes + size > share;
+        const bool is_old = block_at(outcomes->blocks.next)->written_at_ms + keep_ms(groups->ctx) <
+                            groups->ctx->now_ms;
+        const bool is_full =
+            groups->outcome_bytes + size > OUTCOMES_BYTES_MAX && outcomes->bytes + size > share;
         if (!is_old && !is_full) {
             return;
         }
-        drop_oldest(replica->node, outcomes);
+        drop_oldest(replica->groups, outcomes);
     }
 }
 
@@ -111,7 +111,7 @@ static struct outcome_block *block_for(struct replica *replica, size_t size)
     *block = (struct outcome_block){.capacity = capacity};
     list_append(&outcomes->blocks, &block->link);
     outcomes->bytes += capacity;
-    replica->node->groups->outcome_bytes += capacity;
+    replica->groups->outcome_bytes += capacity;
     return block;
 }
 
@@ -145,7 +145,7 @@ void outcomes_note(struct replica *replica,
     }
     block->size += sizeof record + record.reply_size;
     block->newest = entry->hlc;
-    block->written_at_ms = replica->node->now_ms;
+    block->written_at_ms = replica->ctx->now_ms;
 }
 
 static int compare_sequence(const void *key, const void *element)
@@ -231,20 +231,20 @@ static bool is_closed(const struct replica *replica)
            handover->index >= handover->tables->after.shard_count;
 }
 
-void outcomes_recall(const struct node *node,
+void outcomes_recall(const struct groups *groups,
                      group_id group,
                      uint64_t process,
                      struct outcome_lookup *questions,
                      size_t count)
 {
-    struct list *all = &node->groups->kept_outcomes;
+    const struct list *all = &groups->kept_outcomes;
     for (struct list *link = all->next; link != all; link = link->next) {
         if (kept_at(link)->group == group) {
             search(&kept_at(link)->outcomes, true, process, questions, count);
             return;
         }
     }
-    const struct replica *replica = node_replica(node, group);
+    const struct replica *replica = groups_replica(groups, group);
     const bool can_tell = replica != NULL && is_sound(replica);
     if (can_tell) {
         outcomes_find(replica, process, questions, count);
@@ -265,7 +265,7 @@ void outcomes_leave(struct replica *replica)
     }
     struct kept_outcomes *kept = heap_alloc(sizeof *kept);
     kept->outcomes = replica->outcomes;
-    kept->until_ms = replica->node->now_ms + keep_ms(replica->node);
+    kept->until_ms = replica->ctx->now_ms + keep_ms(replica->ctx);
     kept->group = replica->group;
     list_init(&kept->outcomes.blocks);
     while (!list_is_empty(&replica->outcomes.blocks)) {
@@ -274,24 +274,24 @@ void outcomes_leave(struct replica *replica)
         list_append(&kept->outcomes.blocks, link);
     }
     outcomes_init(&replica->outcomes);
-    list_append(&replica->node->groups->kept_outcomes, &kept->link);
+    list_append(&replica->groups->kept_outcomes, &kept->link);
 }
 
-void outcomes_expire(struct node *node, uint64_t now_ms)
+void outcomes_expire(struct groups *groups, uint64_t now_ms)
 {
-    struct list *all = &node->groups->kept_outcomes;
+    struct list *all = &groups->kept_outcomes;
     while (!list_is_empty(all) && kept_at(all->next)->until_ms <= now_ms) {
         struct kept_outcomes *kept = kept_at(all->next);
         while (!list_is_empty(&kept->outcomes.blocks)) {
-            drop_oldest(node, &kept->outcomes);
+            drop_oldest(groups, &kept->outcomes);
         }
         list_remove(&kept->link);
         heap_free(kept);
     }
 }
 
-uint64_t outcomes_deadline(const struct node *node)
+uint64_t outcomes_deadline(const struct groups *groups)
 {
-    const struct list *all = &node->groups->kept_outcomes;
+    const struct list *all = &groups->kept_outcomes;
     return list_is_empty(all) ? UINT64_MAX : kept_at(all->next)->until_ms;
 }

@@ -12,8 +12,8 @@
 
 #include "base/list.h"
 #include "core/raft/log.h"
+#include "node/parts.h"
 
-struct node;
 struct replica;
 
 /* Above this total, the replicas of a node that hold more than an equal share drop replies. */
@@ -67,7 +67,7 @@ void outcomes_find(const struct replica *replica,
                    size_t count);
 /* As outcomes_find, from any replica that this node has or had of the group. It can tell only once
  * it has applied the entry stamped `resolved`, or has given all its keys away for good. */
-void outcomes_recall(const struct node *node,
+void outcomes_recall(const struct groups *groups,
                      group_id group,
                      uint64_t process,
                      struct outcome_lookup *questions,
@@ -76,7 +76,7 @@ void outcomes_recall(const struct node *node,
 /* The replica goes. Its replies are kept if it has given all its keys away. */
 void outcomes_leave(struct replica *replica);
 /* Frees the kept replies whose time is up at `now_ms`. */
-void outcomes_expire(struct node *node, uint64_t now_ms);
-uint64_t outcomes_deadline(const struct node *node);
+void outcomes_expire(struct groups *groups, uint64_t now_ms);
+uint64_t outcomes_deadline(const struct groups *groups);
 
 #endif

@@ -1,4 +1,4 @@
-/* The state of the replica subsystem, and what only its files call. */
+/* The state of the Raft shards, and what only their files call. */
 #ifndef Q_NODE_RAFT_PRIVATE_H
 #define Q_NODE_RAFT_PRIVATE_H
 
@@ -6,8 +6,37 @@
 #include "node/raft/gathering.h"
 #include "node/raft/groups.h"
 
+/* What the Raft shards keep of a peer. */
+struct raft_peer {
+    struct peer *peer;     /* Borrowed. */
+    struct list watched;   /* Watches of quiet replicas that depend on it (liveness.h). */
+    struct list life_link; /* In groups->lives when `watched` is not empty. */
+
+    /* Messages of Raft that leave together at the end of the turn (raft_batch.c). */
+    struct buf batch;
+    size_t batch_count;
+    group_id batch_group;   /* Of the first message. */
+    bool batch_is_mixed;    /* Some messages are of other groups. */
+    struct list batch_link; /* In groups->batches. */
+
+    /* The rollback check (resume_driver.h). */
+    struct witness witness;     /* Of its starts; what it promised is with each replica. */
+    struct buf resume_rows;     /* Questions to it that leave together. */
+    uint64_t stale_incarnation; /* One that asked and was found to be an old copy. */
+
+    uint64_t stream_after_ms;     /* After a failed snapshot, no other is sent to it before then. */
+    uint8_t disk_level;           /* As it has reported (disk_space.h). */
+    uint64_t disk_level_until_ms; /* When that report expires. */
+};
+
 struct groups {
-    struct route **routes; /* Owned: one for each group of the cluster, sorted. */
+    /* The parts below; borrowed. */
+    struct node_context *ctx;
+    struct links *links;
+    struct groups_events events;
+
+    struct disk_space *disk_space; /* Owned. */
+    struct route **routes;         /* Owned: one for each group of the cluster, sorted. */
     size_t route_count;
     struct replica **replicas; /* Owned array: those of the routes that are here, sorted. */
     size_t replica_count;
@@ -54,7 +83,7 @@ void replica_apply(struct replica *replica, raft_index first, raft_index last);
 /* raft_batch.c */
 /* A message of Raft without entries, its group in front: leaves with raft_batches_send, together
  * with others to that peer. Copied. */
-void raft_batch_add(struct node *node, node_id to, struct bytes message);
+void raft_batch_add(struct groups *groups, node_id to, struct bytes message);
 
 /* snapshot_send.c */
 void snapshot_send_start(struct replica *replica, node_id to);
@@ -70,6 +99,6 @@ void snapshot_receive_leave(const struct replica *replica);
 
 /* Whether the peer had been silent for an election timeout when this node last read its messages
  * between two pieces of long work. Further work then gives it no more time (busy.c). */
-bool peer_was_silent_before_busy(const struct node *node, const struct peer *peer);
+bool peer_was_silent_before_busy(const struct groups *groups, const struct peer *peer);
 
 #endif

@@ -15,60 +15,61 @@ static group_id group_of(struct bytes message)
     return read_u32(&r);
 }
 
-void raft_batch_add(struct node *node, node_id to, struct bytes message)
+void raft_batch_add(struct groups *groups, node_id to, struct bytes message)
 {
-    struct peer *peer = node_peer(node, to);
+    struct peer *peer = links_peer(groups->links, to);
     if (peer == NULL) {
         return; /* It has left the cluster. */
     }
-    if (peer->batch_count == 0) {
-        list_append(&node->groups->batches, &peer->batch_link);
-        peer->batch_group = group_of(message);
-        peer->batch_is_mixed = false;
+    if (peer->raft->batch_count == 0) {
+        list_append(&groups->batches, &peer->raft->batch_link);
+        peer->raft->batch_group = group_of(message);
+        peer->raft->batch_is_mixed = false;
     }
-    peer->batch_is_mixed = peer->batch_is_mixed || group_of(message) != peer->batch_group;
-    peer->batch_count++;
-    buf_append_uint(&peer->batch, message.size, 4);
-    buf_append(&peer->batch, message);
+    peer->raft->batch_is_mixed =
+        peer->raft->batch_is_mixed || group_of(message) != peer->raft->batch_group;
+    peer->raft->batch_count++;
+    buf_append_uint(&peer->raft->batch, message.size, 4);
+    buf_append(&peer->raft->batch, message);
 }
 
-static void send_mixed(struct node *node, node_id to, struct bytes batch)
+static void send_mixed(struct groups *groups, node_id to, struct bytes batch)
 {
-    struct buf *out = node_send_begin(node, to, PEER_RAFT_BATCH);
+    struct buf *out = links_send_begin(groups->links, to, PEER_RAFT_BATCH);
     if (out != NULL) {
         Q_MARK(RAFT_BATCH_SENT);
         buf_append(out, batch);
-        node_send_end(node, to);
+        links_send_end(groups->links, to);
     }
 }
 
-static void send_each(struct node *node, node_id to, struct bytes batch)
+static void send_each(struct groups *groups, node_id to, struct bytes batch)
 {
     struct reader r = reader_of(batch);
     while (reader_left(&r) > 0) {
         const struct bytes message = read_sized(&r);
-        struct buf *out = node_send_begin(node, to, PEER_RAFT);
+        struct buf *out = links_send_begin(groups->links, to, PEER_RAFT);
         if (out != NULL) {
             buf_append(out, message);
-            node_send_end(node, to);
+            links_send_end(groups->links, to);
         }
     }
 }
 
-void raft_batches_send(struct node *node)
+void raft_batches_send(struct groups *groups)
 {
-    struct list *link = list_first(&node->groups->batches);
+    struct list *link = list_first(&groups->batches);
     while (link != NULL) {
-        struct peer *peer = LIST_ITEM(link, struct peer, batch_link);
+        struct peer *peer = LIST_ITEM(link, struct raft_peer, batch_link)->peer;
         const node_id to = peer->id;
         list_remove(link);
-        if (peer->batch_is_mixed) {
-            send_mixed(node, to, buf_bytes(&peer->batch));
+        if (peer->raft->batch_is_mixed) {
+            send_mixed(groups, to, buf_bytes(&peer->raft->batch));
         } else {
-            send_each(node, to, buf_bytes(&peer->batch));
+            send_each(groups, to, buf_bytes(&peer->raft->batch));
         }
-        buf_clear(&peer->batch);
-        peer->batch_count = 0;
-        link = list_first(&node->groups->batches);
+        buf_clear(&peer->raft->batch);
+        peer->raft->batch_count = 0;
+        link = list_first(&groups->batches);
     }
 }

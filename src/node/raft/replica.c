@@ -71,7 +71,7 @@ wal_ticket replica_save_state(struct replica *replica, struct raft_hard_state ha
     /* Of what is durable here, or a crash might leave other entries under these numbers. */
     replica->noted_commit =
         raft->commit_index < raft->stable_index ? raft->commit_index : raft->stable_index;
-    replica->noted_at_ms = replica->node->now_ms;
+    replica->noted_at_ms = replica->ctx->now_ms;
     replica->logged_since_noted = 0;
     const struct group_state state = {
         .hard = hard,
@@ -87,7 +87,7 @@ wal_ticket replica_save_state(struct replica *replica, struct raft_hard_state ha
     struct writer w = writer_of(bytes, sizeof bytes);
     group_state_write(&w, &state);
     Q_CHECK(!w.failed);
-    return wal_append_state(replica->node->wal, replica->group, bytes_of(bytes, writer_size(&w)));
+    return wal_append_state(replica->ctx->wal, replica->group, bytes_of(bytes, writer_size(&w)));
 }
 
 /* ---- payloads ---- */
@@ -217,7 +217,7 @@ static void keep_payloads(struct replica *replica,
 
 static void note_freshness(struct replica *replica, const struct raft_message *message)
 {
-    const struct node *node = replica->node;
+    const struct node_context *ctx = replica->ctx;
     if (message->kind != RAFT_MSG_APPEND && message->kind != RAFT_MSG_HEARTBEAT) {
         return;
     }
@@ -227,11 +227,11 @@ static void note_freshness(struct replica *replica, const struct raft_message *m
     /* A heartbeat's commit is cut to what we hold; its index is the leader's whole commit index. */
     const raft_index told = message->kind == RAFT_MSG_APPEND ? message->commit : message->index;
     if (told <= replica->raft.applied_index) {
-        replica->fresh_at_ms = node->now_ms;
+        replica->fresh_at_ms = ctx->now_ms;
     } else if (replica->fresh_wanted <= replica->raft.applied_index) {
         /* One that is still open stays: under load none would ever be met. */
         replica->fresh_wanted = told;
-        replica->fresh_wanted_at_ms = node->now_ms;
+        replica->fresh_wanted_at_ms = ctx->now_ms;
     }
 }
 
@@ -247,24 +247,24 @@ static bool is_welcome_while_installing(enum raft_message_kind kind)
 static bool is_applying_backlog(const struct replica *replica)
 {
     const struct raft *raft = &replica->raft;
-    return (log_is_over_memory(replica->node) || replica->is_stalled) &&
+    return (log_is_over_memory(replica->ctx) || replica->is_stalled) &&
            raft->applied_index < raft->commit_index && !replica->fence.is_up;
 }
 
 void replica_receive(struct replica *replica, node_id from, struct bytes body)
 {
-    const struct node *node = replica->node;
+    const struct groups *groups = replica->groups;
     const size_t count = raft_message_entry_count(body);
     struct raft_entry *entries = heap_alloc_raw((count + 1) * sizeof *entries);
     struct raft_message message;
     const int err = raft_message_decode(body, &message, entries, count);
-    const bool wanted = err == Q_OK && message.from == from && message.to == node->self;
+    const bool wanted = err == Q_OK && message.from == from && message.to == groups->ctx->self;
     if (wanted) {
         resume_driver_note(replica, from, &message);
     }
     if (wanted && message.entry_count > 0 &&
-        (log_is_behind(node) || is_applying_backlog(replica) ||
-         disk_space_declines(node, replica->group))) {
+        (log_is_behind(groups->ctx) || is_applying_backlog(replica) ||
+         disk_space_declines(groups, replica->group))) {
         heap_free(entries);
         return;
     }
@@ -280,10 +280,10 @@ void replica_receive(struct replica *replica, node_id from, struct bytes body)
         message.commit = 0;
     }
     replica_make_room(replica, message.entry_count);
-    raft_receive(&replica->raft, node->now_ms, &message, entries);
+    raft_receive(&replica->raft, groups->ctx->now_ms, &message, entries);
     replica_touch(replica);
     if (message.kind == RAFT_MSG_APPEND_REPLY) {
-        node->hooks->replica_acknowledged(replica);
+        groups->events.replica_acknowledged(groups->events.owner, replica);
     }
     keep_payloads(replica, message.prev_index + 1, entries, message.entry_count, blocks);
     heap_free(blocks);
@@ -306,7 +306,7 @@ void replica_log_entries(struct replica *replica, raft_index first, raft_index l
             .kind = (uint8_t)entry->kind,
             .payload = entry->payload,
         };
-        (void)wal_append_entry(replica->node->wal, &record);
+        (void)wal_append_entry(replica->ctx->wal, &record);
         replica->logged_since_noted += entry->payload.size + LOG_ENTRY_MEMORY;
     }
 }
@@ -317,7 +317,7 @@ void replica_log_entries(struct replica *replica, raft_index first, raft_index l
 static bool is_commit_due(const struct replica *replica)
 {
     return replica->raft.commit_index > replica->noted_commit &&
-           (replica->node->now_ms >= replica->noted_at_ms + NOTE_COMMIT_MS ||
+           (replica->ctx->now_ms >= replica->noted_at_ms + NOTE_COMMIT_MS ||
             replica->logged_since_noted >= NOTE_COMMIT_SIZE);
 }
 
@@ -329,15 +329,16 @@ static void do_save(struct replica *replica, const struct raft_effect *effect)
         (void)replica_save_state(replica, replica->raft.saved_hard);
     }
     replica_log_entries(replica, effect->first, effect->last);
-    const wal_ticket ticket = wal_appended(replica->node->wal);
+    const wal_ticket ticket = wal_appended(replica->ctx->wal);
     Q_CHECK(replica->save_count < RAFT_SAVES_MAX);
     if (replica->save_count == 0) {
-        list_append(&replica->node->groups->saving, &replica->saving_link);
+        list_append(&replica->groups->saving, &replica->saving_link);
     }
     const size_t slot = (replica->save_first + replica->save_count) % RAFT_SAVES_MAX;
     replica->saves[slot] = (struct save_ticket){.number = effect->save, .ticket = ticket};
     replica->save_count++;
-    replica->node->hooks->entries_logged(replica, effect->first, effect->last);
+    replica->groups->events.entries_logged(replica->groups->events.owner, replica, effect->first,
+                                           effect->last);
 }
 
 /* Bytes of a raft message with its entries. */
@@ -364,13 +365,13 @@ static void write_raft_message(const struct replica *replica,
 
 static void gate_message(struct replica *replica, const struct raft_effect *effect)
 {
-    struct node *node = replica->node;
+    struct node_context *ctx = replica->ctx;
     if (replica->gated_count == GATED_MESSAGES_MAX) {
         return;
     }
-    buf_clear(&node->scratch);
-    write_raft_message(replica, effect, &node->scratch);
-    const struct bytes body = buf_bytes(&node->scratch);
+    buf_clear(&ctx->scratch);
+    write_raft_message(replica, effect, &ctx->scratch);
+    const struct bytes body = buf_bytes(&ctx->scratch);
     Q_CHECK(body.data != NULL && body.size > 0);
     struct gated_message *gated = heap_alloc_raw(sizeof *gated + body.size);
     gated->save = effect->after_save;
@@ -393,21 +394,21 @@ static void drop_gated(struct replica *replica, struct gated_message *gated)
 
 static void do_send(struct replica *replica, const struct raft_effect *effect)
 {
-    struct node *node = replica->node;
+    struct groups *groups = replica->groups;
     if (effect->after_save > replica->raft.save_done) {
         gate_message(replica, effect);
         return;
     }
     if (effect->message.entry_count == 0) {
-        buf_clear(&node->scratch);
-        write_raft_message(replica, effect, &node->scratch);
-        raft_batch_add(node, effect->to, buf_bytes(&node->scratch));
+        buf_clear(&groups->ctx->scratch);
+        write_raft_message(replica, effect, &groups->ctx->scratch);
+        raft_batch_add(groups, effect->to, buf_bytes(&groups->ctx->scratch));
         return;
     }
-    struct buf *out = node_send_begin(node, effect->to, PEER_RAFT);
+    struct buf *out = links_send_begin(groups->links, effect->to, PEER_RAFT);
     if (out != NULL) {
         write_raft_message(replica, effect, out);
-        node_send_end(node, effect->to);
+        links_send_end(groups->links, effect->to);
     }
 }
 
@@ -415,18 +416,18 @@ static void do_role(struct replica *replica)
 {
     const struct raft *raft = &replica->raft;
     if (raft->role == RAFT_CANDIDATE && replica->role != RAFT_CANDIDATE) {
-        replica->node->counters.elections_total++;
+        replica->ctx->counters.elections_total++;
     }
     if (raft->leader != replica->leader || raft->role != replica->role) {
         log_event(LOG_INFO, "raft_role", "group=%u role=%s leader=%u term=%llu", replica->group,
                   raft_role_name(raft->role), raft->leader, (unsigned long long)raft->hard.term);
     }
-    role_history_note(&replica->role_history, raft, replica->node->now_ms);
+    role_history_note(&replica->role_history, raft, replica->ctx->now_ms);
     replica->role = raft->role;
     replica->term = raft->hard.term;
     replica->leader = raft->leader;
     checksum_schedule(replica);
-    replica->node->hooks->role_changed(replica);
+    replica->groups->events.role_changed(replica->groups->events.owner, replica);
 }
 
 static void do_effect(struct replica *replica, const struct raft_effect *effect)
@@ -436,7 +437,8 @@ static void do_effect(struct replica *replica, const struct raft_effect *effect)
     case RAFT_EFFECT_SEND: do_send(replica, effect); return;
     case RAFT_EFFECT_APPLY: replica_apply(replica, effect->first, effect->last); return;
     case RAFT_EFFECT_READ:
-        replica->node->hooks->reads_confirmed(replica, effect->context, effect->index);
+        replica->groups->events.reads_confirmed(replica->groups->events.owner, replica,
+                                                effect->context, effect->index);
         return;
     case RAFT_EFFECT_ROLE: do_role(replica); return;
     case RAFT_EFFECT_SNAPSHOT: snapshot_send_start(replica, effect->to); return;
@@ -446,7 +448,7 @@ static void do_effect(struct replica *replica, const struct raft_effect *effect)
 static void do_effects(struct replica *replica, const struct raft_effect *effects, size_t count)
 {
     replica_sync_payloads(replica);
-    for (size_t i = 0; i < count && replica->node->failure == Q_OK; i++) {
+    for (size_t i = 0; i < count && replica->ctx->failure == Q_OK; i++) {
         do_effect(replica, &effects[i]);
     }
 }
@@ -467,7 +469,7 @@ static bool has_apply_left(const struct replica *replica)
 
 bool replica_collect(struct replica *replica)
 {
-    const struct node *node = replica->node;
+    const struct node_context *ctx = replica->ctx;
     struct raft_effect effects[EFFECTS_MAX];
     replica->is_stalled = false;
     if (has_apply_left(replica)) {
@@ -476,16 +478,16 @@ bool replica_collect(struct replica *replica)
     replica_make_room(replica, 0);
     size_t count = raft_collect(&replica->raft, effects, EFFECTS_MAX);
     bool in_time = true;
-    while (count > 0 && node->failure == Q_OK) {
+    while (count > 0 && ctx->failure == Q_OK) {
         do_effects(replica, effects, count);
         replica_make_room(replica, 0);
-        in_time = node->env->monotonic_ms(node->env->context) < node->now_ms + COLLECT_MS_MAX;
+        in_time = ctx->env->monotonic_ms(ctx->env->context) < ctx->now_ms + COLLECT_MS_MAX;
         if (!in_time) {
             /* A long backlog to apply must not keep heartbeats waiting: the rest next turn. */
             replica_touch(replica);
             break;
         }
-        count = node->failure == Q_OK ? raft_collect(&replica->raft, effects, EFFECTS_MAX) : 0;
+        count = ctx->failure == Q_OK ? raft_collect(&replica->raft, effects, EFFECTS_MAX) : 0;
     }
     if (has_apply_left(replica) && !replica->is_stalled) {
         replica_touch(replica);
@@ -499,13 +501,13 @@ bool replica_collect(struct replica *replica)
 
 void replica_log_done(struct replica *replica)
 {
-    struct node *node = replica->node;
-    const wal_ticket durable = wal_durable(node->wal);
+    struct groups *groups = replica->groups;
+    const wal_ticket durable = wal_durable(groups->ctx->wal);
     while (replica->save_count > 0 && replica->saves[replica->save_first].ticket <= durable) {
         const uint64_t number = replica->saves[replica->save_first].number;
         replica->save_first = (replica->save_first + 1) % RAFT_SAVES_MAX;
         replica->save_count--;
-        raft_persisted(&replica->raft, node->now_ms, number);
+        raft_persisted(&replica->raft, groups->ctx->now_ms, number);
         replica->state_durable = true; /* The first save of all has the term. */
         replica_touch(replica);
     }
@@ -519,7 +521,7 @@ void replica_log_done(struct replica *replica)
             Q_MARK(REPLICA_GATE_WAITS);
             break;
         }
-        raft_batch_add(node, gated->to, bytes_of(gated->body, gated->size));
+        raft_batch_add(groups, gated->to, bytes_of(gated->body, gated->size));
         drop_gated(replica, gated);
         link = list_first(&replica->gated);
     }
@@ -527,21 +529,21 @@ void replica_log_done(struct replica *replica)
 
 void replica_note_log(struct replica *replica)
 {
-    struct node *node = replica->node;
-    node->groups->log_bytes += replica->raft.log.bytes;
-    node->groups->log_bytes -= replica->log_bytes_noted;
+    struct groups *groups = replica->groups;
+    groups->log_bytes += replica->raft.log.bytes;
+    groups->log_bytes -= replica->log_bytes_noted;
     replica->log_bytes_noted = replica->raft.log.bytes;
     const uint64_t held = replica->raft.log.last_index - replica->raft.log.start_index;
-    node->log_memory -= replica->log_memory_noted;
+    groups->ctx->log_memory -= replica->log_memory_noted;
     replica->log_memory_noted =
         replica->raft.log.bytes + held * (LOG_ENTRY_MEMORY - RAFT_ENTRY_OVERHEAD);
-    node->log_memory += replica->log_memory_noted;
+    groups->ctx->log_memory += replica->log_memory_noted;
 }
 
 void replica_touch(struct replica *replica)
 {
     if (list_is_empty(&replica->dirty_link)) {
-        list_append(&replica->node->groups->dirty, &replica->dirty_link);
+        list_append(&replica->groups->dirty, &replica->dirty_link);
     }
 }
 
@@ -554,8 +556,8 @@ void replica_tick(struct replica *replica)
 {
     /* While a snapshot is being installed this replica must not campaign. */
     if (replica_is_running(replica)) {
-        raft_expect_saves_at(&replica->raft, replica->node->log_due_ms);
-        raft_tick(&replica->raft, replica->node->now_ms);
+        raft_expect_saves_at(&replica->raft, replica->ctx->log_due_ms);
+        raft_tick(&replica->raft, replica->ctx->now_ms);
     }
 }
 
@@ -577,19 +579,19 @@ void replica_schedule(struct replica *replica, uint64_t tick_at_ms)
     if (replica_is_running(replica)) {
         at_ms = raft_next_deadline(&replica->raft);
         at_ms = tick_at_ms < at_ms ? tick_at_ms : at_ms;
-        const uint64_t poll_at_ms = replica->node->now_ms + STALL_POLL_MS;
+        const uint64_t poll_at_ms = replica->ctx->now_ms + STALL_POLL_MS;
         at_ms = replica->is_stalled && poll_at_ms < at_ms ? poll_at_ms : at_ms;
     }
-    timer_heap_set(&replica->node->groups->timers, &replica->timer, at_ms);
+    timer_heap_set(&replica->groups->timers, &replica->timer, at_ms);
 }
 
 uint64_t replica_age_ms(const struct replica *replica)
 {
-    const struct node *node = replica->node;
+    const struct node_context *ctx = replica->ctx;
     /* What its predecessors committed a leader knows only from its own term's first commit on. */
     if (replica->raft.role != RAFT_LEADER ||
         replica->raft.applied_index < replica->raft.term_start_index) {
-        return replica->fresh_at_ms == 0 ? UINT64_MAX : node->now_ms - replica->fresh_at_ms;
+        return replica->fresh_at_ms == 0 ? UINT64_MAX : ctx->now_ms - replica->fresh_at_ms;
     }
     /* A leader is as fresh as the moment at which a quorum was last heard from. */
     struct raft_tally heard[REPLICAS_MAX];
@@ -597,19 +599,20 @@ uint64_t replica_age_ms(const struct replica *replica)
     for (size_t i = 0; i < raft->progress_count; i++) {
         const struct raft_progress *progress = &raft->progress[i];
         heard[i].id = progress->id;
-        heard[i].value = progress->id == node->self ? node->now_ms : progress->heard_at_ms;
+        heard[i].value = progress->id == ctx->self ? ctx->now_ms : progress->heard_at_ms;
     }
     const uint64_t quorum_at =
         raft_configuration_agreed(&raft->configuration, heard, raft->progress_count);
-    return quorum_at == 0 ? UINT64_MAX : node->now_ms - quorum_at;
+    return quorum_at == 0 ? UINT64_MAX : ctx->now_ms - quorum_at;
 }
 
 /* ---- life ---- */
 
-struct replica *replica_new(struct node *node, group_id group)
+struct replica *replica_new(struct groups *groups, group_id group)
 {
     struct replica *replica = heap_alloc(sizeof *replica);
-    replica->node = node;
+    replica->groups = groups;
+    replica->ctx = groups->ctx;
     replica->group = group;
     replica->timer.rank = group;
     replica->capacity = RING_FIRST;
@@ -623,13 +626,9 @@ struct replica *replica_new(struct node *node, group_id group)
     checks_init(&replica->checks);
     fence_init(&replica->fence);
     list_init(&replica->stream_link);
-    list_init(&replica->proposed);
-    list_init(&replica->reading);
-    list_init(&replica->ready);
-    list_init(&replica->due_reads);
     changes_init(&replica->changes);
     outcomes_init(&replica->outcomes);
-    list_init(&replica->completing);
+    groups->events.replica_added(replica);
     return replica;
 }
 
@@ -643,15 +642,16 @@ void replica_free(struct replica *replica)
         drop_gated(replica, LIST_ITEM(link, struct gated_message, link));
         link = list_first(&replica->gated);
     }
-    struct node *node = replica->node;
-    timer_heap_clear(&node->groups->timers, &replica->timer);
+    struct groups *groups = replica->groups;
+    timer_heap_clear(&groups->timers, &replica->timer);
     list_remove(&replica->dirty_link);
     list_remove(&replica->saving_link);
-    node->groups->log_bytes -= replica->log_bytes_noted;
-    node->log_memory -= replica->log_memory_noted;
-    changes_clear(replica->node, &replica->changes);
+    groups->log_bytes -= replica->log_bytes_noted;
+    groups->ctx->log_memory -= replica->log_memory_noted;
+    changes_clear(replica->groups, &replica->changes);
     outcomes_clear(replica);
     machine_deinit(&replica->machine);
+    groups->events.replica_freed(replica);
     heap_free(replica->witnesses);
     heap_free(replica->payloads);
     heap_free(replica->slots);
@@ -660,16 +660,16 @@ void replica_free(struct replica *replica)
 
 bool replica_is_filling(const struct replica *replica)
 {
-    const struct node *node = replica->node;
+    const struct node_context *ctx = replica->ctx;
     const struct raft *raft = &replica->raft;
     /* A learner becomes a voter by an entry that follows all it had to catch up with. */
-    if (!raft_configuration_has_voter(&replica->machine.meta.members, node->self)) {
+    if (!raft_configuration_has_voter(&replica->machine.meta.members, ctx->self)) {
         return true;
     }
     /* The first members of a group are voters from index 0, also when they were away at its
      * creation or are added again. */
-    const struct cluster_shard *shard = cluster_map_shard(node->view.map, replica->group);
-    if (shard == NULL || !cluster_members_have(&shard->replicas, node->self)) {
+    const struct cluster_shard *shard = cluster_map_shard(ctx->view.map, replica->group);
+    if (shard == NULL || !cluster_members_have(&shard->replicas, ctx->self)) {
         return true;
     }
     return replica->fresh_at_ms == 0 &&
@@ -678,5 +678,5 @@ bool replica_is_filling(const struct replica *replica)
 
 struct bytes replica_batch_replies(const struct replica *replica)
 {
-    return buf_bytes(&replica->node->groups->replies);
+    return buf_bytes(&replica->groups->replies);
 }

@@ -8,6 +8,7 @@
 #include "core/raft/raft.h"
 #include "db/machine/machine.h"
 #include "node/context/payload.h"
+#include "node/parts.h"
 #include "node/raft/changes.h"
 #include "node/raft/checksum.h"
 #include "node/raft/fence.h"
@@ -41,7 +42,8 @@ struct group_witness {
 
 /* One group's raft, log, and state machine on this node. */
 struct replica {
-    struct node *node; /* Borrowed: whose it is. */
+    struct groups *groups; /* Borrowed, like the next. */
+    struct node_context *ctx;
     group_id group;
     struct raft raft;
     struct raft_entry *slots;  /* Owned: the ring lent to raft. */
@@ -65,18 +67,15 @@ struct replica {
     uint64_t fresh_at_ms;    /* The leader told us then of a commit index that we applied. */
     raft_index fresh_wanted; /* Commit index told, not applied yet, and when it was told. */
     uint64_t fresh_wanted_at_ms;
-    uint64_t tick_at_ms; /* No tick before. */
-    uint64_t read_at_ms; /* Of the last read that could use a lease. */
     /* The newest flush asked for makes the state up to here persistent; 0 = none was needed. */
     raft_index flush_index;
     bool is_stalled;         /* Applying waits for the engine to flush. */
-    bool missed_lease;       /* Reads may be waiting for a round that a lease would do for. */
     bool state_durable;      /* The log on disk has a STATE: a start can tell it from a lost one. */
     raft_index noted_commit; /* That it says is committed, ... */
     uint64_t noted_at_ms;    /* ... and when it was written. */
 
     uint64_t logged_since_noted; /* Memory that the entries since then would take in recovery. */
-    uint64_t log_memory_noted;   /* Its part of node->log_memory. */
+    uint64_t log_memory_noted;   /* Its part of ctx->log_memory. */
 
     struct resume resume; /* Until it is done the replica neither hears nor says anything. */
     struct group_witness *witnesses; /* Owned; of those peers that have said something. */
@@ -84,10 +83,6 @@ struct replica {
 
     struct checks checks;
     struct fence fence;
-    /* Its leader was at that time when the keyspace had last been changed in that version: what
-     * came from other shards until then is there by now (causality.c). */
-    uint64_t confirmed_for;
-    hlc_time confirmed_time;
     bool is_leaving;           /* groups_retire was asked for, ... */
     uint64_t leaving_since_ms; /* ... then. */
 
@@ -96,22 +91,18 @@ struct replica {
     struct role_history role_history;
     struct watches watches; /* While it is quiet: on whose life it rests. */
 
-    struct list dirty_link;   /* In node->groups->dirty: raft may have something to ask for. */
-    struct list saving_link;  /* In node->groups->saving: saves are in flight. */
-    struct timer timer;       /* In node->groups->timers: see replica_schedule. */
-    uint64_t log_bytes_noted; /* Its part of node->groups->log_bytes. */
-    struct placing *placing;  /* Private to node/control/rebalance, like the next. */
-    struct resharding_job *resharding; /* While it leads and has keys to hand over. */
-    struct list stream_link;           /* In node->groups->streams_wanted. */
-    uint64_t stream_asked_ms;          /* When it asked last ... */
-    node_id stream_to;                 /* ... and for whom. */
+    struct list dirty_link;   /* In groups->dirty: raft may have something to ask for. */
+    struct list saving_link;  /* In groups->saving: saves are in flight. */
+    struct timer timer;       /* In groups->timers: see replica_schedule. */
+    uint64_t log_bytes_noted; /* Its part of groups->log_bytes. */
+    struct list stream_link;  /* In groups->streams_wanted. */
+    uint64_t stream_asked_ms; /* When it asked last ... */
+    node_id stream_to;        /* ... and for whom. */
 
-    raft_index handover_index; /* Of the last entry proposed here that moves keys. */
-    struct list proposed; /* Requests, sorted by index; several of one after a change of leader. */
-    struct list reading;  /* Sorted by context. */
-    struct list ready;
-    struct list due_reads;
-    struct list completing;
+    /* The state that higher parts keep of this replica; they own it. */
+    struct router_replica *requests;
+    struct placing *placing;
+    struct resharding_job *resharding; /* While it leads and has keys to hand over. */
 };
 
 /* What the node knows of a group of the cluster, whether it has a replica of it or not. */
@@ -121,19 +112,15 @@ struct route {
     bool is_leaderless;      /* Then it has a copy instead. */
     bool is_gone;            /* From the map: it waits for answers, and that is all. */
     struct copy *copy;       /* Owned; NULL = none here. */
-    node_id hint;          /* Leads it, as another node said; of use where no replica here knows. */
-    raft_term leader_term; /* The newest term in which a leader has said that it leads. */
-    hlc_time committed_time;  /* Of the newest entry that a leader has said is committed, ... */
-    uint64_t committed_at_ms; /* ... and when one last said so. */
-    uint64_t requests;        /* That came to this node for its keys. */
-    uint64_t stored_size;     /* Of one replica, if its keyspace has a quota (disk_space.h). */
-    struct list parked;       /* Requests that wait for a leader. */
-    struct list forwarded;    /* Requests sent to another node. */
+    node_id hint;         /* Leads it, as another node said; of use where no replica here knows. */
+    uint64_t requests;    /* That came to this node for its keys. */
+    uint64_t stored_size; /* Of one replica, if its keyspace has a quota (disk_space.h). */
+    struct router_shard *router; /* The router's state of the group, which the router owns. */
 };
 
 /* replica.c */
 /* A replica with nothing in it, which does not run yet. */
-struct replica *replica_new(struct node *node, group_id group);
+struct replica *replica_new(struct groups *groups, group_id group);
 void replica_free(struct replica *replica);
 /* Makes room in the ring for `count` more entries and what raft may add by itself. */
 void replica_make_room(struct replica *replica, size_t count);

@@ -2,15 +2,16 @@
 
 #include "node/context/context.h"
 #include "node/raft/groups.h"
+#include "node/raft/private.h"
 #include "node/raft/replica.h"
 
-bool node_replica_view(const struct node *node, group_id group, struct replica_view *out_view)
+bool node_replica_view(const struct groups *groups, group_id group, struct replica_view *out_view)
 {
-    const struct replica *replica = node_replica(node, group);
+    const struct replica *replica = groups_replica(groups, group);
     if (replica == NULL) {
         return false;
     }
     *out_view = (struct replica_view){
-        .raft = &replica->raft, .history = &replica->role_history, .now_ms = node->now_ms};
+        .raft = &replica->raft, .history = &replica->role_history, .now_ms = groups->ctx->now_ms};
     return true;
 }

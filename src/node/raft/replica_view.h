@@ -2,9 +2,8 @@
 #ifndef Q_NODE_RAFT_REPLICA_VIEW_H
 #define Q_NODE_RAFT_REPLICA_VIEW_H
 
+#include "node/parts.h"
 #include "node/raft/role_history.h"
-
-struct node;
 
 /* Borrowed until the node's next turn. */
 struct replica_view {
@@ -14,6 +13,6 @@ struct replica_view {
 };
 
 /* False: this node has no Raft replica of the group. */
-bool node_replica_view(const struct node *node, group_id group, struct replica_view *out_view);
+bool node_replica_view(const struct groups *groups, group_id group, struct replica_view *out_view);
 
 #endif

@@ -9,9 +9,9 @@
 #include "core/cluster/epoch.h"
 #include "core/cluster/processes.h"
 #include "node/context/context.h"
+#include "node/context/facts.h"
 #include "node/context/identity.h"
 #include "node/links/peers.h"
-#include "node/node.h"
 #include "node/raft/groups.h"
 #include "node/raft/private.h"
 
@@ -44,8 +44,8 @@ static struct group_witness *get_witness(struct replica *replica, node_id peer)
     replica->witnesses =
         heap_realloc(replica->witnesses, replica->witness_count * sizeof *replica->witnesses);
     /* Which processes there were is known of the peer; it has promised this group nothing yet. */
-    replica->witnesses[count] =
-        (struct group_witness){.peer = peer, .witness = node_peer(replica->node, peer)->witness};
+    replica->witnesses[count] = (struct group_witness){
+        .peer = peer, .witness = links_peer(replica->groups->links, peer)->raft->witness};
     return &replica->witnesses[count];
 }
 
@@ -57,11 +57,11 @@ void resume_driver_note(struct replica *replica, node_id from, const struct raft
     }
 }
 
-void resume_driver_meet(struct node *node, node_id from, uint64_t incarnation)
+void resume_driver_meet(struct groups *groups, node_id from, uint64_t incarnation)
 {
-    witness_meet(&node_peer(node, from)->witness, incarnation);
-    for (size_t i = 0; i < node->groups->replica_count; i++) {
-        struct group_witness *witness = find_witness(node->groups->replicas[i], from);
+    witness_meet(&links_peer(groups->links, from)->raft->witness, incarnation);
+    for (size_t i = 0; i < groups->replica_count; i++) {
+        struct group_witness *witness = find_witness(groups->replicas[i], from);
         if (witness != NULL) {
             witness_meet(&witness->witness, incarnation);
         }
@@ -71,8 +71,10 @@ void resume_driver_meet(struct node *node, node_id from, uint64_t incarnation)
 static struct testimony testify(const struct replica *replica, node_id about, uint64_t asker)
 {
     const struct group_witness *witness = find_witness(replica, about);
-    return witness_testify(
-        witness != NULL ? &witness->witness : &node_peer(replica->node, about)->witness, asker);
+    return witness_testify(witness != NULL
+                               ? &witness->witness
+                               : &links_peer(replica->groups->links, about)->raft->witness,
+                           asker);
 }
 
 /* ---- asking ---- */
@@ -89,7 +91,7 @@ static struct resume_state state_found(const struct replica *replica)
 {
     const struct raft *raft = &replica->raft;
     const raft_index last = raft->log.last_index;
-    return (struct resume_state){.incarnation = replica->node->identity.incarnation,
+    return (struct resume_state){.incarnation = replica->ctx->identity.incarnation,
                                  .term = raft->hard.term,
                                  .last_index =
                                      raft->promised_index > last ? raft->promised_index : last};
@@ -112,14 +114,14 @@ static size_t add_member(node_id *members, size_t count, node_id id)
  * to come: it was on the same disk. */
 static size_t witnesses_of(const struct replica *replica, node_id out[RESUME_PEERS_MAX + 1])
 {
-    const struct node *node = replica->node;
-    const struct cluster_shard *shard = cluster_map_shard(node->view.map, replica->group);
+    const struct node_context *ctx = replica->ctx;
+    const struct cluster_shard *shard = cluster_map_shard(ctx->view.map, replica->group);
     node_id members[REPLICAS_MAX];
     const size_t member_count = raft_configuration_members(&replica->raft.configuration, members);
     size_t count = 0;
     for (size_t i = 0; i < member_count; i++) {
-        const bool is_fellow_cell = members[i] != node->self &&
-                                    cluster_same_process(node->view.map, members[i], node->self);
+        const bool is_fellow_cell =
+            members[i] != ctx->self && cluster_same_process(ctx->view.map, members[i], ctx->self);
         if (shard == NULL || cluster_members_have(&shard->replicas, members[i]) ||
             (cluster_members_have(&shard->target, members[i]) && !is_fellow_cell)) {
             count = add_member(out, count, members[i]);
@@ -135,42 +137,42 @@ static size_t witnesses_of(const struct replica *replica, node_id out[RESUME_PEE
  * members where the map has none. */
 static size_t answers_needed(const struct replica *replica, const node_id *members, size_t count)
 {
-    const struct node *node = replica->node;
-    const struct cluster_shard *shard = cluster_map_shard(node->view.map, replica->group);
-    bool counts_itself = shard != NULL && cluster_members_have(&shard->replicas, node->self);
+    const struct node_context *ctx = replica->ctx;
+    const struct cluster_shard *shard = cluster_map_shard(ctx->view.map, replica->group);
+    bool counts_itself = shard != NULL && cluster_members_have(&shard->replicas, ctx->self);
     for (size_t i = 0; i < count && shard == NULL; i++) {
-        counts_itself = counts_itself || members[i] == node->self;
+        counts_itself = counts_itself || members[i] == ctx->self;
     }
     const size_t voters = shard != NULL ? shard->replicas.count : count;
     return voters == 0 ? 0 : voters / 2 + 1 - counts_itself;
 }
 
 /* Another member, unless its seat is vacant or its directory lost: then it remembers nothing. */
-static bool may_remember(const struct node *node, node_id id)
+static bool may_remember(const struct node_context *ctx, node_id id)
 {
-    const struct cluster_node *member = cluster_map_node(node->view.map, id);
-    return id != node->self && !cluster_node_is_lost(member) &&
+    const struct cluster_node *member = cluster_map_node(ctx->view.map, id);
+    return id != ctx->self && !cluster_node_is_lost(member) &&
            (member == NULL || member->nonce != cluster_vacant_nonce(id));
 }
 
 static void ask_anew(struct replica *replica, const node_id *members, size_t count)
 {
-    struct node *node = replica->node;
+    struct groups *groups = replica->groups;
     const struct resume_state found = state_found(replica);
     node_id others[RESUME_PEERS_MAX + 1];
     const size_t needed = answers_needed(replica, members, count);
     size_t kept = 0;
     for (size_t i = 0; i < count; i++) {
-        if (may_remember(node, members[i])) {
+        if (may_remember(groups->ctx, members[i])) {
             others[kept++] = members[i];
         }
     }
     resume_init(&replica->resume, &found, others, kept, needed < kept ? needed : kept,
-                node->now_ms);
-    node->groups->resume_log_at_ms = node->now_ms + BOOT_LOG_EVERY_MS;
-    node->groups->resume_at_ms = 0;
+                groups->ctx->now_ms);
+    groups->resume_log_at_ms = groups->ctx->now_ms + BOOT_LOG_EVERY_MS;
+    groups->resume_at_ms = 0;
     if (replica->resume.is_done) {
-        raft_resume(&replica->raft, node->now_ms);
+        raft_resume(&replica->raft, groups->ctx->now_ms);
         replica_touch(replica);
     }
 }
@@ -188,7 +190,7 @@ static bool has_other_witnesses(const struct replica *replica, const node_id *me
     const struct resume *resume = &replica->resume;
     size_t others = 0;
     for (size_t i = 0; i < count; i++) {
-        bool is_asked = !may_remember(replica->node, members[i]);
+        bool is_asked = !may_remember(replica->ctx, members[i]);
         others += !is_asked;
         for (size_t n = 0; n < resume->peer_count; n++) {
             is_asked = is_asked || resume->peers[n] == members[i];
@@ -200,10 +202,10 @@ static bool has_other_witnesses(const struct replica *replica, const node_id *me
     return others != resume->peer_count;
 }
 
-void resume_driver_follow_map(struct node *node)
+void resume_driver_follow_map(struct groups *groups)
 {
-    for (size_t i = 0; i < node->groups->replica_count; i++) {
-        struct replica *replica = node->groups->replicas[i];
+    for (size_t i = 0; i < groups->replica_count; i++) {
+        struct replica *replica = groups->replicas[i];
         node_id members[RESUME_PEERS_MAX + 1];
         const size_t count = replica->resume.is_done ? 0 : witnesses_of(replica, members);
         if (!replica->resume.is_done && has_other_witnesses(replica, members, count)) {
@@ -212,10 +214,10 @@ void resume_driver_follow_map(struct node *node)
     }
 }
 
-static bool waits_for(const struct node *node, node_id id)
+static bool waits_for(const struct groups *groups, node_id id)
 {
-    for (size_t i = 0; i < node->groups->replica_count; i++) {
-        const struct resume *resume = &node->groups->replicas[i]->resume;
+    for (size_t i = 0; i < groups->replica_count; i++) {
+        const struct resume *resume = &groups->replicas[i]->resume;
         if (!resume->is_done && resume_waits_for(resume, id)) {
             return true;
         }
@@ -223,12 +225,12 @@ static bool waits_for(const struct node *node, node_id id)
     return false;
 }
 
-size_t resume_driver_text(const struct node *node, char *out, size_t size)
+size_t resume_driver_text(const struct groups *groups, char *out, size_t size)
 {
     size_t used = (size_t)snprintf(out, size, "waiting for");
-    for (size_t i = 0; i < node_peer_count(node) && used < size; i++) {
-        const struct peer *peer = node_peer_at(node, i);
-        if (waits_for(node, peer->id)) {
+    for (size_t i = 0; i < links_peer_count(groups->links) && used < size; i++) {
+        const struct peer *peer = links_peer_at(groups->links, i);
+        if (waits_for(groups, peer->id)) {
             used += (size_t)snprintf(out + used, size - used, " %s", peer->address.text);
         }
     }
@@ -247,12 +249,12 @@ static void append_row(struct buf *out, const struct resume_row *row)
     buf_added(out, writer_size(&w));
 }
 
-static void ask(struct node *node, node_id to, struct bytes rows)
+static void ask(struct groups *groups, node_id to, struct bytes rows)
 {
-    struct buf *out = rows.size > 0 ? node_send_begin(node, to, PEER_RESUME) : NULL;
+    struct buf *out = rows.size > 0 ? links_send_begin(groups->links, to, PEER_RESUME) : NULL;
     if (out != NULL) {
         buf_append(out, rows);
-        node_send_end(node, to);
+        links_send_end(groups->links, to);
     }
 }
 
@@ -261,7 +263,7 @@ static bool has_heard_all_that_run(const struct replica *replica)
 {
     const struct resume *resume = &replica->resume;
     for (size_t i = 0; i < resume->peer_count; i++) {
-        const struct peer *peer = node_peer(replica->node, resume->peers[i]);
+        const struct peer *peer = links_peer(replica->groups->links, resume->peers[i]);
         if (!resume->answered[i] && (peer == NULL || !peer_is_stopped(peer))) {
             return false;
         }
@@ -272,89 +274,88 @@ static bool has_heard_all_that_run(const struct replica *replica)
 /* Moves one replica on; its questions wait with the peers. */
 static void tick_one(struct replica *replica)
 {
-    struct node *node = replica->node;
+    struct groups *groups = replica->groups;
     struct resume *resume = &replica->resume;
     node_id to[RESUME_PEERS_MAX];
     const bool was_done = resume->is_done;
-    if (node->now_ms < resume->grace_until_ms && has_heard_all_that_run(replica)) {
-        resume->grace_until_ms = node->now_ms;
+    if (groups->ctx->now_ms < resume->grace_until_ms && has_heard_all_that_run(replica)) {
+        resume->grace_until_ms = groups->ctx->now_ms;
     }
-    const size_t count = resume_tick(resume, node->now_ms, to);
+    const size_t count = resume_tick(resume, groups->ctx->now_ms, to);
     const struct resume_row row = row_found(replica);
     for (size_t i = 0; i < count; i++) {
-        struct peer *peer = node_peer(node, to[i]);
+        struct peer *peer = links_peer(groups->links, to[i]);
         if (peer != NULL) {
-            append_row(&peer->resume_rows, &row);
+            append_row(&peer->raft->resume_rows, &row);
         }
     }
     if (resume->is_done && !was_done) {
         Q_MARK_IF(RESUME_GRACE_ENDS, resume_next_deadline(resume) != UINT64_MAX);
-        raft_resume(&replica->raft, node->now_ms);
+        raft_resume(&replica->raft, groups->ctx->now_ms);
         replica_touch(replica);
     }
 }
 
-void resume_driver_hurry(struct node *node)
+void resume_driver_hurry(struct groups *groups)
 {
-    for (size_t i = 0; i < node->groups->replica_count; i++) {
-        node->groups->replicas[i]->resume.ask_at_ms = node->now_ms;
+    for (size_t i = 0; i < groups->replica_count; i++) {
+        groups->replicas[i]->resume.ask_at_ms = groups->ctx->now_ms;
     }
-    node->groups->resume_at_ms = node->now_ms;
+    groups->resume_at_ms = groups->ctx->now_ms;
 }
 
-void resume_driver_tick(struct node *node)
+void resume_driver_tick(struct groups *groups)
 {
-    if (node->now_ms < node->groups->resume_at_ms) {
+    if (groups->ctx->now_ms < groups->resume_at_ms) {
         return;
     }
     bool all_done = true;
-    node->groups->resume_at_ms = UINT64_MAX;
-    for (size_t i = 0; i < node->groups->replica_count; i++) {
-        struct replica *replica = node->groups->replicas[i];
+    groups->resume_at_ms = UINT64_MAX;
+    for (size_t i = 0; i < groups->replica_count; i++) {
+        struct replica *replica = groups->replicas[i];
         tick_one(replica);
         const uint64_t next_ms = resume_next_deadline(&replica->resume);
-        node->groups->resume_at_ms =
-            next_ms < node->groups->resume_at_ms ? next_ms : node->groups->resume_at_ms;
+        groups->resume_at_ms = next_ms < groups->resume_at_ms ? next_ms : groups->resume_at_ms;
         all_done = all_done && replica->resume.is_done;
     }
-    for (size_t i = 0; i < node_peer_count(node); i++) {
-        struct peer *peer = node_peer_at(node, i);
-        ask(node, peer->id, buf_bytes(&peer->resume_rows));
-        buf_deinit(&peer->resume_rows);
+    for (size_t i = 0; i < links_peer_count(groups->links); i++) {
+        struct peer *peer = links_peer_at(groups->links, i);
+        ask(groups, peer->id, buf_bytes(&peer->raft->resume_rows));
+        buf_deinit(&peer->raft->resume_rows);
     }
-    if (!all_done && node->now_ms >= node->groups->resume_log_at_ms) {
+    if (!all_done && groups->ctx->now_ms >= groups->resume_log_at_ms) {
         char text[BOOT_TEXT_SIZE_MAX];
-        (void)resume_driver_text(node, text, sizeof text);
+        (void)resume_driver_text(groups, text, sizeof text);
         log_event(LOG_WARN, "node_resumes", "state=\"%s\"", text);
-        node->groups->resume_log_at_ms = node->now_ms + BOOT_LOG_EVERY_MS;
+        groups->resume_log_at_ms = groups->ctx->now_ms + BOOT_LOG_EVERY_MS;
     }
 }
 
 /* ---- being asked ---- */
 
 /* The other side also says so: whoever runs the cluster may look there first. */
-static void look_at_asker(struct node *node,
+static void look_at_asker(struct links *links,
                           node_id from,
                           uint64_t incarnation,
                           const struct resume_row *question,
                           const struct testimony *said)
 {
-    struct peer *peer = node_peer(node, from);
+    struct peer *peer = links_peer(links, from);
     const struct resume_state found = {
         .incarnation = incarnation, .term = question->term, .last_index = question->index};
-    if (resume_judge(&found, said) == RESUME_FINE || peer->stale_incarnation == incarnation) {
+    if (resume_judge(&found, said) == RESUME_FINE || peer->raft->stale_incarnation == incarnation) {
         return;
     }
-    peer->stale_incarnation = incarnation;
+    peer->raft->stale_incarnation = incarnation;
     log_event(LOG_WARN, "peer_is_stale",
               "node=%u address=\"%s\" group=%u term=%llu last=%llu remembered_term=%llu "
               "remembered_entry=%llu",
-              from, node_address(node, from), question->group, (unsigned long long)question->term,
+              from, node_address(links, from), question->group, (unsigned long long)question->term,
               (unsigned long long)question->index, (unsigned long long)said->promise.term,
               (unsigned long long)said->promise.index);
 }
 
-void resume_driver_question(struct node *node,
+void resume_driver_question(struct groups *groups,
                             node_id from,
                             const struct peer_header *header,
                             struct reader *r)
@@ -363,28 +364,30 @@ void resume_driver_question(struct node *node,
     struct buf rows = {0};
     struct resume_row question;
     while (resume_row_read(r, &question)) {
-        const struct replica *replica = node_replica(node, question.group);
+        const struct replica *replica = groups_replica(groups, question.group);
         if (replica == NULL) {
             continue; /* Somebody else has to say it. */
         }
         const struct testimony said = testify(replica, from, asker);
-        look_at_asker(node, from, asker, &question, &said);
+        look_at_asker(groups->links, from, asker, &question, &said);
         const struct resume_row row = {
             .group = question.group, .term = said.promise.term, .index = said.promise.index};
         append_row(&rows, &row);
     }
-    struct buf *out =
-        r->failed || buf_size(&rows) == 0 ? NULL : node_send_begin(node, from, PEER_RESUME_ANSWER);
+    struct buf *out = r->failed || buf_size(&rows) == 0
+                          ? NULL
+                          : links_send_begin(groups->links, from, PEER_RESUME_ANSWER);
     if (out != NULL) {
         const struct resume_answer answer = {
             .asker = asker,
-            .incarnation = witness_testify(&node_peer(node, from)->witness, asker).incarnation};
+            .incarnation = witness_testify(&links_peer(groups->links, from)->raft->witness, asker)
+                               .incarnation};
         struct writer w = writer_of(buf_reserve(out, RESUME_ANSWER_SIZE), RESUME_ANSWER_SIZE);
         resume_answer_write(&w, &answer);
         Q_CHECK(!w.failed);
         buf_added(out, writer_size(&w));
         buf_append(out, buf_bytes(&rows));
-        node_send_end(node, from);
+        links_send_end(groups->links, from);
     }
     buf_deinit(&rows);
 }
@@ -396,7 +399,7 @@ static void halt(const struct replica *replica,
                  enum resume_verdict verdict,
                  const struct testimony *said)
 {
-    struct node *node = replica->node;
+    struct groups *groups = replica->groups;
     static const char *const FORGOTTEN[] = {[RESUME_FINE] = "",
                                             [RESUME_START_FORGOTTEN] = "a later start",
                                             [RESUME_TERM_FORGOTTEN] = "a later term",
@@ -406,29 +409,29 @@ static void halt(const struct replica *replica,
     Q_MARK_IF(RESUME_ENTRIES_FORGOTTEN, verdict == RESUME_ENTRIES_FORGOTTEN);
     /* This start does not count: the next one must not look newer than what the witness saw. What
      * cannot be stored now is no worse than a start more. */
-    node->identity.incarnation = node->incarnation_before;
-    (void)identity_store(node->files, &node->identity);
-    node_fail(node, Q_ESTALE,
+    groups->ctx->identity.incarnation = groups->ctx->incarnation_before;
+    (void)identity_store(groups->ctx->files, &groups->ctx->identity);
+    node_fail(groups->ctx, Q_ESTALE,
               "the data directory is an old copy, or its disk has lost writes it had confirmed: "
               "node %s remembers %s from it (group %u: term %llu, entry %llu, start %llu) than it "
               "holds (term %llu, entry %llu). " ADVICE,
-              node_address(node, from), FORGOTTEN[verdict], replica->group,
+              node_address(groups->links, from), FORGOTTEN[verdict], replica->group,
               (unsigned long long)said->promise.term, (unsigned long long)said->promise.index,
               (unsigned long long)incarnation_count(said->incarnation),
               (unsigned long long)replica->resume.found.term,
               (unsigned long long)replica->resume.found.last_index);
 }
 
-void resume_driver_answer(struct node *node, node_id from, struct reader *r)
+void resume_driver_answer(struct groups *groups, node_id from, struct reader *r)
 {
     struct resume_answer answer;
     resume_answer_read(r, &answer);
-    if (r->failed || answer.asker != node->identity.incarnation) {
+    if (r->failed || answer.asker != groups->ctx->identity.incarnation) {
         return;
     }
     struct resume_row row;
-    while (node->failure == Q_OK && resume_row_read(r, &row)) {
-        struct replica *replica = node_replica(node, row.group);
+    while (groups->ctx->failure == Q_OK && resume_row_read(r, &row)) {
+        struct replica *replica = groups_replica(groups, row.group);
         if (replica == NULL) {
             continue;
         }
@@ -439,10 +442,10 @@ void resume_driver_answer(struct node *node, node_id from, struct reader *r)
             halt(replica, from, verdict, &said);
         }
     }
-    node->groups->resume_at_ms = node->now_ms;
+    groups->resume_at_ms = groups->ctx->now_ms;
 }
 
-uint64_t resume_driver_deadline(const struct node *node)
+uint64_t resume_driver_deadline(const struct groups *groups)
 {
-    return node->groups->resume_at_ms;
+    return groups->resume_at_ms;
 }

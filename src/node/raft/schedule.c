@@ -4,30 +4,30 @@
 #include "node/raft/private.h"
 #include "node/raft/replica.h"
 
-void schedule_tick(struct node *node)
+void schedule_tick(struct groups *groups)
 {
-    struct timer *timer = timer_heap_take(&node->groups->timers, node->now_ms);
+    struct timer *timer = timer_heap_take(&groups->timers, groups->ctx->now_ms);
     while (timer != NULL) {
         struct replica *due = LIST_ITEM(timer, struct replica, timer);
         replica_tick(due);
         replica_touch(due);
-        timer = timer_heap_take(&node->groups->timers, node->now_ms);
+        timer = timer_heap_take(&groups->timers, groups->ctx->now_ms);
     }
 }
 
-uint64_t schedule_deadline(const struct node *node)
+uint64_t schedule_deadline(const struct groups *groups)
 {
-    return timer_heap_next_ms(&node->groups->timers);
+    return timer_heap_next_ms(&groups->timers);
 }
 
-bool schedule_has_work(const struct node *node)
+bool schedule_has_work(const struct groups *groups)
 {
-    return !list_is_empty(&node->groups->dirty);
+    return !list_is_empty(&groups->dirty);
 }
 
-struct replica *schedule_take(struct node *node)
+struct replica *schedule_take(struct groups *groups)
 {
-    struct list *link = list_first(&node->groups->dirty);
+    struct list *link = list_first(&groups->dirty);
     if (link == NULL) {
         return NULL;
     }
@@ -35,52 +35,52 @@ struct replica *schedule_take(struct node *node)
     return LIST_ITEM(link, struct replica, dirty_link);
 }
 
-void schedule_collect_output(struct node *node)
+void schedule_collect_output(struct groups *groups)
 {
-    for (struct list *link = node->groups->dirty.next;
-         link != &node->groups->dirty && node->failure == Q_OK; link = link->next) {
+    for (struct list *link = groups->dirty.next;
+         link != &groups->dirty && groups->ctx->failure == Q_OK; link = link->next) {
         struct replica *replica = LIST_ITEM(link, struct replica, dirty_link);
         replica_tick(replica);
         replica_collect_output(replica);
     }
 }
 
-void schedule_log_done(struct node *node)
+void schedule_log_done(struct groups *groups)
 {
     /* Those that wait for the next job look at it in vain; they are few. */
     struct list waiting;
     list_init(&waiting);
-    struct list *link = list_first(&node->groups->saving);
+    struct list *link = list_first(&groups->saving);
     while (link != NULL) {
         list_remove(link);
         list_append(&waiting, link);
-        link = list_first(&node->groups->saving);
+        link = list_first(&groups->saving);
     }
     link = list_first(&waiting);
     while (link != NULL) {
         list_remove(link);
-        list_append(&node->groups->saving, link);
+        list_append(&groups->saving, link);
         replica_log_done(LIST_ITEM(link, struct replica, saving_link));
         link = list_first(&waiting);
     }
 }
 
-void schedule_peer_changed(struct node *node, node_id id, bool connected)
+void schedule_peer_changed(struct groups *groups, node_id id, bool connected)
 {
-    for (size_t i = 0; i < node->groups->replica_count; i++) {
-        raft_peer_unreachable(&node->groups->replicas[i]->raft, id);
+    for (size_t i = 0; i < groups->replica_count; i++) {
+        raft_peer_unreachable(&groups->replicas[i]->raft, id);
         if (!connected) {
-            raft_suspect(&node->groups->replicas[i]->raft, node->now_ms, id);
+            raft_suspect(&groups->replicas[i]->raft, groups->ctx->now_ms, id);
         }
-        replica_touch(node->groups->replicas[i]);
+        replica_touch(groups->replicas[i]);
     }
 }
 
-void schedule_touch_leaders(struct node *node)
+void schedule_touch_leaders(struct groups *groups)
 {
-    for (size_t i = 0; i < node->groups->replica_count; i++) {
-        if (node->groups->replicas[i]->raft.role == RAFT_LEADER) {
-            replica_touch(node->groups->replicas[i]);
+    for (size_t i = 0; i < groups->replica_count; i++) {
+        if (groups->replicas[i]->raft.role == RAFT_LEADER) {
+            replica_touch(groups->replicas[i]);
         }
     }
 }

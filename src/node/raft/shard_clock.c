@@ -9,6 +9,7 @@
 #include "node/links/cluster_clock.h"
 #include "node/raft/groups.h"
 #include "node/raft/liveness.h"
+#include "node/raft/private.h"
 #include "node/raft/replica.h"
 
 /* While a shard is ahead: between two looks at it, and between two polls of the clocks. */
@@ -17,11 +18,11 @@
 
 hlc_time shard_clock_stamp(struct replica *replica)
 {
-    struct node *node = replica->node;
-    if (!cluster_clock_is_settled(node)) {
+    struct links *links = replica->groups->links;
+    if (!cluster_clock_is_settled(links)) {
         return hlc_now(&replica->clock, 0); /* Time stands still. */
     }
-    return hlc_now(&replica->clock, cluster_clock_now(node) + replica->machine.time.offset_ms);
+    return hlc_now(&replica->clock, cluster_clock_now(links) + replica->machine.time.offset_ms);
 }
 
 bool shard_clock_propose(struct replica *replica, const struct request *request)
@@ -65,8 +66,8 @@ static void follow_term(struct replica *replica)
             break;
         }
     }
-    const uint64_t now_ms = replica->node->now_ms;
-    cluster_clock_poll(replica->node, now_ms > POLL_MS ? now_ms - POLL_MS : 0);
+    const uint64_t now_ms = replica->ctx->now_ms;
+    cluster_clock_poll(replica->groups->links, now_ms > POLL_MS ? now_ms - POLL_MS : 0);
 }
 
 static bool is_changing(const struct replica *replica)
@@ -86,7 +87,7 @@ bool shard_clock_is_ahead(const struct replica *replica)
 {
     const struct shard_clock *clock = &replica->shard_clock;
     return clock->term == replica->raft.hard.term && clock->ahead_since_ms != 0 &&
-           cluster_clock_is_confirmed(replica->node, clock->ahead_since_ms);
+           cluster_clock_is_confirmed(replica->groups->links, clock->ahead_since_ms);
 }
 
 static bool may_purge(const struct replica *replica)
@@ -107,22 +108,23 @@ static void purge(struct replica *replica)
 /* Only samples that were taken after the shard was found to be ahead prove that it is. */
 static void rewind_if_ahead(struct replica *replica)
 {
-    struct node *node = replica->node;
+    struct groups *groups = replica->groups;
     struct shard_clock *clock = &replica->shard_clock;
     const struct machine *machine = &replica->machine;
     const uint64_t shard_ms = shard_time_at(&machine->time, replica->clock.last);
-    const uint64_t now_ms = cluster_clock_now(node);
+    const uint64_t now_ms = cluster_clock_now(groups->links);
     if (shard_ms <= now_ms + SHARD_AHEAD_MAX_MS) {
         clock->ahead_since_ms = 0;
         return;
     }
     if (clock->ahead_since_ms == 0) {
-        clock->ahead_since_ms = node->now_ms;
+        clock->ahead_since_ms = groups->ctx->now_ms;
         replica_touch(replica); /* For its deadline. */
     }
     if (!shard_clock_is_ahead(replica)) {
-        const bool is_due = node->now_ms > clock->ahead_since_ms + POLL_MS;
-        cluster_clock_poll(node, is_due ? node->now_ms - POLL_MS : clock->ahead_since_ms);
+        const bool is_due = groups->ctx->now_ms > clock->ahead_since_ms + POLL_MS;
+        cluster_clock_poll(groups->links,
+                           is_due ? groups->ctx->now_ms - POLL_MS : clock->ahead_since_ms);
     } else if (shard_time_may_rewind(machine)) {
         clock->rewind_to_ms = now_ms;
         change_offset(replica, &(struct request){.op = OP_CLOCK, .a = (int64_t)now_ms});
@@ -138,7 +140,7 @@ bool shard_clock_admits(struct replica *replica, const struct request *request)
     const struct shard_time *time = &replica->machine.time;
     const bool is_write = op_writes(request->op);
     follow_term(replica);
-    if (!cluster_clock_is_settled(replica->node) || (is_write && is_changing(replica))) {
+    if (!cluster_clock_is_settled(replica->groups->links) || (is_write && is_changing(replica))) {
         return false;
     }
     if (!is_write) {
@@ -149,7 +151,7 @@ bool shard_clock_admits(struct replica *replica, const struct request *request)
         change_offset(replica, &(struct request){.op = OP_CLOCK, .b = request->b});
         return false;
     }
-    if (!node_has_version(replica->node, CLUSTER_VERSION_2)) {
+    if (!node_has_version(replica->ctx, CLUSTER_VERSION_2)) {
         return true;
     }
     rewind_if_ahead(replica);
@@ -179,14 +181,14 @@ void shard_clock_applied(struct replica *replica)
                   (unsigned long long)time->rewound_by_ms);
     }
     *clock = (struct shard_clock){.term = clock->term, .has_begun = clock->has_begun};
-    replica->node->hooks->time_settled(replica->node);
+    replica->groups->events.time_settled(replica->groups->events.owner);
     replica_touch(replica); /* The rewind may have done nothing. */
 }
 
 static bool may_act(const struct replica *replica)
 {
     return replica->raft.role == RAFT_LEADER && !snapshot_is_installing(replica) &&
-           !replica->fence.is_up && cluster_clock_was_settled(replica->node);
+           !replica->fence.is_up && cluster_clock_was_settled(replica->groups->links);
 }
 
 void shard_clock_turn(struct replica *replica)
@@ -206,5 +208,5 @@ uint64_t shard_clock_deadline(const struct replica *replica)
         return UINT64_MAX;
     }
     const bool is_purging = may_purge(replica) && shard_clock_is_ahead(replica);
-    return replica->node->now_ms + (is_purging ? 1 : LOOK_MS);
+    return replica->ctx->now_ms + (is_purging ? 1 : LOOK_MS);
 }

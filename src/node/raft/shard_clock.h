@@ -6,6 +6,7 @@
 
 #include "base/ids.h"
 #include "core/raft/log.h"
+#include "node/parts.h"
 
 #include <stdbool.h>
 
@@ -13,7 +14,6 @@
  * leaders may differ by while both agree with the majority. */
 #define SHARD_AHEAD_MAX_MS 1000
 
-struct node;
 struct replica;
 struct request;
 

@@ -72,52 +72,50 @@ struct snapshot_receiver {
     uint64_t heard_at_ms;
 };
 
-static void close_file(struct node *node, struct snapshot_receiver *receiver)
+static void close_file(struct node_context *ctx, struct snapshot_receiver *receiver)
 {
     if (receiver->file != NULL) {
-        node->files->close(node->files->context, receiver->file);
+        ctx->files->close(ctx->files->context, receiver->file);
         receiver->file = NULL;
     }
 }
 
-static void receiver_free(struct node *node, struct snapshot_receiver *receiver)
+static void receiver_free(struct node_context *ctx, struct snapshot_receiver *receiver)
 {
     if (receiver == NULL) {
         return;
     }
-    close_file(node, receiver);
+    close_file(ctx, receiver);
     buf_deinit(&receiver->rest);
     buf_deinit(&receiver->meta);
     heap_free(receiver);
 }
 
-void snapshot_receive_stop(struct node *node)
+void snapshot_receive_stop(struct groups *groups)
 {
-    receiver_free(node, node->groups->receiver);
-    node->groups->receiver = NULL;
+    receiver_free(groups->ctx, groups->receiver);
+    groups->receiver = NULL;
 }
 
-bool snapshot_installs_any(const struct node *node)
+bool snapshot_installs_any(const struct groups *groups)
 {
-    return node->groups->receiver != NULL && node->groups->receiver->phase != RECEIVE_CHUNKS;
+    return groups->receiver != NULL && groups->receiver->phase != RECEIVE_CHUNKS;
 }
 
 bool snapshot_is_installing(const struct replica *replica)
 {
-    return snapshot_installs_any(replica->node) &&
-           replica->node->groups->receiver->replica == replica;
+    return snapshot_installs_any(replica->groups) && replica->groups->receiver->replica == replica;
 }
 
 bool snapshot_is_deaf(const struct replica *replica)
 {
-    return snapshot_is_installing(replica) && !replica->node->groups->receiver->keeps_log;
+    return snapshot_is_installing(replica) && !replica->groups->receiver->keeps_log;
 }
 
 void snapshot_receive_leave(const struct replica *replica)
 {
-    if (replica->node->groups->receiver != NULL &&
-        replica->node->groups->receiver->replica == replica) {
-        snapshot_receive_stop(replica->node);
+    if (replica->groups->receiver != NULL && replica->groups->receiver->replica == replica) {
+        snapshot_receive_stop(replica->groups);
     }
 }
 
@@ -127,8 +125,8 @@ static void send_ack(const struct replica *replica,
                      uint32_t next_sequence,
                      enum snapshot_status status)
 {
-    struct node *node = replica->node;
-    struct buf *out = node_send_begin(node, to, PEER_SNAPSHOT_ACK);
+    struct groups *groups = replica->groups;
+    struct buf *out = links_send_begin(groups->links, to, PEER_SNAPSHOT_ACK);
     if (out == NULL) {
         return;
     }
@@ -138,7 +136,7 @@ static void send_ack(const struct replica *replica,
     snapshot_ack_write(&w, &ack);
     Q_CHECK(!w.failed);
     buf_added(out, writer_size(&w));
-    node_send_end(node, to);
+    links_send_end(groups->links, to);
 }
 
 /* ---- installation ---- */
@@ -193,35 +191,35 @@ static int parse_records(struct snapshot_receiver *receiver, struct install_batc
     }
 }
 
-static int write_batch(struct node *node, struct install_batch *batch)
+static int write_batch(struct node_context *ctx, struct install_batch *batch)
 {
-    const int err = node->engine->ops->write(node->engine, batch->overlay.operations,
-                                             batch->overlay.operation_count);
+    const int err = ctx->engine->ops->write(ctx->engine, batch->overlay.operations,
+                                            batch->overlay.operation_count);
     overlay_clear(&batch->overlay);
     return err;
 }
 
 /* Fewer bytes than `size` mean that the file ends there: what cannot be read is told from what is
  * not there, for the first may pass. */
-static int read_file(struct node *node,
+static int read_file(struct node_context *ctx,
                      struct snapshot_receiver *receiver,
                      uint64_t offset,
                      uint8_t *out,
                      size_t size,
                      size_t *out_got)
 {
-    const struct files *files = node->files;
+    const struct files *files = ctx->files;
     const int err = files->read(files->context, receiver->file, offset, out, size, out_got);
     const bool is_short = *out_got < size && offset + *out_got < receiver->file_size;
     return err == Q_OK && is_short ? Q_EIO : err;
 }
 
 /* Reads the next piece of the file into `rest`; *out_last when it is the last one. */
-static int read_piece(struct node *node, struct snapshot_receiver *receiver, bool *out_last)
+static int read_piece(struct node_context *ctx, struct snapshot_receiver *receiver, bool *out_last)
 {
     uint8_t header[PIECE_HEADER];
     size_t got = 0;
-    int err = read_file(node, receiver, receiver->offset, header, sizeof header, &got);
+    int err = read_file(ctx, receiver, receiver->offset, header, sizeof header, &got);
     if (err != Q_OK) {
         return err;
     }
@@ -233,7 +231,7 @@ static int read_piece(struct node *node, struct snapshot_receiver *receiver, boo
         return Q_ECORRUPT;
     }
     const size_t before = buf_size(&receiver->rest); /* Of a record that goes on in this piece. */
-    err = read_file(node, receiver, receiver->offset + sizeof header,
+    err = read_file(ctx, receiver, receiver->offset + sizeof header,
                     buf_reserve(&receiver->rest, size), size, &got);
     if (err != Q_OK) {
         return err;
@@ -250,7 +248,7 @@ static int read_piece(struct node *node, struct snapshot_receiver *receiver, boo
 }
 
 /* Reads and writes about `limit` bytes; *out_done when that was the end of the file. */
-static int install_some(struct node *node,
+static int install_some(struct node_context *ctx,
                         struct snapshot_receiver *receiver,
                         size_t limit,
                         bool *out_done)
@@ -259,7 +257,7 @@ static int install_some(struct node *node,
     int err = Q_OK;
     *out_done = false;
     while (err == Q_OK && batch.bytes < limit && !*out_done) {
-        err = read_piece(node, receiver, out_done);
+        err = read_piece(ctx, receiver, out_done);
         if (err == Q_OK) {
             err = parse_records(receiver, &batch);
         }
@@ -268,14 +266,14 @@ static int install_some(struct node *node,
         err = Q_ECORRUPT; /* The last record is not whole. */
     }
     if (err == Q_OK && batch.overlay.operation_count > 0) {
-        err = write_batch(node, &batch);
+        err = write_batch(ctx, &batch);
     }
     overlay_deinit(&batch.overlay);
     return err;
 }
 
 /* The record that makes the new state valid, and the request to persist it all. */
-static int write_meta(struct node *node, struct snapshot_receiver *receiver)
+static int write_meta(struct node_context *ctx, struct snapshot_receiver *receiver)
 {
     if (buf_size(&receiver->meta) == 0) {
         return Q_ECORRUPT;
@@ -287,7 +285,7 @@ static int write_meta(struct node *node, struct snapshot_receiver *receiver)
         .key = storage_key_bytes(&key),
         .value = buf_bytes(&receiver->meta),
     };
-    return node->engine->ops->write(node->engine, &operation, 1);
+    return ctx->engine->ops->write(ctx->engine, &operation, 1);
 }
 
 /* The header, without its checksum. */
@@ -309,7 +307,7 @@ static void rewind_file(struct snapshot_receiver *receiver)
     receiver->offset = FILE_HEADER;
 }
 
-static int install_begin(struct node *node, struct snapshot_receiver *receiver)
+static int install_begin(struct node_context *ctx, struct snapshot_receiver *receiver)
 {
     receiver->phase = RECEIVE_INSTALL;
     receiver->keeps_log = receiver->replica != NULL && receiver->replica->fence.is_up &&
@@ -317,36 +315,36 @@ static int install_begin(struct node *node, struct snapshot_receiver *receiver)
     rewind_file(receiver);
     buf_clear(&receiver->rest);
     buf_clear(&receiver->meta);
-    return groups_delete_rows(node, receiver->group);
+    return groups_delete_rows(ctx, receiver->group);
 }
 
 /* The log on disk follows raft's, which begins behind the snapshot. */
 static void log_begins_anew(struct replica *replica, raft_index index)
 {
-    struct node *node = replica->node;
+    struct node_context *ctx = replica->ctx;
     replica_sync_payloads(replica);
-    (void)wal_append_reset(node->wal, replica->group);
+    (void)wal_append_reset(ctx->wal, replica->group);
     (void)replica_save_state(replica, replica->raft.hard);
     /* What the log still holds behind the snapshot was voided with the rest: once more. */
     replica_log_entries(replica, index + 1, replica->raft.log.last_index);
-    wal_release(node->wal, replica->group, index);
+    wal_release(ctx->wal, replica->group, index);
 }
 
-static void install_end(struct node *node)
+static void install_end(struct groups *groups)
 {
-    struct snapshot_receiver *receiver = node->groups->receiver;
+    struct snapshot_receiver *receiver = groups->receiver;
     struct replica *replica = receiver->replica;
     const raft_index index = receiver->index;
     machine_deinit(&replica->machine);
-    const int err =
-        machine_init_with(&replica->machine, node->engine, replica->group, &node->shared);
+    const int err = machine_init_with(&replica->machine, groups->ctx->engine, replica->group,
+                                      &groups->ctx->shared);
     if (err != Q_OK || replica->machine.meta.applied_index != index) {
-        node_fail(node, err != Q_OK ? err : Q_ECORRUPT,
+        node_fail(groups->ctx, err != Q_OK ? err : Q_ECORRUPT,
                   "a snapshot installed into db/ does not read back");
         return;
     }
     Q_MARK(SNAPSHOT_INSTALLED);
-    replica->machine.purge_max = node->options.purge_max;
+    replica->machine.purge_max = groups->ctx->options.purge_max;
     /* A sender of an older version tells no members: they cannot have changed. */
     machine_set_members(&replica->machine, &replica->raft.base);
     if (receiver->keeps_log) {
@@ -371,33 +369,35 @@ static void install_end(struct node *node)
     send_ack(replica, receiver->from, receiver->id, receiver->next_sequence, SNAPSHOT_INSTALLED);
     log_event(LOG_INFO, "snapshot_installed", "group=%u index=%llu", replica->group,
               (unsigned long long)index);
-    snapshot_receive_stop(node);
+    snapshot_receive_stop(groups);
     /* Not synced: a file that comes back after a crash is seen to be older than the state. */
-    (void)node->files->remove(node->files->context, PATH_INSTALL);
+    (void)groups->ctx->files->remove(groups->ctx->files->context, PATH_INSTALL);
     checksum_written(replica, index);
     replica_touch(replica);
-    node->hooks->snapshot_installed(replica, index);
+    groups->events.snapshot_installed(groups->events.owner, replica, index);
 }
 
-static int install_step(struct node *node, struct snapshot_receiver *receiver)
+static int install_step(struct node_context *ctx, struct snapshot_receiver *receiver)
 {
     /* As little as one piece a turn, so that other groups are served in between; but every turn:
      * the leader has to keep its log until this is done. */
-    const size_t slice = throttle_slice(node->options.background_rate, BYTES_PER_TURN);
+    const size_t slice = throttle_slice(ctx->options.background_rate, BYTES_PER_TURN);
     bool done = false;
-    int err = install_some(node, receiver, slice, &done);
+    int err = install_some(ctx, receiver, slice, &done);
     if (err == Q_OK && done) {
-        err = write_meta(node, receiver);
+        err = write_meta(ctx, receiver);
         receiver->phase = RECEIVE_PERSIST;
     }
     return err;
 }
 
 /* Sees to it that the engine flushes; *out_done when it has. */
-static int persist_step(struct node *node, struct snapshot_receiver *receiver, bool *out_done)
+static int persist_step(struct node_context *ctx,
+                        struct snapshot_receiver *receiver,
+                        bool *out_done)
 {
     if (!receiver->flush_started) {
-        const int err = node->engine->ops->flush(node->engine, false);
+        const int err = ctx->engine->ops->flush(ctx->engine, false);
         receiver->flush_started = err == Q_OK;
         if (err != Q_OK) {
             return err == Q_EBUSY ? Q_OK : err; /* Busy: the next poll asks again. */
@@ -412,35 +412,35 @@ static int persist_step(struct node *node, struct snapshot_receiver *receiver, b
     return err;
 }
 
-void snapshot_receive_tick(struct node *node)
+void snapshot_receive_tick(struct groups *groups)
 {
-    struct snapshot_receiver *receiver = node->groups->receiver;
+    struct snapshot_receiver *receiver = groups->receiver;
     if (receiver == NULL || receiver->phase == RECEIVE_CHUNKS) {
         return;
     }
     int err = Q_OK;
     if (receiver->phase == RECEIVE_INSTALL) {
-        err = disk_is_stalled(node) ? Q_OK : install_step(node, receiver);
-    } else if (node->now_ms >= receiver->poll_at_ms) {
+        err = disk_is_stalled(groups) ? Q_OK : install_step(groups->ctx, receiver);
+    } else if (groups->ctx->now_ms >= receiver->poll_at_ms) {
         bool done = false;
-        receiver->poll_at_ms = node->now_ms + PERSIST_POLL_MS;
-        err = persist_step(node, receiver, &done);
+        receiver->poll_at_ms = groups->ctx->now_ms + PERSIST_POLL_MS;
+        err = persist_step(groups->ctx, receiver, &done);
         if (done) {
-            install_end(node);
+            install_end(groups);
             return;
         }
         Q_MARK(SNAPSHOT_PERSIST_WAITS);
     }
     if (err != Q_OK) {
-        node_fail_storage(node, err, "installing snapshots/install into db/ failed");
+        node_fail_storage(groups->ctx, err, "installing snapshots/install into db/ failed");
     }
 }
 
 /* ---- chunks ---- */
 
-static int open_incoming(struct node *node, struct snapshot_receiver *receiver)
+static int open_incoming(struct node_context *ctx, struct snapshot_receiver *receiver)
 {
-    const struct files *files = node->files;
+    const struct files *files = ctx->files;
     int err = files->make_directory(files->context, DIRECTORY);
     if (err != Q_OK) {
         return err;
@@ -461,57 +461,57 @@ static int open_incoming(struct node *node, struct snapshot_receiver *receiver)
 
 static int receive_begin(struct replica *replica, node_id from, const struct snapshot_chunk *chunk)
 {
-    struct node *node = replica->node;
-    Q_MARK_IF(SNAPSHOT_STREAM_REPLACED, node->groups->receiver != NULL);
-    snapshot_receive_stop(node);
+    struct groups *groups = replica->groups;
+    Q_MARK_IF(SNAPSHOT_STREAM_REPLACED, groups->receiver != NULL);
+    snapshot_receive_stop(groups);
     struct snapshot_receiver *receiver = heap_alloc(sizeof *receiver);
     receiver->replica = replica;
     receiver->group = replica->group;
     receiver->from = from;
-    receiver->from_incarnation = node_peer(node, from)->incarnation;
+    receiver->from_incarnation = links_peer(groups->links, from)->incarnation;
     receiver->id = chunk->id;
     receiver->index = chunk->index;
     receiver->index_term = chunk->index_term;
-    const int err = open_incoming(node, receiver);
+    const int err = open_incoming(groups->ctx, receiver);
     if (err != Q_OK) {
-        receiver_free(node, receiver);
+        receiver_free(groups->ctx, receiver);
         return err;
     }
-    node->groups->receiver = receiver;
+    groups->receiver = receiver;
     return Q_OK;
 }
 
-int snapshot_sync_names(struct node *node)
+int snapshot_sync_names(struct node_context *ctx)
 {
-    const struct files *files = node->files;
+    const struct files *files = ctx->files;
     const int err = files->sync_directory(files->context, DIRECTORY);
     return err == Q_OK ? files->sync_directory(files->context, "") : err;
 }
 
-static int receive_complete(struct node *node)
+static int receive_complete(struct groups *groups)
 {
-    struct snapshot_receiver *receiver = node->groups->receiver;
-    const struct files *files = node->files;
+    struct snapshot_receiver *receiver = groups->receiver;
+    const struct files *files = groups->ctx->files;
     receiver->file_size = receiver->offset;
     int err = files->sync(files->context, receiver->file);
     if (err == Q_OK) {
         err = files->rename(files->context, PATH_INCOMING, PATH_INSTALL);
     }
     if (err == Q_OK) {
-        err = snapshot_sync_names(node);
+        err = snapshot_sync_names(groups->ctx);
     }
     if (err == Q_OK) {
-        err = install_begin(node, receiver);
+        err = install_begin(groups->ctx, receiver);
     }
     return err;
 }
 
-static int write_piece(struct node *node,
+static int write_piece(struct node_context *ctx,
                        struct snapshot_receiver *receiver,
                        struct bytes data,
                        bool is_last)
 {
-    const struct files *files = node->files;
+    const struct files *files = ctx->files;
     receiver->file_checksum = hash_bytes_seeded(data, receiver->file_checksum + is_last);
     uint8_t header[PIECE_HEADER];
     struct writer w = writer_of(header, sizeof header);
@@ -528,33 +528,33 @@ static int write_piece(struct node *node,
     return err;
 }
 
-static int receive_data(struct node *node, const struct snapshot_chunk *chunk)
+static int receive_data(struct groups *groups, const struct snapshot_chunk *chunk)
 {
-    struct snapshot_receiver *receiver = node->groups->receiver;
+    struct snapshot_receiver *receiver = groups->receiver;
     /* What is staged is stored once more when it is installed. */
     if (receiver->group != CLUSTER_GROUP_ROOT &&
-        !disk_space_fits(node, receiver->offset + 2 * chunk->data.size)) {
+        !disk_space_fits(groups, receiver->offset + 2 * chunk->data.size)) {
         return Q_ENOSPC;
     }
     const uint64_t checksum = hash_bytes_seeded(chunk->data, receiver->checksum);
     if (checksum != chunk->checksum) {
         return Q_ECORRUPT;
     }
-    const int err = write_piece(node, receiver, chunk->data, chunk->last);
+    const int err = write_piece(groups->ctx, receiver, chunk->data, chunk->last);
     if (err != Q_OK) {
         return err;
     }
     receiver->checksum = checksum;
     receiver->next_sequence++;
-    return chunk->last ? receive_complete(node) : Q_OK;
+    return chunk->last ? receive_complete(groups) : Q_OK;
 }
 
 /* Does the stream under way come from this process of that node? */
-static bool is_same_sender(struct node *node, node_id from)
+static bool is_same_sender(struct groups *groups, node_id from)
 {
-    const struct snapshot_receiver *receiver = node->groups->receiver;
+    const struct snapshot_receiver *receiver = groups->receiver;
     return receiver != NULL && receiver->from == from &&
-           receiver->from_incarnation == node_peer(node, from)->incarnation;
+           receiver->from_incarnation == links_peer(groups->links, from)->incarnation;
 }
 
 /* One stream comes in at a time. Another group's goes on until it is installed, or nothing has come
@@ -562,13 +562,14 @@ static bool is_same_sender(struct node *node, node_id from)
  * so that another one of its own says so as well. */
 static bool must_wait(const struct replica *replica, node_id from)
 {
-    struct node *node = replica->node;
-    const struct snapshot_receiver *receiver = node->groups->receiver;
+    struct groups *groups = replica->groups;
+    const struct snapshot_receiver *receiver = groups->receiver;
     if (receiver == NULL || receiver->replica == replica) {
         return false;
     }
     return receiver->phase != RECEIVE_CHUNKS ||
-           (!is_same_sender(node, from) && node->now_ms < receiver->heard_at_ms + PATIENCE_MS);
+           (!is_same_sender(groups, from) &&
+            groups->ctx->now_ms < receiver->heard_at_ms + PATIENCE_MS);
 }
 
 enum need {
@@ -604,9 +605,9 @@ static void give_up(struct replica *replica, node_id from, uint64_t id, int err)
     log_event(LOG_WARN, "snapshot_refused", "from=%u reason=\"%s\"", from, err_text(err));
     send_ack(replica, from, id, 0, SNAPSHOT_REFUSED);
     if (snapshot_is_installing(replica)) {
-        node_fail_storage(replica->node, err, "installing snapshots/install into db/ failed");
+        node_fail_storage(replica->ctx, err, "installing snapshots/install into db/ failed");
     } else {
-        snapshot_receive_stop(replica->node);
+        snapshot_receive_stop(replica->groups);
     }
 }
 
@@ -614,16 +615,16 @@ void snapshot_receive_chunk(struct replica *replica,
                             node_id from,
                             const struct snapshot_chunk *chunk)
 {
-    struct node *node = replica->node;
+    struct groups *groups = replica->groups;
     const struct raft *raft = &replica->raft;
-    struct snapshot_receiver *receiver = node->groups->receiver;
+    struct snapshot_receiver *receiver = groups->receiver;
     if (chunk->term < raft->hard.term || raft->role == RAFT_LEADER) {
         Q_MARK(SNAPSHOT_CHUNK_OF_OLD_TERM);
         send_ack(replica, from, chunk->id, 0, SNAPSHOT_REFUSED);
         return;
     }
     const bool same =
-        is_same_sender(node, from) && receiver->replica == replica && receiver->id == chunk->id;
+        is_same_sender(groups, from) && receiver->replica == replica && receiver->id == chunk->id;
     if (snapshot_is_installing(replica)) {
         Q_MARK_IF(SNAPSHOT_CHUNK_INSTALLING, same);
         if (same) {
@@ -654,16 +655,15 @@ void snapshot_receive_chunk(struct replica *replica,
         err = receive_begin(replica, from, chunk);
     }
     if (err == Q_OK) {
-        node->groups->receiver->heard_at_ms = node->now_ms;
-        Q_MARK_IF(SNAPSHOT_CHUNK_REPEATED, chunk->sequence < node->groups->receiver->next_sequence);
-        Q_MARK_IF(SNAPSHOT_CHUNK_AHEAD, chunk->sequence > node->groups->receiver->next_sequence);
+        groups->receiver->heard_at_ms = groups->ctx->now_ms;
+        Q_MARK_IF(SNAPSHOT_CHUNK_REPEATED, chunk->sequence < groups->receiver->next_sequence);
+        Q_MARK_IF(SNAPSHOT_CHUNK_AHEAD, chunk->sequence > groups->receiver->next_sequence);
     }
-    if (err == Q_OK && chunk->sequence == node->groups->receiver->next_sequence) {
-        err = receive_data(node, chunk);
+    if (err == Q_OK && chunk->sequence == groups->receiver->next_sequence) {
+        err = receive_data(groups, chunk);
     }
     if (err == Q_OK) {
-        send_ack(replica, from, chunk->id, node->groups->receiver->next_sequence,
-                 SNAPSHOT_CONTINUE);
+        send_ack(replica, from, chunk->id, groups->receiver->next_sequence, SNAPSHOT_CONTINUE);
         return;
     }
     give_up(replica, from, chunk->id, err);
@@ -671,11 +671,11 @@ void snapshot_receive_chunk(struct replica *replica,
 
 /* ---- start ---- */
 
-static int read_header(struct node *node, struct snapshot_receiver *receiver)
+static int read_header(struct node_context *ctx, struct snapshot_receiver *receiver)
 {
     uint8_t header[FILE_HEADER];
     size_t got = 0;
-    const int err = read_file(node, receiver, 0, header, sizeof header, &got);
+    const int err = read_file(ctx, receiver, 0, header, sizeof header, &got);
     if (err != Q_OK) {
         return err;
     }
@@ -692,12 +692,12 @@ static int read_header(struct node *node, struct snapshot_receiver *receiver)
 }
 
 /* Reads the whole file before anything is done by it. */
-static int verify_file(struct node *node, struct snapshot_receiver *receiver)
+static int verify_file(struct node_context *ctx, struct snapshot_receiver *receiver)
 {
-    int err = read_header(node, receiver);
+    int err = read_header(ctx, receiver);
     bool is_last = false;
     while (err == Q_OK && !is_last) {
-        err = read_piece(node, receiver, &is_last);
+        err = read_piece(ctx, receiver, &is_last);
         buf_clear(&receiver->rest);
     }
     return err;
@@ -707,10 +707,10 @@ static int verify_file(struct node *node, struct snapshot_receiver *receiver)
  * file may be there in the page cache alone: were it gone after a power failure, the state that is
  * deleted here would be gone with it. Hence its name is made durable first, as when it was staged.
  */
-static int install_all(struct node *node, struct snapshot_receiver *receiver)
+static int install_all(struct node_context *ctx, struct snapshot_receiver *receiver)
 {
     struct machine machine;
-    int err = machine_init_with(&machine, node->engine, receiver->group, &node->shared);
+    int err = machine_init_with(&machine, ctx->engine, receiver->group, &ctx->shared);
     const raft_index applied = machine.meta.applied_index;
     if (err == Q_OK) {
         machine_deinit(&machine);
@@ -720,23 +720,23 @@ static int install_all(struct node *node, struct snapshot_receiver *receiver)
         return err;
     }
     Q_MARK(SNAPSHOT_INSTALLED_AGAIN);
-    err = snapshot_sync_names(node);
+    err = snapshot_sync_names(ctx);
     if (err == Q_OK) {
-        err = install_begin(node, receiver);
+        err = install_begin(ctx, receiver);
     }
     bool done = false;
     while (err == Q_OK && !done) {
-        err = install_some(node, receiver, BYTES_PER_TURN, &done);
+        err = install_some(ctx, receiver, BYTES_PER_TURN, &done);
     }
     if (err == Q_OK) {
-        err = write_meta(node, receiver);
+        err = write_meta(ctx, receiver);
     }
-    return err != Q_OK ? err : node->engine->ops->flush(node->engine, true);
+    return err != Q_OK ? err : ctx->engine->ops->flush(ctx->engine, true);
 }
 
-int snapshot_recover(struct node *node, char *error, size_t error_size)
+int snapshot_recover(struct node_context *ctx, char *error, size_t error_size)
 {
-    const struct files *files = node->files;
+    const struct files *files = ctx->files;
     struct snapshot_receiver *receiver = heap_alloc(sizeof *receiver);
     int err = files->make_directory(files->context, DIRECTORY);
     if (err == Q_OK) {
@@ -744,7 +744,7 @@ int snapshot_recover(struct node *node, char *error, size_t error_size)
         Q_MARK_IF(SNAPSHOT_INCOMING_LEFT, removed == Q_OK);
         err = files->open(files->context, PATH_INSTALL, false, &receiver->file);
         if (err == Q_ENOTFOUND) {
-            receiver_free(node, receiver);
+            receiver_free(ctx, receiver);
             return Q_OK;
         }
     }
@@ -752,12 +752,12 @@ int snapshot_recover(struct node *node, char *error, size_t error_size)
         err = files->size(files->context, receiver->file, &receiver->file_size);
     }
     if (err == Q_OK) {
-        err = verify_file(node, receiver);
+        err = verify_file(ctx, receiver);
     }
     if (err == Q_OK) {
-        err = install_all(node, receiver);
+        err = install_all(ctx, receiver);
     }
-    receiver_free(node, receiver);
+    receiver_free(ctx, receiver);
     if (err != Q_OK) {
         (void)snprintf(error, error_size,
                        "the staged snapshot %s cannot be installed into db/: %s%s", PATH_INSTALL,
@@ -766,4 +766,9 @@ int snapshot_recover(struct node *node, char *error, size_t error_size)
     }
     (void)files->remove(files->context, PATH_INSTALL);
     return Q_OK;
+}
+
+uint64_t snapshot_receive_deadline(const struct groups *groups)
+{
+    return snapshot_installs_any(groups) ? groups->ctx->now_ms + 1 : UINT64_MAX;
 }

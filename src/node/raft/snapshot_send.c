@@ -41,7 +41,7 @@ struct chunk {
 };
 
 struct snapshot_sender {
-    struct list link;        /* In node->groups->streams. */
+    struct list link;        /* In groups->streams. */
     struct replica *replica; /* Borrowed: whose state it is. */
     node_id to;
     raft_term term;
@@ -67,10 +67,9 @@ static struct snapshot_sender *sender_at(struct list *link)
 }
 
 /* NULL when nothing is being sent to that node. */
-static struct snapshot_sender *sender_to(const struct node *node, node_id to)
+static struct snapshot_sender *sender_to(const struct groups *groups, node_id to)
 {
-    for (struct list *at = node->groups->streams.next; at != &node->groups->streams;
-         at = at->next) {
+    for (struct list *at = groups->streams.next; at != &groups->streams; at = at->next) {
         if (sender_at(at)->to == to) {
             return sender_at(at);
         }
@@ -80,9 +79,9 @@ static struct snapshot_sender *sender_to(const struct node *node, node_id to)
 
 static void stop(struct snapshot_sender *sender)
 {
-    struct node *node = sender->replica->node;
-    node->engine->ops->iterator_free(sender->iterator);
-    node->engine->ops->snapshot_free(node->engine, sender->snapshot);
+    struct node_context *ctx = sender->replica->ctx;
+    ctx->engine->ops->iterator_free(sender->iterator);
+    ctx->engine->ops->snapshot_free(ctx->engine, sender->snapshot);
     for (size_t i = 0; i < CHUNKS_IN_FLIGHT; i++) {
         buf_deinit(&sender->chunks[i].data);
     }
@@ -90,37 +89,36 @@ static void stop(struct snapshot_sender *sender)
     heap_free(sender);
 }
 
-void snapshot_send_stop(struct node *node)
+void snapshot_send_stop(struct groups *groups)
 {
-    while (!list_is_empty(&node->groups->streams)) {
-        stop(sender_at(list_first(&node->groups->streams)));
+    while (!list_is_empty(&groups->streams)) {
+        stop(sender_at(list_first(&groups->streams)));
     }
 }
 
-static bool is_free(const struct node *node, node_id to)
+static bool is_free(const struct groups *groups, node_id to)
 {
     size_t count = 0;
-    for (const struct list *at = node->groups->streams.next; at != &node->groups->streams;
-         at = at->next) {
+    for (const struct list *at = groups->streams.next; at != &groups->streams; at = at->next) {
         count++;
     }
-    return count < STREAMS_MAX && sender_to(node, to) == NULL;
+    return count < STREAMS_MAX && sender_to(groups, to) == NULL;
 }
 
 /* Of the replicas that want a stream to that node, or, with NODE_NONE, to any that may have one
  * now. NULL = none. They wait in the order in which they asked first; one that asks no more has
  * lost its place. */
-static struct replica *first_waiting(struct node *node, node_id to)
+static struct replica *first_waiting(struct groups *groups, node_id to)
 {
-    const uint64_t patience_ms = (uint64_t)node->options.heartbeat_ms * PATIENCE_HEARTBEATS;
+    const uint64_t patience_ms = (uint64_t)groups->ctx->options.heartbeat_ms * PATIENCE_HEARTBEATS;
     struct list *next = NULL;
-    for (struct list *at = node->groups->streams_wanted.next; at != &node->groups->streams_wanted;
-         at = next) {
+    for (struct list *at = groups->streams_wanted.next; at != &groups->streams_wanted; at = next) {
         struct replica *replica = LIST_ITEM(at, struct replica, stream_link);
         next = at->next;
-        if (replica->stream_asked_ms + patience_ms < node->now_ms) {
+        if (replica->stream_asked_ms + patience_ms < groups->ctx->now_ms) {
             list_remove(at);
-        } else if (to != NODE_NONE ? replica->stream_to == to : is_free(node, replica->stream_to)) {
+        } else if (to != NODE_NONE ? replica->stream_to == to
+                                   : is_free(groups, replica->stream_to)) {
             return replica;
         }
     }
@@ -129,9 +127,9 @@ static struct replica *first_waiting(struct node *node, node_id to)
 
 /* A stream is free: whose turn it is is made to ask again, at once instead of at its next
  * heartbeat. With hundreds of groups to be sent that is most of the time it takes. */
-static void call_next(struct node *node)
+static void call_next(struct groups *groups)
 {
-    struct replica *first = first_waiting(node, NODE_NONE);
+    struct replica *first = first_waiting(groups, NODE_NONE);
     if (first == NULL) {
         return;
     }
@@ -156,15 +154,15 @@ static void finish(struct snapshot_sender *sender, bool ok)
         raft_snapshot_done(&replica->raft, to, ok, index);
         replica_touch(replica);
     }
-    call_next(replica->node);
+    call_next(replica->groups);
 }
 
 /* Fills the next chunk with whole records: key size u32, value size u32, key (group cut off),
  * value. False when the engine failed. */
 static bool make_chunk(struct snapshot_sender *sender)
 {
-    struct node *node = sender->replica->node;
-    const struct engine_ops *ops = node->engine->ops;
+    struct node_context *ctx = sender->replica->ctx;
+    const struct engine_ops *ops = ctx->engine->ops;
     struct chunk *chunk = &sender->chunks[sender->made % CHUNKS_IN_FLIGHT];
     buf_clear(&chunk->data);
     chunk->last = true;
@@ -183,7 +181,7 @@ static bool make_chunk(struct snapshot_sender *sender)
     }
     const int err = ops->iterator_error(sender->iterator);
     if (err != Q_OK) {
-        node_judge_read(node, err);
+        node_judge_read(ctx, err);
         return false;
     }
     sender->checksum = hash_bytes_seeded(buf_bytes(&chunk->data), sender->checksum);
@@ -191,8 +189,8 @@ static bool make_chunk(struct snapshot_sender *sender)
     sender->complete = chunk->last;
     sender->made++;
     /* A stream that the log runs away from would have to be sent again and again: it hurries. */
-    if (sender->replica->raft.log.bytes <= node->options.log_keep_bytes) {
-        throttle_spend(&sender->throttle, node->options.background_rate, node->now_ms,
+    if (sender->replica->raft.log.bytes <= ctx->options.log_keep_bytes) {
+        throttle_spend(&sender->throttle, ctx->options.background_rate, ctx->now_ms,
                        buf_size(&chunk->data));
     }
     return true;
@@ -200,7 +198,7 @@ static bool make_chunk(struct snapshot_sender *sender)
 
 static void send_chunk(const struct snapshot_sender *sender, uint32_t sequence)
 {
-    struct node *node = sender->replica->node;
+    struct groups *groups = sender->replica->groups;
     const struct chunk *chunk = &sender->chunks[sequence % CHUNKS_IN_FLIGHT];
     const struct snapshot_chunk header = {
         .group = sender->replica->group,
@@ -212,7 +210,7 @@ static void send_chunk(const struct snapshot_sender *sender, uint32_t sequence)
         .last = chunk->last,
         .checksum = chunk->checksum,
     };
-    struct buf *out = node_send_begin(node, sender->to, PEER_SNAPSHOT_CHUNK);
+    struct buf *out = links_send_begin(groups->links, sender->to, PEER_SNAPSHOT_CHUNK);
     if (out == NULL) {
         return;
     }
@@ -222,22 +220,22 @@ static void send_chunk(const struct snapshot_sender *sender, uint32_t sequence)
     Q_CHECK(!w.failed);
     buf_added(out, writer_size(&w));
     buf_append(out, buf_bytes(&chunk->data));
-    node_send_end(node, sender->to);
+    links_send_end(groups->links, sender->to);
 }
 
 /* When another chunk is to be made; UINT64_MAX: none before an acknowledgement. */
 static uint64_t chunk_due_ms(const struct snapshot_sender *sender)
 {
-    const struct node *node = sender->replica->node;
+    const struct node_context *ctx = sender->replica->ctx;
     if (sender->complete || sender->made - sender->acked == CHUNKS_IN_FLIGHT) {
         return UINT64_MAX;
     }
-    return throttle_due_ms(&sender->throttle, node->now_ms);
+    return throttle_due_ms(&sender->throttle, ctx->now_ms);
 }
 
 static void fill_window(struct snapshot_sender *sender)
 {
-    while (chunk_due_ms(sender) == sender->replica->node->now_ms) {
+    while (chunk_due_ms(sender) == sender->replica->ctx->now_ms) {
         if (!make_chunk(sender)) {
             finish(sender, false);
             return;
@@ -248,14 +246,14 @@ static void fill_window(struct snapshot_sender *sender)
 
 static bool is_its_turn(struct replica *replica, node_id to)
 {
-    struct node *node = replica->node;
-    replica->stream_asked_ms = node->now_ms;
+    struct groups *groups = replica->groups;
+    replica->stream_asked_ms = groups->ctx->now_ms;
     replica->stream_to = to;
     if (list_is_empty(&replica->stream_link)) {
-        list_append(&node->groups->streams_wanted, &replica->stream_link);
+        list_append(&groups->streams_wanted, &replica->stream_link);
     }
-    const bool is_way_free = is_free(node, to);
-    const bool is_first = first_waiting(node, to) == replica;
+    const bool is_way_free = is_free(groups, to);
+    const bool is_first = first_waiting(groups, to) == replica;
     Q_MARK_IF(SNAPSHOT_SEND_BUSY, !is_way_free);
     Q_MARK_IF(SNAPSHOT_SEND_QUEUED, is_way_free && !is_first);
     return is_way_free && is_first;
@@ -265,16 +263,16 @@ static bool is_its_turn(struct replica *replica, node_id to)
  * or being replaced here is not for others. */
 static bool may_begin(struct replica *replica, node_id to)
 {
-    struct node *node = replica->node;
-    const struct peer *peer = node_peer(node, to);
-    return peer != NULL && node->now_ms >= peer->stream_after_ms &&
+    struct groups *groups = replica->groups;
+    const struct peer *peer = links_peer(groups->links, to);
+    return peer != NULL && groups->ctx->now_ms >= peer->raft->stream_after_ms &&
            !snapshot_is_installing(replica) && !replica->fence.is_up && is_its_turn(replica, to);
 }
 
 /* False when it cannot begin now. */
 static bool begin(struct replica *replica, node_id to, bool is_rebuild)
 {
-    struct node *node = replica->node;
+    struct groups *groups = replica->groups;
     const raft_index index = replica->raft.applied_index;
     raft_term term = 0;
     if (index == 0 || !raft_log_term(&replica->raft.log, index, &term) || !may_begin(replica, to)) {
@@ -286,21 +284,21 @@ static bool begin(struct replica *replica, node_id to, bool is_rebuild)
     sender->replica = replica;
     sender->to = to;
     sender->term = replica->raft.hard.term;
-    sender->id = ++node->groups->last_stream_id;
+    sender->id = ++groups->last_stream_id;
     sender->index = index;
     sender->index_term = term;
     sender->is_rebuild = is_rebuild;
-    sender->snapshot = node->engine->ops->snapshot_new(node->engine);
+    sender->snapshot = groups->ctx->engine->ops->snapshot_new(groups->ctx->engine);
     struct storage_key from;
     struct storage_key end;
     storage_key_space(&from, replica->group, SPACE_META);
     storage_key_space(&end, replica->group, SPACE_END);
-    sender->iterator = node->engine->ops->iterator_new(
-        node->engine, sender->snapshot, storage_key_bytes(&from), storage_key_bytes(&end));
-    sender->heard_at_ms = node->now_ms;
-    sender->resend_at_ms = node->now_ms + RESEND_MS;
-    Q_MARK_IF(SNAPSHOT_SEND_BESIDE, !list_is_empty(&node->groups->streams));
-    list_append(&node->groups->streams, &sender->link);
+    sender->iterator = groups->ctx->engine->ops->iterator_new(
+        groups->ctx->engine, sender->snapshot, storage_key_bytes(&from), storage_key_bytes(&end));
+    sender->heard_at_ms = groups->ctx->now_ms;
+    sender->resend_at_ms = groups->ctx->now_ms + RESEND_MS;
+    Q_MARK_IF(SNAPSHOT_SEND_BESIDE, !list_is_empty(&groups->streams));
+    list_append(&groups->streams, &sender->link);
     log_event(LOG_INFO, "snapshot_send", "group=%u to=%u index=%llu", replica->group, to,
               (unsigned long long)index);
     fill_window(sender);
@@ -317,21 +315,21 @@ void snapshot_send_start(struct replica *replica, node_id to)
 
 void snapshot_send_rebuild(struct replica *replica, node_id to)
 {
-    const struct snapshot_sender *sender = sender_to(replica->node, to);
+    const struct snapshot_sender *sender = sender_to(replica->groups, to);
     const bool is_under_way = sender != NULL && sender->replica == replica;
     if (!is_under_way) {
         (void)begin(replica, to, true); /* Else it asks again. */
     }
 }
 
-void snapshot_send_ack(struct node *node, node_id from, const struct snapshot_ack *ack)
+void snapshot_send_ack(struct groups *groups, node_id from, const struct snapshot_ack *ack)
 {
-    struct snapshot_sender *sender = sender_to(node, from);
+    struct snapshot_sender *sender = sender_to(groups, from);
     if (sender == NULL || sender->id != ack->id) {
         Q_MARK(SNAPSHOT_ACK_STALE);
         return;
     }
-    sender->heard_at_ms = node->now_ms;
+    sender->heard_at_ms = groups->ctx->now_ms;
     switch (ack->status) {
     case SNAPSHOT_INSTALLED: finish(sender, true); return;
     case SNAPSHOT_REFUSED:
@@ -339,7 +337,7 @@ void snapshot_send_ack(struct node *node, node_id from, const struct snapshot_ac
         finish(sender, false);
         return;
     case SNAPSHOT_BUSY:
-        node_peer(node, from)->stream_after_ms = node->now_ms + BUSY_MS;
+        links_peer(groups->links, from)->raft->stream_after_ms = groups->ctx->now_ms + BUSY_MS;
         finish(sender, false);
         return;
     case SNAPSHOT_CONTINUE: break;
@@ -347,7 +345,7 @@ void snapshot_send_ack(struct node *node, node_id from, const struct snapshot_ac
     if (ack->next_sequence > sender->acked && ack->next_sequence <= sender->made) {
         Q_MARK_IF(SNAPSHOT_SEND_LONG, ack->next_sequence > CHUNKS_IN_FLIGHT);
         sender->acked = ack->next_sequence;
-        sender->resend_at_ms = node->now_ms + RESEND_MS;
+        sender->resend_at_ms = groups->ctx->now_ms + RESEND_MS;
         fill_window(sender);
     } else {
         Q_MARK(SNAPSHOT_ACK_REPEATED);
@@ -356,7 +354,7 @@ void snapshot_send_ack(struct node *node, node_id from, const struct snapshot_ac
 
 static void send_again(struct snapshot_sender *sender)
 {
-    sender->resend_at_ms = sender->replica->node->now_ms + RESEND_MS;
+    sender->resend_at_ms = sender->replica->ctx->now_ms + RESEND_MS;
     /* All acknowledged: the last one again, to hear how the installation goes. */
     uint32_t first = sender->acked;
     Q_MARK_IF(SNAPSHOT_SEND_RESENT, first < sender->made);
@@ -371,14 +369,14 @@ static void send_again(struct snapshot_sender *sender)
 
 static void stop_and_call_next(struct snapshot_sender *sender)
 {
-    struct node *node = sender->replica->node;
+    struct groups *groups = sender->replica->groups;
     stop(sender);
-    call_next(node);
+    call_next(groups);
 }
 
 static void tick(struct snapshot_sender *sender)
 {
-    struct node *node = sender->replica->node;
+    struct groups *groups = sender->replica->groups;
     const struct raft *raft = &sender->replica->raft;
     if (raft->role != RAFT_LEADER || raft->hard.term != sender->term) {
         Q_MARK(SNAPSHOT_SEND_DEPOSED);
@@ -390,23 +388,23 @@ static void tick(struct snapshot_sender *sender)
         stop_and_call_next(sender); /* It caught up by itself. */
         return;
     }
-    struct peer *to = node_peer(node, sender->to);
+    struct peer *to = links_peer(groups->links, sender->to);
     if (to == NULL) {
         finish(sender, false); /* It has left the cluster. */
-    } else if (node->now_ms >= sender->heard_at_ms + GIVE_UP_MS) {
-        to->stream_after_ms = node->now_ms + OTHERS_FIRST_MS;
+    } else if (groups->ctx->now_ms >= sender->heard_at_ms + GIVE_UP_MS) {
+        to->raft->stream_after_ms = groups->ctx->now_ms + OTHERS_FIRST_MS;
         finish(sender, false);
-    } else if (node->now_ms >= sender->resend_at_ms) {
+    } else if (groups->ctx->now_ms >= sender->resend_at_ms) {
         send_again(sender);
     }
 }
 
-void snapshot_send_tick(struct node *node)
+void snapshot_send_tick(struct groups *groups)
 {
     struct list *next = NULL;
-    for (struct list *at = node->groups->streams.next; at != &node->groups->streams; at = next) {
+    for (struct list *at = groups->streams.next; at != &groups->streams; at = next) {
         next = at->next;
-        if (chunk_due_ms(sender_at(at)) == node->now_ms) {
+        if (chunk_due_ms(sender_at(at)) == groups->ctx->now_ms) {
             fill_window(sender_at(at));
         } else {
             tick(sender_at(at));
@@ -414,11 +412,10 @@ void snapshot_send_tick(struct node *node)
     }
 }
 
-uint64_t snapshot_send_deadline(const struct node *node)
+uint64_t snapshot_send_deadline(const struct groups *groups)
 {
     uint64_t earliest = UINT64_MAX;
-    for (struct list *at = node->groups->streams.next; at != &node->groups->streams;
-         at = at->next) {
+    for (struct list *at = groups->streams.next; at != &groups->streams; at = at->next) {
         const uint64_t resend_at_ms = sender_at(at)->resend_at_ms;
         const uint64_t chunk_at_ms = chunk_due_ms(sender_at(at));
         earliest = chunk_at_ms < earliest ? chunk_at_ms : earliest;
@@ -429,10 +426,9 @@ uint64_t snapshot_send_deadline(const struct node *node)
 
 raft_index snapshot_send_index(const struct replica *replica)
 {
-    const struct node *node = replica->node;
+    const struct groups *groups = replica->groups;
     raft_index least = UINT64_MAX;
-    for (struct list *at = node->groups->streams.next; at != &node->groups->streams;
-         at = at->next) {
+    for (struct list *at = groups->streams.next; at != &groups->streams; at = at->next) {
         const struct snapshot_sender *sender = sender_at(at);
         if (sender->replica == replica && sender->index < least) {
             least = sender->index;
@@ -443,10 +439,10 @@ raft_index snapshot_send_index(const struct replica *replica)
 
 void snapshot_send_leave(struct replica *replica)
 {
-    struct node *node = replica->node;
+    struct groups *groups = replica->groups;
     struct list *next = NULL;
     list_remove(&replica->stream_link);
-    for (struct list *at = node->groups->streams.next; at != &node->groups->streams; at = next) {
+    for (struct list *at = groups->streams.next; at != &groups->streams; at = next) {
         next = at->next;
         if (sender_at(at)->replica == replica) {
             stop(sender_at(at));

@@ -15,12 +15,12 @@
 
 int speculation_new(const struct replica *replica, struct speculation **out_speculation)
 {
-    struct node *node = replica->node;
+    struct node_context *ctx = replica->ctx;
     struct speculation *speculation = heap_alloc(sizeof *speculation);
     struct machine *machine = &speculation->machine;
     list_init(&speculation->link);
     const int err =
-        machine_init_with(machine, layered_new(node->engine), replica->group, &node->shared);
+        machine_init_with(machine, layered_new(ctx->engine), replica->group, &ctx->shared);
     if (err != Q_OK) {
         speculation_free(speculation);
         return err;
@@ -66,7 +66,7 @@ int speculation_catch_up(struct speculation *speculation,
                          const struct replica *replica,
                          uint64_t until_ms)
 {
-    const struct env *env = replica->node->env;
+    const struct env *env = replica->ctx->env;
     struct machine *machine = &speculation->machine;
     struct buf reply = {0};
     int err = Q_OK;

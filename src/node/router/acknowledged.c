@@ -18,28 +18,29 @@ static int64_t count_others(const struct replica *replica, raft_index index)
     return count;
 }
 
-static void answer(struct replica *replica, struct node_request *request)
+static void answer(struct router *router, struct replica *replica, struct node_request *request)
 {
     struct buf reply = {0};
     reply_integer(&reply, count_others(replica, request->index));
-    request_finish(replica->node, request, buf_bytes(&reply));
+    request_finish(router, request, buf_bytes(&reply));
     buf_deinit(&reply);
 }
 
-void acknowledged_read(struct replica *replica,
+void acknowledged_read(struct router *router,
+                       struct replica *replica,
                        struct node_request *request,
                        const struct request *asked)
 {
     if (count_others(replica, request->index) >= asked->a) {
-        answer(replica, request);
+        answer(router, replica, request);
         return;
     }
     Q_MARK(ACKNOWLEDGED_WAITS);
     request->due_ms = 0; /* It is looked at again whenever somebody acknowledges something. */
-    request_wait(request, REQUEST_DUE, &replica->due_reads);
+    request_wait(request, REQUEST_DUE, &replica->requests->due_reads);
 }
 
-void acknowledged_time_is_up(struct node *node, struct node_request *request)
+void acknowledged_time_is_up(struct router *router, struct node_request *request)
 {
-    answer(node_replica(node, request->group), request);
+    answer(router, groups_replica(router->groups, request->group), request);
 }

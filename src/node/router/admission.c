@@ -19,18 +19,18 @@
  * many times its size. */
 #define BYTES_PER_ARGUMENT 56
 
-static bool has_few_arguments(const struct node *node, const struct request *request)
+static bool has_few_arguments(const struct node_context *ctx, const struct request *request)
 {
     return request->arg_count <= REQUEST_ARGS_FEW &&
            (request->op != OP_EXEC || !transaction_fits(request) ||
-            transaction_is_sound(request, node->args, REQUEST_ARGS_FEW - request->arg_count) ||
-            !transaction_is_sound(request, node->args, REQUEST_ARGS_MAX - request->arg_count));
+            transaction_is_sound(request, ctx->args, REQUEST_ARGS_FEW - request->arg_count) ||
+            !transaction_is_sound(request, ctx->args, REQUEST_ARGS_MAX - request->arg_count));
 }
 
-bool admission_takes_arguments(struct node *node, struct node_request *request)
+bool admission_takes_arguments(struct node_context *ctx, struct node_request *request)
 {
-    const bool is_finalized = node_has_version(node, CLUSTER_VERSION_2);
-    if (!is_finalized && !has_few_arguments(node, &request->request)) {
+    const bool is_finalized = node_has_version(ctx, CLUSTER_VERSION_2);
+    if (!is_finalized && !has_few_arguments(ctx, &request->request)) {
         request_refuse_unsubmitted(request, "TOOBIG",
                                    "more than 65536 arguments need cluster version 2: run `quorate "
                                    "upgrade finalize` first");
@@ -39,7 +39,7 @@ bool admission_takes_arguments(struct node *node, struct node_request *request)
     if (request->request.arg_count <= REQUEST_ARGS_FEW) {
         return true;
     }
-    const size_t affordable = node->options.waiting_bytes_max / BYTES_PER_ARGUMENT;
+    const size_t affordable = ctx->options.waiting_bytes_max / BYTES_PER_ARGUMENT;
     if (affordable > 0 && request->request.arg_count > affordable) {
         char text[100];
         (void)snprintf(text, sizeof text,
@@ -48,7 +48,7 @@ bool admission_takes_arguments(struct node *node, struct node_request *request)
         request_refuse_unsubmitted(request, "TOOBIG", text);
         return false;
     }
-    if (keyspace_is_leaderless(node, request->request.keyspace)) {
+    if (keyspace_is_leaderless(ctx, request->request.keyspace)) {
         request_refuse_unsubmitted(
             request, "TOOBIG",
             "in a leaderless keyspace a command may have at most 65536 arguments");
@@ -57,7 +57,7 @@ bool admission_takes_arguments(struct node *node, struct node_request *request)
     return true;
 }
 
-static bool adds_data(struct node *node, const struct request *request)
+static bool adds_data(struct node_context *ctx, const struct request *request)
 {
     if (request->op == OP_REPLACE) {
         return request->arg_count == 3; /* Without a value it deletes. */
@@ -67,7 +67,7 @@ static bool adds_data(struct node *node, const struct request *request)
     }
     for (size_t i = 0; i < transaction_command_count(request); i++) {
         struct request command;
-        const int err = request_decode_inner(transaction_command(request, i), &command, node->args,
+        const int err = request_decode_inner(transaction_command(request, i), &command, ctx->args,
                                              REQUEST_ARGS_MAX);
         Q_CHECK(err == Q_OK); /* The request is well formed. */
         if (op_adds_data(command.op)) {
@@ -78,13 +78,14 @@ static bool adds_data(struct node *node, const struct request *request)
 }
 
 /* Logged writes have used a third of their time: one behind them might end in doubt. */
-static bool is_overloaded(const struct node *node)
+static bool is_overloaded(const struct router *router)
 {
-    if (node->requests->request_bytes < OVERLOAD_BYTES) {
+    if (router->request_bytes < OVERLOAD_BYTES) {
         return false;
     }
-    const uint64_t late_ms = node->now_ms + (uint64_t)node->options.request_timeout_ms / 3 * 2;
-    const struct list *all = &node->requests->deadlines;
+    const uint64_t late_ms =
+        router->ctx->now_ms + (uint64_t)router->ctx->options.request_timeout_ms / 3 * 2;
+    const struct list *all = &router->deadlines;
     struct list *link = all->next;
     for (size_t i = 0; i < OVERLOAD_LOOK_MAX && link != all; i++, link = link->next) {
         const struct node_request *old = LIST_ITEM(link, struct node_request, deadline_link);
@@ -113,33 +114,34 @@ static bool is_client_write(const struct node_request *request)
            !is_pause(&request->request);
 }
 
-bool admission_takes_write(struct node *node, struct node_request *request)
+bool admission_takes_write(struct router *router, struct node_request *request)
 {
-    if (node->has_split_brain && is_client_write(request)) {
-        request_refuse(node, request, "CLUSTERDOWN",
+    if (router->ctx->has_split_brain && is_client_write(request)) {
+        request_refuse(router, request, "CLUSTERDOWN",
                        "split brain: another cluster has the same nodes, so this one refuses "
                        "writes; nothing was done; see `quorate split-brain status`");
         return false;
     }
     char why[DISK_REFUSAL_SIZE];
-    if (disk_space_is_short(node, request->group, why) && adds_data(node, &request->request)) {
-        disk_space_count_refusal(node);
-        request_refuse(node, request, "NOSPACE", why);
+    if (disk_space_is_short(router->groups, request->group, why) &&
+        adds_data(router->ctx, &request->request)) {
+        disk_space_count_refusal(router->groups);
+        request_refuse(router, request, "NOSPACE", why);
         return false;
     }
     if (request->group != CLUSTER_GROUP_ROOT && op_adds_data(request->request.op) &&
-        is_overloaded(node)) {
-        request_refuse(node, request, "BUSY",
+        is_overloaded(router)) {
+        request_refuse(router, request, "BUSY",
                        "writes arrive faster than they can be stored; nothing was done");
         return false;
     }
     return true;
 }
 
-void admission_trim_arguments(struct node *node)
+void admission_trim_arguments(struct node_context *ctx)
 {
-    if (node->args[REQUEST_ARGS_FEW].data != NULL) {
-        pages_discard(node->args, REQUEST_ARGS_FEW * sizeof *node->args,
-                      (REQUEST_ARGS_MAX - REQUEST_ARGS_FEW) * sizeof *node->args);
+    if (ctx->args[REQUEST_ARGS_FEW].data != NULL) {
+        pages_discard(ctx->args, REQUEST_ARGS_FEW * sizeof *ctx->args,
+                      (REQUEST_ARGS_MAX - REQUEST_ARGS_FEW) * sizeof *ctx->args);
     }
 }

@@ -4,14 +4,14 @@
 #ifndef Q_NODE_ROUTER_ADMISSION_H
 #define Q_NODE_ROUTER_ADMISSION_H
 
-#include "node/node.h"
+#include "node/router/router.h"
 
 /* Of a request that was admitted to its keyspace and is not submitted yet. False after answering.
  */
-bool admission_takes_arguments(struct node *node, struct node_request *request);
+bool admission_takes_arguments(struct node_context *ctx, struct node_request *request);
 /* Of a submitted write that this node is about to log. False after answering. */
-bool admission_takes_write(struct node *node, struct node_request *request);
-/* Gives back what a request with very many arguments has used of node->args. */
-void admission_trim_arguments(struct node *node);
+bool admission_takes_write(struct router *router, struct node_request *request);
+/* Gives back what a request with very many arguments has used of ctx->args. */
+void admission_trim_arguments(struct node_context *ctx);
 
 #endif

@@ -20,19 +20,19 @@
 
 static const char LOST[] = "this node's replica cannot serve the read at its place in the pipeline";
 
-void attached_reads_init(struct node *node)
+void attached_reads_init(struct router *router)
 {
-    list_init(&node->requests->attached.all);
+    list_init(&router->attached.all);
 }
 
-void attached_reads_deinit(struct node *node)
+void attached_reads_deinit(struct router *router)
 {
-    heap_free(node->requests->attached.by_entry);
+    heap_free(router->attached.by_entry);
 }
 
-static struct list *bucket_of(struct node *node, raft_index index)
+static struct list *bucket_of(struct router *router, raft_index index)
 {
-    struct attached_reads *reads = &node->requests->attached;
+    struct attached_reads *reads = &router->attached;
     if (reads->by_entry == NULL) {
         reads->by_entry = heap_alloc_raw(BUCKETS * sizeof *reads->by_entry);
         for (size_t i = 0; i < BUCKETS; i++) {
@@ -56,16 +56,16 @@ bool attached_reads_accept(const struct node_request *read)
  * knows. */
 static bool is_settled(const struct replica *replica)
 {
-    const struct cluster_map *map = replica->node->view.map;
+    const struct cluster_map *map = replica->ctx->view.map;
     const struct cluster_shard *shard = cluster_map_shard(map, replica->group);
     return shard != NULL && !cluster_shard_is_moving(shard) &&
            !keyspace_has_several_shards(cluster_map_keyspace(map, shard->keyspace)) &&
            handover_job(&replica->machine.handover) <= map->version;
 }
 
-bool attached_reads_fit(const struct node *node, const struct node_request *write)
+bool attached_reads_fit(const struct router *router, const struct node_request *write)
 {
-    const struct replica *replica = node_replica(node, write->group);
+    const struct replica *replica = groups_replica(router->groups, write->group);
     /* It must have exactly one entry: a script may have none, a repeated write several. */
     const bool has_one_entry = !op_has(write->request.op, COMMAND_MAY_HAVE_SCRIPT) &&
                                write->request.request_id.size == 0 && write->turned_away == 0;
@@ -78,9 +78,9 @@ bool attached_reads_fit(const struct node *node, const struct node_request *writ
         return request_keys_stay(replica);
     }
     /* A leader that is reached through another node does not replicate to this one. */
-    const struct peer *leader = node_peer(node, replica->raft.leader);
-    return resolver_covers(write) && leader != NULL && leader->path.via == NODE_NONE &&
-           replica_age_ms(replica) < node->options.election_min_ms;
+    const struct peer *leader = links_peer(router->links, replica->raft.leader);
+    return resolver_covers(write) && leader != NULL && leader->router->path.via == NODE_NONE &&
+           replica_age_ms(replica) < router->ctx->options.election_min_ms;
 }
 
 bool attached_reads_reach(const struct replica *leader, node_id origin)
@@ -92,7 +92,7 @@ bool attached_reads_reach(const struct replica *leader, node_id origin)
 
 /* ---- attaching ---- */
 
-bool attached_reads_add(struct node *node, struct node_request *write)
+bool attached_reads_add(struct router *router, struct node_request *write)
 {
     struct node_request *read = write;
     while (read->order.previous != NULL && attached_reads_accept(read->order.previous)) {
@@ -101,23 +101,23 @@ bool attached_reads_add(struct node *node, struct node_request *write)
     const bool has_any = read != write;
     const bool is_proposed = write->state == REQUEST_PROPOSED;
     for (; read != write; read = read->order.next) {
-        request_wait(read, REQUEST_ATTACHED, &node->requests->attached.all);
+        request_wait(read, REQUEST_ATTACHED, &router->attached.all);
         read->order.carrier = write->id;
         read->term = is_proposed ? write->term : TERM_OF_FORWARD;
         read->index = is_proposed ? write->index : write->request.origin.sequence;
-        list_append(bucket_of(node, read->index), &read->id_link);
+        list_append(bucket_of(router, read->index), &read->id_link);
     }
     return has_any;
 }
 
-struct node_request *attached_reads_release(struct node *node, const struct node_request *write)
+struct node_request *attached_reads_release(struct router *router, const struct node_request *write)
 {
     struct node_request *first = NULL;
     for (struct node_request *read = write->order.previous;
          read != NULL && read->state == REQUEST_ATTACHED && read->order.carrier == write->id;
          read = read->order.previous) {
         Q_MARK(ATTACHED_READ_RELEASED);
-        request_unlink_state(node, read);
+        request_unlink_state(router, read);
         request_move(read, REQUEST_HELD);
         read->order.carrier = 0;
         read->order.is_stale = false;
@@ -130,9 +130,12 @@ struct node_request *attached_reads_release(struct node *node, const struct node
 
 /* ---- serving ---- */
 
-static struct node_request *find(struct replica *replica, raft_term term, raft_index index)
+static struct node_request *find(struct router *router,
+                                 struct replica *replica,
+                                 raft_term term,
+                                 raft_index index)
 {
-    struct list *bucket = bucket_of(replica->node, index);
+    struct list *bucket = bucket_of(router, index);
     for (struct list *link = bucket->next; link != bucket; link = link->next) {
         struct node_request *read = LIST_ITEM(link, struct node_request, id_link);
         if (read->index == index && read->term == term && read->group == replica->group) {
@@ -142,31 +145,31 @@ static struct node_request *find(struct replica *replica, raft_term term, raft_i
     return NULL;
 }
 
-static struct node_request *next_read(struct replica *replica,
+static struct node_request *next_read(struct router *router,
+                                      struct replica *replica,
                                       raft_index index,
                                       const struct raft_entry *entry)
 {
-    if (list_is_empty(&replica->node->requests->attached.all) ||
-        entry->kind != RAFT_ENTRY_COMMAND) {
+    if (list_is_empty(&router->attached.all) || entry->kind != RAFT_ENTRY_COMMAND) {
         return NULL;
     }
-    struct node_request *read = find(replica, entry->term, index);
+    struct node_request *read = find(router, replica, entry->term, index);
     if (read != NULL) {
         return read;
     }
     const struct request_origin origin = request_origin_of(entry->payload);
-    return origin.process == resolver_process(replica->node)
-               ? find(replica, TERM_OF_FORWARD, origin.sequence)
+    return origin.process == resolver_process(router->ctx)
+               ? find(router, replica, TERM_OF_FORWARD, origin.sequence)
                : NULL;
 }
 
-bool attached_reads_serve(struct replica *replica,
+bool attached_reads_serve(struct router *router,
+                          struct replica *replica,
                           raft_index index,
                           const struct raft_entry *entry,
                           struct buf *replies)
 {
-    struct node *node = replica->node;
-    struct node_request *read = next_read(replica, index, entry);
+    struct node_request *read = next_read(router, replica, index, entry);
     if (read == NULL) {
         return false;
     }
@@ -183,16 +186,16 @@ bool attached_reads_serve(struct replica *replica,
         reply_error(replies, "TRYAGAIN", "%s", LOST);
     }
     list_remove(&read->id_link);
-    request_wait(read, REQUEST_COMPLETING, &replica->completing);
+    request_wait(read, REQUEST_COMPLETING, &replica->requests->completing);
     read->version = (struct dot){replica->machine.met_hlc, ORIGIN_RAFT};
     read->reply_start = start;
     read->reply_size = buf_size(replies) - start;
-    return node->failure == Q_OK;
+    return router->ctx->failure == Q_OK;
 }
 
-void attached_reads_fail(struct replica *replica)
+void attached_reads_fail(struct router *router, struct replica *replica)
 {
-    struct list *all = &replica->node->requests->attached.all;
+    struct list *all = &router->attached.all;
     struct list lost;
     list_init(&lost);
     for (struct list *link = all->next; link != all;) {
@@ -204,7 +207,6 @@ void attached_reads_fail(struct replica *replica)
         }
     }
     while (!list_is_empty(&lost)) {
-        request_refuse(replica->node, LIST_ITEM(lost.next, struct node_request, link), "TRYAGAIN",
-                       LOST);
+        request_refuse(router, LIST_ITEM(lost.next, struct node_request, link), "TRYAGAIN", LOST);
     }
 }

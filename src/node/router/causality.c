@@ -15,9 +15,9 @@
 #include "node/router/private.h"
 #include "node/router/requests.h"
 
-static const struct cluster_keyspace *keyspace_of(const struct node *node, group_id group)
+static const struct cluster_keyspace *keyspace_of(const struct node_context *ctx, group_id group)
 {
-    const struct cluster_map *map = node->view.map;
+    const struct cluster_map *map = ctx->view.map;
     const struct cluster_shard *shard = cluster_map_shard(map, group);
     return shard != NULL ? cluster_map_keyspace(map, shard->keyspace) : NULL;
 }
@@ -29,7 +29,7 @@ static bool is_causal_read(const struct node_request *request)
 
 /* ---- writes ---- */
 
-struct bytes causality_to_send(const struct node *node,
+struct bytes causality_to_send(const struct router *router,
                                const struct node_request *request,
                                uint8_t memory[TOKEN_SIZE_MAX])
 {
@@ -37,9 +37,9 @@ struct bytes causality_to_send(const struct node *node,
     if (of == NULL) {
         return request->request.token;
     }
-    const hlc_time stable = node->leaderless->stable_time(node);
+    const hlc_time stable = router->leaderless->stable_time(router->copies);
     struct writer w = writer_of(memory, TOKEN_SIZE_MAX);
-    if (group_is_leaderless(node, request->group)) {
+    if (group_is_leaderless(router->groups, request->group)) {
         token_encode(of, &w); /* In case another node has to be asked. */
     } else if (request_is_write(request) && (of->is_bound || of->seen > 0)) {
         struct token past = *of;
@@ -54,9 +54,9 @@ struct bytes causality_to_send(const struct node *node,
 
 /* ---- answers ---- */
 
-void causality_show(struct node *node, struct node_request *request)
+void causality_show(struct router *router, struct node_request *request)
 {
-    const struct replica *replica = node_replica(node, request->group);
+    const struct replica *replica = groups_replica(router->groups, request->group);
     if (replica == NULL || snapshot_is_installing(replica)) {
         return;
     }
@@ -65,7 +65,7 @@ void causality_show(struct node *node, struct node_request *request)
     struct token *token = request->token;
     if (machine->past != NULL) {
         struct token past = *machine->past;
-        token_settle(&past, node->leaderless->stable_time(node));
+        token_settle(&past, router->leaderless->stable_time(router->copies));
         token_merge(token, &past);
         Q_MARK(CAUSALITY_PAST_SHOWN);
     }
@@ -78,24 +78,24 @@ void causality_show(struct node *node, struct node_request *request)
 
 bool causality_is_here(const struct replica *replica, const struct node_request *request)
 {
-    const struct node *node = replica->node;
+    const struct node_context *ctx = replica->ctx;
     if (!is_causal_read(request) || request_is_remote(request) || request->turned_away > 0 ||
         snapshot_is_installing(replica) || replica->fence.is_up || replica_is_filling(replica)) {
         return false;
     }
-    const struct cluster_keyspace *keyspace = keyspace_of(node, replica->group);
+    const struct cluster_keyspace *keyspace = keyspace_of(ctx, replica->group);
     const struct token *token = request->token;
     if (keyspace == NULL || keyspace->next_count > 0 ||
-        (token != NULL && token->map_version > node->view.map->version)) {
+        (token != NULL && token->map_version > ctx->view.map->version)) {
         return false;
     }
-    const bool is_confirmed = replica->confirmed_for == keyspace->changed;
+    const bool is_confirmed = replica->requests->confirmed_for == keyspace->changed;
     if (!is_confirmed && keyspace->changed != keyspace->created) {
         Q_MARK(CAUSALITY_UNCONFIRMED);
         return false;
     }
     const hlc_time seen = token != NULL ? token_raft_time(token, replica->group) : 0;
-    const hlc_time since = is_confirmed ? replica->confirmed_time : 0;
+    const hlc_time since = is_confirmed ? replica->requests->confirmed_time : 0;
     const hlc_time time = replica->machine.meta.shard_time;
     const bool has_all = time >= seen && time >= since;
     Q_MARK_IF(CAUSALITY_BEHIND, !has_all);
@@ -103,18 +103,18 @@ bool causality_is_here(const struct replica *replica, const struct node_request 
     return has_all;
 }
 
-void causality_ask_leader(const struct node *node, struct node_request *request)
+void causality_ask_leader(const struct node_context *ctx, struct node_request *request)
 {
     const struct cluster_keyspace *keyspace =
-        is_causal_read(request) ? keyspace_of(node, request->group) : NULL;
+        is_causal_read(request) ? keyspace_of(ctx, request->group) : NULL;
     request->confirms = keyspace != NULL && keyspace->next_count == 0 ? keyspace->changed : 0;
 }
 
-void causality_confirmed(struct node *node, const struct node_request *request, hlc_time time)
+void causality_confirmed(struct router *router, const struct node_request *request, hlc_time time)
 {
-    struct replica *replica = node_replica(node, request->group);
-    if (replica != NULL && request->confirms > replica->confirmed_for) {
-        replica->confirmed_for = request->confirms;
-        replica->confirmed_time = time;
+    struct replica *replica = groups_replica(router->groups, request->group);
+    if (replica != NULL && request->confirms > replica->requests->confirmed_for) {
+        replica->requests->confirmed_for = request->confirms;
+        replica->requests->confirmed_time = time;
     }
 }

@@ -22,7 +22,9 @@ struct counting {
 };
 
 /* False: the keys have to be counted, and the request has no answer. */
-static bool answer_at_once(struct replica *replica, struct node_request *request)
+static bool answer_at_once(struct router *router,
+                           struct replica *replica,
+                           struct node_request *request)
 {
     if (request->request.op != OP_DBSIZE) {
         return false;
@@ -33,7 +35,7 @@ static bool answer_at_once(struct replica *replica, struct node_request *request
     if (!machine_count_keys(&replica->machine, &keys, &expiring) &&
         (!wants_both || machine_find_any_key(&replica->machine) != Q_ENOTFOUND)) {
         if (wants_both) {
-            request_fail(replica->node, request, "TRYAGAIN", "the keys are not counted yet");
+            request_fail(router, request, "TRYAGAIN", "the keys are not counted yet");
         }
         return wants_both;
     }
@@ -45,23 +47,22 @@ static bool answer_at_once(struct replica *replica, struct node_request *request
     if (wants_both) {
         reply_integer(&reply, (int64_t)expiring);
     }
-    request_finish(replica->node, request, buf_bytes(&reply));
+    request_finish(router, request, buf_bytes(&reply));
     buf_deinit(&reply);
     return true;
 }
 
-void counting_start(struct replica *replica, struct node_request *request)
+void counting_start(struct router *router, struct replica *replica, struct node_request *request)
 {
-    struct node *node = replica->node;
     uint64_t due_ms = 0;
     const int err = machine_last_due(&replica->machine, request->read_now_ms, &due_ms);
     if (err != Q_OK ||
-        (!expiring_wait(replica, request, due_ms) && !answer_at_once(replica, request))) {
-        counting_begin(node, &replica->machine, request);
+        (!expiring_wait(replica, request, due_ms) && !answer_at_once(router, replica, request))) {
+        counting_begin(router, &replica->machine, request);
     }
 }
 
-void counting_begin(struct node *node, struct machine *machine, struct node_request *request)
+void counting_begin(struct router *router, struct machine *machine, struct node_request *request)
 {
     struct counting *counting = heap_alloc(sizeof *counting);
     struct storage_key from;
@@ -72,14 +73,14 @@ void counting_begin(struct node *node, struct machine *machine, struct node_requ
         storage_key_space(&from, machine->group, SPACE_KEY);
         storage_key_space(&to, machine->group, SPACE_ELEMENT);
     }
-    counting->engine = node->engine;
+    counting->engine = router->ctx->engine;
     /* An iterator sees the engine as of its making. */
-    counting->iterator = node->engine->ops->iterator_new(
-        node->engine, NULL, storage_key_bytes(&from), storage_key_bytes(&to));
+    counting->iterator = router->ctx->engine->ops->iterator_new(
+        router->ctx->engine, NULL, storage_key_bytes(&from), storage_key_bytes(&to));
     counting->now_ms = machine_expiry_ms(machine);
     handover_copy(&counting->handover, &machine->handover);
     request->counting = counting;
-    request_wait(request, REQUEST_COUNTING, &node->requests->counting);
+    request_wait(request, REQUEST_COUNTING, &router->counting);
 }
 
 void counting_stop(struct node_request *request)
@@ -107,33 +108,38 @@ static bool is_there(const struct counting *counting)
            handover_has(&counting->handover, key);
 }
 
-void counting_step(struct node *node)
+void counting_step(struct router *router)
 {
-    struct list *link = list_first(&node->requests->counting);
+    struct list *link = list_first(&router->counting);
     if (link == NULL) {
         return;
     }
     struct node_request *request = LIST_ITEM(link, struct node_request, link);
     struct counting *counting = request->counting;
     for (int i = 0; i < KEYS_PER_TURN; i++) {
-        if (node->engine->ops->iterator_next(counting->iterator)) {
+        if (router->ctx->engine->ops->iterator_next(counting->iterator)) {
             counting->count += is_there(counting);
             continue;
         }
-        const int err = node->engine->ops->iterator_error(counting->iterator);
+        const int err = router->ctx->engine->ops->iterator_error(counting->iterator);
         if (err != Q_OK) {
-            request_fail(node, request, "ERR", "storage: %s", err_text(err));
-            node_judge_read(node, err);
+            request_fail(router, request, "ERR", "storage: %s", err_text(err));
+            node_judge_read(router->ctx, err);
             return;
         }
         struct buf reply = {0};
         reply_integer(&reply, counting->count);
         Q_MARK(REQUEST_COUNTED);
-        request_finish(node, request, buf_bytes(&reply));
+        request_finish(router, request, buf_bytes(&reply));
         buf_deinit(&reply);
         return;
     }
     /* Others take their turn. */
     list_remove(link);
-    list_append(&node->requests->counting, link);
+    list_append(&router->counting, link);
+}
+
+uint64_t counting_deadline(const struct router *router)
+{
+    return list_is_empty(&router->counting) ? UINT64_MAX : router->ctx->now_ms;
 }

@@ -10,17 +10,19 @@ static void ignore_result(struct map_change *change)
     (void)change;
 }
 
-void cross_slot_turn(struct node *node)
+void cross_slot_turn(struct router *router)
 {
-    struct map_change *change = &node->requests->cross_slot_change;
-    const keyspace_id id = change->node == NULL ? keyspace_take_cross_slot(node) : KEYSPACE_NONE;
-    const struct cluster_keyspace *keyspace = id != KEYSPACE_NONE ? node_keyspace(node, id) : NULL;
+    struct map_change *change = &router->cross_slot_change;
+    const keyspace_id id =
+        change->router == NULL ? keyspace_take_cross_slot(router) : KEYSPACE_NONE;
+    const struct cluster_keyspace *keyspace =
+        id != KEYSPACE_NONE ? node_keyspace(router->ctx, id) : NULL;
     if (keyspace == NULL || keyspace->has_cross_slot ||
-        !node_has_version(node, CLUSTER_VERSION_2)) {
+        !node_has_version(router->ctx, CLUSTER_VERSION_2)) {
         return;
     }
     const struct cluster_command command = {.kind = CLUSTER_COMMAND_USE,
                                             .keyspace = {.id = id, .has_cross_slot = true}};
     *change = (struct map_change){.done = ignore_result};
-    node_change_map(node, change, &command, 0);
+    router_change_map(router, change, &command, 0);
 }

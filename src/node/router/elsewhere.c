@@ -27,15 +27,15 @@
 /* Groups asked one right after the other. */
 #define HOPS_MAX 3
 
-void elsewhere_init(struct node *node)
+void elsewhere_init(struct router *router)
 {
-    list_init(&node->requests->unsettled);
-    node->requests->unsettled_at_ms = UINT64_MAX;
+    list_init(&router->unsettled);
+    router->unsettled_at_ms = UINT64_MAX;
 }
 
 /* Where the keys of a request are. */
 struct finder {
-    const struct node *node;
+    const struct router *router;
     keyspace_id keyspace;
     group_id group;
     bool has_group;
@@ -44,7 +44,7 @@ struct finder {
 static bool is_there_too(void *context, struct bytes key)
 {
     struct finder *finder = context;
-    const group_id group = view_group_of_key(&finder->node->view, finder->keyspace, key);
+    const group_id group = view_group_of_key(&finder->router->ctx->view, finder->keyspace, key);
     const bool agrees = !finder->has_group || finder->group == group;
     finder->group = group;
     finder->has_group = true;
@@ -54,47 +54,47 @@ static bool is_there_too(void *context, struct bytes key)
 /* False when they are in several groups. */
 static bool find_group(struct finder *finder, const struct request *request)
 {
-    const struct node *node = finder->node;
+    const struct node_context *ctx = finder->router->ctx;
     const bool has_slots =
-        view_placement(&node->view, finder->keyspace)->kind == CLUSTER_PLACEMENT_SLOTS;
+        view_placement(&ctx->view, finder->keyspace)->kind == CLUSTER_PLACEMENT_SLOTS;
     if (has_slots && (request->op == OP_SCAN || op_has(request->op, COMMAND_OF_SLOT))) {
         const uint64_t slot = request->op == OP_SCAN ? (uint64_t)request->a >> KEY_PLACE_HASH_BITS
                                                      : (uint64_t)request->a;
-        finder->group = view_group_of_slot(&node->view, finder->keyspace, (uint16_t)slot);
+        finder->group = view_group_of_slot(&ctx->view, finder->keyspace, (uint16_t)slot);
         finder->has_group = true;
         return true;
     }
-    return request_all_keys(request, node->args + request->arg_count,
+    return request_all_keys(request, ctx->args + request->arg_count,
                             REQUEST_ARGS_MAX - request->arg_count, is_there_too, finder);
 }
 
 /* The successor of a leaderless shard has other slots: a SCAN that it ended would skip those
  * between. Of a Raft group each run ends where its keys did. */
-static bool is_scan_without_shard(const struct node *node, const struct node_request *request)
+static bool is_scan_without_shard(const struct node_context *ctx,
+                                  const struct node_request *request)
 {
-    const struct cluster_keyspace *keyspace = node_keyspace(node, request->request.keyspace);
+    const struct cluster_keyspace *keyspace = node_keyspace(ctx, request->request.keyspace);
     return request->request.op == OP_SCAN && keyspace->engine == CLUSTER_ENGINE_LEADERLESS &&
-           cluster_map_shard(node->view.map, request->group) == NULL;
+           cluster_map_shard(ctx->view.map, request->group) == NULL;
 }
 
-static void wait_a_moment(struct node *node, struct node_request *request)
+static void wait_a_moment(struct router *router, struct node_request *request)
 {
     const uint32_t tries = request->turned_away;
     request->again_ms =
-        node->now_ms + (UINT64_C(1) << (tries < DOUBLINGS_MAX ? tries : DOUBLINGS_MAX));
-    if (list_is_empty(&node->requests->unsettled) ||
-        request->again_ms < node->requests->unsettled_at_ms) {
-        node->requests->unsettled_at_ms = request->again_ms;
+        router->ctx->now_ms + (UINT64_C(1) << (tries < DOUBLINGS_MAX ? tries : DOUBLINGS_MAX));
+    if (list_is_empty(&router->unsettled) || request->again_ms < router->unsettled_at_ms) {
+        router->unsettled_at_ms = request->again_ms;
     }
-    request_wait(request, REQUEST_UNSETTLED, &node->requests->unsettled);
+    request_wait(request, REQUEST_UNSETTLED, &router->unsettled);
 }
 
 /* Its keys have been parted: each group gets its own. */
-static void part(struct node *node, struct node_request *request)
+static void part(struct router *router, struct node_request *request)
 {
     struct request whole = request->request;
     if (!request_splits(&whole)) {
-        request_fail(node, request, "CROSSSLOT",
+        request_fail(router, request, "CROSSSLOT",
                      "the keys of this %s have been moved to different shards; nothing was done",
                      whole.op == OP_EXEC ? "transaction" : "command");
         return;
@@ -102,42 +102,42 @@ static void part(struct node *node, struct node_request *request)
     Q_MARK(ELSEWHERE_PARTED);
     /* The arguments must outlive the request's body. */
     struct payload *payload = payload_ref(request_body_payload(request));
-    request_borrow_from(&whole, payload_bytes(payload), node->args);
+    request_borrow_from(&whole, payload_bytes(payload), router->ctx->args);
     const uint64_t left_ms =
-        request->deadline_ms > node->now_ms ? request->deadline_ms - node->now_ms : 1;
-    request_unlink(node, request);
+        request->deadline_ms > router->ctx->now_ms ? request->deadline_ms - router->ctx->now_ms : 1;
+    request_unlink(router, request);
     request->request = whole;
     request->timeout_ms = (uint32_t)left_ms;
-    const bool is_scattered = scatter_submit(node, request);
+    const bool is_scattered = scatter_submit(router, request);
     Q_CHECK(is_scattered);
     payload_unref(payload);
 }
 
-void request_regroup(struct node *node, struct node_request *request)
+void request_regroup(struct router *router, struct node_request *request)
 {
-    if (lanes_take_back(node, request)) {
+    if (lanes_take_back(router, request)) {
         return;
     }
-    struct finder finder = {.node = node, .keyspace = request->request.keyspace};
+    struct finder finder = {.router = router, .keyspace = request->request.keyspace};
     const struct request *asked = &request->request;
-    if (view_placement(&node->view, finder.keyspace) == NULL) {
-        request_refuse_gone(node, request);
+    if (view_placement(&router->ctx->view, finder.keyspace) == NULL) {
+        request_refuse_gone(router, request);
         return;
     }
     const bool spans = request->group == GROUP_SEVERAL;
-    if (spans && !node->booted) {
+    if (spans && !router->ctx->booted) {
         request->turned_away++; /* Until the cluster's version is known. */
-        wait_a_moment(node, request);
+        wait_a_moment(router, request);
         return;
     }
     const bool is_one =
-        !(spans && cross_shard_can_take(node, request)) && find_group(&finder, asked);
-    if (!is_one && cross_shard_can_take(node, request)) {
-        cross_shard_take(node->requests->cross_shard, request);
+        !(spans && cross_shard_can_take(router->ctx, request)) && find_group(&finder, asked);
+    if (!is_one && cross_shard_can_take(router->ctx, request)) {
+        cross_shard_take(router->cross_shard, request);
         return;
     }
-    if (spans && cross_shard_is_only_way(node, asked)) {
-        request_refuse(node, request, "ERR",
+    if (spans && cross_shard_is_only_way(router->ctx, asked)) {
+        request_refuse(router, request, "ERR",
                        "with several shards this needs cluster version 3: run `quorate upgrade "
                        "finalize` first; nothing was done");
         return;
@@ -145,47 +145,49 @@ void request_regroup(struct node *node, struct node_request *request)
     const bool stays = asked->op == OP_SCAN || request_has_script(asked);
     if (stays && !finder.has_group) {
         finder.group = request->group;
-        finder.has_group = cluster_map_shard(node->view.map, request->group) != NULL;
+        finder.has_group = cluster_map_shard(router->ctx->view.map, request->group) != NULL;
     }
-    if (is_one && (!finder.has_group || is_scan_without_shard(node, request))) {
+    if (is_one && (!finder.has_group || is_scan_without_shard(router->ctx, request))) {
         /* It was about that group itself, which has handed over its keys and gone. */
-        request_refuse(node, request, "TRYAGAIN",
+        request_refuse(router, request, "TRYAGAIN",
                        "the keyspace was resharded meanwhile; ask once more");
     } else if (!is_one && request->maybe_executed) {
-        request_say_unknown(node, request);
+        request_say_unknown(router, request);
     } else if (!is_one) {
-        part(node, request);
+        part(router, request);
     } else if (finder.group == request->group || request->turned_away > HOPS_MAX) {
         request->group = finder.group;
-        wait_a_moment(node, request);
+        wait_a_moment(router, request);
     } else {
         Q_MARK(ELSEWHERE_FOLLOWED);
         request->group = finder.group;
         request->attempts = 0;
         request->hops = 0;
-        request_route(node, request);
+        request_route(router, request);
     }
 }
 
-void request_elsewhere(struct node *node,
+void request_elsewhere(struct router *router,
                        struct node_request *request,
                        const struct reply_elsewhere *elsewhere)
 {
     if (elsewhere->cause == ELSEWHERE_MOVED) {
-        view_learn(&node->view, request->group, elsewhere->job, elsewhere->passed);
+        view_learn(&router->ctx->view, request->group, elsewhere->job, elsewhere->passed);
     } else if (elsewhere->cause == ELSEWHERE_PAUSED) {
-        request_wait_for_pause(node, request);
+        request_wait_for_pause(router, request);
     }
-    request_unlink_state(node, request);
+    request_unlink_state(router, request);
     if (cross_shard_takes_over(request, elsewhere)) {
         request->group = GROUP_SEVERAL;
     }
     request->index = 0;
     request->turned_away++;
-    request_regroup(node, request);
+    request_regroup(router, request);
 }
 
-bool elsewhere_turns_away(struct replica *replica, struct node_request *request)
+bool elsewhere_turns_away(struct router *router,
+                          struct replica *replica,
+                          struct node_request *request)
 {
     struct machine *machine = &replica->machine;
     /* When nothing is on its way, what has gone is rarely asked for. But a write must be known to
@@ -199,24 +201,25 @@ bool elsewhere_turns_away(struct replica *replica, struct node_request *request)
     const bool is_away = request_is_well_formed(&request->request, machine->args) &&
                          !machine_has_keys(machine, &request->request, &reply);
     if (is_away) {
-        request_finish(replica->node, request, buf_bytes(&reply));
+        request_finish(router, request, buf_bytes(&reply));
     }
     buf_deinit(&reply);
     return is_away;
 }
 
-bool elsewhere_delays_scan(struct replica *replica, struct node_request *request)
+bool elsewhere_delays_scan(struct router *router,
+                           struct replica *replica,
+                           struct node_request *request)
 {
-    struct node *node = replica->node;
     const struct handover *handover = &replica->machine.handover;
     if (request->request.op != OP_SCAN || handover->tables == NULL ||
         handover->tables->before.kind == CLUSTER_PLACEMENT_SLOTS) {
         return false;
     }
-    uint64_t known = node->view.map->version;
+    uint64_t known = router->ctx->view.map->version;
     if (request_is_remote(request)) {
         const struct peer *origin =
-            node_peer(node, LIST_ITEM(request, struct remote_request, base)->origin);
+            links_peer(router->links, LIST_ITEM(request, struct remote_request, base)->origin);
         known = origin != NULL ? origin->map_version : 0;
     }
     if (known >= handover_job(handover)) {
@@ -225,41 +228,40 @@ bool elsewhere_delays_scan(struct replica *replica, struct node_request *request
     struct buf reply = {0};
     reply_elsewhere(&reply, (struct reply_elsewhere){.job = handover_job(handover),
                                                      .passed = handover->passed});
-    request_finish(node, request, buf_bytes(&reply));
+    request_finish(router, request, buf_bytes(&reply));
     buf_deinit(&reply);
     return true;
 }
 
-void elsewhere_turn(struct node *node)
+void elsewhere_turn(struct router *router)
 {
-    if (list_is_empty(&node->requests->unsettled) ||
-        node->now_ms < node->requests->unsettled_at_ms) {
+    if (list_is_empty(&router->unsettled) || router->ctx->now_ms < router->unsettled_at_ms) {
         return;
     }
     struct list due;
     list_init(&due);
-    node->requests->unsettled_at_ms = UINT64_MAX;
-    struct list *link = node->requests->unsettled.next;
-    while (link != &node->requests->unsettled) {
+    router->unsettled_at_ms = UINT64_MAX;
+    struct list *link = router->unsettled.next;
+    while (link != &router->unsettled) {
         struct node_request *request = LIST_ITEM(link, struct node_request, link);
         link = link->next;
-        if (request->again_ms <= node->now_ms) {
+        if (request->again_ms <= router->ctx->now_ms) {
             list_remove(&request->link);
             list_append(&due, &request->link);
-        } else if (request->again_ms < node->requests->unsettled_at_ms) {
-            node->requests->unsettled_at_ms = request->again_ms;
+        } else if (request->again_ms < router->unsettled_at_ms) {
+            router->unsettled_at_ms = request->again_ms;
         }
     }
     link = list_first(&due);
     while (link != NULL) {
         struct node_request *request = LIST_ITEM(link, struct node_request, link);
         list_remove(link);
-        request_route(node, request);
+        request_route(router, request);
         link = list_first(&due);
     }
 }
 
-uint64_t elsewhere_deadline(const struct node *node)
+uint64_t elsewhere_deadline(const struct router *router)
 {
-    return list_is_empty(&node->requests->unsettled) ? UINT64_MAX : node->requests->unsettled_at_ms;
+    return list_is_empty(&router->unsettled) ? UINT64_MAX : router->unsettled_at_ms;
 }

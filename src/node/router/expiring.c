@@ -22,11 +22,11 @@ static struct node_request *item(struct list *link)
     return LIST_ITEM(link, struct node_request, link);
 }
 
-uint64_t expiring_clock_ms(const struct replica *replica)
+uint64_t expiring_clock_ms(const struct router *router, const struct replica *replica)
 {
     /* What it stamped, or saw stamped, this clock has passed, whatever cluster time says now. */
-    struct node *node = replica->node;
-    const uint64_t now_ms = cluster_clock_is_settled(node) ? cluster_clock_now(node) : 0;
+    const uint64_t now_ms =
+        cluster_clock_is_settled(router->links) ? cluster_clock_now(router->links) : 0;
     const uint64_t seen_ms = shard_time_at(&replica->machine.time, replica->clock.last);
     return now_ms > seen_ms ? now_ms : seen_ms;
 }
@@ -54,42 +54,42 @@ static uint64_t next_due_ms(struct replica *replica, uint64_t clock_ms)
         return UINT64_MAX; /* When it is applied the replica is looked at again. */
     }
     const int err = machine_next_expiry(&replica->machine, &due_ms);
-    node_judge_read(replica->node, err);
+    node_judge_read(replica->ctx, err);
     return err == Q_OK ? due_ms : UINT64_MAX;
 }
 
-void expiring_turn(struct replica *replica)
+void expiring_turn(struct router *router, struct replica *replica)
 {
     shard_clock_turn(replica);
-    if (!may_tick(replica) || replica->node->now_ms < replica->tick_at_ms) {
+    if (!may_tick(replica) || router->ctx->now_ms < replica->requests->tick_at_ms) {
         return;
     }
-    const uint64_t clock_ms = expiring_clock_ms(replica);
+    const uint64_t clock_ms = expiring_clock_ms(router, replica);
     if (next_due_ms(replica, clock_ms) <= clock_ms) {
-        replica->tick_at_ms = replica->node->now_ms + TICK_EVERY_MS;
+        replica->requests->tick_at_ms = router->ctx->now_ms + TICK_EVERY_MS;
         Q_MARK(EXPIRING_TICK);
         /* If the log takes none, the next look tries again. */
         (void)shard_clock_propose(replica, &(struct request){.op = OP_TICK});
     }
 }
 
-static uint64_t tick_deadline(struct replica *replica)
+static uint64_t tick_deadline(struct router *router, struct replica *replica)
 {
     if (!may_tick(replica)) {
         return UINT64_MAX;
     }
-    const uint64_t now_ms = replica->node->now_ms;
-    const uint64_t clock_ms = expiring_clock_ms(replica);
+    const uint64_t now_ms = router->ctx->now_ms;
+    const uint64_t clock_ms = expiring_clock_ms(router, replica);
     const uint64_t due_ms = next_due_ms(replica, clock_ms);
     if (due_ms > clock_ms) {
         return due_ms - clock_ms < UINT64_MAX - now_ms ? now_ms + (due_ms - clock_ms) : UINT64_MAX;
     }
-    return replica->tick_at_ms > now_ms ? replica->tick_at_ms : now_ms;
+    return replica->requests->tick_at_ms > now_ms ? replica->requests->tick_at_ms : now_ms;
 }
 
-uint64_t expiring_deadline(struct replica *replica)
+uint64_t expiring_deadline(struct router *router, struct replica *replica)
 {
-    const uint64_t tick_ms = tick_deadline(replica);
+    const uint64_t tick_ms = tick_deadline(router, replica);
     const uint64_t rewind_ms = shard_clock_deadline(replica);
     return tick_ms < rewind_ms ? tick_ms : rewind_ms;
 }
@@ -104,7 +104,7 @@ bool expiring_wait(struct replica *replica, struct node_request *request, uint64
     /* A wall clock that is set back meanwhile must not make it wait for long. */
     hlc_observe(&replica->clock, shard_time_stamp(&replica->machine.time, due_ms));
     request->due_ms = due_ms;
-    request_wait(request, REQUEST_DUE, &replica->due_reads);
+    request_wait(request, REQUEST_DUE, &replica->requests->due_reads);
     replica_touch(replica);
     return true;
 }
@@ -121,32 +121,32 @@ static bool has_waited_enough(struct replica *replica, const struct node_request
     return machine_next_expiry(&replica->machine, &next_ms) != Q_OK || next_ms > request->due_ms;
 }
 
-void expiring_applied(struct replica *replica)
+void expiring_applied(struct router *router, struct replica *replica)
 {
     shard_clock_applied(replica);
-    if (list_is_empty(&replica->due_reads)) {
+    if (list_is_empty(&replica->requests->due_reads)) {
         return;
     }
     /* Moved aside first: one that must wait again goes to the end of the same list. */
     struct list moved;
     list_init(&moved);
-    struct list *link = list_first(&replica->due_reads);
+    struct list *link = list_first(&replica->requests->due_reads);
     while (link != NULL) {
         list_remove(link);
         list_append(&moved, link);
-        link = list_first(&replica->due_reads);
+        link = list_first(&replica->requests->due_reads);
     }
     link = list_first(&moved);
     while (link != NULL) {
         struct node_request *request = item(link);
         list_remove(link);
         /* After a rewind, the time that the read began with would move the shard ahead again. */
-        const bool is_rewound = request->read_now_ms > expiring_clock_ms(replica);
+        const bool is_rewound = request->read_now_ms > expiring_clock_ms(router, replica);
         request->read_now_ms = is_rewound ? 0 : request->read_now_ms;
         if (is_rewound || has_waited_enough(replica, request)) {
-            request_read_again(replica, request);
+            request_read_again(router, replica, request);
         } else {
-            list_append(&replica->due_reads, link);
+            list_append(&replica->requests->due_reads, link);
         }
         link = list_first(&moved);
     }

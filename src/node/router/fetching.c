@@ -30,14 +30,15 @@ struct job {
 
 /* ---- fetches ---- */
 
-static bool has_room(const struct node *node)
+static bool has_room(const struct router *router)
 {
-    return node->env->fetcher != NULL && node->requests->fetching.size < JOBS_SIZE_MAX;
+    return router->ctx->env->fetcher != NULL && router->fetching.size < JOBS_SIZE_MAX;
 }
 
-static bool is_worth_warming(const struct node *node)
+static bool is_worth_warming(const struct router *router)
 {
-    return has_room(node) && node->env->fetcher->is_slow(node->env->fetcher->context);
+    return has_room(router) &&
+           router->ctx->env->fetcher->is_slow(router->ctx->env->fetcher->context);
 }
 
 static struct bytes copy_key(uint8_t *to, struct bytes key)
@@ -45,9 +46,9 @@ static struct bytes copy_key(uint8_t *to, struct bytes key)
     return bytes_of(key.size > 0 ? memcpy(to, key.data, key.size) : to, key.size);
 }
 
-static struct job *start_job(struct node *node, const struct engine_miss *miss, size_t ahead)
+static struct job *start_job(struct router *router, const struct engine_miss *miss, size_t ahead)
 {
-    struct fetching *fetching = &node->requests->fetching;
+    struct fetching *fetching = &router->fetching;
     const size_t size = sizeof(struct job) + miss->key.size + miss->to.size;
     struct job *job = heap_alloc(size);
     job->size = size;
@@ -61,14 +62,14 @@ static struct job *start_job(struct node *node, const struct engine_miss *miss, 
     list_append(&fetching->jobs, &job->link);
     fetching->size += size;
     fetching->fetches_total++;
-    node->env->fetcher->start(node->env->fetcher->context, &job->fetch);
+    router->ctx->env->fetcher->start(router->ctx->env->fetcher->context, &job->fetch);
     return job;
 }
 
-static void free_job(struct node *node, struct job *job)
+static void free_job(struct router *router, struct job *job)
 {
     Q_CHECK(list_is_empty(&job->reads));
-    node->requests->fetching.size -= job->size;
+    router->fetching.size -= job->size;
     list_remove(&job->link);
     heap_free(job);
 }
@@ -76,7 +77,7 @@ static void free_job(struct node *node, struct job *job)
 /* ---- the keys that a request names ---- */
 
 struct warming {
-    struct node *node;
+    struct router *router;
     group_id group;
     struct job *last; /* Started; NULL = none. */
 };
@@ -84,9 +85,9 @@ struct warming {
 static bool warm_key(void *context, struct bytes key)
 {
     struct warming *warming = context;
-    struct node *node = warming->node;
-    const struct fetcher *fetcher = node->env->fetcher;
-    if (key.size > KEY_SIZE_MAX || !has_room(node)) {
+    struct router *router = warming->router;
+    const struct fetcher *fetcher = router->ctx->env->fetcher;
+    if (key.size > KEY_SIZE_MAX || !has_room(router)) {
         return false;
     }
     struct storage_key row;
@@ -97,12 +98,13 @@ static bool warm_key(void *context, struct bytes key)
     }
     struct engine_value value;
     fetcher->begin_try(fetcher->context);
-    if (engine_get(node->engine, storage_key_bytes(&row), &value) == Q_OK) {
-        engine_value_release(node->engine, &value); /* An error is for the real read to report. */
+    if (engine_get(router->ctx->engine, storage_key_bytes(&row), &value) == Q_OK) {
+        engine_value_release(router->ctx->engine,
+                             &value); /* An error is for the real read to report. */
     }
     struct engine_miss miss;
     if (fetcher->end_try(fetcher->context, &miss)) {
-        warming->last = start_job(node, &miss, 0);
+        warming->last = start_job(router, &miss, 0);
     }
     return true;
 }
@@ -110,7 +112,7 @@ static bool warm_key(void *context, struct bytes key)
 /* Starts fetching those that are not in memory. Returns the fetch that was started last. */
 static struct job *warm_keys(struct warming warming, const struct request *request)
 {
-    (void)request_all_keys(request, warming.node->args + request->arg_count,
+    (void)request_all_keys(request, warming.router->ctx->args + request->arg_count,
                            REQUEST_ARGS_MAX - request->arg_count, warm_key, &warming);
     return warming.last;
 }
@@ -135,15 +137,15 @@ static void wait_before(struct list *place, struct node_request *request)
 
 /* A confirmed read stays confirmed: any later state of a replica is as good for it. The others are
  * judged again, by their level. */
-static void resume(struct node *node, struct node_request *request)
+static void resume(struct router *router, struct node_request *request)
 {
-    struct replica *replica = node_replica(node, request->group);
-    request_unlink_state(node, request);
+    struct replica *replica = groups_replica(router->groups, request->group);
+    request_unlink_state(router, request);
     if (!request->attempt.was_confirmed) {
         request->index = 0;
-        request_first_try(node, request);
+        request_first_try(router, request);
     } else if (replica == NULL || replica->raft.applied_index < request->index) {
-        request_route(node, request);
+        request_route(router, request);
     } else {
         request->read_now_ms = 0; /* The shard's clock may have been rewound. */
         request_make_ready(replica, request, request->index);
@@ -153,73 +155,72 @@ static void resume(struct node *node, struct node_request *request)
 
 /* ---- what others call ---- */
 
-void fetching_init(struct node *node)
+void fetching_init(struct router *router)
 {
-    list_init(&node->requests->fetching.jobs);
+    list_init(&router->fetching.jobs);
 }
 
-void fetching_deinit(struct node *node)
+void fetching_deinit(struct router *router)
 {
-    struct list *jobs = &node->requests->fetching.jobs;
+    struct list *jobs = &router->fetching.jobs;
     while (!list_is_empty(jobs)) {
-        free_job(node, LIST_ITEM(jobs->next, struct job, link));
+        free_job(router, LIST_ITEM(jobs->next, struct job, link));
     }
 }
 
-bool fetching_follows(struct replica *replica, struct node_request *request)
+bool fetching_follows(struct router *router, struct replica *replica, struct node_request *request)
 {
-    struct node *node = replica->node;
     struct node_request *previous = request->order.previous;
     if (previous == NULL || previous->state != REQUEST_FETCHING ||
         request->state != REQUEST_READY) {
         return false;
     }
     Q_MARK(FETCH_FOLLOWED);
-    if (request->attempt.misses == 0 && is_worth_warming(node)) {
+    if (request->attempt.misses == 0 && is_worth_warming(router)) {
         request->attempt.misses++;
-        (void)warm_keys((struct warming){node, request->group, NULL}, &request->request);
+        (void)warm_keys((struct warming){router, request->group, NULL}, &request->request);
     }
     request->index = replica->raft.applied_index;
     wait_before(previous->link.next, request);
     return true;
 }
 
-void fetching_begin_read(struct node *node, const struct node_request *request)
+void fetching_begin_read(struct router *router, const struct node_request *request)
 {
-    struct fetching *fetching = &node->requests->fetching;
-    fetching->is_trying = has_room(node) && request->attempt.misses < MISSES_MAX;
+    struct fetching *fetching = &router->fetching;
+    fetching->is_trying = has_room(router) && request->attempt.misses < MISSES_MAX;
     if (fetching->is_trying) {
-        node->env->fetcher->begin_try(node->env->fetcher->context);
+        router->ctx->env->fetcher->begin_try(router->ctx->env->fetcher->context);
     }
 }
 
-bool fetching_end_read(struct replica *replica, struct node_request *request)
+bool fetching_end_read(struct router *router, struct replica *replica, struct node_request *request)
 {
-    struct node *node = replica->node;
-    const bool has_tried = node->requests->fetching.is_trying;
-    node->requests->fetching.is_trying = false;
+    const bool has_tried = router->fetching.is_trying;
+    router->fetching.is_trying = false;
     struct engine_miss miss;
-    if (!has_tried || !node->env->fetcher->end_try(node->env->fetcher->context, &miss)) {
+    if (!has_tried ||
+        !router->ctx->env->fetcher->end_try(router->ctx->env->fetcher->context, &miss)) {
         return false;
     }
     Q_MARK_IF(FETCH_FOR_SCAN, miss.is_scan);
-    struct job *job = start_job(node, &miss, ahead_of(request, &miss));
+    struct job *job = start_job(router, &miss, ahead_of(request, &miss));
     if (request->attempt.misses++ == 0) {
-        job = warm_keys((struct warming){node, request->group, job}, &request->request);
+        job = warm_keys((struct warming){router, request->group, job}, &request->request);
     }
     request->index = replica->raft.applied_index;
     wait_before(&job->reads, request);
     return true;
 }
 
-bool fetching_awaits_key(struct node *node, struct node_request *request)
+bool fetching_awaits_key(struct router *router, struct node_request *request)
 {
     if (request->attempt.misses > 0 || request->state != REQUEST_SUBMITTED ||
-        request_is_write(request) || !is_worth_warming(node) ||
-        node_copy(node, request->group) == NULL) {
+        request_is_write(request) || !is_worth_warming(router) ||
+        groups_copy(router->groups, request->group) == NULL) {
         return false;
     }
-    struct job *job = warm_keys((struct warming){node, request->group, NULL}, &request->request);
+    struct job *job = warm_keys((struct warming){router, request->group, NULL}, &request->request);
     if (job == NULL) {
         return false;
     }
@@ -228,38 +229,40 @@ bool fetching_awaits_key(struct node *node, struct node_request *request)
     return true;
 }
 
-void fetching_warm_entries(struct replica *replica, raft_index first, raft_index last)
+void fetching_warm_entries(struct router *router,
+                           struct replica *replica,
+                           raft_index first,
+                           raft_index last)
 {
-    struct node *node = replica->node;
-    for (raft_index i = first; i <= last && is_worth_warming(node); i++) {
+    for (raft_index i = first; i <= last && is_worth_warming(router); i++) {
         const struct raft_entry *entry = raft_log_at(&replica->raft.log, i);
         struct request write;
         if (entry->kind == RAFT_ENTRY_COMMAND &&
-            request_decode(entry->payload, &write, node->args) == Q_OK) {
-            (void)warm_keys((struct warming){node, replica->group, NULL}, &write);
+            request_decode(entry->payload, &write, router->ctx->args) == Q_OK) {
+            (void)warm_keys((struct warming){router, replica->group, NULL}, &write);
         }
     }
 }
 
-void node_fetched(struct node *node, struct fetch *fetch)
+void router_fetched(struct router *router, struct fetch *fetch)
 {
     struct job *job = (struct job *)(void *)fetch;
-    node->now_ms = node->env->monotonic_ms(node->env->context);
+    router->ctx->now_ms = router->ctx->env->monotonic_ms(router->ctx->env->context);
     while (!list_is_empty(&job->reads)) {
         struct node_request *request = LIST_ITEM(job->reads.next, struct node_request, link);
         if (fetch->has_failed) {
             request->attempt.misses = MISSES_MAX; /* It meets the error itself, and reports it. */
         }
-        if (node->failure == Q_OK) {
-            resume(node, request);
+        if (router->ctx->failure == Q_OK) {
+            resume(router, request);
         } else {
-            request_refuse(node, request, "CLUSTERDOWN", node->failure_text);
+            request_refuse(router, request, "CLUSTERDOWN", router->ctx->failure_text);
         }
     }
-    free_job(node, job);
+    free_job(router, job);
 }
 
-uint64_t node_fetches_total(const struct node *node)
+uint64_t node_fetches_total(const struct router *router)
 {
-    return node->requests->fetching.fetches_total;
+    return router->fetching.fetches_total;
 }

@@ -8,7 +8,8 @@
 #ifndef Q_NODE_ROUTER_FETCHING_H
 #define Q_NODE_ROUTER_FETCHING_H
 
-#include "node/node.h"
+#include "node/env.h"
+#include "node/router/router.h"
 
 struct replica;
 
@@ -19,27 +20,32 @@ struct fetching {
     uint64_t fetches_total;
 };
 
-void fetching_init(struct node *node);
+void fetching_init(struct router *router);
 /* The fetcher has stopped, and the requests have ended. */
-void fetching_deinit(struct node *node);
+void fetching_deinit(struct router *router);
 
 /* In the following, `request` is a read in no list but `deadlines`, and true means that it now
  * waits for the disk. */
 
 /* Before a confirmed read: it waits behind the earlier read of its pipeline, if that waits. */
-bool fetching_follows(struct replica *replica, struct node_request *request);
+bool fetching_follows(struct router *router, struct replica *replica, struct node_request *request);
 /* Around a read of the replica's state. If it has to wait, its reply and its error are void. */
-void fetching_begin_read(struct node *node, const struct node_request *request);
-bool fetching_end_read(struct replica *replica, struct node_request *request);
+void fetching_begin_read(struct router *router, const struct node_request *request);
+bool fetching_end_read(struct router *router,
+                       struct replica *replica,
+                       struct node_request *request);
 /* Before a request to a leaderless shard: a read waits until the copy here has its key in memory.
  */
-bool fetching_awaits_key(struct node *node, struct node_request *request);
+bool fetching_awaits_key(struct router *router, struct node_request *request);
 
 /* Starts fetching the keys of the entries [first, last], so that applying them waits less. */
-void fetching_warm_entries(struct replica *replica, raft_index first, raft_index last);
+void fetching_warm_entries(struct router *router,
+                           struct replica *replica,
+                           raft_index first,
+                           raft_index last);
 
 /* From the fetcher: it is done with the fetch, which is freed. */
-void node_fetched(struct node *node, struct fetch *fetch);
-uint64_t node_fetches_total(const struct node *node);
+void router_fetched(struct router *router, struct fetch *fetch);
+uint64_t node_fetches_total(const struct router *router);
 
 #endif

@@ -21,104 +21,112 @@ static struct node_request *request_at(struct list *link)
 }
 
 /* Between two looks, and the age at which a forward is asked about. */
-static uint64_t interval_ms(const struct node *node)
+static uint64_t interval_ms(const struct node_context *ctx)
 {
-    return node->options.election_max_ms / 4 + 1;
+    return ctx->options.election_max_ms / 4 + 1;
 }
 
 /* A path that has not answered for so long is given up, and an older answer proves nothing. */
-static uint64_t patience_ms(const struct node *node)
+static uint64_t patience_ms(const struct node_context *ctx)
 {
-    return node->options.election_max_ms;
+    return ctx->options.election_max_ms;
 }
 
-static bool can_check(const struct node *node)
+static bool can_check(const struct router *router)
 {
-    return node_has_version(node, CLUSTER_VERSION_3) && groups_any_takes_part(node);
+    return node_has_version(router->ctx, CLUSTER_VERSION_3) &&
+           groups_any_takes_part(router->groups);
 }
 
-static void send(struct node *node, node_id to, node_id via, const struct check_message *message)
+static void send(struct router *router,
+                 node_id to,
+                 node_id via,
+                 const struct check_message *message)
 {
-    struct buf *out = relay_send_begin(node, to, via, PEER_FORWARD_CHECK);
+    struct buf *out = relay_send_begin(router->links, to, via, PEER_FORWARD_CHECK);
     if (out != NULL) {
         check_message_write(out, message);
-        relay_send_end(node, to, via);
+        relay_send_end(router->links, to, via);
     }
 }
 
 /* ---- paths ---- */
 
-void forward_check_arm(struct node *node)
+void forward_check_arm(struct router *router)
 {
-    if (node->requests->check_at_ms == 0) {
-        node->requests->check_at_ms = node->now_ms + interval_ms(node);
+    if (router->check_at_ms == 0) {
+        router->check_at_ms = router->ctx->now_ms + interval_ms(router->ctx);
     }
 }
 
-void forward_check_path(struct node *node, struct peer *peer)
+void forward_check_path(struct router *router, struct peer *peer)
 {
-    peer->path.is_wanted = true;
-    forward_check_arm(node);
+    peer->router->path.is_wanted = true;
+    forward_check_arm(router);
 }
 
-static bool is_silent(const struct node *node, const struct peer *peer)
+static bool is_silent(const struct node_context *ctx, const struct peer *peer)
 {
-    const struct peer_path *path = &peer->path;
-    return (!peer->connected && node->now_ms >= path->works_until_ms) ||
-           (path->asked_at_ms != 0 && node->now_ms >= path->asked_at_ms + patience_ms(node) / 2);
+    const struct peer_path *path = &peer->router->path;
+    return (!peer->connected && ctx->now_ms >= path->works_until_ms) ||
+           (path->asked_at_ms != 0 && ctx->now_ms >= path->asked_at_ms + patience_ms(ctx) / 2);
 }
 
 /* No probe has been answered for a whole election timeout, directly or through a relay. */
-static bool is_unreachable(const struct node *node, const struct peer *peer)
+static bool is_unreachable(const struct node_context *ctx, const struct peer *peer)
 {
-    const uint64_t asked_ms = peer->path.asked_at_ms;
-    return asked_ms != 0 && node->now_ms >= asked_ms + patience_ms(node);
+    const uint64_t asked_ms = peer->router->path.asked_at_ms;
+    return asked_ms != 0 && ctx->now_ms >= asked_ms + patience_ms(ctx);
 }
 
-static void ask_through_others(struct node *node,
+static void ask_through_others(struct router *router,
                                struct peer *peer,
                                const struct check_message *question)
 {
-    const size_t count = node_peer_count(node);
+    const size_t count = links_peer_count(router->links);
     size_t tried = 0;
     for (size_t i = 0; i < count && tried < RELAYS_TRIED_MAX; i++) {
-        const struct peer *relay = node_peer_at(node, peer->path.next_relay++ % count);
-        if (relay != peer && relay->connected && relay->id != peer->path.via) {
-            send(node, peer->id, relay->id, question);
+        const struct peer *relay =
+            links_peer_at(router->links, peer->router->path.next_relay++ % count);
+        if (relay != peer && relay->connected && relay->id != peer->router->path.via) {
+            send(router, peer->id, relay->id, question);
             tried++;
         }
     }
 }
 
-static void probe(struct node *node, struct peer *peer)
+static void probe(struct router *router, struct peer *peer)
 {
-    struct peer_path *path = &peer->path;
+    struct peer_path *path = &peer->router->path;
     const struct check_message question = {.kind = CHECK_ASK_PENDING,
-                                           .asked_ms = node->now_ms,
-                                           .last_id = node->requests->last_request_id};
-    send(node, peer->id, NODE_NONE, &question);
+                                           .asked_ms = router->ctx->now_ms,
+                                           .last_id = router->last_request_id};
+    send(router, peer->id, NODE_NONE, &question);
     if (path->via != NODE_NONE) {
-        send(node, peer->id, path->via, &question);
+        send(router, peer->id, path->via, &question);
     }
-    if (is_silent(node, peer)) {
+    if (is_silent(router->ctx, peer)) {
         path->via = NODE_NONE;
-        ask_through_others(node, peer, &question);
+        ask_through_others(router, peer, &question);
     }
-    path->asked_at_ms = path->asked_at_ms != 0 ? path->asked_at_ms : node->now_ms;
+    path->asked_at_ms = path->asked_at_ms != 0 ? path->asked_at_ms : router->ctx->now_ms;
 }
 
 /* An answer came through `via`. True when requests take that path from now on. */
-static bool choose_path(const struct node *node, struct peer *peer, node_id via, uint64_t asked_ms)
+static bool choose_path(const struct node_context *ctx,
+                        struct peer *peer,
+                        node_id via,
+                        uint64_t asked_ms)
 {
-    struct peer_path *path = &peer->path;
+    struct peer_path *path = &peer->router->path;
     const bool is_better =
-        via == NODE_NONE || via == path->via || (path->via == NODE_NONE && is_silent(node, peer));
-    if (!is_better || node->now_ms > asked_ms + patience_ms(node)) {
+        via == NODE_NONE || via == path->via || (path->via == NODE_NONE && is_silent(ctx, peer));
+    if (!is_better || ctx->now_ms > asked_ms + patience_ms(ctx)) {
         return false;
     }
     path->via = via;
     path->asked_at_ms = 0;
-    path->works_until_ms = node->now_ms + patience_ms(node);
+    path->works_until_ms = ctx->now_ms + patience_ms(ctx);
     return true;
 }
 
@@ -128,43 +136,44 @@ static bool choose_path(const struct node *node, struct peer *peer, node_id via,
 static bool misses_leader(const struct route *route)
 {
     const struct replica *replica = route->replica;
-    return !list_is_empty(&route->parked) && replica != NULL && replica->raft.leader == NODE_NONE &&
-           replica_age_ms(replica) >= replica->node->options.election_max_ms;
+    return !list_is_empty(&route->router->parked) && replica != NULL &&
+           replica->raft.leader == NODE_NONE &&
+           replica_age_ms(replica) >= replica->ctx->options.election_max_ms;
 }
 
-static void ask_for_leader(struct node *node, group_id group)
+static void ask_for_leader(struct router *router, group_id group)
 {
-    const struct cluster_shard *shard = cluster_map_shard(node->view.map, group);
+    const struct cluster_shard *shard = cluster_map_shard(router->ctx->view.map, group);
     const struct check_message question = {.kind = CHECK_ASK_LEADER, .group = group};
     for (size_t i = 0; shard != NULL && i < shard->replicas.count; i++) {
-        send(node, shard->replicas.nodes[i], NODE_NONE, &question);
+        send(router, shard->replicas.nodes[i], NODE_NONE, &question);
     }
 }
 
-static void tell_leader(struct node *node, node_id to, group_id group)
+static void tell_leader(struct router *router, node_id to, group_id group)
 {
-    const struct replica *replica = node_replica(node, group);
+    const struct replica *replica = groups_replica(router->groups, group);
     if (replica != NULL && replica->raft.leader != NODE_NONE) {
         const struct check_message answer = {
             .kind = CHECK_LEADER, .group = group, .leader = replica->raft.leader};
-        send(node, to, NODE_NONE, &answer);
+        send(router, to, NODE_NONE, &answer);
     }
 }
 
 /* A write that is sent over a dead path ends in doubt, so the path has to answer first. */
-static void take_leader(struct node *node, const struct check_message *answer)
+static void take_leader(struct router *router, const struct check_message *answer)
 {
-    struct route *route = node_route(node, answer->group);
-    struct peer *leader = node_peer(node, answer->leader);
+    struct route *route = groups_route(router->groups, answer->group);
+    struct peer *leader = links_peer(router->links, answer->leader);
     if (route == NULL || leader == NULL || !misses_leader(route)) {
         return;
     }
-    if (node->now_ms < leader->path.works_until_ms) {
+    if (router->ctx->now_ms < leader->router->path.works_until_ms) {
         Q_MARK(LEADER_NAMED_BY_PEER);
         route->hint = leader->id;
-        requests_retry_parked(node);
+        requests_retry_parked(router);
     } else {
-        forward_check_path(node, leader);
+        forward_check_path(router, leader);
     }
 }
 
@@ -178,14 +187,14 @@ static int compare_ids(const void *left, const void *right)
 }
 
 /* Sends `answer` with the peer's forwards that are still in progress here. */
-static void tell_pending(struct node *node,
+static void tell_pending(struct router *router,
                          const struct peer *peer,
                          node_id via,
                          struct check_message answer)
 {
-    uint64_t *ids = heap_alloc_raw((node->requests->request_count + 1) * sizeof *ids);
+    uint64_t *ids = heap_alloc_raw((router->request_count + 1) * sizeof *ids);
     size_t count = 0;
-    struct list *all = &node->requests->deadlines;
+    struct list *all = &router->deadlines;
     for (struct list *link = all->next; link != all; link = link->next) {
         const struct node_request *request = LIST_ITEM(link, struct node_request, deadline_link);
         const struct remote_request *remote = (const struct remote_request *)request;
@@ -200,25 +209,25 @@ static void tell_pending(struct node *node,
         buf_append_uint(&encoded, ids[i], 8);
     }
     answer.pending = buf_bytes(&encoded);
-    send(node, peer->id, via, &answer);
+    send(router, peer->id, via, &answer);
     buf_deinit(&encoded);
     heap_free(ids);
 }
 
-void forward_check_reconnected(struct node *node, node_id peer_id)
+void forward_check_reconnected(struct router *router, node_id peer_id)
 {
-    const struct peer *peer = node_peer(node, peer_id);
-    if (peer->forwards.id_max != 0 && can_check(node)) {
-        tell_pending(
-            node, peer, NODE_NONE,
-            (struct check_message){.kind = CHECK_RECONNECTED, .last_id = peer->forwards.id_max});
+    const struct peer *peer = links_peer(router->links, peer_id);
+    if (peer->router->forwards.id_max != 0 && can_check(router)) {
+        tell_pending(router, peer, NODE_NONE,
+                     (struct check_message){.kind = CHECK_RECONNECTED,
+                                            .last_id = peer->router->forwards.id_max});
     }
 }
 
-void node_announce_stop(struct node *node)
+void router_announce_stop(struct router *router)
 {
-    for (size_t i = 0; i < node_peer_count(node) && can_check(node); i++) {
-        send(node, node_peer_at(node, i)->id, NODE_NONE,
+    for (size_t i = 0; i < links_peer_count(router->links) && can_check(router); i++) {
+        send(router, links_peer_at(router->links, i)->id, NODE_NONE,
              &(struct check_message){.kind = CHECK_STOPPING});
     }
 }
@@ -239,7 +248,7 @@ struct pending_report {
     bool is_chosen; /* Requests take this path now, so nobody asks about the others. */
 };
 
-static bool is_lost(const struct node *node,
+static bool is_lost(const struct router *router,
                     const struct node_request *request,
                     const void *context)
 {
@@ -248,21 +257,22 @@ static bool is_lost(const struct node *node,
         return false;
     }
     /* A large leaderless reply is sent in pieces, which an answer to a question overtakes. */
-    if (group_is_leaderless(node, request->group) && report->message->kind != CHECK_RECONNECTED) {
+    if (group_is_leaderless(router->groups, request->group) &&
+        report->message->kind != CHECK_RECONNECTED) {
         return false;
     }
     return request->attempt.via == report->via ? !check_message_lists(report->message, request->id)
                                                : report->is_chosen && is_repeatable(request);
 }
 
-static void take_pending(struct node *node,
+static void take_pending(struct router *router,
                          struct peer *peer,
                          node_id via,
                          const struct check_message *message)
 {
-    const node_id via_before = peer->path.via;
+    const node_id via_before = peer->router->path.via;
     const bool is_chosen =
-        message->kind == CHECK_PENDING && choose_path(node, peer, via, message->asked_ms);
+        message->kind == CHECK_PENDING && choose_path(router->ctx, peer, via, message->asked_ms);
     const struct pending_report report = {
         .message = message, .peer = peer->id, .via = via, .is_chosen = is_chosen};
     const bool is_new_relay = via != NODE_NONE && via != via_before;
@@ -270,42 +280,42 @@ static void take_pending(struct node *node,
         peer->asked_at_ms = 0;
     }
     size_t count = 0;
-    for (size_t i = 0; i < node_route_count(node); i++) {
-        count += forward_give_up(node, node_route_at(node, i), is_lost, &report);
+    for (size_t i = 0; i < groups_route_count(router->groups); i++) {
+        count += forward_give_up(router, groups_route_at(router->groups, i), is_lost, &report);
     }
     Q_MARK_IF(FORWARD_FOUND_LOST, count > 0);
 }
 
-void forward_check_receive(struct node *node,
+void forward_check_receive(struct router *router,
                            node_id from,
                            const struct peer_header *header,
                            struct reader *r)
 {
-    struct peer *peer = node_peer(node, from);
+    struct peer *peer = links_peer(router->links, from);
     struct check_message message;
-    if (!check_message_read(r, &message) || !groups_any_takes_part(node)) {
+    if (!check_message_read(r, &message) || !groups_any_takes_part(router->groups)) {
         return;
     }
     switch (message.kind) {
     case CHECK_ASK_PENDING:
         message.kind = CHECK_PENDING;
-        tell_pending(node, peer, header->via, message);
+        tell_pending(router, peer, header->via, message);
         return;
     case CHECK_PENDING:
     case CHECK_RECONNECTED:
-        if (header->to_incarnation == node->identity.incarnation) {
-            take_pending(node, peer, header->via, &message);
+        if (header->to_incarnation == router->ctx->identity.incarnation) {
+            take_pending(router, peer, header->via, &message);
         }
         return;
-    case CHECK_ASK_LEADER: tell_leader(node, from, message.group); return;
-    case CHECK_LEADER: take_leader(node, &message); return;
-    case CHECK_STOPPING: peer->path.stopping = header->from_incarnation; return;
+    case CHECK_ASK_LEADER: tell_leader(router, from, message.group); return;
+    case CHECK_LEADER: take_leader(router, &message); return;
+    case CHECK_STOPPING: peer->stopping = header->from_incarnation; return;
     }
 }
 
 /* A peer may also hold a request for good: it is deposed without knowing it, or paused. A node
  * without a replica hears of no election that would tell it so. */
-static bool has_waited_too_long(const struct node *node,
+static bool has_waited_too_long(const struct router *router,
                                 const struct node_request *request,
                                 const void *context)
 {
@@ -314,53 +324,55 @@ static bool has_waited_too_long(const struct node *node,
         return false;
     }
     const uint64_t sent_ms = request->attempt.sent_ms;
-    const struct peer *peer = node_peer(node, request->forwarded_to);
+    const struct peer *peer = links_peer(router->links, request->forwarded_to);
     const bool is_command =
         request->pipeline != NULL && (request_is_write(request) || request->order.is_queued);
     /* Other requests, such as polls and counts, may take long at a peer that works. */
-    const bool is_unanswered =
-        peer == NULL || is_unreachable(node, peer) || (is_command && !peer_answers(node, peer));
+    const bool is_unanswered = peer == NULL || is_unreachable(router->ctx, peer) ||
+                               (is_command && !peer_answers(router->ctx, peer));
     if (is_unanswered && !route_knows_leader(route) &&
-        node->now_ms >= sent_ms + node->options.election_max_ms) {
+        router->ctx->now_ms >= sent_ms + router->ctx->options.election_max_ms) {
         return true;
     }
     return is_command && resolver_covers(request) &&
-           node->now_ms >= sent_ms + node->options.request_timeout_ms / 2;
+           router->ctx->now_ms >= sent_ms + router->ctx->options.request_timeout_ms / 2;
 }
 
-static void check_route(struct node *node, struct route *route)
+static void check_route(struct router *router, struct route *route)
 {
-    (void)forward_give_up(node, route, has_waited_too_long, route);
-    for (struct list *link = route->forwarded.next; link != &route->forwarded; link = link->next) {
-        struct peer *peer = node_peer(node, request_at(link)->forwarded_to);
-        if (peer != NULL && node->now_ms >= request_at(link)->attempt.sent_ms + interval_ms(node)) {
-            peer->path.is_wanted = true;
+    (void)forward_give_up(router, route, has_waited_too_long, route);
+    for (struct list *link = route->router->forwarded.next; link != &route->router->forwarded;
+         link = link->next) {
+        struct peer *peer = links_peer(router->links, request_at(link)->forwarded_to);
+        if (peer != NULL &&
+            router->ctx->now_ms >= request_at(link)->attempt.sent_ms + interval_ms(router->ctx)) {
+            peer->router->path.is_wanted = true;
         }
     }
-    if (misses_leader(route) && can_check(node)) {
-        ask_for_leader(node, route->group);
+    if (misses_leader(route) && can_check(router)) {
+        ask_for_leader(router, route->group);
     }
-    if (!list_is_empty(&route->forwarded) || !list_is_empty(&route->parked)) {
-        forward_check_arm(node);
+    if (!list_is_empty(&route->router->forwarded) || !list_is_empty(&route->router->parked)) {
+        forward_check_arm(router);
     }
 }
 
-void forward_check_tick(struct node *node)
+void forward_check_tick(struct router *router)
 {
-    if (node->requests->check_at_ms == 0 || node->now_ms < node->requests->check_at_ms) {
+    if (router->check_at_ms == 0 || router->ctx->now_ms < router->check_at_ms) {
         return;
     }
-    node->requests->check_at_ms = 0;
-    for (size_t i = 0; i < node_route_count(node); i++) {
-        if (!node_route_at(node, i)->is_leaderless) {
-            check_route(node, node_route_at(node, i));
+    router->check_at_ms = 0;
+    for (size_t i = 0; i < groups_route_count(router->groups); i++) {
+        if (!groups_route_at(router->groups, i)->is_leaderless) {
+            check_route(router, groups_route_at(router->groups, i));
         }
     }
-    for (size_t i = 0; i < node_peer_count(node); i++) {
-        struct peer *peer = node_peer_at(node, i);
-        if (peer->path.is_wanted && can_check(node)) {
-            probe(node, peer);
+    for (size_t i = 0; i < links_peer_count(router->links); i++) {
+        struct peer *peer = links_peer_at(router->links, i);
+        if (peer->router->path.is_wanted && can_check(router)) {
+            probe(router, peer);
         }
-        peer->path.is_wanted = false;
+        peer->router->path.is_wanted = false;
     }
 }

@@ -18,14 +18,14 @@
 #include "node/router/requests.h"
 
 /* A request has begun to wait for a leader, or for its answer: forward_check_tick will look. */
-void forward_check_arm(struct node *node);
+void forward_check_arm(struct router *router);
 /* A request needs another path to the peer than the direct one, or uses one. */
-void forward_check_path(struct node *node, struct peer *peer);
-void forward_check_tick(struct node *node);
+void forward_check_path(struct router *router, struct peer *peer);
+void forward_check_tick(struct router *router);
 /* This node's connection to the peer is new: replies on the old one may be lost. */
-void forward_check_reconnected(struct node *node, node_id peer);
+void forward_check_reconnected(struct router *router, node_id peer);
 /* PEER_FORWARD_CHECK. */
-void forward_check_receive(struct node *node,
+void forward_check_receive(struct router *router,
                            node_id from,
                            const struct peer_header *header,
                            struct reader *r);

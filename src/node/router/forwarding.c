@@ -78,25 +78,25 @@ bool route_knows_leader(const struct route *route)
     return route->replica != NULL && route->replica->raft.leader != NODE_NONE;
 }
 
-raft_term forward_term(const struct node *node, group_id group)
+raft_term forward_term(const struct router *router, group_id group)
 {
-    const struct route *route = node_route(node, group);
+    const struct route *route = groups_route(router->groups, group);
     const struct raft *raft = route->replica != NULL ? &route->replica->raft : NULL;
     /* Only a term that has a leader: no earlier leader can commit anything new then. */
     const raft_term here = raft != NULL && raft->leader != NODE_NONE ? raft->hard.term : 0;
-    return here > route->leader_term ? here : route->leader_term;
+    return here > route->router->leader_term ? here : route->router->leader_term;
 }
 
 /* What the replica here would answer to a heartbeat of that leader; 0 = nothing. */
-static raft_term term_as_follower(const struct node *node, group_id group, node_id leader)
+static raft_term term_as_follower(const struct groups *groups, group_id group, node_id leader)
 {
-    const struct replica *replica = node_replica(node, group);
+    const struct replica *replica = groups_replica(groups, group);
     return replica != NULL && replica_is_running(replica) && replica->raft.leader == leader
                ? replica->raft.hard.term
                : 0;
 }
 
-static void write_order(struct node *node,
+static void write_order(struct router *router,
                         struct node_request *request,
                         node_id to,
                         struct writer *w)
@@ -105,54 +105,55 @@ static void write_order(struct node *node,
     const bool is_write = request_is_write(request);
     /* Without a term it is turned back, with the term and the shard's time. */
     const bool asks_first =
-        resolver_covers(request) && resolver_lacks_recent_commit(node, request->group);
-    request->order.term = is_write && !asks_first ? forward_term(node, request->group) : 0;
+        resolver_covers(request) && resolver_lacks_recent_commit(router, request->group);
+    request->order.term = is_write && !asks_first ? forward_term(router, request->group) : 0;
     request->order.is_chainable = request->order.term != 0;
-    write_u64(w, is_write ? request->order.term : term_as_follower(node, request->group, to));
+    write_u64(w, is_write ? request->order.term
+                          : term_as_follower(router->groups, request->group, to));
     write_u64(w, is_write && previous != NULL ? previous->id : 0);
     const uint64_t stream = (request->pipeline->id * 7 + request->group) % FORWARD_STREAMS;
-    const bool has_reads = is_write && attached_reads_add(node, request);
+    const bool has_reads = is_write && attached_reads_add(router, request);
     write_u8(w, (uint8_t)(stream | (has_reads ? STREAM_HAS_READS : 0)));
 }
 
 /* Whether a forward can be sent to the peer now, and on which path. */
-static bool find_path(struct node *node,
+static bool find_path(struct router *router,
                       const struct node_request *request,
                       struct peer *peer,
                       node_id *out_via)
 {
     /* A leaderless shard has other replicas to ask. */
-    const bool may_relay = !group_is_leaderless(node, request->group);
-    const node_id via = may_relay ? peer->path.via : NODE_NONE;
+    const bool may_relay = !group_is_leaderless(router->groups, request->group);
+    const node_id via = may_relay ? peer->router->path.via : NODE_NONE;
     const bool is_open = peer->incarnation != 0 && (via != NODE_NONE || !peer->may_have_restarted);
     Q_MARK_IF(FORWARD_NOT_SENT, !is_open && peer->may_have_restarted);
     if (may_relay && (via != NODE_NONE || !is_open || !peer->connected)) {
-        forward_check_path(node, peer);
+        forward_check_path(router, peer);
     }
     *out_via = via;
     return is_open;
 }
 
-bool forward_send(struct node *node, struct node_request *request, node_id to)
+bool forward_send(struct router *router, struct node_request *request, node_id to)
 {
-    struct peer *peer = node_peer(node, to);
+    struct peer *peer = links_peer(router->links, to);
     node_id via = NODE_NONE;
-    if (peer == NULL || !find_path(node, request, peer, &via) ||
-        request->deadline_ms <= node->now_ms || !groups_any_takes_part(node)) {
+    if (peer == NULL || !find_path(router, request, peer, &via) ||
+        request->deadline_ms <= router->ctx->now_ms || !groups_any_takes_part(router->groups)) {
         return false;
     }
     const bool is_ordered = request->pipeline != NULL && request->only_to == NODE_NONE &&
-                            !group_is_leaderless(node, request->group) &&
+                            !group_is_leaderless(router->groups, request->group) &&
                             (request->order.is_queued || request_is_write(request)) &&
-                            node_has_version(node, CLUSTER_VERSION_2);
+                            node_has_version(router->ctx, CLUSTER_VERSION_2);
     struct buf *out =
-        relay_send_begin(node, to, via, is_ordered ? PEER_FORWARD_ORDERED : PEER_FORWARD);
+        relay_send_begin(router->links, to, via, is_ordered ? PEER_FORWARD_ORDERED : PEER_FORWARD);
     if (out == NULL) {
         return false;
     }
     /* A new id each time: a request may be forwarded again after a RETRY. */
-    request->id = ++node->requests->last_request_id;
-    const uint64_t left = request->deadline_ms - node->now_ms;
+    request->id = ++router->last_request_id;
+    const uint64_t left = request->deadline_ms - router->ctx->now_ms;
     const struct bytes body = payload_bytes(request_body_payload(request));
     const size_t room = FORWARD_HEAD_MAX + body.size;
     struct writer w = writer_of(buf_reserve(out, room), room);
@@ -160,25 +161,26 @@ bool forward_send(struct node *node, struct node_request *request, node_id to)
     write_u32(&w, (uint32_t)(left * FORWARD_MARGIN_PERCENT / 100));
     write_u32(&w, request->group);
     if (is_ordered) {
-        write_order(node, request, to, &w);
+        write_order(router, request, to, &w);
     }
     write_bytes(&w, body);
     buf_added(out, writer_size(&w));
-    relay_send_end(node, to, via);
-    request_wait(request, REQUEST_FORWARDED, &node_route(node, request->group)->forwarded);
+    relay_send_end(router->links, to, via);
+    request_wait(request, REQUEST_FORWARDED,
+                 &groups_route(router->groups, request->group)->router->forwarded);
     request->forwarded_to = to;
-    resolver_note_attempt(node, request);
+    resolver_note_attempt(router, request);
     request->attempt.via = via;
-    forward_check_arm(node);
-    peer->asked_at_ms = peer->asked_at_ms != 0 ? peer->asked_at_ms : node->now_ms;
-    list_append(&node->requests->forwarded[request->id % ID_BUCKETS], &request->id_link);
-    node->counters.forwarded_total++;
+    forward_check_arm(router);
+    peer->asked_at_ms = peer->asked_at_ms != 0 ? peer->asked_at_ms : router->ctx->now_ms;
+    list_append(&router->forwarded[request->id % ID_BUCKETS], &request->id_link);
+    router->ctx->counters.forwarded_total++;
     return true;
 }
 
-static struct node_request *find_forwarded(struct node *node, uint64_t id)
+static struct node_request *find_forwarded(struct router *router, uint64_t id)
 {
-    struct list *bucket = &node->requests->forwarded[id % ID_BUCKETS];
+    struct list *bucket = &router->forwarded[id % ID_BUCKETS];
     for (struct list *link = bucket->next; link != bucket; link = link->next) {
         struct node_request *request = LIST_ITEM(link, struct node_request, id_link);
         if (request->id == id) {
@@ -190,49 +192,49 @@ static struct node_request *find_forwarded(struct node *node, uint64_t id)
 
 /* Certainly not done there. Whoever was asked may know the leader; else it is not routed at once:
  * who leads may be news to us as well. */
-static void forward_retried(struct node *node, struct node_request *request, node_id hint)
+static void forward_retried(struct router *router, struct node_request *request, node_id hint)
 {
     Q_MARK(FORWARD_RETRIED);
-    struct route *route = node_route(node, request->group);
-    const bool is_useful = node_peer(node, hint) != NULL;
+    struct route *route = groups_route(router->groups, request->group);
+    const bool is_useful = links_peer(router->links, hint) != NULL;
     route->hint = is_useful ? hint : NODE_NONE;
-    request_unlink_state(node, request);
-    if (lanes_take_back(node, request)) {
+    request_unlink_state(router, request);
+    if (lanes_take_back(router, request)) {
         return;
     }
     if (route->is_gone) {
-        request_regroup(node, request); /* Its keyspace has other shards now. */
+        request_regroup(router, request); /* Its keyspace has other shards now. */
         return;
     }
     /* Two nodes that take each other for the leader must not play ball with it. */
     if (is_useful && request->hops < HOPS_MAX) {
         request->hops++;
-        if (forward_send(node, request, hint)) {
+        if (forward_send(router, request, hint)) {
             Q_MARK(FORWARD_HINTED);
             return;
         }
     }
     request->hops = 0;
-    request_park(node, request);
+    request_park(router, request);
 }
 
 /* The leader did not take it, and told its term. It is asked again at once unless it is deposed. */
-static void take_term(struct node *node, struct node_request *request, struct reader *r)
+static void take_term(struct router *router, struct node_request *request, struct reader *r)
 {
     const raft_term term = read_u64(r);
-    const bool is_current = term >= forward_term(node, request->group);
+    const bool is_current = term >= forward_term(router, request->group);
     if (is_current) {
-        node_route(node, request->group)->leader_term = term;
-        resolver_note_committed(node, request->group, read_u64(r));
+        groups_route(router->groups, request->group)->router->leader_term = term;
+        resolver_note_committed(router, request->group, read_u64(r));
     }
     if (is_current && request_is_write(request) && term > request->order.term) {
         request->hops = 0; /* Terms only grow: this cannot loop. */
     }
-    forward_retried(node, request, is_current ? request->forwarded_to : NODE_NONE);
+    forward_retried(router, request, is_current ? request->forwarded_to : NODE_NONE);
 }
 
 /* What the client depends on from now on stands before the answer. False: it is malformed. */
-static bool take_token(struct node *node,
+static bool take_token(struct router *router,
                        struct node_request *request,
                        enum forward_status status,
                        struct reader *r)
@@ -251,176 +253,179 @@ static bool take_token(struct node *node,
     if (request->token != NULL) {
         token_merge(request->token, &token);
     }
-    causality_confirmed(node, request, token_raft_time(&token, request->group));
+    causality_confirmed(router, request, token_raft_time(&token, request->group));
     return true;
 }
 
-static bool is_past_leaders_deadline(const struct node *node, const struct node_request *request)
+static bool is_past_leaders_deadline(const struct node_context *ctx,
+                                     const struct node_request *request)
 {
     const uint64_t sent_ms = request->attempt.sent_ms;
-    return node->now_ms >=
-           sent_ms + (request->deadline_ms - sent_ms) * FORWARD_MARGIN_PERCENT / 100;
+    return ctx->now_ms >= sent_ms + (request->deadline_ms - sent_ms) * FORWARD_MARGIN_PERCENT / 100;
 }
 
-static void take_answer(struct node *node,
+static void take_answer(struct router *router,
                         struct node_request *request,
                         enum forward_status status,
                         struct bytes reply)
 {
     struct reader r = reader_of(reply);
-    if (status != FORWARD_DONE && !take_token(node, request, status, &r)) {
+    if (status != FORWARD_DONE && !take_token(router, request, status, &r)) {
         return; /* The request ends at its deadline. */
     }
-    struct route *route = node_route(node, request->group);
+    struct route *route = groups_route(router->groups, request->group);
     if (!route_knows_leader(route) && !route->is_leaderless && request->only_to == NODE_NONE) {
         /* One here knows earlier when that leader is none any more. */
         route->hint = request->forwarded_to;
     }
     const struct bytes answer = read_bytes(&r, reader_left(&r));
     if (request_survives_doubt(request) && reply_outcome_of(answer) == REPLY_OUTCOME_IN_DOUBT &&
-        !is_past_leaders_deadline(node, request)) {
-        request_unknown(node, request); /* The leader stops, or has lost track of the entry. */
+        !is_past_leaders_deadline(router->ctx, request)) {
+        request_unknown(router, request); /* The leader stops, or has lost track of the entry. */
         return;
     }
     if (resolver_covers(request) && request->version.hlc != 0) {
-        resolver_note_committed(node, request->group, request->version.hlc);
+        resolver_note_committed(router, request->group, request->version.hlc);
     }
-    request_finish(node, request, answer);
+    request_finish(router, request, answer);
 }
 
-void forward_reply_receive(struct node *node, node_id from, struct reader *r)
+void forward_reply_receive(struct router *router, node_id from, struct reader *r)
 {
-    node_peer(node, from)->asked_at_ms = 0;
+    links_peer(router->links, from)->asked_at_ms = 0;
     const uint64_t id = read_u64(r);
     const uint8_t status = read_u8(r);
     const struct bytes reply = read_bytes(r, reader_left(r));
-    struct node_request *request = find_forwarded(node, id);
+    struct node_request *request = find_forwarded(router, id);
     if (r->failed || request == NULL || status > FORWARD_HINTED) {
         Q_MARK_IF(FORWARD_REPLY_LATE, !r->failed && request == NULL);
         return; /* Malformed, a copy, or given up meanwhile. */
     }
     if (status == FORWARD_DONE || status == FORWARD_DONE_TOKEN || status == FORWARD_DONE_TIME) {
-        take_answer(node, request, (enum forward_status)status, reply);
+        take_answer(router, request, (enum forward_status)status, reply);
         return;
     }
     if (status == FORWARD_HINTED) {
-        node->leaderless->take_hinted_reply(node, from, id, reply);
+        router->leaderless->take_hinted_reply(router->copies, from, id, reply);
         return;
     }
     if (status == FORWARD_REFUSED) {
-        request_refused_elsewhere(node, request, reply);
+        request_refused_elsewhere(router, request, reply);
         return;
     }
     struct reader rest = reader_of(reply);
     if (status == FORWARD_OUT_OF_ORDER) {
-        take_term(node, request, &rest);
+        take_term(router, request, &rest);
         return;
     }
     const node_id hint = read_u32(&rest);
-    forward_retried(node, request, rest.failed || hint == request->forwarded_to ? NODE_NONE : hint);
+    forward_retried(router, request,
+                    rest.failed || hint == request->forwarded_to ? NODE_NONE : hint);
 }
 
 /* Moves the selected forwards of the route to `out`. They are gathered before anything is done with
  * them: one that is tried again may be forwarded anew, and would be met a second time. */
-static void gather(const struct node *node,
+static void gather(const struct router *router,
                    struct route *route,
                    forward_filter_fn is_selected,
                    const void *context,
                    struct list *out)
 {
     list_init(out);
-    struct list *link = route->forwarded.next;
-    while (link != &route->forwarded) {
+    struct list *link = route->router->forwarded.next;
+    while (link != &route->router->forwarded) {
         struct node_request *request = LIST_ITEM(link, struct node_request, link);
         link = link->next;
-        if (is_selected(node, request, context)) {
+        if (is_selected(router, request, context)) {
             list_remove(&request->link);
             list_append(out, &request->link);
         }
     }
 }
 
-size_t forward_give_up(struct node *node,
+size_t forward_give_up(struct router *router,
                        struct route *route,
                        forward_filter_fn is_lost,
                        const void *context)
 {
     struct list lost;
-    gather(node, route, is_lost, context, &lost);
+    gather(router, route, is_lost, context, &lost);
     size_t count = 0;
     for (; !list_is_empty(&lost); count++) {
         struct node_request *request = LIST_ITEM(lost.next, struct node_request, link);
         if (request_is_write(request)) {
             Q_MARK(FORWARD_LOST_WRITE);
-            request_unknown(node, request);
+            request_unknown(router, request);
         } else {
             Q_MARK(FORWARD_LOST_READ);
-            request_retry(node, request);
+            request_retry(router, request);
         }
     }
     return count;
 }
 
-static bool went_over(const struct node *node, const struct node_request *request, const void *peer)
+static bool went_over(const struct router *router,
+                      const struct node_request *request,
+                      const void *peer)
 {
-    (void)node;
+    (void)router;
     const node_id id = *(const node_id *)peer;
     return request->forwarded_to == id || request->attempt.via == id;
 }
 
 /* A node that was asked for its own data is asked whoever leads. */
-static bool went_to_another(const struct node *node,
+static bool went_to_another(const struct router *router,
                             const struct node_request *request,
                             const void *leader)
 {
-    (void)node;
+    (void)router;
     return request->forwarded_to != *(const node_id *)leader && request->only_to == NODE_NONE;
 }
 
-void forward_peer_lost(struct node *node, node_id peer)
+void forward_peer_lost(struct router *router, node_id peer)
 {
-    blocking_peer_lost(node, peer);
-    for (size_t i = 0; i < node_peer_count(node); i++) {
-        struct peer_path *path = &node_peer_at(node, i)->path;
-        if (path->via == peer || node_peer_at(node, i)->id == peer) {
+    blocking_peer_lost(router, peer);
+    for (size_t i = 0; i < links_peer_count(router->links); i++) {
+        struct peer_path *path = &links_peer_at(router->links, i)->router->path;
+        if (path->via == peer || links_peer_at(router->links, i)->id == peer) {
             path->via = NODE_NONE;
             path->works_until_ms = 0;
         }
     }
-    for (size_t i = 0; i < node_route_count(node); i++) {
-        if (node_route_at(node, i)->hint == peer) {
-            node_route_at(node, i)->hint = NODE_NONE;
+    for (size_t i = 0; i < groups_route_count(router->groups); i++) {
+        if (groups_route_at(router->groups, i)->hint == peer) {
+            groups_route_at(router->groups, i)->hint = NODE_NONE;
         }
-        (void)forward_give_up(node, node_route_at(node, i), went_over, &peer);
+        (void)forward_give_up(router, groups_route_at(router->groups, i), went_over, &peer);
     }
 }
 
-void forward_leader_changed(struct node *node, struct route *route, node_id leader)
+void forward_leader_changed(struct router *router, struct route *route, node_id leader)
 {
     struct list others;
-    gather(node, route, went_to_another, &leader, &others);
-    const uint64_t patience_ms = node->now_ms + node->options.election_max_ms;
+    gather(router, route, went_to_another, &leader, &others);
+    const uint64_t patience_ms = router->ctx->now_ms + router->ctx->options.election_max_ms;
     struct list *link = list_first(&others);
     while (link != NULL) {
         struct node_request *request = LIST_ITEM(link, struct node_request, link);
         if (!request_is_write(request)) {
             Q_MARK(FORWARD_MOVED_READ);
-            request_retry(node, request);
+            request_retry(router, request);
         } else if (request->request.request_id.size > 0) {
             Q_MARK(FORWARD_MOVED_ID);
-            request_unknown(node, request);
+            request_unknown(router, request);
         } else if (request_survives_doubt(request)) {
             Q_MARK(FORWARD_MOVED_WRITE);
-            request_unknown(node, request);
+            request_unknown(router, request);
         } else {
             list_remove(link);
-            list_append(&route->forwarded, link);
+            list_append(&route->router->forwarded, link);
             if (request->deadline_ms > patience_ms) {
                 /* A leader that handed over still answers what it has in its log; a dead or paused
                  * one never does, and the client should not wait for it until the end. */
                 request->deadline_ms = patience_ms;
                 list_remove(&request->deadline_link);
-                request_link_deadline(node, request);
+                request_link_deadline(router, request);
             }
         }
         link = list_first(&others);
@@ -430,29 +435,31 @@ void forward_leader_changed(struct node *node, struct route *route, node_id lead
 /* ---- the asked side ---- */
 
 /* What a leaderless shard answers may exceed a frame, as its values may. */
-static bool goes_in_pieces(const struct node *node,
+static bool goes_in_pieces(const struct router *router,
                            const struct remote_request *remote,
                            size_t size)
 {
-    return node->leaderless->is_large(node, size) && group_is_leaderless(node, remote->base.group);
+    return router->leaderless->is_large(router->copies, size) &&
+           group_is_leaderless(router->groups, remote->base.group);
 }
 
-static void send_reply(struct node *node,
+static void send_reply(struct router *router,
                        const struct remote_request *remote,
                        enum forward_status status,
                        struct bytes reply)
 {
     /* An origin that restarted has nobody waiting. */
-    const struct peer *origin = node_peer(node, remote->origin);
+    const struct peer *origin = links_peer(router->links, remote->origin);
     if (origin == NULL || origin->incarnation != remote->origin_incarnation) {
         Q_MARK(FORWARD_ORIGIN_GONE);
         return;
     }
     const size_t size = buf_size(&remote->hint) + reply.size;
-    const bool is_large = goes_in_pieces(node, remote, size);
+    const bool is_large = goes_in_pieces(router, remote, size);
     struct buf *out =
-        is_large ? node->leaderless->begin_large_reply(node, remote, 22 + TOKEN_SIZE_MAX + size)
-                 : relay_send_begin(node, remote->origin, remote->via, PEER_FORWARD_REPLY);
+        is_large ? router->leaderless->begin_large_reply(router->copies, remote,
+                                                         22 + TOKEN_SIZE_MAX + size)
+                 : relay_send_begin(router->links, remote->origin, remote->via, PEER_FORWARD_REPLY);
     if (out == NULL) {
         return;
     }
@@ -475,24 +482,24 @@ static void send_reply(struct node *node,
     }
     buf_append(out, reply);
     if (!is_large) {
-        relay_send_end(node, remote->origin, remote->via);
+        relay_send_end(router->links, remote->origin, remote->via);
     }
 }
 
 static void remote_done(struct node_request *request, struct bytes reply)
 {
     struct remote_request *remote = remote_of(request);
+    struct router *router = request->owner;
     struct buf too_big = {0};
-    if (reply.size > FORWARD_REPLY_MAX && !goes_in_pieces(request->owner, remote, reply.size)) {
+    if (reply.size > FORWARD_REPLY_MAX && !goes_in_pieces(router, remote, reply.size)) {
         /* Only reads have such replies (WRITE_REPLY_SIZE_MAX). */
         reply_error(&too_big, "TOOBIG",
                     "the reply is too large to be passed on by another node; ask for a smaller "
                     "range, or the leader");
         reply = buf_bytes(&too_big);
     }
-    send_reply(request->owner, remote, request->refused ? FORWARD_REFUSED : done_status(remote),
-               reply);
-    struct replica *replica = node_replica(request->owner, request->group);
+    send_reply(router, remote, request->refused ? FORWARD_REFUSED : done_status(remote), reply);
+    struct replica *replica = groups_replica(router->groups, request->group);
     if (remote->has_reads && replica != NULL) {
         raft_stop_lingering(&replica->raft, remote->origin);
         replica_touch(replica);
@@ -503,20 +510,20 @@ static void remote_done(struct node_request *request, struct bytes reply)
 }
 
 /* Says with it who leads the group, as far as is known here. */
-static void send_retry(struct node *node, const struct remote_request *remote)
+static void send_retry(struct router *router, const struct remote_request *remote)
 {
-    const struct replica *replica = node_replica(node, remote->base.group);
+    const struct replica *replica = groups_replica(router->groups, remote->base.group);
     uint8_t leader[4];
     struct writer w = writer_of(leader, sizeof leader);
     write_u32(&w, replica != NULL ? replica->raft.leader : NODE_NONE);
-    send_reply(node, remote, FORWARD_RETRY, bytes_of(leader, writer_size(&w)));
+    send_reply(router, remote, FORWARD_RETRY, bytes_of(leader, writer_size(&w)));
 }
 
-void forward_reply_retry(struct node *node, struct node_request *request)
+void forward_reply_retry(struct router *router, struct node_request *request)
 {
     struct remote_request *remote = remote_of(request);
-    send_retry(node, remote);
-    node_cancel(node, request);
+    send_retry(router, remote);
+    router_cancel(router, request);
     heap_free(remote);
 }
 
@@ -572,11 +579,12 @@ bool forward_confirms_read(const struct replica *replica,
            raft_read_confirmed_by(&replica->raft, remote->origin, remote->origin_term, out_index);
 }
 
-void forward_note_chainable(struct node *node, const struct node_request *request)
+void forward_note_chainable(struct router *router, const struct node_request *request)
 {
     if (forward_is_ordered(request)) {
         const struct remote_request *remote = (const struct remote_request *)request;
-        bit_set(node_peer(node, remote->origin)->forwards.chainable, remote->origin_id, true);
+        bit_set(links_peer(router->links, remote->origin)->router->forwards.chainable,
+                remote->origin_id, true);
     }
 }
 
@@ -587,13 +595,13 @@ struct forward_order {
     uint8_t stream;
 };
 
-static bool is_in_order(const struct replica *replica,
+static bool is_in_order(const struct router *router,
+                        const struct replica *replica,
                         const struct remote_request *remote,
                         const struct forward_order *order,
                         uint64_t sender_map_version)
 {
-    const struct node *node = replica->node;
-    struct forwards_taken *taken = &node_peer(node, remote->origin)->forwards;
+    struct forwards_taken *taken = &links_peer(router->links, remote->origin)->router->forwards;
     uint64_t *id_max = &taken->stream_id_max[order->stream % FORWARD_STREAMS];
     if (remote->origin_id < *id_max) {
         return false;
@@ -604,7 +612,7 @@ static bool is_in_order(const struct replica *replica,
     }
     /* Sent before a reshard: its key may have left, been written elsewhere, and come back. */
     const bool predates_reshard = sender_map_version < handover_job(&replica->machine.handover) &&
-                                  sender_map_version < node->view.map->version;
+                                  sender_map_version < router->ctx->view.map->version;
     const bool has_predecessor =
         order->predecessor == 0 || (is_in_window(taken, order->predecessor) &&
                                     bit_is_set(taken->chainable, order->predecessor));
@@ -615,24 +623,24 @@ static bool is_in_order(const struct replica *replica,
 }
 
 /* False after answering: it cannot be taken now, or not here. */
-static bool admit_ordered(struct node *node,
+static bool admit_ordered(struct router *router,
                           const struct remote_request *remote,
                           const struct forward_order *order,
                           uint64_t sender_map_version)
 {
-    const struct replica *replica = node_replica(node, remote->base.group);
+    const struct replica *replica = groups_replica(router->groups, remote->base.group);
     if (replica == NULL ||
         (replica->raft.role != RAFT_LEADER && op_writes(remote->base.request.op))) {
         return true; /* Routing sends it back, with the leader's name. */
     }
-    if (is_in_order(replica, remote, order, sender_map_version)) {
+    if (is_in_order(router, replica, remote, order, sender_map_version)) {
         return true;
     }
     uint8_t answer[16];
     struct writer w = writer_of(answer, sizeof answer);
     write_u64(&w, replica->raft.leader != NODE_NONE ? replica->raft.hard.term : 0);
     write_u64(&w, replica->machine.meta.shard_time);
-    send_reply(node, remote, FORWARD_OUT_OF_ORDER, bytes_of(answer, sizeof answer));
+    send_reply(router, remote, FORWARD_OUT_OF_ORDER, bytes_of(answer, sizeof answer));
     return false;
 }
 
@@ -644,7 +652,7 @@ static void refuse_earlier_forwards(struct forwards_taken *taken, uint64_t id)
     }
 }
 
-void forward_receive(struct node *node,
+void forward_receive(struct router *router,
                      node_id from,
                      const struct peer_header *header,
                      struct reader *r)
@@ -659,8 +667,8 @@ void forward_receive(struct node *node,
         order.stream = read_u8(r);
     }
     const struct bytes body = read_bytes(r, reader_left(r));
-    if (r->failed || header->to_incarnation != node->identity.incarnation ||
-        !forward_is_new(&node_peer(node, from)->forwards, id)) {
+    if (r->failed || header->to_incarnation != router->ctx->identity.incarnation ||
+        !forward_is_new(&links_peer(router->links, from)->router->forwards, id)) {
         return;
     }
     struct remote_request *remote = heap_alloc(sizeof *remote);
@@ -673,28 +681,28 @@ void forward_receive(struct node *node,
     remote->has_reads = (order.stream & STREAM_HAS_READS) != 0;
     remote->origin_term = order.term;
     remote->base.done = remote_done;
-    remote->base.owner = node;
+    remote->base.owner = router;
     remote->base.timeout_ms = timeout_ms > 0 ? timeout_ms : 1;
-    if (node_route(node, group) == NULL ||
-        request_decode(body, &remote->base.request, node->args) != Q_OK) {
-        send_retry(node, remote);
+    if (groups_route(router->groups, group) == NULL ||
+        request_decode(body, &remote->base.request, router->ctx->args) != Q_OK) {
+        send_retry(router, remote);
         heap_free(remote);
         return;
     }
-    if (remote->is_ordered && !admit_ordered(node, remote, &order, header->map_version)) {
+    if (remote->is_ordered && !admit_ordered(router, remote, &order, header->map_version)) {
         heap_free(remote);
         return;
     }
     if (remote->base.request.op == OP_RESOLVE) {
-        refuse_earlier_forwards(&node_peer(node, from)->forwards, id);
+        refuse_earlier_forwards(&links_peer(router->links, from)->router->forwards, id);
     }
     if (remote->base.request.token.size > 0) {
         struct reader token = reader_of(remote->base.request.token);
         token_decode(&token, &remote->token); /* What was malformed counts as nothing. */
     }
-    if (remote->base.request.token.size > 0 || !group_is_leaderless(node, group)) {
+    if (remote->base.request.token.size > 0 || !group_is_leaderless(router->groups, group)) {
         remote->base.token = &remote->token;
     }
     request_body_copy(&remote->base, body);
-    request_submit(node, &remote->base, group);
+    request_submit(router, &remote->base, group);
 }

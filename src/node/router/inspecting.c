@@ -14,25 +14,25 @@
 
 /* ---- who answers ---- */
 
-void request_inspect(struct node *node, struct node_request *request)
+void request_inspect(struct router *router, struct node_request *request)
 {
     const node_id to = request->only_to;
-    struct replica *replica = node_replica(node, request->group);
-    struct copy *copy = node_copy(node, request->group);
-    if (to != NODE_NONE && to != node->self) {
-        if (!forward_send(node, request, to)) {
-            request_refuse(node, request, "CLUSTERDOWN", "the node cannot be reached");
+    struct replica *replica = groups_replica(router->groups, request->group);
+    struct copy *copy = groups_copy(router->groups, request->group);
+    if (to != NODE_NONE && to != router->ctx->self) {
+        if (!forward_send(router, request, to)) {
+            request_refuse(router, request, "CLUSTERDOWN", "the node cannot be reached");
         }
-    } else if ((copy != NULL && node->leaderless->is_filling(copy)) ||
+    } else if ((copy != NULL && router->leaderless->is_filling(copy)) ||
                (replica != NULL && replica_is_filling(replica))) {
-        request_refuse(node, request, "TRYAGAIN",
+        request_refuse(router, request, "TRYAGAIN",
                        "the node's replica of the shard is still filling");
     } else if (copy != NULL) {
-        node->leaderless->inspect(copy, request);
+        router->leaderless->inspect(copy, request);
     } else if (replica != NULL) {
         request->request.level = LEVEL_LOCAL;
-        request_read_local(replica, request);
+        request_read_local(router, replica, request);
     } else {
-        request_refuse(node, request, "TRYAGAIN", "the node has no replica of the shard yet");
+        request_refuse(router, request, "TRYAGAIN", "the node has no replica of the shard yet");
     }
 }

@@ -10,37 +10,39 @@
 
 #include <stdio.h>
 
-const struct cluster_keyspace *node_keyspace(const struct node *node, keyspace_id id)
+const struct cluster_keyspace *node_keyspace(const struct node_context *ctx, keyspace_id id)
 {
-    const struct cluster_map *map = node->view.map;
+    const struct cluster_map *map = ctx->view.map;
     return id == KEYSPACE_NONE ? cluster_map_keyspace_by_number(map, 0)
                                : cluster_map_keyspace(map, id);
 }
 
 /* A node that joins has the cluster's map one turn before node_map shows it. Callers that find any
  * keyspace but the default one rely on node_map. */
-static const struct cluster_keyspace *if_shown(const struct node *node,
+static const struct cluster_keyspace *if_shown(const struct node_context *ctx,
                                                const struct cluster_keyspace *keyspace)
 {
-    return keyspace != NULL && (node->booted || keyspace->number == 0) ? keyspace : NULL;
+    return keyspace != NULL && (ctx->booted || keyspace->number == 0) ? keyspace : NULL;
 }
 
-const struct cluster_keyspace *node_keyspace_by_number(const struct node *node, uint16_t number)
+const struct cluster_keyspace *node_keyspace_by_number(const struct node_context *ctx,
+                                                       uint16_t number)
 {
     return number == CLUSTER_NUMBER_NONE
                ? NULL
-               : if_shown(node, cluster_map_keyspace_by_number(node->view.map, number));
+               : if_shown(ctx, cluster_map_keyspace_by_number(ctx->view.map, number));
 }
 
-const struct cluster_keyspace *node_keyspace_by_name(const struct node *node, struct bytes name)
+const struct cluster_keyspace *node_keyspace_by_name(const struct node_context *ctx,
+                                                     struct bytes name)
 {
-    const struct cluster_keyspace *keyspace = cluster_map_keyspace_by_name(node->view.map, name);
-    return keyspace != NULL && !keyspace->is_provisional ? if_shown(node, keyspace) : NULL;
+    const struct cluster_keyspace *keyspace = cluster_map_keyspace_by_name(ctx->view.map, name);
+    return keyspace != NULL && !keyspace->is_provisional ? if_shown(ctx, keyspace) : NULL;
 }
 
-size_t node_keyspace_count(const struct node *node)
+size_t node_keyspace_count(const struct node_context *ctx)
 {
-    const struct cluster_map *map = node->view.map;
+    const struct cluster_map *map = ctx->view.map;
     size_t count = 0;
     for (size_t i = 0; i < map->keyspace_count; i++) {
         count += map->keyspaces[i].succeeds == KEYSPACE_NONE;
@@ -48,9 +50,9 @@ size_t node_keyspace_count(const struct node *node)
     return count;
 }
 
-const struct cluster_keyspace *node_keyspace_at(const struct node *node, size_t place)
+const struct cluster_keyspace *node_keyspace_at(const struct node_context *ctx, size_t place)
 {
-    const struct cluster_map *map = node->view.map;
+    const struct cluster_map *map = ctx->view.map;
     for (size_t i = 0; i < map->keyspace_count; i++) {
         if (map->keyspaces[i].succeeds == KEYSPACE_NONE && place-- == 0) {
             return &map->keyspaces[i];
@@ -60,9 +62,11 @@ const struct cluster_keyspace *node_keyspace_at(const struct node *node, size_t 
     return NULL;
 }
 
-const char *node_keyspace_missing(const struct node *node, keyspace_id id, const char **out_prefix)
+const char *node_keyspace_missing(const struct node_context *ctx,
+                                  keyspace_id id,
+                                  const char **out_prefix)
 {
-    if (!node->booted && node->view.map->keyspace_count == 0) {
+    if (!ctx->booted && ctx->view.map->keyspace_count == 0) {
         *out_prefix = "CLUSTERDOWN";
         return "this node is not a member of a cluster yet; see /status";
     }
@@ -74,58 +78,59 @@ const char *node_keyspace_missing(const struct node *node, keyspace_id id, const
                  "keyspace list` shows them";
 }
 
-static const struct placement *placement_of(const struct node *node, keyspace_id keyspace)
+static const struct placement *placement_of(const struct node_context *ctx, keyspace_id keyspace)
 {
-    const struct placement *placement = view_placement(&node->view, keyspace);
+    const struct placement *placement = view_placement(&ctx->view, keyspace);
     Q_CHECK(placement != NULL);
     return placement;
 }
 
-group_id node_group_of_key(const struct node *node, keyspace_id keyspace, struct bytes key)
+group_id node_group_of_key(const struct node_context *ctx, keyspace_id keyspace, struct bytes key)
 {
-    return view_group_of_key(&node->view, keyspace, key);
+    return view_group_of_key(&ctx->view, keyspace, key);
 }
 
-group_id node_group_of_slot(const struct node *node, keyspace_id keyspace, uint16_t slot)
+group_id node_group_of_slot(const struct node_context *ctx, keyspace_id keyspace, uint16_t slot)
 {
-    return view_group_of_slot(&node->view, keyspace, slot);
+    return view_group_of_slot(&ctx->view, keyspace, slot);
 }
 
-bool keyspace_crosses_shards(const struct node *node, const struct cluster_keyspace *keyspace)
+bool keyspace_crosses_shards(const struct node_context *ctx,
+                             const struct cluster_keyspace *keyspace)
 {
     return keyspace != NULL && keyspace->engine == CLUSTER_ENGINE_RAFT &&
            !keyspace->refuses_cross_shard &&
-           (node_has_version(node, CLUSTER_VERSION_3) || !node->booted);
+           (node_has_version(ctx, CLUSTER_VERSION_3) || !ctx->booted);
 }
 
-bool keyspace_has_slot_rule(const struct node *node, const struct cluster_keyspace *keyspace)
+bool keyspace_has_slot_rule(const struct node_context *ctx, const struct cluster_keyspace *keyspace)
 {
-    return keyspace_has_several_shards(keyspace) && !keyspace_crosses_shards(node, keyspace);
+    return keyspace_has_several_shards(keyspace) && !keyspace_crosses_shards(ctx, keyspace);
 }
 
-uint64_t node_point_of_key(const struct node *node, keyspace_id keyspace, struct bytes key)
+uint64_t node_point_of_key(const struct node_context *ctx, keyspace_id keyspace, struct bytes key)
 {
-    return keyspace_has_several_shards(node_keyspace(node, keyspace))
-               ? placement_point_of_key(placement_of(node, keyspace), key)
+    return keyspace_has_several_shards(node_keyspace(ctx, keyspace))
+               ? placement_point_of_key(placement_of(ctx, keyspace), key)
                : 0;
 }
 
-void keyspace_note_cross_slot(struct node *node, keyspace_id id)
+void keyspace_note_cross_slot(struct router *router, keyspace_id id)
 {
-    const struct cluster_keyspace *keyspace = node_keyspace(node, id);
+    const struct cluster_keyspace *keyspace = node_keyspace(router->ctx, id);
     if (keyspace != NULL && !keyspace->has_cross_slot) {
-        node->requests->cross_slot = keyspace->id;
+        router->cross_slot = keyspace->id;
     }
 }
 
-keyspace_id keyspace_take_cross_slot(struct node *node)
+keyspace_id keyspace_take_cross_slot(struct router *router)
 {
-    const keyspace_id id = node->requests->cross_slot;
-    node->requests->cross_slot = KEYSPACE_NONE;
+    const keyspace_id id = router->cross_slot;
+    router->cross_slot = KEYSPACE_NONE;
     return id;
 }
 
-static void watch_for_cross_slot(struct node *node,
+static void watch_for_cross_slot(struct router *router,
                                  const struct placement *placement,
                                  const struct request *request)
 {
@@ -134,18 +139,18 @@ static void watch_for_cross_slot(struct node *node,
         return;
     }
     struct same_point keys = {.placement = placement};
-    if (!node_keyspace(node, request->keyspace)->has_cross_slot &&
-        !request_all_keys(request, node->args, REQUEST_ARGS_MAX, same_point_visit, &keys)) {
-        keyspace_note_cross_slot(node, request->keyspace);
+    if (!node_keyspace(router->ctx, request->keyspace)->has_cross_slot &&
+        !request_all_keys(request, router->ctx->args, REQUEST_ARGS_MAX, same_point_visit, &keys)) {
+        keyspace_note_cross_slot(router, request->keyspace);
     }
 }
 
 /* A probe where there is no keyspace to be asked for. */
-static bool answer_nothing(const struct node *node, struct node_request *request)
+static bool answer_nothing(const struct node_context *ctx, struct node_request *request)
 {
-    if (!node->booted) {
+    if (!ctx->booted) {
         const char *prefix = NULL;
-        const char *text = node_keyspace_missing(node, KEYSPACE_NONE, &prefix);
+        const char *text = node_keyspace_missing(ctx, KEYSPACE_NONE, &prefix);
         request_refuse_unsubmitted(request, prefix, text);
         return false;
     }
@@ -157,9 +162,9 @@ static bool answer_nothing(const struct node *node, struct node_request *request
     return false;
 }
 
-bool keyspace_is_leaderless(const struct node *node, keyspace_id id)
+bool keyspace_is_leaderless(const struct node_context *ctx, keyspace_id id)
 {
-    const struct cluster_keyspace *keyspace = node_keyspace(node, id);
+    const struct cluster_keyspace *keyspace = node_keyspace(ctx, id);
     return keyspace != NULL && keyspace->engine == CLUSTER_ENGINE_LEADERLESS;
 }
 
@@ -178,9 +183,9 @@ static bool writes_empty_key(const struct request *request)
 }
 
 /* NULL: the keyspace has that command. */
-static const char *why_not(const struct node *node, const struct request *request)
+static const char *why_not(const struct node_context *ctx, const struct request *request)
 {
-    const struct cluster_keyspace *keyspace = node_keyspace(node, request->keyspace);
+    const struct cluster_keyspace *keyspace = node_keyspace(ctx, request->keyspace);
     if (request_is_about_siblings(request->op) && !keyspace->keeps_siblings) {
         return "this keyspace keeps no siblings: make one with quorate keyspace create NAME "
                "--conflicts siblings";
@@ -188,7 +193,7 @@ static const char *why_not(const struct node *node, const struct request *reques
     if (request->op == OP_RESTORE && keyspace->engine != CLUSTER_ENGINE_LEADERLESS) {
         return "Q.RESTORE is for leaderless keyspaces";
     }
-    if (request->op == OP_RESTORE && !node_has_version(node, CLUSTER_VERSION_2)) {
+    if (request->op == OP_RESTORE && !node_has_version(ctx, CLUSTER_VERSION_2)) {
         return "Q.RESTORE needs cluster version 2: run `quorate upgrade finalize` first";
     }
     if (keyspace->engine == CLUSTER_ENGINE_LEADERLESS) {
@@ -201,14 +206,14 @@ static const char *why_not(const struct node *node, const struct request *reques
 }
 
 /* The version gate: older nodes could neither read the request nor apply it. */
-static bool is_understood(const struct node *node, struct node_request *request)
+static bool is_understood(const struct node_context *ctx, struct node_request *request)
 {
     enum op op = OP_NOTHING;
     const uint16_t version = request_cluster_version(&request->request, &op);
-    if (node_has_version(node, version)) {
+    if (node_has_version(ctx, version)) {
         return true;
     }
-    if (!node->booted) {
+    if (!ctx->booted) {
         request_refuse_unsubmitted(request, "CLUSTERDOWN",
                                    "the cluster has not formed yet; see /status");
         return false;
@@ -221,20 +226,21 @@ static bool is_understood(const struct node *node, struct node_request *request)
     return false;
 }
 
-bool keyspace_admits(struct node *node, struct node_request *request)
+bool keyspace_admits(struct router *router, struct node_request *request)
 {
     const enum op op = request->request.op;
     if (op == OP_NOTHING) {
-        return node->view.map->shard_count > 0 || answer_nothing(node, request);
+        return router->ctx->view.map->shard_count > 0 || answer_nothing(router->ctx, request);
     }
-    const struct placement *placement = view_placement(&node->view, request->request.keyspace);
+    const struct placement *placement =
+        view_placement(&router->ctx->view, request->request.keyspace);
     if (placement == NULL) {
         const char *prefix = NULL;
-        const char *text = node_keyspace_missing(node, request->request.keyspace, &prefix);
+        const char *text = node_keyspace_missing(router->ctx, request->request.keyspace, &prefix);
         request_refuse_unsubmitted(request, prefix, text);
         return false;
     }
-    const char *why = why_not(node, &request->request);
+    const char *why = why_not(router->ctx, &request->request);
     if (why != NULL) {
         request_refuse_unsubmitted(request, "ERR", why);
         return false;
@@ -246,21 +252,21 @@ bool keyspace_admits(struct node *node, struct node_request *request)
                                    "that is, or use SCAN");
         return false;
     }
-    watch_for_cross_slot(node, placement, &request->request);
-    return is_understood(node, request);
+    watch_for_cross_slot(router, placement, &request->request);
+    return is_understood(router->ctx, request);
 }
 
-group_id keyspace_group_of(const struct node *node, const struct request *request)
+group_id keyspace_group_of(const struct node_context *ctx, const struct request *request)
 {
     if (request->op == OP_NOTHING) {
-        Q_CHECK(node->view.map->shard_count > 0);
-        return node->view.map->shards[0].group;
+        Q_CHECK(ctx->view.map->shard_count > 0);
+        return ctx->view.map->shards[0].group;
     }
     if (op_has(request->op, COMMAND_OF_SLOT)) {
-        return node_group_of_slot(node, request->keyspace, (uint16_t)request->a);
+        return node_group_of_slot(ctx, request->keyspace, (uint16_t)request->a);
     }
     if (request->arg_count > 0 && request->op != OP_SCAN) {
-        return node_group_of_key(node, request->keyspace, request_first_key(request));
+        return node_group_of_key(ctx, request->keyspace, request_first_key(request));
     }
-    return placement_of(node, request->keyspace)->points[0].group;
+    return placement_of(ctx, request->keyspace)->points[0].group;
 }

@@ -19,8 +19,8 @@ static bool may_use_lease(const struct node_request *request)
 static void keep_lease(struct replica *replica, uint64_t now_ms)
 {
     struct raft *raft = &replica->raft;
-    const uint64_t pause_ms = now_ms - replica->read_at_ms;
-    replica->read_at_ms = now_ms;
+    const uint64_t pause_ms = now_ms - replica->requests->read_at_ms;
+    replica->requests->read_at_ms = now_ms;
     if (!raft_lease_needs_renewal(raft, now_ms) ||
         pause_ms >= raft_lease_read_ms(raft->config.lease_ms)) {
         return;
@@ -34,7 +34,7 @@ static void keep_lease(struct replica *replica, uint64_t now_ms)
 
 static void confirm(struct replica *replica, struct node_request *request, raft_index index)
 {
-    replica->node->counters.lease_reads_total++;
+    replica->ctx->counters.lease_reads_total++;
     request_make_ready(replica, request, index);
 }
 
@@ -42,8 +42,8 @@ static void confirm(struct replica *replica, struct node_request *request, raft_
  * pipeline could show the newer value. */
 static void confirm_earlier(struct replica *replica, raft_index index)
 {
-    struct list *link = replica->reading.next;
-    while (link != &replica->reading) {
+    struct list *link = replica->requests->reading.next;
+    while (link != &replica->requests->reading) {
         struct node_request *request = LIST_ITEM(link, struct node_request, link);
         link = link->next;
         if (may_use_lease(request)) {
@@ -53,29 +53,28 @@ static void confirm_earlier(struct replica *replica, raft_index index)
     }
 }
 
-bool leasing_read(struct replica *replica, struct node_request *request)
+bool leasing_read(struct router *router, struct replica *replica, struct node_request *request)
 {
     if (replica->raft.config.lease_ms == 0 || !may_use_lease(request)) {
         return false;
     }
     /* Never the time of the turn: the process may have stood still since. */
-    const struct node *node = replica->node;
-    const uint64_t now_ms = node->env->monotonic_ms(node->env->context);
+    const uint64_t now_ms = router->ctx->env->monotonic_ms(router->ctx->env->context);
     keep_lease(replica, now_ms);
     raft_index index = 0;
     if (!raft_lease_read(&replica->raft, now_ms, &index)) {
-        replica->missed_lease = true;
+        replica->requests->missed_lease = true;
         return false;
     }
-    if (replica->missed_lease) {
-        replica->missed_lease = false;
+    if (replica->requests->missed_lease) {
+        replica->requests->missed_lease = false;
         confirm_earlier(replica, index);
     }
-    const bool is_first = list_is_empty(&replica->ready);
+    const bool is_first = list_is_empty(&replica->requests->ready);
     confirm(replica, request, index);
-    if (index <= replica->raft.applied_index && is_first && !node_has_read_enough(node)) {
+    if (index <= replica->raft.applied_index && is_first && !router_has_read_enough(router)) {
         list_remove(&request->link);
-        request_read_again(replica, request);
+        request_read_again(router, replica, request);
     } else {
         replica_touch(replica);
     }

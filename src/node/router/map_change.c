@@ -22,16 +22,16 @@ static void request_done(struct node_request *request, struct bytes reply);
 static void finish(struct map_change *change, int result)
 {
     change->result = result;
-    change->node = NULL;
+    change->router = NULL;
     list_remove(&change->link);
     buf_deinit(&change->command);
     change->done(change);
 }
 
 /* Which nodes have a vote, e.g. "1, 2, 3". */
-static void name_voters(const struct node *node, char *out, size_t size)
+static void name_voters(const struct node_context *ctx, char *out, size_t size)
 {
-    const struct cluster_members *voters = &node->view.map->root.replicas;
+    const struct cluster_members *voters = &ctx->view.map->root.replicas;
     size_t used = 0;
     out[0] = '\0';
     for (size_t i = 0; i < voters->count && used < size; i++) {
@@ -45,7 +45,7 @@ static void name_voters(const struct node *node, char *out, size_t size)
 static void give_up(struct map_change *change)
 {
     char voters[128];
-    name_voters(change->node, voters, sizeof voters);
+    name_voters(change->router->ctx, voters, sizeof voters);
     if (change->in_doubt) {
         Q_MARK(MAP_CHANGE_IN_DOUBT);
         (void)snprintf(change->text, sizeof change->text,
@@ -78,23 +78,23 @@ static void refuse(struct map_change *change, int result, struct bytes text)
 
 static void submit(struct map_change *change)
 {
-    struct node *node = change->node;
+    struct router *router = change->router;
     const struct bytes args[] = {buf_bytes(&change->command)};
     change->request.request = (struct request){.op = OP_MAP_CHANGE, .args = args, .arg_count = 1};
-    change->request.timeout_ms = (uint32_t)(change->deadline_ms - node->now_ms);
+    change->request.timeout_ms = (uint32_t)(change->deadline_ms - router->ctx->now_ms);
     change->request.done = request_done;
     change->request.is_part = false;
-    request_submit(node, &change->request, CLUSTER_GROUP_ROOT);
+    request_submit(router, &change->request, CLUSTER_GROUP_ROOT);
 }
 
 static void again(struct map_change *change)
 {
-    struct node *node = change->node;
+    struct router *router = change->router;
     Q_MARK(MAP_CHANGE_AGAIN);
-    if (list_is_empty(&node->requests->map_retries)) {
-        node->requests->map_retry_at_ms = node->now_ms + AGAIN_MS;
+    if (list_is_empty(&router->map_retries)) {
+        router->map_retry_at_ms = router->ctx->now_ms + AGAIN_MS;
     }
-    list_append(&node->requests->map_retries, &change->link);
+    list_append(&router->map_retries, &change->link);
 }
 
 static void take_answer(struct map_change *change, struct reader *r)
@@ -130,7 +130,7 @@ static bool takes_prefix(struct bytes *text, const char *prefix)
 static void request_done(struct node_request *request, struct bytes reply)
 {
     struct map_change *change = LIST_ITEM(request, struct map_change, request);
-    struct node *node = change->node;
+    struct node_context *ctx = change->router->ctx;
     struct reader r = reader_of(reply);
     struct reply_item item = {.kind = REPLY_NIL};
     if (!reply_read(&r, &item) || item.kind != REPLY_ERROR) {
@@ -145,7 +145,7 @@ static void request_done(struct node_request *request, struct bytes reply)
     } else {
         /* OUTCOMEUNKNOWN; or CLUSTERDOWN, BUSY, TRYAGAIN: nothing was done now. */
         change->in_doubt |= reply_outcome_of(reply) == REPLY_OUTCOME_IN_DOUBT;
-        if (node->failure == Q_OK && node->now_ms + AGAIN_MS < change->deadline_ms) {
+        if (ctx->failure == Q_OK && ctx->now_ms + AGAIN_MS < change->deadline_ms) {
             again(change);
         } else {
             give_up(change);
@@ -153,14 +153,14 @@ static void request_done(struct node_request *request, struct bytes reply)
     }
 }
 
-void node_change_map(struct node *node,
-                     struct map_change *change,
-                     const struct cluster_command *command,
-                     uint32_t timeout_ms)
+void router_change_map(struct router *router,
+                       struct map_change *change,
+                       const struct cluster_command *command,
+                       uint32_t timeout_ms)
 {
-    Q_CHECK(change->done != NULL && change->node == NULL);
-    node->now_ms = node->env->monotonic_ms(node->env->context);
-    change->node = node;
+    Q_CHECK(change->done != NULL && change->router == NULL);
+    router->ctx->now_ms = router->ctx->env->monotonic_ms(router->ctx->env->context);
+    change->router = router;
     change->result = Q_EUNKNOWN;
     change->id = 0;
     change->version = 0;
@@ -168,10 +168,10 @@ void node_change_map(struct node *node,
     change->in_doubt = false;
     change->timeout_ms =
         timeout_ms == 0 || timeout_ms > MAP_CHANGE_MS_MAX ? MAP_CHANGE_MS_MAX : timeout_ms;
-    change->deadline_ms = node->now_ms + change->timeout_ms;
+    change->deadline_ms = router->ctx->now_ms + change->timeout_ms;
     list_init(&change->link);
     change->request = (struct node_request){0};
-    if (node_route(node, CLUSTER_GROUP_ROOT) == NULL || !node->booted) {
+    if (groups_route(router->groups, CLUSTER_GROUP_ROOT) == NULL || !router->ctx->booted) {
         (void)snprintf(change->text, sizeof change->text,
                        "this node does not know its cluster yet, nothing was done; /status says "
                        "what it waits for");
@@ -192,41 +192,40 @@ void node_change_map(struct node *node,
     submit(change);
 }
 
-void node_change_map_cancel(struct node *node, struct map_change *change)
+void router_change_map_cancel(struct router *router, struct map_change *change)
 {
-    if (change->node == NULL) {
+    if (change->router == NULL) {
         return;
     }
-    Q_CHECK(change->node == node);
-    node_cancel(node, &change->request);
+    Q_CHECK(change->router == router);
+    router_cancel(router, &change->request);
     list_remove(&change->link);
     buf_deinit(&change->command);
-    change->node = NULL;
+    change->router = NULL;
 }
 
 /* ---- the node's turn ---- */
 
-void map_change_turn(struct node *node)
+void map_change_turn(struct router *router)
 {
-    cross_slot_turn(node);
-    if (list_is_empty(&node->requests->map_retries) ||
-        node->now_ms < node->requests->map_retry_at_ms) {
+    cross_slot_turn(router);
+    if (list_is_empty(&router->map_retries) || router->ctx->now_ms < router->map_retry_at_ms) {
         return;
     }
     /* Those that come to wait again meanwhile have their turn later. */
     struct list due;
     list_init(&due);
-    struct list *link = list_first(&node->requests->map_retries);
+    struct list *link = list_first(&router->map_retries);
     while (link != NULL) {
         list_remove(link);
         list_append(&due, link);
-        link = list_first(&node->requests->map_retries);
+        link = list_first(&router->map_retries);
     }
     link = list_first(&due);
     while (link != NULL) {
         struct map_change *change = LIST_ITEM(link, struct map_change, link);
         list_remove(link);
-        if (node->now_ms < change->deadline_ms) {
+        if (router->ctx->now_ms < change->deadline_ms) {
             submit(change);
         } else {
             give_up(change);
@@ -235,17 +234,16 @@ void map_change_turn(struct node *node)
     }
 }
 
-uint64_t map_change_deadline(const struct node *node)
+uint64_t map_change_deadline(const struct router *router)
 {
-    return list_is_empty(&node->requests->map_retries) ? UINT64_MAX
-                                                       : node->requests->map_retry_at_ms;
+    return list_is_empty(&router->map_retries) ? UINT64_MAX : router->map_retry_at_ms;
 }
 
-void map_change_stop(struct node *node)
+void map_change_stop(struct router *router)
 {
-    struct list *link = list_first(&node->requests->map_retries);
+    struct list *link = list_first(&router->map_retries);
     while (link != NULL) {
         give_up(LIST_ITEM(link, struct map_change, link));
-        link = list_first(&node->requests->map_retries);
+        link = list_first(&router->map_retries);
     }
 }

@@ -12,15 +12,15 @@
 
 #include "base/os/buf.h"
 #include "core/cluster/change/change.h"
-#include "node/node.h"
+#include "node/router/router.h"
 
 /* The longest a change may wait for a majority, and what it does without a time of its own. */
 #define MAP_CHANGE_MS_MAX 4800
 
 /* One change under way. The caller owns it, zeroed, and keeps it until `done` or
- * node_change_map_cancel; then it may be used again. */
+ * router_change_map_cancel; then it may be used again. */
 struct map_change {
-    /* In: called exactly once, maybe from within node_change_map. Whatever is below may be read
+    /* In: called exactly once, maybe from within router_change_map. Whatever is below may be read
      * from it on. */
     void (*done)(struct map_change *change);
     void *owner; /* In: for the caller. */
@@ -36,7 +36,7 @@ struct map_change {
     char text[CLUSTER_ANSWER_TEXT_MAX];
 
     /* Private. */
-    struct node *node;
+    struct router *router;
     struct node_request request;
     struct list link; /* In node->requests->map_retries: waits for its next try. */
     struct buf command;
@@ -47,20 +47,20 @@ struct map_change {
 
 /* `command` and what it borrows are needed during the call only. `timeout_ms` is at most
  * MAP_CHANGE_MS_MAX; 0 = that. */
-void node_change_map(struct node *node,
-                     struct map_change *change,
-                     const struct cluster_command *command,
-                     uint32_t timeout_ms);
+void router_change_map(struct router *router,
+                       struct map_change *change,
+                       const struct cluster_command *command,
+                       uint32_t timeout_ms);
 /* The caller lost interest: `done` will not be called. The change may still be made. Of one that is
  * not under way, nothing happens. */
-void node_change_map_cancel(struct node *node, struct map_change *change);
+void router_change_map_cancel(struct router *router, struct map_change *change);
 
 /* ---- the node's own ---- */
 
 /* Tries again what waits for it. */
-void map_change_turn(struct node *node);
-uint64_t map_change_deadline(const struct node *node);
+void map_change_turn(struct router *router);
+uint64_t map_change_deadline(const struct router *router);
 /* Answers what waits; after requests_stop. */
-void map_change_stop(struct node *node);
+void map_change_stop(struct router *router);
 
 #endif

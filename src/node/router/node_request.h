@@ -1,4 +1,4 @@
-/* A request as a caller submits it to the node (node_submit), with the node's state of it. */
+/* A request as a caller submits it to the node (router_submit), with the node's state of it. */
 #ifndef Q_NODE_ROUTER_NODE_REQUEST_H
 #define Q_NODE_ROUTER_NODE_REQUEST_H
 
@@ -13,11 +13,11 @@
 #define REQUEST_INLINE_ARGS  3
 #define REQUEST_INLINE_BYTES 64
 
-/* One request in flight. The caller owns it and keeps it until `done` or node_cancel. */
+/* One request in flight. The caller owns it and keeps it until `done` or router_cancel. */
 struct node_request {
-    struct request request; /* In: its bytes are copied during node_submit (request_body.h). */
+    struct request request; /* In: its bytes are copied during router_submit (request_body.h). */
     uint32_t timeout_ms;    /* In: 0 = the node's default. */
-    /* In: called exactly once, maybe from within node_submit; `reply` (db/reply.h) is borrowed
+    /* In: called exactly once, maybe from within router_submit; `reply` (db/reply.h) is borrowed
      * during the call. */
     void (*done)(struct node_request *request, struct bytes reply);
     void *owner;    /* In: for the caller. */
@@ -36,7 +36,7 @@ struct node_request {
      * = in any order. */
     struct pipeline *pipeline;
     /* In: lets a blocking command wait, without a deadline; NULL = it runs as in a transaction.
-     * Called at most once, when it has to wait. It may call node_unblock. */
+     * Called at most once, when it has to wait. It may call router_unblock. */
     void (*blocked)(struct node_request *request);
 
     /* Private to the node from here. */

@@ -2,13 +2,13 @@
 
 #include "base/check.h"
 #include "base/os/heap.h"
-#include "node/node.h"
+#include "node/router/router.h"
 
-void pipeline_deinit(struct pipeline *pipeline, struct node *node)
+void pipeline_deinit(struct pipeline *pipeline)
 {
     Q_CHECK(pipeline->queued_count == 0);
     if (pipeline->barrier != NULL) {
-        node_cancel(node, pipeline->barrier);
+        router_cancel(pipeline->barrier->owner, pipeline->barrier);
         heap_free(pipeline->barrier);
     }
     buf_deinit(&pipeline->doubts);

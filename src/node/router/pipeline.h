@@ -26,8 +26,8 @@
 #include "base/os/buf.h"
 #include "core/raft/log.h"
 #include "db/reply_outcome.h"
+#include "node/parts.h"
 
-struct node;
 struct node_request;
 struct token;
 
@@ -68,7 +68,7 @@ struct pipeline_place {
 };
 
 /* Releases what it owns. None of its caller's requests may be in flight. */
-void pipeline_deinit(struct pipeline *pipeline, struct node *node);
+void pipeline_deinit(struct pipeline *pipeline);
 /* A command of the connection has ended with this outcome, in the node or in the front. */
 void pipeline_note_outcome(struct pipeline *pipeline, enum reply_outcome outcome);
 /* Accepts requests again after a halt, and says whether to halt again. */

@@ -23,7 +23,7 @@
 /* ---- which lane ---- */
 
 struct lane_finder {
-    const struct node *node;
+    const struct router *router;
     keyspace_id keyspace;
     uint64_t lane; /* 0 = no key so far. */
 };
@@ -31,13 +31,13 @@ struct lane_finder {
 static bool add_key(void *context, struct bytes key)
 {
     struct lane_finder *finder = context;
-    const uint64_t lane = view_old_group_of_key(&finder->node->view, finder->keyspace, key);
+    const uint64_t lane = view_old_group_of_key(&finder->router->ctx->view, finder->keyspace, key);
     finder->lane = finder->lane == 0 || finder->lane == lane ? lane : LANE_SEVERAL;
     return finder->lane != LANE_SEVERAL;
 }
 
 /* The request's group is its lane, unless keys may have moved since the group was chosen. */
-static uint64_t lane_of(const struct node *node,
+static uint64_t lane_of(const struct router *router,
                         const struct node_request *request,
                         const struct cluster_keyspace *keyspace)
 {
@@ -58,36 +58,36 @@ static uint64_t lane_of(const struct node *node,
     if (keyspace->engine == CLUSTER_ENGINE_LEADERLESS) {
         return hash_bytes(asked->args[0]) | LANE_KEY_BIT;
     }
-    struct lane_finder finder = {.node = node, .keyspace = keyspace->id};
-    (void)request_all_keys(asked, node->args, REQUEST_ARGS_MAX, add_key, &finder);
+    struct lane_finder finder = {.router = router, .keyspace = keyspace->id};
+    (void)request_all_keys(asked, router->ctx->args, REQUEST_ARGS_MAX, add_key, &finder);
     return finder.lane;
 }
 
 /* A script may name keys of any lane when it runs. */
-static bool may_leave_lane(const struct node *node,
+static bool may_leave_lane(const struct node_context *ctx,
                            const struct node_request *request,
                            const struct cluster_keyspace *keyspace)
 {
     return op_has(request->request.op, COMMAND_MAY_HAVE_SCRIPT) &&
-           keyspace_crosses_shards(node, keyspace) && keyspace_has_several_shards(keyspace) &&
-           request_is_well_formed(&request->request, node->args) &&
+           keyspace_crosses_shards(ctx, keyspace) && keyspace_has_several_shards(keyspace) &&
+           request_is_well_formed(&request->request, ctx->args) &&
            request_has_script(&request->request);
 }
 
 /* ---- lanes ---- */
 
-static struct list *bucket_of(const struct node *node,
+static struct list *bucket_of(const struct router *router,
                               const struct pipeline *pipeline,
                               uint64_t lane)
 {
-    return &node->requests->lanes.tails[(pipeline->id * 61 + lane) % TAIL_BUCKETS];
+    return &router->lanes.tails[(pipeline->id * 61 + lane) % TAIL_BUCKETS];
 }
 
-static struct node_request *find_tail(const struct node *node,
+static struct node_request *find_tail(const struct router *router,
                                       const struct pipeline *pipeline,
                                       uint64_t lane)
 {
-    struct list *bucket = bucket_of(node, pipeline, lane);
+    struct list *bucket = bucket_of(router, pipeline, lane);
     for (struct list *link = bucket->next; link != bucket; link = link->next) {
         struct node_request *tail = LIST_ITEM(link, struct node_request, order.link);
         if (tail->pipeline == pipeline && tail->order.lane == lane) {
@@ -98,16 +98,16 @@ static struct node_request *find_tail(const struct node *node,
 }
 
 /* Appends it to its lane. False: it has to wait until the lanes are empty. */
-static bool try_queue(struct node *node, struct node_request *request)
+static bool try_queue(struct router *router, struct node_request *request)
 {
     struct pipeline *pipeline = request->pipeline;
-    const struct cluster_keyspace *keyspace = node_keyspace(node, request->request.keyspace);
-    const uint64_t lane = lane_of(node, request, keyspace);
-    const bool has_script = may_leave_lane(node, request, keyspace) ||
+    const struct cluster_keyspace *keyspace = node_keyspace(router->ctx, request->request.keyspace);
+    const uint64_t lane = lane_of(router, request, keyspace);
+    const bool has_script = may_leave_lane(router->ctx, request, keyspace) ||
                             (pipeline->has_script && pipeline->queued_count > 0);
     if (pipeline->queued_count == 0) {
         pipeline->only_lane = lane;
-        pipeline->map_version = node->view.map->version;
+        pipeline->map_version = router->ctx->view.map->version;
         pipeline->is_exclusive = lane == LANE_SEVERAL;
     } else if (pipeline->is_exclusive || lane == LANE_SEVERAL ||
                (has_script && lane != pipeline->only_lane) ||
@@ -116,23 +116,24 @@ static bool try_queue(struct node *node, struct node_request *request)
     }
     pipeline->only_lane = lane == pipeline->only_lane ? lane : LANE_SEVERAL;
     pipeline->has_script = has_script;
-    struct node_request *tail = pipeline->queued_count > 0 ? find_tail(node, pipeline, lane) : NULL;
+    struct node_request *tail =
+        pipeline->queued_count > 0 ? find_tail(router, pipeline, lane) : NULL;
     if (tail != NULL) {
         list_remove(&tail->order.link);
         tail->order.next = request;
     }
     list_remove(&request->order.link);
     request->order = (struct pipeline_place){.previous = tail, .lane = lane, .is_queued = true};
-    list_append(bucket_of(node, pipeline, lane), &request->order.link);
+    list_append(bucket_of(router, pipeline, lane), &request->order.link);
     pipeline->queued_count++;
     return true;
 }
 
 /* A held request is started in the next turn, never from within another one's answer. */
-static void wake(struct node *node, struct node_request *request)
+static void wake(struct router *router, struct node_request *request)
 {
     if (request != NULL && request->state == REQUEST_HELD && list_is_empty(&request->link)) {
-        list_append(&node->requests->lanes.ready, &request->link);
+        list_append(&router->lanes.ready, &request->link);
     }
 }
 
@@ -158,23 +159,23 @@ static bool awaits_barrier(const struct node_request *request)
 
 static void barrier_done(struct node_request *barrier, struct bytes reply)
 {
-    struct node *node = barrier->owner;
+    struct router *router = barrier->owner;
     struct pipeline *pipeline = barrier->pipeline;
     const bool is_settled = reply_outcome_of(reply) == REPLY_OUTCOME_DONE;
-    const bool is_gone = cluster_map_shard(node->view.map, barrier->group) == NULL;
+    const bool is_gone = cluster_map_shard(router->ctx->view.map, barrier->group) == NULL;
     heap_free(barrier);
     pipeline->barrier = NULL;
     if (is_settled || is_gone) {
         buf_trim(&pipeline->doubts, sizeof(group_id));
     }
-    struct node_request *head = find_tail(node, pipeline, LANE_FULL_ORDER);
+    struct node_request *head = find_tail(router, pipeline, LANE_FULL_ORDER);
     while (head != NULL && head->order.previous != NULL) {
         head = head->order.previous;
     }
     if (is_settled || is_gone) {
-        wake(node, head);
+        wake(router, head);
     } else if (head != NULL && head->state == REQUEST_HELD && awaits_barrier(head)) {
-        request_refuse(node, head, "CLUSTERDOWN",
+        request_refuse(router, head, "CLUSTERDOWN",
                        "an earlier write of this connection is in doubt and its shard does not "
                        "answer; nothing was done");
     }
@@ -182,7 +183,7 @@ static void barrier_done(struct node_request *barrier, struct bytes reply)
 
 /* Once a later entry of the same connection is committed in its shard, a write in doubt has taken
  * effect or never will. */
-static void send_barrier(struct node *node, struct pipeline *pipeline)
+static void send_barrier(struct router *router, struct pipeline *pipeline)
 {
     if (pipeline->barrier != NULL) {
         return;
@@ -192,15 +193,15 @@ static void send_barrier(struct node *node, struct pipeline *pipeline)
     pipeline->barrier = heap_alloc(sizeof *pipeline->barrier);
     *pipeline->barrier = (struct node_request){.request.op = OP_TICK,
                                                .done = barrier_done,
-                                               .owner = node,
+                                               .owner = router,
                                                .pipeline = pipeline,
                                                .is_part = true};
-    request_submit(node, pipeline->barrier, group);
+    request_submit(router, pipeline->barrier, group);
 }
 
-static void note_doubt(const struct node *node, const struct node_request *request)
+static void note_doubt(const struct node_context *ctx, const struct node_request *request)
 {
-    const struct cluster_keyspace *keyspace = node_keyspace(node, request->request.keyspace);
+    const struct cluster_keyspace *keyspace = node_keyspace(ctx, request->request.keyspace);
     struct buf *doubts = &request->pipeline->doubts;
     const struct bytes known = buf_bytes(doubts);
     const size_t size = sizeof request->group;
@@ -214,22 +215,22 @@ static void note_doubt(const struct node *node, const struct node_request *reque
 
 /* ---- starting ---- */
 
-static void refuse_halted(struct node *node, struct node_request *request)
+static void refuse_halted(struct router *router, struct node_request *request)
 {
-    request_refuse(node, request, "TRYAGAIN",
+    request_refuse(router, request, "TRYAGAIN",
                    "an earlier command of this connection failed; nothing was done. Send CLIENT "
                    "ON-ERROR HALT again, then repeat the commands in order");
 }
 
-static bool is_leaderless(const struct node *node, const struct node_request *request)
+static bool is_leaderless(const struct node_context *ctx, const struct node_request *request)
 {
     return (request->order.lane & LANE_KEY_BIT) != 0 ||
            (request->order.lane == LANE_FULL_ORDER &&
-            keyspace_is_leaderless(node, request->request.keyspace));
+            keyspace_is_leaderless(ctx, request->request.keyspace));
 }
 
 /* Whether it is worth trying: lanes_may_send has the last word. */
-static bool may_follow(const struct node *node, const struct node_request *request)
+static bool may_follow(const struct router *router, const struct node_request *request)
 {
     const struct node_request *previous = lanes_predecessor(request);
     const bool passes_reads = previous != request->order.previous;
@@ -238,24 +239,24 @@ static bool may_follow(const struct node *node, const struct node_request *reque
          request_is_write(previous) != request_is_write(request))) {
         return false;
     }
-    return !is_leaderless(node, request) && !awaits_barrier(request) &&
-           (!passes_reads || attached_reads_fit(node, request));
+    return !is_leaderless(router->ctx, request) && !awaits_barrier(request) &&
+           (!passes_reads || attached_reads_fit(router, request));
 }
 
 /* False: it is held, or was refused. */
-static bool may_start(struct node *node, struct node_request *request, bool can_follow)
+static bool may_start(struct router *router, struct node_request *request, bool can_follow)
 {
     const bool is_head = request->order.previous == NULL;
     if (request->pipeline->is_halted) {
-        refuse_halted(node, request);
+        refuse_halted(router, request);
         return false;
     }
-    if (is_head ? !awaits_barrier(request) : can_follow && may_follow(node, request)) {
+    if (is_head ? !awaits_barrier(request) : can_follow && may_follow(router, request)) {
         return true;
     }
     request_move(request, REQUEST_HELD);
     if (is_head) {
-        send_barrier(node, request->pipeline);
+        send_barrier(router, request->pipeline);
     }
     return false;
 }
@@ -263,14 +264,14 @@ static bool may_start(struct node *node, struct node_request *request, bool can_
 /* HTTP clients bring a token of their own with each request, so the pipeline adds its earlier
  * writes: a causal read of a Raft shard waits for them, and a leaderless write is stamped above
  * them on whichever replica takes it. */
-static void update_token(struct node *node, struct node_request *request, bool was_held)
+static void update_token(struct router *router, struct node_request *request, bool was_held)
 {
     struct token *token = request->token;
     const struct token *written = request->pipeline->raft_writes;
     if (token == NULL) {
         return;
     }
-    if (!is_leaderless(node, request)) {
+    if (!is_leaderless(router->ctx, request)) {
         const hlc_time time = written != NULL ? token_raft_time(written, request->group) : 0;
         if (time != 0 && !request_is_write(request)) {
             token_need(token, request->group, (struct dot){time, ORIGIN_RAFT});
@@ -283,45 +284,45 @@ static void update_token(struct node *node, struct node_request *request, bool w
         token->seen = newest;
     }
     if (is_behind || was_held) {
-        request_encode_token(node, request);
+        request_encode_token(router, request);
     }
 }
 
-static void start_held(struct node *node, struct node_request *request)
+static void start_held(struct router *router, struct node_request *request)
 {
-    request_unlink_state(node, request);
-    (void)lanes_extend_deadline(node, request);
-    if (may_start(node, request, true)) {
-        update_token(node, request, true);
-        request_first_try(node, request);
+    request_unlink_state(router, request);
+    (void)lanes_extend_deadline(router, request);
+    if (may_start(router, request, true)) {
+        update_token(router, request, true);
+        request_first_try(router, request);
     }
 }
 
 /* Starts the head of a lane, and as many held requests behind it as can follow. Any start may end
  * the request at once and call its owner back, so the walk goes through the ready list: a request
  * that is cancelled meanwhile leaves that list. */
-static void start_lane(struct node *node, struct node_request *head)
+static void start_lane(struct router *router, struct node_request *head)
 {
     struct pipeline *pipeline = head->pipeline;
-    const uint32_t window = is_leaderless(node, head) ? 0 : pipeline->window;
+    const uint32_t window = is_leaderless(router->ctx, head) ? 0 : pipeline->window;
     pipeline->window = pipeline->window < WINDOW_MAX ? pipeline->window * 2 : WINDOW_MAX;
     struct node_request *next = head->order.next;
     for (uint32_t i = 0;
          i < window && next != NULL && next->state == REQUEST_HELD && next->group == head->group;
          i++) {
-        wake(node, next);
+        wake(router, next);
         next = next->order.next;
     }
-    start_held(node, head);
+    start_held(router, head);
 }
 
 /* Moves what the lanes can take out of the backlog. */
-static void start_backlog(struct node *node, struct pipeline *pipeline)
+static void start_backlog(struct router *router, struct pipeline *pipeline)
 {
     struct node_request *request = backlog_first(pipeline);
-    while (request != NULL && try_queue(node, request)) {
+    while (request != NULL && try_queue(router, request)) {
         if (request->order.previous == NULL) {
-            wake(node, request);
+            wake(router, request);
         }
         request = backlog_first(pipeline);
     }
@@ -329,51 +330,51 @@ static void start_backlog(struct node *node, struct pipeline *pipeline)
 
 /* ---- for the request path ---- */
 
-void lanes_init(struct node *node)
+void lanes_init(struct router *router)
 {
-    node->requests->lanes.tails = heap_alloc(TAIL_BUCKETS * sizeof *node->requests->lanes.tails);
+    router->lanes.tails = heap_alloc(TAIL_BUCKETS * sizeof *router->lanes.tails);
     for (size_t i = 0; i < TAIL_BUCKETS; i++) {
-        list_init(&node->requests->lanes.tails[i]);
+        list_init(&router->lanes.tails[i]);
     }
-    list_init(&node->requests->lanes.ready);
+    list_init(&router->lanes.ready);
 }
 
-void lanes_deinit(struct node *node)
+void lanes_deinit(struct router *router)
 {
-    heap_free(node->requests->lanes.tails);
-    node->requests->lanes.tails = NULL;
+    heap_free(router->lanes.tails);
+    router->lanes.tails = NULL;
 }
 
-void lanes_turn(struct node *node)
+void lanes_turn(struct router *router)
 {
-    struct list *link = list_first(&node->requests->lanes.ready);
-    while (link != NULL && node->failure == Q_OK && !node_has_read_enough(node)) {
+    struct list *link = list_first(&router->lanes.ready);
+    while (link != NULL && router->ctx->failure == Q_OK && !router_has_read_enough(router)) {
         struct node_request *request = LIST_ITEM(link, struct node_request, link);
         list_remove(link);
         if (request->order.is_in_backlog) {
-            start_backlog(node, request->pipeline);
+            start_backlog(router, request->pipeline);
         } else if (request->order.previous == NULL) {
-            start_lane(node, request);
+            start_lane(router, request);
         } else {
-            start_held(node, request);
+            start_held(router, request);
         }
-        link = list_first(&node->requests->lanes.ready);
+        link = list_first(&router->lanes.ready);
     }
 }
 
-bool lanes_have_work(const struct node *node)
+bool lanes_have_work(const struct router *router)
 {
-    return !list_is_empty(&node->requests->lanes.ready);
+    return !list_is_empty(&router->lanes.ready);
 }
 
-bool lanes_enter(struct node *node, struct node_request *request)
+bool lanes_enter(struct router *router, struct node_request *request)
 {
     struct pipeline *pipeline = request->pipeline;
     if (pipeline == NULL) {
         return true;
     }
     if (pipeline->id == 0) {
-        pipeline->id = ++node->requests->lanes.last_pipeline_id;
+        pipeline->id = ++router->lanes.last_pipeline_id;
         pipeline->window = WINDOW_MAX;
         list_init(&pipeline->backlog);
     }
@@ -383,20 +384,20 @@ bool lanes_enter(struct node *node, struct node_request *request)
     }
     request->order = (struct pipeline_place){0};
     list_init(&request->order.link);
-    if (!list_is_empty(&pipeline->backlog) || !try_queue(node, request)) {
+    if (!list_is_empty(&pipeline->backlog) || !try_queue(router, request)) {
         request_move(request, REQUEST_HELD);
         request->order.is_in_backlog = true;
         list_append(&pipeline->backlog, &request->order.link);
         return false;
     }
-    if (!may_start(node, request, true)) {
+    if (!may_start(router, request, true)) {
         return false;
     }
-    update_token(node, request, false);
+    update_token(router, request, false);
     return true;
 }
 
-void lanes_leave(struct node *node, struct node_request *request)
+void lanes_leave(struct router *router, struct node_request *request)
 {
     struct pipeline *pipeline = request->pipeline;
     struct pipeline_place *place = &request->order;
@@ -410,25 +411,25 @@ void lanes_leave(struct node *node, struct node_request *request)
     if (place->next != NULL) {
         place->next->order.previous = place->previous;
     } else if (place->previous != NULL) {
-        list_append(bucket_of(node, pipeline, place->lane), &place->previous->order.link);
+        list_append(bucket_of(router, pipeline, place->lane), &place->previous->order.link);
     }
     if (place->previous == NULL) {
-        wake(node, place->next);
+        wake(router, place->next);
     }
     pipeline->queued_count -= place->is_queued ? 1 : 0;
     if (pipeline->queued_count == 0) {
-        wake(node, backlog_first(pipeline));
+        wake(router, backlog_first(pipeline));
     }
     *place = (struct pipeline_place){0};
 }
 
-bool lanes_take_back(struct node *node, struct node_request *request)
+bool lanes_take_back(struct router *router, struct node_request *request)
 {
     struct pipeline_place *place = &request->order;
     if (!place->is_queued) {
         return false;
     }
-    lanes_release_reads(node, request);
+    lanes_release_reads(router, request);
     for (struct node_request *next = place->next;
          next != NULL && next->state != REQUEST_HELD && !next->order.is_stale;
          next = next->order.next) {
@@ -440,7 +441,7 @@ bool lanes_take_back(struct node *node, struct node_request *request)
     }
     place->is_stale = false;
     place->is_chainable = false;
-    return !may_start(node, request, false);
+    return !may_start(router, request, false);
 }
 
 const struct node_request *lanes_predecessor(const struct node_request *request)
@@ -460,11 +461,11 @@ const struct node_request *lanes_predecessor(const struct node_request *request)
     return previous;
 }
 
-void lanes_release_reads(struct node *node, const struct node_request *write)
+void lanes_release_reads(struct router *router, const struct node_request *write)
 {
-    struct node_request *first = attached_reads_release(node, write);
+    struct node_request *first = attached_reads_release(router, write);
     if (first != NULL && first->order.previous == NULL) {
-        wake(node, first);
+        wake(router, first);
     }
 }
 
@@ -496,7 +497,7 @@ static void note_write(struct pipeline *pipeline, const struct node_request *req
     token_need(pipeline->raft_writes, request->group, version);
 }
 
-static void note_outcome(struct node *node,
+static void note_outcome(struct node_context *ctx,
                          const struct node_request *request,
                          enum reply_outcome outcome)
 {
@@ -505,19 +506,21 @@ static void note_outcome(struct node *node,
     if (reply_outcome_is_transient(outcome)) {
         pipeline_note_outcome(pipeline, outcome);
         if (outcome == REPLY_OUTCOME_IN_DOUBT) {
-            note_doubt(node, request);
+            note_doubt(ctx, request);
         }
         return;
     }
     if (request->state == REQUEST_SCATTERED || (next != NULL && next->state == REQUEST_HELD)) {
-        pipeline->progress_ms = node->now_ms;
+        pipeline->progress_ms = ctx->now_ms;
     }
     if (pipeline->keeps_writes && request_is_write(request) && request->version.hlc != 0) {
         note_write(pipeline, request);
     }
 }
 
-bool lanes_accept_reply(struct node *node, struct node_request *request, enum reply_outcome outcome)
+bool lanes_accept_reply(struct router *router,
+                        struct node_request *request,
+                        enum reply_outcome outcome)
 {
     struct pipeline *pipeline = request->pipeline;
     const struct pipeline_place *place = &request->order;
@@ -528,36 +531,37 @@ bool lanes_accept_reply(struct node *node, struct node_request *request, enum re
         place->previous != NULL || place->is_stale || (place->is_queued && pipeline->is_halted);
     if (is_early && !request_is_write(request) && !request->refused && place->carrier == 0 &&
         !reply_outcome_is_transient(outcome)) {
-        request_unlink_state(node, request);
-        if (!lanes_take_back(node, request)) {
+        request_unlink_state(router, request);
+        if (!lanes_take_back(router, request)) {
             request_move(request, REQUEST_HELD);
-            wake(node, request);
+            wake(router, request);
         }
         return false;
     }
-    note_outcome(node, request, outcome);
+    note_outcome(router->ctx, request, outcome);
     return true;
 }
 
-void lanes_end_transaction(struct node *node,
+void lanes_end_transaction(struct router *router,
                            struct node_request *request,
                            enum reply_outcome outcome)
 {
     if (request->pipeline != NULL) {
-        note_outcome(node, request, outcome);
+        note_outcome(router->ctx, request, outcome);
     }
     request_move(request, REQUEST_DONE);
-    lanes_leave(node, request);
+    lanes_leave(router, request);
 }
 
-bool lanes_extend_deadline(struct node *node, struct node_request *request)
+bool lanes_extend_deadline(struct router *router, struct node_request *request)
 {
-    const uint64_t deadline_ms = request->pipeline->progress_ms + node->options.request_timeout_ms;
+    const uint64_t deadline_ms =
+        request->pipeline->progress_ms + router->ctx->options.request_timeout_ms;
     if (request->timeout_ms > 0 || deadline_ms <= request->deadline_ms) {
         return false;
     }
     request->deadline_ms = deadline_ms;
     list_remove(&request->deadline_link);
-    request_link_deadline(node, request);
+    request_link_deadline(router, request);
     return true;
 }

@@ -3,7 +3,7 @@
 #ifndef Q_NODE_ROUTER_PIPELINE_LANES_H
 #define Q_NODE_ROUTER_PIPELINE_LANES_H
 
-#include "node/node.h"
+#include "node/router/router.h"
 
 /* The lanes of all connections of a node. */
 struct lanes {
@@ -12,37 +12,37 @@ struct lanes {
     uint64_t last_pipeline_id;
 };
 
-void lanes_init(struct node *node);
-void lanes_deinit(struct node *node);
+void lanes_init(struct router *router);
+void lanes_deinit(struct router *router);
 /* Starts the held requests whose turn has come. */
-void lanes_turn(struct node *node);
-bool lanes_have_work(const struct node *node);
+void lanes_turn(struct router *router);
+bool lanes_have_work(const struct router *router);
 
 /* Queues a request that was just submitted. True: the caller starts it now. False: it is held, or
  * was refused. */
-bool lanes_enter(struct node *node, struct node_request *request);
+bool lanes_enter(struct router *router, struct node_request *request);
 /* Takes it out of its lane. */
-void lanes_leave(struct node *node, struct node_request *request);
+void lanes_leave(struct router *router, struct node_request *request);
 /* Its attempt is over, and it is in no list but `deadlines`. False: it is the head of its lane, and
  * the caller may try again. True: it is held, or was refused. */
-bool lanes_take_back(struct node *node, struct node_request *request);
+bool lanes_take_back(struct router *router, struct node_request *request);
 /* The request that it has to follow: not the reads that are, or will be, attached to a write. NULL
  * = none. */
 const struct node_request *lanes_predecessor(const struct node_request *request);
 /* This attempt of a write will never take effect: the reads that were attached to it go on. */
-void lanes_release_reads(struct node *node, const struct node_request *write);
+void lanes_release_reads(struct router *router, const struct node_request *write);
 /* May it go to the leader on node `to` (NODE_NONE: this node) now, a write in `term`? */
 bool lanes_may_send(const struct node_request *request, node_id to, raft_term term);
 /* It is about to end with a reply of this outcome. False: the reply is out of order and must be
  * dropped; the request was taken back. */
-bool lanes_accept_reply(struct node *node,
+bool lanes_accept_reply(struct router *router,
                         struct node_request *request,
                         enum reply_outcome outcome);
 /* The same and lanes_leave, for a request that ran as a transaction. Its reply always stands. */
-void lanes_end_transaction(struct node *node,
+void lanes_end_transaction(struct router *router,
                            struct node_request *request,
                            enum reply_outcome outcome);
 /* Moves the deadline of a held request if its pipeline makes progress. True: it has more time. */
-bool lanes_extend_deadline(struct node *node, struct node_request *request);
+bool lanes_extend_deadline(struct router *router, struct node_request *request);
 
 #endif

@@ -19,18 +19,20 @@ static struct node_request *item(struct list *link)
     return LIST_ITEM(link, struct node_request, link);
 }
 
-bool request_is_turned_away(struct replica *replica, struct node_request *request)
+bool request_is_turned_away(struct router *router,
+                            struct replica *replica,
+                            struct node_request *request)
 {
     if (!replica->fence.is_up) {
         return false;
     }
     if (request->request.level == LEVEL_LOCAL) {
         Q_MARK(FENCE_READ_REFUSED);
-        request_fail(replica->node, request, "TRYAGAIN",
+        request_fail(router, request, "TRYAGAIN",
                      "the data of this replica were found to differ from the others' and are "
                      "being replaced; ask another node");
     } else {
-        request_route(replica->node, request);
+        request_route(router, request);
     }
     return true;
 }
@@ -42,105 +44,110 @@ static bool is_own_answer(const struct node_request *request)
            (request->request.level == LEVEL_CAUSAL && request->state == REQUEST_SUBMITTED);
 }
 
-void request_read_again(struct replica *replica, struct node_request *request)
+void request_read_again(struct router *router,
+                        struct replica *replica,
+                        struct node_request *request)
 {
-    struct node *node = replica->node;
-    if (request_is_turned_away(replica, request) || elsewhere_delays_scan(replica, request) ||
-        fetching_follows(replica, request)) {
+    if (request_is_turned_away(router, replica, request) ||
+        elsewhere_delays_scan(router, replica, request) ||
+        fetching_follows(router, replica, request)) {
         return;
     }
     if (!is_own_answer(request)) {
-        causality_confirmed(node, request, replica->machine.meta.shard_time);
+        causality_confirmed(router, request, replica->machine.meta.shard_time);
     }
     /* What no leader has confirmed goes by shard time alone. The clock is read once: keys that come
      * due while the read waits for others need not be waited for. */
     if (!is_own_answer(request) && request->read_now_ms == 0) {
-        request->read_now_ms = expiring_clock_ms(replica);
+        request->read_now_ms = expiring_clock_ms(router, replica);
     }
     const struct request *asked = &request->request;
     if (op_has(asked->op, COMMAND_POLLS)) {
         const bool is_watch = asked->op == OP_CHANGES;
-        (is_watch ? changes_read : acknowledged_read)(replica, request, asked);
+        (is_watch ? changes_read : acknowledged_read)(router, replica, request, asked);
         return;
     }
     if (op_has(asked->op, COMMAND_MAY_HAVE_SCRIPT)) {
-        scripting_read(replica, request, asked);
+        scripting_read(router, replica, request, asked);
         return;
     }
     /* Taken away, not shared: whoever is answered may read again at once. */
-    struct buf reply = buf_take_spare(&node->requests->spare_reply);
+    struct buf reply = buf_take_spare(&router->spare_reply);
     if (op_has(asked->op, COMMAND_COUNTS)) {
         if (machine_admits(&replica->machine, asked, &reply)) {
-            counting_start(replica, request);
+            counting_start(router, replica, request);
         } else {
-            request_finish(node, request, buf_bytes(&reply));
+            request_finish(router, request, buf_bytes(&reply));
         }
-        buf_leave_spare(&reply, &node->requests->spare_reply, SPARE_REPLY_MAX);
+        buf_leave_spare(&reply, &router->spare_reply, SPARE_REPLY_MAX);
         return;
     }
     uint64_t due_ms = 0;
-    const uint64_t began_ms = node->env->monotonic_ms(node->env->context);
-    fetching_begin_read(node, request);
+    const uint64_t began_ms = router->ctx->env->monotonic_ms(router->ctx->env->context);
+    fetching_begin_read(router, request);
     replica->machine.placed = (struct placed_key){asked->args[0], request->key_place};
     const int read_err =
         machine_read_at(&replica->machine, asked, request->read_now_ms, &reply, &due_ms);
     replica->machine.placed = (struct placed_key){0};
     request->version = (struct dot){replica->machine.met_hlc, ORIGIN_RAFT};
-    node->requests->read_bytes += buf_size(&reply);
-    node->requests->read_ms += node->env->monotonic_ms(node->env->context) - began_ms;
-    if (!fetching_end_read(replica, request) &&
+    router->read_bytes += buf_size(&reply);
+    router->read_ms += router->ctx->env->monotonic_ms(router->ctx->env->context) - began_ms;
+    if (!fetching_end_read(router, replica, request) &&
         (read_err != Q_OK || !expiring_wait(replica, request, due_ms))) {
-        request_finish(node, request, buf_bytes(&reply));
+        request_finish(router, request, buf_bytes(&reply));
     }
-    buf_leave_spare(&reply, &node->requests->spare_reply, SPARE_REPLY_MAX);
-    node_judge_read(node, read_err);
+    buf_leave_spare(&reply, &router->spare_reply, SPARE_REPLY_MAX);
+    node_judge_read(router->ctx, read_err);
 }
 
-void request_read_local(struct replica *replica, struct node_request *request)
+void request_read_local(struct router *router,
+                        struct replica *replica,
+                        struct node_request *request)
 {
-    struct node *node = replica->node;
     const uint64_t age = replica_age_ms(replica);
     const uint64_t limit = request->request.max_stale_ms;
     Q_MARK_IF(REPLICA_NEVER_FRESH, age == UINT64_MAX);
     if (snapshot_is_installing(replica)) {
         Q_MARK(REQUEST_LOCAL_INSTALLING);
-        request_fail(node, request, "TRYAGAIN", "this replica is installing a snapshot");
+        request_fail(router, request, "TRYAGAIN", "this replica is installing a snapshot");
     } else if (limit > 0 && age > limit && replica->raft.quiet) {
         /* Nobody has said lately how old it is, because nothing happens. The leader knows, or finds
          * out; and for a while after that all of them know again. */
         Q_MARK(REQUEST_LOCAL_IN_QUIET);
-        request_route(node, request);
+        request_route(router, request);
     } else if (limit > 0 && age > limit) {
         Q_MARK(REQUEST_LOCAL_TOO_OLD);
-        request_fail(node, request, "TRYAGAIN",
+        request_fail(router, request, "TRYAGAIN",
                      "local data may be older than MAXSTALE %llu ms; ask another node, raise "
                      "MAXSTALE or use LEVEL linearizable",
                      (unsigned long long)limit);
-    } else if (node->requests->read_ms > READ_MS_MAX) {
+    } else if (router->read_ms > READ_MS_MAX) {
         request_make_ready(replica, request, request->index); /* For the next turn. */
         replica_touch(replica);
     } else {
         Q_MARK_IF(REQUEST_LOCAL_ON_FOLLOWER, replica->raft.role != RAFT_LEADER);
-        request_read_again(replica, request);
+        request_read_again(router, replica, request);
     }
 }
 
 void request_make_ready(struct replica *replica, struct node_request *request, raft_index index)
 {
     request->index = index;
-    request_wait(request, REQUEST_READY, &replica->ready);
+    request_wait(request, REQUEST_READY, &replica->requests->ready);
 }
 
 static void confirm(struct replica *replica, struct node_request *request, raft_index index)
 {
-    replica->node->counters.read_index_reads_total++;
+    replica->ctx->counters.read_index_reads_total++;
     request_make_ready(replica, request, index);
 }
 
-void request_start_read(struct replica *replica, struct node_request *request)
+void request_start_read(struct router *router,
+                        struct replica *replica,
+                        struct node_request *request)
 {
     request->read_now_ms = 0;
-    if (leasing_read(replica, request)) {
+    if (leasing_read(router, replica, request)) {
         return;
     }
     raft_index index = 0;
@@ -154,48 +161,52 @@ void request_start_read(struct replica *replica, struct node_request *request)
     replica_wake(replica);
     const int err = raft_read_index(&replica->raft, &request->read_context);
     if (err != Q_OK) {
-        request_park(replica->node, request);
+        request_park(router, request);
         return;
     }
     replica_touch(replica);
-    request_wait(request, REQUEST_READING, &replica->reading);
+    request_wait(request, REQUEST_READING, &replica->requests->reading);
 }
 
-size_t node_reads_waiting(const struct node *node, group_id group, uint64_t context)
+size_t router_reads_waiting(const struct router *router, group_id group, uint64_t context)
 {
-    const struct replica *replica = node_replica(node, group);
+    const struct replica *replica = groups_replica(router->groups, group);
     Q_CHECK(replica != NULL);
     size_t count = 0;
-    for (struct list *link = replica->reading.next; link != &replica->reading; link = link->next) {
+    for (struct list *link = replica->requests->reading.next; link != &replica->requests->reading;
+         link = link->next) {
         count += item(link)->read_context <= context;
     }
     return count;
 }
 
-void requests_reads_confirmed(struct replica *replica, uint64_t context, raft_index index)
+void requests_reads_confirmed(struct router *router,
+                              struct replica *replica,
+                              uint64_t context,
+                              raft_index index)
 {
-    struct list *link = list_first(&replica->reading);
+    struct list *link = list_first(&replica->requests->reading);
     while (link != NULL && item(link)->read_context <= context) {
         confirm(replica, item(link), index);
-        link = list_first(&replica->reading);
+        link = list_first(&replica->requests->reading);
     }
-    requests_serve_ready(replica);
+    requests_serve_ready(router, replica);
 }
 
-bool node_has_read_enough(const struct node *node)
+bool router_has_read_enough(const struct router *router)
 {
-    return node->requests->read_bytes > READ_REPLIES_MAX || node->requests->read_ms > READ_MS_MAX;
+    return router->read_bytes > READ_REPLIES_MAX || router->read_ms > READ_MS_MAX;
 }
 
 /* Does once for the next reads what each would do for itself. Returns how many they are. */
-static size_t prepare_reads(struct replica *replica)
+static size_t prepare_reads(struct router *router, struct replica *replica)
 {
-    const uint64_t now_ms = expiring_clock_ms(replica);
+    const uint64_t now_ms = expiring_clock_ms(router, replica);
     struct node_request *reads[PREFETCH_REQUESTS_MAX];
     struct placed_key keys[PREFETCH_REQUESTS_MAX];
     size_t count = 0;
-    for (struct list *link = replica->ready.next;
-         link != &replica->ready && count < PREFETCH_REQUESTS_MAX &&
+    for (struct list *link = replica->requests->ready.next;
+         link != &replica->requests->ready && count < PREFETCH_REQUESTS_MAX &&
          item(link)->index <= replica->raft.applied_index;
          link = link->next) {
         struct node_request *request = item(link);
@@ -214,29 +225,29 @@ static size_t prepare_reads(struct replica *replica)
     return count;
 }
 
-void requests_serve_ready(struct replica *replica)
+void requests_serve_ready(struct router *router, struct replica *replica)
 {
     size_t prepared = 0;
-    struct list *link = list_first(&replica->ready);
+    struct list *link = list_first(&replica->requests->ready);
     Q_MARK_IF(REQUEST_READ_WAITS_FOR_APPLY,
               link != NULL && item(link)->index > replica->raft.applied_index);
     while (link != NULL && item(link)->index <= replica->raft.applied_index) {
-        if (node_has_read_enough(replica->node)) {
+        if (router_has_read_enough(router)) {
             replica_touch(replica); /* The rest next turn: a later state is as good. */
             return;
         }
-        prepared = (prepared > 0 ? prepared : prepare_reads(replica)) - 1;
+        prepared = (prepared > 0 ? prepared : prepare_reads(router, replica)) - 1;
         struct node_request *request = item(link);
         list_remove(link);
-        request_read_again(replica, request);
-        link = list_first(&replica->ready);
+        request_read_again(router, replica, request);
+        link = list_first(&replica->requests->ready);
     }
 }
 
-void requests_go_on_reading(struct replica *replica)
+void requests_go_on_reading(struct router *router, struct replica *replica)
 {
     /* While a snapshot replaces the state there is nothing to be read: requests_jumped goes on. */
-    if (!list_is_empty(&replica->ready) && !snapshot_is_installing(replica)) {
-        requests_serve_ready(replica);
+    if (!list_is_empty(&replica->requests->ready) && !snapshot_is_installing(replica)) {
+        requests_serve_ready(router, replica);
     }
 }

@@ -1,6 +1,6 @@
 /* The memory of a request in flight.
  *
- * A caller lends its bytes only during node_submit. From then until the request ends,
+ * A caller lends its bytes only during router_submit. From then until the request ends,
  * node_request.request borrows from its encoding, so nothing on this node has to decode it again.
  * A small read keeps its arguments in the request itself, and is encoded only if it is sent on.
  */

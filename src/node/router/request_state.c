@@ -85,7 +85,7 @@ static void check_lists(const struct node_request *request)
     Q_CHECK(!list_is_empty(&request->id_link) || !is_in(request, IN(FORWARDED) | IN(ATTACHED)));
 }
 
-static void check_request(const struct node *node, const struct node_request *request)
+static void check_request(const struct groups *groups, const struct node_request *request)
 {
     Q_CHECK(is_in(request, IN_FLIGHT & ~(IN(SUBMITTED) | IN(COMPLETING))));
     check_lists(request);
@@ -94,7 +94,7 @@ static void check_request(const struct node *node, const struct node_request *re
     const uint32_t of_writes = IN(PROPOSED) | IN(RESOLVING);
     Q_CHECK(!is_in(request, request_is_write(request) ? of_reads : of_writes));
     const uint32_t at_replica = IN(ATTACHED) | IN(PROPOSED) | IN(READING) | IN(READY);
-    Q_CHECK(!is_in(request, at_replica) || node_replica(node, request->group) != NULL);
+    Q_CHECK(!is_in(request, at_replica) || groups_replica(groups, request->group) != NULL);
     /* Only the client's node orders a request, forwards it and looks for its keys. */
     const uint32_t at_origin =
         IN(HELD) | IN(ATTACHED) | IN(UNSETTLED) | IN(FORWARDED) | IN(RESOLVING);
@@ -105,9 +105,9 @@ static void check_request(const struct node *node, const struct node_request *re
     Q_CHECK((request->state == REQUEST_COUNTING) == (request->counting != NULL));
 }
 
-void requests_check(const struct node *node)
+void requests_check(const struct router *router)
 {
-    const struct requests *requests = node->requests;
+    const struct router *requests = router;
     size_t count = 0;
     size_t bytes = 0;
     size_t parked_count = 0;
@@ -115,7 +115,7 @@ void requests_check(const struct node *node)
     for (struct list *link = requests->deadlines.next; link != &requests->deadlines;
          link = link->next) {
         const struct node_request *request = LIST_ITEM(link, struct node_request, deadline_link);
-        check_request(node, request);
+        check_request(router->groups, request);
         Q_CHECK(request->deadline_ms >= deadline_ms);
         deadline_ms = request->deadline_ms;
         count++;

@@ -30,8 +30,8 @@
 #define Q_NODE_ROUTER_REQUEST_STATE_H
 
 #include "base/list.h"
+#include "node/parts.h"
 
-struct node;
 struct node_request;
 
 enum request_state {
@@ -69,6 +69,6 @@ void request_scatter(struct node_request *whole, void *parts, request_cancel_fn 
 /* Whether it is a write that may be in a log, so that no refusal is true any more. */
 bool request_may_be_logged(const struct node_request *request);
 /* Asserts the invariants of all requests in flight. They hold between two turns. */
-void requests_check(const struct node *node);
+void requests_check(const struct router *router);
 
 #endif

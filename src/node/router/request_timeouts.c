@@ -21,182 +21,180 @@
 
 /* A node without a replica of the group hears of its leader from those it asks only: one that does
  * not answer may be paused, and must not be asked for ever. */
-static void doubt_hint(struct node *node, const struct node_request *request)
+static void doubt_hint(struct groups *groups, const struct node_request *request)
 {
-    struct route *route = node_route(node, request->group);
+    struct route *route = groups_route(groups, request->group);
     if (request->state == REQUEST_FORWARDED && route->hint == request->forwarded_to) {
         route->hint = NODE_NONE;
     }
 }
 
-static void extend_deadline(struct node *node, struct node_request *request)
+static void extend_deadline(struct router *router, struct node_request *request)
 {
     request->extended_ms += EXTENSION_MS;
     request->deadline_ms =
-        (request->deadline_ms > node->now_ms ? request->deadline_ms : node->now_ms) + EXTENSION_MS;
+        (request->deadline_ms > router->ctx->now_ms ? request->deadline_ms : router->ctx->now_ms) +
+        EXTENSION_MS;
     list_remove(&request->deadline_link);
-    request_link_deadline(node, request);
+    request_link_deadline(router, request);
 }
 
-void request_wait_for_pause(struct node *node, struct node_request *request)
+void request_wait_for_pause(struct router *router, struct node_request *request)
 {
-    if (request->timeout_ms > 0 || request->deadline_ms > node->now_ms + EXTENSION_MS ||
-        request->extended_ms >= node->options.request_timeout_ms) {
+    if (request->timeout_ms > 0 || request->deadline_ms > router->ctx->now_ms + EXTENSION_MS ||
+        request->extended_ms >= router->ctx->options.request_timeout_ms) {
         return;
     }
-    extend_deadline(node, request);
+    extend_deadline(router, request);
     if (request->pipeline != NULL) {
-        request->pipeline->progress_ms = node->now_ms; /* The commands behind it wait too. */
+        request->pipeline->progress_ms = router->ctx->now_ms; /* The commands behind it wait too. */
     }
 }
 
 /* A long script or command holds up its own request and all behind it. They wait, as in Redis, for
  * as long as a script and its writes can take with half a core. A caller's own timeout stays. */
-static bool waits_for_busy_node(struct node *node, struct node_request *request)
+static bool waits_for_busy_node(struct router *router, struct node_request *request)
 {
     const enum op op = request->request.op;
     if ((request->timeout_ms > 0 && !request_is_remote(request)) || op_has(op, COMMAND_POLLS) ||
-        request->extended_ms >= 4 * scripting_time_limit_ms(node) ||
-        !busy_holds_up_group(node, request->group)) {
+        request->extended_ms >= 4 * scripting_time_limit_ms(router->ctx) ||
+        !busy_holds_up_group(router->groups, request->group)) {
         return false;
     }
-    extend_deadline(node, request);
+    extend_deadline(router, request);
     return true;
 }
 
-static void expire(struct node *node, struct node_request *request)
+static void expire(struct router *router, struct node_request *request)
 {
     if (request->state == REQUEST_COORDINATED) {
-        node->leaderless->expire(node, request);
+        router->leaderless->expire(router->copies, request);
         return;
     }
-    if (request->state == REQUEST_HELD && lanes_extend_deadline(node, request)) {
+    if (request->state == REQUEST_HELD && lanes_extend_deadline(router, request)) {
         return;
     }
-    if (waits_for_busy_node(node, request)) {
+    if (waits_for_busy_node(router, request)) {
         return;
     }
-    doubt_hint(node, request);
+    doubt_hint(router->groups, request);
     char text[128];
     const uint32_t timeout_ms =
-        request->timeout_ms > 0 ? request->timeout_ms : node->options.request_timeout_ms;
+        request->timeout_ms > 0 ? request->timeout_ms : router->ctx->options.request_timeout_ms;
     (void)snprintf(text, sizeof text,
                    "no leader confirmed by a majority within %u ms; nothing was done", timeout_ms);
     if (request->request.op == OP_CHANGES && request->state == REQUEST_DUE) {
-        changes_answer_nothing(node, request);
+        changes_answer_nothing(router, request);
     } else if (request->request.op == OP_ACKNOWLEDGED && request->state == REQUEST_DUE) {
-        acknowledged_time_is_up(node, request);
+        acknowledged_time_is_up(router, request);
     } else if (request_may_be_logged(request)) {
         Q_MARK(REQUEST_EXPIRED_IN_DOUBT);
-        request_say_unknown(node, request);
+        request_say_unknown(router, request);
     } else if (request->request.op == OP_INSPECT) {
-        request_refuse(node, request, "CLUSTERDOWN", "the node did not answer in time");
+        request_refuse(router, request, "CLUSTERDOWN", "the node did not answer in time");
     } else if (request->state == REQUEST_HELD &&
-               keyspace_is_leaderless(node, request->request.keyspace)) {
-        request_refuse(node, request, "TRYAGAIN",
+               keyspace_is_leaderless(router->ctx, request->request.keyspace)) {
+        request_refuse(router, request, "TRYAGAIN",
                        "an earlier command of this connection did not end in time; nothing was "
                        "done");
     } else if (request->state == REQUEST_FETCHING) {
-        request_refuse(node, request, "TRYAGAIN",
+        request_refuse(router, request, "TRYAGAIN",
                        "reading from the disk took longer than the request may");
     } else if (request->state == REQUEST_COUNTING) {
-        request_refuse(node, request, "TRYAGAIN",
+        request_refuse(router, request, "TRYAGAIN",
                        "counting the keys took longer than the request may");
-    } else if (request->state == REQUEST_UNSETTLED && node->booted) {
+    } else if (request->state == REQUEST_UNSETTLED && router->ctx->booted) {
         request_refuse(
-            node, request, "TRYAGAIN",
+            router, request, "TRYAGAIN",
             "the keys are locked by a transaction, or on their way to another shard, and a shard "
             "does not answer; nothing was done");
     } else if (request->request.level == LEVEL_CAUSAL &&
-               node_replica(node, request->group) != NULL) {
+               groups_replica(router->groups, request->group) != NULL) {
         Q_MARK(CAUSALITY_UNSATISFIED);
-        request_refuse(node, request, "CAUSAL",
+        request_refuse(router, request, "CAUSAL",
                        "this client has seen more of the shard than the replica here has, and no "
                        "leader can be reached; ask again later, another node, or with LEVEL local");
-    } else if (!node->booted) {
+    } else if (!router->ctx->booted) {
         Q_MARK(REQUEST_EXPIRED_UNBOOTED);
-        request_refuse(node, request, "CLUSTERDOWN", "the cluster has not formed yet; see /status");
+        request_refuse(router, request, "CLUSTERDOWN",
+                       "the cluster has not formed yet; see /status");
     } else {
         Q_MARK(REQUEST_EXPIRED_WAITING);
-        request_refuse(node, request, "CLUSTERDOWN", text);
+        request_refuse(router, request, "CLUSTERDOWN", text);
     }
 }
 
-void requests_tick(struct node *node)
+void requests_tick(struct router *router)
 {
-    forward_check_tick(node);
-    resolver_turn(node);
-    struct list *link = list_first(&node->requests->deadlines);
+    forward_check_tick(router);
+    resolver_turn(router);
+    struct list *link = list_first(&router->deadlines);
     while (link != NULL) {
         struct node_request *request = LIST_ITEM(link, struct node_request, deadline_link);
-        if (request->deadline_ms > node->now_ms) {
+        if (request->deadline_ms > router->ctx->now_ms) {
             break;
         }
-        expire(node, request);
-        link = list_first(&node->requests->deadlines);
+        expire(router, request);
+        link = list_first(&router->deadlines);
     }
-    if (node->requests->parked_count > 0 && node->now_ms >= node->requests->parked_retry_at_ms) {
-        node->requests->parked_retry_at_ms = node->now_ms + PARKED_RETRY_MS;
-        for (size_t i = 0; i < node_route_count(node); i++) {
-            requests_route_all(node, &node_route_at(node, i)->parked);
+    if (router->parked_count > 0 && router->ctx->now_ms >= router->parked_retry_at_ms) {
+        router->parked_retry_at_ms = router->ctx->now_ms + PARKED_RETRY_MS;
+        for (size_t i = 0; i < groups_route_count(router->groups); i++) {
+            requests_route_all(router, &groups_route_at(router->groups, i)->router->parked);
         }
     }
 }
 
-void requests_turn_away(struct node *node, const char *text)
+void requests_turn_away(struct router *router, const char *text)
 {
-    struct list *link = list_first(&node->requests->deadlines);
+    struct list *link = list_first(&router->deadlines);
     while (link != NULL) {
-        request_refuse(node, LIST_ITEM(link, struct node_request, deadline_link), "TRYAGAIN", text);
-        link = list_first(&node->requests->deadlines);
+        request_refuse(router, LIST_ITEM(link, struct node_request, deadline_link), "TRYAGAIN",
+                       text);
+        link = list_first(&router->deadlines);
     }
 }
 
-void requests_stop(struct node *node)
+void requests_stop(struct router *router)
 {
-    struct list *link = list_first(&node->requests->deadlines);
+    struct list *link = list_first(&router->deadlines);
     while (link != NULL) {
         struct node_request *request = LIST_ITEM(link, struct node_request, deadline_link);
         /* COMPLETING here: committed, and then storage failed. */
         if (request_may_be_logged(request)) {
             Q_MARK(REQUEST_STOPPED_IN_DOUBT);
-            request_say_unknown(node, request);
-        } else if (request_is_remote(request) && !group_is_leaderless(node, request->group)) {
-            forward_reply_retry(node, request); /* Another replica will serve it. */
+            request_say_unknown(router, request);
+        } else if (request_is_remote(request) &&
+                   !group_is_leaderless(router->groups, request->group)) {
+            forward_reply_retry(router, request); /* Another replica will serve it. */
         } else {
-            request_refuse(node, request, "CLUSTERDOWN", "this node is stopping; nothing was done");
+            request_refuse(router, request, "CLUSTERDOWN",
+                           "this node is stopping; nothing was done");
         }
-        link = list_first(&node->requests->deadlines);
+        link = list_first(&router->deadlines);
     }
-    cross_shard_stop(node->requests->cross_shard);
-    resolver_deinit(node);
-    blocking_stop(node);
+    cross_shard_stop(router->cross_shard);
+    resolver_deinit(router);
+    blocking_stop(router);
 }
 
-bool requests_have_work(const struct node *node)
+uint64_t requests_deadline(const struct router *router)
 {
-    return !list_is_empty(&node->requests->counting) || lanes_have_work(node);
-}
-
-uint64_t requests_deadline(const struct node *node)
-{
-    uint64_t at_ms =
-        node->requests->parked_count > 0 ? node->requests->parked_retry_at_ms : UINT64_MAX;
-    if (!list_is_empty(&node->requests->deadlines)) {
+    uint64_t at_ms = router->parked_count > 0 ? router->parked_retry_at_ms : UINT64_MAX;
+    if (!list_is_empty(&router->deadlines)) {
         const uint64_t first_ms =
-            LIST_ITEM(node->requests->deadlines.next, struct node_request, deadline_link)
-                ->deadline_ms;
-        const uint64_t check_ms = node->requests->check_at_ms;
+            LIST_ITEM(router->deadlines.next, struct node_request, deadline_link)->deadline_ms;
+        const uint64_t check_ms = router->check_at_ms;
         at_ms = first_ms < at_ms ? first_ms : at_ms;
         at_ms = check_ms != 0 && check_ms < at_ms ? check_ms : at_ms;
     }
-    const uint64_t step_ms = cross_shard_deadline(node->requests->cross_shard);
+    const uint64_t step_ms = cross_shard_deadline(router->cross_shard);
     at_ms = step_ms < at_ms ? step_ms : at_ms;
-    const uint64_t resolver_ms = resolver_deadline(node);
+    const uint64_t resolver_ms = resolver_deadline(router);
     return resolver_ms < at_ms ? resolver_ms : at_ms;
 }
 
-void requests_retry_parked(struct node *node)
+void requests_retry_parked(struct router *router)
 {
-    node->requests->parked_retry_at_ms = node->now_ms;
+    router->parked_retry_at_ms = router->ctx->now_ms;
 }

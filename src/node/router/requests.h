@@ -3,67 +3,80 @@
 #define Q_NODE_ROUTER_REQUESTS_H
 
 #include "node/links/peer_message.h"
-#include "node/node.h"
 #include "node/raft/replica.h"
+#include "node/router/router.h"
 
 /* Requests beyond options.parked_max that a node takes if they release a transaction's locks. */
 #define RELEASES_RESERVE 8
 
-/* requests.c */
-void requests_init(struct node *node);
+/* state.c */
+struct router *router_new(struct node_context *ctx, struct links *links, struct groups *groups);
 /* After requests_stop, and after the replicas have gone. */
-void requests_deinit(struct node *node);
+void router_free(struct router *router);
+/* Allocate and free this part's state of a peer. */
+void router_peer_added(struct peer *peer);
+void router_peer_freed(struct peer *peer);
+/* Forgets which forwards the peer's earlier process has sent. */
+void router_peer_restarted(struct peer *peer);
+/* Allocate and free the router's state of a shard, and of a Raft replica. */
+void router_route_added(struct route *route);
+void router_route_freed(struct route *route);
+void router_replica_added(struct replica *replica);
+void router_replica_freed(struct replica *replica);
+
+/* requests.c */
 /* First in a turn: sends on what pipelines have released. */
-void requests_begin_turn(struct node *node);
+void requests_begin_turn(struct router *router);
 /* What is in flight. */
 struct request_load {
     size_t count;
     size_t bytes;
 };
-struct request_load requests_load(const struct node *node);
-/* node_submit of a request that concerns one group, which is there. */
-void request_submit(struct node *node, struct node_request *request, group_id group);
+struct request_load requests_load(const struct router *router);
+/* router_submit of a request that concerns one group, which is there. */
+void request_submit(struct router *router, struct node_request *request, group_id group);
 /* The group has left the map, by a reshard or with its keyspace; its replica is gone already. Its
  * requests go to their new groups. False while writes wait for their outcome: the route must stay.
  */
-bool requests_group_gone(struct node *node, group_id group);
+bool requests_group_gone(struct router *router, group_id group);
 /* Sends a request on its way again; it must be in no list but `deadlines`. */
-void request_route(struct node *node, struct node_request *request);
+void request_route(struct router *router, struct node_request *request);
 /* Leaves it waiting for a leader; it must be in no list but `deadlines`. */
-void request_park(struct node *node, struct node_request *request);
+void request_park(struct router *router, struct node_request *request);
 /* Entry `index` of `term` was applied with the reply that starts there in replica_batch_replies. */
 void requests_applied(struct replica *replica,
                       raft_index index,
                       raft_term term,
                       size_t reply_start);
 /* The batch is committed: deliver. */
-void requests_deliver(struct replica *replica);
-void requests_reads_confirmed(struct replica *replica, uint64_t context, raft_index index);
+void requests_deliver(struct router *router, struct replica *replica);
+void requests_reads_confirmed(struct router *router,
+                              struct replica *replica,
+                              uint64_t context,
+                              raft_index index);
 /* The reads of this turn have taken their share of it. */
-bool node_has_read_enough(const struct node *node);
-void requests_serve_ready(struct replica *replica);
+bool router_has_read_enough(const struct router *router);
+void requests_serve_ready(struct router *router, struct replica *replica);
 /* ... those that an earlier turn had no time for. */
-void requests_go_on_reading(struct replica *replica);
+void requests_go_on_reading(struct router *router, struct replica *replica);
 /* Leadership changed: queued reads are void, parked requests may go. */
-void requests_role_changed(struct replica *replica);
+void requests_role_changed(struct router *router, struct replica *replica);
 /* The replica is fenced: whoever waits to read goes elsewhere, or is refused. */
-void requests_fenced(struct replica *replica);
+void requests_fenced(struct router *router, struct replica *replica);
 /* The state jumped to `index` by snapshot. */
-void requests_jumped(struct replica *replica, raft_index index);
+void requests_jumped(struct router *router, struct replica *replica, raft_index index);
 /* The replica goes: what waits in it is answered, or goes elsewhere. */
-void requests_leave(struct replica *replica);
+void requests_leave(struct router *router, struct replica *replica);
 
 /* request_timeouts.c */
 /* Answers everything that is in flight. */
-void requests_stop(struct node *node);
+void requests_stop(struct router *router);
 /* All that wait are told so; nothing may be in flight but what is parked. */
-void requests_turn_away(struct node *node, const char *text);
-void requests_tick(struct node *node);
-/* The next turn has something to do at once. */
-bool requests_have_work(const struct node *node);
-uint64_t requests_deadline(const struct node *node);
+void requests_turn_away(struct router *router, const char *text);
+void requests_tick(struct router *router);
+uint64_t requests_deadline(const struct router *router);
 /* Parked requests are tried again in this turn. */
-void requests_retry_parked(struct node *node);
+void requests_retry_parked(struct router *router);
 
 /* leasing.c */
 /* A new leader tells its group how long its leases are, if that is news. */
@@ -71,16 +84,16 @@ void leasing_turn(struct replica *replica);
 
 /* answering.c */
 /* Takes it out of the list of its state. */
-void request_unlink_state(struct node *node, struct node_request *request);
+void request_unlink_state(struct router *router, struct node_request *request);
 /* Ends it: the write may or may not take effect. */
-void request_say_unknown(struct node *node, struct node_request *request);
+void request_say_unknown(struct router *router, struct node_request *request);
 /* Ends it: nothing was done, unless an earlier attempt is in doubt. */
-void request_refuse(struct node *node,
+void request_refuse(struct router *router,
                     struct node_request *request,
                     const char *prefix,
                     const char *text);
-void request_finish(struct node *node, struct node_request *request, struct bytes reply);
-void request_fail(struct node *node,
+void request_finish(struct router *router, struct node_request *request, struct bytes reply);
+void request_fail(struct router *router,
                   struct node_request *request,
                   const char *prefix,
                   const char *format,
@@ -88,13 +101,13 @@ void request_fail(struct node *node,
 
 /* keyspaces.c */
 /* False after answering: the keyspace is not there, or cannot do that. */
-bool keyspace_admits(struct node *node, struct node_request *request);
+bool keyspace_admits(struct router *router, struct node_request *request);
 
 /* elsewhere.c */
 /* Looks anew for the group of its keys; it must be in no list but `deadlines`. */
-void request_regroup(struct node *node, struct node_request *request);
-void elsewhere_turn(struct node *node);
-uint64_t elsewhere_deadline(const struct node *node);
+void request_regroup(struct router *router, struct node_request *request);
+void elsewhere_turn(struct router *router);
+uint64_t elsewhere_deadline(const struct router *router);
 
 /* forwarding.c */
 /* A request taken from another node. */
@@ -112,64 +125,71 @@ struct remote_request {
     struct buf hint;    /* Owned: encoded, to go with the reply; empty = none. */
 };
 bool request_is_remote(const struct node_request *request);
-bool forward_send(struct node *node, struct node_request *request, node_id to);
-void forward_receive(struct node *node, node_id from, const struct peer_header *, struct reader *r);
-void forward_reply_receive(struct node *node, node_id from, struct reader *r);
+bool forward_send(struct router *router, struct node_request *request, node_id to);
+void forward_receive(struct router *router,
+                     node_id from,
+                     const struct peer_header *,
+                     struct reader *r);
+void forward_reply_receive(struct router *router, node_id from, struct reader *r);
 /* Answers a remote request with RETRY and frees it. */
-void forward_reply_retry(struct node *node, struct node_request *request);
+void forward_reply_retry(struct router *router, struct node_request *request);
 /* The peer restarted or its connection broke: what was forwarded there is in doubt. */
-void forward_peer_lost(struct node *node, node_id peer);
+void forward_peer_lost(struct router *router, node_id peer);
 
 /* watching.c */
 /* Answers at once, with what there is. The request's token gets the writes to a leaderless shard
  * that it is told of. */
-void changes_answer(struct node *node,
+void changes_answer(struct router *router,
                     const struct changes *changes,
                     struct node_request *request,
                     const struct request *asked);
 
 /* scan_snapshot.c */
-void scan_snapshots_turn(struct node *node);
-uint64_t scan_snapshots_deadline(const struct node *node);
-void scan_snapshots_stop(struct node *node);
+void scan_snapshots_turn(struct router *router);
+uint64_t scan_snapshots_deadline(const struct router *router);
+void scan_snapshots_stop(struct router *router);
 
 /* counting.c */
 /* Counts what is there by now, and has not expired by the machine's time. */
-void counting_begin(struct node *node, struct machine *machine, struct node_request *request);
-void counting_step(struct node *node);
+void counting_begin(struct router *router, struct machine *machine, struct node_request *request);
+void counting_step(struct router *router);
+uint64_t counting_deadline(const struct router *router);
 
 /* expiring.c */
 /* A leader's clock: the wall's, and never behind a stamp that it gave or saw. */
-uint64_t expiring_clock_ms(const struct replica *replica);
+uint64_t expiring_clock_ms(const struct router *router, const struct replica *replica);
 /* Proposes a tick when it is time. */
-void expiring_turn(struct replica *replica);
+void expiring_turn(struct router *router, struct replica *replica);
 /* When expiring_turn will have something to do; UINT64_MAX when nothing is known to be due. */
-uint64_t expiring_deadline(struct replica *replica);
+uint64_t expiring_deadline(struct router *router, struct replica *replica);
 /* Shard time may have moved. */
-void expiring_applied(struct replica *replica);
+void expiring_applied(struct router *router, struct replica *replica);
 
 /* The leaderless engine, which is above this layer and takes the requests of its shards. */
 struct leaderless_ops {
     /* Begins the round of a request that is in no list but `deadlines`. */
-    void (*take)(struct node *node, struct node_request *request);
+    void (*take)(struct copies *copies, struct node_request *request);
     /* The time of a request with a round is up. */
-    void (*expire)(struct node *node, struct node_request *request);
+    void (*expire)(struct copies *copies, struct node_request *request);
     /* Frees the round of a request that ends. */
     void (*drop)(struct node_request *request);
     /* Stores the hint in a FORWARD_HINTED reply, then passes the rest to forward_reply_receive. */
-    void (*take_hinted_reply)(struct node *node, node_id from, uint64_t id, struct bytes reply);
+    void (*take_hinted_reply)(struct copies *copies, node_id from, uint64_t id, struct bytes reply);
     /* The copy has never had a whole state. */
     bool (*is_filling)(const struct copy *copy);
     /* Answers OP_INSPECT. */
     void (*inspect)(struct copy *copy, struct node_request *request);
     /* Every copy has all writes up to this time. */
-    hlc_time (*stable_time)(const struct node *node);
+    hlc_time (*stable_time)(const struct copies *copies);
     /* A reply of that size does not fit into one frame. */
-    bool (*is_large)(const struct node *node, size_t size);
-    /* As node_send_begin for such a reply, without a node_send_end. */
-    struct buf *(*begin_large_reply)(struct node *node,
+    bool (*is_large)(const struct copies *copies, size_t size);
+    /* As links_send_begin for such a reply, without a links_send_end. */
+    struct buf *(*begin_large_reply)(struct copies *copies,
                                      const struct remote_request *remote,
                                      size_t size);
 };
+void router_set_leaderless(struct router *router,
+                           const struct leaderless_ops *ops,
+                           struct copies *copies);
 
 #endif

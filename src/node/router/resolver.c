@@ -25,7 +25,7 @@
 /* The writes of one shard that are in doubt. */
 struct inquiry {
     struct list link;
-    struct node *node;
+    struct router *router;
     struct list waiting;   /* Not asked about yet. */
     struct list asked;     /* In the OP_RESOLVE under way, by sequence. */
     struct list recalling; /* No leader can tell: the replicas are asked. */
@@ -49,22 +49,23 @@ static uint64_t process_of(node_id id, uint64_t incarnation)
     return (uint64_t)id << 32 | (uint32_t)incarnation;
 }
 
-uint64_t resolver_process(const struct node *node)
+uint64_t resolver_process(const struct node_context *ctx)
 {
-    return process_of(node->self, node->identity.incarnation);
+    return process_of(ctx->self, ctx->identity.incarnation);
 }
 
 /* ---- before a write is in doubt ---- */
 
-struct request_origin resolver_origin(const struct node *node, const struct node_request *request)
+struct request_origin resolver_origin(const struct router *router,
+                                      const struct node_request *request)
 {
     /* Only a pipeline's writes are bound to a term. One with an id is simply repeated. */
     const bool can_resolve = request->pipeline != NULL && request != request->pipeline->barrier &&
                              request_is_write(request) && request->request.request_id.size == 0 &&
-                             node_has_version(node, CLUSTER_VERSION_2) &&
-                             node->view.map->node_count > 1 &&
-                             !group_is_leaderless(node, request->group);
-    return can_resolve ? (struct request_origin){resolver_process(node), request->id}
+                             node_has_version(router->ctx, CLUSTER_VERSION_2) &&
+                             router->ctx->view.map->node_count > 1 &&
+                             !group_is_leaderless(router->groups, request->group);
+    return can_resolve ? (struct request_origin){resolver_process(router->ctx), request->id}
                        : (struct request_origin){0};
 }
 
@@ -73,34 +74,36 @@ bool resolver_covers(const struct node_request *request)
     return request->request.origin.process != 0 && !request_is_remote(request);
 }
 
-void resolver_note_attempt(struct node *node, struct node_request *request)
+void resolver_note_attempt(struct router *router, struct node_request *request)
 {
-    const struct route *route = node_route(node, request->group);
+    const struct route *route = groups_route(router->groups, request->group);
     const hlc_time here = route->replica != NULL ? route->replica->machine.meta.shard_time : 0;
     request->attempt = (struct request_attempt){
-        .sent_ms = node->now_ms,
-        .after = here > route->committed_time ? here : route->committed_time};
+        .sent_ms = router->ctx->now_ms,
+        .after = here > route->router->committed_time ? here : route->router->committed_time};
 }
 
-void resolver_note_committed(struct node *node, group_id group, hlc_time time)
+void resolver_note_committed(struct router *router, group_id group, hlc_time time)
 {
-    struct route *route = node_route(node, group);
-    route->committed_time = time > route->committed_time ? time : route->committed_time;
-    route->committed_at_ms = node->now_ms;
+    struct route *route = groups_route(router->groups, group);
+    route->router->committed_time =
+        time > route->router->committed_time ? time : route->router->committed_time;
+    route->router->committed_at_ms = router->ctx->now_ms;
 }
 
-bool resolver_lacks_recent_commit(const struct node *node, group_id group)
+bool resolver_lacks_recent_commit(const struct router *router, group_id group)
 {
-    const struct route *route = node_route(node, group);
+    const struct route *route = groups_route(router->groups, group);
     return !route_knows_leader(route) &&
-           node->now_ms > route->committed_at_ms + node->options.election_max_ms;
+           router->ctx->now_ms >
+               route->router->committed_at_ms + router->ctx->options.election_max_ms;
 }
 
 /* ---- asking ---- */
 
-static struct inquiry *find_inquiry(const struct node *node, group_id group)
+static struct inquiry *find_inquiry(const struct router *router, group_id group)
 {
-    struct list *all = &node->requests->inquiries;
+    const struct list *all = &router->inquiries;
     for (struct list *link = all->next; link != all; link = link->next) {
         struct inquiry *inquiry = LIST_ITEM(link, struct inquiry, link);
         if (inquiry->group == group) {
@@ -126,37 +129,37 @@ static bool is_empty(const struct inquiry *inquiry)
  * nothing. */
 static void recall_from_gone(struct inquiry *inquiry, struct node_request *request)
 {
-    if (node_keyspace(inquiry->node, request->request.keyspace) == NULL) {
-        request_say_unknown(inquiry->node, request);
+    if (node_keyspace(inquiry->router->ctx, request->request.keyspace) == NULL) {
+        request_say_unknown(inquiry->router, request);
         return;
     }
     request->attempt.resolved = OUTCOME_SHARD_GONE;
     move_to(&inquiry->recalling, request);
 }
 
-void resolver_begin(struct node *node, struct node_request *request)
+void resolver_begin(struct router *router, struct node_request *request)
 {
     Q_CHECK(resolver_covers(request));
     if (request->state == REQUEST_RESOLVING) {
         return;
     }
     if (request->state == REQUEST_FORWARDED && request->order.term == 0) {
-        request_retry(node, request); /* No leader takes a write that names no term. */
+        request_retry(router, request); /* No leader takes a write that names no term. */
         return;
     }
-    struct inquiry *inquiry = find_inquiry(node, request->group);
+    struct inquiry *inquiry = find_inquiry(router, request->group);
     if (inquiry == NULL) {
         inquiry = heap_alloc(sizeof *inquiry);
-        inquiry->node = node;
+        inquiry->router = router;
         inquiry->group = request->group;
         list_init(&inquiry->waiting);
         list_init(&inquiry->asked);
         list_init(&inquiry->recalling);
-        list_append(&node->requests->inquiries, &inquiry->link);
+        list_append(&router->inquiries, &inquiry->link);
     }
     request_move(request, REQUEST_RESOLVING);
     request->order.is_chainable = false;
-    if (node_route(node, request->group)->is_gone) {
+    if (groups_route(router->groups, request->group)->is_gone) {
         recall_from_gone(inquiry, request);
     } else {
         move_to(&inquiry->waiting, request);
@@ -167,12 +170,12 @@ static void take_outcome(struct inquiry *inquiry,
                          struct node_request *request,
                          struct outcome_lookup outcome)
 {
-    struct node *node = inquiry->node;
+    struct router *router = inquiry->router;
     switch (outcome.kind) {
     case OUTCOME_FORGOTTEN: move_to(&inquiry->recalling, request); return;
     case OUTCOME_ABSENT:
         Q_MARK(RESOLVED_ABSENT);
-        request_retry(node, request);
+        request_retry(router, request);
         return;
     case OUTCOME_APPLIED:
         Q_MARK(RESOLVED_APPLIED);
@@ -181,7 +184,7 @@ static void take_outcome(struct inquiry *inquiry,
             token_merge(request->token, &inquiry->token);
             token_need(request->token, request->group, request->version);
         }
-        request_finish(node, request, outcome.reply);
+        request_finish(router, request, outcome.reply);
         return;
     }
 }
@@ -225,7 +228,7 @@ static void on_outcomes(struct node_request *resolve, struct bytes reply)
     }
     inquiry->failures = is_answer ? 0 : inquiry->failures + 1;
     while (!list_is_empty(&inquiry->asked)) {
-        inquiry->again_ms = inquiry->node->now_ms + PAUSE_MS;
+        inquiry->again_ms = inquiry->router->ctx->now_ms + PAUSE_MS;
         move_to(&inquiry->waiting, request_at(inquiry->asked.next));
     }
     inquiry->is_asking = false;
@@ -254,7 +257,7 @@ static struct node_request **sorted_batch(struct list *writes, size_t *out_count
 
 static void ask(struct inquiry *inquiry)
 {
-    struct node *node = inquiry->node;
+    struct router *router = inquiry->router;
     size_t count = 0;
     struct node_request **batch = sorted_batch(&inquiry->waiting, &count);
     buf_clear(&inquiry->questions);
@@ -272,17 +275,17 @@ static void ask(struct inquiry *inquiry)
     inquiry->resolve = (struct node_request){
         .request = {.op = OP_RESOLVE,
                     .keyspace = keyspace,
-                    .a = (int64_t)resolver_process(node),
+                    .a = (int64_t)resolver_process(router->ctx),
                     .args = &questions,
                     .arg_count = 1},
-        .timeout_ms = node->options.election_max_ms << doublings,
+        .timeout_ms = router->ctx->options.election_max_ms << doublings,
         .done = on_outcomes,
         .owner = inquiry,
         .token = &inquiry->token,
         .is_part = true,
     };
     inquiry->is_asking = true;
-    request_submit(node, &inquiry->resolve, inquiry->group);
+    request_submit(router, &inquiry->resolve, inquiry->group);
 }
 
 /* ---- asking the replicas ---- */
@@ -309,18 +312,18 @@ static void take_recalled(struct inquiry *inquiry, struct outcome_lookup *rows, 
     }
 }
 
-static void send_rows(struct node *node, node_id to, const struct outcome_message *message)
+static void send_rows(struct router *router, node_id to, const struct outcome_message *message)
 {
-    struct buf *out = node_send_begin(node, to, PEER_OUTCOMES);
+    struct buf *out = links_send_begin(router->links, to, PEER_OUTCOMES);
     if (out != NULL) {
         outcome_message_write(out, message);
-        node_send_end(node, to);
+        links_send_end(router->links, to);
     }
 }
 
 static void recall(struct inquiry *inquiry)
 {
-    struct node *node = inquiry->node;
+    struct router *router = inquiry->router;
     struct outcome_message question = {.group = inquiry->group};
     struct node_request **batch = sorted_batch(&inquiry->recalling, &question.row_count);
     question.rows = heap_alloc_raw(question.row_count * sizeof *question.rows);
@@ -330,35 +333,36 @@ static void recall(struct inquiry *inquiry)
                                                    .resolved = batch[i]->attempt.resolved};
     }
     heap_free(batch);
-    inquiry->recall_at_ms = node->now_ms + RECALL_EVERY_MS;
+    inquiry->recall_at_ms = router->ctx->now_ms + RECALL_EVERY_MS;
     /* The map does not say who had a replica of a shard that is gone. */
-    for (size_t i = 0; i < node_peer_count(node) && node_has_version(node, CLUSTER_VERSION_3);
+    for (size_t i = 0;
+         i < links_peer_count(router->links) && node_has_version(router->ctx, CLUSTER_VERSION_3);
          i++) {
-        send_rows(node, node_peer_at(node, i)->id, &question);
+        send_rows(router, links_peer_at(router->links, i)->id, &question);
     }
-    outcomes_recall(node, inquiry->group, resolver_process(node), question.rows,
+    outcomes_recall(router->groups, inquiry->group, resolver_process(router->ctx), question.rows,
                     question.row_count);
     take_recalled(inquiry, question.rows, question.row_count);
     heap_free(question.rows);
 }
 
-static void answer_peer(struct node *node,
+static void answer_peer(struct router *router,
                         node_id from,
                         uint64_t incarnation,
                         struct outcome_message message)
 {
-    outcomes_recall(node, message.group, process_of(from, incarnation), message.rows,
+    outcomes_recall(router->groups, message.group, process_of(from, incarnation), message.rows,
                     message.row_count);
     message.is_answer = true;
     for (size_t i = 0; i < message.row_count; i++) {
         if (message.rows[i].kind != OUTCOME_FORGOTTEN) {
-            send_rows(node, from, &message);
+            send_rows(router, from, &message);
             return;
         }
     }
 }
 
-void resolver_receive(struct node *node,
+void resolver_receive(struct router *router,
                       node_id from,
                       const struct peer_header *header,
                       struct reader *r)
@@ -366,10 +370,10 @@ void resolver_receive(struct node *node,
     struct outcome_lookup *rows = heap_alloc_raw(OUTCOME_ROWS_MAX * sizeof *rows);
     struct outcome_message message;
     if (outcome_message_read(r, rows, &message)) {
-        struct inquiry *inquiry = find_inquiry(node, message.group);
+        struct inquiry *inquiry = find_inquiry(router, message.group);
         if (!message.is_answer) {
-            answer_peer(node, from, header->from_incarnation, message);
-        } else if (inquiry != NULL && header->to_incarnation == node->identity.incarnation) {
+            answer_peer(router, from, header->from_incarnation, message);
+        } else if (inquiry != NULL && header->to_incarnation == router->ctx->identity.incarnation) {
             take_recalled(inquiry, rows, message.row_count);
         }
     }
@@ -382,7 +386,7 @@ static void stop_asking(struct inquiry *inquiry)
 {
     if (inquiry->is_asking) {
         inquiry->is_asking = false;
-        node_cancel(inquiry->node, &inquiry->resolve);
+        router_cancel(inquiry->router, &inquiry->resolve);
     }
 }
 
@@ -395,9 +399,9 @@ static void inquiry_free(struct inquiry *inquiry)
     heap_free(inquiry);
 }
 
-bool resolver_group_gone(struct node *node, group_id group)
+bool resolver_group_gone(struct router *router, group_id group)
 {
-    struct inquiry *inquiry = find_inquiry(node, group);
+    struct inquiry *inquiry = find_inquiry(router, group);
     if (inquiry == NULL) {
         return true;
     }
@@ -424,48 +428,47 @@ static uint64_t recall_at_ms(const struct inquiry *inquiry)
     return list_is_empty(&inquiry->recalling) ? UINT64_MAX : inquiry->recall_at_ms;
 }
 
-void resolver_turn(struct node *node)
+void resolver_turn(struct router *router)
 {
-    outcomes_expire(node, node->now_ms);
-    struct list *all = &node->requests->inquiries;
+    outcomes_expire(router->groups, router->ctx->now_ms);
+    struct list *all = &router->inquiries;
     for (struct list *link = all->next; link != all;) {
         struct inquiry *inquiry = LIST_ITEM(link, struct inquiry, link);
         link = link->next;
-        if (node->now_ms >= recall_at_ms(inquiry)) {
+        if (router->ctx->now_ms >= recall_at_ms(inquiry)) {
             recall(inquiry);
         }
         if (is_empty(inquiry)) {
             inquiry_free(inquiry);
-        } else if (node->now_ms >= ask_at_ms(inquiry)) {
+        } else if (router->ctx->now_ms >= ask_at_ms(inquiry)) {
             ask(inquiry);
         }
     }
 }
 
-uint64_t resolver_deadline(const struct node *node)
+uint64_t resolver_deadline(const struct router *router)
 {
-    uint64_t at_ms = outcomes_deadline(node);
-    const struct list *all = &node->requests->inquiries;
+    uint64_t at_ms = outcomes_deadline(router->groups);
+    const struct list *all = &router->inquiries;
     for (struct list *link = all->next; link != all; link = link->next) {
         const struct inquiry *inquiry = LIST_ITEM(link, struct inquiry, link);
         at_ms = ask_at_ms(inquiry) < at_ms ? ask_at_ms(inquiry) : at_ms;
         at_ms = recall_at_ms(inquiry) < at_ms ? recall_at_ms(inquiry) : at_ms;
     }
-    return at_ms > node->now_ms ? at_ms : node->now_ms;
+    return at_ms > router->ctx->now_ms ? at_ms : router->ctx->now_ms;
 }
 
-void resolver_deinit(struct node *node)
+void resolver_deinit(struct router *router)
 {
-    while (!list_is_empty(&node->requests->inquiries)) {
-        inquiry_free(LIST_ITEM(node->requests->inquiries.next, struct inquiry, link));
+    while (!list_is_empty(&router->inquiries)) {
+        inquiry_free(LIST_ITEM(router->inquiries.next, struct inquiry, link));
     }
 }
 
 /* ---- answering ---- */
 
-void resolver_answer(struct replica *replica, struct node_request *request)
+void resolver_answer(struct router *router, struct replica *replica, struct node_request *request)
 {
-    struct node *node = replica->node;
     const struct bytes questions = request->request.args[0];
     struct reader r = reader_of(questions);
     const size_t asked = questions.size / QUESTION_SIZE;
@@ -490,6 +493,6 @@ void resolver_answer(struct replica *replica, struct node_request *request)
         }
     }
     heap_free(outcomes);
-    request_finish(node, request, buf_bytes(&reply));
+    request_finish(router, request, buf_bytes(&reply));
     buf_deinit(&reply);
 }

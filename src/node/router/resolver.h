@@ -19,35 +19,36 @@
 #include "node/router/requests.h"
 
 /* What a request that is being submitted gets as its origin; zero if it cannot be resolved. */
-struct request_origin resolver_origin(const struct node *node, const struct node_request *request);
+struct request_origin resolver_origin(const struct router *router,
+                                      const struct node_request *request);
 /* It is a write of a client of this node, and has an origin. */
 bool resolver_covers(const struct node_request *request);
 /* How origins name this node's process. */
-uint64_t resolver_process(const struct node *node);
+uint64_t resolver_process(const struct node_context *ctx);
 /* An attempt is about to be proposed or forwarded. */
-void resolver_note_attempt(struct node *node, struct node_request *request);
+void resolver_note_attempt(struct router *router, struct node_request *request);
 /* A leader of the group has said that the entry with this stamp is committed. */
-void resolver_note_committed(struct node *node, group_id group, hlc_time time);
+void resolver_note_committed(struct router *router, group_id group, hlc_time time);
 /* The node knows of no recent commit in the group, so a leader that dropped old replies could not
  * tell that a write sent now is absent. */
-bool resolver_lacks_recent_commit(const struct node *node, group_id group);
+bool resolver_lacks_recent_commit(const struct router *router, group_id group);
 
 /* Takes over a covered write that was proposed or forwarded. A late answer to its forward is still
  * accepted. */
-void resolver_begin(struct node *node, struct node_request *request);
+void resolver_begin(struct router *router, struct node_request *request);
 /* The group has left the map. False while writes to it wait for their outcome. */
-bool resolver_group_gone(struct node *node, group_id group);
+bool resolver_group_gone(struct router *router, group_id group);
 /* PEER_OUTCOMES. */
-void resolver_receive(struct node *node,
+void resolver_receive(struct router *router,
                       node_id from,
                       const struct peer_header *header,
                       struct reader *r);
-void resolver_turn(struct node *node);
-uint64_t resolver_deadline(const struct node *node);
+void resolver_turn(struct router *router);
+uint64_t resolver_deadline(const struct router *router);
 /* After all requests have been answered. */
-void resolver_deinit(struct node *node);
+void resolver_deinit(struct router *router);
 
 /* Leader: answers an OP_RESOLVE that has been applied. */
-void resolver_answer(struct replica *replica, struct node_request *request);
+void resolver_answer(struct router *router, struct replica *replica, struct node_request *request);
 
 #endif

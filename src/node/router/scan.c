@@ -40,7 +40,7 @@ struct part {
 };
 
 struct scan {
-    struct node *node;          /* Borrowed. */
+    struct router *router;      /* Borrowed. */
     struct node_request *whole; /* Borrowed. */
     struct buf pattern;         /* Owned copy. */
     bool has_pattern;
@@ -68,7 +68,7 @@ static void drop_page(struct scan *scan)
 {
     for (size_t i = 0; i < scan->part_count; i++) {
         if (scan->parts[i].is_open) {
-            node_cancel(scan->node, &scan->parts[i].base);
+            router_cancel(scan->router, &scan->parts[i].base);
             scan->parts[i].is_open = false;
         }
     }
@@ -100,7 +100,7 @@ static struct buf for_client(const struct scan *scan, struct buf *reply)
     }
     struct buf out = {0};
     uint8_t text[20];
-    cursor = scan_cursor_for_client(node_cluster_version(scan->node), scan->order, cursor);
+    cursor = scan_cursor_for_client(node_cluster_version(scan->router->ctx), scan->order, cursor);
     reply_array(&out, 2);
     reply_bulk(&out, bytes_of(text, bytes_from_int64((int64_t)cursor, text)));
     reply_array(&out, count);
@@ -136,12 +136,12 @@ static void stop_in_slots(const struct placement *placement,
                                    .next = end < KEY_PLACE_END ? end : 0};
 }
 
-bool scan_stop_at(const struct node *node,
+bool scan_stop_at(const struct node_context *ctx,
                   keyspace_id keyspace,
                   uint64_t cursor,
                   struct scan_stop *out_stop)
 {
-    const struct placement *placement = view_placement(&node->view, keyspace);
+    const struct placement *placement = view_placement(&ctx->view, keyspace);
     if (placement->kind == CLUSTER_PLACEMENT_SLOTS) {
         if (cursor >= KEY_PLACE_END) {
             return false;
@@ -157,8 +157,8 @@ bool scan_stop_at(const struct node *node,
     const uint64_t index = cursor >> SCAN_PLACE_BITS;
     const uint64_t base = index << SCAN_PLACE_BITS;
     const uint64_t next = index + 1 < placement->shard_count ? (index + 1) << SCAN_PLACE_BITS : 0;
-    const keyspace_id id = node_keyspace(node, keyspace)->id;
-    const struct cluster_map *map = node->view.map;
+    const keyspace_id id = node_keyspace(ctx, keyspace)->id;
+    const struct cluster_map *map = ctx->view.map;
     for (size_t i = 0; i < map->shard_count; i++) {
         if (map->shards[i].keyspace == id && map->shards[i].index == index) {
             *out_stop = (struct scan_stop){.group = map->shards[i].group,
@@ -173,9 +173,9 @@ bool scan_stop_at(const struct node *node,
     return false;
 }
 
-int64_t node_random_cursor(const struct node *node, keyspace_id keyspace, uint64_t random)
+int64_t node_random_cursor(const struct node_context *ctx, keyspace_id keyspace, uint64_t random)
 {
-    const struct cluster_keyspace *known = node_keyspace(node, keyspace);
+    const struct cluster_keyspace *known = node_keyspace(ctx, keyspace);
     /* No client sees it, so it need not be one that release 0.1.0 reads. */
     const enum scan_order order =
         known != NULL ? scan_order_of(known, CLUSTER_VERSION_2, 0) : SCAN_BY_PLACE;
@@ -223,7 +223,7 @@ void scan_reply_at(const struct scan_stop *stop,
 
 static void add_group(struct scan *scan, group_id group)
 {
-    if (!scan->whole->only_here || node_copy(scan->node, group) != NULL) {
+    if (!scan->whole->only_here || groups_copy(scan->router->groups, group) != NULL) {
         scan->groups[scan->group_count++] = group;
     }
 }
@@ -231,22 +231,22 @@ static void add_group(struct scan *scan, group_id group)
 /* Finds the groups to ask; or leaves an error in scan->reply. */
 static void begin_page(struct scan *scan)
 {
-    const struct node *node = scan->node;
-    const struct cluster_map *map = node->view.map;
-    const struct cluster_keyspace *keyspace = node_keyspace(node, scan->request.keyspace);
+    const struct node_context *ctx = scan->router->ctx;
+    const struct cluster_map *map = ctx->view.map;
+    const struct cluster_keyspace *keyspace = node_keyspace(ctx, scan->request.keyspace);
     drop_page(scan);
     scan->ask_total = 0;
     if (keyspace == NULL) {
         const char *prefix = NULL;
-        const char *text = node_keyspace_missing(node, scan->request.keyspace, &prefix);
+        const char *text = node_keyspace_missing(ctx, scan->request.keyspace, &prefix);
         reply_error(&scan->reply, prefix, "%s", text);
         return;
     }
     scan->changed = keyspace->changed;
-    scan->order = scan_order_of(keyspace, node_cluster_version(node), scan->cursor);
+    scan->order = scan_order_of(keyspace, node_cluster_version(ctx), scan->cursor);
     const bool is_merged = scan->order == SCAN_MERGED;
     if (is_merged ? !scan_merged_place(scan->cursor, &scan->stop.place)
-                  : !scan_stop_at(node, keyspace->id, scan->cursor, &scan->stop)) {
+                  : !scan_stop_at(ctx, keyspace->id, scan->cursor, &scan->stop)) {
         reply_error(&scan->reply, "ERR", "invalid cursor");
         return;
     }
@@ -260,7 +260,7 @@ static void begin_page(struct scan *scan)
     if (!is_merged) {
         add_group(scan, scan->stop.group);
     }
-    const bool keys_move = is_merged && view_is_resharded(&node->view, keyspace->id);
+    const bool keys_move = is_merged && view_is_resharded(&ctx->view, keyspace->id);
     scan->ask_total = (keys_move ? 2 : 1) * scan->group_count;
 }
 
@@ -292,7 +292,7 @@ static void ask_group(struct scan *scan)
     }
     part->is_open = true;
     scan->open_count++;
-    request_submit(scan->node, &part->base, scan->groups[scan->ask_count++ % scan->group_count]);
+    request_submit(scan->router, &part->base, scan->groups[scan->ask_count++ % scan->group_count]);
 }
 
 /* The second pass waits for all answers of the first. */
@@ -306,12 +306,14 @@ static bool may_ask(const struct scan *scan)
  * its answer is complete. */
 static bool is_outdated(const struct scan *scan)
 {
-    const struct cluster_keyspace *keyspace = node_keyspace(scan->node, scan->request.keyspace);
+    const struct cluster_keyspace *keyspace =
+        node_keyspace(scan->router->ctx, scan->request.keyspace);
     if (keyspace == NULL) {
         return scan->ask_total > 0;
     }
     const bool has_groups_gone =
-        scan->group_count > 0 && cluster_map_shard(scan->node->view.map, scan->groups[0]) == NULL;
+        scan->group_count > 0 &&
+        cluster_map_shard(scan->router->ctx->view.map, scan->groups[0]) == NULL;
     return keyspace->changed != scan->changed &&
            (keyspace->placement != CLUSTER_PLACEMENT_SLOTS || has_groups_gone);
 }
@@ -323,7 +325,7 @@ static bool may_walk_on(const struct scan *scan)
 {
     const uint64_t each = scan->request.b > 0 ? (uint64_t)scan->request.b : 1;
     return scan->walked_count < GROUPS_MAX && scan->walked_count < KEYS_MAX / each &&
-           scan->node->now_ms < scan->deadline_ms;
+           scan->router->ctx->now_ms < scan->deadline_ms;
 }
 
 /* Appends the reply to the page, all of whose groups have answered. False when it has no keys and
@@ -397,16 +399,16 @@ static void cancel_scan(void *scan, struct node_request *whole)
     scan_free(scan);
 }
 
-bool scan_submit(struct node *node, struct node_request *whole)
+bool scan_submit(struct router *router, struct node_request *whole)
 {
     const struct request *request = &whole->request;
     if (request->op != OP_SCAN || request->a < 0) {
         return false; /* Any group refuses that cursor. */
     }
-    const struct cluster_keyspace *keyspace = node_keyspace(node, request->keyspace);
+    const struct cluster_keyspace *keyspace = node_keyspace(router->ctx, request->keyspace);
     const bool is_by_place = scan_order_of(keyspace, CLUSTER_VERSION_2, 0) == SCAN_BY_PLACE;
     const uint64_t cursor =
-        scan_cursor_from_client(node_cluster_version(node), (uint64_t)request->a);
+        scan_cursor_from_client(node_cluster_version(router->ctx), (uint64_t)request->a);
     if (is_by_place && keyspace->shard_count == 1 && keyspace->next_count == 0 &&
         !request->follows_version_3 && cursor == (uint64_t)request->a) {
         return false; /* The group's own cursors will do. */
@@ -414,7 +416,7 @@ bool scan_submit(struct node *node, struct node_request *whole)
     const size_t shard_count = is_by_place ? 1 : cluster_keyspace_shards(keyspace);
     const size_t part_count = shard_count < PARTS_MAX ? shard_count : PARTS_MAX;
     struct scan *scan = heap_alloc(sizeof *scan + part_count * sizeof *scan->parts);
-    scan->node = node;
+    scan->router = router;
     scan->whole = whole;
     scan->request = *request;
     scan->cursor = cursor;
@@ -424,8 +426,8 @@ bool scan_submit(struct node *node, struct node_request *whole)
         buf_append(&scan->pattern, request->args[0]);
     }
     const uint32_t timeout_ms =
-        whole->timeout_ms > 0 ? whole->timeout_ms : node->options.request_timeout_ms;
-    scan->deadline_ms = node->env->monotonic_ms(node->env->context) + timeout_ms;
+        whole->timeout_ms > 0 ? whole->timeout_ms : router->ctx->options.request_timeout_ms;
+    scan->deadline_ms = router->ctx->env->monotonic_ms(router->ctx->env->context) + timeout_ms;
     request_scatter(whole, scan, cancel_scan);
     whole->request.args = NULL;
     whole->request.arg_count = 0;

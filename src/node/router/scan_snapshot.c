@@ -26,8 +26,8 @@ struct part {
 };
 
 struct scan_snapshot {
-    struct node *node; /* Borrowed; NULL = released. */
-    struct list link;  /* In node->requests->scan_snapshots until then. */
+    struct router *router; /* Borrowed; NULL = released. */
+    struct list link;      /* In node->requests->scan_snapshots until then. */
     keyspace_id keyspace;
     uint64_t changed;   /* Of the keyspace, at the start. */
     struct part *parts; /* Owned: one for each shard. */
@@ -54,20 +54,20 @@ static void fail(struct scan_snapshot *snapshot, const char *why)
 
 static void release(struct scan_snapshot *snapshot)
 {
-    struct node *node = snapshot->node;
-    if (node == NULL) {
+    struct router *router = snapshot->router;
+    if (router == NULL) {
         return;
     }
     for (size_t i = 0; i < snapshot->part_count; i++) {
-        node_cancel(node, &snapshot->parts[i].barrier);
+        router_cancel(router, &snapshot->parts[i].barrier);
     }
     if (snapshot->state != NULL) {
-        node->engine->ops->snapshot_free(node->engine, snapshot->state);
+        router->ctx->engine->ops->snapshot_free(router->ctx->engine, snapshot->state);
     }
     list_remove(&snapshot->link);
-    node->requests->scan_snapshot_count--;
+    router->scan_snapshot_count--;
     snapshot->state = NULL;
-    snapshot->node = NULL;
+    snapshot->router = NULL;
 }
 
 /* Whether all shards are here, sound, and have the keys they had at the start. Fails it if not. */
@@ -75,22 +75,23 @@ static bool check_shards(struct scan_snapshot *snapshot)
 {
     static const char resharded[] =
         "the keyspace is being resharded, or has changed; begin anew when that is over";
-    const struct node *node = snapshot->node;
-    const struct cluster_keyspace *keyspace = node_keyspace(node, snapshot->keyspace);
+    const struct router *router = snapshot->router;
+    const struct cluster_keyspace *keyspace = node_keyspace(router->ctx, snapshot->keyspace);
     if (keyspace == NULL || keyspace->changed != snapshot->changed ||
-        view_is_resharded(&node->view, keyspace->id)) {
+        view_is_resharded(&router->ctx->view, keyspace->id)) {
         fail(snapshot, resharded);
     }
     for (size_t i = 0; i < snapshot->part_count && !has_failed(snapshot); i++) {
         const struct part *part = &snapshot->parts[i];
-        const struct replica *replica = node_replica(node, part->group);
+        const struct replica *replica = groups_replica(router->groups, part->group);
         const uint64_t job = replica != NULL ? handover_job(&replica->machine.handover) : 0;
         if (replica == NULL) {
             fail(snapshot, "this node has no replica of some shard of the keyspace; ask one that "
                            "has them all, or scan without a snapshot");
         } else if (snapshot_is_installing(replica) || replica->fence.is_up) {
             fail(snapshot, "a replica on this node is being rebuilt; ask another node");
-        } else if (job > node->view.map->version || (snapshot->state != NULL && job != part->job)) {
+        } else if (job > router->ctx->view.map->version ||
+                   (snapshot->state != NULL && job != part->job)) {
             fail(snapshot, resharded);
         }
     }
@@ -117,7 +118,7 @@ static void ask_shards(struct scan_snapshot *snapshot, const struct node_request
 {
     /* Replicas that lag on both sides of a reshard would have a key twice, or not at all. */
     const bool has_changed =
-        snapshot->changed != node_keyspace(snapshot->node, snapshot->keyspace)->created;
+        snapshot->changed != node_keyspace(snapshot->router->ctx, snapshot->keyspace)->created;
     const struct request barrier = {
         .op = OP_NOTHING,
         .a = MACHINE_SAY_INDEX,
@@ -132,13 +133,13 @@ static void ask_shards(struct scan_snapshot *snapshot, const struct node_request
                                               .token = like->token,
                                               .done = on_barrier,
                                               .owner = snapshot};
-        request_submit(snapshot->node, &part->barrier, part->group);
+        request_submit(snapshot->router, &part->barrier, part->group);
     }
 }
 
 static void find_shards(struct scan_snapshot *snapshot, const struct cluster_keyspace *keyspace)
 {
-    const struct cluster_map *map = snapshot->node->view.map;
+    const struct cluster_map *map = snapshot->router->ctx->view.map;
     snapshot->keyspace = keyspace->id;
     snapshot->changed = keyspace->changed;
     snapshot->parts = heap_alloc(map->shard_count * sizeof *snapshot->parts);
@@ -150,47 +151,48 @@ static void find_shards(struct scan_snapshot *snapshot, const struct cluster_key
     }
 }
 
-struct scan_snapshot *scan_snapshot_new(struct node *node, const struct node_request *like)
+struct scan_snapshot *scan_snapshot_new(struct router *router, const struct node_request *like)
 {
     struct scan_snapshot *snapshot = heap_alloc(sizeof *snapshot);
-    const struct cluster_keyspace *keyspace = node_keyspace(node, like->request.keyspace);
-    if (!node->booted || keyspace == NULL) {
+    const struct cluster_keyspace *keyspace = node_keyspace(router->ctx, like->request.keyspace);
+    if (!router->ctx->booted || keyspace == NULL) {
         fail(snapshot, "this node does not know the keyspace yet; see /status");
         return snapshot;
     }
-    if (node->requests->scan_snapshot_count >= SCAN_SNAPSHOTS_MAX) {
+    if (router->scan_snapshot_count >= SCAN_SNAPSHOTS_MAX) {
         reply_error(&snapshot->error, "BUSY",
                     "this node holds %d snapshots for scans; wait for one to end, or ask another",
                     SCAN_SNAPSHOTS_MAX);
         return snapshot;
     }
-    snapshot->node = node;
+    snapshot->router = router;
     list_init(&snapshot->link);
-    list_append(&node->requests->scan_snapshots, &snapshot->link);
-    node->requests->scan_snapshot_count++;
+    list_append(&router->scan_snapshots, &snapshot->link);
+    router->scan_snapshot_count++;
     find_shards(snapshot, keyspace);
     if (check_shards(snapshot)) {
         ask_shards(snapshot, like);
     }
     snapshot->until_ms =
-        node->now_ms + (like->timeout_ms > 0 ? like->timeout_ms : node->options.request_timeout_ms);
+        router->ctx->now_ms +
+        (like->timeout_ms > 0 ? like->timeout_ms : router->ctx->options.request_timeout_ms);
     return snapshot;
 }
 
 static void take_if_caught_up(struct scan_snapshot *snapshot)
 {
-    struct node *node = snapshot->node;
+    struct router *router = snapshot->router;
     for (size_t i = 0; i < snapshot->part_count; i++) {
         struct part *part = &snapshot->parts[i];
-        const struct machine *machine = &node_replica(node, part->group)->machine;
+        const struct machine *machine = &groups_replica(router->groups, part->group)->machine;
         if (machine->meta.applied_index < part->index) {
             return;
         }
         part->time = hlc_from_ms(machine_expiry_ms(machine));
         part->job = handover_job(&machine->handover);
     }
-    snapshot->state = node->engine->ops->snapshot_new(node->engine);
-    snapshot->until_ms = node->now_ms + SCAN_SNAPSHOT_MS;
+    snapshot->state = router->ctx->engine->ops->snapshot_new(router->ctx->engine);
+    snapshot->until_ms = router->ctx->now_ms + SCAN_SNAPSHOT_MS;
 }
 
 /* ---- reading it ---- */
@@ -200,7 +202,8 @@ static const struct part *part_at(const struct scan_snapshot *snapshot,
                                   uint64_t cursor,
                                   struct scan_stop *out_stop)
 {
-    const bool is_cursor = scan_stop_at(snapshot->node, snapshot->keyspace, cursor, out_stop);
+    const bool is_cursor =
+        scan_stop_at(snapshot->router->ctx, snapshot->keyspace, cursor, out_stop);
     for (size_t i = 0; is_cursor && i < snapshot->part_count; i++) {
         if (snapshot->parts[i].group == out_stop->group) {
             return &snapshot->parts[i];
@@ -221,13 +224,14 @@ static void read_part(const struct scan_snapshot *snapshot,
     request.a = (int64_t)place;
     request.b = count;
     request.args = &pattern;
-    const int err = machine_scan_snapshot(&node_replica(snapshot->node, part->group)->machine,
-                                          snapshot->state, part->time, &request, out);
+    const int err =
+        machine_scan_snapshot(&groups_replica(snapshot->router->groups, part->group)->machine,
+                              snapshot->state, part->time, &request, out);
     if (err != Q_OK) {
         buf_clear(out);
         reply_error(out, "ERR", "storage: %s", err_text(err));
     }
-    node_judge_read(snapshot->node, err);
+    node_judge_read(snapshot->router->ctx, err);
 }
 
 static void read_merged(const struct scan_snapshot *snapshot, uint64_t place, struct buf *reply)
@@ -252,12 +256,12 @@ static void read_merged(const struct scan_snapshot *snapshot, uint64_t place, st
 /* `reply` is empty. */
 static void read_page(const struct scan_snapshot *snapshot, struct buf *reply)
 {
-    const struct node *node = snapshot->node;
+    const struct node_context *ctx = snapshot->router->ctx;
     const struct request *request = &snapshot->page->request;
     const uint64_t cursor = (uint64_t)request->a;
     struct scan_stop stop;
-    const bool is_merged = scan_order_of(node_keyspace(node, snapshot->keyspace),
-                                         node_cluster_version(node), cursor) == SCAN_MERGED;
+    const bool is_merged = scan_order_of(node_keyspace(ctx, snapshot->keyspace),
+                                         node_cluster_version(ctx), cursor) == SCAN_MERGED;
     if (is_merged && scan_merged_place(cursor, &stop.place)) {
         read_merged(snapshot, stop.place, reply);
         return;
@@ -314,16 +318,16 @@ void scan_snapshot_free(struct scan_snapshot *snapshot)
 
 /* ---- the turn ---- */
 
-void scan_snapshots_turn(struct node *node)
+void scan_snapshots_turn(struct router *router)
 {
-    struct list *link = node->requests->scan_snapshots.next;
-    while (link != &node->requests->scan_snapshots) {
+    struct list *link = router->scan_snapshots.next;
+    while (link != &router->scan_snapshots) {
         struct scan_snapshot *snapshot = LIST_ITEM(link, struct scan_snapshot, link);
         link = link->next;
         if (snapshot->state == NULL && check_shards(snapshot)) {
             take_if_caught_up(snapshot);
         }
-        if (node->now_ms >= snapshot->until_ms) {
+        if (router->ctx->now_ms >= snapshot->until_ms) {
             fail(snapshot, snapshot->state != NULL
                                ? "the snapshot has expired; begin anew, and read faster or less"
                                : "the replicas here have not caught up in time; ask another node");
@@ -332,23 +336,24 @@ void scan_snapshots_turn(struct node *node)
     }
 }
 
-uint64_t scan_snapshots_deadline(const struct node *node)
+uint64_t scan_snapshots_deadline(const struct router *router)
 {
     uint64_t at = UINT64_MAX;
-    const struct list *all = &node->requests->scan_snapshots;
+    const struct list *all = &router->scan_snapshots;
     for (struct list *link = all->next; link != all; link = link->next) {
         const struct scan_snapshot *snapshot = LIST_ITEM(link, struct scan_snapshot, link);
-        const uint64_t due = snapshot->state != NULL ? snapshot->until_ms : node->now_ms + WAIT_MS;
+        const uint64_t due =
+            snapshot->state != NULL ? snapshot->until_ms : router->ctx->now_ms + WAIT_MS;
         at = due < at ? due : at;
     }
     return at;
 }
 
-void scan_snapshots_stop(struct node *node)
+void scan_snapshots_stop(struct router *router)
 {
-    while (node->requests->scan_snapshot_count > 0) {
+    while (router->scan_snapshot_count > 0) {
         struct scan_snapshot *snapshot =
-            LIST_ITEM(node->requests->scan_snapshots.next, struct scan_snapshot, link);
+            LIST_ITEM(router->scan_snapshots.next, struct scan_snapshot, link);
         fail(snapshot, "this node is stopping; begin anew at another one");
         serve(snapshot);
     }

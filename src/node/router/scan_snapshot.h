@@ -13,7 +13,7 @@
 #ifndef Q_NODE_ROUTER_SCAN_SNAPSHOT_H
 #define Q_NODE_ROUTER_SCAN_SNAPSHOT_H
 
-#include "node/node.h"
+#include "node/router/router.h"
 
 /* At a node: each may keep as much memory alive as store/table has in all. */
 #define SCAN_SNAPSHOTS_MAX 4
@@ -24,8 +24,9 @@ struct scan_snapshot;
 
 /* Begins to take one with the keyspace, level, token and time-out of `like`. What goes wrong is
  * told by the reads. The caller frees it, before or after the node. */
-struct scan_snapshot *scan_snapshot_new(struct node *node, const struct node_request *like);
-/* As node_submit of an OP_SCAN with a pattern, one at a time. Errors of its own: BUSY, NOSNAPSHOT.
+struct scan_snapshot *scan_snapshot_new(struct router *router, const struct node_request *like);
+/* As router_submit of an OP_SCAN with a pattern, one at a time. Errors of its own: BUSY,
+ * NOSNAPSHOT.
  */
 void scan_snapshot_read(struct scan_snapshot *snapshot, struct node_request *page);
 /* A page that waits is not answered. */

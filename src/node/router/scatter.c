@@ -49,7 +49,7 @@ struct part {
 };
 
 struct scatter {
-    struct node *node;          /* Borrowed. */
+    struct router *router;      /* Borrowed. */
     struct node_request *whole; /* Borrowed. */
     enum op op;
     struct part *parts; /* Owned. */
@@ -289,7 +289,7 @@ static void gather(struct scatter *scatter)
         whole->refused = op_writes(scatter->op);
     }
     request_move(whole, REQUEST_DONE);
-    lanes_leave(scatter->node, whole);
+    lanes_leave(scatter->router, whole);
     scatter_free(scatter);
     whole->done(whole, buf_bytes(&reply));
     buf_deinit(&reply);
@@ -298,7 +298,8 @@ static void gather(struct scatter *scatter)
 /* Submits what the window allows; `args` are those of all parts, part after part. */
 static void submit_parts(struct scatter *scatter, const struct bytes *args)
 {
-    const uint64_t now_ms = scatter->node->env->monotonic_ms(scatter->node->env->context);
+    const uint64_t now_ms =
+        scatter->router->ctx->env->monotonic_ms(scatter->router->ctx->env->context);
     scatter->is_submitting = true;
     while (scatter->next < scatter->part_count && scatter->open_count < scatter->window) {
         struct part *part = &scatter->parts[scatter->next++];
@@ -319,7 +320,7 @@ static void submit_parts(struct scatter *scatter, const struct bytes *args)
             scatter->whole->order.is_queued || scatter->whole->order.is_exempt;
         part->base.done = part_done;
         scatter->open_count++;
-        request_submit(scatter->node, &part->base, part->group);
+        request_submit(scatter->router, &part->base, part->group);
     }
     scatter->is_submitting = false;
     if (scatter->next == scatter->part_count && scatter->open_count == 0) {
@@ -343,7 +344,7 @@ static void cancel_scatter(void *parts, struct node_request *whole)
     (void)whole;
     struct scatter *scatter = parts;
     for (size_t i = 0; i < scatter->part_count; i++) {
-        node_cancel(scatter->node, &scatter->parts[i].base);
+        router_cancel(scatter->router, &scatter->parts[i].base);
     }
     scatter_free(scatter);
 }
@@ -382,7 +383,7 @@ static void plan_each_key(struct scatter *scatter, const struct request *request
         const struct bytes key = request->args[i * stride];
         struct part *part = &scatter->parts[i];
         scatter->part_of[i] = (uint32_t)i;
-        part->group = node_group_of_key(scatter->node, request->keyspace, key);
+        part->group = node_group_of_key(scatter->router->ctx, request->keyspace, key);
         part->key_count = 1;
         show_key(part->first_key, sizeof part->first_key, key);
     }
@@ -391,24 +392,24 @@ static void plan_each_key(struct scatter *scatter, const struct request *request
 /* Finds out which key goes to which part. The parts are in the order of their groups. */
 static void plan_keys(struct scatter *scatter, const struct request *request)
 {
-    struct node *node = scatter->node;
+    struct router *router = scatter->router;
     const size_t stride = stride_of(request->op);
     scatter->key_count = request->arg_count / stride;
     scatter->part_of = heap_alloc_raw(scatter->key_count * sizeof *scatter->part_of);
-    uint32_t *of_route = heap_alloc(node_route_count(node) * sizeof *of_route);
+    uint32_t *of_route = heap_alloc(groups_route_count(router->groups) * sizeof *of_route);
     for (size_t i = 0; i < scatter->key_count; i++) {
         const group_id group =
-            node_group_of_key(node, request->keyspace, request->args[i * stride]);
-        scatter->part_of[i] = (uint32_t)route_place(node, group);
+            node_group_of_key(router->ctx, request->keyspace, request->args[i * stride]);
+        scatter->part_of[i] = (uint32_t)route_place(router->groups, group);
         of_route[scatter->part_of[i]] = 1;
     }
-    for (size_t i = 0; i < node_route_count(node); i++) {
+    for (size_t i = 0; i < groups_route_count(router->groups); i++) {
         scatter->part_count += of_route[i];
         of_route[i] = (uint32_t)scatter->part_count; /* From 1, where it is used. */
     }
     scatter->parts = heap_alloc(scatter->part_count * sizeof *scatter->parts);
     for (size_t i = 0; i < scatter->key_count; i++) {
-        const group_id group = node_route_at(node, scatter->part_of[i])->group;
+        const group_id group = groups_route_at(router->groups, scatter->part_of[i])->group;
         scatter->part_of[i] = of_route[scatter->part_of[i]] - 1;
         struct part *part = &scatter->parts[scatter->part_of[i]];
         if (part->key_count == 0) {
@@ -423,8 +424,9 @@ static void plan_keys(struct scatter *scatter, const struct request *request)
 /* All groups of the keyspace. */
 static void plan_all(struct scatter *scatter, const struct request *request)
 {
-    const struct cluster_map *map = scatter->node->view.map;
-    const struct cluster_keyspace *keyspace = node_keyspace(scatter->node, request->keyspace);
+    const struct cluster_map *map = scatter->router->ctx->view.map;
+    const struct cluster_keyspace *keyspace =
+        node_keyspace(scatter->router->ctx, request->keyspace);
     scatter->parts = heap_alloc((map->shard_count + 1) * sizeof *scatter->parts);
     for (size_t i = 0; i < map->shard_count; i++) {
         if (map->shards[i].keyspace == keyspace->id) {
@@ -457,9 +459,9 @@ static void add_replicas(struct scatter *scatter,
 /* Every node that the map names for the key's group gets the same question. */
 static void plan_replicas(struct scatter *scatter, const struct request *request)
 {
-    const struct node *node = scatter->node;
-    const group_id group = node_group_of_key(node, request->keyspace, request->args[0]);
-    const struct cluster_shard *shard = cluster_map_shard(node->view.map, group);
+    const struct node_context *ctx = scatter->router->ctx;
+    const group_id group = node_group_of_key(ctx, request->keyspace, request->args[0]);
+    const struct cluster_shard *shard = cluster_map_shard(ctx->view.map, group);
     scatter->parts = heap_alloc(3 * (size_t)CLUSTER_REPLICAS_MAX * sizeof *scatter->parts);
     add_replicas(scatter, group, &shard->replicas);
     add_replicas(scatter, group, &shard->target);
@@ -496,7 +498,7 @@ static struct bytes *deal_args(const struct scatter *scatter, const struct reque
  * they go. */
 static size_t window_of(const struct scatter *scatter)
 {
-    const size_t share = scatter->node->options.parked_max / ASK_SHARE;
+    const size_t share = scatter->router->ctx->options.parked_max / ASK_SHARE;
     const bool is_bounded = scatter->key_count > 0 || scatter->op == OP_INSPECT;
     return is_bounded ? scatter->part_count : share > 0 ? share : 1;
 }
@@ -506,29 +508,29 @@ static bool has_room(const struct scatter *scatter)
 {
     const size_t wanted =
         scatter->window < scatter->part_count ? scatter->window : scatter->part_count;
-    return scatter->node->requests->request_count == 0 ||
-           scatter->node->requests->request_count + wanted <= scatter->node->options.parked_max;
+    return scatter->router->request_count == 0 ||
+           scatter->router->request_count + wanted <= scatter->router->ctx->options.parked_max;
 }
 
 /* All keys that it may be about. */
-static bool is_in_one_group(const struct node *node, const struct request *request)
+static bool is_in_one_group(const struct node_context *ctx, const struct request *request)
 {
-    return !view_is_resharded(&node->view, request->keyspace) &&
-           view_placement(&node->view, request->keyspace)->shard_count == 1;
+    return !view_is_resharded(&ctx->view, request->keyspace) &&
+           view_placement(&ctx->view, request->keyspace)->shard_count == 1;
 }
 
-bool scatter_submit(struct node *node, struct node_request *whole)
+bool scatter_submit(struct router *router, struct node_request *whole)
 {
     const struct request request = whole->request;
     const bool many_keys = has_many_keys(request.op) && request.arg_count > stride_of(request.op);
-    const bool is_leaderless = many_keys && keyspace_is_leaderless(node, request.keyspace);
-    const bool is_split =
-        (many_keys || asks_all(request.op)) && (is_leaderless || !is_in_one_group(node, &request));
+    const bool is_leaderless = many_keys && keyspace_is_leaderless(router->ctx, request.keyspace);
+    const bool is_split = (many_keys || asks_all(request.op)) &&
+                          (is_leaderless || !is_in_one_group(router->ctx, &request));
     if (!is_split && request.op != OP_INSPECT) {
         return false;
     }
     struct scatter *scatter = heap_alloc(sizeof *scatter);
-    scatter->node = node;
+    scatter->router = router;
     scatter->whole = whole;
     scatter->op = request.op;
     if (request.op == OP_INSPECT) {
@@ -545,13 +547,13 @@ bool scatter_submit(struct node *node, struct node_request *whole)
         return false;
     }
     const uint32_t timeout_ms =
-        whole->timeout_ms > 0 ? whole->timeout_ms : node->options.request_timeout_ms;
-    scatter->deadline_ms = node->env->monotonic_ms(node->env->context) + timeout_ms;
+        whole->timeout_ms > 0 ? whole->timeout_ms : router->ctx->options.request_timeout_ms;
+    scatter->deadline_ms = router->ctx->env->monotonic_ms(router->ctx->env->context) + timeout_ms;
     scatter->window = window_of(scatter);
     if (!has_room(scatter)) {
         scatter_free(scatter);
         Q_MARK(SCATTER_TOO_MANY);
-        lanes_leave(node, whole);
+        lanes_leave(router, whole);
         request_refuse_unsubmitted(whole, "BUSY", "too many requests are in flight on this node");
         return true;
     }

@@ -35,16 +35,16 @@ struct lookup {
 };
 
 struct script_texts {
-    struct node *node; /* Borrowed. */
+    struct router *router; /* Borrowed. */
     struct script_cache cache;
     struct lookup *lookups[LOOKUPS_MAX]; /* Owned. */
     size_t lookup_count;
 };
 
-struct script_texts *script_texts_new(struct node *node)
+struct script_texts *script_texts_new(struct router *router)
 {
     struct script_texts *texts = heap_alloc(sizeof *texts);
-    texts->node = node;
+    texts->router = router;
     script_cache_init(&texts->cache);
     return texts;
 }
@@ -85,10 +85,10 @@ static void on_fetched(struct node_request *fetch, struct bytes reply)
         const bool was_flushed =
             !lookup->is_library && (uint64_t)generation.integer > lookup->generation;
         lookup->state = was_flushed ? LOOKUP_FLUSHED : LOOKUP_DROPPED;
-        lookup->until_ms = texts->node->now_ms + MISSING_MS;
+        lookup->until_ms = texts->router->ctx->now_ms + MISSING_MS;
     }
     if (is_answer) {
-        requests_retry_parked(texts->node);
+        requests_retry_parked(texts->router);
     }
 }
 
@@ -104,7 +104,7 @@ static void ask(struct script_texts *texts, struct lookup *lookup, enum level le
                                           .arg_count = 1},
                               .done = on_fetched,
                               .owner = texts};
-    node_submit(texts->node, &lookup->fetch);
+    router_submit(texts->router, &lookup->fetch);
 }
 
 void script_texts_turn(struct script_texts *texts)
@@ -116,7 +116,7 @@ void script_texts_turn(struct script_texts *texts)
         } else if (lookup->state == LOOKUP_LEADER) {
             ask(texts, lookup, LEVEL_LINEARIZABLE);
         } else if (lookup->state == LOOKUP_FREE ||
-                   (is_missing(lookup) && texts->node->now_ms >= lookup->until_ms)) {
+                   (is_missing(lookup) && texts->router->ctx->now_ms >= lookup->until_ms)) {
             heap_free(lookup);
             texts->lookups[i] = texts->lookups[--texts->lookup_count];
         }
@@ -172,7 +172,7 @@ bool script_texts_are_ready(struct script_texts *texts, const struct request *re
     for (size_t i = 0; request->op == OP_EXEC && i < transaction_command_count(request); i++) {
         struct request command;
         const int err = request_decode_inner(transaction_command(request, i), &command,
-                                             texts->node->args + request->arg_count,
+                                             texts->router->ctx->args + request->arg_count,
                                              REQUEST_ARGS_MAX - request->arg_count);
         Q_CHECK(err == Q_OK); /* request_decode has looked. */
         are_ready = is_ready(texts, &command) && are_ready;

@@ -9,12 +9,12 @@
 
 #include "db/request.h"
 #include "db/script/source.h"
+#include "node/parts.h"
 
-struct node;
 struct script_texts;
 
 /* The caller owns the result. */
-struct script_texts *script_texts_new(struct node *node);
+struct script_texts *script_texts_new(struct router *router);
 /* After the node's requests have ended. NULL is fine. */
 void script_texts_free(struct script_texts *texts);
 /* Starts the fetches that are needed. */

@@ -10,6 +10,7 @@
 #include "db/script/registry.h"
 #include "db/transaction.h"
 #include "node/context/context.h"
+#include "node/links/broadcast.h"
 #include "node/links/upgrade.h"
 #include "node/raft/busy.h"
 #include "node/raft/groups.h"
@@ -39,45 +40,45 @@ struct scripting {
 
 /* The context of an evaluation's host. */
 struct asking {
-    struct node *node;
+    struct router *router;
     const struct replica *replica; /* NULL in a transaction across shards. */
     const struct speculation *speculation;
     keyspace_id keyspace;
 };
 
-static struct scripting *scripting_of(struct node *node)
+static struct scripting *scripting_of(struct router *router)
 {
-    if (node->requests->scripting == NULL) {
-        node->requests->scripting = heap_alloc(sizeof *node->requests->scripting);
-        node->requests->scripting->texts = script_texts_new(node);
-        list_init(&node->requests->scripting->speculations);
+    if (router->scripting == NULL) {
+        router->scripting = heap_alloc(sizeof *router->scripting);
+        router->scripting->texts = script_texts_new(router);
+        list_init(&router->scripting->speculations);
     }
-    return node->requests->scripting;
+    return router->scripting;
 }
 
-uint32_t scripting_time_limit_ms(const struct node *node)
+uint32_t scripting_time_limit_ms(const struct node_context *ctx)
 {
-    return node->options.script_time_ms > 0 ? node->options.script_time_ms : SCRIPT_TIME_DEFAULT_MS;
+    return ctx->options.script_time_ms > 0 ? ctx->options.script_time_ms : SCRIPT_TIME_DEFAULT_MS;
 }
 
-static struct sandbox *sandbox_for(struct node *node)
+static struct sandbox *sandbox_for(struct router *router)
 {
-    struct scripting *scripting = scripting_of(node);
+    struct scripting *scripting = scripting_of(router);
     if (scripting->sandbox == NULL) {
-        const size_t memory = node->options.script_memory_max;
+        const size_t memory = router->ctx->options.script_memory_max;
         scripting->sandbox = sandbox_new(
-            &(struct script_limits){.time_ms = scripting_time_limit_ms(node),
+            &(struct script_limits){.time_ms = scripting_time_limit_ms(router->ctx),
                                     .memory = memory > 0 ? memory : SCRIPT_MEMORY_DEFAULT,
-                                    .clock_ms = node->env->monotonic_ms,
-                                    .cpu_ms = node->env->cpu_ms,
-                                    .clock_context = node->env->context});
+                                    .clock_ms = router->ctx->env->monotonic_ms,
+                                    .cpu_ms = router->ctx->env->cpu_ms,
+                                    .clock_context = router->ctx->env->context});
     }
     return scripting->sandbox;
 }
 
-static struct computed *computed_of(struct node *node)
+static struct computed *computed_of(struct router *router)
 {
-    struct scripting *scripting = scripting_of(node);
+    struct scripting *scripting = scripting_of(router);
     if (scripting->computed == NULL) {
         scripting->computed = computed_new();
     }
@@ -105,56 +106,57 @@ void scripting_free(struct scripting *scripting)
 
 /* ---- the share of a turn ---- */
 
-static bool is_spent(const struct node *node)
+static bool is_spent(const struct router *router)
 {
-    const struct script_usage *used = &node->requests->scripting->used;
+    const struct script_usage *used = &router->scripting->used;
     const uint64_t most_ms = (uint64_t)TURN_MS * TURN_SHARE;
-    const uint64_t limit_ms =
-        scripting_time_limit_ms(node) < most_ms ? scripting_time_limit_ms(node) : most_ms;
+    const uint64_t limit_ms = scripting_time_limit_ms(router->ctx) < most_ms
+                                  ? scripting_time_limit_ms(router->ctx)
+                                  : most_ms;
     return used->ms * TURN_SHARE > limit_ms ||
            used->steps * TURN_SHARE > limit_ms * SCRIPT_STEPS_PER_MS;
 }
 
-static void note_usage(struct node *node, const struct script_usage *usage)
+static void note_usage(struct router *router, const struct script_usage *usage)
 {
-    scripting_of(node)->used.ms += usage->ms;
-    scripting_of(node)->used.steps += usage->steps;
+    scripting_of(router)->used.ms += usage->ms;
+    scripting_of(router)->used.steps += usage->steps;
 }
 
-static void try_later(struct node *node, struct node_request *request)
+static void try_later(struct router *router, struct node_request *request)
 {
-    (forward_is_ordered(request) ? forward_reply_retry : request_park)(node, request);
+    (forward_is_ordered(request) ? forward_reply_retry : request_park)(router, request);
 }
 
-static void put_off(struct node *node, struct node_request *request)
+static void put_off(struct router *router, struct node_request *request)
 {
-    try_later(node, request);
-    requests_retry_parked(node);
+    try_later(router, request);
+    requests_retry_parked(router);
 }
 
-void scripting_begin_turn(struct node *node)
+void scripting_begin_turn(struct router *router)
 {
-    if (node->requests->scripting != NULL) {
-        node->requests->scripting->was_spent = is_spent(node);
-        script_texts_turn(node->requests->scripting->texts);
+    if (router->scripting != NULL) {
+        router->scripting->was_spent = is_spent(router);
+        script_texts_turn(router->scripting->texts);
     }
 }
 
 /* A turn that ran long scripts itself has sent its heartbeats by an old clock, so the next one
  * runs none. */
-void scripting_end_turn(struct node *node)
+void scripting_end_turn(struct router *router)
 {
-    struct scripting *scripting = node->requests->scripting;
+    struct scripting *scripting = router->scripting;
     if (scripting == NULL) {
         return;
     }
-    if (scripting->was_spent || !is_spent(node)) {
+    if (scripting->was_spent || !is_spent(router)) {
         scripting->used = (struct script_usage){0};
     }
     struct list *link = scripting->speculations.next;
     while (link != &scripting->speculations) {
         struct speculation *speculation = speculation_at(link);
-        const struct replica *replica = node_replica(node, speculation->machine.group);
+        const struct replica *replica = groups_replica(router->groups, speculation->machine.group);
         link = link->next;
         if (!speculation_is_usable(speculation, replica) ||
             replica->raft.applied_index == replica->raft.log.last_index) {
@@ -168,17 +170,17 @@ void scripting_end_turn(struct node *node)
 static bool are_together(void *context, struct bytes key, struct bytes other)
 {
     const struct asking *asking = context;
-    const struct node *node = asking->node;
+    const struct node_context *ctx = asking->router->ctx;
     return asking->keyspace != KEYSPACE_NONE &&
-           (!keyspace_has_slot_rule(node, node_keyspace(node, asking->keyspace)) ||
-            node_point_of_key(node, asking->keyspace, key) ==
-                node_point_of_key(node, asking->keyspace, other));
+           (!keyspace_has_slot_rule(ctx, node_keyspace(ctx, asking->keyspace)) ||
+            node_point_of_key(ctx, asking->keyspace, key) ==
+                node_point_of_key(ctx, asking->keyspace, other));
 }
 
 static bool is_in_shard(void *context, struct bytes key)
 {
     const struct asking *asking = context;
-    return node_group_of_key(asking->node, asking->keyspace, key) == asking->replica->group;
+    return node_group_of_key(asking->router->ctx, asking->keyspace, key) == asking->replica->group;
 }
 
 /* The applied entries are in the replica's changes, and the others in the speculation. Where the
@@ -207,14 +209,14 @@ static bool has_watch_failed(void *context, const struct request *exec)
 static bool find_text(void *context, const struct script_sha *sha, struct bytes *out_text)
 {
     const struct asking *asking = context;
-    return script_texts_find(asking->node->requests->scripting->texts, sha, out_text);
+    return script_texts_find(asking->router->scripting->texts, sha, out_text);
 }
 
 static void ask_audience(void *context, struct bytes question, struct buf *reply)
 {
     const struct asking *asking = context;
-    const struct node *node = asking->node;
-    node->hooks->ask_receiver(node, question, reply);
+    const struct links *links = asking->router->links;
+    links_ask_receiver(links, question, reply);
 }
 
 static void log_line(void *context, int level, struct bytes text)
@@ -239,18 +241,18 @@ static void log_line(void *context, int level, struct bytes text)
 static struct evaluation_host host_in(struct asking *asking,
                                       const struct cluster_keyspace *keyspace)
 {
-    const struct node *node = asking->node;
+    const struct node_context *ctx = asking->router->ctx;
     struct evaluation_host host = {.find_text = find_text,
                                    .ask_audience = ask_audience,
                                    .log = log_line,
                                    .context = asking,
-                                   .cluster_version = node_cluster_version(node),
+                                   .cluster_version = node_cluster_version(ctx),
                                    .has_several_shards = true,
-                                   .value_size_max = node->options.value_size_max};
-    if (keyspace != NULL && view_placement(&node->view, keyspace->id) != NULL) {
+                                   .value_size_max = ctx->options.value_size_max};
+    if (keyspace != NULL && view_placement(&ctx->view, keyspace->id) != NULL) {
         asking->keyspace = keyspace->id;
         host.keyspace = keyspace;
-        host.is_only_database = node_keyspace_count(node) == 1;
+        host.is_only_database = node_keyspace_count(ctx) == 1;
         host.has_several_shards = keyspace_has_several_shards(keyspace);
         if (keyspace->value_size_max < host.value_size_max) {
             host.value_size_max = keyspace->value_size_max;
@@ -261,12 +263,12 @@ static struct evaluation_host host_in(struct asking *asking,
 
 static struct evaluation_host host_of(struct asking *asking, const struct request *request)
 {
-    const struct node *node = asking->node;
-    const struct cluster_shard *shard = cluster_map_shard(node->view.map, asking->replica->group);
+    const struct node_context *ctx = asking->router->ctx;
+    const struct cluster_shard *shard = cluster_map_shard(ctx->view.map, asking->replica->group);
     const struct cluster_keyspace *keyspace =
-        shard != NULL ? cluster_map_keyspace(node->view.map, shard->keyspace) : NULL;
+        shard != NULL ? cluster_map_keyspace(ctx->view.map, shard->keyspace) : NULL;
     if (keyspace != NULL && keyspace->succeeds != KEYSPACE_NONE) {
-        keyspace = cluster_map_keyspace(node->view.map, keyspace->succeeds);
+        keyspace = cluster_map_keyspace(ctx->view.map, keyspace->succeeds);
     }
     struct evaluation_host host = host_in(asking, keyspace);
     host.has_watch_failed = has_watch_failed;
@@ -284,7 +286,7 @@ static struct evaluation_host host_of(struct asking *asking, const struct reques
 /* ---- requests ---- */
 
 /* False after refusing it. */
-static bool compiles(struct node *node, struct node_request *request)
+static bool compiles(struct router *router, struct node_request *request)
 {
     struct script_usage usage = {0};
     struct script_source source;
@@ -293,8 +295,8 @@ static bool compiles(struct node *node, struct node_request *request)
     bool is_good = script_source_read(request->request.args[1], &source, &error) &&
                    script_sha_read(request->request.args[0], &run.sha);
     run.code = is_good ? source.code : run.code;
-    is_good = is_good && sandbox_run(sandbox_for(node), &run, &error);
-    note_usage(node, &usage);
+    is_good = is_good && sandbox_run(sandbox_for(router), &run, &error);
+    note_usage(router, &usage);
     if (!is_good) {
         request_move(request, REQUEST_DONE);
         request->done(request, buf_bytes(&error));
@@ -305,7 +307,7 @@ static bool compiles(struct node *node, struct node_request *request)
 
 /* Runs the top level of a library, and appends what it registers to the catalog. False after
  * appending an error. */
-static bool describe_library(struct node *node,
+static bool describe_library(struct router *router,
                              struct bytes text,
                              struct script_usage *usage,
                              struct buf *catalog,
@@ -322,7 +324,7 @@ static bool describe_library(struct node *node,
                                    .host = &host,
                                    .usage = usage};
     struct buf listed = {0};
-    if (!sandbox_run(sandbox_for(node), &run, &listed)) {
+    if (!sandbox_run(sandbox_for(router), &run, &listed)) {
         buf_append(error, buf_bytes(&listed));
     } else if (buf_size(&listed) == 0) {
         reply_error(error, "ERR", "No functions registered");
@@ -336,7 +338,7 @@ static bool describe_library(struct node *node,
 }
 
 /* Fills in the catalog of an OP_FUNCTION_STORE, so that no replica runs Lua for it. */
-static void submit_libraries(struct node *node, struct node_request *request)
+static void submit_libraries(struct router *router, struct node_request *request)
 {
     const size_t count = request->request.arg_count;
     struct bytes *args = heap_alloc_raw(count * sizeof *args);
@@ -349,18 +351,18 @@ static void submit_libraries(struct node *node, struct node_request *request)
     for (size_t i = 1; i < count && is_good; i++) {
         text_size += args[i].size;
         is_good = (text_size <= CATALOG_TEXTS_MAX || catalog_refuse_size(&error)) &&
-                  describe_library(node, args[i], &usage, &catalog, &error) &&
+                  describe_library(router, args[i], &usage, &catalog, &error) &&
                   (buf_size(&catalog) <= CATALOG_SIZE_MAX || catalog_refuse_size(&error));
     }
     if (is_good) {
         args[0] = buf_bytes(&catalog);
         request->request.args = args;
-        request_submit(node, request, CLUSTER_GROUP_ROOT);
+        request_submit(router, request, CLUSTER_GROUP_ROOT);
     } else {
         request_move(request, REQUEST_DONE);
         request->done(request, buf_bytes(&error));
     }
-    note_usage(node, &usage);
+    note_usage(router, &usage);
     buf_deinit(&error);
     buf_deinit(&catalog);
     heap_free(args);
@@ -372,12 +374,12 @@ static bool needs_scripts(enum op op)
     return op != OP_FUNCTION_FETCH && op != OP_FUNCTION_DELETE && op != OP_SCRIPT_LIST;
 }
 
-bool scripting_submit(struct node *node, struct node_request *request)
+bool scripting_submit(struct router *router, struct node_request *request)
 {
-    if (request->request.op == OP_VERSIONS && !node_has_version(node, CLUSTER_VERSION_2)) {
+    if (request->request.op == OP_VERSIONS && !node_has_version(router->ctx, CLUSTER_VERSION_2)) {
         request->request.a = 0;
     }
-    if (node->options.scripts_off && request_has_script(&request->request)) {
+    if (router->ctx->options.scripts_off && request_has_script(&request->request)) {
         request_refuse_unsubmitted(request, "ERR", OFF_TEXT);
         return true;
     }
@@ -386,53 +388,56 @@ bool scripting_submit(struct node *node, struct node_request *request)
         return false;
     }
     request->is_part = false;
-    if (node->options.scripts_off && needs_scripts(op)) {
+    if (router->ctx->options.scripts_off && needs_scripts(op)) {
         request_refuse_unsubmitted(request, "ERR", OFF_TEXT);
-    } else if (!node->booted) {
+    } else if (!router->ctx->booted) {
         request_refuse_unsubmitted(request, "CLUSTERDOWN",
                                    "the cluster has not formed yet; see /status");
-    } else if (!node_has_version(node, op_cluster_version(op))) {
+    } else if (!node_has_version(router->ctx, op_cluster_version(op))) {
         request_refuse_unsubmitted(
             request, "ERR",
             op_cluster_version(op) == CLUSTER_VERSION_2
                 ? "scripts need cluster version 2: run `quorate upgrade finalize` first"
                 : "functions need cluster version 3: run `quorate upgrade finalize` first");
     } else if (op == OP_FUNCTION_STORE) {
-        submit_libraries(node, request);
-    } else if (op != OP_SCRIPT_STORE || compiles(node, request)) {
-        request_submit(node, request, CLUSTER_GROUP_ROOT);
+        submit_libraries(router, request);
+    } else if (op != OP_SCRIPT_STORE || compiles(router, request)) {
+        request_submit(router, request, CLUSTER_GROUP_ROOT);
     }
     return true;
 }
 
 /* False after refusing the request, or putting it off. */
-static bool may_run(struct node *node, struct node_request *request, const struct request *decoded)
+static bool may_run(struct router *router,
+                    struct node_request *request,
+                    const struct request *decoded)
 {
-    (void)scripting_of(node);
+    (void)scripting_of(router);
     if (!request_has_script(decoded)) {
         return true;
     }
-    if (node->options.scripts_off) {
-        request_refuse(node, request, "ERR",
+    if (router->ctx->options.scripts_off) {
+        request_refuse(router, request, "ERR",
                        "scripts are switched off on the shard's leader (setting `scripts`)");
         return false;
     }
-    if (is_spent(node)) {
-        put_off(node, request);
+    if (is_spent(router)) {
+        put_off(router, request);
         return false;
     }
-    if (!script_texts_are_ready(node->requests->scripting->texts, decoded)) {
-        try_later(node, request);
+    if (!script_texts_are_ready(router->scripting->texts, decoded)) {
+        try_later(router, request);
         return false;
     }
     return true;
 }
 
 /* The replica's speculation, at the end of its log. */
-static int speculate(struct replica *replica, struct speculation **out_speculation)
+static int speculate(struct router *router,
+                     struct replica *replica,
+                     struct speculation **out_speculation)
 {
-    struct node *node = replica->node;
-    struct list *all = &scripting_of(node)->speculations;
+    struct list *all = &scripting_of(router)->speculations;
     struct speculation *speculation = NULL;
     for (struct list *link = all->next; link != all && speculation == NULL; link = link->next) {
         speculation =
@@ -443,17 +448,17 @@ static int speculate(struct replica *replica, struct speculation **out_speculati
         speculation = NULL;
     }
     if (speculation == NULL) {
-        replica->machine.computed = computed_of(node);
+        replica->machine.computed = computed_of(router);
         const int err = speculation_new(replica, &speculation);
         if (err != Q_OK) {
             return err;
         }
         list_append(all, &speculation->link);
     }
-    const uint64_t began_ms = node->env->monotonic_ms(node->env->context);
+    const uint64_t began_ms = router->ctx->env->monotonic_ms(router->ctx->env->context);
     const int err = speculation_catch_up(speculation, replica, began_ms + CATCH_UP_MS);
     if (err == Q_EAGAIN) {
-        note_usage(node, &(struct script_usage){.ms = CATCH_UP_MS});
+        note_usage(router, &(struct script_usage){.ms = CATCH_UP_MS});
     } else if (err != Q_OK) {
         speculation_free(speculation);
         return err;
@@ -463,9 +468,9 @@ static int speculate(struct replica *replica, struct speculation **out_speculati
 }
 
 /* NULL when a replica could not decode it. */
-static struct payload *encode_entry(struct node *node, const struct request *entry)
+static struct payload *encode_entry(struct node_context *ctx, const struct request *entry)
 {
-    if (!request_is_well_formed(entry, node->args)) {
+    if (!request_is_well_formed(entry, ctx->args)) {
         return NULL;
     }
     struct payload *payload = payload_new(request_encoded_size(entry));
@@ -474,33 +479,33 @@ static struct payload *encode_entry(struct node *node, const struct request *ent
     return payload;
 }
 
-static void note_evaluation(struct node *node, const struct evaluation *evaluation)
+static void note_evaluation(struct router *router, const struct evaluation *evaluation)
 {
     const struct asking *asking = evaluation->host->context;
-    note_usage(node, &evaluation->usage);
-    if (evaluation->usage.ms > node->options.election_min_ms) {
-        busy_note_own(node);
+    note_usage(router, &evaluation->usage);
+    if (evaluation->usage.ms > router->ctx->options.election_min_ms) {
+        busy_note_own(router->ctx);
     }
     if (evaluation->is_cross_slot && !evaluation->host->has_several_shards) {
-        keyspace_note_cross_slot(node, asking->keyspace);
+        keyspace_note_cross_slot(router, asking->keyspace);
     }
 }
 
-struct payload *scripting_evaluate(struct replica *replica,
+struct payload *scripting_evaluate(struct router *router,
+                                   struct replica *replica,
                                    struct node_request *request,
                                    hlc_time *stamp)
 {
-    struct node *node = replica->node;
     const struct request *decoded = &request->request;
-    if (!may_run(node, request, decoded)) {
+    if (!may_run(router, request, decoded)) {
         return NULL;
     }
-    struct sandbox *sandbox = request_has_script(decoded) ? sandbox_for(node) : NULL;
+    struct sandbox *sandbox = request_has_script(decoded) ? sandbox_for(router) : NULL;
     struct speculation *speculation = NULL;
-    int err = speculate(replica, &speculation);
+    int err = speculate(router, replica, &speculation);
     struct payload *payload = NULL;
     if (err == Q_OK) {
-        struct asking asking = {.node = node, .replica = replica, .speculation = speculation};
+        struct asking asking = {.router = router, .replica = replica, .speculation = speculation};
         const struct evaluation_host host = host_of(&asking, &request->request);
         struct evaluation evaluation = {
             .sandbox = sandbox, .machine = &speculation->machine, .host = &host};
@@ -508,10 +513,10 @@ struct payload *scripting_evaluate(struct replica *replica,
         *stamp = *stamp > replica->raft.last_hlc ? *stamp : replica->raft.last_hlc + 1;
         err = evaluate_write(&evaluation, decoded, *stamp, &entry);
         const bool is_turned_away = err == Q_OK && evaluation.is_turned_away;
-        payload = err == Q_OK && !is_turned_away ? encode_entry(node, &entry) : NULL;
-        note_evaluation(node, &evaluation);
+        payload = err == Q_OK && !is_turned_away ? encode_entry(router->ctx, &entry) : NULL;
+        note_evaluation(router, &evaluation);
         if (is_turned_away) {
-            request_finish(node, request, buf_bytes(&evaluation.reply));
+            request_finish(router, request, buf_bytes(&evaluation.reply));
         }
         evaluation_deinit(&evaluation);
         if (is_turned_away) {
@@ -519,62 +524,62 @@ struct payload *scripting_evaluate(struct replica *replica,
         }
     }
     if (err == Q_EAGAIN) {
-        put_off(node, request);
+        put_off(router, request);
     } else if (err == Q_ECORRUPT && request_is_remote(request)) {
-        forward_reply_retry(node, request); /* This node stops; the next leader can run it. */
-        node_judge_read(node, err);
+        forward_reply_retry(router, request); /* This node stops; the next leader can run it. */
+        node_judge_read(router->ctx, err);
     } else if (payload == NULL) {
-        request_refuse(node, request, "ERR",
+        request_refuse(router, request, "ERR",
                        err == Q_OK ? "this request is malformed; nothing was done"
                                    : "storage: a read failed; nothing was done");
-        node_judge_read(node, err);
+        node_judge_read(router->ctx, err);
     }
     return payload;
 }
 
-void scripting_read(struct replica *replica,
+void scripting_read(struct router *router,
+                    struct replica *replica,
                     struct node_request *request,
                     const struct request *decoded)
 {
-    struct node *node = replica->node;
-    if (!may_run(node, request, decoded)) {
+    if (!may_run(router, request, decoded)) {
         return;
     }
-    struct asking asking = {.node = node, .replica = replica};
+    struct asking asking = {.router = router, .replica = replica};
     const struct evaluation_host host = host_of(&asking, &request->request);
     struct evaluation evaluation = {
-        .sandbox = sandbox_for(node), .machine = &replica->machine, .host = &host};
+        .sandbox = sandbox_for(router), .machine = &replica->machine, .host = &host};
     uint64_t due_ms = 0;
-    fetching_begin_read(node, request);
+    fetching_begin_read(router, request);
     const int err = evaluate_read(&evaluation, decoded, request->read_now_ms, &due_ms);
-    note_evaluation(node, &evaluation);
-    node->requests->read_bytes += buf_size(&evaluation.reply);
-    if (!fetching_end_read(replica, request) &&
+    note_evaluation(router, &evaluation);
+    router->read_bytes += buf_size(&evaluation.reply);
+    if (!fetching_end_read(router, replica, request) &&
         (err != Q_OK || !expiring_wait(replica, request, due_ms))) {
-        request_finish(node, request, buf_bytes(&evaluation.reply));
+        request_finish(router, request, buf_bytes(&evaluation.reply));
     }
     evaluation_deinit(&evaluation);
-    node_judge_read(node, err);
+    node_judge_read(router->ctx, err);
 }
 
-bool scripting_run_in(struct node *node,
+bool scripting_run_in(struct router *router,
                       keyspace_id keyspace,
                       struct workspace *workspace,
                       struct workspace_scratch *scratch,
                       enum run_result *out_result)
 {
     struct request decoded;
-    const int err = request_decode(workspace->request, &decoded, node->args);
+    const int err = request_decode(workspace->request, &decoded, router->ctx->args);
     Q_CHECK(err == Q_OK);
-    struct script_texts *texts = scripting_of(node)->texts;
-    if (is_spent(node) || !script_texts_are_ready(texts, &decoded)) {
+    struct script_texts *texts = scripting_of(router)->texts;
+    if (is_spent(router) || !script_texts_are_ready(texts, &decoded)) {
         return false;
     }
-    struct asking asking = {.node = node};
-    const struct evaluation_host host = host_in(&asking, node_keyspace(node, keyspace));
-    struct evaluation evaluation = {.sandbox = sandbox_for(node), .host = &host};
+    struct asking asking = {.router = router};
+    const struct evaluation_host host = host_in(&asking, node_keyspace(router->ctx, keyspace));
+    struct evaluation evaluation = {.sandbox = sandbox_for(router), .host = &host};
     *out_result = workspace_run(workspace, &evaluation, scratch);
-    note_evaluation(node, &evaluation);
+    note_evaluation(router, &evaluation);
     evaluation_deinit(&evaluation);
     return true;
 }

@@ -14,24 +14,26 @@ struct scripting;
 /* NULL is fine. */
 void scripting_free(struct scripting *scripting);
 /* The setting script-time-ms. */
-uint32_t scripting_time_limit_ms(const struct node *node);
+uint32_t scripting_time_limit_ms(const struct node_context *ctx);
 /* First and last in a turn. */
-void scripting_begin_turn(struct node *node);
-void scripting_end_turn(struct node *node);
+void scripting_begin_turn(struct router *router);
+void scripting_end_turn(struct router *router);
 
 /* Takes a request for the script registry or the function libraries; false for any other. */
-bool scripting_submit(struct node *node, struct node_request *request);
+bool scripting_submit(struct router *router, struct node_request *request);
 /* The entry for a write that needs evaluation, to be proposed at once with *stamp, which
  * may be raised. The caller owns it. NULL: the request was refused, or will be tried again. */
-struct payload *scripting_evaluate(struct replica *replica,
+struct payload *scripting_evaluate(struct router *router,
+                                   struct replica *replica,
                                    struct node_request *request,
                                    hlc_time *stamp);
 /* Serves OP_SCRIPT_RO from the applied state, or has it tried again. */
-void scripting_read(struct replica *replica,
+void scripting_read(struct router *router,
+                    struct replica *replica,
                     struct node_request *request,
                     const struct request *decoded);
 /* workspace_run of a request with scripts. False: it is to be tried again later. */
-bool scripting_run_in(struct node *node,
+bool scripting_run_in(struct router *router,
                       keyspace_id keyspace,
                       struct workspace *workspace,
                       struct workspace_scratch *scratch,

@@ -10,42 +10,44 @@
 #include "node/router/private.h"
 #include "node/router/requests.h"
 
-static uint64_t silence_max_ms(const struct node *node)
+static uint64_t silence_max_ms(const struct node_context *ctx)
 {
-    return (uint64_t)2 * node->options.election_max_ms;
+    return (uint64_t)2 * ctx->options.election_max_ms;
 }
 
 /* A quiet group has no heartbeats, and loses its leader when that node falls silent. */
 static bool follows_leader(const struct replica *replica)
 {
     return replica->raft.leader != NODE_NONE &&
-           (replica->raft.quiet || replica_age_ms(replica) <= silence_max_ms(replica->node));
+           (replica->raft.quiet || replica_age_ms(replica) <= silence_max_ms(replica->ctx));
 }
 
-static bool reaches_default_level(const struct node *node, const struct cluster_shard *shard)
+static bool reaches_default_level(const struct router *router, const struct cluster_shard *shard)
 {
-    const struct cluster_keyspace *keyspace = cluster_map_keyspace(node->view.map, shard->keyspace);
+    const struct cluster_keyspace *keyspace =
+        cluster_map_keyspace(router->ctx->view.map, shard->keyspace);
     /* Only the replicas of a shard hear from each other while it is idle. */
-    const bool expects_messages = cluster_members_have(&shard->replicas, node->self);
+    const bool expects_messages = cluster_members_have(&shard->replicas, router->ctx->self);
     size_t count = 0;
     for (size_t i = 0; i < shard->replicas.count; i++) {
         const node_id id = shard->replicas.nodes[i];
-        const struct peer *peer = node_peer(node, id);
-        const bool is_silent = expects_messages && node_silent_ms(node, id) > silence_max_ms(node);
-        count += id == node->self || (peer != NULL && peer->connected && !is_silent);
+        const struct peer *peer = links_peer(router->links, id);
+        const bool is_silent =
+            expects_messages && links_silent_ms(router->links, id) > silence_max_ms(router->ctx);
+        count += id == router->ctx->self || (peer != NULL && peer->connected && !is_silent);
     }
     const bool needs_majority =
         keyspace->level == CLUSTER_LEVEL_QUORUM || keyspace->level == CLUSTER_LEVEL_ALL;
     return !needs_majority || 2 * count > shard->replicas.count;
 }
 
-enum shard_contact node_shard_contact(const struct node *node, group_id group)
+enum shard_contact node_shard_contact(const struct router *router, group_id group)
 {
-    const struct cluster_shard *shard = cluster_map_shard(node->view.map, group);
-    if (shard != NULL && group_is_leaderless(node, group)) {
-        return reaches_default_level(node, shard) ? SHARD_IN_CONTACT : SHARD_CUT_OFF;
+    const struct cluster_shard *shard = cluster_map_shard(router->ctx->view.map, group);
+    if (shard != NULL && group_is_leaderless(router->groups, group)) {
+        return reaches_default_level(router, shard) ? SHARD_IN_CONTACT : SHARD_CUT_OFF;
     }
-    const struct replica *replica = node_replica(node, group);
+    const struct replica *replica = groups_replica(router->groups, group);
     return replica != NULL && follows_leader(replica) ? SHARD_IN_CONTACT : SHARD_UNCERTAIN;
 }
 
@@ -55,44 +57,49 @@ bool changes_need_leader(const struct replica *replica, const struct node_reques
            !follows_leader(replica);
 }
 
-static void answer(struct node *node, struct node_request *request, const struct change_page *page)
+static void answer(struct router *router,
+                   struct node_request *request,
+                   const struct change_page *page)
 {
     struct buf reply = {0};
     change_page_print(page, &reply);
-    request_finish(node, request, buf_bytes(&reply));
+    request_finish(router, request, buf_bytes(&reply));
     buf_deinit(&reply);
 }
 
 /* Who hears of a write and then reads the key must find it, whichever copy answers. */
-static void depend_on(const struct node *node, struct node_request *request, struct bytes events)
+static void depend_on(const struct router *router,
+                      struct node_request *request,
+                      struct bytes events)
 {
-    struct token told = {.map_version = node->view.map->version};
+    struct token told = {.map_version = router->ctx->view.map->version};
     struct reader r = reader_of(events);
     struct change_event event;
     while (change_event_read(&r, &event)) {
         token_need(&told, request->group, event.version);
     }
-    token_settle(&told, node->leaderless->stable_time(node));
+    token_settle(&told, router->leaderless->stable_time(router->copies));
     token_merge(request->token, &told);
 }
 
-void changes_read(struct replica *replica,
+void changes_read(struct router *router,
+                  struct replica *replica,
                   struct node_request *request,
                   const struct request *asked)
 {
     struct changes *changes = &replica->changes;
     const raft_index applied = replica->machine.meta.applied_index;
-    changes_skip_to(replica->node, changes, applied);
+    changes_skip_to(replica->groups, changes, applied);
     if ((raft_index)asked->a > applied && asked->b == CHANGES_WAIT) {
         /* Also when another replica was further: this one will get there. */
         request->due_ms = 0;
-        request_wait(request, REQUEST_DUE, &replica->due_reads);
+        request_wait(request, REQUEST_DUE, &replica->requests->due_reads);
         return;
     }
-    changes_answer(replica->node, changes, request, asked);
+    changes_answer(router, changes, request, asked);
 }
 
-void changes_answer(struct node *node,
+void changes_answer(struct router *router,
                     const struct changes *changes,
                     struct node_request *request,
                     const struct request *asked)
@@ -100,14 +107,14 @@ void changes_answer(struct node *node,
     struct buf events = {0};
     const struct change_page found = changes_page(changes, asked, &events);
     if (request->token != NULL && changes->source.node != NODE_NONE) {
-        depend_on(node, request, found.events);
+        depend_on(router, request, found.events);
     }
-    answer(node, request, &found);
+    answer(router, request, &found);
     buf_deinit(&events);
 }
 
-void changes_answer_nothing(struct node *node, struct node_request *request)
+void changes_answer_nothing(struct router *router, struct node_request *request)
 {
     const struct change_page nothing = {0};
-    answer(node, request, &nothing);
+    answer(router, request, &nothing);
 }

@@ -3,8 +3,7 @@
 #define Q_NODE_ROUTER_WATCHING_H
 
 #include "base/ids.h"
-
-struct node;
+#include "node/parts.h"
 
 enum shard_contact {
     SHARD_IN_CONTACT, /* "Nothing has changed" may be said from what is here. */
@@ -12,6 +11,6 @@ enum shard_contact {
     SHARD_CUT_OFF     /* A leaderless shard whose default level needs more replicas than answer. */
 };
 
-enum shard_contact node_shard_contact(const struct node *node, group_id group);
+enum shard_contact node_shard_contact(const struct router *router, group_id group);
 
 #endif

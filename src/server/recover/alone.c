@@ -72,12 +72,13 @@ void server_go_on_alone(struct server *server)
     }
     const bool is_late = clock_monotonic_ms() >= going->until_ms;
     if (going->is_alone) {
-        if (is_late || node_takes_writes(server->node)) {
+        if (is_late || node_takes_writes(server->node->control)) {
             finish(server, true);
         }
-    } else if (is_late || !node_can_go_on_alone(server->node, going->lost)) {
+    } else if (is_late || !node_can_go_on_alone(server->node->ctx, going->lost)) {
         finish(server, false);
-    } else if (node_silent_ms(server->node, going->lost) >= ALONE_SILENCE_MS && is_quiet(server)) {
+    } else if (links_silent_ms(server->node->links, going->lost) >= ALONE_SILENCE_MS &&
+               is_quiet(server)) {
         going->is_alone = become_alone(server);
         if (!going->is_alone) {
             finish(server, false);

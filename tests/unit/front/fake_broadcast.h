@@ -4,20 +4,23 @@
 
 #include "unit/front/fake_node.h" /* First, if somebody includes this one alone. */
 
-void node_set_receiver(struct node *node, broadcast_receiver_fn receive, void *context)
+void links_set_receiver(struct links *links, broadcast_receiver_fn receive, void *context)
 {
+    struct fake_node *node = fake_of(links);
     node->receive = receive;
     node->receiver = context;
 }
 
-bool node_broadcast_has_room(struct node *node, size_t size)
+bool links_broadcast_has_room(struct links *links, size_t size)
 {
+    struct fake_node *node = fake_of(links);
     (void)size;
     return node->broadcast == NULL;
 }
 
-void node_broadcast(struct node *node, struct broadcast *broadcast, struct bytes message)
+void links_broadcast(struct links *links, struct broadcast *broadcast, struct bytes message)
 {
+    struct fake_node *node = fake_of(links);
     struct buf answer = {0};
     if (node->receive != NULL) {
         node->receive(node->receiver, message, BROADCAST_ANSWERS_MAX, &answer);
@@ -32,14 +35,15 @@ void node_broadcast(struct node *node, struct broadcast *broadcast, struct bytes
     }
 }
 
-void node_broadcast_cancel(struct node *node, struct broadcast *broadcast)
+void links_broadcast_cancel(struct links *links, struct broadcast *broadcast)
 {
+    struct fake_node *node = fake_of(links);
     REQUIRE(node->broadcast == broadcast);
     node->broadcast = NULL;
 }
 
 /* The slow peer answers. */
-static inline void fake_end_broadcast(struct node *node, struct bytes answer)
+static inline void fake_end_broadcast(struct fake_node *node, struct bytes answer)
 {
     struct broadcast *broadcast = node->broadcast;
     REQUIRE(broadcast != NULL);

@@ -7,11 +7,12 @@
 
 #include <stdio.h>
 
-void node_change_map(struct node *node,
-                     struct map_change *change,
-                     const struct cluster_command *command,
-                     uint32_t timeout_ms)
+void router_change_map(struct router *router,
+                       struct map_change *change,
+                       const struct cluster_command *command,
+                       uint32_t timeout_ms)
 {
+    struct fake_node *node = fake_of(router);
     REQUIRE(node->change == NULL && timeout_ms == 0);
     buf_clear(&node->command);
     struct writer w = writer_of(buf_reserve(&node->command, CLUSTER_COMMAND_ENCODED_MAX),
@@ -23,16 +24,18 @@ void node_change_map(struct node *node,
     node->changes_asked++;
 }
 
-void node_change_map_cancel(struct node *node, struct map_change *change)
+void router_change_map_cancel(struct router *router, struct map_change *change)
 {
+    struct fake_node *node = fake_of(router);
     if (node->change == change) {
         node->change = NULL;
         node->changes_cancelled++;
     }
 }
 
-void node_invite(struct node *node, struct node_invitation *invitation, const char *address)
+void node_invite(struct control *control, struct node_invitation *invitation, const char *address)
 {
+    struct fake_node *node = fake_of(control);
     REQUIRE(node->invitation == NULL);
     node->invitation = invitation;
     snprintf(node->invited, sizeof node->invited, "%s", address);
@@ -42,13 +45,16 @@ void node_invite(struct node *node, struct node_invitation *invitation, const ch
 
 void node_invite_cancel(struct node_invitation *invitation)
 {
-    struct node *node = (struct node *)(void *)invitation->link.next;
+    struct fake_node *node = (struct fake_node *)(void *)invitation->link.next;
     REQUIRE(node->invitation == invitation);
     node->invitation = NULL;
     node->changes_cancelled++;
 }
 
-static inline void fake_end_invitation(struct node *node, int result, node_id id, const char *text)
+static inline void fake_end_invitation(struct fake_node *node,
+                                       int result,
+                                       node_id id,
+                                       const char *text)
 {
     struct node_invitation *invitation = node->invitation;
     REQUIRE(invitation != NULL);
@@ -60,7 +66,7 @@ static inline void fake_end_invitation(struct node *node, int result, node_id id
 }
 
 /* Ends the change under way as the driver would. */
-static inline void fake_end_change(struct node *node, int result, const char *text)
+static inline void fake_end_change(struct fake_node *node, int result, const char *text)
 {
     struct map_change *change = node->change;
     REQUIRE(change != NULL);
@@ -71,7 +77,7 @@ static inline void fake_end_change(struct node *node, int result, const char *te
 }
 
 /* Ends it with what the map makes of it. */
-static inline void fake_apply_change(struct node *node)
+static inline void fake_apply_change(struct fake_node *node)
 {
     struct cluster_command command;
     struct cluster_answer answer;

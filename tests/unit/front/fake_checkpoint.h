@@ -5,9 +5,9 @@
 #include "base/err.h"
 #include "node/control/lifecycle/checkpoint.h"
 
-int node_checkpoint(struct node *node)
+int node_checkpoint(struct control *control)
 {
-    (void)node;
+    (void)control;
     return Q_OK;
 }
 

@@ -6,46 +6,49 @@
 #include "node/router/cross_shard/pause.h"
 #include "unit/front/fake_node.h" /* First, if somebody includes this one alone. */
 
-void node_pause_begin(struct node *node,
+void node_pause_begin(struct router *router,
                       struct write_pause *pause,
                       keyspace_id id,
                       uint32_t limit_ms)
 {
+    struct fake_node *node = fake_of(router);
     (void)id;
     (void)limit_ms;
-    node_pause_end(node, pause);
+    node_pause_end(node->parts.router, pause);
 }
 
-void node_pause_end(struct node *node, struct write_pause *pause)
+void node_pause_end(struct router *router, struct write_pause *pause)
 {
-    (void)node;
+    (void)router;
     pause->is_held = false;
     pause->done(pause);
 }
 
-void node_pause_cancel(struct node *node, struct write_pause *pause)
+void node_pause_cancel(struct router *router, struct write_pause *pause)
 {
-    (void)node;
+    (void)router;
     (void)pause;
 }
 
-void node_cut_open(struct node *node, struct cut_opening *opening)
+void node_cut_open(struct control *control, struct cut_opening *opening)
 {
+    struct fake_node *node = fake_of(control);
     REQUIRE(node->cut_opening == NULL);
     node->cut_opening = opening;
-    opening->node = node;
+    opening->control = control;
 }
 
 void node_cut_open_cancel(struct cut_opening *opening)
 {
-    struct node *node = opening->node;
+    struct fake_node *node = fake_of(opening->control);
     REQUIRE(node->cut_opening == opening);
     node->cut_opening = NULL;
     node->cancelled++;
 }
 
-void node_cut_read(struct node *node, struct cut_page *page)
+void node_cut_read(struct control *control, struct cut_page *page)
 {
+    struct fake_node *node = fake_of(control);
     REQUIRE(node->cut_page == NULL);
     node->cut_page = page;
     list_init(&page->link);
@@ -54,36 +57,36 @@ void node_cut_read(struct node *node, struct cut_page *page)
 
 void node_cut_read_cancel(struct cut_page *page)
 {
-    struct node *node = (struct node *)(void *)page->of;
+    struct fake_node *node = (struct fake_node *)(void *)page->of;
     REQUIRE(node->cut_page == page);
     node->cut_page = NULL;
     node->cancelled++;
 }
 
 /* There is one with id 5. */
-bool node_cut_renew(struct node *node, uint64_t id, struct node_cut *out_cut)
+bool node_cut_renew(struct control *control, uint64_t id, struct node_cut *out_cut)
 {
-    (void)node;
+    (void)control;
     if (id == 5) {
         *out_cut = (struct node_cut){.id = id, .group = 2, .index = 9, .term = 3, .time_ms = 1234};
     }
     return id == 5;
 }
 
-bool node_cut_close(struct node *node, uint64_t id)
+bool node_cut_close(struct control *control, uint64_t id)
 {
-    (void)node;
+    (void)control;
     return id == 5;
 }
 
-void node_note_backup(struct node *node)
+void node_note_backup(struct control *control)
 {
-    (void)node;
+    (void)control;
 }
 
-uint64_t node_last_backup_ms(const struct node *node)
+uint64_t node_last_backup_ms(const struct control *control)
 {
-    (void)node;
+    (void)control;
     return 0;
 }
 

@@ -7,6 +7,7 @@
 #include "harness/fake_probe.h"
 #include "node/control/health/readiness.h"
 #include "node/control/map/events.h"
+#include "node/control/membership/joining.h"
 #include "node/control/rebalance/resharding.h"
 #include "node/leaderless/conflicts.h"
 #include "node/leaderless/copy_status.h"
@@ -14,29 +15,32 @@
 #include "unit/front/fake_replica_view.h"
 #include "unit/front/fake_upgrade.h"
 
-size_t node_shard_view_count(const struct node *node, keyspace_id keyspace)
+size_t node_shard_view_count(const struct node_context *ctx, keyspace_id keyspace)
 {
-    const struct cluster_keyspace *found = node_keyspace(node, keyspace);
+    const struct fake_node *node = fake_of(ctx);
+    const struct cluster_keyspace *found = node_keyspace(node->parts.ctx, keyspace);
     const bool has_views =
         node->view_keyspace == KEYSPACE_NONE || (found != NULL && found->id == node->view_keyspace);
     return has_views ? node->view_count : 0;
 }
 
-void node_shard_view_at(const struct node *node,
+void node_shard_view_at(const struct control *control,
                         keyspace_id keyspace,
                         size_t place,
                         struct node_shard_view *out_view)
 {
-    REQUIRE(place < node_shard_view_count(node, keyspace));
+    const struct fake_node *node = fake_of(control);
+    REQUIRE(place < node_shard_view_count(node->parts.ctx, keyspace));
     *out_view = node->views[place];
 }
 
-bool node_shard_view_of(const struct node *node,
+bool node_shard_view_of(const struct control *control,
                         keyspace_id keyspace,
                         uint16_t slot,
                         struct node_shard_view *out_view)
 {
-    for (size_t i = 0; i < node_shard_view_count(node, keyspace); i++) {
+    const struct fake_node *node = fake_of(control);
+    for (size_t i = 0; i < node_shard_view_count(node->parts.ctx, keyspace); i++) {
         if (slot >= node->views[i].first_slot && slot <= node->views[i].last_slot) {
             *out_view = node->views[i];
             return true;
@@ -45,9 +49,9 @@ bool node_shard_view_of(const struct node *node,
     return false;
 }
 
-int64_t node_random_cursor(const struct node *node, keyspace_id keyspace, uint64_t random)
+int64_t node_random_cursor(const struct node_context *ctx, keyspace_id keyspace, uint64_t random)
 {
-    (void)node;
+    (void)ctx;
     (void)keyspace;
     return (int64_t)(random >> 2);
 }
@@ -62,135 +66,153 @@ bool node_shard_view_has(const struct node_shard_view *view, node_id id)
     return false;
 }
 
-const struct cluster_map *node_map(const struct node *node)
+const struct cluster_map *node_map(const struct node_context *ctx)
 {
+    const struct fake_node *node = fake_of(ctx);
     return node->map;
 }
 
-const char *node_address(const struct node *node, node_id id)
+const char *node_address(const struct links *links, node_id id)
 {
+    const struct fake_node *node = fake_of(links);
     const struct cluster_node *found = cluster_map_node(node->map, id);
     return found != NULL ? found->peer.text : NULL;
 }
 
-node_id node_group_leader(const struct node *node, group_id group)
+node_id node_group_leader(const struct control *control, group_id group)
 {
+    const struct fake_node *node = fake_of(control);
     return group < 16 ? node->leaders[group] : NODE_NONE;
 }
 
-bool node_is_alive(const struct node *node, node_id id)
+bool node_is_alive(const struct control *control, node_id id)
 {
+    const struct fake_node *node = fake_of(control);
     return id > 0 && id <= node->status.peer_count && node->status.peers[id - 1].heard;
 }
 
-uint64_t node_silent_ms(const struct node *node, node_id id)
+uint64_t links_silent_ms(const struct links *links, node_id id)
 {
-    return id == node_self(node) || node_is_alive(node, id) ? 0 : UINT64_MAX;
+    const struct fake_node *node = fake_of(links);
+    return id == node_self(node->parts.ctx) || node_is_alive(node->parts.control, id) ? 0
+                                                                                      : UINT64_MAX;
 }
 
-bool node_can_go_on_alone(const struct node *node, node_id lost)
+bool node_can_go_on_alone(const struct node_context *ctx, node_id lost)
 {
-    (void)node;
+    (void)ctx;
     (void)lost;
     return false;
 }
 
-uint64_t node_former_cluster(const struct node *node)
+uint64_t node_former_cluster(const struct control *control)
 {
-    (void)node;
+    (void)control;
     return 0;
 }
 
-bool node_is_outside(const struct node *node)
+bool node_is_outside(const struct control *control)
 {
-    (void)node;
+    (void)control;
     return false;
 }
 
-bool node_is_up(const struct node *node, node_id id)
+bool node_is_up(const struct control *control, node_id id)
 {
-    return node_is_alive(node, id);
+    const struct fake_node *node = fake_of(control);
+    return node_is_alive(node->parts.control, id);
 }
 
-bool node_is_cut_off(const struct node *node, node_id id)
+bool node_is_cut_off(const struct control *control, node_id id)
 {
-    (void)node;
+    (void)control;
     (void)id;
     return false;
 }
 
-size_t node_broken_links(const struct node *node, const struct broken_link **out_links)
+size_t node_broken_links(const struct control *control, const struct broken_link **out_links)
 {
-    (void)node;
+    (void)control;
     *out_links = NULL;
     return 0;
 }
 
-bool node_may_answer(const struct node *node, node_id id)
+bool node_may_answer(const struct control *control, node_id id)
 {
-    return node_is_alive(node, id) ||
+    const struct fake_node *node = fake_of(control);
+    return node_is_alive(node->parts.control, id) ||
            (id <= node->status.peer_count && id > 0 && node->status.peers[id - 1].connected);
 }
 
-bool node_sees_majority(const struct node *node)
+bool node_sees_majority(const struct control *control)
 {
-    const struct cluster_members *voters = &node_map(node)->root.replicas;
+    const struct fake_node *node = fake_of(control);
+    const struct cluster_members *voters = &node_map(node->parts.ctx)->root.replicas;
     size_t count = 0;
     for (size_t i = 0; i < voters->count; i++) {
-        count += node_may_answer(node, voters->nodes[i]);
+        count += node_may_answer(node->parts.control, voters->nodes[i]);
     }
     return 2 * count > voters->count;
 }
 
-bool node_is_ready(struct node *node, bool is_local, char out_reason[READINESS_TEXT_SIZE])
+bool node_is_ready(struct control *control, bool is_local, char out_reason[READINESS_TEXT_SIZE])
 {
+    struct fake_node *node = fake_of(control);
     (void)is_local;
     const char *reason = node->not_ready != NULL ? node->not_ready : "";
     memcpy(out_reason, reason, strlen(reason) + 1);
     return node->not_ready == NULL;
 }
 
-void node_ask_silent(struct node *node)
+void node_ask_silent(struct control *control)
 {
+    struct fake_node *node = fake_of(control);
     node->asked_silent++;
 }
 
-void node_load(const struct node *node, struct node_load *out_load)
+void node_load(const struct node *whole, struct node_load *out_load)
 {
-    (void)node;
+    (void)whole;
     *out_load = (struct node_load){0};
 }
 
-size_t node_group_count(const struct node *node)
+size_t node_group_count(const struct groups *groups)
 {
+    const struct fake_node *node = fake_of(groups);
     return node->group_count;
 }
 
-void node_group_status(const struct node *node, size_t place, struct node_group_status *out_status)
+void node_group_status(const struct groups *groups,
+                       size_t place,
+                       struct node_group_status *out_status)
 {
+    const struct fake_node *node = fake_of(groups);
     REQUIRE(place < node->group_count);
     *out_status = node->groups[place];
 }
 
-bool node_group_lag(const struct node *node, size_t place, node_id member, uint64_t *out_lag)
+bool node_group_lag(const struct control *control, size_t place, node_id member, uint64_t *out_lag)
 {
+    const struct fake_node *node = fake_of(control);
     REQUIRE(place < node->group_count && member <= NODES_MAX);
     *out_lag = node->lags[place][member];
     return node->groups[place].role == RAFT_LEADER;
 }
 
 /* A second for each entry. */
-uint64_t node_group_lag_ms(const struct node *node, size_t place, node_id member)
+uint64_t node_group_lag_ms(const struct control *control, size_t place, node_id member)
 {
+    const struct fake_node *node = fake_of(control);
     REQUIRE(place < node->group_count && member <= NODES_MAX);
     return 1000 * node->lags[place][member];
 }
 
-bool node_shard_requests(const struct node *node,
+bool node_shard_requests(const struct control *control,
                          size_t place,
                          group_id *out_shard,
                          uint64_t *out_count)
 {
+    const struct fake_node *node = fake_of(control);
     if (place >= node->group_count) {
         return false;
     }
@@ -199,97 +221,45 @@ bool node_shard_requests(const struct node *node,
     return true;
 }
 
-const struct resharding_stats *node_resharding_stats(const struct node *node)
+const struct resharding_stats *node_resharding_stats(const struct control *control)
 {
     static const struct resharding_stats none = {0};
-    (void)node;
+    (void)control;
     return &none;
 }
 
-size_t node_event_count(const struct node *node)
+size_t node_event_count(const struct control *control)
 {
-    (void)node;
+    (void)control;
     return 1;
 }
 
-const struct node_event *node_event_at(const struct node *node, size_t place)
+const struct node_event *node_event_at(const struct control *control, size_t place)
 {
     static const struct node_event event = {
         .wall_ms = 1700000000000, .version = 7, .text = "node 4 (n4:1) is joining"};
-    (void)node;
+    (void)control;
     REQUIRE(place == 0);
     return &event;
 }
 
-uint64_t node_conflict_total(const struct node *node)
+uint64_t node_reshard_ms(const struct control *control, keyspace_id id)
 {
-    (void)node;
-    return 2;
-}
-
-size_t node_conflict_count(const struct node *node)
-{
-    (void)node;
-    return 1;
-}
-
-const struct node_conflict *node_conflict_at(const struct node *node, size_t place)
-{
-    static const struct node_conflict conflict = {.keyspace = 1,
-                                                  .wall_ms = 1700000000000,
-                                                  .won_by = 2,
-                                                  .won_ms = 1699999999999,
-                                                  .lost_by = 3,
-                                                  .lost_ms = 1699999999998,
-                                                  .key_size = 1,
-                                                  .value_size = 3,
-                                                  .key = "k",
-                                                  .value = "old"};
-    (void)node;
-    (void)place;
-    return &conflict;
-}
-
-uint64_t node_reshard_ms(const struct node *node, keyspace_id id)
-{
+    const struct fake_node *node = fake_of(control);
     const struct cluster_keyspace *keyspace = cluster_map_keyspace(node->map, id);
     return keyspace != NULL && keyspace->next_count > 0 ? 10000 : 0;
 }
 
-void node_move_status(const struct node *node, struct node_move_status *out_status)
+void node_move_status(const struct control *control, struct node_move_status *out_status)
 {
-    (void)node;
+    (void)control;
     *out_status = (struct node_move_status){0};
 }
 
-struct node_moves node_moves(const struct node *node)
+struct node_moves node_moves(const struct control *control)
 {
-    (void)node;
+    (void)control;
     return (struct node_moves){0};
-}
-
-void node_copy_status(const struct node *node, size_t place, struct copy_status *out_status)
-{
-    (void)node;
-    *out_status =
-        (struct copy_status){.group = (group_id)(place + 2),
-                             .is_whole = place == 0,
-                             .applied = {.count = 1, .entries = {{.hlc = 9, .origin = 3}}},
-                             .last_writes = {7}};
-}
-
-void node_copies_summary(const struct node *node, struct copies_summary *out_summary)
-{
-    (void)node;
-    *out_summary = (struct copies_summary){
-        .count = 4,
-        .forgettable = 2,
-        .comparisons = 8,
-        .repairs = 1,
-        .differing = 5,
-        .waits_for = 3,
-        .peer_count = 1,
-        .peers = {{.node = 3, .operations = 12, .bytes = 3456, .age_ms = 7890}}};
 }
 
 uint32_t resharding_pause_ms(size_t place)

@@ -8,7 +8,7 @@
 #include <stdio.h>
 
 /* A keyspace as it is made where nothing else is said. Its id is its place, from 1. */
-static inline struct cluster_keyspace *fake_keyspace(struct node *node,
+static inline struct cluster_keyspace *fake_keyspace(struct fake_node *node,
                                                      uint16_t number,
                                                      const char *name)
 {
@@ -28,10 +28,11 @@ static inline struct cluster_keyspace *fake_keyspace(struct node *node,
     return keyspace;
 }
 
-const struct cluster_keyspace *node_keyspace(const struct node *node, keyspace_id id)
+const struct cluster_keyspace *node_keyspace(const struct node_context *ctx, keyspace_id id)
 {
+    const struct fake_node *node = fake_of(ctx);
     if (id == KEYSPACE_NONE) {
-        return node_keyspace_by_number(node, 0);
+        return node_keyspace_by_number(node->parts.ctx, 0);
     }
     for (size_t i = 0; i < node->keyspace_count; i++) {
         if (node->keyspaces[i].id == id) {
@@ -41,8 +42,10 @@ const struct cluster_keyspace *node_keyspace(const struct node *node, keyspace_i
     return NULL;
 }
 
-const struct cluster_keyspace *node_keyspace_by_number(const struct node *node, uint16_t number)
+const struct cluster_keyspace *node_keyspace_by_number(const struct node_context *ctx,
+                                                       uint16_t number)
 {
+    const struct fake_node *node = fake_of(ctx);
     for (size_t i = 0; i < node->keyspace_count; i++) {
         if (node->keyspaces[i].number == number) {
             return &node->keyspaces[i];
@@ -51,8 +54,10 @@ const struct cluster_keyspace *node_keyspace_by_number(const struct node *node, 
     return NULL;
 }
 
-const struct cluster_keyspace *node_keyspace_by_name(const struct node *node, struct bytes name)
+const struct cluster_keyspace *node_keyspace_by_name(const struct node_context *ctx,
+                                                     struct bytes name)
 {
+    const struct fake_node *node = fake_of(ctx);
     for (size_t i = 0; i < node->keyspace_count; i++) {
         if (bytes_equal(name, bytes_of_text(node->keyspaces[i].name.text))) {
             return &node->keyspaces[i];
@@ -61,62 +66,69 @@ const struct cluster_keyspace *node_keyspace_by_name(const struct node *node, st
     return NULL;
 }
 
-size_t node_keyspace_count(const struct node *node)
+size_t node_keyspace_count(const struct node_context *ctx)
 {
+    const struct fake_node *node = fake_of(ctx);
     return node->keyspace_count;
 }
 
-const struct cluster_keyspace *node_keyspace_at(const struct node *node, size_t place)
+const struct cluster_keyspace *node_keyspace_at(const struct node_context *ctx, size_t place)
 {
+    const struct fake_node *node = fake_of(ctx);
     REQUIRE(place < node->keyspace_count);
     return &node->keyspaces[place];
 }
 
-const char *node_keyspace_missing(const struct node *node, keyspace_id id, const char **out_prefix)
+const char *node_keyspace_missing(const struct node_context *ctx,
+                                  keyspace_id id,
+                                  const char **out_prefix)
 {
-    (void)node;
+    (void)ctx;
     *out_prefix = "ERR";
     return id == KEYSPACE_NONE ? "no keyspace 0" : "the keyspace was dropped";
 }
 
 /* The slot rule is the front's part; transactions across shards are the node's. */
-bool keyspace_crosses_shards(const struct node *node, const struct cluster_keyspace *keyspace)
+bool keyspace_crosses_shards(const struct node_context *ctx,
+                             const struct cluster_keyspace *keyspace)
 {
-    (void)node;
+    (void)ctx;
     (void)keyspace;
     return false;
 }
 
-bool keyspace_has_slot_rule(const struct node *node, const struct cluster_keyspace *keyspace)
+bool keyspace_has_slot_rule(const struct node_context *ctx, const struct cluster_keyspace *keyspace)
 {
-    (void)node;
+    (void)ctx;
     return keyspace_has_several_shards(keyspace);
 }
 
-struct cross_shard_stats node_cross_shard_stats(const struct node *node)
+struct cross_shard_stats node_cross_shard_stats(const struct router *router)
 {
-    (void)node;
+    (void)router;
     return (struct cross_shard_stats){0};
 }
 
-void keyspace_note_cross_slot(struct node *node, keyspace_id id)
+void keyspace_note_cross_slot(struct router *router, keyspace_id id)
 {
-    (void)node;
+    (void)router;
     (void)id;
 }
 
 /* In slots as it should be; elsewhere the first letter says where a key is. */
-uint64_t node_point_of_key(const struct node *node, keyspace_id keyspace, struct bytes key)
+uint64_t node_point_of_key(const struct node_context *ctx, keyspace_id keyspace, struct bytes key)
 {
-    const struct cluster_keyspace *found = node_keyspace(node, keyspace);
+    const struct fake_node *node = fake_of(ctx);
+    const struct cluster_keyspace *found = node_keyspace(node->parts.ctx, keyspace);
     REQUIRE(found != NULL);
     return found->placement == CLUSTER_PLACEMENT_SLOTS ? slot_of_key(key) : key.data[0];
 }
 
 /* As many as fake_groups.h has leaders for. */
-group_id node_group_of_key(const struct node *node, keyspace_id keyspace, struct bytes key)
+group_id node_group_of_key(const struct node_context *ctx, keyspace_id keyspace, struct bytes key)
 {
-    return (group_id)(1 + node_point_of_key(node, keyspace, key) % 15);
+    const struct fake_node *node = fake_of(ctx);
+    return (group_id)(1 + node_point_of_key(node->parts.ctx, keyspace, key) % 15);
 }
 
 #endif

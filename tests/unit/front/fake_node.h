@@ -10,6 +10,7 @@
 #include "base/os/heap.h"
 #include "db/reply.h"
 #include "front/session.h"
+#include "harness/fake_parts.h"
 #include "harness/test.h"
 #include "node/control/backup/cut.h"
 #include "node/control/health/sight.h"
@@ -27,11 +28,12 @@ struct fake_request {
     struct bytes args[16];
 };
 
-struct node {
+struct fake_node {
+    struct node parts;
     struct fake_request requests[FAKE_REQUESTS_MAX];
     size_t submitted;
     size_t cancelled;
-    bool answers_at_once;            /* OK, from within node_submit, ... */
+    bool answers_at_once;            /* OK, from within router_submit, ... */
     const struct buf *reply_at_once; /* ... or this; NULL = none. */
     struct node_status status;
     struct cluster_keyspace keyspaces[8]; /* The first is `default`. */
@@ -67,6 +69,7 @@ struct node {
 #include "unit/front/fake_broadcast.h"
 #include "unit/front/fake_changes.h"
 #include "unit/front/fake_checkpoint.h"
+#include "unit/front/fake_copies.h"
 #include "unit/front/fake_cuts.h"
 #include "unit/front/fake_groups.h"
 #include "unit/front/fake_keyspaces.h"
@@ -81,7 +84,7 @@ static inline struct bytes fake_copy(struct bytes bytes)
     return bytes_of(copy, bytes.size);
 }
 
-static inline void fake_release(struct node *node)
+static inline void fake_release(struct fake_node *node)
 {
     for (size_t i = 0; i < node->submitted; i++) {
         for (size_t j = 0; j < 16; j++) {
@@ -94,7 +97,7 @@ static inline void fake_release(struct node *node)
 }
 
 /* Answers request number `index`, counted from 0 in the order of submission. */
-static inline void fake_answer(struct node *node, size_t index, const struct buf *reply)
+static inline void fake_answer(struct fake_node *node, size_t index, const struct buf *reply)
 {
     REQUIRE(index < node->submitted && node->requests[index].request != NULL);
     struct node_request *request = node->requests[index].request;
@@ -104,7 +107,7 @@ static inline void fake_answer(struct node *node, size_t index, const struct buf
     }
 }
 
-static inline void fake_answer_text(struct node *node, size_t index, const char *text)
+static inline void fake_answer_text(struct fake_node *node, size_t index, const char *text)
 {
     struct buf reply = {0};
     reply_bulk(&reply, bytes_of_text(text));
@@ -112,7 +115,7 @@ static inline void fake_answer_text(struct node *node, size_t index, const char 
     buf_deinit(&reply);
 }
 
-static inline void fake_answer_status(struct node *node, size_t index, const char *text)
+static inline void fake_answer_status(struct fake_node *node, size_t index, const char *text)
 {
     struct buf reply = {0};
     reply_status(&reply, text);
@@ -120,8 +123,9 @@ static inline void fake_answer_status(struct node *node, size_t index, const cha
     buf_deinit(&reply);
 }
 
-void node_submit(struct node *node, struct node_request *request)
+void router_submit(struct router *router, struct node_request *request)
 {
+    struct fake_node *node = fake_of(router);
     REQUIRE(node->submitted < FAKE_REQUESTS_MAX);
     struct fake_request *fake = &node->requests[node->submitted++];
     fake->request = request;
@@ -138,15 +142,17 @@ void node_submit(struct node *node, struct node_request *request)
     }
 }
 
-bool node_unblock(struct node *node, struct node_request *request, struct bytes reply)
+bool router_unblock(struct router *router, struct node_request *request, struct bytes reply)
 {
-    node_cancel(node, request);
+    struct fake_node *node = fake_of(router);
+    router_cancel(node->parts.router, request);
     request->done(request, reply);
     return true;
 }
 
-void node_cancel(struct node *node, struct node_request *request)
+void router_cancel(struct router *router, struct node_request *request)
 {
+    struct fake_node *node = fake_of(router);
     for (size_t i = 0; i < node->submitted; i++) {
         if (node->requests[i].request == request) {
             node->requests[i].request = NULL;
@@ -157,24 +163,27 @@ void node_cancel(struct node *node, struct node_request *request)
     REQUIRE(false);
 }
 
-void node_status(const struct node *node, struct node_status *out_status)
+void node_status(const struct node *whole, struct node_status *out_status)
 {
+    const struct fake_node *node = fake_of(whole);
     *out_status = node->status;
 }
 
-uint32_t node_request_timeout_ms(const struct node *node)
+uint32_t node_request_timeout_ms(const struct node_context *ctx)
 {
-    (void)node;
+    (void)ctx;
     return 5000;
 }
 
-node_id node_self(const struct node *node)
+node_id node_self(const struct node_context *ctx)
 {
+    const struct fake_node *node = fake_of(ctx);
     return node->status.self;
 }
 
-size_t node_client_addresses(const struct node *node, node_id id, struct client_address *out)
+size_t node_client_addresses(const struct control *control, node_id id, struct client_address *out)
 {
+    const struct fake_node *node = fake_of(control);
     memcpy(out, node->addresses[id], node->address_count[id] * sizeof *out);
     return node->address_count[id];
 }
@@ -193,7 +202,7 @@ static inline uint64_t fake_wall_ms(void *context)
 
 /* A front with one session on a fake node. */
 struct bench {
-    struct node node;
+    struct fake_node node;
     struct env env;
     struct front front;
     struct session *session;
@@ -217,7 +226,7 @@ static inline struct bench *bench_new(enum session_kind kind)
     struct bench *bench = heap_alloc(sizeof *bench);
     bench->env.monotonic_ms = fake_monotonic_ms;
     bench->env.wall_ms = fake_wall_ms;
-    bench->front.node = &bench->node;
+    bench->front.node = fake_parts_init(&bench->node.parts);
     bench->front.env = &bench->env;
     bench->front.listeners[0] = (struct front_listener){.name = LISTENER_DEFAULT, .port = 7480};
     bench->front.listener_count = 1;

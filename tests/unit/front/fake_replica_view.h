@@ -7,37 +7,37 @@
 #include "node/raft/replica_view.h"
 #include "node/router/watching.h"
 
-enum shard_contact node_shard_contact(const struct node *node, group_id group)
+enum shard_contact node_shard_contact(const struct router *router, group_id group)
 {
-    (void)node;
+    (void)router;
     (void)group;
     return SHARD_IN_CONTACT;
 }
 
-bool node_replica_view(const struct node *node, group_id group, struct replica_view *out_view)
+bool node_replica_view(const struct groups *groups, group_id group, struct replica_view *out_view)
 {
-    (void)node;
+    (void)groups;
     (void)group;
     (void)out_view;
     return false;
 }
 
-const struct placement *node_placement_view(const struct node *node, keyspace_id keyspace)
+const struct placement *node_placement_view(const struct node_context *ctx, keyspace_id keyspace)
 {
-    (void)node;
+    (void)ctx;
     (void)keyspace;
     return NULL;
 }
 
-size_t node_copy_count(const struct node *node)
+size_t node_copy_count(const struct copies *copies)
 {
-    (void)node;
+    (void)copies;
     return 1;
 }
 
-uint64_t node_copy_applied(const struct node *node, size_t place, group_id *out_group)
+uint64_t node_copy_applied(const struct copies *copies, size_t place, group_id *out_group)
 {
-    (void)node;
+    (void)copies;
     *out_group = (group_id)(place + 2);
     return 9;
 }

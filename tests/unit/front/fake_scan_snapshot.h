@@ -6,16 +6,16 @@
 #include "node/router/scan_snapshot.h"
 
 struct scan_snapshot {
-    struct node *node;
+    struct router *router;
     struct node_request *page; /* Waits for ... */
     struct node_request ask;   /* ... this one; NULL = none. */
 };
 
-struct scan_snapshot *scan_snapshot_new(struct node *node, const struct node_request *like)
+struct scan_snapshot *scan_snapshot_new(struct router *router, const struct node_request *like)
 {
     (void)like;
     struct scan_snapshot *snapshot = heap_alloc(sizeof *snapshot);
-    snapshot->node = node;
+    snapshot->router = router;
     return snapshot;
 }
 
@@ -32,13 +32,13 @@ void scan_snapshot_read(struct scan_snapshot *snapshot, struct node_request *pag
     snapshot->page = page;
     snapshot->ask = *page;
     snapshot->ask.done = fake_snapshot_answered;
-    node_submit(snapshot->node, &snapshot->ask);
+    router_submit(snapshot->router, &snapshot->ask);
 }
 
 void scan_snapshot_free(struct scan_snapshot *snapshot)
 {
     if (snapshot->page != NULL) {
-        node_cancel(snapshot->node, &snapshot->ask);
+        router_cancel(snapshot->router, &snapshot->ask);
     }
     heap_free(snapshot);
 }

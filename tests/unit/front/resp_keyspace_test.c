@@ -50,7 +50,7 @@ static bool says_part(struct bench *bench, const char *command, const char *text
 
 static void drop(struct bench *bench, keyspace_id id)
 {
-    struct node *node = &bench->node;
+    struct fake_node *node = &bench->node;
     for (size_t i = 0; i < node->keyspace_count; i++) {
         if (node->keyspaces[i].id == id) {
             node->keyspaces[i] = node->keyspaces[--node->keyspace_count];

@@ -138,7 +138,7 @@ static void mark_all(struct directory *directory)
 /* Everything a node knows after its start. */
 static uint64_t digest_of(struct node *node)
 {
-    const struct raft *raft = node_raft(node, GROUP_FIRST);
+    const struct raft *raft = node_raft(node->groups, GROUP_FIRST);
     const struct raft_log *log = &raft->log;
     const uint64_t numbers[] = {raft->hard.term,
                                 raft->hard.vote,
@@ -146,11 +146,11 @@ static uint64_t digest_of(struct node *node)
                                 log->start_term,
                                 log->last_index,
                                 raft->applied_index,
-                                node_cluster_id(node),
-                                node->self,
-                                node->identity.nonce,
-                                incarnation_count(node->identity.incarnation),
-                                node_state_hash(node, GROUP_FIRST)};
+                                node_cluster_id(node->ctx),
+                                node->ctx->self,
+                                node->ctx->identity.nonce,
+                                incarnation_count(node->ctx->identity.incarnation),
+                                node_state_hash(node->groups, GROUP_FIRST)};
     uint64_t digest = hash_bytes(bytes_of(numbers, sizeof numbers));
     for (raft_index i = log->start_index + 1; i <= log->last_index; i++) {
         const struct raft_entry *entry = raft_log_at(log, i);
@@ -230,7 +230,7 @@ static void make_directory(struct directory *directory)
     pledge_make_many(f, 24, 900);
     fault_world_run(f, 300);
     /* What is retired now stays a spare. */
-    f->world.places[1].node->options.log_keep_bytes /= 2;
+    f->world.places[1].node->ctx->options.log_keep_bytes /= 2;
     fault_world_run(f, 300);
     pledge_make_many(f, 2, 100);
     fault_world_power_cut(f);

@@ -84,7 +84,7 @@ static int open_node(struct scene *scene, char *error, size_t size)
 static bool is_well(struct scene *scene)
 {
     const char *error = NULL;
-    if (node_health(scene->world.places[1].node, &error) == Q_OK) {
+    if (node_health(scene->world.places[1].node->ctx, &error) == Q_OK) {
         return true;
     }
     (void)snprintf(scene->text, sizeof scene->text, "%s", error);
@@ -176,7 +176,7 @@ static int make_original(void *context, int out_fd)
             world_run_for(&scene->world, 300);
         }
     }
-    REQUIRE(node_raft(place->node, GROUP_FIRST)->log.start_index > KEYS / 2);
+    REQUIRE(node_raft(place->node->groups, GROUP_FIRST)->log.start_index > KEYS / 2);
     const enum ending ending = read_everything(scene);
     world_crash(&scene->world, 1, 0);
     place->node_engine->ops->close(place->node_engine);

@@ -9,7 +9,7 @@ static size_t overlaps;
 
 static bool has_overlap(const struct world_place *place)
 {
-    const struct raft *raft = node_raft(place->node, 1);
+    const struct raft *raft = node_raft(place->node->groups, 1);
     return place->job && raft->applied_index < raft->commit_index &&
            raft->saving_index == raft->log.last_index;
 }

@@ -20,14 +20,14 @@ static struct answer answer;
 static bool knows_version(node_id id, uint64_t version)
 {
     const struct node *node = world.places[id].node;
-    return node == NULL || node->view.map->version >= version;
+    return node == NULL || node->ctx->view.map->version >= version;
 }
 
 static bool is_led(group_id group)
 {
     for (node_id id = 1; id <= world.count; id++) {
         const struct node *node = world.places[id].node;
-        const struct raft *raft = node != NULL ? node_raft(node, group) : NULL;
+        const struct raft *raft = node != NULL ? node_raft(node->groups, group) : NULL;
         if (raft != NULL && raft->role == RAFT_LEADER &&
             raft->applied_index >= raft->term_start_index) {
             return true;
@@ -335,15 +335,15 @@ TEST(slots_are_those_of_a_keyspace)
     EXPECT(count_slot(slots, 12182) == 2 && count_slot(KEYSPACE_NONE, 12182) == 1);
     EXPECT(count_slot(slots, 12183) == 0);
     const struct node *node = world.places[3].node;
-    EXPECT(node_shard_view_count(node, slots) == 3);
-    EXPECT(node_shard_view_count(node, KEYSPACE_NONE) == 2);
+    EXPECT(node_shard_view_count(node->ctx, slots) == 3);
+    EXPECT(node_shard_view_count(node->ctx, KEYSPACE_NONE) == 2);
     struct node_shard_view view;
-    REQUIRE(node_shard_view_of(node, slots, 12182, &view));
-    EXPECT(view.group == node_group_of_slot(node, slots, 12182) && view.replica_count == 1);
+    REQUIRE(node_shard_view_of(node->control, slots, 12182, &view));
+    EXPECT(view.group == node_group_of_slot(node->ctx, slots, 12182) && view.replica_count == 1);
     /* Where keys do not go by slots, whoever is asked takes all. */
     const keyspace_id mod = create(2, CLUSTER_PLACEMENT_MOD);
-    EXPECT(node_shard_view_count(node, mod) == 1);
-    REQUIRE(node_shard_view_of(node, mod, 77, &view));
+    EXPECT(node_shard_view_count(node->ctx, mod) == 1);
+    REQUIRE(node_shard_view_of(node->control, mod, 77, &view));
     EXPECT(view.first_slot == 0 && view.last_slot == 16383 && view.leader == 3);
     EXPECT(view.replica_count == 0);
     close_world();
@@ -355,9 +355,9 @@ static void key_elsewhere(keyspace_id keyspace, char *out, size_t size, node_id 
     const struct node *node = world.places[1].node;
     for (int i = 0; i < KEYS; i++) {
         (void)snprintf(out, size, "%d", i);
-        const group_id group = node_group_of_key(node, keyspace, bytes_of_text(out));
-        if (node_replica(node, group) == NULL) {
-            *out_holder = cluster_map_shard(node->view.map, group)->replicas.nodes[0];
+        const group_id group = node_group_of_key(node->ctx, keyspace, bytes_of_text(out));
+        if (groups_replica(node->groups, group) == NULL) {
+            *out_holder = cluster_map_shard(node->ctx->view.map, group)->replicas.nodes[0];
             return;
         }
     }
@@ -390,7 +390,7 @@ TEST(who_waits_for_a_keyspace_that_is_dropped_is_told)
     key_elsewhere(mod, key, sizeof key, &holder);
     node_peer_changed(world.places[1].node, holder, false);
     ask_both(&read, &write, mod, key);
-    EXPECT(world.places[1].node->requests->parked_count == 2);
+    EXPECT(world.places[1].node->router->parked_count == 2);
     drop(mod);
     root_run_for(&world, 500);
     EXPECT(answer_starts(&read, "ERR the keyspace was dropped; nothing was done"));
@@ -423,7 +423,7 @@ TEST(a_write_that_was_sent_on_is_in_doubt_when_its_keyspace_is_dropped)
     key_elsewhere(mod, key, sizeof key, &holder);
     world.judge = lose_forwards;
     ask_both(&read, &write, mod, key);
-    EXPECT(world.places[1].node->requests->parked_count == 0);
+    EXPECT(world.places[1].node->router->parked_count == 0);
     root_step(&world);
     root_step(&world);
     world.judge = NULL; /* They are lost. */

@@ -6,10 +6,10 @@
 
 static void run_until_member(node_id place)
 {
-    for (int i = 0; i < 20000 && !node_takes_part(loose_node(place)); i++) {
+    for (int i = 0; i < 20000 && !node_takes_part(loose_node(place)->groups); i++) {
         world_step(&world);
     }
-    REQUIRE(node_takes_part(loose_node(place)));
+    REQUIRE(node_takes_part(loose_node(place)->groups));
 }
 
 /* Nodes 1 and 2 of three, with a leaderless keyspace on all three. */
@@ -34,7 +34,7 @@ static void open_without_3(uint16_t version_max)
     REQUIRE(root_change(&world, 1, &command) == Q_OK);
     loose = cluster_map_keyspace_by_number(root_map(&world), 1)->id;
     world_run_for(&world, 1000);
-    for (int i = 0; i < 10000 && !node_takes_writes(loose_node(1)); i++) {
+    for (int i = 0; i < 10000 && !node_takes_writes(loose_node(1)->control); i++) {
         world_step(&world);
     }
 }
@@ -44,13 +44,13 @@ TEST(a_late_node_keeps_its_number_and_its_next_empty_directory_does_not)
     open_without_3(CLUSTER_VERSION_2);
     loose_set(1, LEVEL_QUORUM, "k", "early");
     world_start(&world, 3);
-    while (!loose_node(3)->booted) {
+    while (!loose_node(3)->ctx->booted) {
         REQUIRE(world.now_ms < 60000);
         world_step(&world);
     }
     EXPECT(loose_holds(3, LEVEL_ONE, "k", "early"));
     run_until_member(3);
-    EXPECT(node_self(loose_node(3)) == 3 && root_map(&world)->node_count == 3);
+    EXPECT(node_self(loose_node(3)->ctx) == 3 && root_map(&world)->node_count == 3);
     loose_settle();
 
     const struct cluster_node *seated = cluster_map_node(root_map(&world), 3);
@@ -63,7 +63,7 @@ TEST(a_late_node_keeps_its_number_and_its_next_empty_directory_does_not)
     world_wipe(&world, 3);
     world_start(&world, 3);
     run_until_member(3);
-    EXPECT(node_self(loose_node(3)) == 4);
+    EXPECT(node_self(loose_node(3)->ctx) == 4);
     loose_close();
 }
 
@@ -80,16 +80,16 @@ TEST(a_late_node_fills_its_replica_while_nobody_writes)
     open_without_3(CLUSTER_VERSION_2);
     loose_set(1, LEVEL_QUORUM, "k", "early");
     world_start(&world, 3);
-    while (!loose_node(3)->booted) {
+    while (!loose_node(3)->ctx->booted) {
         REQUIRE(world.now_ms < 60000);
         world_step(&world);
     }
     connect_3(false);
     world_run_for(&world, 4000);
-    REQUIRE(node_copy(loose_node(3), loose_shard())->is_new);
+    REQUIRE(groups_copy(loose_node(3)->groups, loose_shard())->is_new);
     connect_3(true);
     world_run_for(&world, 3000);
-    EXPECT(!node_copy(loose_node(3), loose_shard())->is_new);
+    EXPECT(!groups_copy(loose_node(3)->groups, loose_shard())->is_new);
     loose_close();
 }
 
@@ -98,7 +98,7 @@ TEST(before_the_upgrade_is_finalized_a_late_node_joins_as_a_new_one)
     open_without_3(CLUSTER_VERSION_1);
     world_start(&world, 3);
     run_until_member(3);
-    EXPECT(node_self(loose_node(3)) == 4);
+    EXPECT(node_self(loose_node(3)->ctx) == 4);
     loose_close();
 }
 

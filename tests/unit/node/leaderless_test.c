@@ -55,7 +55,7 @@ TEST(what_is_nowhere_to_be_had_is_said_and_not_guessed)
     EXPECT(loose_is_refused(loose_run(2, OP_GET, LEVEL_CAUSAL, "k", NULL), "CAUSAL"));
     EXPECT(loose_holds(2, LEVEL_ONE, "k", NULL));
     struct copies_summary summary;
-    node_copies_summary(loose_node(1), &summary);
+    node_copies_summary(loose_node(1)->copies, &summary);
     EXPECT(summary.count == 1 && summary.peer_count == 2);
     EXPECT(summary.peers[0].node == 2 && summary.peers[1].node == 3);
     EXPECT(summary.peers[1].operations == 1 && summary.peers[1].bytes > 0);
@@ -69,7 +69,7 @@ TEST(what_is_nowhere_to_be_had_is_said_and_not_guessed)
 static void answer_alone(void)
 {
     for (node_id at = 1; at <= world.count; at++) {
-        loose_node(at)->options.own_copy_ms = 80;
+        loose_node(at)->ctx->options.own_copy_ms = 80;
     }
 }
 
@@ -85,10 +85,10 @@ TEST(a_copy_that_answers_alone_waits_a_moment_and_then_refuses)
     answer.request.token = &token;
     loose_set(1, LEVEL_CAUSAL, "k", "new");
     EXPECT(loose_holds(3, LEVEL_CAUSAL, "k", "new"));
-    const uint64_t asked_ms = loose_node(2)->now_ms;
+    const uint64_t asked_ms = loose_node(2)->ctx->now_ms;
     EXPECT(loose_is_refused(loose_run(2, OP_GET, LEVEL_CAUSAL, "k", NULL), "CAUSAL"));
     EXPECT(loose_is_refused(loose_run(2, OP_SET, LEVEL_CAUSAL, "k", "lost"), "CAUSAL"));
-    EXPECT(loose_node(2)->now_ms - asked_ms < 250);
+    EXPECT(loose_node(2)->ctx->now_ms - asked_ms < 250);
     answer.request.token = &nothing;
     EXPECT(loose_holds(2, LEVEL_CAUSAL, "k", "old"));
     loose_cut_off(2, false);
@@ -102,8 +102,8 @@ TEST(who_was_cut_off_stays_behind_for_a_while_where_that_is_wanted)
 {
     loose_open(3, 3, 1);
     for (node_id at = 1; at <= 3; at++) {
-        loose_node(at)->options.watch_ms = 100;
-        loose_node(at)->options.resume_delay_ms = 2000;
+        loose_node(at)->ctx->options.watch_ms = 100;
+        loose_node(at)->ctx->options.resume_delay_ms = 2000;
     }
     loose_set(1, LEVEL_ALL, "k", "old");
     root_run_for(&world, 3000);
@@ -207,7 +207,9 @@ TEST(what_loses_against_a_write_it_did_not_know_of_is_remembered)
     loose_set(2, LEVEL_ONE, "k", "second");
     answer.request.token = NULL;
     loose_settle();
-    EXPECT(node_conflict_total(loose_node(1)) + node_conflict_total(loose_node(2)) == 0);
+    EXPECT(node_conflict_total(loose_node(1)->copies) +
+               node_conflict_total(loose_node(2)->copies) ==
+           0);
     loose_cut_off(1, true);
     loose_set(1, LEVEL_ONE, "k", "earlier");
     root_run_for(&world, 100);
@@ -215,8 +217,9 @@ TEST(what_loses_against_a_write_it_did_not_know_of_is_remembered)
     loose_cut_off(1, false);
     loose_settle();
     EXPECT(loose_holds(1, LEVEL_ONE, "k", "later"));
-    REQUIRE(node_conflict_count(loose_node(2)) == 1 && node_conflict_count(loose_node(1)) == 0);
-    const struct node_conflict *conflict = node_conflict_at(loose_node(2), 0);
+    REQUIRE(node_conflict_count(loose_node(2)->copies) == 1 &&
+            node_conflict_count(loose_node(1)->copies) == 0);
+    const struct node_conflict *conflict = node_conflict_at(loose_node(2)->copies, 0);
     EXPECT(conflict->lost_by == 1 && conflict->won_by == 2 && conflict->keyspace == loose);
     EXPECT(conflict->value_size == 7 && memcmp(conflict->value, "earlier", 7) == 0);
     loose_close();
@@ -247,7 +250,7 @@ static void be_away(uint64_t log_keep_bytes)
 {
     loose_open(3, 3, 1);
     for (node_id at = 1; at <= 3; at++) {
-        loose_node(at)->options.log_keep_bytes = log_keep_bytes;
+        loose_node(at)->ctx->options.log_keep_bytes = log_keep_bytes;
     }
     loose_set(1, LEVEL_ALL, "k7", "old");
     loose_set(1, LEVEL_ALL, "gone", "old");
@@ -300,7 +303,7 @@ TEST(who_was_away_for_too_long_is_given_the_state)
 {
     be_away(1000);
     struct copy_status status;
-    node_copy_status(loose_node(2), 0, &status);
+    node_copy_status(loose_node(2)->copies, 0, &status);
     EXPECT(status.log_bytes <= 4000);
     loose_close();
 }
@@ -315,7 +318,7 @@ static enum world_verdict lose_what_3_hears(struct world *of, const struct world
 TEST(who_is_offered_a_state_by_a_deaf_node_takes_that_of_another)
 {
     loose_open(3, 3, 1);
-    loose_node(3)->options.log_keep_bytes = 1000;
+    loose_node(3)->ctx->options.log_keep_bytes = 1000;
     world_cut(&world, 2, 3, true);
     world_cut(&world, 1, 2, true);
     write_keys(3, "new");
@@ -341,12 +344,12 @@ TEST(an_idle_shard_is_silent_and_remembers_no_deletion)
     root_run_for(&world, 6000);
     for (node_id at = 1; at <= 3; at++) {
         struct copy_status status;
-        node_copy_status(loose_node(at), 0, &status);
+        node_copy_status(loose_node(at)->copies, 0, &status);
         EXPECT(status.forgettable == 0 && status.unapplied == 0);
         struct copies_summary summary;
-        node_copies_summary(loose_node(at), &summary);
+        node_copies_summary(loose_node(at)->copies, &summary);
         EXPECT(summary.waits_for == NODE_NONE && summary.peers[0].operations == 0);
-        EXPECT(copies_pace_ms(loose_node(at)) == 0);
+        EXPECT(copies_pace_ms(loose_node(at)->copies) == 0);
     }
     EXPECT(loose_agrees());
     loose_close();
@@ -393,8 +396,8 @@ TEST(replicas_come_and_go_with_all_they_have)
     root_run_for(&world, 1000);
     size_t copies = 0;
     for (node_id at = 1; at <= 4; at++) {
-        copies += node_copy_count(loose_node(at));
-        EXPECT(loose_node(at)->lifecycle->unclean_count == 0);
+        copies += node_copy_count(loose_node(at)->copies);
+        EXPECT(loose_node(at)->control->lifecycle->unclean_count == 0);
     }
     EXPECT(copies == 1);
     loose_close();
@@ -464,10 +467,10 @@ TEST(a_removed_node_passes_on_what_only_it_had)
         world_cut(&world, leaver, other, false);
     }
     change_state(leaver, CLUSTER_NODE_DRAINING);
-    for (int i = 0; i < PATIENCE_MS && node_copy_count(loose_node(leaver)) > 0; i++) {
+    for (int i = 0; i < PATIENCE_MS && node_copy_count(loose_node(leaver)->copies) > 0; i++) {
         root_step(&world);
     }
-    EXPECT(node_copy_count(loose_node(leaver)) == 0);
+    EXPECT(node_copy_count(loose_node(leaver)->copies) == 0);
     loose_settle();
     EXPECT(loose_holds(leaver == 1 ? 2 : 1, LEVEL_ONE, "k", "mine"));
     loose_close();
@@ -509,7 +512,7 @@ static size_t most_origins(void)
 {
     size_t most = 0;
     for (node_id at = 1; at <= world.count; at++) {
-        const struct copy *copy = node_copy(loose_node(at), loose_shard());
+        const struct copy *copy = groups_copy(loose_node(at)->groups, loose_shard());
         most = copy != NULL && copy->core.applied.count > most ? copy->core.applied.count : most;
     }
     return most;
@@ -572,7 +575,7 @@ TEST(replicas_change_when_a_majority_knows_of_it)
         root_step(&world);
         for (node_id at = 1; at <= 5; at++) {
             struct copy *copy =
-                loose_node(at) != NULL ? node_copy(loose_node(at), loose_shard()) : NULL;
+                loose_node(at) != NULL ? groups_copy(loose_node(at)->groups, loose_shard()) : NULL;
             if (copy != NULL && cluster_shard_is_moving(shard_now())) {
                 const struct leaderless_message old = {.kind = LEADERLESS_MSG_REPORT,
                                                        .map_version = shard_now()->changed - 1,
@@ -592,25 +595,25 @@ TEST(replicas_change_when_a_majority_knows_of_it)
 /* What a node has to say to another and has not sent yet. */
 static size_t said(node_id from, node_id to)
 {
-    return buf_size(&node_peer(loose_node(from), to)->said);
+    return buf_size(&links_peer(loose_node(from)->links, to)->leaderless->said);
 }
 
 TEST(a_state_is_given_under_the_map_by_which_it_is_asked_for)
 {
     loose_open(3, 3, 1);
     struct leaderless_message question = {.kind = LEADERLESS_MSG_FETCH};
-    question.map_version = loose_node(1)->view.map->version + 1;
+    question.map_version = loose_node(1)->ctx->view.map->version + 1;
     const size_t before = said(1, 2);
-    transfer_asked(node_copy(loose_node(1), loose_shard()), 2, &question);
+    transfer_asked(groups_copy(loose_node(1)->groups, loose_shard()), 2, &question);
     EXPECT(said(1, 2) == before);
     question.map_version--;
-    transfer_asked(node_copy(loose_node(1), loose_shard()), 2, &question);
+    transfer_asked(groups_copy(loose_node(1)->groups, loose_shard()), 2, &question);
     EXPECT(said(1, 2) > before);
     loose_close();
 }
 
 /* As if `from` had said so just now. */
-static void receive(struct node *node, node_id from, const struct leaderless_message *message)
+static void receive(struct copies *copies, node_id from, const struct leaderless_message *message)
 {
     uint8_t bytes[16 + LEADERLESS_MESSAGE_HEAD_MAX];
     struct writer w = writer_of(bytes, sizeof bytes);
@@ -621,7 +624,7 @@ static void receive(struct node *node, node_id from, const struct leaderless_mes
     struct writer size = writer_of(bytes + 8, 4);
     write_u32(&size, (uint32_t)(writer_size(&w) - 16));
     struct reader r = reader_of(bytes_of(bytes, writer_size(&w)));
-    copies_receive(node, from, &r);
+    copies_receive(copies, from, &r);
 }
 
 TEST(nothing_is_taken_from_who_has_left)
@@ -629,13 +632,13 @@ TEST(nothing_is_taken_from_who_has_left)
     loose_open(4, 3, 1);
     loose_set(1, LEVEL_ALL, "k", "x");
     const struct cluster_members replicas = shard_now()->replicas;
-    struct copy *copy = node_copy(loose_node(replicas.nodes[0]), loose_shard());
+    struct copy *copy = groups_copy(loose_node(replicas.nodes[0])->groups, loose_shard());
     const node_id stranger = outsider();
     const struct leaderless_message message = {
         .kind = LEADERLESS_MSG_STRETCH,
-        .map_version = copy->node->view.map->version,
+        .map_version = copy->ctx->view.map->version,
         .stretch = {.origin = stranger, .until = copy->core.applied.entries[0].hlc}};
-    receive(copy->node, replicas.nodes[1], &message);
+    receive(copy->copies, replicas.nodes[1], &message);
     EXPECT(vector_time(&copy->core.applied, stranger) == 0);
     EXPECT(vector_place(&copy->core.applied, stranger) == copy->core.applied.count);
     loose_close();
@@ -645,7 +648,7 @@ TEST(nothing_is_taken_from_who_has_left)
 static node_id who_is_new(void)
 {
     for (node_id at = 1; at <= world.count; at++) {
-        const struct copy *copy = node_copy(loose_node(at), loose_shard());
+        const struct copy *copy = groups_copy(loose_node(at)->groups, loose_shard());
         if (copy != NULL && copy->is_new) {
             return at;
         }
@@ -667,10 +670,11 @@ TEST(a_new_replica_says_that_it_has_had_nothing)
     const struct leaderless_message question = {
         .kind = LEADERLESS_MSG_ASK, .number = 1, .key = bytes_of_text("k")};
     const size_t before = said(new, from);
-    struct copy *copy = node_copy(loose_node(new), loose_shard());
+    struct copy *copy = groups_copy(loose_node(new)->groups, loose_shard());
     copy->core.applied.entries[0].hlc = 7;
-    receive(copy->node, from, &question);
-    struct reader r = reader_of(buf_bytes(&node_peer(copy->node, from)->said));
+    receive(copy->copies, from, &question);
+    struct reader r =
+        reader_of(buf_bytes(&links_peer(copy->copies->links, from)->leaderless->said));
     (void)read_bytes(&r, before);
     const size_t size = read_u32(&r);
     (void)read_u32(&r);
@@ -686,7 +690,7 @@ TEST(who_dies_while_its_copy_goes_is_rid_of_it_all_the_same)
     node_id leaver = 1;
     loose_open(4, 3, 1);
     const struct cluster_members replicas = shard_now()->replicas;
-    while (node_replica(loose_node(leaver), CLUSTER_GROUP_ROOT) != NULL) {
+    while (groups_replica(loose_node(leaver)->groups, CLUSTER_GROUP_ROOT) != NULL) {
         leaver++;
     }
     if (!cluster_members_have(&replicas, leaver)) {
@@ -695,28 +699,28 @@ TEST(who_dies_while_its_copy_goes_is_rid_of_it_all_the_same)
     }
     world.places[leaver].disk_holds = true;
     change_state(leaver, CLUSTER_NODE_DRAINING);
-    const struct copy *copy = node_copy(loose_node(leaver), loose_shard());
+    const struct copy *copy = groups_copy(loose_node(leaver)->groups, loose_shard());
     for (int i = 0; i < PATIENCE_MS && copy->drained_ticket == 0; i++) {
         root_step(&world);
     }
     root_run_for(&world, 1000);
     REQUIRE(cluster_members_have(&shard_now()->abandoned, leaver)); /* Until its log says so. */
     world.places[leaver].disk_holds = false;
-    for (int i = 0; i < PATIENCE_MS && wal_durable(loose_node(leaver)->wal) < copy->drained_ticket;
-         i++) {
+    for (int i = 0;
+         i < PATIENCE_MS && wal_durable(loose_node(leaver)->ctx->wal) < copy->drained_ticket; i++) {
         root_step(&world);
     }
     world.places[leaver].disk_holds = true;
-    for (int i = 0; i < PATIENCE_MS && node_copy_count(loose_node(leaver)) > 0; i++) {
+    for (int i = 0; i < PATIENCE_MS && node_copy_count(loose_node(leaver)->copies) > 0; i++) {
         root_step(&world);
     }
-    REQUIRE(node_copy_count(loose_node(leaver)) == 0);
+    REQUIRE(node_copy_count(loose_node(leaver)->copies) == 0);
     root_run_for(&world, 1000);
     world_crash(&world, leaver, SIZE_MAX);
     world.places[leaver].disk_holds = false;
     root_start(&world, leaver);
     root_run_for(&world, 3000);
-    EXPECT(node_copy_count(loose_node(leaver)) == 0);
+    EXPECT(node_copy_count(loose_node(leaver)->copies) == 0);
     loose_close();
 }
 
@@ -727,10 +731,11 @@ TEST(who_has_nothing_answers_only_who_has_something)
     const struct cluster_members replicas = shard_now()->replicas;
     const node_id other = outsider();
     struct leaderless_message report = {.kind = LEADERLESS_MSG_REPORT, .is_done = true};
-    receive(loose_node(other), replicas.nodes[0], &report);
+    receive(loose_node(other)->copies, replicas.nodes[0], &report);
     EXPECT(said(other, replicas.nodes[0]) == 0);
-    report.applied = node_copy(loose_node(replicas.nodes[0]), loose_shard())->core.applied;
-    receive(loose_node(other), replicas.nodes[0], &report);
+    report.applied =
+        groups_copy(loose_node(replicas.nodes[0])->groups, loose_shard())->core.applied;
+    receive(loose_node(other)->copies, replicas.nodes[0], &report);
     EXPECT(said(other, replicas.nodes[0]) > 0);
     loose_close();
 }
@@ -743,7 +748,7 @@ TEST(a_dead_node_that_is_removed_is_given_up)
     const node_id dead = found->replicas.nodes[found->replicas.nodes[0] == 1];
     loose_set(dead, LEVEL_ALL, "k", "kept");
     for (node_id at = 1; at <= 4; at++) {
-        loose_node(at)->options.dead_after_ms = 1000;
+        loose_node(at)->ctx->options.dead_after_ms = 1000;
     }
     world_crash(&world, dead, 0);
     root_run_for(&world, 1500);

@@ -29,7 +29,7 @@ static bool is_known_everywhere(void)
 {
     bool is_known = keyspace()->next_count == 0;
     for (node_id at = 1; at <= world.count; at++) {
-        is_known = is_known && node_map(loose_node(at))->version == root_map(&world)->version;
+        is_known = is_known && node_map(loose_node(at)->ctx)->version == root_map(&world)->version;
     }
     return is_known;
 }
@@ -92,7 +92,8 @@ static bool read_page(struct listing *listing, node_id at, int64_t count)
                                     .level = listing->level,
                                     .a = (int64_t)listing->cursor,
                                     .b = count};
-    loose_node(at)->args[0] = (struct bytes){0}; /* As in a node that has decoded no request yet. */
+    loose_node(at)->ctx->args[0] =
+        (struct bytes){0}; /* As in a node that has decoded no request yet. */
     answer_ask(&world, at, &answer, request, 5000);
     answer_wait(&world, &answer);
     size_t found = 0;
@@ -183,9 +184,9 @@ TEST(a_node_with_the_map_from_before_a_reshard_misses_no_key)
     root_run_for(&world, 5000);
     REQUIRE(keyspace()->shard_count == 3);
     struct node *node = loose_node(stale);
-    REQUIRE(node_keyspace(node, loose)->shard_count == 1);
-    node->metadata->exchange.ask_at_ms = node->now_ms + 2000;
-    node->metadata->exchange.probe_at_ms = node->now_ms + 2000;
+    REQUIRE(node_keyspace(node->ctx, loose)->shard_count == 1);
+    node->control->metadata->exchange.ask_at_ms = node->ctx->now_ms + 2000;
+    node->control->metadata->exchange.probe_at_ms = node->ctx->now_ms + 2000;
     loose_cut_off(stale, false);
     read_rest(&listing, stale, 1000);
     EXPECT(count_seen(&listing, 1) == KEYS);
@@ -221,8 +222,8 @@ static node_id make_replica_lag(struct token *token)
         REQUIRE(loose_run(lagging, OP_DEL, LEVEL_ALL, key_text(i), NULL)->integer == 1);
     }
     for (node_id at = 1; at <= 4; at++) {
-        loose_node(at)->options.watch_ms = 100;
-        loose_node(at)->options.resume_delay_ms = 20000;
+        loose_node(at)->ctx->options.watch_ms = 100;
+        loose_node(at)->ctx->options.resume_delay_ms = 20000;
     }
     loose_cut_off(lagging, true);
     root_run_for(&world, 3000);

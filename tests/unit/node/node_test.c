@@ -59,8 +59,8 @@ static void turn(struct world *world)
     node_turn(world->node);
     while (world->job) {
         world->job = false;
-        int err = wal_job_write(node_wal(world->node));
-        err = err == Q_OK ? wal_job_sync(node_wal(world->node)) : err;
+        int err = wal_job_write(node_wal(world->node->ctx));
+        err = err == Q_OK ? wal_job_sync(node_wal(world->node->ctx)) : err;
         node_log_done(world->node, err);
         node_turn(world->node);
     }
@@ -140,7 +140,7 @@ static struct reply_item ask(struct world *world, struct answer *answer, struct 
     buf_clear(&answer->reply);
     answer->done = false;
     answer->request = (struct node_request){.request = request, .done = answered};
-    node_submit(world->node, &answer->request);
+    router_submit(world->node->router, &answer->request);
     for (int i = 0; i < 10000 && !answer->done; i++) {
         turn(world);
     }

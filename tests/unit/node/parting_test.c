@@ -9,7 +9,7 @@
 
 static struct copy *copy_now(void)
 {
-    return node_copy(loose_node(1), loose_shard());
+    return groups_copy(loose_node(1)->groups, loose_shard());
 }
 
 /* As if a peer had sent it. */
@@ -18,7 +18,7 @@ static void write_of(origin_id origin, const char *key)
     struct copy *copy = copy_now();
     struct node *node = loose_node(1);
     hlc_time time = 0;
-    for (int i = 0; i < PATIENCE_MS && !copies_stamp(node, 0, &time); i++) {
+    for (int i = 0; i < PATIENCE_MS && !copies_stamp(node->copies, 0, &time); i++) {
         root_step(&world);
     }
     uint8_t bytes[512];
@@ -37,9 +37,9 @@ static void write_of(origin_id origin, const char *key)
     size_t new = 0;
     REQUIRE(leaderless_add_origin(&copy->core, origin, 0) != NULL);
     copy_make_stream_room(copy, origin, 1);
-    REQUIRE(leaderless_take(&copy->core, &node->copies->clock, copies_wall_ms(node), &stretch,
-                            &operation, &new) == LEADERLESS_TAKEN);
-    copies_saw(node, time);
+    REQUIRE(leaderless_take(&copy->core, &node->copies->clock, copies_wall_ms(node->copies),
+                            &stretch, &operation, &new) == LEADERLESS_TAKEN);
+    copies_saw(node->copies, time);
     copy_log(copy, COPY_WRITE, payload, NULL);
 }
 

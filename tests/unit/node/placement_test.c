@@ -25,7 +25,7 @@ static void open_world_of(struct world *world, uint32_t replication)
     for (node_id id = 1; id <= NODES; id++) {
         const struct client_address none = {0};
         world_start(world, id);
-        node_advertise(world->places[id].node, &none, 0);
+        node_advertise(world->places[id].node->control, &none, 0);
     }
     for (node_id id = 1; id <= NODES; id++) {
         tell(world, id, true);
@@ -42,7 +42,7 @@ static size_t replicas_of(const struct world *world, group_id group)
     size_t count = 0;
     for (node_id id = 1; id <= NODES; id++) {
         const struct node *node = world->places[id].node;
-        count += node != NULL && node_replica(node, group) != NULL;
+        count += node != NULL && groups_replica(node->groups, group) != NULL;
     }
     return count;
 }
@@ -72,7 +72,7 @@ TEST(each_group_has_as_many_replicas_as_asked_for_spread_over_the_nodes)
         EXPECT(replicas_of(&world, group) == 3);
     }
     for (node_id id = 1; id <= NODES; id++) {
-        const size_t count = node_group_count(world.places[id].node) - 1; /* And group 0. */
+        const size_t count = node_group_count(world.places[id].node->groups) - 1; /* And group 0. */
         EXPECT(count == 4 || count == 5); /* 24 replicas on 5 nodes. */
     }
     world_close(&world);
@@ -85,7 +85,7 @@ TEST(any_node_serves_every_key_whether_it_has_a_replica_or_not)
     for (unsigned i = 0; i < 40; i++) {
         set_and_get(&world, 1 + i % NODES, 1 + (i + 3) % NODES, i);
     }
-    EXPECT(world.places[1].node->counters.forwarded_total > 0);
+    EXPECT(world.places[1].node->ctx->counters.forwarded_total > 0);
     world_close(&world);
 }
 
@@ -154,11 +154,11 @@ TEST(a_restarted_node_has_the_groups_it_had)
     struct world world;
     open_world(&world);
     set_and_get(&world, 1, 2, 0);
-    const size_t before = node_group_count(world.places[2].node);
+    const size_t before = node_group_count(world.places[2].node->groups);
     world_crash(&world, 2, 0);
     world_start(&world, 2);
     world_run_for(&world, 100);
-    EXPECT(node_group_count(world.places[2].node) == before);
+    EXPECT(node_group_count(world.places[2].node->groups) == before);
     set_and_get(&world, 2, 2, 1);
     world_close(&world);
 }
@@ -176,14 +176,14 @@ TEST(nodes_that_share_no_group_find_each_other_again_when_their_connection_broke
     for (unsigned i = 0; i < 20; i++) {
         set_and_get(&world, 1 + i % NODES, 1 + (i + 3) % NODES, i);
     }
-    EXPECT(world.places[1].node->counters.forwarded_total > 0);
+    EXPECT(world.places[1].node->ctx->counters.forwarded_total > 0);
     world_close(&world);
 }
 
 static node_id leader_of(const struct world *world, group_id group)
 {
     for (node_id id = 1; id <= NODES; id++) {
-        const struct replica *replica = node_replica(world->places[id].node, group);
+        const struct replica *replica = groups_replica(world->places[id].node->groups, group);
         if (replica != NULL && replica->raft.role == RAFT_LEADER) {
             return id;
         }
@@ -194,7 +194,7 @@ static node_id leader_of(const struct world *world, group_id group)
 static node_id stranger_to(const struct world *world, group_id group)
 {
     node_id id = 1;
-    while (id < NODES && node_replica(world->places[id].node, group) != NULL) {
+    while (id < NODES && groups_replica(world->places[id].node->groups, group) != NULL) {
         id++;
     }
     return id;
@@ -225,10 +225,10 @@ TEST(a_leader_that_falls_silent_is_not_asked_for_ever)
     open_world(&world);
     set_and_get(&world, 1, 2, 0);
     const group_id group =
-        node_group_of_key(world.places[1].node, KEYSPACE_NONE, bytes_of_text("key-0"));
+        node_group_of_key(world.places[1].node->ctx, KEYSPACE_NONE, bytes_of_text("key-0"));
     node_id old = leader_of(&world, group);
     const node_id asker = stranger_to(&world, group);
-    const struct route *route = node_route(world.places[asker].node, group);
+    const struct route *route = groups_route(world.places[asker].node->groups, group);
     for (int i = 0; i < 30 && route->hint != old; i++) {
         EXPECT(get_within(&world, asker, 1000));
     }

@@ -50,10 +50,10 @@ static const struct raft *newest_log(group_id group)
 {
     const struct raft *newest = NULL;
     for (node_id id = 1; id <= NODES; id++) {
-        if (!is_up(id) || node_replica(world.places[id].node, group) == NULL) {
+        if (!is_up(id) || groups_replica(world.places[id].node->groups, group) == NULL) {
             continue;
         }
-        const struct raft *raft = node_raft(world.places[id].node, group);
+        const struct raft *raft = node_raft(world.places[id].node->groups, group);
         if (newest == NULL || last_term(raft) > last_term(newest) ||
             (last_term(raft) == last_term(newest) &&
              raft->log.last_index > newest->log.last_index)) {
@@ -102,8 +102,9 @@ static void step(void)
 {
     world_step(&world);
     const node_id leader = root_leader(&world);
-    const struct raft *raft =
-        leader != NODE_NONE ? node_raft(world.places[leader].node, CLUSTER_GROUP_ROOT) : NULL;
+    const struct raft *raft = leader != NODE_NONE
+                                  ? node_raft(world.places[leader].node->groups, CLUSTER_GROUP_ROOT)
+                                  : NULL;
     if (raft == NULL || raft->applied_index < raft->term_start_index) {
         return;
     }
@@ -111,7 +112,7 @@ static void step(void)
     root_before = leader;
     root_term = raft->hard.term;
     const struct cluster_map *map =
-        node_replica(world.places[leader].node, CLUSTER_GROUP_ROOT)->machine.map;
+        groups_replica(world.places[leader].node->groups, CLUSTER_GROUP_ROOT)->machine.map;
     look_at_placement(&map->root, is_new);
     for (size_t i = 0; i < map->shard_count; i++) {
         look_at_placement(&map->shards[i], is_new);
@@ -187,7 +188,7 @@ static void move_some_group(void)
     const struct cluster_command command = root_target(&world, group, nodes, count);
     struct map_change *change = heap_alloc(sizeof *change);
     change->done = ignore;
-    node_change_map(world.places[at].node, change, &command, 0);
+    router_change_map(world.places[at].node->router, change, &command, 0);
 }
 
 static void crash_or_start(void)

@@ -124,7 +124,7 @@ static void trouble(struct run *run)
     case 4: world->cut[id][id % world->count + 1] ^= true; break; /* One way. */
     case 5:
         if (place->node != NULL) {
-            node_resign(place->node);
+            node_resign(place->node->groups);
         }
         break;
     default: break;
@@ -191,9 +191,9 @@ static node_id settle_where_placed(struct world *world)
     node_id leader = NODE_NONE;
     for (node_id id = 1; id <= world->count; id++) {
         const struct node *node = world->places[id].node;
-        const bool is_here = node_replica(node, GROUP_FIRST) != NULL;
+        const bool is_here = groups_replica(node->groups, GROUP_FIRST) != NULL;
         REQUIRE(is_here == cluster_members_have(&shard->replicas, id));
-        leader = node_raft(node, GROUP_FIRST)->role == RAFT_LEADER ? id : leader;
+        leader = node_raft(node->groups, GROUP_FIRST)->role == RAFT_LEADER ? id : leader;
     }
     REQUIRE(leader != NODE_NONE);
     return leader;
@@ -222,12 +222,12 @@ static void expect_sound(struct run *run)
         node_status(world->places[id].node, &status);
         REQUIRE(status.divergences == 0 && status.splits == 0);
         REQUIRE(status.waiting == 0);
-        if (node_replica(world->places[id].node, GROUP_FIRST) == NULL) {
+        if (groups_replica(world->places[id].node->groups, GROUP_FIRST) == NULL) {
             continue;
         }
-        raft_check(node_raft(world->places[id].node, GROUP_FIRST));
-        REQUIRE(node_state_hash(world->places[id].node, GROUP_FIRST) ==
-                node_state_hash(world->places[leader].node, GROUP_FIRST));
+        raft_check(node_raft(world->places[id].node->groups, GROUP_FIRST));
+        REQUIRE(node_state_hash(world->places[id].node->groups, GROUP_FIRST) ==
+                node_state_hash(world->places[leader].node->groups, GROUP_FIRST));
     }
 }
 

@@ -73,11 +73,11 @@ static void expect_whole_or_refused(void)
         REQUIRE(strstr(error, "run quorate recover apply again") != NULL);
         return;
     }
-    const uint64_t cluster = node_cluster_id(*node);
+    const uint64_t cluster = node_cluster_id((*node)->ctx);
     REQUIRE(cluster == rescue.plan.former_id || cluster == rescue.plan.map->cluster_id);
-    REQUIRE(node_map(*node)->cluster_id == cluster);
-    for (size_t i = 0; i < node_group_count(*node); i++) {
-        const struct raft *raft = node_raft(*node, node_group_at(*node, i));
+    REQUIRE(node_map((*node)->ctx)->cluster_id == cluster);
+    for (size_t i = 0; i < node_group_count((*node)->groups); i++) {
+        const struct raft *raft = node_raft((*node)->groups, node_group_at((*node)->groups, i));
         REQUIRE((raft->configuration.voter_count == 1) == (cluster != rescue.plan.former_id));
     }
     fault_world_kill(&f, VICTIM, 0);

@@ -89,11 +89,11 @@ static void expect_stop(struct scene *scene, const char *forgotten)
     scene->spoken = 0;
     world_start(world, scene->victim);
     world_run_for(world, 500);
-    const int health = node_health(victim_of(scene), &error);
+    const int health = node_health(victim_of(scene)->ctx, &error);
     REQUIRE(health == Q_ESTALE);
     REQUIRE(strstr(error, "old copy") != NULL && strstr(error, forgotten) != NULL);
     REQUIRE(strstr(error, "leave this node stopped") != NULL);
-    REQUIRE(!node_takes_part(victim_of(scene)));
+    REQUIRE(!node_takes_part(victim_of(scene)->groups));
     REQUIRE(scene->spoken == 0);
     world_crash(world, scene->victim, 0);
 }
@@ -102,8 +102,8 @@ static void expect_welcome(struct scene *scene)
 {
     world_start(&scene->world, scene->victim);
     world_run_for(&scene->world, 500);
-    REQUIRE(node_takes_part(victim_of(scene)));
-    REQUIRE(node_raft(victim_of(scene), GROUP_FIRST)->leader == scene->leader);
+    REQUIRE(node_takes_part(victim_of(scene)->groups));
+    REQUIRE(node_raft(victim_of(scene)->groups, GROUP_FIRST)->leader == scene->leader);
 }
 
 TEST(a_directory_that_has_forgotten_acknowledged_entries_is_refused_at_each_start)
@@ -126,15 +126,16 @@ TEST(a_directory_that_has_forgotten_a_term_is_refused)
     struct scene scene;
     scene_open(&scene);
     take_copy(&scene);
-    struct raft *raft =
-        (struct raft *)(uintptr_t)node_raft(scene.world.places[scene.leader].node, GROUP_FIRST);
+    struct raft *raft = (struct raft *)(uintptr_t)node_raft(
+        scene.world.places[scene.leader].node->groups, GROUP_FIRST);
     const raft_term term = raft->hard.term;
     EXPECT(raft_transfer(raft, scene.world.now_ms, scene.other) == Q_OK);
-    for (int i = 0; i < 3000 && node_raft(victim_of(&scene), GROUP_FIRST)->hard.term == term; i++) {
+    for (int i = 0;
+         i < 3000 && node_raft(victim_of(&scene)->groups, GROUP_FIRST)->hard.term == term; i++) {
         world_step(&scene.world);
     }
     scene.leader = world_settle(&scene.world);
-    EXPECT(node_raft(victim_of(&scene), GROUP_FIRST)->hard.term > term);
+    EXPECT(node_raft(victim_of(&scene)->groups, GROUP_FIRST)->hard.term > term);
     world_run_for(&scene.world, 200);
     world_crash(&scene.world, scene.victim, 0);
     put_copy(&scene);
@@ -176,7 +177,7 @@ TEST(the_newest_state_of_the_directory_is_welcome_after_an_old_one_was_refused)
     scene.world.places[scene.victim].may_fail = false;
     expect_welcome(&scene);
     temporary_directory_remove(&newest);
-    EXPECT(node_takes_part(victim_of(&scene)));
+    EXPECT(node_takes_part(victim_of(&scene)->groups));
     scene_close(&scene);
 }
 
@@ -192,7 +193,7 @@ TEST(after_a_restart_of_all_nodes_nobody_remembers_anything_and_all_take_part_at
     }
     world_run_for(&scene.world, UINT64_C(2) * RESUME_ASK_EVERY_MS);
     for (node_id id = 1; id <= 3; id++) {
-        EXPECT(node_takes_part(scene.world.places[id].node));
+        EXPECT(node_takes_part(scene.world.places[id].node->groups));
     }
     (void)world_settle(&scene.world);
     scene_close(&scene);
@@ -206,12 +207,12 @@ TEST(with_one_node_down_another_takes_part_again_after_the_grace)
     world_crash(&scene.world, scene.victim, 0);
     world_start(&scene.world, scene.victim);
     world_run_for(&scene.world, RESUME_GRACE_MS - 10);
-    EXPECT(!node_takes_part(victim_of(&scene)));
+    EXPECT(!node_takes_part(victim_of(&scene)->groups));
     struct node_status status;
     node_status(victim_of(&scene), &status);
     EXPECT(strstr(status.waiting_for, "remember") != NULL);
     world_run_for(&scene.world, 20);
-    EXPECT(node_takes_part(victim_of(&scene)));
+    EXPECT(node_takes_part(victim_of(&scene)->groups));
     node_status(victim_of(&scene), &status);
     EXPECT(status.waiting_for[0] == '\0');
     (void)world_settle(&scene.world);
@@ -226,10 +227,10 @@ TEST(the_grace_ends_when_all_that_have_not_answered_refuse_connections)
     world_crash(&scene.world, scene.victim, 0);
     world_start(&scene.world, scene.victim);
     world_run_for(&scene.world, RESUME_GRACE_MS / 4);
-    EXPECT(!node_takes_part(victim_of(&scene)));
-    node_peer_refused(scene.world.places[scene.victim].node, scene.other);
+    EXPECT(!node_takes_part(victim_of(&scene)->groups));
+    node_peer_refused(scene.world.places[scene.victim].node->groups, scene.other);
     world_run_for(&scene.world, 10);
-    EXPECT(node_takes_part(victim_of(&scene)));
+    EXPECT(node_takes_part(victim_of(&scene)->groups));
     scene_close(&scene);
 }
 
@@ -242,10 +243,10 @@ TEST(a_refusal_does_not_stand_for_an_answer)
     world_crash(&scene.world, scene.victim, 0);
     world_start(&scene.world, scene.victim);
     world_run_for(&scene.world, 10);
-    node_peer_refused(scene.world.places[scene.victim].node, scene.other);
-    node_peer_refused(scene.world.places[scene.victim].node, scene.leader);
+    node_peer_refused(scene.world.places[scene.victim].node->groups, scene.other);
+    node_peer_refused(scene.world.places[scene.victim].node->groups, scene.leader);
     world_run_for(&scene.world, (uint64_t)2 * RESUME_GRACE_MS);
-    EXPECT(!node_takes_part(victim_of(&scene)));
+    EXPECT(!node_takes_part(victim_of(&scene)->groups));
     scene_close(&scene);
 }
 
@@ -258,8 +259,8 @@ TEST(alone_it_never_takes_part)
     world_crash(&scene.world, scene.victim, 0);
     world_start(&scene.world, scene.victim);
     world_run_for(&scene.world, 5000);
-    EXPECT(!node_takes_part(victim_of(&scene)));
-    EXPECT(node_raft(victim_of(&scene), GROUP_FIRST)->role == RAFT_FOLLOWER);
+    EXPECT(!node_takes_part(victim_of(&scene)->groups));
+    EXPECT(node_raft(victim_of(&scene)->groups, GROUP_FIRST)->role == RAFT_FOLLOWER);
     scene_close(&scene);
 }
 
@@ -273,11 +274,11 @@ TEST(alone_it_takes_part_after_the_grace_if_it_was_told_to)
     scene.world.options.resume_alone = true;
     world_start(&scene.world, scene.victim);
     world_run_for(&scene.world, RESUME_GRACE_MS - 10);
-    EXPECT(!node_takes_part(victim_of(&scene)));
+    EXPECT(!node_takes_part(victim_of(&scene)->groups));
     world_run_for(&scene.world, 20);
-    EXPECT(node_takes_part(victim_of(&scene)));
+    EXPECT(node_takes_part(victim_of(&scene)->groups));
     world_run_for(&scene.world, 5000);
-    EXPECT(node_raft(victim_of(&scene), GROUP_FIRST)->role != RAFT_LEADER);
+    EXPECT(node_raft(victim_of(&scene)->groups, GROUP_FIRST)->role != RAFT_LEADER);
     scene_close(&scene);
 }
 
@@ -296,10 +297,10 @@ TEST(an_old_copy_that_was_told_to_go_on_alone_stops_when_it_hears_others)
     world_start(&scene.world, scene.victim);
     world_run_for(&scene.world, RESUME_GRACE_MS + 50);
     const char *error = NULL;
-    EXPECT(node_takes_part(victim_of(&scene)));
+    EXPECT(node_takes_part(victim_of(&scene)->groups));
     world_cut(&scene.world, scene.leader, scene.victim, false);
     world_run_for(&scene.world, RESUME_ASK_EVERY_DONE_MS + 100);
-    EXPECT(node_health(victim_of(&scene), &error) == Q_ESTALE);
+    EXPECT(node_health(victim_of(&scene)->ctx, &error) == Q_ESTALE);
     scene_close(&scene);
 }
 
@@ -320,10 +321,10 @@ TEST(a_witness_that_answers_late_still_stops_an_old_copy)
     world_start(&scene.world, scene.victim);
     world_run_for(&scene.world, RESUME_GRACE_MS + 50);
     const char *error = NULL;
-    EXPECT(node_takes_part(victim_of(&scene)));
+    EXPECT(node_takes_part(victim_of(&scene)->groups));
     world_cut(&scene.world, scene.leader, scene.victim, false);
     world_run_for(&scene.world, RESUME_ASK_EVERY_DONE_MS + 100);
-    EXPECT(node_health(victim_of(&scene), &error) == Q_ESTALE);
+    EXPECT(node_health(victim_of(&scene)->ctx, &error) == Q_ESTALE);
     scene_close(&scene);
 }
 
@@ -368,25 +369,25 @@ TEST(before_it_takes_part_it_says_nothing_by_which_its_start_is_remembered)
     scene_open(&scene);
     world_crash(&scene.world, scene.victim, 0);
     const struct node *leader = scene.world.places[scene.leader].node;
-    const uint64_t before = node_peer(leader, scene.victim)->incarnation;
+    const uint64_t before = links_peer(leader->links, scene.victim)->incarnation;
     scene.world.judge = keep_from_resuming;
     scene.spoken = 0;
     world_start(&scene.world, scene.victim);
     const struct client_address address = {
         .name = "client", .protocol = CLIENT_RESP, .host = "127.0.0.1", .port = 6379};
-    node_advertise(scene.world.places[scene.victim].node, &address, 1);
+    node_advertise(scene.world.places[scene.victim].node->control, &address, 1);
     node_peer_changed(scene.world.places[scene.victim].node, scene.other, true);
     struct answer answer = {0};
     answer_set(&scene.world, scene.victim, &answer, "key", "value");
     world_run_for(&scene.world, 4000); /* Others ask for its map meanwhile. */
-    EXPECT(!node_takes_part(scene.world.places[scene.victim].node));
+    EXPECT(!node_takes_part(scene.world.places[scene.victim].node->groups));
     EXPECT(scene.spoken == 0 && answer.count == 0);
-    EXPECT(node_peer(leader, scene.victim)->incarnation == before);
+    EXPECT(links_peer(leader->links, scene.victim)->incarnation == before);
     scene.world.judge = NULL;
     answer_wait(&scene.world, &answer);
     EXPECT(answer_starts(&answer, "OK"));
     world_run_for(&scene.world, 500); /* It answers heartbeats. */
-    EXPECT(node_peer(leader, scene.victim)->incarnation > before);
+    EXPECT(links_peer(leader->links, scene.victim)->incarnation > before);
     answer_deinit(&answer);
     scene_close(&scene);
 }
@@ -409,10 +410,10 @@ TEST(answers_to_an_earlier_process_do_not_count)
         }
     }
     world_run_for(&scene.world, 3000);
-    EXPECT(!node_takes_part(victim_of(&scene)));
+    EXPECT(!node_takes_part(victim_of(&scene)->groups));
     scene.world.judge = NULL;
     world_run_for(&scene.world, 300);
-    EXPECT(node_takes_part(victim_of(&scene)));
+    EXPECT(node_takes_part(victim_of(&scene)->groups));
     for (node_id id = 1; id <= 3; id++) {
         free(kept[id]);
         kept[id] = NULL;

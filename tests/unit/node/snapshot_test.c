@@ -39,7 +39,7 @@ static void scene_open_of(struct scene *scene, node_id count)
     scene->lagging = world_other(world, scene->leader, scene->leader);
     scene->other = world_other(world, scene->leader, scene->lagging);
     for (node_id id = 1; id <= count; id++) {
-        world->places[id].node->options.log_keep_bytes = (uint64_t)64 * 1024;
+        world->places[id].node->ctx->options.log_keep_bytes = (uint64_t)64 * 1024;
     }
     world->options.log_keep_bytes = (uint64_t)64 * 1024;
     write_keys(world, scene->leader, 0, 3);
@@ -47,7 +47,8 @@ static void scene_open_of(struct scene *scene, node_id count)
     world_crash(world, scene->lagging, 0);
     write_keys(world, scene->leader, 3, KEYS - 3);
     world_run_for(world, 500);
-    REQUIRE(node_raft(world->places[scene->leader].node, GROUP_FIRST)->log.start_index > 50);
+    REQUIRE(node_raft(world->places[scene->leader].node->groups, GROUP_FIRST)->log.start_index >
+            50);
 }
 
 static void scene_open(struct scene *scene)
@@ -57,7 +58,7 @@ static void scene_open(struct scene *scene)
 
 static const struct raft *raft_at(const struct scene *scene, node_id id)
 {
-    return node_raft(scene->world.places[id].node, GROUP_FIRST);
+    return node_raft(scene->world.places[id].node->groups, GROUP_FIRST);
 }
 
 static bool is_sending(const struct scene *scene)
@@ -69,7 +70,7 @@ static bool has_caught_up(struct scene *scene)
 {
     const node_id leader = world_leader(&scene->world);
     return leader != NODE_NONE && scene->world.places[scene->lagging].node != NULL &&
-           !snapshot_installs_any(scene->world.places[scene->lagging].node) &&
+           !snapshot_installs_any(scene->world.places[scene->lagging].node->groups) &&
            raft_at(scene, scene->lagging)->applied_index > 90 &&
            raft_at(scene, scene->lagging)->applied_index == raft_at(scene, leader)->applied_index;
 }
@@ -83,8 +84,8 @@ static void expect_caught_up(struct scene *scene)
     REQUIRE(has_caught_up(scene));
     const node_id leader = world_leader(world);
     raft_check(raft_at(scene, scene->lagging));
-    REQUIRE(node_state_hash(world->places[scene->lagging].node, GROUP_FIRST) ==
-            node_state_hash(world->places[leader].node, GROUP_FIRST));
+    REQUIRE(node_state_hash(world->places[scene->lagging].node->groups, GROUP_FIRST) ==
+            node_state_hash(world->places[leader].node->groups, GROUP_FIRST));
     /* It takes part again, and what it holds survives a restart. */
     write_keys(world, world_settle(world), KEYS, 2);
     world_run_for(world, 200);
@@ -92,8 +93,8 @@ static void expect_caught_up(struct scene *scene)
     world_start(world, scene->lagging);
     world_settle(world);
     world_run_for(world, 1000);
-    REQUIRE(node_state_hash(world->places[scene->lagging].node, GROUP_FIRST) ==
-            node_state_hash(world->places[world_leader(world)].node, GROUP_FIRST));
+    REQUIRE(node_state_hash(world->places[scene->lagging].node->groups, GROUP_FIRST) ==
+            node_state_hash(world->places[world_leader(world)].node->groups, GROUP_FIRST));
 }
 
 static bool exists(struct scene *scene, const char *name)
@@ -139,8 +140,8 @@ TEST(a_node_that_does_not_come_on_keeps_no_other_behind)
     }
     REQUIRE(is_sending(&scene));
     world_start(world, scene.lagging);
-    const uint64_t began_ms = leader->now_ms;
-    while (!has_caught_up(&scene) && leader->now_ms < began_ms + 5000) {
+    const uint64_t began_ms = leader->ctx->now_ms;
+    while (!has_caught_up(&scene) && leader->ctx->now_ms < began_ms + 5000) {
         world_step(world);
     }
     EXPECT(has_caught_up(&scene));
@@ -216,7 +217,7 @@ static void run_to_installation(struct scene *scene)
     for (int i = 0; i < 10000; i++) {
         world->now_ms++;
         world_deliver(world);
-        if (snapshot_installs_any(world->places[scene->lagging].node)) {
+        if (snapshot_installs_any(world->places[scene->lagging].node->groups)) {
             return;
         }
         world_turns(world);
@@ -262,7 +263,7 @@ TEST(a_crash_before_the_engine_has_persisted_it_installs_again)
         engine->ops = &slow;
         run_to_installation(&scene);
         world_run_for(&scene.world, 1500); /* Hears heartbeats, does not campaign. */
-        EXPECT(snapshot_installs_any(scene.world.places[scene.lagging].node));
+        EXPECT(snapshot_installs_any(scene.world.places[scene.lagging].node->groups));
         EXPECT(world_leader(&scene.world) == scene.leader);
         engine->ops = ops;
         world_crash(&scene.world, scene.lagging, keep);
@@ -280,11 +281,11 @@ TEST(a_crash_after_the_installation_before_the_log_is_reset_starts_from_the_stat
     world_start(&scene.world, scene.lagging);
     run_to_installation(&scene);
     scene.world.places[scene.lagging].disk_holds = true;
-    for (int i = 0; i < 1000 && snapshot_installs_any(scene.world.places[scene.lagging].node);
-         i++) {
+    for (int i = 0;
+         i < 1000 && snapshot_installs_any(scene.world.places[scene.lagging].node->groups); i++) {
         world_step(&scene.world);
     }
-    EXPECT(!snapshot_installs_any(scene.world.places[scene.lagging].node));
+    EXPECT(!snapshot_installs_any(scene.world.places[scene.lagging].node->groups));
     world_crash(&scene.world, scene.lagging, 0);
     scene.world.places[scene.lagging].disk_holds = false;
     world_start(&scene.world, scene.lagging);
@@ -308,9 +309,9 @@ TEST(a_new_node_whose_log_was_slow_can_start_after_a_crash_in_the_installation)
     const node_id others[] = {scene.leader, scene.other};
     for (size_t i = 0; i < 2; i++) {
         struct node *node = scene.world.places[others[i]].node;
-        node_peer(node, scene.lagging)->witness = (struct witness){0};
-        node_replica(node, GROUP_FIRST)->witness_count = 0;
-        node_replica(node, CLUSTER_GROUP_ROOT)->witness_count = 0;
+        links_peer(node->links, scene.lagging)->raft->witness = (struct witness){0};
+        groups_replica(node->groups, GROUP_FIRST)->witness_count = 0;
+        groups_replica(node->groups, CLUSTER_GROUP_ROOT)->witness_count = 0;
     }
     world_start(&scene.world, scene.lagging);
     place->disk_holds = true;

@@ -31,7 +31,7 @@ static void wait_for_shards(uint16_t shards)
         for (node_id at = 1; at <= world.count; at++) {
             const struct node *node = loose_node(at);
             const struct cluster_keyspace *here =
-                node != NULL ? cluster_map_keyspace(node->view.map, loose) : NULL;
+                node != NULL ? cluster_map_keyspace(node->ctx->view.map, loose) : NULL;
             count += node == NULL || (here->shard_count == shards && here->next_count == 0);
         }
         if (count == world.count) {
@@ -82,7 +82,8 @@ TEST(a_keyspace_has_more_shards_and_then_fewer)
     loose_settle();
     EXPECT(root_map(&world)->keyspace_count == 2);
     root_run_for(&world, 10000); /* Nobody has anything to say any more. */
-    EXPECT(copies_pace_ms(loose_node(1)) == 0 && copies_pace_ms(loose_node(3)) == 0);
+    EXPECT(copies_pace_ms(loose_node(1)->copies) == 0 &&
+           copies_pace_ms(loose_node(3)->copies) == 0);
     loose_close();
 }
 
@@ -142,9 +143,9 @@ TEST(what_only_a_lost_node_had_comes_along_when_somebody_has_read_it)
     const node_id reader = replicas.nodes[2];
     set_keys(LEVEL_ALL, "old");
     for (node_id at = 1; at <= 4; at++) {
-        loose_node(at)->options.watch_ms = 100;
-        loose_node(at)->options.resume_delay_ms = 3000;
-        loose_node(at)->options.dead_after_ms = 1000;
+        loose_node(at)->ctx->options.watch_ms = 100;
+        loose_node(at)->ctx->options.resume_delay_ms = 3000;
+        loose_node(at)->ctx->options.dead_after_ms = 1000;
     }
     loose_cut_off(lost, true);
     REQUIRE(reshard(2) == Q_OK);

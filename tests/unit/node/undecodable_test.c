@@ -10,7 +10,7 @@ static struct world world;
 /* Appends an entry at the leader, as a newer program would. */
 static void propose_bytes(node_id leader, struct bytes bytes)
 {
-    struct replica *replica = node_replica(world.places[leader].node, GROUP_FIRST);
+    struct replica *replica = groups_replica(world.places[leader].node->groups, GROUP_FIRST);
     struct payload *payload = payload_new(bytes.size);
     memcpy(payload->data, bytes.data, bytes.size);
     replica_make_room(replica, 1);
@@ -27,13 +27,13 @@ static bool stops_at(struct bytes entry)
 {
     world_open(&world, 1);
     const node_id id = world_settle(&world);
-    const struct replica *replica = node_replica(world.places[id].node, GROUP_FIRST);
+    const struct replica *replica = groups_replica(world.places[id].node->groups, GROUP_FIRST);
     const raft_index applied = replica->machine.meta.applied_index;
     world.places[id].may_fail = true;
     propose_bytes(id, entry);
     world_run_for(&world, 100);
     const char *text = NULL;
-    const bool has_stopped = node_health(world.places[id].node, &text) == Q_EPROTO &&
+    const bool has_stopped = node_health(world.places[id].node->ctx, &text) == Q_EPROTO &&
                              strstr(text, "of shard 1") != NULL &&
                              strstr(text, "cannot be decoded") != NULL &&
                              replica->machine.meta.applied_index == applied;

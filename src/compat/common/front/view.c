@@ -39,14 +39,14 @@ bool view_peer_address(struct bytes client, char out[NODE_ADDRESS_SIZE_MAX])
     return true;
 }
 
-void view_client_address(const struct node *node,
+void view_client_address(const struct control *control,
                          const struct cluster_node *member,
                          char out[NODE_ADDRESS_SIZE_MAX])
 {
     struct client_address told[LISTENERS_MAX];
     char back[NODE_ADDRESS_SIZE_MAX];
     uint32_t peer = 0;
-    const size_t count = node_client_addresses(node, member->id, told);
+    const size_t count = node_client_addresses(control, member->id, told);
     for (size_t i = 0; i < count; i++) {
         const bool is_v6 = strchr(told[i].host, ':') != NULL;
         (void)snprintf(out, NODE_ADDRESS_SIZE_MAX, "%s%s%s:%u", is_v6 ? "[" : "", told[i].host,
@@ -68,9 +68,9 @@ bool view_has(const struct cluster_node *member)
     return member->state == CLUSTER_NODE_JOINING || member->state == CLUSTER_NODE_NORMAL;
 }
 
-const struct cluster_node *view_find(const struct node *node, struct bytes client)
+const struct cluster_node *view_find(const struct node_context *ctx, struct bytes client)
 {
-    const struct cluster_map *map = node_map(node);
+    const struct cluster_map *map = node_map(ctx);
     char peer[NODE_ADDRESS_SIZE_MAX];
     if (map == NULL || !view_peer_address(client, peer)) {
         return NULL;
@@ -85,16 +85,16 @@ const struct cluster_node *view_find(const struct node *node, struct bytes clien
 
 void view_name_silent(const struct node *node, const char *text, char out[VIEW_REASON_SIZE_MAX])
 {
-    const struct cluster_map *map = node_map(node);
+    const struct cluster_map *map = node_map(node->ctx);
     const char *joint = "; no answer from ";
     size_t used = (size_t)snprintf(out, VIEW_REASON_SIZE_MAX, "%s", text);
     for (size_t i = 0; map != NULL && i < map->node_count; i++) {
         const struct cluster_node *member = &map->nodes[i];
         char address[NODE_ADDRESS_SIZE_MAX];
-        if (!view_has(member) || node_is_alive(node, member->id)) {
+        if (!view_has(member) || node_is_alive(node->control, member->id)) {
             continue;
         }
-        view_client_address(node, member, address);
+        view_client_address(node->control, member, address);
         if (used + strlen(joint) + strlen(address) < VIEW_REASON_SIZE_MAX) {
             used +=
                 (size_t)snprintf(out + used, VIEW_REASON_SIZE_MAX - used, "%s%s", joint, address);

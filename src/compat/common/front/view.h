@@ -12,12 +12,12 @@
 /* The peer address of a client's one. False: it is none. */
 bool view_peer_address(struct bytes client, char out[NODE_ADDRESS_SIZE_MAX]);
 /* Where clients find a member: as it said itself, or else what follows from its peer address. */
-void view_client_address(const struct node *node,
+void view_client_address(const struct control *control,
                          const struct cluster_node *member,
                          char out[NODE_ADDRESS_SIZE_MAX]);
 /* The member that clients find at that address, and that is not on its way out; NULL when there is
  * none. */
-const struct cluster_node *view_find(const struct node *node, struct bytes client);
+const struct cluster_node *view_find(const struct node_context *ctx, struct bytes client);
 /* Is it in the view: a member that is to stay? */
 bool view_has(const struct cluster_node *member);
 

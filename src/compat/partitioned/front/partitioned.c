@@ -7,6 +7,7 @@
 #include "front/acl/http_access.h"
 #include "front/http/http_answer.h"
 #include "node/control/membership/claims.h"
+#include "node/control/membership/joining.h"
 
 #define NAME       "partitioned"
 #define PATH       "/kvs"
@@ -35,9 +36,9 @@ void partitioned_describe(struct own_keyspace *out_own, size_t node_count, uint8
     }
 }
 
-const struct cluster_keyspace *partitioned_keyspace(const struct node *node)
+const struct cluster_keyspace *partitioned_keyspace(const struct node_context *ctx)
 {
-    return node_keyspace_by_name(node, bytes_of_text(NAME));
+    return node_keyspace_by_name(ctx, bytes_of_text(NAME));
 }
 
 bool partitioned_read(const struct front *front, struct partitioning *out_partitions)
@@ -45,13 +46,13 @@ bool partitioned_read(const struct front *front, struct partitioning *out_partit
     *out_partitions = (struct partitioning){.size = front->partition_size};
     struct cluster_members *members = out_partitions->members;
     while (out_partitions->count < PARTITIONS_MAX &&
-           node_seats_of(front->node, bytes_of_text(NAME), out_partitions->count,
+           node_seats_of(front->node->ctx, bytes_of_text(NAME), out_partitions->count,
                          &members[out_partitions->count])) {
         out_partitions->ids[out_partitions->count] = (uint8_t)out_partitions->count;
         out_partitions->count++;
     }
-    const struct cluster_map *map = node_map(front->node);
-    const struct cluster_keyspace *keyspace = partitioned_keyspace(front->node);
+    const struct cluster_map *map = node_map(front->node->ctx);
+    const struct cluster_keyspace *keyspace = partitioned_keyspace(front->node->ctx);
     for (size_t i = 0; out_partitions->count > 0 && i < map->shard_count; i++) {
         const struct cluster_shard *shard = &map->shards[i];
         if (shard->keyspace == keyspace->id && shard->index < out_partitions->count) {
@@ -61,12 +62,12 @@ bool partitioned_read(const struct front *front, struct partitioning *out_partit
     return out_partitions->count > 0;
 }
 
-uint16_t partitioned_id_of(const struct node *node, struct bytes key)
+uint16_t partitioned_id_of(const struct node_context *ctx, struct bytes key)
 {
-    const struct cluster_keyspace *keyspace = partitioned_keyspace(node);
+    const struct cluster_keyspace *keyspace = partitioned_keyspace(ctx);
     const struct cluster_shard *shard =
         keyspace != NULL
-            ? cluster_map_shard(node_map(node), node_group_of_key(node, keyspace->id, key))
+            ? cluster_map_shard(node_map(ctx), node_group_of_key(ctx, keyspace->id, key))
             : NULL;
     return shard != NULL ? seating_label(shard) : 0;
 }
@@ -103,13 +104,13 @@ enum form_result partitioned_field(const struct http_session *http,
 
 /* A node that restarted empty belongs to the partition of its address, also while a predecessor
  * still has the seat. */
-static bool find_own(const struct node *node,
+static bool find_own(const struct node_context *ctx,
                      const struct partitioning *partitions,
                      uint16_t *out_number)
 {
-    const struct cluster_map *map = node_map(node);
-    const struct cluster_node *self = cluster_map_node(map, node_self(node));
-    bool is_found = partitioning_find(partitions, node_self(node), out_number);
+    const struct cluster_map *map = node_map(ctx);
+    const struct cluster_node *self = cluster_map_node(map, node_self(ctx));
+    bool is_found = partitioning_find(partitions, node_self(ctx), out_number);
     for (size_t i = 0; self != NULL && i < map->node_count && !is_found; i++) {
         is_found = self->replaces != NODE_NONE &&
                    cluster_address_compare(&map->nodes[i].peer, &self->peer) == 0 &&
@@ -121,10 +122,10 @@ static bool find_own(const struct node *node,
 /* The shard of this node's partition; CLUSTER_GROUP_ROOT when the map has changed meanwhile. */
 static group_id own_group(const struct front *front, const struct partitioning *partitions)
 {
-    const struct cluster_map *map = node_map(front->node);
-    const keyspace_id keyspace = partitioned_keyspace(front->node)->id;
+    const struct cluster_map *map = node_map(front->node->ctx);
+    const keyspace_id keyspace = partitioned_keyspace(front->node->ctx)->id;
     uint16_t number = 0;
-    (void)find_own(front->node, partitions, &number);
+    (void)find_own(front->node->ctx, partitions, &number);
     for (size_t i = 0; i < map->shard_count; i++) {
         if (map->shards[i].keyspace == keyspace && map->shards[i].index == number) {
             return map->shards[i].group;
@@ -159,7 +160,7 @@ static void count_keys(struct http_session *http, const struct partitioning *par
     http->node_request =
         (struct node_request){.request = {.op = OP_DBSIZE,
                                           .level = LEVEL_ONE,
-                                          .keyspace = partitioned_keyspace(front->node)->id},
+                                          .keyspace = partitioned_keyspace(front->node->ctx)->id},
                               .timeout_ms = COUNT_MS,
                               .only_group = own_group(front, partitions)};
     http_ask_node(http, on_counted);
@@ -168,7 +169,7 @@ static void count_keys(struct http_session *http, const struct partitioning *par
 static void tell_own(struct http_session *http, const struct partitioning *partitions)
 {
     uint16_t own = 0;
-    (void)find_own(http->session->front->node, partitions, &own);
+    (void)find_own(http->session->front->node->ctx, partitions, &own);
     http_answer_json(
         http, 200, json_pack("{s:s, s:i}", "msg", "success", "partition_id", partitions->ids[own]));
 }
@@ -203,7 +204,8 @@ static void tell_members(struct http_session *http, const struct partitioning *p
     const struct cluster_members *members = &partitions->members[number];
     for (size_t i = 0; i < members->count; i++) {
         char address[NODE_ADDRESS_SIZE_MAX];
-        view_client_address(node, cluster_map_node(node_map(node), members->nodes[i]), address);
+        view_client_address(node->control, cluster_map_node(node_map(node->ctx), members->nodes[i]),
+                            address);
         (void)json_array_append_new(list, json_string(address));
     }
     http_answer_json(http, 200,
@@ -247,12 +249,12 @@ static bool is_in_view(struct http_session *http, struct partitioning *out_parti
     char wait[VIEW_REASON_SIZE_MAX];
     uint16_t own = 0;
     if (partitioned_read(front, out_partitions)) {
-        if (find_own(front->node, out_partitions, &own)) {
+        if (find_own(front->node->ctx, out_partitions, &own)) {
             return true;
         }
         partitioned_refuse(http, 404, NOT_MEMBER);
-    } else if ((front->awaits_invite || node_is_outside(front->node)) &&
-               !node_is_claimed(front->node) && !view_explain_wait(front->node, wait)) {
+    } else if ((front->awaits_invite || node_is_outside(front->node->control)) &&
+               !node_is_claimed(front->node->control) && !view_explain_wait(front->node, wait)) {
         partitioned_refuse(http, 404, NOT_MEMBER);
     } else {
         partitioned_refuse(http, 503, "the nodes of the view have not found each other yet");

@@ -28,11 +28,11 @@ void partitioned_describe(struct own_keyspace *out_own, size_t node_count, uint8
 /* --- For the files of the dialect --- */
 
 /* NULL while the cluster has not formed. */
-const struct cluster_keyspace *partitioned_keyspace(const struct node *node);
+const struct cluster_keyspace *partitioned_keyspace(const struct node_context *ctx);
 /* As the newest map has them, or is about to. False while there is no keyspace. */
 bool partitioned_read(const struct front *front, struct partitioning *out_partitions);
 /* The id of the partition that has a key. */
-uint16_t partitioned_id_of(const struct node *node, struct bytes key);
+uint16_t partitioned_id_of(const struct node_context *ctx, struct bytes key);
 
 /* {"msg":"error","error":text}. */
 void partitioned_refuse(struct http_session *http, int status, const char *text);

@@ -75,7 +75,7 @@ static void abandon(struct http_errand *errand)
 {
     struct http_session *http = LIST_ITEM(errand, struct key_work, errand)->http;
     if (http->is_waiting) {
-        node_cancel(http->session->front->node, &http->node_request);
+        router_cancel(http->session->front->node->router, &http->node_request);
     }
     free_work(http);
 }
@@ -93,8 +93,9 @@ static void end_answer(struct http_session *http, int status, struct buf *body)
     char payload[CAUSAL_TEXT_MAX];
     causal_print(session_cluster(http->session), http->token, payload);
     if (work->op != OP_DEL) {
-        buf_append_format(body, ",\"partition_id\":%u",
-                          partitioned_id_of(http->session->front->node, buf_bytes(&work->key)));
+        buf_append_format(
+            body, ",\"partition_id\":%u",
+            partitioned_id_of(http->session->front->node->ctx, buf_bytes(&work->key)));
     }
     buf_append_format(body, ",\"causal_payload\":\"%s\",\"timestamp\":%llu}\n", payload,
                       (unsigned long long)work->written_ms);
@@ -135,7 +136,7 @@ static bool ask(struct http_session *http, enum level level)
     const uint64_t now = now_ms(http);
     const uint64_t until =
         is_bounded && work->stage_until_ms < work->until_ms ? work->stage_until_ms : work->until_ms;
-    const struct cluster_keyspace *keyspace = partitioned_keyspace(http->session->front->node);
+    const struct cluster_keyspace *keyspace = partitioned_keyspace(http->session->front->node->ctx);
     if (now >= until || work->tries == TRIES_MAX || keyspace == NULL) {
         return false;
     }

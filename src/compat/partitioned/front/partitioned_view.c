@@ -109,7 +109,7 @@ static void seat(struct view_change *change, const struct partitioning *partitio
     const uint64_t now = now_ms(change->front);
     struct seating *seating = &change->seating;
     *seating = (struct seating){
-        .keyspace = partitioned_keyspace(change->front->node)->name,
+        .keyspace = partitioned_keyspace(change->front->node->ctx)->name,
         .shard_count = partitions->count,
         .leaving = leaving,
         .timeout_ms = change->is_in_background     ? BACKGROUND_MS
@@ -122,20 +122,20 @@ static void seat(struct view_change *change, const struct partitioning *partitio
     memcpy(seating->labels, partitions->ids, partitions->count);
     change->vacated = partitions->vacated;
     change->has_seated = true;
-    node_seat(change->front->node, seating);
+    node_seat(change->front->node->control, seating);
 }
 
 /* Takes the node that is to leave out of its partition. */
 static bool let_go(const struct view_change *change, struct partitioning *partitions)
 {
     const struct node *node = change->front->node;
-    const node_id self = node_self(node);
+    const node_id self = node_self(node->ctx);
     if (change->node == self) {
         /* This node goes last of all: it could not wait for what comes after it has left. */
         return partitioning_remove(partitions, self);
     }
     return partitioning_take(partitions, change->node) ||
-           (!node_is_alive(node, change->node) &&
+           (!node_is_alive(node->control, change->node) &&
             partitioning_stand_in(partitions, change->node, self)) ||
            partitioning_remove(partitions, change->node);
 }
@@ -198,8 +198,8 @@ static void on_alone(struct going_alone *going, bool is_alone)
 static bool go_on_alone(struct view_change *change)
 {
     struct front *front = change->front;
-    if (change->is_add || change->http == NULL || node_sees_majority(front->node) ||
-        !node_can_go_on_alone(front->node, change->node)) {
+    if (change->is_add || change->http == NULL || node_sees_majority(front->node->control) ||
+        !node_can_go_on_alone(front->node->ctx, change->node)) {
         return false;
     }
     change->going = (struct going_alone){
@@ -221,7 +221,7 @@ static void on_seated(struct seating *seating)
     }
     char reason[VIEW_REASON_SIZE_MAX];
     view_name_silent(change->front->node, seating->text, reason);
-    refuse(change, 503, node_sees_majority(change->front->node) ? reason : VIEW_NO_QUORUM);
+    refuse(change, 503, node_sees_majority(change->front->node->control) ? reason : VIEW_NO_QUORUM);
     if (result == Q_EUNAVAILABLE && !change->is_in_background) {
         change->is_in_background = true;
         go_on(change);
@@ -273,11 +273,11 @@ static bool read_request(struct http_session *http,
 }
 
 /* The node in the view that has the address; NODE_NONE when there is none. */
-static node_id find_node(const struct node *node,
+static node_id find_node(const struct node_context *ctx,
                          const struct partitioning *partitions,
                          const char *peer)
 {
-    const struct cluster_map *map = node_map(node);
+    const struct cluster_map *map = node_map(ctx);
     for (size_t i = 0; i < map->node_count; i++) {
         uint16_t number = 0;
         if (strcmp(map->nodes[i].peer.text, peer) == 0 &&
@@ -289,10 +289,10 @@ static node_id find_node(const struct node *node,
 }
 
 /* It has its partition's keys, and is not only about to get them. */
-static bool is_replica(const struct node *node, node_id id)
+static bool is_replica(const struct node_context *ctx, node_id id)
 {
-    const struct cluster_map *map = node_map(node);
-    const keyspace_id keyspace = partitioned_keyspace(node)->id;
+    const struct cluster_map *map = node_map(ctx);
+    const keyspace_id keyspace = partitioned_keyspace(ctx)->id;
     for (size_t i = 0; i < map->shard_count; i++) {
         const struct cluster_shard *shard = &map->shards[i];
         if (shard->keyspace == keyspace && cluster_members_have(&shard->target, id)) {
@@ -317,7 +317,7 @@ static void start(struct http_session *http, bool is_add, node_id node, const ch
     http_await(http, &change->errand);
     if (is_add && node == NODE_NONE) {
         change->invitation = (struct node_invitation){.done = on_invited, .owner = change};
-        node_invite(front->node, &change->invitation, peer);
+        node_invite(front->node->control, &change->invitation, peer);
     } else if (!go_on_alone(change)) {
         go_on(change);
     }
@@ -331,9 +331,9 @@ void partitioned_update_view(struct http_session *http, const struct partitionin
     if (!read_request(http, &is_add, peer)) {
         return;
     }
-    const node_id node = find_node(front->node, partitions, peer);
+    const node_id node = find_node(front->node->ctx, partitions, peer);
     struct partitioning without = *partitions;
-    if (is_add && node != NODE_NONE && is_replica(front->node, node)) {
+    if (is_add && node != NODE_NONE && is_replica(front->node->ctx, node)) {
         answer(http, partitions, true, node);
     } else if (!is_add && node == NODE_NONE) {
         partitioned_refuse(http, 404, "node is not in the view");
@@ -341,9 +341,9 @@ void partitioned_update_view(struct http_session *http, const struct partitionin
         partitioned_refuse(http, 409, "the last node cannot be removed");
     } else if (front->view_change != NULL && !front->view_change->is_in_background) {
         partitioned_refuse(http, 503, "another view change is under way");
-    } else if (!node_sees_majority(front->node) &&
-               (is_add || !node_can_go_on_alone(front->node, node))) {
-        node_ask_silent(front->node);
+    } else if (!node_sees_majority(front->node->control) &&
+               (is_add || !node_can_go_on_alone(front->node->ctx, node))) {
+        node_ask_silent(front->node->control);
         partitioned_refuse(http, 503, VIEW_NO_QUORUM);
     } else {
         if (front->view_change != NULL) {

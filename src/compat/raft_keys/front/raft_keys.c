@@ -39,17 +39,17 @@ static void refuse(struct http_session *http, int status, const char *reason)
 
 /* --- What the node answers -------------------------------------------------------------------- */
 
-static bool is_within_reach(const struct node *node, const struct node_peer_status *peer)
+static bool is_within_reach(const struct control *control, const struct node_peer_status *peer)
 {
-    return peer->connected && node_is_alive(node, peer->id);
+    return peer->connected && node_is_alive(control, peer->id);
 }
 
 /* This node and those that it can reach are a majority. */
-static bool has_quorum(const struct node *node, const struct node_status *status)
+static bool has_quorum(const struct control *control, const struct node_status *status)
 {
     size_t count = 0;
     for (size_t i = 0; i < status->peer_count; i++) {
-        count += is_within_reach(node, &status->peers[i]) ? 1 : 0;
+        count += is_within_reach(control, &status->peers[i]) ? 1 : 0;
     }
     return 2 * count > status->peer_count;
 }
@@ -64,12 +64,12 @@ static void explain_outage(const struct node *node, struct buf *out)
                           status.waiting_for);
         return;
     }
-    if (has_quorum(node, &status)) {
+    if (has_quorum(node->control, &status)) {
         return;
     }
     const char *joint = "; no answer from the members at ";
     for (size_t i = 0; i < status.peer_count; i++) {
-        if (!is_within_reach(node, &status.peers[i])) {
+        if (!is_within_reach(node->control, &status.peers[i])) {
             buf_append_format(out, "%s%s", joint, status.peers[i].address);
             joint = ", ";
         }
@@ -213,7 +213,7 @@ static void write_with_quorum(struct http_session *http, const struct request *r
     struct node_status status;
     node_status(node, &status);
     keep(http, request);
-    if (has_quorum(node, &status)) {
+    if (has_quorum(node->control, &status)) {
         write_kept(http);
         return;
     }
@@ -252,7 +252,7 @@ static void replace_list(struct http_session *http,
 
 static bool fits(const struct front *front, struct bytes value)
 {
-    const struct cluster_keyspace *keyspace = node_keyspace(front->node, KEYSPACE_NONE);
+    const struct cluster_keyspace *keyspace = node_keyspace(front->node->ctx, KEYSPACE_NONE);
     return value.size <= front->value_size_max &&
            (keyspace == NULL || value.size <= keyspace->value_size_max);
 }
@@ -265,7 +265,7 @@ static struct bytes text_of(const json_t *json)
 static void refuse_size(struct http_session *http)
 {
     const struct front *front = http->session->front;
-    const struct cluster_keyspace *keyspace = node_keyspace(front->node, KEYSPACE_NONE);
+    const struct cluster_keyspace *keyspace = node_keyspace(front->node->ctx, KEYSPACE_NONE);
     const bool is_of_keyspace =
         keyspace != NULL && keyspace->value_size_max < front->value_size_max;
     char text[128];
@@ -365,7 +365,9 @@ static void serve_get(struct http_session *http, struct bytes key)
 
 /* --- Status ----------------------------------------------------------------------------------- */
 
-static void print_peers(struct buf *out, const struct node *node, const struct node_status *status)
+static void print_peers(struct buf *out,
+                        const struct control *control,
+                        const struct node_status *status)
 {
     size_t readers = 0;
     buf_append_format(out, ", 'partner_nodes_count': %zu", status->peer_count - 1);
@@ -374,7 +376,7 @@ static void print_peers(struct buf *out, const struct node *node, const struct n
         readers += peer->is_learner ? 1 : 0;
         if (peer->id != status->self) {
             buf_append_format(out, ", 'partner_node_status_server_%s': %d", peer->address,
-                              is_within_reach(node, peer) ? 2 : 0);
+                              is_within_reach(control, peer) ? 2 : 0);
         }
     }
     buf_append_format(out, ", 'readonly_nodes_count': %zu", readers);
@@ -433,7 +435,7 @@ static void serve_status(struct http_session *http)
 {
     struct front *front = http->session->front;
     struct node_status status;
-    node_ask_silent(front->node);
+    node_ask_silent(front->node->control);
     node_status(front->node, &status);
     struct buf out = {0};
     buf_append_format(&out, "{'version': '%s', 'revision': '%u', 'self': ", QUORATE_VERSION,
@@ -442,8 +444,8 @@ static void serve_status(struct http_session *http)
     buf_append_format(&out, ", 'state': %d, 'leader': ", state_of(status.role));
     print_node(&out, &status, status.leader);
     buf_append_format(&out, ", 'has_quorum': %s",
-                      has_quorum(front->node, &status) ? "True" : "False");
-    print_peers(&out, front->node, &status);
+                      has_quorum(front->node->control, &status) ? "True" : "False");
+    print_peers(&out, front->node->control, &status);
     buf_append_format(&out,
                       ", 'log_len': %llu, 'last_applied': %llu, 'commit_idx': %llu, "
                       "'raft_term': %llu",

@@ -38,9 +38,9 @@ void ring_describe(struct own_keyspace *out_own)
     }
 }
 
-const struct cluster_keyspace *ring_keyspace(const struct node *node)
+const struct cluster_keyspace *ring_keyspace(const struct node_context *ctx)
 {
-    return node_keyspace_by_name(node, bytes_of_text(NAME));
+    return node_keyspace_by_name(ctx, bytes_of_text(NAME));
 }
 
 /* The last stretch before 0 is the last server's. */
@@ -220,16 +220,16 @@ static unsigned own_number(const struct ring_session *ring)
 /* After an empty restart reads are forwarded, and would show another server's copy. */
 static bool awaits_copy(const struct ring_session *ring)
 {
-    const struct node *node = ring->session->front->node;
-    const struct cluster_keyspace *keyspace = ring_keyspace(node);
-    if (keyspace == NULL || node_map(node) == NULL) {
+    const struct node_context *ctx = ring->session->front->node->ctx;
+    const struct cluster_keyspace *keyspace = ring_keyspace(ctx);
+    if (keyspace == NULL || node_map(ctx) == NULL) {
         return false;
     }
     uint8_t key[RING_OWN_KEY_SIZE];
     ring_own_key_write(ring->call.kv.key, own_number(ring), key);
     const struct cluster_shard *shard = cluster_map_shard(
-        node_map(node), node_group_of_key(node, keyspace->id, bytes_of(key, sizeof key)));
-    return shard != NULL && !cluster_members_have(&shard->replicas, node_self(node));
+        node_map(ctx), node_group_of_key(ctx, keyspace->id, bytes_of(key, sizeof key)));
+    return shard != NULL && !cluster_members_have(&shard->replicas, node_self(ctx));
 }
 
 static void on_server_get(struct ring_session *ring, bool has_failed)

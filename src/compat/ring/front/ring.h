@@ -24,7 +24,7 @@ struct ring_session;
 /* As it is to be made: server i is the i-th of the cluster's first nodes. */
 void ring_describe(struct own_keyspace *out_own);
 /* NULL while the cluster has not formed. */
-const struct cluster_keyspace *ring_keyspace(const struct node *node);
+const struct cluster_keyspace *ring_keyspace(const struct node_context *ctx);
 
 /* The number of the server that is a key's first replica. */
 unsigned ring_first_server(int32_t key);

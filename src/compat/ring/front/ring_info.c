@@ -249,7 +249,7 @@ static void on_keys(struct node_request *request, struct bytes reply)
 
 static void take_step(struct ring_session *ring)
 {
-    const struct cluster_keyspace *keyspace = ring_keyspace(ring->session->front->node);
+    const struct cluster_keyspace *keyspace = ring_keyspace(ring->session->front->node->ctx);
     if (keyspace == NULL) {
         fail(ring, NOT_ENOUGH);
     } else if (buf_size(&ring->record) > INFO_SIZE_MAX) {

@@ -23,7 +23,7 @@ void ring_session_free(struct ring_session *ring)
         return;
     }
     if (ring->is_waiting) {
-        node_cancel(ring->session->front->node, &ring->node_request);
+        router_cancel(ring->session->front->node->router, &ring->node_request);
     }
     buf_deinit(&ring->message);
     buf_deinit(&ring->record);
@@ -40,7 +40,7 @@ void ring_submit(struct ring_session *ring,
     ring->node_request.done = done;
     ring->node_request.owner = ring;
     ring->is_waiting = true;
-    node_submit(ring->session->front->node, &ring->node_request);
+    router_submit(ring->session->front->node->router, &ring->node_request);
 }
 
 struct ring_session *ring_answered(struct node_request *request)
@@ -173,7 +173,7 @@ static void on_key(struct node_request *request, struct bytes reply)
 
 static void try_level(struct ring_session *ring)
 {
-    const struct cluster_keyspace *keyspace = ring_keyspace(ring->session->front->node);
+    const struct cluster_keyspace *keyspace = ring_keyspace(ring->session->front->node->ctx);
     if (keyspace == NULL) {
         ring->then(ring, true);
         session_wake(ring->session);

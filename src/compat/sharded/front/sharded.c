@@ -44,7 +44,7 @@ void sharded_describe(size_t node_count, size_t shard_count, struct own_keyspace
 
 const struct cluster_keyspace *sharded_keyspace(const struct http_session *http)
 {
-    return node_keyspace_by_name(http->session->front->node, bytes_of_text(SHARDED_KEYSPACE));
+    return node_keyspace_by_name(http->session->front->node->ctx, bytes_of_text(SHARDED_KEYSPACE));
 }
 
 /* --- Answers ---------------------------------------------------------------------------------- */
@@ -90,10 +90,10 @@ static struct bytes kept_key(const struct http_session *http)
 
 static json_t *shard_id_of(const struct http_session *http, struct bytes key)
 {
-    const struct node *node = http->session->front->node;
+    const struct node_context *ctx = http->session->front->node->ctx;
     const struct cluster_keyspace *keyspace = sharded_keyspace(http);
-    const struct cluster_map *map = node_map(node);
-    const group_id group = keyspace != NULL ? node_group_of_key(node, keyspace->id, key) : 0;
+    const struct cluster_map *map = node_map(ctx);
+    const group_id group = keyspace != NULL ? node_group_of_key(ctx, keyspace->id, key) : 0;
     for (size_t i = 0; group != 0 && i < map->shard_count; i++) {
         if (map->shards[i].group == group) {
             return json_integer(map->shards[i].index + 1);
@@ -250,12 +250,12 @@ static size_t count_characters(struct bytes text)
 /* Nobody who has the shard of the key can be reached: that is known without asking. */
 static bool is_out_of_reach(const struct node *node, keyspace_id keyspace, struct bytes key)
 {
-    const struct cluster_map *map = node_map(node);
-    const group_id group = node_group_of_key(node, keyspace, key);
+    const struct cluster_map *map = node_map(node->ctx);
+    const group_id group = node_group_of_key(node->ctx, keyspace, key);
     for (size_t i = 0; i < map->shard_count; i++) {
         const struct cluster_members *members = &map->shards[i].replicas;
         for (size_t k = 0; map->shards[i].group == group && k < members->count; k++) {
-            if (node_may_answer(node, members->nodes[k])) {
+            if (node_may_answer(node->control, members->nodes[k])) {
                 return false;
             }
         }

@@ -54,7 +54,7 @@ static void abandon(struct http_errand *errand)
     struct view_change *change = LIST_ITEM(errand, struct view_change, errand);
     struct front *front = front_of(change);
     node_invite_cancel(&change->invitation);
-    node_reserve_cancel(front->node, &change->reservation);
+    node_reserve_cancel(front->node->control, &change->reservation);
     node_seat_cancel(&change->seating);
     if (front->going_alone == &change->going) {
         front->going_alone = NULL;
@@ -75,7 +75,8 @@ static void finish(struct view_change *change, int result, const char *text)
     } else {
         char reason[VIEW_REASON_SIZE_MAX];
         view_name_silent(node, text, reason);
-        sharded_answer_error(http, 503, node_sees_majority(node) ? reason : VIEW_NO_QUORUM);
+        sharded_answer_error(http, 503,
+                             node_sees_majority(node->control) ? reason : VIEW_NO_QUORUM);
     }
     abandon(&change->errand);
     session_wake(http->session);
@@ -95,8 +96,8 @@ static bool go_on_alone(struct view_change *change)
 {
     struct front *front = front_of(change);
     const node_id lost = change->seating.leaving;
-    if (front->going_alone != NULL || lost == NODE_NONE || node_sees_majority(front->node) ||
-        !node_can_go_on_alone(front->node, lost)) {
+    if (front->going_alone != NULL || lost == NODE_NONE ||
+        node_sees_majority(front->node->control) || !node_can_go_on_alone(front->node->ctx, lost)) {
         return false;
     }
     change->going = (struct going_alone){
@@ -112,13 +113,13 @@ static int plan_addition(struct view_change *change, struct seating *seating)
 {
     struct front *front = front_of(change);
     if (change->node == NODE_NONE && now_ms(front) >= change->reserve_at_ms) {
-        change->node = node_reserve(front->node, &change->reservation, change->peer);
+        change->node = node_reserve(front->node->control, &change->reservation, change->peer);
     }
     if (change->node != NODE_NONE) {
         return sharded_plan_addition(front->node, change->node, seating);
     }
     const struct cluster_node *former =
-        cluster_map_node_by_peer(node_map(front->node), bytes_of_text(change->peer));
+        cluster_map_node_by_peer(node_map(front->node->ctx), bytes_of_text(change->peer));
     const char *text = "No node has joined from there";
     if (former != NULL && former->state == CLUSTER_NODE_REMOVING) {
         text = "The replica that was deleted there has not left its shard yet; delete or restart "
@@ -155,7 +156,7 @@ static int plan(struct seating *seating)
         result = Q_EAGAIN;
     }
     change->was_valid = change->was_valid || result == Q_OK;
-    if (node_sees_majority(front_of(change)->node)) {
+    if (node_sees_majority(front_of(change)->node->control)) {
         return result;
     }
     /* Only these two answers stand without a quorum. */
@@ -170,7 +171,7 @@ static void seat(struct view_change *change)
     struct front *front = front_of(change);
     const uint64_t now = now_ms(front);
     change->seating.timeout_ms = now < change->until_ms ? (uint32_t)(change->until_ms - now) : 1;
-    node_seat(front->node, &change->seating);
+    node_seat(front->node->control, &change->seating);
 }
 
 static void on_seated(struct seating *seating)
@@ -212,7 +213,8 @@ static struct view_change *begin(struct http_session *http,
 static bool has_quorum(struct http_session *http, node_id leaving)
 {
     const struct node *node = http->session->front->node;
-    if (node_sees_majority(node) || (leaving != NODE_NONE && node_can_go_on_alone(node, leaving))) {
+    if (node_sees_majority(node->control) ||
+        (leaving != NODE_NONE && node_can_go_on_alone(node->ctx, leaving))) {
         return true;
     }
     sharded_answer_error(http, 503, VIEW_NO_QUORUM);
@@ -233,7 +235,7 @@ static void on_invited(struct node_invitation *invitation)
 void sharded_add_node(struct http_session *http, struct bytes address)
 {
     struct node *node = http->session->front->node;
-    const struct cluster_node *member = view_find(node, address);
+    const struct cluster_node *member = view_find(node->ctx, address);
     if (member != NULL) {
         /* It may have joined by itself a moment ago, and the others may not know yet. */
         struct view_change *change = begin(http, ADD_NODE, 200, "already present");
@@ -245,14 +247,14 @@ void sharded_add_node(struct http_session *http, struct bytes address)
         Q_CHECK(is_address); /* Who calls has looked at it. */
         change->reserve_at_ms = now_ms(front_of(change)) + INVITE_MS;
         change->invitation = (struct node_invitation){.done = on_invited, .owner = change};
-        node_invite(node, &change->invitation, change->peer);
+        node_invite(node->control, &change->invitation, change->peer);
         seat(change);
     }
 }
 
 void sharded_remove_node(struct http_session *http, struct bytes address)
 {
-    const struct cluster_node *member = view_find(http->session->front->node, address);
+    const struct cluster_node *member = view_find(http->session->front->node->ctx, address);
     if (member == NULL) {
         sharded_answer_error(http, 404, "View has no such replica");
     } else if (has_quorum(http, member->id)) {
@@ -266,7 +268,7 @@ void sharded_add_member(struct http_session *http,
                         const struct cluster_shard *shard,
                         struct bytes address)
 {
-    const struct cluster_node *member = view_find(http->session->front->node, address);
+    const struct cluster_node *member = view_find(http->session->front->node->ctx, address);
     if (member == NULL) {
         sharded_answer_error(http, 404, "View has no such replica");
     } else if (cluster_members_have(&shard->target, member->id) &&

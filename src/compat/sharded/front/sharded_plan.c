@@ -27,18 +27,18 @@ static int say(struct seating *seating, int result, const char *text)
     return result;
 }
 
-static bool is_silent(const struct node *node, const struct seating *seating, node_id id)
+static bool is_silent(const struct links *links, const struct seating *seating, node_id id)
 {
-    return node_silent_ms(node, id) >= seating->silence_ms;
+    return links_silent_ms(links, id) >= seating->silence_ms;
 }
 
-static size_t count_live(const struct node *node,
+static size_t count_live(const struct links *links,
                          const struct seating *seating,
                          const struct cluster_members *members)
 {
     size_t count = 0;
     for (size_t i = 0; i < members->count; i++) {
-        count += !is_silent(node, seating, members->nodes[i]);
+        count += !is_silent(links, seating, members->nodes[i]);
     }
     return count;
 }
@@ -65,19 +65,20 @@ static struct cluster_members *shard_of(struct seating *seating, node_id id)
     return NULL;
 }
 
-static const struct cluster_keyspace *keyspace_of(const struct node *node)
+static const struct cluster_keyspace *keyspace_of(const struct node_context *ctx)
 {
-    return node_keyspace_by_name(node, bytes_of_text(SHARDED_KEYSPACE));
+    return node_keyspace_by_name(ctx, bytes_of_text(SHARDED_KEYSPACE));
 }
 
 /* A live node is about to take the seat of one whose disk it has lost. */
 static bool is_any_seat_changing_hands(const struct node *node, struct seating *seating)
 {
-    const struct cluster_map *map = node_map(node);
+    const struct cluster_map *map = node_map(node->ctx);
     for (size_t i = 0; i < map->node_count; i++) {
         const struct cluster_node *member = &map->nodes[i];
         if (member->replaces != NODE_NONE && view_has(member) &&
-            !is_silent(node, seating, member->id) && shard_of(seating, member->replaces) != NULL) {
+            !is_silent(node->links, seating, member->id) &&
+            shard_of(seating, member->replaces) != NULL) {
             return true;
         }
     }
@@ -87,8 +88,8 @@ static bool is_any_seat_changing_hands(const struct node *node, struct seating *
 /* Fills in the shards as they are, or are about to be. */
 static int read_seats(const struct node *node, struct seating *seating)
 {
-    const struct cluster_keyspace *keyspace = keyspace_of(node);
-    const struct cluster_map *map = node_map(node);
+    const struct cluster_keyspace *keyspace = keyspace_of(node->ctx);
+    const struct cluster_map *map = node_map(node->ctx);
     seating->evicted_count = 0;
     if (keyspace == NULL) {
         return say(seating, Q_EAGAIN, SHARDED_NOT_READY);
@@ -107,16 +108,16 @@ static int read_seats(const struct node *node, struct seating *seating)
 
 /* --- Eviction --------------------------------------------------------------------------------- */
 
-static int evict_silent(const struct node *node, struct seating *seating, uint16_t index)
+static int evict_silent(const struct links *links, struct seating *seating, uint16_t index)
 {
     const struct cluster_members before = seating->shards[index];
-    if (count_live(node, seating, &before) == 0) {
+    if (count_live(links, seating, &before) == 0) {
         (void)snprintf(seating->text, sizeof seating->text,
                        "No replica of shard %d answers, so its keys cannot be moved", index + 1);
         return Q_EUNAVAILABLE;
     }
     for (size_t i = 0; i < before.count; i++) {
-        if (is_silent(node, seating, before.nodes[i])) {
+        if (is_silent(links, seating, before.nodes[i])) {
             leave_out(&seating->shards[index], before.nodes[i]);
             seating->evicted[seating->evicted_count++] = before.nodes[i];
         }
@@ -128,13 +129,13 @@ static int evict_silent(const struct node *node, struct seating *seating, uint16
  * calls that reshard off. */
 static int wait_for_reshard(const struct node *node, struct seating *seating)
 {
-    const struct cluster_map *map = node_map(node);
-    if (keyspace_of(node)->next_count == 0 || seating->evicted_count > 0) {
+    const struct cluster_map *map = node_map(node->ctx);
+    if (keyspace_of(node->ctx)->next_count == 0 || seating->evicted_count > 0) {
         return Q_OK;
     }
     for (size_t i = 0; i < map->node_count; i++) {
         const node_id id = map->nodes[i].id;
-        if (view_has(&map->nodes[i]) && is_silent(node, seating, id) &&
+        if (view_has(&map->nodes[i]) && is_silent(node->links, seating, id) &&
             shard_of(seating, id) == NULL) {
             seating->evicted[seating->evicted_count++] = id;
         }
@@ -146,10 +147,10 @@ static int wait_for_reshard(const struct node *node, struct seating *seating)
 
 int sharded_plan_addition(const struct node *node, node_id id, struct seating *seating)
 {
-    const struct cluster_node *member = cluster_map_node(node_map(node), id);
+    const struct cluster_node *member = cluster_map_node(node_map(node->ctx), id);
     seating->shard_count = 0;
     if (member != NULL && member->state == CLUSTER_NODE_JOINING &&
-        (node_may_answer(node, id) || node_member_age_ms(node, id) < DIAL_MS)) {
+        (node_may_answer(node->control, id) || node_member_age_ms(node->control, id) < DIAL_MS)) {
         return say(seating, Q_EAGAIN, "The process at that address has not joined the cluster yet");
     }
     return Q_OK;
@@ -161,20 +162,21 @@ int sharded_plan_removal(const struct node *node, struct seating *seating)
     if (result != Q_OK) {
         return result;
     }
-    const bool is_live = !is_silent(node, seating, seating->leaving);
+    const bool is_live = !is_silent(node->links, seating, seating->leaving);
     struct cluster_members *members = shard_of(seating, seating->leaving);
     if (members != NULL) {
         leave_out(members, seating->leaving);
         if (members->count == 0) {
             return say(seating, Q_EINVAL, "This replica is the only one of its shard");
         }
-        if (is_live && count_live(node, seating, members) < members->count) {
+        if (is_live && count_live(node->links, seating, members) < members->count) {
             return say(seating, Q_EUNAVAILABLE,
                        "This replica cannot hand over its keys while another one of its shard is "
                        "silent; delete that one first");
         }
     }
-    return is_live && keyspace_of(node)->next_count > 0 ? say(seating, Q_EAGAIN, IS_BUSY) : Q_OK;
+    return is_live && keyspace_of(node->ctx)->next_count > 0 ? say(seating, Q_EAGAIN, IS_BUSY)
+                                                             : Q_OK;
 }
 
 /* --- One more member -------------------------------------------------------------------------- */
@@ -199,15 +201,15 @@ int sharded_plan_member(const struct node *node,
     if (members->count == CLUSTER_REPLICAS_MAX) {
         return say(seating, Q_EINVAL, "This shard is full");
     }
-    if (is_silent(node, seating, id)) {
+    if (is_silent(node->links, seating, id)) {
         return say(seating, Q_EAGAIN, "That node does not answer");
     }
-    if (2 * count_live(node, seating, members) <= members->count) {
-        result = evict_silent(node, seating, index);
+    if (2 * count_live(node->links, seating, members) <= members->count) {
+        result = evict_silent(node->links, seating, index);
     } else {
         members->nodes[members->count++] = id;
     }
-    return result == Q_OK && keyspace_of(node)->next_count > 0 && seating->evicted_count == 0
+    return result == Q_OK && keyspace_of(node->ctx)->next_count > 0 && seating->evicted_count == 0
                ? say(seating, Q_EAGAIN, IS_BUSY)
                : result;
 }
@@ -218,8 +220,8 @@ static bool may_serve(const struct node *node,
                       const struct seating *seating,
                       const struct cluster_node *member)
 {
-    return view_has(member) && !is_silent(node, seating, member->id) &&
-           (member->state == CLUSTER_NODE_NORMAL || node_may_answer(node, member->id));
+    return view_has(member) && !is_silent(node->links, seating, member->id) &&
+           (member->state == CLUSTER_NODE_NORMAL || node_may_answer(node->control, member->id));
 }
 
 static struct cluster_members *extreme_of(struct seating *seating, bool is_largest)
@@ -237,7 +239,7 @@ static struct cluster_members *extreme_of(struct seating *seating, bool is_large
  */
 static void deal_out(const struct node *node, struct seating *seating)
 {
-    const struct cluster_map *map = node_map(node);
+    const struct cluster_map *map = node_map(node->ctx);
     for (size_t i = 0; i < map->node_count; i++) {
         const struct cluster_node *member = &map->nodes[i];
         struct cluster_members *smallest = extreme_of(seating, false);
@@ -256,7 +258,7 @@ static void deal_out(const struct node *node, struct seating *seating)
 
 int sharded_plan_reshard(const struct node *node, int64_t shard_count, struct seating *seating)
 {
-    const struct cluster_map *map = node_map(node);
+    const struct cluster_map *map = node_map(node->ctx);
     int64_t live = 0;
     for (size_t i = 0; i < map->node_count; i++) {
         live += may_serve(node, seating, &map->nodes[i]);
@@ -266,7 +268,7 @@ int sharded_plan_reshard(const struct node *node, int64_t shard_count, struct se
     }
     int result = read_seats(node, seating);
     for (uint16_t i = 0; result == Q_OK && i < seating->shard_count; i++) {
-        result = evict_silent(node, seating, i);
+        result = evict_silent(node->links, seating, i);
     }
     result = result == Q_OK ? wait_for_reshard(node, seating) : result;
     if (result != Q_OK || seating->evicted_count > 0) {

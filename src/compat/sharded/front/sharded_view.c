@@ -18,7 +18,7 @@
 const struct cluster_shard *sharded_shard(const struct http_session *http, struct bytes id)
 {
     const struct cluster_keyspace *keyspace = sharded_keyspace(http);
-    const struct cluster_map *map = node_map(http->session->front->node);
+    const struct cluster_map *map = node_map(http->session->front->node->ctx);
     int64_t number = 0;
     if (keyspace == NULL || !bytes_to_int64(id, &number)) {
         return NULL;
@@ -40,12 +40,12 @@ static void answer_member(struct http_session *http, const char *name, json_t *v
 
 static json_t *address_of(const struct node *node, node_id id)
 {
-    const struct cluster_node *member = cluster_map_node(node_map(node), id);
+    const struct cluster_node *member = cluster_map_node(node_map(node->ctx), id);
     char address[NODE_ADDRESS_SIZE_MAX];
     if (member == NULL) {
         return json_null();
     }
-    view_client_address(node, member, address);
+    view_client_address(node->control, member, address);
     return json_string(address);
 }
 
@@ -53,7 +53,7 @@ static json_t *address_of(const struct node *node, node_id id)
 static json_t *ids_of_shards(const struct http_session *http, node_id id)
 {
     const struct cluster_keyspace *keyspace = sharded_keyspace(http);
-    const struct cluster_map *map = node_map(http->session->front->node);
+    const struct cluster_map *map = node_map(http->session->front->node->ctx);
     json_t *ids = json_array();
     for (size_t i = 0; keyspace != NULL && i < map->shard_count; i++) {
         const struct cluster_shard *shard = &map->shards[i];
@@ -72,7 +72,7 @@ static void serve_ids(struct http_session *http)
 
 static void serve_own_id(struct http_session *http)
 {
-    json_t *ids = ids_of_shards(http, node_self(http->session->front->node));
+    json_t *ids = ids_of_shards(http, node_self(http->session->front->node->ctx));
     json_t *own = json_array_get(ids, 0);
     answer_member(http, "node-shard-id", own != NULL ? json_incref(own) : json_null());
     json_decref(ids);
@@ -116,21 +116,22 @@ static void serve_key_count(struct http_session *http, const struct cluster_shar
 /* A node that is cut off may hear nobody, and knows from their reports who is up. */
 static bool is_in_reach(const struct node *node, node_id id)
 {
-    if (node_is_cut_off(node, node_self(node))) {
-        return node_is_up(node, id);
+    if (node_is_cut_off(node->control, node_self(node->ctx))) {
+        return node_is_up(node->control, id);
     }
-    return node_silent_ms(node, id) < SHARDED_SILENT_MS && !node_is_cut_off(node, id);
+    return links_silent_ms(node->links, id) < SHARDED_SILENT_MS &&
+           !node_is_cut_off(node->control, id);
 }
 
 static void serve_view(struct http_session *http)
 {
     const struct node *node = http->session->front->node;
-    const struct cluster_map *map = node_map(node);
+    const struct cluster_map *map = node_map(node->ctx);
     json_t *view = json_array();
     for (size_t i = 0; i < map->node_count; i++) {
         const struct cluster_node *member = &map->nodes[i];
         const bool is_new = member->state == CLUSTER_NODE_JOINING &&
-                            node_member_age_ms(node, member->id) < SHARDED_SILENT_MS;
+                            node_member_age_ms(node->control, member->id) < SHARDED_SILENT_MS;
         if (view_has(member) && (is_new || is_in_reach(node, member->id))) {
             (void)json_array_append_new(view, address_of(node, member->id));
         }
@@ -225,7 +226,7 @@ static bool is_at(struct bytes path, const struct page *page, struct bytes *out_
 
 static void serve_page(struct http_session *http, const struct page *page, struct bytes id)
 {
-    if (node_map(http->session->front->node) == NULL || sharded_keyspace(http) == NULL) {
+    if (node_map(http->session->front->node->ctx) == NULL || sharded_keyspace(http) == NULL) {
         sharded_answer_error(http, 503, SHARDED_NOT_READY);
         return;
     }

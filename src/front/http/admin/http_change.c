@@ -21,13 +21,13 @@ void http_change_free(struct http_change *change)
     if (change == NULL) {
         return;
     }
-    struct node *node = change->http->session->front->node;
-    node_change_map_cancel(node, &change->change);
+    struct router *router = change->http->session->front->node->router;
+    router_change_map_cancel(router, &change->change);
     if (change->is_inviting) {
         node_invite_cancel(&change->invitation);
     }
     if (change->is_counting) {
-        node_cancel(node, &change->count);
+        router_cancel(router, &change->count);
     }
     http_keyspace_deinit(&change->keyspace);
     heap_free(change);
@@ -55,14 +55,14 @@ static void refuse(struct http_change *change, int status, const char *error, co
 /* "2, 3": the voters of group 0 of which nothing is heard. */
 static void name_silent(const struct front *front, struct buf *out)
 {
-    const struct cluster_map *map = node_map(front->node);
+    const struct cluster_map *map = node_map(front->node->ctx);
     const size_t count = map != NULL ? map->root.replicas.count : 0;
     for (size_t i = 0; i < count; i++) {
         const node_id id = map->root.replicas.nodes[i];
-        if (node_is_alive(front->node, id)) {
+        if (node_is_alive(front->node->control, id)) {
             continue;
         }
-        const char *address = node_address(front->node, id);
+        const char *address = node_address(front->node->links, id);
         buf_append_format(out, "%s%u (%s)", buf_size(out) > 0 ? ", " : "", id,
                           address != NULL ? address : "unknown address");
     }
@@ -106,7 +106,8 @@ static void on_invited(struct node_invitation *invitation)
     struct http_change *change = invitation->owner;
     change->is_inviting = false;
     if (invitation->result == Q_OK) {
-        answer_done(change, invitation->id, node_map(change->http->session->front->node)->version);
+        answer_done(change, invitation->id,
+                    node_map(change->http->session->front->node->ctx)->version);
     } else if (invitation->result == Q_EINVAL) {
         refuse(change, 409, "refused", invitation->text);
     } else {
@@ -114,12 +115,12 @@ static void on_invited(struct node_invitation *invitation)
     }
 }
 
-static void invite(struct http_change *change, struct node *node)
+static void invite(struct http_change *change, struct control *control)
 {
     change->is_inviting = true;
     change->invitation =
         (struct node_invitation){.replaces = change->node, .done = on_invited, .owner = change};
-    node_invite(node, &change->invitation, change->address.text);
+    node_invite(control, &change->invitation, change->address.text);
 }
 
 /* --- Tries ------------------------------------------------------------------------------------ */
@@ -178,7 +179,7 @@ static bool decide_drop(struct http_change *change,
                                   .timeout_ms = HTTP_CHANGE_COUNT_MS,
                                   .done = on_counted,
                                   .owner = change};
-        node_submit(change->http->session->front->node, &change->count);
+        router_submit(change->http->session->front->node->router, &change->count);
         return false;
     }
     *out_command = (struct cluster_command){.kind = CLUSTER_COMMAND_DROP,
@@ -194,7 +195,7 @@ static bool decide_finalize(struct http_change *change, struct cluster_command *
 {
     struct buf why = {0};
     const bool is_ready =
-        node_finalize_command(change->http->session->front->node, out_command, &why);
+        node_finalize_command(change->http->session->front->node->links, out_command, &why);
     if (!is_ready) {
         buf_append(&why, bytes_of("", 1));
         refuse(change, 409, "refused", (const char *)buf_bytes(&why).data);
@@ -211,7 +212,7 @@ static bool decide_reshard(struct http_change *change,
     http_keyspace_reshard(&change->keyspace, change->http->session->front, map, keyspace,
                           out_command);
     if (keyspace->has_cross_slot && !keyspace_has_several_shards(keyspace) &&
-        !keyspace_crosses_shards(change->http->session->front->node, keyspace) &&
+        !keyspace_crosses_shards(change->http->session->front->node->ctx, keyspace) &&
         out_command->keyspace.shard_count > 1 && !change->keyspace.is_forced) {
         refuse(change, 409, "refused",
                "clients use keys of different hash slots together in this keyspace. With several "
@@ -315,12 +316,12 @@ static bool decide(struct http_change *change,
 static void start_try(struct http_change *change)
 {
     struct node *node = change->http->session->front->node;
-    const struct cluster_map *map = node_map(node);
+    const struct cluster_map *map = node_map(node->ctx);
     struct cluster_command command;
     Q_CHECK(map != NULL);
     change->tries++;
-    if (!node_sees_majority(node)) {
-        node_ask_silent(node);
+    if (!node_sees_majority(node->control)) {
+        node_ask_silent(node->control);
         refuse_with_silent(change, 503, "no_quorum",
                            "a majority of the voters of the cluster map is not heard of, nothing "
                            "was done: start those that are down, or mend the network between them, "
@@ -328,11 +329,11 @@ static void start_try(struct http_change *change)
         return;
     }
     if (change->kind == HTTP_CHANGE_INVITE) {
-        invite(change, node);
+        invite(change, node->control);
     } else if (decide(change, map, &command)) {
         change->change.done = on_done;
         change->change.owner = change;
-        node_change_map(node, &change->change, &command, 0);
+        router_change_map(node->router, &change->change, &command, 0);
     }
 }
 

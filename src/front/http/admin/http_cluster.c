@@ -12,7 +12,7 @@
 
 bool http_cluster_is_known(struct http_session *http)
 {
-    if (node_map(http->session->front->node) == NULL) {
+    if (node_map(http->session->front->node->ctx) == NULL) {
         struct node_status status;
         node_status(http->session->front->node, &status);
         http_answer_error(http, 503, "not_ready", "this node does not know its cluster yet",
@@ -114,7 +114,7 @@ void http_cluster_replace(struct http_session *http, const struct http_words *wo
     if (!http_cluster_may_change(http) || !read_node(http, words->at[0], &replaced)) {
         return;
     }
-    if (cluster_map_node(node_map(http->session->front->node), replaced) == NULL) {
+    if (cluster_map_node(node_map(http->session->front->node->ctx), replaced) == NULL) {
         http_answer_error(http, 404, "not_found", "there is no such node: see quorate member list",
                           words->at[0]);
         return;
@@ -223,7 +223,7 @@ static bool read_keyspace(struct http_session *http,
         answer_bad_field(http, &error);
         return false;
     }
-    const struct cluster_map *map = node_map(http->session->front->node);
+    const struct cluster_map *map = node_map(http->session->front->node->ctx);
     if (out_keyspace->said.is_fully_ordered && map->cluster_version < CLUSTER_VERSION_2) {
         http_answer_error(http, 409, "refused",
                           "full order needs cluster version 2: upgrade every node, then run "
@@ -321,7 +321,7 @@ void http_cluster_backed_up(struct http_session *http, const struct http_words *
 {
     (void)words;
     if (http_cluster_may_change(http) && takes_no_fields(http)) {
-        node_note_backup(http->session->front->node);
+        node_note_backup(http->session->front->node->control);
         http_answer(http, 200, bytes_of_text("{\"noted\":true}\n"));
     }
 }
@@ -355,7 +355,7 @@ static void serve_page(struct http_session *http,
     if (!http_cluster_is_known(http)) {
         return;
     }
-    node_ask_silent(front->node);
+    node_ask_silent(front->node->control);
     struct buf body = {0};
     print(&body, front);
     http_answer(http, 200, buf_bytes(&body));

@@ -52,7 +52,7 @@ void http_cluster_cut_slots(struct http_session *http, const struct http_words *
 /* Appends the JSON of GET /v1/cluster (http_cluster_page.c). The map is known. */
 void http_cluster_print(struct buf *out, const struct front *front);
 /* A keyspace, as that page and /status have it. The caller owns the result. */
-json_t *http_keyspace_json(const struct node *node,
+json_t *http_keyspace_json(const struct control *control,
                            const struct cluster_map *map,
                            const struct cluster_keyspace *keyspace);
 /* How long something has taken, and, when some of it is done, how long it will at that rate. */

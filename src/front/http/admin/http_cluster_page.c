@@ -72,7 +72,7 @@ static json_t *make_node(const struct node *self,
     json_t *json = json_object();
     (void)json_object_set_new(json, "number", http_json_of_count(node->id));
     (void)json_object_set_new(json, "state", json_string(cluster_node_state_text(node->state)));
-    (void)json_object_set_new(json, "alive", json_boolean(node_is_up(self, node->id)));
+    (void)json_object_set_new(json, "alive", json_boolean(node_is_up(self->control, node->id)));
     (void)json_object_set_new(json, "address",
                               http_json_of_bytes(cluster_address_bytes(&node->peer)));
     (void)json_object_set_new(json, "zone", make_text(&node->zone));
@@ -102,7 +102,7 @@ void http_json_set_time(json_t *json, uint64_t took_ms, uint64_t done, uint64_t 
 }
 
 /* How far a reshard is, as the map knows it; null when there is none. */
-static json_t *make_reshard(const struct node *node,
+static json_t *make_reshard(const struct control *control,
                             const struct cluster_map *map,
                             const struct cluster_keyspace *keyspace)
 {
@@ -116,11 +116,11 @@ static json_t *make_reshard(const struct node *node,
                               json_boolean(cluster_reshard_has_begun(map, keyspace)));
     const uint32_t percent = cluster_reshard_percent(map, keyspace);
     (void)json_object_set_new(json, "percent", http_json_of_count(percent));
-    http_json_set_time(json, node_reshard_ms(node, keyspace->id), percent, 100 - percent);
+    http_json_set_time(json, node_reshard_ms(control, keyspace->id), percent, 100 - percent);
     return json;
 }
 
-json_t *http_keyspace_json(const struct node *node,
+json_t *http_keyspace_json(const struct control *control,
                            const struct cluster_map *map,
                            const struct cluster_keyspace *keyspace)
 {
@@ -159,7 +159,7 @@ json_t *http_keyspace_json(const struct node *node,
     if (keyspace->quota > 0) {
         (void)json_object_set_new(json, "quota", http_json_of_count(keyspace->quota));
     }
-    (void)json_object_set_new(json, "reshard", make_reshard(node, map, keyspace));
+    (void)json_object_set_new(json, "reshard", make_reshard(control, map, keyspace));
     return json;
 }
 
@@ -202,7 +202,7 @@ static json_t *make_shards(const struct front *front,
     json_t *json = json_array();
     for (size_t i = 0; i < map->shard_count; i++) {
         const struct cluster_shard *shard = &map->shards[i];
-        const node_id leader = node_group_leader(front->node, shard->group);
+        const node_id leader = node_group_leader(front->node->control, shard->group);
         const struct cluster_keyspace *keyspace = cluster_map_keyspace(map, shard->keyspace);
         if (keyspace->succeeds == KEYSPACE_NONE) { /* Others are of no use to anybody yet. */
             (void)json_array_append_new(json, make_shard(shard, keyspace, leader));
@@ -214,7 +214,7 @@ static json_t *make_shards(const struct front *front,
 
 void http_cluster_print(struct buf *out, const struct front *front)
 {
-    const struct cluster_map *map = node_map(front->node);
+    const struct cluster_map *map = node_map(front->node->ctx);
     struct tally tally = {0};
     json_t *shards = make_shards(front, map, &tally);
     json_t *nodes = json_array();
@@ -224,18 +224,18 @@ void http_cluster_print(struct buf *out, const struct front *front)
     json_t *keyspaces = json_array();
     for (size_t i = 0; i < map->keyspace_count; i++) {
         if (map->keyspaces[i].succeeds == KEYSPACE_NONE) {
-            (void)json_array_append_new(keyspaces,
-                                        http_keyspace_json(front->node, map, &map->keyspaces[i]));
+            (void)json_array_append_new(
+                keyspaces, http_keyspace_json(front->node->control, map, &map->keyspaces[i]));
         }
     }
-    const node_id leader = node_group_leader(front->node, CLUSTER_GROUP_ROOT);
+    const node_id leader = node_group_leader(front->node->control, CLUSTER_GROUP_ROOT);
     char id[20];
     (void)snprintf(id, sizeof id, "%016llx", (unsigned long long)map->cluster_id);
     json_t *root = json_object();
     (void)json_object_set_new(root, "cluster", json_string(id));
     (void)json_object_set_new(root, "version", http_json_of_count(map->version));
     (void)json_object_set_new(root, "cluster_version", http_json_of_count(map->cluster_version));
-    (void)json_object_set_new(root, "self", http_json_of_count(node_self(front->node)));
+    (void)json_object_set_new(root, "self", http_json_of_count(node_self(front->node->ctx)));
     (void)json_object_set_new(root, "nodes", nodes);
     (void)json_object_set_new(root, "keyspaces", keyspaces);
     (void)json_object_set_new(root, "map_group", make_shard(&map->root, NULL, leader));
@@ -246,8 +246,8 @@ void http_cluster_print(struct buf *out, const struct front *front)
 void http_events_print(struct buf *out, const struct front *front)
 {
     json_t *events = json_array();
-    for (size_t i = 0; i < node_event_count(front->node); i++) {
-        const struct node_event *event = node_event_at(front->node, i);
+    for (size_t i = 0; i < node_event_count(front->node->control); i++) {
+        const struct node_event *event = node_event_at(front->node->control, i);
         json_t *json = json_object();
         (void)json_object_set_new(json, "unix_ms", json_integer((json_int_t)event->wall_ms));
         (void)json_object_set_new(json, "version", json_integer((json_int_t)event->version));

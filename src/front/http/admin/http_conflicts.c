@@ -42,9 +42,9 @@ static json_t *make_write(node_id by, uint64_t written_ms)
     return json;
 }
 
-static json_t *make_conflict(const struct node *node, const struct node_conflict *conflict)
+static json_t *make_conflict(const struct node_context *ctx, const struct node_conflict *conflict)
 {
-    const struct cluster_keyspace *keyspace = node_keyspace(node, conflict->keyspace);
+    const struct cluster_keyspace *keyspace = node_keyspace(ctx, conflict->keyspace);
     json_t *json = json_object();
     json_t *lost = make_write(conflict->lost_by, conflict->lost_ms);
     struct buf key = {0};
@@ -66,12 +66,13 @@ static json_t *make_conflict(const struct node *node, const struct node_conflict
 void http_conflicts_print(struct buf *out, const struct front *front)
 {
     json_t *conflicts = json_array();
-    for (size_t i = 0; i < node_conflict_count(front->node); i++) {
-        (void)json_array_append_new(conflicts,
-                                    make_conflict(front->node, node_conflict_at(front->node, i)));
+    for (size_t i = 0; i < node_conflict_count(front->node->copies); i++) {
+        (void)json_array_append_new(
+            conflicts, make_conflict(front->node->ctx, node_conflict_at(front->node->copies, i)));
     }
     json_t *root = json_object();
-    (void)json_object_set_new(root, "total", http_json_of_count(node_conflict_total(front->node)));
+    (void)json_object_set_new(root, "total",
+                              http_json_of_count(node_conflict_total(front->node->copies)));
     (void)json_object_set_new(root, "conflicts", conflicts);
     http_print_json(out, root);
 }

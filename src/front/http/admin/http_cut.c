@@ -35,7 +35,7 @@ void http_cut_free(struct http_cut *cut)
         return;
     }
     if (cut->pause.done != NULL) {
-        node_pause_cancel(cut->http->session->front->node, &cut->pause);
+        node_pause_cancel(cut->http->session->front->node->router, &cut->pause);
     } else if (cut->is_opening) {
         node_cut_open_cancel(&cut->opening);
     } else {
@@ -87,17 +87,17 @@ static bool read_cut(struct http_session *http, struct bytes word, uint64_t *out
     const struct front *front = http->session->front;
     struct node_cut cut;
     return read_number(http, word, out_number) &&
-           (!front->checks_access || !node_cut_renew(front->node, *out_number, &cut) ||
+           (!front->checks_access || !node_cut_renew(front->node->control, *out_number, &cut) ||
             http_access_has_shard(http, cut.group));
 }
 
 /* ---- opening ---- */
 
-static json_t *make_cut(const struct node *node, const struct node_cut *cut)
+static json_t *make_cut(const struct node_context *ctx, const struct node_cut *cut)
 {
     json_t *json = json_object();
     (void)json_object_set_new(json, "cut", http_json_of_count(cut->id));
-    (void)json_object_set_new(json, "node", http_json_of_count(node_self(node)));
+    (void)json_object_set_new(json, "node", http_json_of_count(node_self(ctx)));
     (void)json_object_set_new(json, "shard", http_json_of_count(cut->group));
     (void)json_object_set_new(json, "index", http_json_of_count(cut->index));
     (void)json_object_set_new(json, "term", http_json_of_count(cut->term));
@@ -132,7 +132,7 @@ static void on_opened(struct cut_opening *opening)
     struct http_session *http = cut->http;
     const struct bytes nothing = {0};
     if (opening->result == Q_OK) {
-        http_answer_json(http, 200, make_cut(http->session->front->node, &opening->cut));
+        http_answer_json(http, 200, make_cut(http->session->front->node->ctx, &opening->cut));
     } else if (opening->result == Q_ENOTFOUND) {
         http_answer_error(http, 404, "not_found", "there is no such shard of keys", nothing);
     } else if (opening->result == Q_ENOTLEADER) {
@@ -189,7 +189,7 @@ void http_cut_open(struct http_session *http, struct bytes id)
     struct http_cut *cut = begin(http, true);
     cut->opening = (struct cut_opening){.group = group, .done = on_opened, .owner = cut};
     if (read_share(cut, http->request.body)) {
-        node_cut_open(http->session->front->node, &cut->opening);
+        node_cut_open(http->session->front->node->control, &cut->opening);
     } else {
         answer_bad_share(http);
         end(cut);
@@ -213,8 +213,8 @@ void http_cut_show(struct http_session *http, struct bytes id)
     if (!read_cut(http, id, &number)) {
         return;
     }
-    if (node_cut_renew(node, number, &cut)) {
-        http_answer_json(http, 200, make_cut(node, &cut));
+    if (node_cut_renew(node->control, number, &cut)) {
+        http_answer_json(http, 200, make_cut(node->ctx, &cut));
     } else {
         answer_gone(http);
     }
@@ -226,7 +226,7 @@ void http_cut_close(struct http_session *http, struct bytes id)
     if (!read_cut(http, id, &number)) {
         return;
     }
-    if (node_cut_close(http->session->front->node, number)) {
+    if (node_cut_close(http->session->front->node->control, number)) {
         http_answer(http, 200, bytes_of_text("{\"closed\":true}\n"));
     } else {
         answer_gone(http);
@@ -306,7 +306,7 @@ void http_cut_read(struct http_session *http, struct bytes id, bool records)
                                   .number = page,
                                   .done = on_page,
                                   .owner = cut};
-    node_cut_read(http->session->front->node, &cut->page);
+    node_cut_read(http->session->front->node->control, &cut->page);
 }
 
 /* ---- pauses ---- */
@@ -332,7 +332,7 @@ static const struct cluster_keyspace *read_pausable(struct http_session *http, s
     if (!read_number(http, word, &group)) {
         return NULL;
     }
-    const struct cluster_map *map = node_map(front->node);
+    const struct cluster_map *map = node_map(front->node->ctx);
     const struct cluster_shard *shard =
         map != NULL && group <= UINT32_MAX ? cluster_map_shard(map, (group_id)group) : NULL;
     const struct cluster_keyspace *keyspace =
@@ -345,7 +345,7 @@ static const struct cluster_keyspace *read_pausable(struct http_session *http, s
     if (front->checks_access && !http_access_has_shard(http, shard->group)) {
         return NULL;
     }
-    if (!node_has_version(front->node, CLUSTER_VERSION_3)) {
+    if (!node_has_version(front->node->ctx, CLUSTER_VERSION_3)) {
         http_answer_error(http, 409, "refused",
                           "a pause needs cluster version 3: run `quorate upgrade finalize` first",
                           bytes_of(NULL, 0));
@@ -365,7 +365,7 @@ void http_cut_pause(struct http_session *http, const struct http_words *words)
     struct http_cut *cut = begin(http, false);
     cut->pause = (struct write_pause){.done = on_paused, .owner = cut};
     node_pause_begin(
-        http->session->front->node, &cut->pause, keyspace->id,
+        http->session->front->node->router, &cut->pause, keyspace->id,
         (uint32_t)((factor > 0 ? factor : 1) * (PAUSE_MS + PAUSE_MS_PER_SHARD * shards)));
 }
 
@@ -377,5 +377,5 @@ void http_cut_resume(struct http_session *http, const struct http_words *words)
     }
     struct http_cut *cut = begin(http, false);
     cut->pause = (struct write_pause){.done = on_paused, .owner = cut, .number = number};
-    node_pause_end(http->session->front->node, &cut->pause);
+    node_pause_end(http->session->front->node->router, &cut->pause);
 }

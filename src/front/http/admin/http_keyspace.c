@@ -346,7 +346,7 @@ void http_keyspace_create(const struct http_keyspace *wanted,
                                    : (uint32_t)(is_raft ? VALUE_SIZE_MAX : VALUE_SIZE_DEFAULT);
     keyspace->refuses_cross_shard = said->refuses_cross_shard;
     keyspace->quota = said->quota;
-    dead_nodes_name(front->node, map, out_command);
+    dead_nodes_name(front->node->control, map, out_command);
 }
 
 void http_keyspace_alter(const struct http_keyspace *wanted,
@@ -390,5 +390,5 @@ void http_keyspace_reshard(const struct http_keyspace *wanted,
     out_command->keyspace.shard_count =
         wanted->has_shards ? wanted->said.shard_count
                            : (uint16_t)(present->shard_count + wanted->split_count);
-    dead_nodes_name(front->node, map, out_command);
+    dead_nodes_name(front->node->control, map, out_command);
 }

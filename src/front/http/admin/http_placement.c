@@ -40,7 +40,7 @@ void http_inspect_placement(struct http_session *http, const struct http_words *
     buf_append_format(&body, "{\"placement\":\"%s\",\"ranges\":[",
                       cluster_placement_text(keyspace->placement));
     const struct placement *placement =
-        node_placement_view(http->session->front->node, keyspace->id);
+        node_placement_view(http->session->front->node->ctx, keyspace->id);
     if (placement != NULL) {
         print_ranges(&body, placement);
     }
@@ -53,16 +53,17 @@ static json_t *make_location(const struct node *node,
                              const struct cluster_keyspace *keyspace,
                              struct bytes key)
 {
-    const group_id group = node_group_of_key(node, keyspace->id, key);
-    const struct cluster_shard *shard = cluster_map_shard(node_map(node), group);
-    const node_id leader = node_group_leader(node, group);
+    const group_id group = node_group_of_key(node->ctx, keyspace->id, key);
+    const struct cluster_shard *shard = cluster_map_shard(node_map(node->ctx), group);
+    const node_id leader = node_group_leader(node->control, group);
     json_t *replicas = json_array();
     for (size_t i = 0; shard != NULL && i < shard->replicas.count; i++) {
         (void)json_array_append_new(replicas, http_json_of_count(shard->replicas.nodes[i]));
     }
     json_t *point =
         keyspace_has_several_shards(keyspace)
-            ? json_sprintf("%llu", (unsigned long long)node_point_of_key(node, keyspace->id, key))
+            ? json_sprintf("%llu",
+                           (unsigned long long)node_point_of_key(node->ctx, keyspace->id, key))
             : json_null();
     return json_pack("{s:o,s:o,s:o,s:o}", "shard", http_json_of_count(group), "point", point,
                      "leader", leader != NODE_NONE ? http_json_of_count(leader) : json_null(),

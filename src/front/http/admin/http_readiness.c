@@ -32,7 +32,7 @@ static void on_probed(struct node_probe *probe, struct bytes failure)
     if (failure.size > 0) {
         answer_not_ready(http, "this level cannot be served here now", failure);
     } else if (probe->keyspace == KEYSPACE_NONE &&
-               !node_is_ready(http->session->front->node, is_local, reason)) {
+               !node_is_ready(http->session->front->node->control, is_local, reason)) {
         answer_not_ready(http, "catching up", bytes_of_text(reason));
     } else {
         http_answer(http, 200,
@@ -46,7 +46,7 @@ static void on_probed(struct node_probe *probe, struct bytes failure)
 static void abandon(struct http_errand *errand)
 {
     struct readiness_check *check = LIST_ITEM(errand, struct readiness_check, errand);
-    node_probe_cancel(check->http->session->front->node, &check->probe);
+    node_probe_cancel(check->http->session->front->node->control, &check->probe);
     heap_free(check);
 }
 
@@ -67,7 +67,7 @@ static bool may_probe(struct http_session *http, enum level *out_level)
         answer_not_ready(http, "starting", bytes_of_text(status.waiting_for));
         return false;
     }
-    if (node_refuses_writes(http->session->front->node)) {
+    if (node_refuses_writes(http->session->front->node->ctx)) {
         answer_not_ready(http, "split brain",
                          bytes_of_text("writes are refused: see quorate split-brain status"));
         return false;
@@ -91,7 +91,7 @@ static void start_probe(struct http_session *http, enum level level, keyspace_id
         .began_us = metrics_begin(front->metrics),
     };
     http_await(http, &check->errand);
-    node_probe_start(front->node, &check->probe);
+    node_probe_start(front->node->control, &check->probe);
 }
 
 void http_readiness_of_node(struct http_session *http, const struct http_words *words)
@@ -110,7 +110,7 @@ void http_readiness_of_keyspace(struct http_session *http, const struct http_wor
         return;
     }
     const struct cluster_keyspace *keyspace =
-        node_keyspace_by_name(http->session->front->node, words->at[0]);
+        node_keyspace_by_name(http->session->front->node->ctx, words->at[0]);
     if (keyspace == NULL) {
         http_answer_error(http, 404, "no_keyspace", "there is no such keyspace", words->at[0]);
         return;

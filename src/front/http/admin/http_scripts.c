@@ -100,7 +100,7 @@ void http_scripts_export(struct http_session *http, const struct http_words *wor
         http_answer_error(http, 400, "bad_request", "the cursor is not one of this listing", text);
         return;
     }
-    if (!node_has_version(http->session->front->node, CLUSTER_VERSION_3)) {
+    if (!node_has_version(http->session->front->node->ctx, CLUSTER_VERSION_3)) {
         answer_page(http, json_null(), json_array(), 0);
         return;
     }

@@ -80,10 +80,10 @@ static json_t *make_history(const struct replica_view *view)
     return history;
 }
 
-static json_t *make_raft(const struct node *node, group_id group)
+static json_t *make_raft(const struct groups *groups, group_id group)
 {
     struct replica_view view;
-    if (!node_replica_view(node, group, &view)) {
+    if (!node_replica_view(groups, group, &view)) {
         return json_null();
     }
     const struct raft *raft = view.raft;
@@ -118,16 +118,16 @@ static json_t *make_backlog(const struct copy_status *copy)
     return backlog;
 }
 
-static json_t *make_copy(const struct node *node, group_id group)
+static json_t *make_copy(const struct copies *copies, group_id group)
 {
-    for (size_t i = 0; i < node_copy_count(node); i++) {
+    for (size_t i = 0; i < node_copy_count(copies); i++) {
         group_id here = 0;
-        const uint64_t applied = node_copy_applied(node, i, &here);
+        const uint64_t applied = node_copy_applied(copies, i, &here);
         if (here != group) {
             continue;
         }
         struct copy_status copy;
-        node_copy_status(node, i, &copy);
+        node_copy_status(copies, i, &copy);
         json_t *json = json_pack("{s:b}", "complete", copy.is_whole);
         set_count(json, "applied", applied);
         set_count(json, "tombstones", copy.forgettable);
@@ -145,16 +145,17 @@ void http_inspect_shard(struct http_session *http, const struct http_words *word
     const struct node *node = http->session->front->node;
     int64_t id = 0;
     if (!bytes_to_int64(words->at[0], &id) || id < 0 || id > UINT32_MAX ||
-        (id != CLUSTER_GROUP_ROOT && cluster_map_shard(node_map(node), (group_id)id) == NULL)) {
+        (id != CLUSTER_GROUP_ROOT &&
+         cluster_map_shard(node_map(node->ctx), (group_id)id) == NULL)) {
         http_answer_error(http, 404, "not_found", "there is no such shard: /status lists them",
                           words->at[0]);
         return;
     }
     json_t *json = json_object();
     set_count(json, "shard", (uint64_t)id);
-    set_node(json, "node", node_self(node));
-    (void)json_object_set_new(json, "raft", make_raft(node, (group_id)id));
-    (void)json_object_set_new(json, "leaderless", make_copy(node, (group_id)id));
+    set_node(json, "node", node_self(node->ctx));
+    (void)json_object_set_new(json, "raft", make_raft(node->groups, (group_id)id));
+    (void)json_object_set_new(json, "leaderless", make_copy(node->copies, (group_id)id));
     http_answer_json(http, 200, json);
 }
 
@@ -174,11 +175,11 @@ static void add_lag(json_t *lags, group_id shard, node_id node, uint64_t entries
 static void add_followers(json_t *lags, const struct node *node, size_t place)
 {
     struct node_group_status group;
-    node_group_status(node, place, &group);
-    const struct cluster_map *map = node_map(node);
+    node_group_status(node->groups, place, &group);
+    const struct cluster_map *map = node_map(node->ctx);
     for (size_t i = 0; group.role == RAFT_LEADER && i < map->node_count; i++) {
         uint64_t lag = 0;
-        if (node_group_lag(node, place, map->nodes[i].id, &lag)) {
+        if (node_group_lag(node->control, place, map->nodes[i].id, &lag)) {
             add_lag(lags, group.group, map->nodes[i].id, lag);
         }
     }
@@ -192,12 +193,12 @@ void http_inspect_lag(struct http_session *http, const struct http_words *words)
     }
     const struct node *node = http->session->front->node;
     json_t *lags = json_array();
-    for (size_t place = 0; place < node_group_count(node); place++) {
+    for (size_t place = 0; place < node_group_count(node->groups); place++) {
         add_followers(lags, node, place);
     }
-    for (size_t place = 0; place < node_copy_count(node); place++) {
+    for (size_t place = 0; place < node_copy_count(node->copies); place++) {
         struct copy_status copy;
-        node_copy_status(node, place, &copy);
+        node_copy_status(node->copies, place, &copy);
         for (size_t i = 0; i < copy.peer_count; i++) {
             add_lag(lags, copy.group, copy.peers[i].node, copy.peers[i].operations);
         }

@@ -36,7 +36,7 @@ static json_t *make_foreign(const struct foreign_status *foreign)
 static json_t *make_ignored_list(const struct front *front)
 {
     struct cluster_address stranger;
-    const enum ignored_list ignored = node_ignored_list(front->node, &stranger);
+    const enum ignored_list ignored = node_ignored_list(front->node->control, &stranger);
     if (ignored == IGNORED_LIST_NONE) {
         return json_null();
     }
@@ -52,15 +52,15 @@ static json_t *make_ignored_list(const struct front *front)
 void http_split_brain_add(json_t *status, const struct front *front)
 {
     struct foreign_status foreign[FOREIGN_CLUSTERS_MAX];
-    const size_t count = node_foreign_clusters(front->node, foreign);
-    const struct cluster_map *map = node_map(front->node);
+    const size_t count = node_foreign_clusters(front->node->control, foreign);
+    const struct cluster_map *map = node_map(front->node->ctx);
     json_t *list = json_array();
     for (size_t i = 0; i < count; i++) {
         (void)json_array_append_new(list, make_foreign(&foreign[i]));
     }
     (void)json_object_set_new(status, "cluster_id", make_id(map != NULL ? map->cluster_id : 0));
     (void)json_object_set_new(status, "refuses_writes",
-                              json_boolean(node_refuses_writes(front->node)));
+                              json_boolean(node_refuses_writes(front->node->ctx)));
     (void)json_object_set_new(status, "foreign_clusters", list);
     (void)json_object_set_new(status, "ignored_list", make_ignored_list(front));
 }
@@ -68,10 +68,10 @@ void http_split_brain_add(json_t *status, const struct front *front)
 void http_split_brain_print_verdict(struct buf *out, const struct node *node)
 {
     struct foreign_status foreign[FOREIGN_CLUSTERS_MAX];
-    if (node_foreign_clusters(node, foreign) > 0) {
+    if (node_foreign_clusters(node->control, foreign) > 0) {
         buf_append_format(out, "; %s: see quorate split-brain status",
-                          node_refuses_writes(node) ? "split brain, writes are refused"
-                                                    : "another cluster has a node in common");
+                          node_refuses_writes(node->ctx) ? "split brain, writes are refused"
+                                                         : "another cluster has a node in common");
     }
 }
 
@@ -81,13 +81,13 @@ void http_split_brain_print_metrics(struct buf *out, const struct node *node)
     struct cluster_address stranger;
     metrics_number(out, "quorate_foreign_clusters", "gauge",
                    "Other clusters that have a peer address in common with this one.",
-                   (double)node_foreign_clusters(node, foreign));
+                   (double)node_foreign_clusters(node->control, foreign));
     metrics_number(out, "quorate_split_brain", "gauge",
                    "1 while the node refuses writes because of another cluster.",
-                   node_refuses_writes(node) ? 1 : 0);
+                   node_refuses_writes(node->ctx) ? 1 : 0);
     metrics_number(out, "quorate_cluster_list_ignored", "gauge",
                    "1 when a --cluster list is meant to form a cluster, but this node has one.",
-                   node_ignored_list(node, &stranger) != IGNORED_LIST_NONE ? 1 : 0);
+                   node_ignored_list(node->control, &stranger) != IGNORED_LIST_NONE ? 1 : 0);
 }
 
 static bool take_id(const json_t *value, void *out)
@@ -124,13 +124,14 @@ void http_split_brain_keep(struct http_session *http, const struct http_words *w
     }
     struct node *node = http->session->front->node;
     char reason[256];
-    const int err = node_keep_cluster(node, cluster_id, reason, sizeof reason);
+    const int err = node_keep_cluster(node->control, cluster_id, reason, sizeof reason);
     if (err != Q_OK) {
         http_answer_error(http, err == Q_EINVAL ? 409 : 503,
                           err == Q_EINVAL ? "refused" : "not_ready", reason, bytes_of(NULL, 0));
         return;
     }
     http_answer(http, 200,
-                bytes_of_text(cluster_id == node_map(node)->cluster_id ? "{\"stops\":false}\n"
-                                                                       : "{\"stops\":true}\n"));
+                bytes_of_text(cluster_id == node_map(node->ctx)->cluster_id
+                                  ? "{\"stops\":false}\n"
+                                  : "{\"stops\":true}\n"));
 }

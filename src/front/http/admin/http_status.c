@@ -40,7 +40,7 @@ static void look_at_group(struct overview *overview, const struct cluster_shard 
 {
     int live = 0;
     for (size_t i = 0; i < shard->replicas.count; i++) {
-        live += node_is_up(overview->front->node, shard->replicas.nodes[i]) ? 1 : 0;
+        live += node_is_up(overview->front->node->control, shard->replicas.nodes[i]) ? 1 : 0;
     }
     const int spare = live - ((int)shard->replicas.count / 2 + 1);
     if (spare < overview->spare) {
@@ -50,11 +50,11 @@ static void look_at_group(struct overview *overview, const struct cluster_shard 
     if (spare < 0 && shard->group != CLUSTER_GROUP_ROOT && overview->stalled_shard == NULL) {
         overview->stalled_shard = shard;
     }
-    overview->unavailable +=
-        shard->group != CLUSTER_GROUP_ROOT && !shard_is_available(overview->front->node, shard);
+    overview->unavailable += shard->group != CLUSTER_GROUP_ROOT &&
+                             !shard_is_available(overview->front->node->control, shard);
     overview->moving += cluster_shard_is_moving(shard) ? 1 : 0;
-    const struct cluster_node *leader =
-        cluster_map_node(overview->map, node_group_leader(overview->front->node, shard->group));
+    const struct cluster_node *leader = cluster_map_node(
+        overview->map, node_group_leader(overview->front->node->control, shard->group));
     if (leader != NULL && shard->group != CLUSTER_GROUP_ROOT) {
         (void)json_array_append_new(overview->led[leader - overview->map->nodes],
                                     http_json_of_count(shard->group));
@@ -65,15 +65,15 @@ static void look_at_replica(struct overview *overview, size_t place)
 {
     const struct cluster_map *map = overview->map;
     struct node_group_status group;
-    node_group_status(overview->front->node, place, &group);
-    if (node_group_leader(overview->front->node, group.group) == NODE_NONE) {
+    node_group_status(overview->front->node->groups, place, &group);
+    if (node_group_leader(overview->front->node->control, group.group) == NODE_NONE) {
         overview->leaderless_first =
             overview->leaderless == 0 ? group.group : overview->leaderless_first;
         overview->leaderless++;
     }
     for (size_t i = 0; i < map->node_count && group.role == RAFT_LEADER; i++) {
         uint64_t lag = 0;
-        if (node_group_lag(overview->front->node, place, map->nodes[i].id, &lag)) {
+        if (node_group_lag(overview->front->node->control, place, map->nodes[i].id, &lag)) {
             overview->lags[i] = lag > overview->lags[i] ? lag : overview->lags[i];
             overview->has_lag[i] = true;
             overview->leads = true;
@@ -86,14 +86,14 @@ static void look(struct overview *overview)
     const struct cluster_map *map = overview->map;
     overview->spare = CLUSTER_REPLICAS_MAX;
     for (size_t i = 0; map != NULL && i < map->node_count; i++) {
-        overview->alive += node_is_up(overview->front->node, map->nodes[i].id) ? 1 : 0;
+        overview->alive += node_is_up(overview->front->node->control, map->nodes[i].id) ? 1 : 0;
         overview->led[i] = json_array();
         overview->has_cells = overview->has_cells || map->nodes[i].first_cell != 0;
     }
     for (size_t i = 0; map != NULL && i <= map->shard_count; i++) {
         look_at_group(overview, i == 0 ? &map->root : &map->shards[i - 1]);
     }
-    for (size_t i = 0; map != NULL && i < node_group_count(overview->front->node); i++) {
+    for (size_t i = 0; map != NULL && i < node_group_count(overview->front->node->groups); i++) {
         look_at_replica(overview, i);
     }
 }
@@ -116,7 +116,7 @@ static const char *what_is_left(const struct overview *overview, group_id group)
         return "members and keyspaces stay as they are";
     }
     const struct cluster_shard *shard = cluster_map_shard(overview->map, group);
-    if (shard_replicas_running(overview->front->node, shard) == 0) {
+    if (shard_replicas_running(overview->front->node->control, shard) == 0) {
         return "none of its keys is served";
     }
     return cluster_shard_is_leaderless(overview->map, shard)
@@ -165,10 +165,10 @@ static void print_leaders(struct buf *out, const struct overview *overview)
     }
 }
 
-static void print_broken_links(struct buf *out, const struct node *node)
+static void print_broken_links(struct buf *out, const struct control *control)
 {
     const struct broken_link *links = NULL;
-    const size_t count = node_broken_links(node, &links);
+    const size_t count = node_broken_links(control, &links);
     if (count > 0) {
         buf_append_format(out, "; node %u cannot reach node %u", links[0].from, links[0].to);
     }
@@ -202,7 +202,7 @@ static void print_known(struct buf *out, const struct overview *overview)
         }
     }
     print_spare(out, overview);
-    print_broken_links(out, overview->front->node);
+    print_broken_links(out, overview->front->node->control);
 }
 
 /* One sentence a person can act on. */
@@ -231,7 +231,7 @@ static json_t *make_addresses(const struct front *front, node_id id, const char 
 {
     json_t *json = json_pack("{s:s}", "peer", peer_address);
     struct client_address addresses[LISTENERS_MAX];
-    const size_t count = node_client_addresses(front->node, id, addresses);
+    const size_t count = node_client_addresses(front->node->control, id, addresses);
     for (size_t i = 0; i < count; i++) {
         char text[CLIENT_HOST_SIZE + 8];
         const bool is_v6 = strchr(addresses[i].host, ':') != NULL;
@@ -245,7 +245,7 @@ static json_t *make_addresses(const struct front *front, node_id id, const char 
 /* A normal member that can be reached is "up": what operators look for first. */
 static const char *state_text(const struct overview *overview, const struct cluster_node *node)
 {
-    if (!node_is_up(overview->front->node, node->id)) {
+    if (!node_is_up(overview->front->node->control, node->id)) {
         return "unreachable";
     }
     return node->state == CLUSTER_NODE_NORMAL ? "up" : cluster_node_state_text(node->state);
@@ -307,10 +307,10 @@ static json_t *make_nodes(const struct overview *overview)
     return nodes;
 }
 
-static json_t *make_broken_links(const struct node *node)
+static json_t *make_broken_links(const struct control *control)
 {
     const struct broken_link *links = NULL;
-    const size_t count = node_broken_links(node, &links);
+    const size_t count = node_broken_links(control, &links);
     json_t *all = json_array();
     for (size_t i = 0; i < count; i++) {
         (void)json_array_append_new(all, json_pack("{s:I,s:I}", "from", (json_int_t)links[i].from,
@@ -328,7 +328,8 @@ static json_t *make_keyspaces(const struct overview *overview)
     for (size_t i = 0; map != NULL && i < map->keyspace_count; i++) {
         if (map->keyspaces[i].succeeds == KEYSPACE_NONE) {
             (void)json_array_append_new(
-                keyspaces, http_keyspace_json(overview->front->node, map, &map->keyspaces[i]));
+                keyspaces,
+                http_keyspace_json(overview->front->node->control, map, &map->keyspaces[i]));
         }
     }
     return keyspaces;
@@ -345,7 +346,7 @@ static json_t *make_shard(const struct overview *overview,
                           const struct node_group_status *here)
 {
     const struct cluster_keyspace *keyspace = cluster_map_keyspace(overview->map, shard->keyspace);
-    const node_id leader = node_group_leader(overview->front->node, shard->group);
+    const node_id leader = node_group_leader(overview->front->node->control, shard->group);
     json_t *json = json_object();
     (void)json_object_set_new(json, "id", http_json_of_count(shard->group));
     (void)json_object_set_new(
@@ -360,8 +361,8 @@ static json_t *make_shard(const struct overview *overview,
         (void)json_array_append_new(replicas, http_json_of_count(shard->replicas.nodes[i]));
     }
     (void)json_object_set_new(json, "replicas", replicas);
-    (void)json_object_set_new(json, "available",
-                              json_boolean(shard_is_available(overview->front->node, shard)));
+    (void)json_object_set_new(
+        json, "available", json_boolean(shard_is_available(overview->front->node->control, shard)));
     (void)json_object_set_new(json, "term", make_known(here->term, here->term > 0));
     (void)json_object_set_new(json, "commit", make_known(here->commit_index, here->term > 0));
     (void)json_object_set_new(json, "applied", make_known(here->applied_index, here->term > 0));
@@ -373,14 +374,14 @@ static json_t *make_shards(const struct overview *overview, json_t **out_root)
 {
     json_t *shards = json_array();
     const struct cluster_map *map = overview->map;
-    const struct node *node = overview->front->node;
+    const struct groups *groups = overview->front->node->groups;
     size_t place = 0;
     *out_root = json_null();
     for (size_t i = 0; map != NULL && i <= map->shard_count; i++) {
         const struct cluster_shard *shard = i == 0 ? &map->root : &map->shards[i - 1];
         struct node_group_status here = {0};
-        while (place < node_group_count(node)) {
-            node_group_status(node, place, &here);
+        while (place < node_group_count(groups)) {
+            node_group_status(groups, place, &here);
             if (here.group >= shard->group) {
                 break;
             }
@@ -424,13 +425,13 @@ static json_t *make_vector(const struct copy_status *status)
 }
 
 /* The version vector of each complete copy, by shard. */
-static json_t *make_vectors(const struct node *node, size_t count)
+static json_t *make_vectors(const struct copies *copies, size_t count)
 {
     json_t *vectors = json_object();
     for (size_t i = 0; i < count; i++) {
         struct copy_status status;
         char shard[16];
-        node_copy_status(node, i, &status);
+        node_copy_status(copies, i, &status);
         (void)snprintf(shard, sizeof shard, "%u", status.group);
         if (status.is_whole) {
             (void)json_object_set_new(vectors, shard, make_vector(&status));
@@ -440,16 +441,16 @@ static json_t *make_vectors(const struct node *node, size_t count)
 }
 
 /* Of keyspaces without a leader: who has not got yet what was written here. */
-static json_t *make_copies(const struct node *node)
+static json_t *make_copies(const struct copies *copies)
 {
-    struct copies_summary copies;
-    node_copies_summary(node, &copies);
-    if (copies.count == 0) {
+    struct copies_summary summary;
+    node_copies_summary(copies, &summary);
+    if (summary.count == 0) {
         return json_null();
     }
     json_t *backlog = json_array();
-    for (size_t i = 0; i < copies.peer_count; i++) {
-        const struct copy_backlog *peer = &copies.peers[i];
+    for (size_t i = 0; i < summary.peer_count; i++) {
+        const struct copy_backlog *peer = &summary.peers[i];
         json_t *json = json_object();
         (void)json_object_set_new(json, "node", http_json_of_count(peer->node));
         (void)json_object_set_new(json, "writes", http_json_of_count(peer->operations));
@@ -458,16 +459,16 @@ static json_t *make_copies(const struct node *node)
         (void)json_array_append_new(backlog, json);
     }
     json_t *json = json_object();
-    (void)json_object_set_new(json, "shards", http_json_of_count(copies.count));
+    (void)json_object_set_new(json, "shards", http_json_of_count(summary.count));
     (void)json_object_set_new(json, "backlog", backlog);
-    (void)json_object_set_new(json, "conflicts", http_json_of_count(node_conflict_total(node)));
-    (void)json_object_set_new(json, "forgettable", http_json_of_count(copies.forgettable));
-    (void)json_object_set_new(json, "comparisons", http_json_of_count(copies.comparisons));
-    (void)json_object_set_new(json, "repairs", http_json_of_count(copies.repairs));
-    (void)json_object_set_new(json, "differing", http_json_of_count(copies.differing));
+    (void)json_object_set_new(json, "conflicts", http_json_of_count(node_conflict_total(copies)));
+    (void)json_object_set_new(json, "forgettable", http_json_of_count(summary.forgettable));
+    (void)json_object_set_new(json, "comparisons", http_json_of_count(summary.comparisons));
+    (void)json_object_set_new(json, "repairs", http_json_of_count(summary.repairs));
+    (void)json_object_set_new(json, "differing", http_json_of_count(summary.differing));
     (void)json_object_set_new(json, "waits_for",
-                              make_known(copies.waits_for, copies.waits_for != NODE_NONE));
-    (void)json_object_set_new(json, "vectors", make_vectors(node, copies.count));
+                              make_known(summary.waits_for, summary.waits_for != NODE_NONE));
+    (void)json_object_set_new(json, "vectors", make_vectors(copies, summary.count));
     return json;
 }
 
@@ -488,13 +489,13 @@ static json_t *make_listener(const struct front_listener *listener)
 /* Replicas on their way to other nodes; null when all are where they are to be. */
 static json_t *make_moves(const struct overview *overview)
 {
-    const struct node *node = overview->front->node;
-    const struct node_moves moves = node_moves(node);
+    const struct control *control = overview->front->node->control;
+    const struct node_moves moves = node_moves(control);
     struct node_move_status status;
     if (moves.since_ms == 0) {
         return json_null();
     }
-    node_move_status(node, &status);
+    node_move_status(control, &status);
     const size_t left = status.moving + status.misplaced;
     json_t *json = json_object();
     (void)json_object_set_new(json, "done", http_json_of_count(moves.done));
@@ -508,9 +509,9 @@ static json_t *make_moves(const struct overview *overview)
 
 /* What this node has handed over in reshards since its start, and how long keys were on their way.
  */
-static json_t *make_handed_over(const struct node *node)
+static json_t *make_handed_over(const struct control *control)
 {
-    const struct resharding_stats *stats = node_resharding_stats(node);
+    const struct resharding_stats *stats = node_resharding_stats(control);
     json_t *pauses = json_array();
     for (size_t i = 0; i < RESHARDING_PAUSES; i++) {
         json_t *pause = json_object();
@@ -529,7 +530,7 @@ static json_t *make_handed_over(const struct node *node)
 
 void http_status_print(struct buf *out, const struct front *front)
 {
-    struct overview overview = {.front = front, .map = node_map(front->node)};
+    struct overview overview = {.front = front, .map = node_map(front->node->ctx)};
     node_status(front->node, &overview.status);
     look(&overview);
     json_t *listeners = json_array();
@@ -542,14 +543,14 @@ void http_status_print(struct buf *out, const struct front *front)
     json_t *root = json_object();
     (void)json_object_set_new(root, "verdict", make_verdict(&overview));
     (void)json_object_set_new(root, "nodes", make_nodes(&overview));
-    (void)json_object_set_new(root, "broken_links", make_broken_links(front->node));
+    (void)json_object_set_new(root, "broken_links", make_broken_links(front->node->control));
     (void)json_object_set_new(root, "keyspaces", make_keyspaces(&overview));
     (void)json_object_set_new(root, "shards", shards);
     (void)json_object_set_new(root, "map_version", http_json_of_count(version));
     (void)json_object_set_new(root, "map_group", map_group);
     (void)json_object_set_new(root, "moves", make_moves(&overview));
-    (void)json_object_set_new(root, "leaderless", make_copies(front->node));
-    (void)json_object_set_new(root, "handed_over", make_handed_over(front->node));
+    (void)json_object_set_new(root, "leaderless", make_copies(front->node->copies));
+    (void)json_object_set_new(root, "handed_over", make_handed_over(front->node->control));
     (void)json_object_set_new(root, "listeners", listeners);
     (void)json_object_set_new(root, "self", http_json_of_count(overview.status.self));
     (void)json_object_set_new(root, "version", json_string(QUORATE_VERSION));

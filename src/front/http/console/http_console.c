@@ -43,11 +43,11 @@ static bool fits_policy(const char *host)
  * policy names only their ports. */
 static void append_members(struct buf *out, const struct front *front)
 {
-    const struct cluster_map *map = node_map(front->node);
+    const struct cluster_map *map = node_map(front->node->ctx);
     const size_t start = buf_size(out);
     for (size_t i = 0; map != NULL && i < map->node_count; i++) {
         struct client_address address;
-        if (!http_origin_of_member(front->node, map->nodes[i].id, &address)) {
+        if (!http_origin_of_member(front->node->control, map->nodes[i].id, &address)) {
             continue;
         }
         char source[CLIENT_HOST_SIZE + 16];
@@ -118,10 +118,10 @@ static bool may_write(const struct user *user)
 
 static json_t *make_keyspaces(const struct http_session *http)
 {
-    const struct node *node = http->session->front->node;
+    const struct node_context *ctx = http->session->front->node->ctx;
     json_t *keyspaces = json_array();
-    for (size_t i = 0; i < node_keyspace_count(node); i++) {
-        const struct cluster_keyspace *keyspace = node_keyspace_at(node, i);
+    for (size_t i = 0; i < node_keyspace_count(ctx); i++) {
+        const struct cluster_keyspace *keyspace = node_keyspace_at(ctx, i);
         if (!keyspace->is_provisional && session_has_keyspace(http->session, keyspace)) {
             (void)json_array_append_new(
                 keyspaces, json_pack("{s:o,s:s,s:b}", "name",

@@ -132,7 +132,7 @@ static void abandon(struct http_errand *errand)
     struct run *run = LIST_ITEM(errand, struct run, errand);
     for (size_t i = 0; i < IN_FLIGHT_MAX; i++) {
         if (run->places[i].is_busy) {
-            node_cancel(run->http->session->front->node, &run->places[i].ask);
+            router_cancel(run->http->session->front->node->router, &run->places[i].ask);
         }
     }
     run_free(run);
@@ -197,7 +197,7 @@ static void begin_next(struct run *run, uint32_t timeout_ms)
     place->began_us = metrics_begin(front->metrics);
     run->is_writing = writes;
     run->in_flight++;
-    node_submit(front->node, &place->ask);
+    router_submit(front->node->router, &place->ask);
 }
 
 static bool may_begin(const struct run *run)
@@ -255,7 +255,7 @@ static void set_deadline(struct run *run)
     const struct node_request *any = run->batch.writes ? &run->write : &run->read;
     run->deadline_ms =
         front->env->monotonic_ms(front->env->context) +
-        (any->timeout_ms > 0 ? any->timeout_ms : node_request_timeout_ms(front->node));
+        (any->timeout_ms > 0 ? any->timeout_ms : node_request_timeout_ms(front->node->ctx));
 }
 
 /* False: answered. */

@@ -31,7 +31,7 @@ static void atomic_free(struct atomic *atomic)
 static void abandon(struct http_errand *errand)
 {
     struct atomic *atomic = LIST_ITEM(errand, struct atomic, errand);
-    node_cancel(atomic->http->session->front->node, &atomic->ask);
+    router_cancel(atomic->http->session->front->node->router, &atomic->ask);
     atomic_free(atomic);
 }
 
@@ -128,16 +128,16 @@ static void on_reply(struct node_request *ask, struct bytes reply)
  * which elsewhere than in slots may differ all the same. False: answered. */
 static bool are_together(struct atomic *atomic, const struct cluster_keyspace *keyspace)
 {
-    const struct node *node = atomic->http->session->front->node;
+    const struct node_context *ctx = atomic->http->session->front->node->ctx;
     const struct batch *batch = &atomic->batch;
     const struct bytes first = batch->operations[0].key;
-    const uint64_t point = node_point_of_key(node, keyspace->id, first);
+    const uint64_t point = node_point_of_key(ctx, keyspace->id, first);
     const bool has_id =
-        atomic->ask.request.request_id.size > 0 && !keyspace_crosses_shards(node, keyspace);
+        atomic->ask.request.request_id.size > 0 && !keyspace_crosses_shards(ctx, keyspace);
     for (size_t i = 1; i < batch->count; i++) {
         const struct bytes key = batch->operations[i].key;
-        if ((keyspace_has_slot_rule(node, keyspace) &&
-             node_point_of_key(node, keyspace->id, key) != point) ||
+        if ((keyspace_has_slot_rule(ctx, keyspace) &&
+             node_point_of_key(ctx, keyspace->id, key) != point) ||
             (has_id && slot_of_key(key) != slot_of_key(first))) {
             char detail[40];
             (void)snprintf(detail, sizeof detail, "operations[%zu]", i);
@@ -228,7 +228,7 @@ static void submit(struct atomic *atomic)
     atomic->began_us = metrics_begin(atomic->http->session->front->metrics);
     /* It may end at once, and then the batch is gone. */
     atomic->ask.pipeline = &atomic->http->session->pipeline;
-    node_submit(atomic->http->session->front->node, &atomic->ask);
+    router_submit(atomic->http->session->front->node->router, &atomic->ask);
     heap_free(encoding.commands);
     heap_free(encoding.versions);
     heap_free(encoding.args);

@@ -32,7 +32,7 @@ bool http_causal_take(struct http_session *http,
 void http_causal_tell(struct http_session *http, const struct node_request *request)
 {
     const struct cluster_keyspace *keyspace =
-        node_keyspace(http->session->front->node, request->request.keyspace);
+        node_keyspace(http->session->front->node->ctx, request->request.keyspace);
     char token[CAUSAL_TEXT_MAX];
     if (request->token == NULL || keyspace == NULL) {
         return;

@@ -13,11 +13,11 @@
 const struct cluster_keyspace *http_options_keyspace(struct http_session *http, struct bytes name)
 {
     const struct node *node = http->session->front->node;
-    const struct cluster_keyspace *keyspace = node_keyspace_by_name(node, name);
+    const struct cluster_keyspace *keyspace = node_keyspace_by_name(node->ctx, name);
     if (!http_access_has_keyspace(http, keyspace, name)) {
         return NULL;
     }
-    if (keyspace == NULL && node_keyspace_count(node) == 0) {
+    if (keyspace == NULL && node_keyspace_count(node->ctx) == 0) {
         struct node_status status;
         node_status(node, &status);
         http_answer_error(http, 503, "not_ready", "this node does not know its cluster yet",

@@ -69,7 +69,7 @@ static void abandon(struct http_errand *errand)
 {
     struct scan *scan = LIST_ITEM(errand, struct scan, errand);
     if (scan->is_asking && scan->snapshot == NULL) {
-        node_cancel(scan->http->session->front->node, &scan->ask);
+        router_cancel(scan->http->session->front->node->router, &scan->ask);
     }
     scan_free(scan);
 }
@@ -101,11 +101,11 @@ static void print_item(struct buf *out,
 /* The cursor from which on a key is found. */
 static uint64_t cursor_of_key(const struct scan *scan, struct bytes key)
 {
-    const struct node *node = scan->http->session->front->node;
+    const struct node_context *ctx = scan->http->session->front->node->ctx;
     const struct cluster_shard *shard = NULL;
-    if (scan->order == SCAN_BY_SHARD && node_keyspace(node, scan->request.keyspace) != NULL) {
+    if (scan->order == SCAN_BY_SHARD && node_keyspace(ctx, scan->request.keyspace) != NULL) {
         shard =
-            cluster_map_shard(node_map(node), node_group_of_key(node, scan->request.keyspace, key));
+            cluster_map_shard(node_map(ctx), node_group_of_key(ctx, scan->request.keyspace, key));
     }
     return scan_cursor_at(scan->order, shard != NULL ? shard->index : 0, key_place(key));
 }
@@ -151,7 +151,7 @@ static void print_items(struct scan *scan, struct reader *r, int64_t count, stru
 
 static uint16_t cluster_version(const struct scan *scan)
 {
-    return node_cluster_version(scan->http->session->front->node);
+    return node_cluster_version(scan->http->session->front->node->ctx);
 }
 
 static void print_cursor(struct buf *out, const struct scan *scan)
@@ -300,10 +300,10 @@ static int64_t count_to_ask(const struct scan *scan)
 /* The order in which the node will go on from the cursor. */
 static void note_order(struct scan *scan)
 {
-    const struct node *node = scan->http->session->front->node;
-    const struct cluster_keyspace *keyspace = node_keyspace(node, scan->request.keyspace);
+    const struct node_context *ctx = scan->http->session->front->node->ctx;
+    const struct cluster_keyspace *keyspace = node_keyspace(ctx, scan->request.keyspace);
     if (keyspace != NULL) {
-        scan->order = scan_order_of(keyspace, node_cluster_version(node), scan->cursor);
+        scan->order = scan_order_of(keyspace, node_cluster_version(ctx), scan->cursor);
     }
 }
 
@@ -334,7 +334,7 @@ static void walk(struct scan *scan)
     if (scan->snapshot != NULL) {
         scan_snapshot_read(scan->snapshot, &scan->ask);
     } else {
-        node_submit(front->node, &scan->ask);
+        router_submit(front->node->router, &scan->ask);
     }
     scan->is_submitting = false;
     if (!scan->is_asking && take_reply(scan)) {
@@ -387,7 +387,8 @@ static bool take_after(struct scan *scan)
 /* Sets the cursor to the key that the client had last. False: the client has been told why not. */
 static bool begin_after(struct scan *scan, const struct cluster_keyspace *keyspace)
 {
-    if (!scan_order_is_stable(keyspace, node_cluster_version(scan->http->session->front->node))) {
+    if (!scan_order_is_stable(keyspace,
+                              node_cluster_version(scan->http->session->front->node->ctx))) {
         http_answer_error(
             scan->http, 409, "order_changed",
             "the keyspace has changed and the upgrade of the cluster is not "
@@ -484,7 +485,7 @@ void http_scan_read(struct http_session *http, const struct http_words *words)
     scan->request.max_stale_ms = scan->ask.request.max_stale_ms;
     if (scan->wants_snapshot) {
         scan->ask.request = scan->request;
-        scan->snapshot = scan_snapshot_new(http->session->front->node, &scan->ask);
+        scan->snapshot = scan_snapshot_new(http->session->front->node->router, &scan->ask);
     }
     http_await(http, &scan->errand);
     walk(scan);

@@ -6,6 +6,7 @@
 #include "base/os/heap.h"
 #include "base/os/log.h"
 #include "node/control/backup/cut_parts.h"
+#include "node/control/state.h"
 #include "node/leaderless/copies.h"
 #include "node/leaderless/copy_clock.h"
 #include "node/leaderless/copy_time.h"
@@ -46,23 +47,24 @@ struct cuts {
     uint64_t last_backup_ms;
 };
 
-static struct cuts *cuts_of(struct node *node)
+static struct cuts *cuts_of(struct control *control)
 {
-    if (node->cuts == NULL) {
-        node->cuts = heap_alloc(sizeof *node->cuts);
-        list_init(&node->cuts->held);
-        list_init(&node->cuts->pages);
-        list_init(&node->cuts->waiting);
+    if (control->cuts == NULL) {
+        control->cuts = heap_alloc(sizeof *control->cuts);
+        list_init(&control->cuts->held);
+        list_init(&control->cuts->pages);
+        list_init(&control->cuts->waiting);
     }
-    return node->cuts;
+    return control->cuts;
 }
 
-static struct cut *find(const struct node *node, uint64_t id)
+static struct cut *find(const struct control *control, uint64_t id)
 {
-    if (node->cuts == NULL) {
+    if (control->cuts == NULL) {
         return NULL;
     }
-    for (struct list *link = node->cuts->held.next; link != &node->cuts->held; link = link->next) {
+    for (struct list *link = control->cuts->held.next; link != &control->cuts->held;
+         link = link->next) {
         struct cut *cut = LIST_ITEM(link, struct cut, link);
         if (cut->about.id == id) {
             return cut;
@@ -82,11 +84,11 @@ static void stop_stream(struct cut *cut)
 }
 
 /* Somebody is there: the cut is held on, and is the last one to be dropped. */
-static void renew(struct node *node, struct cut *cut)
+static void renew(struct control *control, struct cut *cut)
 {
-    cut->until_ms = node->now_ms + CUT_LEASE_MS;
+    cut->until_ms = control->ctx->now_ms + CUT_LEASE_MS;
     list_remove(&cut->link);
-    list_append(&node->cuts->held, &cut->link);
+    list_append(&control->cuts->held, &cut->link);
 }
 
 static void refuse_page(struct cut_page *page, int result)
@@ -106,7 +108,7 @@ static struct cut_page *detach(struct cut *cut)
     return page;
 }
 
-static void answer_page(struct node *node, struct cut *cut)
+static void answer_page(struct control *control, struct cut *cut)
 {
     struct cut_page *page = detach(cut);
     struct buf bytes = cut->bytes; /* Whoever is answered may close the cut, or ask for more. */
@@ -115,19 +117,19 @@ static void answer_page(struct node *node, struct cut *cut)
     if (cut->stream.is_over) {
         stop_stream(cut); /* Its iterators keep files of the engine. */
     }
-    renew(node, cut);
+    renew(control, cut);
     page->result = Q_OK;
     page->bytes = buf_bytes(&bytes);
     page->done(page);
     buf_deinit(&bytes);
 }
 
-static void drop(struct node *node, struct cut *cut, int why)
+static void drop(struct control *control, struct cut *cut, int why)
 {
     stop_stream(cut);
-    node->engine->ops->snapshot_free(node->engine, cut->snapshot);
+    control->ctx->engine->ops->snapshot_free(control->ctx->engine, cut->snapshot);
     list_remove(&cut->link);
-    node->cuts->count--;
+    control->cuts->count--;
     struct cut_page *page = cut->page != NULL ? detach(cut) : NULL;
     buf_deinit(&cut->bytes);
     handover_deinit(&cut->share.handover);
@@ -140,22 +142,22 @@ static void drop(struct node *node, struct cut *cut, int why)
 /* ---- opening ---- */
 
 /* Everything that was acknowledged before it was asked for is in the state. */
-static struct cut *take(struct node *node,
+static struct cut *take(struct control *control,
                         const struct node_cut *about,
                         struct cut_opening *opening)
 {
-    struct cuts *cuts = cuts_of(node);
+    struct cuts *cuts = cuts_of(control);
     struct cut *cut = heap_alloc(sizeof *cut);
-    const uint64_t salt = node->identity.incarnation;
+    const uint64_t salt = control->ctx->identity.incarnation;
     const uint64_t number = ++cuts->last_number;
     const uint64_t id = hash_bytes_seeded(bytes_of(&number, sizeof number), salt) >> (64 - ID_BITS);
     cut->about = *about;
     cut->about.id = id > 0 ? id : 1;
-    cut->is_leaderless = group_is_leaderless(node, about->group);
-    cut->snapshot = node->engine->ops->snapshot_new(node->engine);
+    cut->is_leaderless = group_is_leaderless(control->groups, about->group);
+    cut->snapshot = control->ctx->engine->ops->snapshot_new(control->ctx->engine);
     list_init(&cut->link);
     cuts->count++;
-    renew(node, cut);
+    renew(control, cut);
     log_event(LOG_INFO, "cut", "group=%u index=%llu", about->group,
               (unsigned long long)about->index);
     opening->cut = cut->about;
@@ -173,7 +175,7 @@ static void refuse(struct cut_opening *opening, int result, node_id leader)
  * all. A node that has not heard of a reshard is told by the shard's own state. */
 static bool is_resharded(const struct replica *replica)
 {
-    const struct view *view = &replica->node->view;
+    const struct view *view = &replica->ctx->view;
     const struct cluster_shard *shard = cluster_map_shard(view->map, replica->group);
     return shard == NULL || view_is_resharded(view, shard->keyspace) ||
            handover_job(&replica->machine.handover) > view->map->version;
@@ -195,7 +197,7 @@ static void take_of_leader(const struct replica *replica, struct cut_opening *op
                                    .reshard = handover_job(handover),
                                    .passed = handover->passed,
                                    .frozen = handover->frozen};
-    struct cut_share *share = &take(replica->node, &about, opening)->share;
+    struct cut_share *share = &take(opening->control, &about, opening)->share;
     share->is_of_target = opening->passed != NULL;
     if (is_in_reshard) {
         handover_copy(&share->handover, handover);
@@ -208,9 +210,9 @@ static void take_of_leader(const struct replica *replica, struct cut_opening *op
 /* `is_confirmed`: a majority has said so since the cut was asked for. */
 static void decide(struct cut_opening *opening, bool is_confirmed)
 {
-    struct node *node = opening->node;
-    struct replica *replica = node_replica(node, opening->group);
-    const struct route *route = node_route(node, opening->group);
+    struct control *control = opening->control;
+    struct replica *replica = groups_replica(control->groups, opening->group);
+    const struct route *route = groups_route(control->groups, opening->group);
     const bool is_sound =
         replica != NULL && !snapshot_is_installing(replica) && !replica->fence.is_up;
     if (route == NULL) {
@@ -220,7 +222,7 @@ static void decide(struct cut_opening *opening, bool is_confirmed)
         refuse(opening, Q_ENOTLEADER, known != NODE_NONE ? known : route->hint);
     } else if (!is_confirmed || (opening->reshard == 0 && is_resharded(replica))) {
         refuse(opening, Q_EUNAVAILABLE, NODE_NONE);
-    } else if (cuts_of(node)->count >= CUTS_MAX) {
+    } else if (cuts_of(control)->count >= CUTS_MAX) {
         refuse(opening, Q_EBUSY, NODE_NONE);
     } else {
         take_of_leader(replica, opening);
@@ -237,7 +239,7 @@ static void on_confirmed(struct node_request *question, struct bytes reply)
         reply_read(&r, &item) && item.kind == REPLY_STATUS && question->forwarded_to == NODE_NONE;
     Q_MARK_IF(CUT_NOT_CONFIRMED, !is_confirmed);
     decide(opening, is_confirmed);
-    opening->node = NULL;
+    opening->control = NULL;
     opening->done(opening);
 }
 
@@ -245,7 +247,7 @@ static void on_confirmed(struct node_request *question, struct bytes reply)
 
 static void end_opening(struct cut_opening *opening)
 {
-    opening->node = NULL;
+    opening->control = NULL;
     list_remove(&opening->link);
     opening->done(opening);
 }
@@ -253,34 +255,35 @@ static void end_opening(struct cut_opening *opening)
 /* Whoever has more sends it, even when nothing happens otherwise. */
 static void ask_for_more(struct copy *copy, struct cut_opening *opening)
 {
-    const struct node *node = copy->node;
-    if (node->now_ms < opening->ask_at_ms) {
+    const struct node_context *ctx = copy->ctx;
+    if (ctx->now_ms < opening->ask_at_ms) {
         return;
     }
-    opening->ask_at_ms = node->now_ms + ASK_MS;
+    opening->ask_at_ms = ctx->now_ms + ASK_MS;
     for (size_t i = 0; i < copy->core.peer_count; i++) {
         copy_report(copy, copy->core.peers[i].node, true);
     }
 }
 
 /* True when it is over: the copy here has everything, or does not get it in time. */
-static bool look_at_copy(struct node *node, struct cut_opening *opening)
+static bool look_at_copy(struct control *control, struct cut_opening *opening)
 {
-    struct copy *copy = node_copy(node, opening->group);
-    if (copy == NULL || node->now_ms >= opening->until_ms) {
+    struct copy *copy = groups_copy(control->groups, opening->group);
+    if (copy == NULL || control->ctx->now_ms >= opening->until_ms) {
         refuse(opening, Q_EUNAVAILABLE, NODE_NONE);
     } else if (!vector_dominates(&copy->core.applied, &opening->seen)) {
         ask_for_more(copy, opening);
         return false;
-    } else if (cuts_of(node)->count >= CUTS_MAX) {
+    } else if (cuts_of(control)->count >= CUTS_MAX) {
         refuse(opening, Q_EBUSY, NODE_NONE);
     } else {
-        const uint64_t lead_ms = copy_time_lead_ms(node);
-        const struct node_cut about = {.group = copy->group,
-                                       .index = copy->machine.meta.applied_index,
-                                       .time_ms = copy_time_to_real(copies_time_ms(node), lead_ms),
-                                       .lead_ms = lead_ms};
-        (void)take(node, &about, opening);
+        const uint64_t lead_ms = copy_time_lead_ms(control->copies);
+        const struct node_cut about = {
+            .group = copy->group,
+            .index = copy->machine.meta.applied_index,
+            .time_ms = copy_time_to_real(copies_time_ms(control->copies), lead_ms),
+            .lead_ms = lead_ms};
+        (void)take(control, &about, opening);
     }
     return true;
 }
@@ -293,30 +296,31 @@ static void on_seen(struct node_request *question, struct bytes reply)
     if (!reply_read(&r, &item) || item.kind == REPLY_ERROR || question->forwarded_to != NODE_NONE) {
         refuse(opening, Q_EUNAVAILABLE, NODE_NONE);
         end_opening(opening);
-    } else if (look_at_copy(opening->node, opening)) {
+    } else if (look_at_copy(opening->control, opening)) {
         end_opening(opening);
     } else {
-        list_append(&cuts_of(opening->node)->waiting, &opening->link);
+        list_append(&cuts_of(opening->control)->waiting, &opening->link);
     }
 }
 
 /* There is no leader who has everything. But a read hears what the replicas have: all of them, or
  * a majority when one cannot be reached. Once that is here, a cut of the copy here has it. */
-static void open_leaderless(struct node *node, struct cut_opening *opening)
+static void open_leaderless(struct control *control, struct cut_opening *opening)
 {
     static const struct bytes key = {(const uint8_t *)"k", 1}; /* Any. */
-    const struct copy *copy = node_copy(node, opening->group);
+    const struct copy *copy = groups_copy(control->groups, opening->group);
     if (copy == NULL || !copy_may_serve(copy)) {
-        refuse(opening, Q_ENOTLEADER, groups_guess_leader(node, opening->group, node->now_ms));
+        refuse(opening, Q_ENOTLEADER,
+               groups_guess_leader(control->groups, opening->group, control->ctx->now_ms));
         end_opening(opening);
         return;
     }
-    const struct holders holders = copy_holders(node, opening->group);
+    const struct holders holders = copy_holders(control->copies, opening->group);
     enum level level = LEVEL_ALL;
     for (size_t i = 0; i < holders.count; i++) {
         level = holders.members[i].is_live ? level : LEVEL_QUORUM;
     }
-    opening->until_ms = node->now_ms + (uint64_t)2 * CONFIRM_MS;
+    opening->until_ms = control->ctx->now_ms + (uint64_t)2 * CONFIRM_MS;
     opening->question = (struct node_request){
         .request = {.op = OP_GET, .level = level, .args = &key, .arg_count = 1},
         .timeout_ms = CONFIRM_MS,
@@ -324,16 +328,16 @@ static void open_leaderless(struct node *node, struct cut_opening *opening)
         .owner = opening,
         .seen = &opening->seen,
     };
-    request_submit(node, &opening->question, opening->group);
+    request_submit(control->router, &opening->question, opening->group);
 }
 
-static void look_at_waiting(struct node *node)
+static void look_at_waiting(struct control *control)
 {
-    struct list *link = node->cuts->waiting.next;
-    while (link != &node->cuts->waiting) {
+    struct list *link = control->cuts->waiting.next;
+    while (link != &control->cuts->waiting) {
         struct cut_opening *opening = LIST_ITEM(link, struct cut_opening, link);
         link = link->next;
-        if (look_at_copy(node, opening)) {
+        if (look_at_copy(control, opening)) {
             end_opening(opening);
         }
     }
@@ -341,16 +345,18 @@ static void look_at_waiting(struct node *node)
 
 /* ---- opening: who may ---- */
 
-void node_cut_open(struct node *node, struct cut_opening *opening)
+void node_cut_open(struct control *control, struct cut_opening *opening)
 {
-    const struct replica *replica = node_replica(node, opening->group);
-    const bool may_lead = node->booted && node->failure == Q_OK && replica != NULL &&
-                          replica->raft.role == RAFT_LEADER && opening->group != CLUSTER_GROUP_ROOT;
-    opening->node = node;
+    const struct replica *replica = groups_replica(control->groups, opening->group);
+    const bool may_lead = control->ctx->booted && control->ctx->failure == Q_OK &&
+                          replica != NULL && replica->raft.role == RAFT_LEADER &&
+                          opening->group != CLUSTER_GROUP_ROOT;
+    opening->control = control;
     list_init(&opening->link);
-    if (node->booted && node->failure == Q_OK && group_is_leaderless(node, opening->group)) {
-        node->now_ms = node->env->monotonic_ms(node->env->context);
-        open_leaderless(node, opening);
+    if (control->ctx->booted && control->ctx->failure == Q_OK &&
+        group_is_leaderless(control->groups, opening->group)) {
+        control->ctx->now_ms = control->ctx->env->monotonic_ms(control->ctx->env->context);
+        open_leaderless(control, opening);
         return;
     }
     if (may_lead) {
@@ -360,34 +366,34 @@ void node_cut_open(struct node *node, struct cut_opening *opening)
             .done = on_confirmed,
             .owner = opening,
         };
-        request_submit(node, &opening->question, opening->group);
+        request_submit(control->router, &opening->question, opening->group);
         return;
     }
-    if (node->booted && opening->group != CLUSTER_GROUP_ROOT) {
+    if (control->ctx->booted && opening->group != CLUSTER_GROUP_ROOT) {
         decide(opening, false);
     } else {
-        refuse(opening, node->booted ? Q_ENOTFOUND : Q_EUNAVAILABLE, NODE_NONE);
+        refuse(opening, control->ctx->booted ? Q_ENOTFOUND : Q_EUNAVAILABLE, NODE_NONE);
     }
-    opening->node = NULL;
+    opening->control = NULL;
     opening->done(opening);
 }
 
 void node_cut_open_cancel(struct cut_opening *opening)
 {
-    if (opening->node != NULL) {
-        node_cancel(opening->node, &opening->question);
+    if (opening->control != NULL) {
+        router_cancel(opening->control->router, &opening->question);
         list_remove(&opening->link);
-        opening->node = NULL;
+        opening->control = NULL;
     }
 }
 
 /* ---- reading ---- */
 
-static void begin_stream(struct node *node, struct cut *cut, const struct cut_page *page)
+static void begin_stream(struct node_context *ctx, struct cut *cut, const struct cut_page *page)
 {
     stop_stream(cut);
     cut->stream = (struct cut_stream){
-        .engine = node->engine,
+        .engine = ctx->engine,
         .snapshot = cut->snapshot,
         .group = cut->about.group,
         .is_leaderless = cut->is_leaderless,
@@ -404,14 +410,14 @@ static void begin_stream(struct node *node, struct cut *cut, const struct cut_pa
     cut->next_number = 0;
 }
 
-void node_cut_read(struct node *node, struct cut_page *page)
+void node_cut_read(struct control *control, struct cut_page *page)
 {
     Q_CHECK(page->slot_from < page->slot_to && page->slot_to <= CUT_SLOT_END);
-    struct cut *cut = find(node, page->cut);
-    node->now_ms = node->env->monotonic_ms(node->env->context);
+    struct cut *cut = find(control, page->cut);
+    control->ctx->now_ms = control->ctx->env->monotonic_ms(control->ctx->env->context);
     list_init(&page->link);
     page->of = NULL;
-    if (cut == NULL || node->failure != Q_OK) {
+    if (cut == NULL || control->ctx->failure != Q_OK) {
         refuse_page(page, Q_ENOTFOUND);
         return;
     }
@@ -420,15 +426,15 @@ void node_cut_read(struct node *node, struct cut_page *page)
         return;
     }
     if (page->number == 0) {
-        begin_stream(node, cut, page);
+        begin_stream(control->ctx, cut, page);
     } else if (!cut->has_stream || page->number != cut->next_number) {
         refuse_page(page, Q_ESTALE);
         return;
     }
     cut->page = page;
-    cut->page_until_ms = node->now_ms + CUT_PAGE_MS;
+    cut->page_until_ms = control->ctx->now_ms + CUT_PAGE_MS;
     page->of = cut;
-    list_append(&node->cuts->pages, &page->link);
+    list_append(&control->cuts->pages, &page->link);
 }
 
 void node_cut_read_cancel(struct cut_page *page)
@@ -442,139 +448,140 @@ void node_cut_read_cancel(struct cut_page *page)
     }
 }
 
-bool node_cut_renew(struct node *node, uint64_t id, struct node_cut *out_cut)
+bool node_cut_renew(struct control *control, uint64_t id, struct node_cut *out_cut)
 {
-    struct cut *cut = find(node, id);
+    struct cut *cut = find(control, id);
     if (cut == NULL) {
         return false;
     }
-    node->now_ms = node->env->monotonic_ms(node->env->context);
-    renew(node, cut);
+    control->ctx->now_ms = control->ctx->env->monotonic_ms(control->ctx->env->context);
+    renew(control, cut);
     *out_cut = cut->about;
     return true;
 }
 
-bool node_cut_close(struct node *node, uint64_t id)
+bool node_cut_close(struct control *control, uint64_t id)
 {
-    struct cut *cut = find(node, id);
+    struct cut *cut = find(control, id);
     if (cut == NULL) {
         return false;
     }
-    drop(node, cut, Q_ENOTFOUND);
+    drop(control, cut, Q_ENOTFOUND);
     return true;
 }
 
-size_t node_cut_count(const struct node *node)
+size_t node_cut_count(const struct control *control)
 {
-    return node->cuts != NULL ? node->cuts->count : 0;
+    return control->cuts != NULL ? control->cuts->count : 0;
 }
 
-void node_note_backup(struct node *node)
+void node_note_backup(struct control *control)
 {
-    cuts_of(node)->last_backup_ms = node->env->wall_ms(node->env->context);
+    cuts_of(control)->last_backup_ms = control->ctx->env->wall_ms(control->ctx->env->context);
 }
 
-uint64_t node_last_backup_ms(const struct node *node)
+uint64_t node_last_backup_ms(const struct control *control)
 {
-    return node->cuts != NULL ? node->cuts->last_backup_ms : 0;
+    return control->cuts != NULL ? control->cuts->last_backup_ms : 0;
 }
 
 /* ---- the turn ---- */
 
 /* A slice of the page that waits longest. Then the others have their turn, and while there are
  * clients a moment passes, so that they get most of the time. */
-static void make_slice(struct node *node)
+static void make_slice(struct control *control)
 {
-    struct cuts *cuts = node->cuts;
+    struct cuts *cuts = control->cuts;
     struct cut_page *page = LIST_ITEM(cuts->pages.next, struct cut_page, link);
     struct cut *cut = page->of;
     list_remove(&page->link);
     list_append(&cuts->pages, &page->link);
-    cuts->next_ms = requests_load(node).count > 0 ? node->now_ms + 1 : 0;
+    cuts->next_ms = requests_load(control->router).count > 0 ? control->ctx->now_ms + 1 : 0;
     const int err = cut_stream_slice(&cut->stream, &cut->bytes);
     if (err != Q_OK) {
-        drop(node, cut, err);
-        node_judge_read(node, err);
+        drop(control, cut, err);
+        node_judge_read(control->ctx, err);
     } else if (cut->stream.is_over || buf_size(&cut->bytes) >= CUT_PAGE_SIZE ||
-               node->now_ms >= cut->page_until_ms) {
-        answer_page(node, cut);
+               control->ctx->now_ms >= cut->page_until_ms) {
+        answer_page(control, cut);
     }
 }
 
 /* What was held of a replica that turned out to be wrong may be wrong, too. */
-static bool is_doubtful(const struct node *node, const struct cut *cut)
+static bool is_doubtful(const struct groups *groups, const struct cut *cut)
 {
-    const struct replica *replica = node_replica(node, cut->about.group);
+    const struct replica *replica = groups_replica(groups, cut->about.group);
     return replica != NULL && replica->fence.is_up;
 }
 
 /* The first one is the one whose time is up first: pages put their cuts to the end. */
-static void expire(struct node *node)
+static void expire(struct control *control)
 {
-    struct list *link = list_first(&node->cuts->held);
+    struct list *link = list_first(&control->cuts->held);
     while (link != NULL) {
         struct cut *cut = LIST_ITEM(link, struct cut, link);
-        if (cut->until_ms > node->now_ms) {
+        if (cut->until_ms > control->ctx->now_ms) {
             return;
         }
         if (cut->page != NULL) {
-            renew(node, cut);
+            renew(control, cut);
         } else {
             Q_MARK(CUT_EXPIRED);
-            drop(node, cut, Q_ENOTFOUND);
+            drop(control, cut, Q_ENOTFOUND);
         }
-        link = list_first(&node->cuts->held);
+        link = list_first(&control->cuts->held);
     }
 }
 
-void cuts_turn(struct node *node)
+void cuts_turn(struct control *control)
 {
-    if (node->cuts == NULL) {
+    if (control->cuts == NULL) {
         return;
     }
-    look_at_waiting(node);
-    if (!list_is_empty(&node->cuts->pages) && node->now_ms >= node->cuts->next_ms) {
-        struct cut *cut = LIST_ITEM(node->cuts->pages.next, struct cut_page, link)->of;
-        if (is_doubtful(node, cut)) {
-            drop(node, cut, Q_ENOTFOUND);
+    look_at_waiting(control);
+    if (!list_is_empty(&control->cuts->pages) && control->ctx->now_ms >= control->cuts->next_ms) {
+        struct cut *cut = LIST_ITEM(control->cuts->pages.next, struct cut_page, link)->of;
+        if (is_doubtful(control->groups, cut)) {
+            drop(control, cut, Q_ENOTFOUND);
         } else {
-            make_slice(node);
+            make_slice(control);
         }
     }
-    expire(node);
+    expire(control);
 }
 
-uint64_t cuts_deadline(const struct node *node)
+uint64_t cuts_deadline(const struct control *control)
 {
-    if (node->cuts != NULL && !list_is_empty(&node->cuts->pages)) {
-        return node->cuts->next_ms > node->now_ms ? node->cuts->next_ms : node->now_ms;
+    if (control->cuts != NULL && !list_is_empty(&control->cuts->pages)) {
+        return control->cuts->next_ms > control->ctx->now_ms ? control->cuts->next_ms
+                                                             : control->ctx->now_ms;
     }
-    if (node->cuts != NULL && !list_is_empty(&node->cuts->waiting)) {
-        return node->now_ms + WAIT_MS;
+    if (control->cuts != NULL && !list_is_empty(&control->cuts->waiting)) {
+        return control->ctx->now_ms + WAIT_MS;
     }
-    if (node->cuts == NULL || list_is_empty(&node->cuts->held)) {
+    if (control->cuts == NULL || list_is_empty(&control->cuts->held)) {
         return UINT64_MAX;
     }
-    return LIST_ITEM(node->cuts->held.next, struct cut, link)->until_ms;
+    return LIST_ITEM(control->cuts->held.next, struct cut, link)->until_ms;
 }
 
-void cuts_stop(struct node *node)
+void cuts_stop(struct control *control)
 {
-    if (node->cuts == NULL) {
+    if (control->cuts == NULL) {
         return;
     }
-    struct list *link = list_first(&node->cuts->waiting);
+    struct list *link = list_first(&control->cuts->waiting);
     while (link != NULL) {
         struct cut_opening *opening = LIST_ITEM(link, struct cut_opening, link);
         refuse(opening, Q_EUNAVAILABLE, NODE_NONE);
         end_opening(opening);
-        link = list_first(&node->cuts->waiting);
+        link = list_first(&control->cuts->waiting);
     }
-    link = list_first(&node->cuts->held);
+    link = list_first(&control->cuts->held);
     while (link != NULL) {
-        drop(node, LIST_ITEM(link, struct cut, link), Q_ENOTFOUND);
-        link = list_first(&node->cuts->held);
+        drop(control, LIST_ITEM(link, struct cut, link), Q_ENOTFOUND);
+        link = list_first(&control->cuts->held);
     }
-    heap_free(node->cuts);
-    node->cuts = NULL;
+    heap_free(control->cuts);
+    control->cuts = NULL;
 }

@@ -22,7 +22,7 @@
 #ifndef Q_NODE_CONTROL_BACKUP_CUT_H
 #define Q_NODE_CONTROL_BACKUP_CUT_H
 
-#include "node/node.h"
+#include "node/router/router.h"
 
 /* As many as a cluster has shards: a copy of all of them begins with a cut of each. */
 #define CUTS_MAX 4096
@@ -66,7 +66,7 @@ struct cut_opening {
     node_id leader;
     struct node_cut cut;
     /* Private. */
-    struct node *node; /* NULL = it is over. */
+    struct control *control; /* NULL = it is over. */
     struct node_request question;
     struct list link;   /* Of a leaderless shard: waits until its copy here has ... */
     struct vector seen; /* ... what its replicas have said they had. */
@@ -74,7 +74,7 @@ struct cut_opening {
     uint64_t ask_at_ms;
 };
 
-void node_cut_open(struct node *node, struct cut_opening *opening);
+void node_cut_open(struct control *control, struct cut_opening *opening);
 /* `done` will not be called, and no cut is held. */
 void node_cut_open_cancel(struct cut_opening *opening);
 
@@ -105,27 +105,27 @@ struct cut_page {
     struct cut *of;
 };
 
-void node_cut_read(struct node *node, struct cut_page *page);
+void node_cut_read(struct control *control, struct cut_page *page);
 void node_cut_read_cancel(struct cut_page *page);
 
 /* The cut goes on being held. False: it is not there. */
-bool node_cut_renew(struct node *node, uint64_t id, struct node_cut *out_cut);
+bool node_cut_renew(struct control *control, uint64_t id, struct node_cut *out_cut);
 /* False: it is not there. */
-bool node_cut_close(struct node *node, uint64_t id);
+bool node_cut_close(struct control *control, uint64_t id);
 /* Held now. */
-size_t node_cut_count(const struct node *node);
+size_t node_cut_count(const struct control *control);
 
 /* A client reports that it has completed a backup of the whole cluster. The time, since 1970, is
  * kept until the node stops; 0 = none was reported. */
-void node_note_backup(struct node *node);
-uint64_t node_last_backup_ms(const struct node *node);
+void node_note_backup(struct control *control);
+uint64_t node_last_backup_ms(const struct control *control);
 
 /* ---- the node's own ---- */
 
 /* Makes a slice of a page, and drops cuts that nobody wants any more. */
-void cuts_turn(struct node *node);
-uint64_t cuts_deadline(const struct node *node);
+void cuts_turn(struct control *control);
+uint64_t cuts_deadline(const struct control *control);
 /* Answers whoever waits for a page. */
-void cuts_stop(struct node *node);
+void cuts_stop(struct control *control);
 
 #endif

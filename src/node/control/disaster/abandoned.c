@@ -14,16 +14,16 @@ static const struct whole_file kind = {.path = ABANDONED_PATH,
                                        .version = 1,
                                        .body_max = ABANDONED_TEXT_SIZE};
 
-void abandoned_stop(struct node *node, const char *reason)
+void abandoned_stop(struct node_context *ctx, const char *reason)
 {
-    const int err = whole_file_store(&kind, node->files, bytes_of_text(reason));
+    const int err = whole_file_store(&kind, ctx->files, bytes_of_text(reason));
     if (err != Q_OK) {
-        node_fail(node, Q_EGONE,
+        node_fail(ctx, Q_EGONE,
                   "%s. Do not start it again: the file " ABANDONED_PATH " could not be stored: %s",
                   reason, err_text(err));
         return;
     }
-    node_fail(node, Q_EGONE, "%s", reason);
+    node_fail(ctx, Q_EGONE, "%s", reason);
 }
 
 int abandoned_check(struct files *files, char *error, size_t error_size)

@@ -6,16 +6,15 @@
 #ifndef Q_NODE_CONTROL_DISASTER_ABANDONED_H
 #define Q_NODE_CONTROL_DISASTER_ABANDONED_H
 
+#include "node/parts.h"
 #include "store/file.h"
 
 #define ABANDONED_PATH      "abandoned"
 #define ABANDONED_PATH_NEW  "abandoned.new"
 #define ABANDONED_TEXT_SIZE 1024
 
-struct node;
-
 /* Stores the mark with its reason, and fails the node with Q_EGONE. */
-void abandoned_stop(struct node *node, const char *reason);
+void abandoned_stop(struct node_context *ctx, const char *reason);
 /* Q_OK without a mark; Q_EGONE with the reason; Q_EIO with a text. */
 int abandoned_check(struct files *files, char *error, size_t error_size);
 /* Durable when it returns Q_OK, also when there was no mark. Q_EIO. */

@@ -8,6 +8,7 @@
 #include "node/context/whole_file.h"
 #include "node/control/disaster/abandoned.h"
 #include "node/control/health/sight.h"
+#include "node/control/state.h"
 #include "node/links/join_message.h"
 #include "node/links/peer_message.h"
 #include "node/links/strangers.h"
@@ -156,20 +157,20 @@ static int expect_no_order(struct files *files, char *error, size_t error_size)
     return Q_EINVAL;
 }
 
-int rescued_load(struct node *node, char *error, size_t error_size)
+int rescued_load(struct control *control, char *error, size_t error_size)
 {
-    if (node->options.is_in_jar) {
+    if (control->ctx->options.is_in_jar) {
         return Q_OK; /* It is a recovery that has started it. */
     }
-    int refused = expect_no_order(node->files, error, error_size);
+    int refused = expect_no_order(control->ctx->files, error, error_size);
     if (refused == Q_OK) {
-        refused = abandoned_check(node->files, error, error_size);
+        refused = abandoned_check(control->ctx->files, error, error_size);
     }
     if (refused != Q_OK) {
         return refused;
     }
     struct rescued *rescued = heap_alloc(sizeof *rescued);
-    const int err = load(node->files, rescued);
+    const int err = load(control->ctx->files, rescued);
     if (err != Q_OK) {
         heap_free(rescued); /* It is for others: this node can do without. */
         if (err != Q_ENOTFOUND) {
@@ -178,19 +179,19 @@ int rescued_load(struct node *node, char *error, size_t error_size)
         }
         return Q_OK;
     }
-    node->rescued = rescued;
+    control->rescued = rescued;
     return Q_OK;
 }
 
-void rescued_free(struct node *node)
+void rescued_free(struct control *control)
 {
-    heap_free(node->rescued);
-    node->rescued = NULL;
+    heap_free(control->rescued);
+    control->rescued = NULL;
 }
 
 /* ---- those who come back ---- */
 
-static void tell(struct node *node, const struct lost *lost)
+static void tell(struct control *control, const struct lost *lost)
 {
     struct join_answer answer = {.nonce = lost->nonce};
     (void)snprintf(answer.text, sizeof answer.text,
@@ -198,63 +199,65 @@ static void tell(struct node *node, const struct lost *lost)
                    "ever, and it was recovered as cluster %016llx from other nodes. What only this "
                    "data directory holds is not part of that. Keep the directory if it may be "
                    "needed; on an empty one this node can join the new cluster (--join)",
-                   (unsigned long long)lost->cluster_id, (unsigned long long)node_cluster_id(node));
+                   (unsigned long long)lost->cluster_id,
+                   (unsigned long long)node_cluster_id(control->ctx));
     uint8_t body[JOIN_ANSWER_MAX];
     struct writer w = writer_of(body, sizeof body);
     join_answer_write(&w, &answer);
     Q_CHECK(!w.failed);
     log_event(LOG_WARN, "lost_node_came_back", "node=%u address=\"%s\" cluster=%016llx", lost->id,
               lost->address.text, (unsigned long long)lost->cluster_id);
-    strangers_tell(node, &lost->address, PEER_JOIN_ANSWER, bytes_of(body, writer_size(&w)));
+    strangers_tell(control->links, &lost->address, PEER_JOIN_ANSWER,
+                   bytes_of(body, writer_size(&w)));
 }
 
-void rescued_hear(struct node *node, node_id from, uint64_t cluster_id)
+void rescued_hear(struct control *control, node_id from, uint64_t cluster_id)
 {
-    for (size_t i = 0; node->rescued != NULL && i < node->rescued->count; i++) {
-        struct lost *lost = &node->rescued->lost[i];
+    for (size_t i = 0; control->rescued != NULL && i < control->rescued->count; i++) {
+        struct lost *lost = &control->rescued->lost[i];
         if (lost->id == from && lost->cluster_id == cluster_id &&
-            (lost->told_at_ms == 0 || node->now_ms >= lost->told_at_ms + TELL_AGAIN_MS)) {
-            lost->told_at_ms = node->now_ms;
-            tell(node, lost);
+            (lost->told_at_ms == 0 || control->ctx->now_ms >= lost->told_at_ms + TELL_AGAIN_MS)) {
+            lost->told_at_ms = control->ctx->now_ms;
+            tell(control, lost);
         }
     }
 }
 
-void rescued_dismiss(struct node *node,
+void rescued_dismiss(struct control *control,
                      node_id from,
                      uint64_t nonce,
                      const struct known_cluster *former)
 {
-    for (size_t i = 0; node->rescued != NULL && i < node->rescued->count; i++) {
-        if (node->rescued->lost[i].nonce == nonce) {
+    for (size_t i = 0; control->rescued != NULL && i < control->rescued->count; i++) {
+        if (control->rescued->lost[i].nonce == nonce) {
             return; /* rescued_hear tells it. */
         }
     }
     const struct lost lost = {
         .cluster_id = former->cluster_id, .id = from, .nonce = nonce, .address = former->member};
-    tell(node, &lost);
+    tell(control, &lost);
 }
 
-uint64_t rescued_former_cluster_at(const struct node *node, size_t place)
+uint64_t rescued_former_cluster_at(const struct control *control, size_t place)
 {
-    const bool has = node->rescued != NULL && place < node->rescued->count;
-    return has ? node->rescued->lost[place].cluster_id : 0;
+    const bool has = control->rescued != NULL && place < control->rescued->count;
+    return has ? control->rescued->lost[place].cluster_id : 0;
 }
 
-uint64_t node_former_cluster(const struct node *node)
+uint64_t node_former_cluster(const struct control *control)
 {
-    const bool has_former =
-        node->options.goes_on_alone && node->rescued != NULL && node->rescued->count > 0;
-    return has_former ? node->rescued->lost[node->rescued->count - 1].cluster_id : 0;
+    const bool has_former = control->ctx->options.goes_on_alone && control->rescued != NULL &&
+                            control->rescued->count > 0;
+    return has_former ? control->rescued->lost[control->rescued->count - 1].cluster_id : 0;
 }
 
-void rescued_told(struct node *node, uint64_t cluster_id, struct reader *r)
+void rescued_told(struct node_context *ctx, uint64_t cluster_id, struct reader *r)
 {
     struct join_answer answer;
     join_answer_read(r, &answer);
     /* Its own cluster refuses wishes in the same words; they are no reason to stop. */
-    if (!r->failed && answer.nonce == node->identity.nonce && cluster_id != 0 &&
-        cluster_id != node_cluster_id(node)) {
-        abandoned_stop(node, answer.text);
+    if (!r->failed && answer.nonce == ctx->identity.nonce && cluster_id != 0 &&
+        cluster_id != node_cluster_id(ctx)) {
+        abandoned_stop(ctx, answer.text);
     }
 }

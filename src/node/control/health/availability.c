@@ -1,7 +1,9 @@
 #include "node/control/health/availability.h"
 
+#include "node/context/facts.h"
 #include "node/control/health/reachability.h"
-#include "node/node.h"
+#include "node/control/state.h"
+#include "node/router/router.h"
 
 size_t shard_replicas_needed(const struct cluster_map *map, const struct cluster_shard *shard)
 {
@@ -16,27 +18,29 @@ size_t shard_replicas_needed(const struct cluster_map *map, const struct cluster
     return level == CLUSTER_LEVEL_QUORUM ? majority : 1;
 }
 
-size_t shard_replicas_running(const struct node *node, const struct cluster_shard *shard)
+size_t shard_replicas_running(const struct control *control, const struct cluster_shard *shard)
 {
     size_t count = 0;
     for (size_t i = 0; i < shard->replicas.count; i++) {
         const node_id id = shard->replicas.nodes[i];
-        count += node_is_up(node, id) || node_is_cut_off(node, id);
+        count += node_is_up(control, id) || node_is_cut_off(control, id);
     }
     return count;
 }
 
-bool shard_is_available(const struct node *node, const struct cluster_shard *shard)
+bool shard_is_available(const struct control *control, const struct cluster_shard *shard)
 {
-    return shard_replicas_running(node, shard) >= shard_replicas_needed(node_map(node), shard);
+    return shard_replicas_running(control, shard) >=
+           shard_replicas_needed(node_map(control->ctx), shard);
 }
 
-size_t keyspace_unavailable_count(const struct node *node, keyspace_id keyspace)
+size_t keyspace_unavailable_count(const struct control *control, keyspace_id keyspace)
 {
-    const struct cluster_map *map = node_map(node);
+    const struct cluster_map *map = node_map(control->ctx);
     size_t count = 0;
     for (size_t i = 0; i < map->shard_count; i++) {
-        count += map->shards[i].keyspace == keyspace && !shard_is_available(node, &map->shards[i]);
+        count +=
+            map->shards[i].keyspace == keyspace && !shard_is_available(control, &map->shards[i]);
     }
     return count;
 }

@@ -7,16 +7,15 @@
 #define Q_NODE_CONTROL_HEALTH_AVAILABILITY_H
 
 #include "core/cluster/map.h"
-
-struct node;
+#include "node/parts.h"
 
 /* Replicas that a request at the default level of the shard's keyspace needs: a majority in a Raft
  * group, the cluster map's included. */
 size_t shard_replicas_needed(const struct cluster_map *map, const struct cluster_shard *shard);
-size_t shard_replicas_running(const struct node *node, const struct cluster_shard *shard);
+size_t shard_replicas_running(const struct control *control, const struct cluster_shard *shard);
 /* As many run as shard_replicas_needed says. */
-bool shard_is_available(const struct node *node, const struct cluster_shard *shard);
+bool shard_is_available(const struct control *control, const struct cluster_shard *shard);
 /* Shards of the keyspace that are not available. */
-size_t keyspace_unavailable_count(const struct node *node, keyspace_id keyspace);
+size_t keyspace_unavailable_count(const struct control *control, keyspace_id keyspace);
 
 #endif

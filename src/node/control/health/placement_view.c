@@ -2,7 +2,7 @@
 
 #include "node/context/context.h"
 
-const struct placement *node_placement_view(const struct node *node, keyspace_id keyspace)
+const struct placement *node_placement_view(const struct node_context *ctx, keyspace_id keyspace)
 {
-    return view_placement(&node->view, keyspace);
+    return view_placement(&ctx->view, keyspace);
 }

@@ -3,10 +3,9 @@
 #define Q_NODE_CONTROL_HEALTH_PLACEMENT_VIEW_H
 
 #include "core/cluster/placement.h"
-
-struct node;
+#include "node/parts.h"
 
 /* NULL when there is no such keyspace. Borrowed until the node's next turn. */
-const struct placement *node_placement_view(const struct node *node, keyspace_id keyspace);
+const struct placement *node_placement_view(const struct node_context *ctx, keyspace_id keyspace);
 
 #endif

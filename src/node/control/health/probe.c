@@ -5,6 +5,7 @@
 #include "node/context/context.h"
 #include "node/control/health/availability.h"
 #include "node/control/health/reachability.h"
+#include "node/control/state.h"
 #include "node/router/requests.h"
 
 /* A probe uses at most one in so many of the requests that may be in flight. */
@@ -16,7 +17,7 @@ struct shard_read {
 };
 
 struct probe_run {
-    struct node *node;
+    struct control *control;
     struct node_probe *probe;
     struct shard_read *reads; /* Owned; with room for that of the cluster map. */
     size_t read_count;
@@ -28,9 +29,9 @@ struct probe_run {
     struct buf failure; /* Empty while the probe can pass. */
 };
 
-static uint64_t clock_ms(const struct node *node)
+static uint64_t clock_ms(const struct node_context *ctx)
 {
-    return node->env->monotonic_ms(node->env->context);
+    return ctx->env->monotonic_ms(ctx->env->context);
 }
 
 static void run_free(struct probe_run *run)
@@ -46,7 +47,7 @@ static void run_free(struct probe_run *run)
 /* Replicas that the empty read needs. */
 static size_t replicas_needed(const struct probe_run *run, const struct cluster_shard *shard)
 {
-    const struct cluster_map *map = run->node->view.map;
+    const struct cluster_map *map = run->control->ctx->view.map;
     const bool needs_one =
         run->probe->level == LEVEL_LOCAL ||
         (run->probe->keyspace == KEYSPACE_NONE && cluster_shard_is_leaderless(map, shard));
@@ -60,16 +61,17 @@ static node_id find_unreached(const struct probe_run *run, const struct cluster_
     size_t running = 0;
     for (size_t i = 0; i < shard->replicas.count; i++) {
         const node_id id = shard->replicas.nodes[i];
-        const bool is_unreached = node_is_reached_by_others_only(run->node, id);
+        const bool is_unreached = node_is_reached_by_others_only(run->control, id);
         unreached = is_unreached ? id : unreached;
-        running += is_unreached || node_is_up(run->node, id) || node_is_cut_off(run->node, id);
+        running +=
+            is_unreached || node_is_up(run->control, id) || node_is_cut_off(run->control, id);
     }
     return running >= replicas_needed(run, shard) ? unreached : NODE_NONE;
 }
 
 static void judge_error(struct probe_run *run, const struct node_request *read, struct bytes reply)
 {
-    const struct cluster_shard *shard = cluster_map_shard(run->node->view.map, read->group);
+    const struct cluster_shard *shard = cluster_map_shard(run->control->ctx->view.map, read->group);
     if (shard == NULL || buf_size(&run->failure) > 0) {
         return; /* It has been dropped or resharded meanwhile, or the verdict stands. */
     }
@@ -107,13 +109,14 @@ static void on_read(struct node_request *request, struct bytes reply)
 
 static void submit_reads(struct probe_run *run)
 {
-    const size_t window = run->node->options.parked_max / WINDOW_SHARE;
-    const uint64_t now_ms = clock_ms(run->node);
+    const size_t window = run->control->ctx->options.parked_max / WINDOW_SHARE;
+    const uint64_t now_ms = clock_ms(run->control->ctx);
     run->is_submitting = true;
     while (run->next < run->read_count && buf_size(&run->failure) == 0 &&
            (run->open_count < window || run->open_count == 0)) {
         struct shard_read *read = &run->reads[run->next++];
-        const struct cluster_shard *shard = cluster_map_shard(run->node->view.map, read->group);
+        const struct cluster_shard *shard =
+            cluster_map_shard(run->control->ctx->view.map, read->group);
         if (shard == NULL) {
             continue;
         }
@@ -126,7 +129,7 @@ static void submit_reads(struct probe_run *run)
             .owner = run,
         };
         run->open_count++;
-        request_submit(run->node, &read->request, read->group);
+        request_submit(run->control->router, &read->request, read->group);
     }
     run->is_submitting = false;
 }
@@ -137,7 +140,7 @@ static void advance(struct probe_run *run)
     if (run->open_count == 0 && run->needs_map) {
         run->needs_map = false;
         run->reads[run->read_count++].group = CLUSTER_GROUP_ROOT;
-        run->deadline_ms = clock_ms(run->node) + PROBE_TIMEOUT_MS / 2;
+        run->deadline_ms = clock_ms(run->control->ctx) + PROBE_TIMEOUT_MS / 2;
         submit_reads(run);
     }
     if (run->open_count > 0) {
@@ -155,7 +158,7 @@ static void advance(struct probe_run *run)
 
 static void plan_for_node(struct probe_run *run, const struct cluster_shard *shard)
 {
-    if (shard_replicas_running(run->node, shard) >= replicas_needed(run, shard) ||
+    if (shard_replicas_running(run->control, shard) >= replicas_needed(run, shard) ||
         find_unreached(run, shard) != NODE_NONE) {
         run->reads[run->read_count++].group = shard->group;
     } else {
@@ -166,9 +169,9 @@ static void plan_for_node(struct probe_run *run, const struct cluster_shard *sha
 /* One replica answers the empty read of a leaderless shard, so the others are counted here. */
 static void plan_for_keyspace(struct probe_run *run, const struct cluster_shard *shard)
 {
-    const size_t running = shard_replicas_running(run->node, shard);
+    const size_t running = shard_replicas_running(run->control, shard);
     const size_t needed = replicas_needed(run, shard);
-    if (running >= needed || !cluster_shard_is_leaderless(run->node->view.map, shard)) {
+    if (running >= needed || !cluster_shard_is_leaderless(run->control->ctx->view.map, shard)) {
         run->reads[run->read_count++].group = shard->group;
     } else if (buf_size(&run->failure) == 0) {
         buf_append_format(&run->failure,
@@ -177,15 +180,16 @@ static void plan_for_keyspace(struct probe_run *run, const struct cluster_shard 
     }
 }
 
-void node_probe_start(struct node *node, struct node_probe *probe)
+void node_probe_start(struct control *control, struct node_probe *probe)
 {
-    const struct cluster_map *map = node->view.map;
+    const struct cluster_map *map = control->ctx->view.map;
     const bool is_of_node = probe->keyspace == KEYSPACE_NONE;
     struct probe_run *run = heap_alloc(sizeof *run);
-    run->node = node;
+    run->control = control;
     run->probe = probe;
     run->reads = heap_alloc((map->shard_count + 1) * sizeof *run->reads);
-    run->deadline_ms = clock_ms(node) + (is_of_node ? PROBE_TIMEOUT_MS / 2 : PROBE_TIMEOUT_MS);
+    run->deadline_ms =
+        clock_ms(control->ctx) + (is_of_node ? PROBE_TIMEOUT_MS / 2 : PROBE_TIMEOUT_MS);
     probe->run = run;
     for (size_t i = 0; i < map->shard_count; i++) {
         const struct cluster_shard *shard = &map->shards[i];
@@ -198,11 +202,11 @@ void node_probe_start(struct node *node, struct node_probe *probe)
     advance(run);
 }
 
-void node_probe_cancel(struct node *node, struct node_probe *probe)
+void node_probe_cancel(struct control *control, struct node_probe *probe)
 {
     struct probe_run *run = probe->run;
     for (size_t i = 0; i < run->next; i++) {
-        node_cancel(node, &run->reads[i].request);
+        router_cancel(control->router, &run->reads[i].request);
     }
     run_free(run);
 }

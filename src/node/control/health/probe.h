@@ -14,7 +14,7 @@
 #ifndef Q_NODE_CONTROL_HEALTH_PROBE_H
 #define Q_NODE_CONTROL_HEALTH_PROBE_H
 
-#include "node/node.h"
+#include "node/router/router.h"
 
 /* Shorter than orchestrators wait. */
 #define PROBE_TIMEOUT_MS 1000
@@ -31,8 +31,8 @@ struct node_probe {
 };
 
 /* On a node that knows its cluster. */
-void node_probe_start(struct node *node, struct node_probe *probe);
+void node_probe_start(struct control *control, struct node_probe *probe);
 /* Of a probe under way; `done` will not be called. */
-void node_probe_cancel(struct node *node, struct node_probe *probe);
+void node_probe_cancel(struct control *control, struct node_probe *probe);
 
 #endif

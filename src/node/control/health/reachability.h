@@ -17,8 +17,8 @@
 
 #include "base/cursor.h"
 #include "base/ids.h"
+#include "node/parts.h"
 
-struct node;
 struct peer_header;
 
 /* A link is reported broken after so long without a connection, or without an answer. */
@@ -43,25 +43,25 @@ typedef void (*reset_link_fn)(void *context, node_id to);
 
 /* Begins to watch, or goes on. Until then a member is up when it is alive
  * (node/control/health/sight.h). */
-void node_watch_links(struct node *node, send_back_fn send_back, reset_link_fn reset_link);
+void node_watch_links(struct control *control, send_back_fn send_back, reset_link_fn reset_link);
 /* It runs, and is not cut off. */
-bool node_is_up(const struct node *node, node_id id);
+bool node_is_up(const struct control *control, node_id id);
 /* It runs, but is left out because of broken links. That can be this node. */
-bool node_is_cut_off(const struct node *node, node_id id);
+bool node_is_cut_off(const struct control *control, node_id id);
 /* This node's link with it has been broken for some seconds, during which another member's worked.
  */
-bool node_is_reached_by_others_only(const struct node *node, node_id id);
+bool node_is_reached_by_others_only(const struct control *control, node_id id);
 /* The first BROKEN_LINKS_MAX, in order of `to` and then `from`. Borrowed until the next turn. */
-size_t node_broken_links(const struct node *node, const struct broken_link **out_links);
+size_t node_broken_links(const struct control *control, const struct broken_link **out_links);
 
 /* This node has tried to connect to it for REACHABILITY_CONNECT_MS. */
-bool reachability_cannot_connect(const struct node *node, node_id id);
-void reachability_receive(struct node *node,
+bool reachability_cannot_connect(const struct control *control, node_id id);
+void reachability_receive(struct control *control,
                           node_id from,
                           const struct peer_header *header,
                           struct reader *r);
-void reachability_tick(struct node *node);
-uint64_t reachability_deadline(const struct node *node);
-void reachability_stop(struct node *node);
+void reachability_tick(struct control *control);
+uint64_t reachability_deadline(const struct control *control);
+void reachability_stop(struct control *control);
 
 #endif

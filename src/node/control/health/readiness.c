@@ -5,6 +5,7 @@
 #include "node/control/health/availability.h"
 #include "node/control/health/private.h"
 #include "node/control/health/sight.h"
+#include "node/control/state.h"
 #include "node/leaderless/copies.h"
 #include "node/raft/groups.h"
 #include "node/raft/replica.h"
@@ -18,11 +19,11 @@ static const struct cluster_shard *group_at(const struct cluster_map *map, size_
 }
 
 /* Too few of its replicas run for it to elect a leader, or to fill another replica. */
-static bool is_stalled(const struct node *node, const struct cluster_shard *shard)
+static bool is_stalled(const struct control *control, const struct cluster_shard *shard)
 {
-    return cluster_shard_is_leaderless(node->view.map, shard)
-               ? shard_replicas_running(node, shard) == 0
-               : shard->group != CLUSTER_GROUP_ROOT && !shard_is_available(node, shard);
+    return cluster_shard_is_leaderless(control->ctx->view.map, shard)
+               ? shard_replicas_running(control, shard) == 0
+               : shard->group != CLUSTER_GROUP_ROOT && !shard_is_available(control, shard);
 }
 
 /* ---- replacement ---- */
@@ -40,11 +41,11 @@ static bool relies_on(const struct cluster_map *map, const struct cluster_shard 
     return false;
 }
 
-static bool has_taken_over(const struct node *node,
+static bool has_taken_over(const struct control *control,
                            const struct cluster_node *cell,
                            char *out_reason)
 {
-    const struct cluster_map *map = node->view.map;
+    const struct cluster_map *map = control->ctx->view.map;
     if (cell->state == CLUSTER_NODE_JOINING) {
         (void)snprintf(out_reason, READINESS_TEXT_SIZE, "node %u is still joining", cell->id);
         return false;
@@ -54,7 +55,7 @@ static bool has_taken_over(const struct node *node,
     node_id old = cell->replaces;
     while (old != NODE_NONE) {
         for (size_t i = 0; i <= map->shard_count; i++) {
-            left += relies_on(map, group_at(map, i), old) && !is_stalled(node, group_at(map, i));
+            left += relies_on(map, group_at(map, i), old) && !is_stalled(control, group_at(map, i));
         }
         const struct cluster_node *before = cluster_map_node(map, old);
         old = before != NULL && before->replaces < old ? before->replaces : NODE_NONE;
@@ -68,24 +69,24 @@ static bool has_taken_over(const struct node *node,
     return left == 0;
 }
 
-static bool process_has_taken_over(const struct node *node, char *out_reason)
+static bool process_has_taken_over(const struct control *control, char *out_reason)
 {
-    const struct cluster_map *map = node->view.map;
-    const struct cluster_node *self = cluster_map_node(map, node->self);
+    const struct cluster_map *map = control->ctx->view.map;
+    const struct cluster_node *self = cluster_map_node(map, control->ctx->self);
     const struct cluster_node *first =
         self != NULL ? cluster_map_node_by_nonce(map, cluster_node_process(self)) : NULL;
-    return (self == NULL || has_taken_over(node, self, out_reason)) &&
-           (first == NULL || first == self || has_taken_over(node, first, out_reason));
+    return (self == NULL || has_taken_over(control, self, out_reason)) &&
+           (first == NULL || first == self || has_taken_over(control, first, out_reason));
 }
 
 /* ---- full strength ---- */
 
-static bool all_normal_nodes_answer(const struct node *node)
+static bool all_normal_nodes_answer(const struct control *control)
 {
-    const struct cluster_map *map = node->view.map;
+    const struct cluster_map *map = control->ctx->view.map;
     for (size_t i = 0; i < map->node_count; i++) {
         if (map->nodes[i].state == CLUSTER_NODE_NORMAL &&
-            !node_may_answer(node, map->nodes[i].id)) {
+            !node_may_answer(control, map->nodes[i].id)) {
             return false;
         }
     }
@@ -108,10 +109,10 @@ static bool is_short(const struct cluster_map *map,
            (shard->replicas.count < wanted || shard->target.count < wanted);
 }
 
-static bool has_full_strength(const struct node *node, char *out_reason)
+static bool has_full_strength(const struct control *control, char *out_reason)
 {
-    const struct cluster_map *map = node->view.map;
-    if (!all_normal_nodes_answer(node) || !node_sees_majority(node)) {
+    const struct cluster_map *map = control->ctx->view.map;
+    if (!all_normal_nodes_answer(control) || !node_sees_majority(control)) {
         return true; /* Growing may need a node that is down. */
     }
     const size_t normal = cluster_map_normal_count(map);
@@ -129,32 +130,33 @@ static bool has_full_strength(const struct node *node, char *out_reason)
 
 /* ---- catching up ---- */
 
-static bool is_behind(const struct node *node, const struct cluster_shard *shard)
+static bool is_behind(const struct control *control, const struct cluster_shard *shard)
 {
-    if (!cluster_members_have(&shard->replicas, node->self) || is_stalled(node, shard)) {
+    if (!cluster_members_have(&shard->replicas, control->ctx->self) || is_stalled(control, shard)) {
         return false;
     }
-    if (shard->group == CLUSTER_GROUP_ROOT && !node_sees_majority(node)) {
+    if (shard->group == CLUSTER_GROUP_ROOT && !node_sees_majority(control)) {
         return false; /* Keys are served without the map's group. */
     }
-    if (cluster_shard_is_leaderless(node->view.map, shard)) {
-        const struct copy *copy = node_copy(node, shard->group);
+    if (cluster_shard_is_leaderless(control->ctx->view.map, shard)) {
+        const struct copy *copy = groups_copy(control->groups, shard->group);
         const bool is_used =
-            cluster_map_keyspace(node->view.map, shard->keyspace)->succeeds == KEYSPACE_NONE;
+            cluster_map_keyspace(control->ctx->view.map, shard->keyspace)->succeeds ==
+            KEYSPACE_NONE;
         return is_used && (copy == NULL || copy->is_new);
     }
-    const struct replica *replica = node_replica(node, shard->group);
+    const struct replica *replica = groups_replica(control->groups, shard->group);
     return replica == NULL || snapshot_is_installing(replica) || replica->fence.is_up ||
            replica_age_ms(replica) == UINT64_MAX;
 }
 
-static bool has_caught_up(const struct node *node, char *out_reason)
+static bool has_caught_up(const struct control *control, char *out_reason)
 {
-    const struct cluster_map *map = node->view.map;
+    const struct cluster_map *map = control->ctx->view.map;
     size_t behind = 0;
     group_id first = 0;
     for (size_t i = 0; i <= map->shard_count; i++) {
-        if (is_behind(node, group_at(map, i))) {
+        if (is_behind(control, group_at(map, i))) {
             first = behind == 0 ? group_at(map, i)->group : first;
             behind++;
         }
@@ -168,18 +170,19 @@ static bool has_caught_up(const struct node *node, char *out_reason)
     return behind == 0;
 }
 
-bool node_is_ready(struct node *node, bool is_local, char out_reason[READINESS_TEXT_SIZE])
+bool node_is_ready(struct control *control, bool is_local, char out_reason[READINESS_TEXT_SIZE])
 {
     out_reason[0] = '\0';
-    struct readiness *latched = &node->health->readiness;
-    if (!process_has_taken_over(node, out_reason)) {
+    struct readiness *latched = &control->health->readiness;
+    if (!process_has_taken_over(control, out_reason)) {
         *latched = (struct readiness){0};
         return false;
     }
-    latched->has_full_strength = latched->has_full_strength || has_full_strength(node, out_reason);
+    latched->has_full_strength =
+        latched->has_full_strength || has_full_strength(control, out_reason);
     if (!latched->has_full_strength || is_local) {
         return latched->has_full_strength;
     }
-    latched->has_caught_up = latched->has_caught_up || has_caught_up(node, out_reason);
+    latched->has_caught_up = latched->has_caught_up || has_caught_up(control, out_reason);
     return latched->has_caught_up;
 }

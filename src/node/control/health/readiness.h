@@ -14,14 +14,14 @@
 #ifndef Q_NODE_CONTROL_HEALTH_READINESS_H
 #define Q_NODE_CONTROL_HEALTH_READINESS_H
 
-#include <stdbool.h>
+#include "node/parts.h"
 
-struct node;
+#include <stdbool.h>
 
 #define READINESS_TEXT_SIZE 256
 
 /* Of a booted node. With `is_local` it need not have caught up: that takes a leader. When false,
  * `out_reason` says what it waits for. */
-bool node_is_ready(struct node *node, bool is_local, char out_reason[READINESS_TEXT_SIZE]);
+bool node_is_ready(struct control *control, bool is_local, char out_reason[READINESS_TEXT_SIZE]);
 
 #endif

@@ -4,15 +4,17 @@
 #include "base/check.h"
 #include "node/context/context.h"
 #include "node/control/health/sight.h"
+#include "node/control/state.h"
+#include "node/links/links.h"
 #include "node/raft/groups.h"
 #include "node/raft/replica.h"
 
 _Static_assert(CLUSTER_REPLICAS_MAX <= SHARD_VIEW_REPLICAS_MAX, "the replicas of a shard fit");
 
 /* NULL while the cluster is not known. */
-static const struct placement *placement_of(const struct node *node, keyspace_id keyspace)
+static const struct placement *placement_of(const struct node_context *ctx, keyspace_id keyspace)
 {
-    return node->booted ? view_placement(&node->view, keyspace) : NULL;
+    return ctx->booted ? view_placement(&ctx->view, keyspace) : NULL;
 }
 
 /* Only hash slots are what cluster-aware clients compute. */
@@ -21,9 +23,9 @@ static bool has_slots(const struct placement *placement)
     return placement->kind == CLUSTER_PLACEMENT_SLOTS;
 }
 
-size_t node_shard_view_count(const struct node *node, keyspace_id keyspace)
+size_t node_shard_view_count(const struct node_context *ctx, keyspace_id keyspace)
 {
-    const struct placement *placement = placement_of(node, keyspace);
+    const struct placement *placement = placement_of(ctx, keyspace);
     if (placement == NULL) {
         return 0;
     }
@@ -31,19 +33,19 @@ size_t node_shard_view_count(const struct node *node, keyspace_id keyspace)
 }
 
 /* The leader is to be the first of the replicas, and mostly is; the others of them know better. */
-static node_id preferred_leader(const struct node *node, const struct node_shard_view *view)
+static node_id preferred_leader(const struct control *control, const struct node_shard_view *view)
 {
     for (size_t i = 0; i < view->replica_count; i++) {
-        if (view->replicas[i] != node->self && node_is_alive(node, view->replicas[i])) {
+        if (view->replicas[i] != control->ctx->self && node_is_alive(control, view->replicas[i])) {
             return view->replicas[i];
         }
     }
     return NODE_NONE;
 }
 
-static void fill_leader(const struct node *node, struct node_shard_view *view)
+static void fill_leader(const struct control *control, struct node_shard_view *view)
 {
-    const struct route *route = node_route(node, view->group);
+    const struct route *route = groups_route(control->groups, view->group);
     if (route == NULL) {
         return;
     }
@@ -52,53 +54,53 @@ static void fill_leader(const struct node *node, struct node_shard_view *view)
         view->term = route->replica->raft.hard.term;
     } else if (route->hint != NODE_NONE) {
         view->leader = route->hint;
-    } else if (!node_shard_view_has(view, node->self)) {
-        view->leader = preferred_leader(node, view);
+    } else if (!node_shard_view_has(view, control->ctx->self)) {
+        view->leader = preferred_leader(control, view);
     }
 }
 
-static void fill_replicas(const struct node *node, struct node_shard_view *view)
+static void fill_replicas(const struct control *control, struct node_shard_view *view)
 {
-    const struct cluster_shard *shard = cluster_map_shard(node->view.map, view->group);
+    const struct cluster_shard *shard = cluster_map_shard(control->ctx->view.map, view->group);
     for (size_t i = 0; shard != NULL && i < shard->replicas.count; i++) {
         const node_id id = shard->replicas.nodes[i];
-        if (node_address(node, id) != NULL) {
+        if (node_address(control->links, id) != NULL) {
             view->replicas[view->replica_count++] = id;
         }
     }
 }
 
-void node_shard_view_at(const struct node *node,
+void node_shard_view_at(const struct control *control,
                         keyspace_id keyspace,
                         size_t place,
                         struct node_shard_view *out_view)
 {
-    Q_CHECK(place < node_shard_view_count(node, keyspace));
-    const struct placement *placement = placement_of(node, keyspace);
+    Q_CHECK(place < node_shard_view_count(control->ctx, keyspace));
+    const struct placement *placement = placement_of(control->ctx, keyspace);
     *out_view = (struct node_shard_view){.last_slot = SLOT_COUNT - 1};
     const struct placement_range range = placement_range(placement, place);
     out_view->group = range.group;
     if (has_slots(placement)) {
         out_view->first_slot = (uint16_t)range.first;
         out_view->last_slot = (uint16_t)range.last;
-        fill_replicas(node, out_view);
-        fill_leader(node, out_view);
+        fill_replicas(control, out_view);
+        fill_leader(control, out_view);
     } else {
-        out_view->leader = node->self;
+        out_view->leader = control->ctx->self;
     }
 }
 
-bool node_shard_view_of(const struct node *node,
+bool node_shard_view_of(const struct control *control,
                         keyspace_id keyspace,
                         uint16_t slot,
                         struct node_shard_view *out_view)
 {
     Q_CHECK(slot < SLOT_COUNT);
-    const struct placement *placement = placement_of(node, keyspace);
+    const struct placement *placement = placement_of(control->ctx, keyspace);
     if (placement == NULL) {
         return false;
     }
-    node_shard_view_at(node, keyspace,
+    node_shard_view_at(control, keyspace,
                        has_slots(placement) ? placement_place_of(placement, slot) : 0, out_view);
     return true;
 }

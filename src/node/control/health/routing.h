@@ -12,9 +12,8 @@
 
 #include "base/ids.h"
 #include "core/cluster/slot.h"
+#include "node/parts.h"
 #include "node/router/keyspaces.h"
-
-struct node;
 
 /* Replicas of a shard, learners included. */
 #define SHARD_VIEW_REPLICAS_MAX 16
@@ -36,19 +35,17 @@ struct node_shard_view {
  * are all slots. None before the cluster is known, or when there is no such keyspace. One that is
  * not placed by hash slots is one run that this node leads and nobody follows: to whoever computes
  * slots, the node that is asked takes all keys, and sends them on. */
-size_t node_shard_view_count(const struct node *node, keyspace_id keyspace);
+size_t node_shard_view_count(const struct node_context *ctx, keyspace_id keyspace);
 /* The run at a place below node_shard_view_count. */
-void node_shard_view_at(const struct node *node,
+void node_shard_view_at(const struct control *control,
                         keyspace_id keyspace,
                         size_t place,
                         struct node_shard_view *out_view);
 /* The run that a slot is in. False, and nothing written, when there are none. */
-bool node_shard_view_of(const struct node *node,
+bool node_shard_view_of(const struct control *control,
                         keyspace_id keyspace,
                         uint16_t slot,
                         struct node_shard_view *out_view);
-/* A cursor for SCAN to begin at, anywhere in a keyspace that is there. */
-int64_t node_random_cursor(const struct node *node, keyspace_id keyspace, uint64_t random);
 /* True when `id` is among the replicas. */
 bool node_shard_view_has(const struct node_shard_view *view, node_id id);
 
@@ -71,9 +68,9 @@ struct client_address {
 
 /* What the others, and clients, are told of this node from now on; at most LISTENERS_MAX. Copied.
  */
-void node_advertise(struct node *node, const struct client_address *addresses, size_t count);
+void node_advertise(struct control *control, const struct client_address *addresses, size_t count);
 /* What a node said of itself: at most LISTENERS_MAX are written, and their number returned. 0 while
  * nothing is known of it. `id` is 1 to the number of nodes. */
-size_t node_client_addresses(const struct node *node, node_id id, struct client_address *out);
+size_t node_client_addresses(const struct control *control, node_id id, struct client_address *out);
 
 #endif

@@ -4,6 +4,7 @@
 #include "base/os/heap.h"
 #include "node/context/context.h"
 #include "node/control/health/private.h"
+#include "node/control/state.h"
 #include "node/leaderless/copy_clock.h"
 #include "node/links/cluster_clock.h"
 #include "node/links/peers.h"
@@ -14,76 +15,66 @@
 /* How many entries without a time are passed over to find one that has it. */
 #define LAG_ENTRIES_MAX 64
 
-bool sight_is_heard(const struct node *node, node_id id)
+bool node_is_alive(const struct control *control, node_id id)
 {
-    const struct peer *peer = node_peer(node, id);
-    if (id == node->self) {
-        return true;
-    }
-    return peer != NULL &&
-           node_silent_ms(node, id) < (peer->connected ? SIGHT_CONNECTED_MS : SIGHT_BROKEN_MS);
+    return peer_is_heard(control->links, id) && !reachability_cannot_connect(control, id);
 }
 
-bool node_is_alive(const struct node *node, node_id id)
+bool node_may_answer(const struct control *control, node_id id)
 {
-    return sight_is_heard(node, id) && !reachability_cannot_connect(node, id);
+    const struct peer *peer = links_peer(control->links, id);
+    return node_is_alive(control, id) || (peer != NULL && peer->connected);
 }
 
-bool node_may_answer(const struct node *node, node_id id)
+bool node_sees_majority(const struct control *control)
 {
-    const struct peer *peer = node_peer(node, id);
-    return node_is_alive(node, id) || (peer != NULL && peer->connected);
-}
-
-bool node_sees_majority(const struct node *node)
-{
-    const struct cluster_members *voters = &node->view.map->root.replicas;
+    const struct cluster_members *voters = &control->ctx->view.map->root.replicas;
     size_t count = 0;
     for (size_t i = 0; i < voters->count; i++) {
-        count += node_may_answer(node, voters->nodes[i]) ? 1 : 0;
+        count += node_may_answer(control, voters->nodes[i]) ? 1 : 0;
     }
     return 2 * count > voters->count;
 }
 
-bool node_takes_writes(struct node *node)
+bool node_takes_writes(struct control *control)
 {
     hlc_time time = 0;
-    return node->booted && copies_stamp(node, 0, &time);
+    return control->ctx->booted && copies_stamp(control->copies, 0, &time);
 }
 
-static void ask_silent_for(struct node *node, uint64_t ms)
+static void ask_silent_for(struct control *control, uint64_t ms)
 {
-    for (size_t i = 0; i < node_peer_count(node); i++) {
-        const node_id id = node_peer_at(node, i)->id;
-        if (node_silent_ms(node, id) >= ms) {
-            liveness_ask(node, id);
+    for (size_t i = 0; i < links_peer_count(control->links); i++) {
+        const node_id id = links_peer_at(control->links, i)->id;
+        if (links_silent_ms(control->links, id) >= ms) {
+            liveness_ask(control->groups, id);
         }
     }
 }
 
-void node_ask_silent(struct node *node)
+void node_ask_silent(struct control *control)
 {
-    ask_silent_for(node, SIGHT_ASK_MS);
+    ask_silent_for(control, SIGHT_ASK_MS);
 }
 
-void sight_tick(struct node *node)
+void sight_tick(struct control *control)
 {
-    const uint32_t watch_ms = node->options.watch_ms;
-    if (watch_ms == 0 || node->now_ms < node->health->watch_at_ms) {
+    const uint32_t watch_ms = control->ctx->options.watch_ms;
+    if (watch_ms == 0 || control->ctx->now_ms < control->health->watch_at_ms) {
         return;
     }
-    node->health->watch_at_ms = node->now_ms + watch_ms;
-    ask_silent_for(node, watch_ms);
+    control->health->watch_at_ms = control->ctx->now_ms + watch_ms;
+    ask_silent_for(control, watch_ms);
 }
 
-uint64_t sight_deadline(const struct node *node)
+uint64_t sight_deadline(const struct control *control)
 {
-    return node->options.watch_ms > 0 ? node->health->watch_at_ms : UINT64_MAX;
+    return control->ctx->options.watch_ms > 0 ? control->health->watch_at_ms : UINT64_MAX;
 }
 
-node_id node_group_leader(const struct node *node, group_id group)
+node_id node_group_leader(const struct control *control, group_id group)
 {
-    const struct route *route = node_route(node, group);
+    const struct route *route = groups_route(control->groups, group);
     if (route == NULL) {
         return NODE_NONE;
     }
@@ -91,16 +82,16 @@ node_id node_group_leader(const struct node *node, group_id group)
     return leader != NODE_NONE ? leader : route->hint;
 }
 
-bool node_group_lag(const struct node *node, size_t place, node_id member, uint64_t *out_lag)
+bool node_group_lag(const struct control *control, size_t place, node_id member, uint64_t *out_lag)
 {
-    Q_CHECK(place < node_replica_count(node));
-    const struct raft *raft = &node_replica_at(node, place)->raft;
+    Q_CHECK(place < groups_replica_count(control->groups));
+    const struct raft *raft = &groups_replica_at(control->groups, place)->raft;
     const struct raft_progress *progress = raft_progress_of(raft, member);
     if (raft->role != RAFT_LEADER || progress == NULL) {
         return false;
     }
     const raft_index last = raft->log.last_index;
-    const raft_index match = member == node->self ? last : progress->match_index;
+    const raft_index match = member == control->ctx->self ? last : progress->match_index;
     *out_lag = match < last ? last - match : 0;
     return true;
 }
@@ -123,10 +114,10 @@ static uint64_t since(uint64_t then_ms, uint64_t now_ms)
     return now_ms > then_ms ? now_ms - then_ms : 0;
 }
 
-uint64_t node_group_lag_ms(const struct node *node, size_t place, node_id member)
+uint64_t node_group_lag_ms(const struct control *control, size_t place, node_id member)
 {
-    Q_CHECK(place < node_replica_count(node));
-    const struct replica *replica = node_replica_at(node, place);
+    Q_CHECK(place < groups_replica_count(control->groups));
+    const struct replica *replica = groups_replica_at(control->groups, place);
     const struct raft *raft = &replica->raft;
     const struct raft_progress *progress = raft_progress_of(raft, member);
     Q_CHECK(progress != NULL && progress->match_index < raft->log.last_index);
@@ -134,45 +125,46 @@ uint64_t node_group_lag_ms(const struct node *node, size_t place, node_id member
     if (progress->match_index == 0) {
         lacked = progress->session != 0 ? progress->session : raft->term_start_index;
     }
-    const uint64_t led_ms = since(raft->elected_at_ms, node->now_ms);
+    const uint64_t led_ms = since(raft->elected_at_ms, control->ctx->now_ms);
     const uint64_t least_ms = lacked <= raft->term_start_index ? led_ms : 0;
     const struct raft_entry *command = first_command(&raft->log, lacked);
     uint64_t age_ms = 0;
     if (command != NULL) {
-        age_ms =
-            since(shard_time_at(&replica->machine.time, command->hlc), cluster_clock_peek(node));
+        age_ms = since(shard_time_at(&replica->machine.time, command->hlc),
+                       cluster_clock_peek(control->links));
     } else if (progress->heard_at_ms > raft->elected_at_ms) {
-        age_ms = since(progress->heard_at_ms, node->now_ms);
+        age_ms = since(progress->heard_at_ms, control->ctx->now_ms);
     }
     return age_ms > least_ms ? age_ms : least_ms;
 }
 
-bool node_shard_requests(const struct node *node,
+bool node_shard_requests(const struct control *control,
                          size_t place,
                          group_id *out_shard,
                          uint64_t *out_count)
 {
-    if (place >= node_route_count(node)) {
+    if (place >= groups_route_count(control->groups)) {
         return false;
     }
-    *out_shard = node_route_at(node, place)->group;
-    *out_count = node_route_at(node, place)->requests;
+    *out_shard = groups_route_at(control->groups, place)->group;
+    *out_count = groups_route_at(control->groups, place)->requests;
     return true;
 }
 
-bool sight_was_away(const struct node *node, const struct peer *peer)
+bool sight_was_away(const struct control *control, const struct peer *peer)
 {
-    return peer->heard_at_ms != 0 && node->now_ms - peer->heard_at_ms >= RESUME_SILENCE_MS &&
-           node->now_ms < node->health->watch_at_ms + RESUME_SILENCE_MS / 2;
+    return peer->heard_at_ms != 0 &&
+           control->ctx->now_ms - peer->heard_at_ms >= RESUME_SILENCE_MS &&
+           control->ctx->now_ms < control->health->watch_at_ms + RESUME_SILENCE_MS / 2;
 }
 
-void health_init(struct node *node)
+void health_init(struct control *control)
 {
-    node->health = heap_alloc(sizeof *node->health);
+    control->health = heap_alloc(sizeof *control->health);
 }
 
-void health_deinit(struct node *node)
+void health_deinit(struct control *control)
 {
-    reachability_stop(node);
-    heap_free(node->health);
+    reachability_stop(control);
+    heap_free(control->health);
 }

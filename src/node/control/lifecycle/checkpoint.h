@@ -2,10 +2,10 @@
 #ifndef Q_NODE_CONTROL_LIFECYCLE_CHECKPOINT_H
 #define Q_NODE_CONTROL_LIFECYCLE_CHECKPOINT_H
 
-struct node;
+#include "node/parts.h"
 
 /* Begins to write what was applied to the engine's files, so that a restart replays less of the
  * log. Q_OK, Q_EBUSY while the last one is under way, or the storage error that stops the node. */
-int node_checkpoint(struct node *node);
+int node_checkpoint(struct control *control);
 
 #endif

@@ -16,7 +16,9 @@
 #include "node/context/log_memory.h"
 #include "node/control/lifecycle/checkpoint.h"
 #include "node/control/lifecycle/private.h"
+#include "node/control/state.h"
 #include "node/leaderless/hints/hints.h"
+#include "node/links/links.h"
 #include "node/raft/disk_space.h"
 #include "node/raft/groups.h"
 #include "node/raft/replica.h"
@@ -37,7 +39,7 @@
  * time. That is held back up to a limit. */
 static raft_index compaction_bound(const struct replica *replica)
 {
-    const uint64_t keep = replica->node->options.log_keep_bytes;
+    const uint64_t keep = replica->ctx->options.log_keep_bytes;
     const raft_index applied = replica->raft.applied_index;
     const raft_index streamed = snapshot_send_index(replica);
     if (replica->raft.log.bytes < keep * STREAM_KEEP_FACTOR && streamed < applied) {
@@ -64,29 +66,32 @@ static raft_index compaction_target(const struct replica *replica,
     return target;
 }
 
-int node_checkpoint(struct node *node)
+int node_checkpoint(struct control *control)
 {
-    const int err = node->engine->ops->flush(node->engine, false);
+    const int err = control->ctx->engine->ops->flush(control->ctx->engine, false);
     if (err == Q_OK) {
-        for (size_t i = 0; i < node_replica_count(node); i++) {
-            node_replica_at(node, i)->flush_index = node_replica_at(node, i)->raft.applied_index;
+        for (size_t i = 0; i < groups_replica_count(control->groups); i++) {
+            groups_replica_at(control->groups, i)->flush_index =
+                groups_replica_at(control->groups, i)->raft.applied_index;
         }
     } else if (err != Q_EBUSY) {
-        node_fail_storage(node, err, "flushing db/ failed");
+        node_fail_storage(control->ctx, err, "flushing db/ failed");
     }
     return err;
 }
 
 /* What holds a log back may be state that is not flushed yet; else a flush would change nothing,
  * and one after the other would wear the engine out. A flush is for all groups. */
-static void flush_for_compaction(struct replica *replica, raft_index bound, raft_index persisted)
+static void flush_for_compaction(struct control *control,
+                                 struct replica *replica,
+                                 raft_index bound,
+                                 raft_index persisted)
 {
-    struct node *node = replica->node;
     const bool is_flushing = replica->flush_index > persisted;
     if (persisted >= bound || is_flushing) {
         return;
     }
-    if (node_checkpoint(node) == Q_OK) {
+    if (node_checkpoint(control) == Q_OK) {
         Q_MARK(REPLICA_COMPACT_HELD_BY_FLUSH);
     }
 }
@@ -101,9 +106,12 @@ static void mark_lagging(const struct raft *raft, raft_index target)
 }
 
 /* Cuts the log of one group to about `level` bytes, and up to `wanted`, but not beyond `bound`. */
-static void compact(struct replica *replica, uint64_t level, raft_index wanted, raft_index bound)
+static void compact(struct control *control,
+                    struct replica *replica,
+                    uint64_t level,
+                    raft_index wanted,
+                    raft_index bound)
 {
-    struct node *node = replica->node;
     const struct raft_log *log = &replica->raft.log;
     if (snapshot_is_installing(replica)) {
         return;
@@ -112,7 +120,7 @@ static void compact(struct replica *replica, uint64_t level, raft_index wanted, 
     const int err = machine_persisted(&replica->machine, &persisted);
     if (err != Q_OK) {
         /* An engine that cannot make its state persistent would let the log grow for ever. */
-        node_fail_storage(node, err, "making db/ persistent failed");
+        node_fail_storage(control->ctx, err, "making db/ persistent failed");
         return;
     }
     const raft_index target =
@@ -123,24 +131,24 @@ static void compact(struct replica *replica, uint64_t level, raft_index wanted, 
         replica_sync_payloads(replica);
         replica_shrink_ring(replica);
         (void)replica_save_state(replica, replica->raft.hard);
-        wal_release(node->wal, replica->group, target);
+        wal_release(control->ctx->wal, replica->group, target);
         replica_note_log(replica);
     }
     if (log->bytes > level * 2 || log->start_index < wanted) {
-        flush_for_compaction(replica, bound, persisted);
+        flush_for_compaction(control, replica, bound, persisted);
     }
 }
 
 /* The level to which logs are cut so that all of them come to `keep` bytes: what is below it is
  * kept whole. */
-static uint64_t find_level(const struct node *node, uint64_t keep)
+static uint64_t find_level(const struct groups *groups, uint64_t keep)
 {
-    uint64_t level = keep / node_replica_count(node);
+    uint64_t level = keep / groups_replica_count(groups);
     for (int round = 0; round < LEVEL_ROUNDS; round++) {
         uint64_t small = 0; /* Bytes of the logs below the level. */
         size_t large = 0;
-        for (size_t i = 0; i < node_replica_count(node); i++) {
-            const uint64_t bytes = node_replica_at(node, i)->raft.log.bytes;
+        for (size_t i = 0; i < groups_replica_count(groups); i++) {
+            const uint64_t bytes = groups_replica_at(groups, i)->raft.log.bytes;
             large += bytes > level;
             small += bytes > level ? 0 : bytes;
         }
@@ -153,32 +161,33 @@ static uint64_t find_level(const struct node *node, uint64_t keep)
     return level;
 }
 
-static bool memory_is_over(const struct node *node)
+static bool memory_is_over(const struct control *control)
 {
-    return groups_log_bytes(node) > node->options.log_keep_bytes;
+    return groups_log_bytes(control->groups) > control->ctx->options.log_keep_bytes;
 }
 
 /* Segments on disk beyond what there should be; spares are there whatever is kept. */
-static size_t segments_over(const struct node *node)
+static size_t segments_over(const struct node_context *ctx)
 {
-    const struct wal_stats stats = wal_stats(node->wal);
-    const uint64_t segment_size = wal_segment_size(node->wal);
+    const struct wal_stats stats = wal_stats(ctx->wal);
+    const uint64_t segment_size = wal_segment_size(ctx->wal);
     const uint64_t most =
-        node->options.log_keep_bytes * 2 + (stats.spares + SEGMENTS_SPARE) * segment_size;
+        ctx->options.log_keep_bytes * 2 + (stats.spares + SEGMENTS_SPARE) * segment_size;
     return stats.disk_bytes > most ? (stats.disk_bytes - most) / segment_size + 1 : 0;
 }
 
 /* Cuts the logs of the replicas to `keep` bytes in sum. */
-static void compact_all(struct node *node, uint64_t keep, bool spares_snapshots)
+static void compact_all(struct control *control, uint64_t keep, bool spares_snapshots)
 {
-    if (node_replica_count(node) == 0) {
+    if (groups_replica_count(control->groups) == 0) {
         return;
     }
-    const uint64_t level = find_level(node, keep);
-    for (size_t i = 0; i < node_replica_count(node) && node->failure == Q_OK; i++) {
-        struct replica *replica = node_replica_at(node, i);
+    const uint64_t level = find_level(control->groups, keep);
+    for (size_t i = 0; i < groups_replica_count(control->groups) && control->ctx->failure == Q_OK;
+         i++) {
+        struct replica *replica = groups_replica_at(control->groups, i);
         if (replica->raft.log.bytes > level) {
-            compact(replica, level, 0,
+            compact(control, replica, level, 0,
                     spares_snapshots ? compaction_bound(replica) : replica->raft.applied_index);
         }
     }
@@ -186,52 +195,52 @@ static void compact_all(struct node *node, uint64_t keep, bool spares_snapshots)
 
 /* Of replicas and copies alike. True when that was enough, or the node has failed. Small entries
  * take several times their size in memory, so after a flush less than usual may be kept. */
-static bool free_log_memory(struct node *node, bool is_flushed, bool spares_snapshots)
+static bool free_log_memory(struct control *control, bool is_flushed, bool spares_snapshots)
 {
-    const uint64_t max = node->options.log_memory_max;
+    const uint64_t max = control->ctx->options.log_memory_max;
     const uint64_t least = max / LOG_ENTRY_MEMORY * RAFT_ENTRY_OVERHEAD / 2;
     bool is_done = false;
-    uint64_t keep = node->options.log_keep_bytes;
+    uint64_t keep = control->ctx->options.log_keep_bytes;
     do {
         keep /= 2;
-        compact_all(node, keep, spares_snapshots);
-        copies_trim(node, keep);
-        is_done = node->failure != Q_OK || node->log_memory <= max / 8 * 7;
+        compact_all(control, keep, spares_snapshots);
+        copies_trim(control->copies, keep);
+        is_done = control->ctx->failure != Q_OK || control->ctx->log_memory <= max / 8 * 7;
     } while (!is_done && is_flushed && keep > least);
     return is_done;
 }
 
-static void enforce_memory_max(struct node *node)
+static void enforce_memory_max(struct control *control)
 {
-    if (!log_is_over_memory(node)) {
-        node->lifecycle->log_memory_retry = 0;
+    if (!log_is_over_memory(control->ctx)) {
+        control->lifecycle->log_memory_retry = 0;
         return;
     }
-    if (node->log_memory < node->lifecycle->log_memory_retry ||
-        free_log_memory(node, false, true)) {
+    if (control->ctx->log_memory < control->lifecycle->log_memory_retry ||
+        free_log_memory(control, false, true)) {
         return;
     }
-    node->counters.log_memory_stalls++;
-    const int err = node->engine->ops->flush(node->engine, true);
+    control->ctx->counters.log_memory_stalls++;
+    const int err = control->ctx->engine->ops->flush(control->ctx->engine, true);
     if (err != Q_OK) {
-        node_fail_storage(node, err, "flushing db/ failed");
-    } else if (!free_log_memory(node, true, true) && !free_log_memory(node, true, false)) {
+        node_fail_storage(control->ctx, err, "flushing db/ failed");
+    } else if (!free_log_memory(control, true, true) && !free_log_memory(control, true, false)) {
         /* What is left is not applied yet; another flush in every turn would not help. */
-        node->lifecycle->log_memory_retry = node->log_memory + node->options.log_memory_max / 8;
+        control->lifecycle->log_memory_retry =
+            control->ctx->log_memory + control->ctx->options.log_memory_max / 8;
     }
 }
 
 /* As compaction_bound, and not past what a follower lacks that is only a little behind. */
-static raft_index shrinking_bound(const struct replica *replica)
+static raft_index shrinking_bound(const struct control *control, const struct replica *replica)
 {
     const struct raft *raft = &replica->raft;
-    const struct node *node = replica->node;
     raft_index bound = compaction_bound(replica);
     for (size_t i = 0; i < raft->progress_count && raft->role == RAFT_LEADER; i++) {
         const struct raft_progress *progress = &raft->progress[i];
         if (progress->match_index < bound && progress->match_index >= raft->log.start_index &&
-            node_silent_ms(node, progress->id) < node->options.election_max_ms &&
-            node_disk_level(node, progress->id) != DISK_EXHAUSTED) {
+            links_silent_ms(control->links, progress->id) < control->ctx->options.election_max_ms &&
+            node_disk_level(control->groups, progress->id) != DISK_EXHAUSTED) {
             bound = progress->match_index;
         }
     }
@@ -239,62 +248,63 @@ static raft_index shrinking_bound(const struct replica *replica)
 }
 
 /* Makes those let go that hold the `count` oldest segments. */
-static void free_segments(struct node *node, size_t count, bool is_shrinking)
+static void free_segments(struct control *control, size_t count, bool is_shrinking)
 {
     struct wal_holder holders[HOLDERS_MAX];
-    const size_t found = wal_holders(node->wal, count, holders, HOLDERS_MAX);
-    for (size_t i = 0; i < found && node->failure == Q_OK; i++) {
-        struct replica *replica = node_replica(node, holders[i].stream);
-        struct copy *copy = node_copy(node, holders[i].stream);
+    const size_t found = wal_holders(control->ctx->wal, count, holders, HOLDERS_MAX);
+    for (size_t i = 0; i < found && control->ctx->failure == Q_OK; i++) {
+        struct replica *replica = groups_replica(control->groups, holders[i].stream);
+        struct copy *copy = groups_copy(control->groups, holders[i].stream);
         if (holders[i].stream == GROUP_HINTS) {
-            hint_store_rewrite(hints_store(node), node->wal);
+            hint_store_rewrite(hints_store(control->copies), control->ctx->wal);
         }
         if (copy != NULL) {
             copy_let_go(copy, holders[i].index);
         }
         if (replica != NULL) {
             Q_MARK(COMPACT_OLDEST_SEGMENT);
-            compact(replica, UINT64_MAX / 2, holders[i].index,
-                    is_shrinking ? shrinking_bound(replica) : compaction_bound(replica));
+            compact(control, replica, UINT64_MAX / 2, holders[i].index,
+                    is_shrinking ? shrinking_bound(control, replica) : compaction_bound(replica));
         }
     }
 }
 
-static void shrink_log(struct node *node, uint64_t target)
+static void shrink_log(struct control *control, uint64_t target)
 {
-    if (node_disk_status(node).usage.free == 0) {
-        wal_shrink(node->wal, UINT64_MAX); /* Neither a flush nor a new segment would fit. */
+    if (node_disk_status(control->groups).usage.free == 0) {
+        wal_shrink(control->ctx->wal,
+                   UINT64_MAX); /* Neither a flush nor a new segment would fit. */
         return;
     }
     /* Hints are written again in each new segment, which is no reason for another one. */
-    wal_shrink(node->wal, target / 2 + 2 * (uint64_t)hints_store(node)->bytes);
-    free_segments(node, SIZE_MAX, true);
+    wal_shrink(control->ctx->wal, target / 2 + 2 * (uint64_t)hints_store(control->copies)->bytes);
+    free_segments(control, SIZE_MAX, true);
 }
 
-uint64_t compaction_deadline(const struct node *node)
+uint64_t compaction_deadline(const struct control *control)
 {
-    return memory_is_over(node) ? node->lifecycle->compact_at_ms : UINT64_MAX;
+    return memory_is_over(control) ? control->lifecycle->compact_at_ms : UINT64_MAX;
 }
 
-void compaction_tick(struct node *node)
+void compaction_tick(struct control *control)
 {
-    if (!node->booted) {
+    if (!control->ctx->booted) {
         return;
     }
-    enforce_memory_max(node);
-    if (node->now_ms < node->lifecycle->compact_at_ms || node->failure != Q_OK) {
+    enforce_memory_max(control);
+    if (control->ctx->now_ms < control->lifecycle->compact_at_ms || control->ctx->failure != Q_OK) {
         return;
     }
-    node->lifecycle->compact_at_ms = node->now_ms + COMPACT_EVERY_MS;
-    if (memory_is_over(node)) {
-        compact_all(node, node->options.log_keep_bytes / 2, true);
+    control->lifecycle->compact_at_ms = control->ctx->now_ms + COMPACT_EVERY_MS;
+    if (memory_is_over(control)) {
+        compact_all(control, control->ctx->options.log_keep_bytes / 2, true);
     }
-    const size_t over = segments_over(node);
-    if (node->failure == Q_OK && over > 0) {
-        free_segments(node, over, false);
+    const size_t over = segments_over(control->ctx);
+    if (control->ctx->failure == Q_OK && over > 0) {
+        free_segments(control, over, false);
     }
-    const uint64_t target = disk_space_log_target(node);
-    if (node->failure == Q_OK && target > 0) {
-        shrink_log(node, target);
+    const uint64_t target = disk_space_log_target(control->groups);
+    if (control->ctx->failure == Q_OK && target > 0) {
+        shrink_log(control, target);
     }
 }

@@ -9,40 +9,46 @@ struct recovery; /* What the log said, between opening it and starting the repli
 /* lifecycle.c */
 /* The groups that the list, the cluster's genesis or the stored map tells of, whichever is known.
  * Before any request, and when the cluster has formed. Q_OK, or the error of the map's file. */
-int groups_open(struct node *node, char *error, size_t error_size);
+int groups_open(struct control *control, char *error, size_t error_size);
 /* The view has a newer map: this node lives by it from now on. */
-void groups_follow_map(struct node *node);
+void groups_follow_map(struct control *control);
 /* The groups there seemed to be are forgotten, and whoever waits for them is told that nothing was
  * done. No replica may run. */
-void groups_forget_guess(struct node *node);
+void groups_forget_guess(struct control *control);
 /* Peers and routes of the first map this node has; groups_start has yet to come. */
-void groups_take_map(struct node *node);
+void groups_take_map(struct control *control);
 /* The state of this subsystem. lifecycle_deinit stops the replicas. */
-void lifecycle_init(struct node *node);
-void lifecycle_deinit(struct node *node);
+void lifecycle_init(struct control *control);
+void lifecycle_deinit(struct control *control);
 /* Starts the replicas, and copies, that this node should have, from what was recovered. */
-int groups_start(struct node *node, struct recovery *recovery, char *error, size_t error_size);
+int groups_start(struct control *control,
+                 struct recovery *recovery,
+                 char *error,
+                 size_t error_size);
 
 /* retire.c */
 /* This node is to have a replica of the group, which is in the map: one is started with an empty
  * log and the members that the group began with, or, if what an earlier one left has still to be
  * deleted, soon. One that was about to be retired stays. Nothing else happens when it is there.
  * When it fails, the node has failed. */
-int groups_start_replica_now(struct node *node, group_id group);
+int groups_start_replica_now(struct control *control, group_id group);
 /* The replica is to go for good: not before no leader has spoken to it for a while, because who is
  * behind with the map must not forget what a leader counts on. Its state and log are deleted; what
  * remains is a STATE with its term, vote, and how far its log went. */
-void groups_retire(struct node *node, struct replica *replica);
+void groups_retire(struct control *control, struct replica *replica);
 /* Deletes the replica at once with all that it has promised, because its group has begun anew with
  * terms from `term` on. If the map wants one here, an empty one is started soon. */
-void groups_begin_anew(struct replica *replica, raft_term term);
-void retire_tick(struct node *node);
-uint64_t retire_deadline(const struct node *node);
+void groups_begin_anew(struct control *control, struct replica *replica, raft_term term);
+void retire_tick(struct control *control);
+uint64_t retire_deadline(const struct control *control);
 /* What remains of a replica that goes. */
 struct group_state retire_state_left(const struct replica *replica);
 
 /* recovery.c */
-int recovery_open_log(struct node *node, struct recovery **out, char *error, size_t error_size);
+int recovery_open_log(struct control *control,
+                      struct recovery **out,
+                      char *error,
+                      size_t error_size);
 /* Q_OK when the log holds nothing, as it must before there is a map; Q_ECORRUPT with a text. */
 int recovery_expect_nothing(const struct recovery *recovery, char *error, size_t error_size);
 /* Of a node that has no log yet. */
@@ -50,7 +56,7 @@ struct recovery *recovery_empty(void);
 void recovery_free(struct recovery *recovery);
 
 /* compaction.c */
-void compaction_tick(struct node *node);
-uint64_t compaction_deadline(const struct node *node);
+void compaction_tick(struct control *control);
+uint64_t compaction_deadline(const struct control *control);
 
 #endif

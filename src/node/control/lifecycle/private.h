@@ -16,36 +16,42 @@ struct lifecycle {
 
 /* lifecycle.c */
 /* Starts the copies that the newest map wants here. When it fails, the node has. */
-void groups_start_copies(struct node *node);
+void groups_start_copies(struct control *control);
 /* Stops and frees the replica; requests that wait for it find another way. */
-void groups_remove(struct node *node, struct replica *replica);
+void groups_remove(struct control *control, struct replica *replica);
 
 /* retire.c */
 /* A copy goes, and all that is left of it: it has passed on what it had. It may come back when that
  * has been deleted for good. */
-void groups_retire_copy(struct node *node, struct copy *copy);
+void groups_retire_copy(struct control *control, struct copy *copy);
 /* At a start: one that was retired, and may have rows still. */
-void retire_remember_copy(struct node *node, group_id group);
+void retire_remember_copy(struct control *control, group_id group);
 /* What an earlier replica of the group left is still being deleted. */
-bool retire_is_busy(const struct node *node, group_id group);
+bool retire_is_busy(const struct control *control, group_id group);
 /* The group is gone from the cluster: so does all that is left of it here, at once. */
-void groups_forget(struct node *node, group_id group);
+void groups_forget(struct control *control, group_id group);
 /* What recovery found of a replica that was retired. */
-void retire_remember(struct node *node, group_id group, const struct group_state *state);
+void retire_remember(struct control *control, group_id group, const struct group_state *state);
 /* At start: rows of groups that are gone from the cluster, with nothing in the log, are to go. */
-int retire_find_rows(struct node *node, char *error, size_t error_size);
-void retire_deinit(struct node *node);
+int retire_find_rows(struct control *control, char *error, size_t error_size);
+void retire_deinit(struct control *control);
 
 /* recovery.c */
 /* Starts a group's replica from engine and log, and adds it. */
-int recovery_start_replica(
-    struct node *node, group_id group, struct recovery *recovery, char *error, size_t error_size);
+int recovery_start_replica(struct control *control,
+                           group_id group,
+                           struct recovery *recovery,
+                           char *error,
+                           size_t error_size);
 /* The same for a copy of a leaderless shard. */
-int recovery_start_copy(
-    struct node *node, group_id group, struct recovery *recovery, char *error, size_t error_size);
+int recovery_start_copy(struct control *control,
+                        group_id group,
+                        struct recovery *recovery,
+                        char *error,
+                        size_t error_size);
 /* At run time: starts a replica with an empty log, bound by what an earlier one promised (`left`, a
  * retired state; NULL = none), and adds it. */
-int recovery_start_anew(struct node *node,
+int recovery_start_anew(struct control *control,
                         group_id group,
                         const struct group_state *left,
                         char *error,
@@ -54,7 +60,7 @@ int recovery_start_anew(struct node *node,
 bool recovery_has_replica(const struct recovery *recovery, group_id group);
 /* What the log holds of groups that have no replica here: retired ones are remembered, those gone
  * from the cluster forgotten. Q_OK; Q_ECORRUPT with a text when it holds anything else. */
-int recovery_expect_known(struct node *node,
+int recovery_expect_known(struct control *control,
                           const struct recovery *recovery,
                           char *error,
                           size_t error_size);

@@ -14,6 +14,7 @@
 #include "node/control/lifecycle/private.h"
 #include "node/control/lifecycle/recovery_log.h"
 #include "node/control/rebalance/placing.h"
+#include "node/control/state.h"
 #include "node/raft/groups.h"
 #include "node/raft/resume_driver.h"
 
@@ -46,7 +47,7 @@ bool recovery_has_replica(const struct recovery *recovery, group_id group)
            !stream->copy.is_retired;
 }
 
-int recovery_expect_known(struct node *node,
+int recovery_expect_known(struct control *control,
                           const struct recovery *recovery,
                           char *error,
                           size_t error_size)
@@ -54,17 +55,17 @@ int recovery_expect_known(struct node *node,
     for (size_t i = 0; i < recovery->stream_count; i++) {
         const struct stream *stream = recovery->streams[i];
         const group_id group = stream->group;
-        if (is_forgotten(stream) || node_replica(node, group) != NULL ||
-            node_copy(node, group) != NULL || retire_is_busy(node, group)) {
+        if (is_forgotten(stream) || groups_replica(control->groups, group) != NULL ||
+            groups_copy(control->groups, group) != NULL || retire_is_busy(control, group)) {
             continue;
         }
-        if (cluster_map_is_gone(node->view.map, CLUSTER_GONE_SHARD, group)) {
-            retire_remember(node, group, &stream->state);
-            groups_forget(node, group);
+        if (cluster_map_is_gone(control->ctx->view.map, CLUSTER_GONE_SHARD, group)) {
+            retire_remember(control, group, &stream->state);
+            groups_forget(control, group);
         } else if (stream->has_copy && stream->copy.is_retired) {
-            retire_remember_copy(node, group);
+            retire_remember_copy(control, group);
         } else if (stream->state.is_retired) {
-            retire_remember(node, group, &stream->state);
+            retire_remember(control, group, &stream->state);
         } else {
             (void)snprintf(error, error_size,
                            "wal/ holds a log of group %u, of which this node should have no "
@@ -91,25 +92,25 @@ static bool log_fits(const struct stream *stream, const struct shard_meta *meta)
     return stream->entries[applied - start - 1].term == meta->applied_term;
 }
 
-static struct raft_config raft_config_of(struct node *node, group_id group)
+static struct raft_config raft_config_of(struct node_context *ctx, group_id group)
 {
-    const size_t append_max = node->options.append_size_max;
-    const size_t apply_max = node->options.apply_size_max;
-    const size_t inflight_max = node->options.inflight_max;
+    const size_t append_max = ctx->options.append_size_max;
+    const size_t apply_max = ctx->options.apply_size_max;
+    const size_t inflight_max = ctx->options.inflight_max;
     return (struct raft_config){
-        .self = node->self,
-        .heartbeat_ms = node->options.heartbeat_ms,
-        .election_min_ms = node->options.election_min_ms,
-        .election_max_ms = node->options.election_max_ms,
-        .linger_ms = node->options.linger_ms,
+        .self = ctx->self,
+        .heartbeat_ms = ctx->options.heartbeat_ms,
+        .election_min_ms = ctx->options.election_min_ms,
+        .election_max_ms = ctx->options.election_max_ms,
+        .linger_ms = ctx->options.linger_ms,
         .append_bytes_max = append_max > 0 ? append_max : APPEND_SIZE_MAX,
         .window = {.messages_max = inflight_max > 0 ? inflight_max : INFLIGHT_MESSAGES_MAX,
                    .bytes_max = INFLIGHT_BYTES_MAX},
         .uncommitted_bytes_max = UNCOMMITTED_BYTES_MAX,
         .apply_bytes_max = apply_max > 0 ? apply_max : APPLY_BYTES_MAX,
-        .quiet_after_ms = liveness_quiet_after_ms(node),
-        .lease_ms = group == CLUSTER_GROUP_ROOT ? 0 : node->options.lease_ms,
-        .seed = prng_next(&node->prng),
+        .quiet_after_ms = liveness_quiet_after_ms(ctx),
+        .lease_ms = group == CLUSTER_GROUP_ROOT ? 0 : ctx->options.lease_ms,
+        .seed = prng_next(&ctx->prng),
     };
 }
 
@@ -172,16 +173,16 @@ static void discard_log(struct replica *replica, const struct stream *stream)
     Q_MARK(RECOVERY_LOG_DISCARDED);
     raft_log_reset(&replica->raft.log, meta->applied_index, meta->applied_term);
     replica_sync_payloads(replica);
-    (void)wal_append_reset(replica->node->wal, replica->group);
+    (void)wal_append_reset(replica->ctx->wal, replica->group);
     (void)replica_save_state(replica, stream->state.hard);
 }
 
 /* The members that the group began with. All replicas begin with them, whenever they are started,
  * for members are part of the state. One that comes later campaigns by them in vain: a majority of
  * them has promised more than its log holds. */
-static struct raft_configuration first_members(const struct node *node, group_id group)
+static struct raft_configuration first_members(const struct node_context *ctx, group_id group)
 {
-    const struct cluster_shard *shard = cluster_map_shard(node->view.map, group);
+    const struct cluster_shard *shard = cluster_map_shard(ctx->view.map, group);
     Q_CHECK(shard != NULL);
     const struct cluster_members *first = &shard->first;
     struct raft_configuration members = {.voter_count = first->count};
@@ -207,7 +208,7 @@ static struct raft_configuration members_at_start(struct replica *replica,
     const struct shard_meta *meta = &replica->machine.meta;
     if (raft_configuration_is_none(&meta->members)) {
         const struct raft_configuration first =
-            known ? stream->state.members : first_members(replica->node, replica->group);
+            known ? stream->state.members : first_members(replica->ctx, replica->group);
         machine_set_members(&replica->machine, &first);
     }
     return fits && known ? stream->state.members : meta->members;
@@ -216,9 +217,9 @@ static struct raft_configuration members_at_start(struct replica *replica,
 /* Gives raft what the log and the engine hold, which fit together. */
 static void fill_replica(struct replica *replica, struct stream *stream)
 {
-    struct node *node = replica->node;
+    struct node_context *ctx = replica->ctx;
     const struct shard_meta *meta = &replica->machine.meta;
-    const struct raft_config config = raft_config_of(node, replica->group);
+    const struct raft_config config = raft_config_of(ctx, replica->group);
     const bool fits = log_fits(stream, meta);
     const struct raft_configuration members = members_at_start(replica, stream, fits);
     replica->state_durable = stream->has_state;
@@ -240,34 +241,35 @@ static void fill_replica(struct replica *replica, struct stream *stream)
     } else {
         discard_log(replica, stream);
     }
-    raft_recovered(&replica->raft, node->now_ms, meta->applied_index);
-    wal_release(node->wal, replica->group, replica->raft.log.start_index);
+    raft_recovered(&replica->raft, ctx->now_ms, meta->applied_index);
+    wal_release(ctx->wal, replica->group, replica->raft.log.start_index);
     fence_recover(replica, stream->state.fenced_at);
     replica->noted_commit = stream->state.committed;
     replica->role = replica->raft.role;
     replica->term = replica->raft.hard.term;
 }
 
-static int start(struct node *node,
+static int start(struct control *control,
                  struct stream *stream,
                  struct replica **out_replica,
                  char *error,
                  size_t error_size)
 {
     const group_id group = stream->group;
-    struct replica *replica = replica_new(node, group);
+    struct replica *replica = replica_new(control->groups, group);
     placing_enter(replica);
-    int err = machine_init_with(&replica->machine, node->engine, group, &node->shared);
-    replica->machine.purge_max = node->options.purge_max;
+    int err =
+        machine_init_with(&replica->machine, control->ctx->engine, group, &control->ctx->shared);
+    replica->machine.purge_max = control->ctx->options.purge_max;
     if (err != Q_OK) {
         (void)snprintf(error, error_size,
                        "the state of group %u in db/ cannot be read: %s (%s); " ADVICE, group,
-                       err_text(err), node->engine->ops->error_text(node->engine));
+                       err_text(err), control->ctx->engine->ops->error_text(control->ctx->engine));
     } else {
         err = judge(stream, &replica->machine.meta, error, error_size);
     }
     if (err != Q_OK) {
-        placing_leave(replica);
+        placing_leave(control, replica);
         replica_free(replica);
         return err;
     }
@@ -276,31 +278,37 @@ static int start(struct node *node,
     if (stream->state.is_retired || stream->is_compacted) {
         (void)replica_save_state(replica, replica->raft.hard);
     }
-    groups_add(node, replica);
+    groups_add(control->groups, replica);
     *out_replica = replica;
     return Q_OK;
 }
 
-int recovery_start_replica(
-    struct node *node, group_id group, struct recovery *recovery, char *error, size_t error_size)
+int recovery_start_replica(struct control *control,
+                           group_id group,
+                           struct recovery *recovery,
+                           char *error,
+                           size_t error_size)
 {
     struct stream nothing = {.group = group};
     struct stream *found = recovery_find(recovery, group);
     struct replica *replica = NULL;
-    const int err = start(node, found != NULL ? found : &nothing, &replica, error, error_size);
+    const int err = start(control, found != NULL ? found : &nothing, &replica, error, error_size);
     if (err == Q_OK) {
         resume_driver_start(replica);
     }
     return err;
 }
 
-int recovery_start_copy(
-    struct node *node, group_id group, struct recovery *recovery, char *error, size_t error_size)
+int recovery_start_copy(struct control *control,
+                        group_id group,
+                        struct recovery *recovery,
+                        char *error,
+                        size_t error_size)
 {
     struct stream *stream = recovery_find(recovery, group);
     struct copy_log_found found = {.state = NULL};
     if (stream != NULL && stream->has_copy && stream->copy.is_retired) {
-        retire_remember_copy(node, group); /* It is started anew when its rows are gone. */
+        retire_remember_copy(control, group); /* It is started anew when its rows are gone. */
         return Q_OK;
     }
     if (stream != NULL) {
@@ -310,10 +318,10 @@ int recovery_start_copy(
                                         .first = stream->first};
         stream->count = 0; /* The payloads are the copy's now. */
     }
-    return copy_start(node, group, &found, error, error_size);
+    return copy_start(control->copies, group, &found, error, error_size);
 }
 
-int recovery_start_anew(struct node *node,
+int recovery_start_anew(struct control *control,
                         group_id group,
                         const struct group_state *left,
                         char *error,
@@ -324,7 +332,7 @@ int recovery_start_anew(struct node *node,
         stream.state = *left;
     }
     struct replica *replica = NULL;
-    const int err = start(node, &stream, &replica, error, error_size);
+    const int err = start(control, &stream, &replica, error, error_size);
     if (err == Q_OK) {
         resume_driver_start(replica);
     }

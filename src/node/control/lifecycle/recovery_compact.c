@@ -2,6 +2,7 @@
 #include "base/check.h"
 #include "base/os/heap.h"
 #include "node/control/lifecycle/recovery_log.h"
+#include "node/control/state.h"
 #include "node/raft/groups.h"
 
 /* ---- batches: one machine at a time has one ---- */
@@ -15,7 +16,7 @@ static void end_batch(struct recovery *recovery)
     }
     recovery->failure = machine_commit(machine);
     if (recovery->failure == Q_OK) {
-        machine_give_back(machine, &recovery->node->machine_scratch);
+        machine_give_back(machine, &recovery->control->ctx->machine_scratch);
     }
 }
 
@@ -26,7 +27,7 @@ static bool begin_batch(struct recovery *recovery, struct machine *machine)
         end_batch(recovery);
     }
     if (recovery->failure == Q_OK && recovery->applying == NULL) {
-        machine_borrow(machine, &recovery->node->machine_scratch);
+        machine_borrow(machine, &recovery->control->ctx->machine_scratch);
         recovery->applying = machine;
     }
     return recovery->failure == Q_OK;
@@ -35,14 +36,14 @@ static bool begin_batch(struct recovery *recovery, struct machine *machine)
 /* ---- Raft groups ---- */
 
 /* Anything that is wrong with the log or the state is left for the start of the replica to find. */
-static enum stream_mode begin_raft(struct node *node, struct stream *stream)
+static enum stream_mode begin_raft(struct node_context *ctx, struct stream *stream)
 {
     const struct group_state *state = &stream->state;
     stream->machine = heap_alloc(sizeof *stream->machine);
-    if (machine_init_with(stream->machine, node->engine, stream->group, &node->shared) != Q_OK) {
+    if (machine_init_with(stream->machine, ctx->engine, stream->group, &ctx->shared) != Q_OK) {
         return STREAM_LOADING;
     }
-    stream->machine->purge_max = node->options.purge_max;
+    stream->machine->purge_max = ctx->options.purge_max;
     const struct shard_meta *meta = &stream->machine->meta;
     if (raft_configuration_is_none(&meta->members) && state->knows_members) {
         machine_set_members(stream->machine, &state->members);
@@ -110,9 +111,9 @@ static bool compact_raft(struct recovery *recovery,
 
 /* ---- leaderless shards ---- */
 
-static enum stream_mode begin_copy(struct node *node, struct stream *stream)
+static enum stream_mode begin_copy(struct copies *copies, struct stream *stream)
 {
-    stream->shadow = copy_new_shadow(node, stream->group, &stream->copy);
+    stream->shadow = copy_new_shadow(copies, stream->group, &stream->copy);
     if (stream->shadow == NULL) {
         return STREAM_LOADING;
     }
@@ -138,19 +139,20 @@ static bool compact_copy(struct recovery *recovery,
 
 /* ---- both ---- */
 
-static enum stream_mode begin(struct node *node, struct stream *stream, raft_index first)
+static enum stream_mode begin(struct control *control, struct stream *stream, raft_index first)
 {
-    const struct route *route = node_route(node, stream->group);
+    const struct route *route = groups_route(control->groups, stream->group);
     if (route == NULL) {
         return STREAM_LOADING;
     }
     if (route->is_leaderless) {
-        return stream->has_copy && first == stream->copy.released + 1 ? begin_copy(node, stream)
-                                                                      : STREAM_LOADING;
+        return stream->has_copy && first == stream->copy.released + 1
+                   ? begin_copy(control->copies, stream)
+                   : STREAM_LOADING;
     }
     const bool is_whole =
         stream->has_state && !stream->state.is_retired && first == stream->state.start_index + 1;
-    return is_whole ? begin_raft(node, stream) : STREAM_LOADING;
+    return is_whole ? begin_raft(control->ctx, stream) : STREAM_LOADING;
 }
 
 bool recovery_compact_entry(struct recovery *recovery,
@@ -159,7 +161,7 @@ bool recovery_compact_entry(struct recovery *recovery,
                             bool is_old)
 {
     if (stream->mode == STREAM_UNSEEN) {
-        stream->mode = is_old ? begin(recovery->node, stream, entry->index) : STREAM_LOADING;
+        stream->mode = is_old ? begin(recovery->control, stream, entry->index) : STREAM_LOADING;
     }
     if (stream->mode != STREAM_COMPACTING) {
         return stream->mode == STREAM_SKIPPING;
@@ -191,7 +193,7 @@ void recovery_compact_finish(struct recovery *recovery)
         }
     }
     if (recovery->failure == Q_OK && recovery->compacted_count > 0) {
-        struct engine *engine = recovery->node->engine;
+        struct engine *engine = recovery->control->ctx->engine;
         recovery->failure = engine->ops->flush(engine, true);
     }
 }

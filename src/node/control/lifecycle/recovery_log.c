@@ -5,6 +5,7 @@
 #include "base/os/log.h"
 #include "node/context/log_memory.h"
 #include "node/control/lifecycle/lifecycle.h"
+#include "node/control/state.h"
 #include "node/leaderless/copy_clock.h"
 #include "node/leaderless/hints/hints.h"
 
@@ -93,7 +94,7 @@ static void visit_entry(void *context, const struct wal_entry *entry)
 {
     struct recovery *recovery = context;
     if (entry->stream == GROUP_HINTS) {
-        struct hint_store *hints = hints_store(recovery->node);
+        struct hint_store *hints = hints_store(recovery->control->copies);
         recovery->malformed = !hint_store_replay(hints, entry) || recovery->malformed;
         return;
     }
@@ -119,7 +120,7 @@ static void visit_state(void *context, group_id group, struct bytes state)
 {
     struct recovery *all = context;
     if (group == GROUP_CLOCK) {
-        all->malformed = !copies_recover_clock(all->node, state) || all->malformed;
+        all->malformed = !copies_recover_clock(all->control->copies, state) || all->malformed;
         return;
     }
     struct stream *known = stream_of(all, group);
@@ -137,7 +138,7 @@ static void visit_state(void *context, group_id group, struct bytes state)
 static void visit_reset(void *context, group_id group)
 {
     if (group == GROUP_HINTS) {
-        hint_store_clear(hints_store(((struct recovery *)context)->node));
+        hint_store_clear(hints_store(((struct recovery *)context)->control->copies));
         return;
     }
     Q_MARK(RECOVERY_RESET);
@@ -193,7 +194,7 @@ static bool revisit_entry(void *context, const struct wal_entry *record)
         return true; /* The first pass has taken them. */
     }
     struct stream *stream = stream_of(recovery, record->stream);
-    const uint64_t memory_max = recovery->node->options.log_memory_max;
+    const uint64_t memory_max = recovery->control->ctx->options.log_memory_max;
     const bool is_old = memory_max > 0 && recovery->memory_left > memory_max / 2;
     recovery->memory_left -= memory_of(record);
     if (!take_record(stream)) {
@@ -212,20 +213,20 @@ static bool revisit_entry(void *context, const struct wal_entry *record)
 
 static int load_entries(struct recovery *recovery, char *error, size_t error_size)
 {
-    struct node *node = recovery->node;
+    struct node_context *ctx = recovery->control->ctx;
     for (size_t i = 0; i < recovery->stream_count; i++) {
         struct stream *stream = recovery->streams[i];
         stream->record_count = 0;
         if ((stream->has_copy && stream->copy.is_retired) ||
-            cluster_map_is_gone(node->view.map, CLUSTER_GONE_SHARD, stream->group)) {
+            cluster_map_is_gone(ctx->view.map, CLUSTER_GONE_SHARD, stream->group)) {
             stream->mode = STREAM_SKIPPING;
         }
     }
-    const int err = wal_replay(node->wal, revisit_entry, recovery, error, error_size);
+    const int err = wal_replay(ctx->wal, revisit_entry, recovery, error, error_size);
     recovery_compact_finish(recovery);
     if (err == Q_OK && recovery->failure != Q_OK) {
         (void)snprintf(error, error_size, "applying the log to db/ failed: %s (%s)",
-                       err_text(recovery->failure), node->engine->ops->error_text(node->engine));
+                       err_text(recovery->failure), ctx->engine->ops->error_text(ctx->engine));
         return recovery->failure;
     }
     if (err == Q_OK && recovery->compacted_count > 0) {
@@ -236,10 +237,13 @@ static int load_entries(struct recovery *recovery, char *error, size_t error_siz
     return err;
 }
 
-int recovery_open_log(struct node *node, struct recovery **out, char *error, size_t error_size)
+int recovery_open_log(struct control *control,
+                      struct recovery **out,
+                      char *error,
+                      size_t error_size)
 {
     struct recovery *recovery = heap_alloc(sizeof *recovery);
-    recovery->node = node;
+    recovery->control = control;
     const struct wal_visitor visitor = {
         .context = recovery,
         .entry = visit_entry,
@@ -248,16 +252,17 @@ int recovery_open_log(struct node *node, struct recovery **out, char *error, siz
         .forget = visit_forget,
     };
     const struct wal_options options = {
-        .segment_size = node->options.wal_segment_size,
+        .segment_size = control->ctx->options.wal_segment_size,
         .spare_max = 2,
-        .seed = prng_next(&node->prng),
+        .seed = prng_next(&control->ctx->prng),
     };
-    int err = wal_open(node->files, &options, &visitor, &node->wal, error, error_size);
+    int err =
+        wal_open(control->ctx->files, &options, &visitor, &control->ctx->wal, error, error_size);
     if (err == Q_OK && recovery->malformed) {
         (void)snprintf(error, error_size, "the log holds records this version does not know");
         err = Q_ECORRUPT;
     }
-    if (err == Q_OK && node->identity.cluster_id != 0) {
+    if (err == Q_OK && control->ctx->identity.cluster_id != 0) {
         err = load_entries(recovery, error, error_size);
     }
     if (err != Q_OK) {

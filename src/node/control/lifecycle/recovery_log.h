@@ -62,8 +62,8 @@ struct stream {
 struct recovery {
     struct stream **streams; /* Owned, sorted by group. */
     size_t stream_count;
-    struct stream *last; /* The last one asked for: entries of a group come in a row. */
-    struct node *node;   /* Borrowed: its clock is in the log, too. */
+    struct stream *last;     /* The last one asked for: entries of a group come in a row. */
+    struct control *control; /* Borrowed: its clock is in the log, too. */
     bool malformed;
     uint64_t memory_left;     /* That the entry records from here to the end would take. */
     struct machine *applying; /* Has the node's scratch memory, and a batch that is not written. */

@@ -19,6 +19,7 @@
 #include "base/os/log.h"
 #include "node/context/context.h"
 #include "node/control/lifecycle/private.h"
+#include "node/control/state.h"
 #include "node/leaderless/copies.h"
 #include "node/raft/groups.h"
 #include "node/raft/replica.h"
@@ -48,66 +49,66 @@ struct retired {
 
 /* ---- the table ---- */
 
-static struct retired *find(const struct node *node, group_id group)
+static struct retired *find(const struct control *control, group_id group)
 {
-    for (size_t i = 0; i < node->lifecycle->retired_count; i++) {
-        if (node->lifecycle->retired[i].group == group) {
-            return &node->lifecycle->retired[i];
+    for (size_t i = 0; i < control->lifecycle->retired_count; i++) {
+        if (control->lifecycle->retired[i].group == group) {
+            return &control->lifecycle->retired[i];
         }
     }
     return NULL;
 }
 
-static void drop(struct node *node, struct retired *retired)
+static void drop(struct control *control, struct retired *retired)
 {
-    node->lifecycle->unclean_count -= !retired->is_clean;
-    *retired = node->lifecycle->retired[--node->lifecycle->retired_count];
+    control->lifecycle->unclean_count -= !retired->is_clean;
+    *retired = control->lifecycle->retired[--control->lifecycle->retired_count];
 }
 
 /* Its rows, if there are any, go when the log is durable up to here. */
-static struct retired *add(struct node *node, group_id group)
+static struct retired *add(struct control *control, group_id group)
 {
-    struct retired *known = find(node, group);
+    struct retired *known = find(control, group);
     if (known != NULL) {
-        drop(node, known);
+        drop(control, known);
     }
-    node->lifecycle->retired =
-        heap_realloc(node->lifecycle->retired,
-                     (node->lifecycle->retired_count + 1) * sizeof *node->lifecycle->retired);
-    struct retired *retired = &node->lifecycle->retired[node->lifecycle->retired_count++];
-    *retired = (struct retired){.group = group, .ticket = wal_appended(node->wal)};
-    node->lifecycle->unclean_count++;
+    control->lifecycle->retired =
+        heap_realloc(control->lifecycle->retired,
+                     (control->lifecycle->retired_count + 1) * sizeof *control->lifecycle->retired);
+    struct retired *retired = &control->lifecycle->retired[control->lifecycle->retired_count++];
+    *retired = (struct retired){.group = group, .ticket = wal_appended(control->ctx->wal)};
+    control->lifecycle->unclean_count++;
     return retired;
 }
 
-void retire_remember(struct node *node, group_id group, const struct group_state *state)
+void retire_remember(struct control *control, group_id group, const struct group_state *state)
 {
-    add(node, group)->state = *state;
+    add(control, group)->state = *state;
 }
 
-void retire_deinit(struct node *node)
+void retire_deinit(struct control *control)
 {
-    heap_free(node->lifecycle->retired);
-    node->lifecycle->retired = NULL;
-    node->lifecycle->retired_count = 0;
+    heap_free(control->lifecycle->retired);
+    control->lifecycle->retired = NULL;
+    control->lifecycle->retired_count = 0;
 }
 
 /* ---- going ---- */
 
-static void stay(struct replica *replica)
+static void stay(struct control *control, struct replica *replica)
 {
     if (replica->is_leaving) {
         replica->is_leaving = false;
-        replica->node->lifecycle->leaving_count--;
+        control->lifecycle->leaving_count--;
     }
 }
 
-void groups_retire(struct node *node, struct replica *replica)
+void groups_retire(struct control *control, struct replica *replica)
 {
     if (!replica->is_leaving) {
         replica->is_leaving = true;
-        replica->leaving_since_ms = node->now_ms;
-        node->lifecycle->leaving_count++;
+        replica->leaving_since_ms = control->ctx->now_ms;
+        control->lifecycle->leaving_count++;
     }
 }
 
@@ -130,36 +131,34 @@ struct group_state retire_state_left(const struct replica *replica)
     return state;
 }
 
-static void leave(struct replica *replica, struct group_state state)
+static void leave(struct control *control, struct replica *replica, struct group_state state)
 {
-    struct node *node = replica->node;
     const group_id group = replica->group;
     log_event(LOG_INFO, "replica_retired", "group=%u term=%llu last=%llu", group,
               (unsigned long long)state.hard.term, (unsigned long long)state.promised_index);
-    stay(replica);
-    groups_remove(node, replica);
+    stay(control, replica);
+    groups_remove(control, replica);
     uint8_t bytes[GROUP_STATE_SIZE_MAX];
     struct writer w = writer_of(bytes, sizeof bytes);
     group_state_write(&w, &state);
     Q_CHECK(!w.failed);
     /* In this order: a log that is cut off between the two is one of a retired replica. */
-    (void)wal_append_state(node->wal, group, bytes_of(bytes, writer_size(&w)));
-    (void)wal_append_reset(node->wal, group);
-    retire_remember(node, group, &state);
+    (void)wal_append_state(control->ctx->wal, group, bytes_of(bytes, writer_size(&w)));
+    (void)wal_append_reset(control->ctx->wal, group);
+    retire_remember(control, group, &state);
 }
 
-void groups_begin_anew(struct replica *replica, raft_term term)
+void groups_begin_anew(struct control *control, struct replica *replica, raft_term term)
 {
-    struct node *node = replica->node;
     const group_id group = replica->group;
     const struct raft_hard_state hard = replica->raft.hard;
     const struct raft_hard_state first = {.term = term};
-    leave(replica,
+    leave(control, replica,
           (struct group_state){.hard = hard.term >= term ? hard : first, .is_retired = true});
-    find(node, group)->is_wanted = true;
+    find(control, group)->is_wanted = true;
 }
 
-void groups_retire_copy(struct node *node, struct copy *copy)
+void groups_retire_copy(struct control *control, struct copy *copy)
 {
     const group_id group = copy->group;
     log_event(LOG_INFO, "copy_retired", "shard=%u", group);
@@ -169,43 +168,43 @@ void groups_retire_copy(struct node *node, struct copy *copy)
     struct writer w = writer_of(bytes, sizeof bytes);
     copy_state_write(&w, &state);
     Q_CHECK(!w.failed);
-    (void)wal_append_state(node->wal, group, bytes_of(bytes, writer_size(&w)));
-    (void)wal_append_reset(node->wal, group);
-    retire_remember_copy(node, group);
+    (void)wal_append_state(control->ctx->wal, group, bytes_of(bytes, writer_size(&w)));
+    (void)wal_append_reset(control->ctx->wal, group);
+    retire_remember_copy(control, group);
 }
 
-void retire_remember_copy(struct node *node, group_id group)
+void retire_remember_copy(struct control *control, group_id group)
 {
-    struct retired *retired = add(node, group);
+    struct retired *retired = add(control, group);
     struct writer w = writer_of(retired->mark, sizeof retired->mark);
     retired->is_copy = true;
-    write_u64(&w, node->identity.incarnation);
+    write_u64(&w, control->ctx->identity.incarnation);
     write_u64(&w, retired->ticket);
     Q_CHECK(!w.failed);
 }
 
-bool retire_is_busy(const struct node *node, group_id group)
+bool retire_is_busy(const struct control *control, group_id group)
 {
-    return find(node, group) != NULL;
+    return find(control, group) != NULL;
 }
 
-void groups_forget(struct node *node, group_id group)
+void groups_forget(struct control *control, group_id group)
 {
-    struct replica *replica = node_replica(node, group);
-    struct copy *copy = node_copy(node, group);
-    if (replica == NULL && copy == NULL && find(node, group) == NULL) {
+    struct replica *replica = groups_replica(control->groups, group);
+    struct copy *copy = groups_copy(control->groups, group);
+    if (replica == NULL && copy == NULL && find(control, group) == NULL) {
         return;
     }
     if (copy != NULL) {
         copy_free(copy);
     }
     if (replica != NULL) {
-        stay(replica);
-        groups_remove(node, replica);
+        stay(control, replica);
+        groups_remove(control, replica);
     }
     log_event(LOG_INFO, "group_forgotten", "group=%u", group);
-    (void)wal_append_forget(node->wal, group);
-    add(node, group)->is_gone = true;
+    (void)wal_append_forget(control->ctx->wal, group);
+    add(control, group)->is_gone = true;
 }
 
 static uint64_t leave_at_ms(const struct replica *replica)
@@ -213,7 +212,7 @@ static uint64_t leave_at_ms(const struct replica *replica)
     const uint64_t heard_at_ms = replica->raft.leader_heard_at_ms;
     const uint64_t since_ms = replica->leaving_since_ms;
     return (heard_at_ms > since_ms ? heard_at_ms : since_ms) +
-           (uint64_t)SILENCES * replica->node->options.election_max_ms;
+           (uint64_t)SILENCES * replica->ctx->options.election_max_ms;
 }
 
 /* A leader is heard by itself; and a snapshot that is being installed comes to its end, so that no
@@ -223,63 +222,63 @@ static bool may_leave(const struct replica *replica)
     /* One that has stepped down in this turn has its last words still to say. */
     const bool leads = replica->raft.role == RAFT_LEADER || replica->role == RAFT_LEADER;
     return replica->is_leaving && !leads && !snapshot_is_installing(replica) &&
-           replica->node->now_ms >= leave_at_ms(replica);
+           replica->ctx->now_ms >= leave_at_ms(replica);
 }
 
 /* ---- coming ---- */
 
-static int start(struct node *node, group_id group, struct retired *retired)
+static int start(struct control *control, group_id group, struct retired *retired)
 {
     char error[512] = "";
-    const int err = recovery_start_anew(node, group, retired != NULL ? &retired->state : NULL,
+    const int err = recovery_start_anew(control, group, retired != NULL ? &retired->state : NULL,
                                         error, sizeof error);
     if (err != Q_OK) {
-        node_fail(node, err, "%s", error);
+        node_fail(control->ctx, err, "%s", error);
         return err;
     }
     log_event(LOG_INFO, "replica_started", "group=%u", group);
     if (retired != NULL) {
-        drop(node, retired);
+        drop(control, retired);
     }
     return Q_OK;
 }
 
-int groups_start_replica_now(struct node *node, group_id group)
+int groups_start_replica_now(struct control *control, group_id group)
 {
-    struct replica *replica = node_replica(node, group);
+    struct replica *replica = groups_replica(control->groups, group);
     if (replica != NULL) {
-        stay(replica);
+        stay(control, replica);
         return Q_OK;
     }
-    struct retired *retired = find(node, group);
+    struct retired *retired = find(control, group);
     if (retired != NULL && !retired->is_clean) {
         retired->is_wanted = true;
         return Q_OK;
     }
-    return start(node, group, retired);
+    return start(control, group, retired);
 }
 
 /* ---- a turn ---- */
 
 /* What is persistent of the group says nothing of this life any more: a replica that is started
  * again would take the old applied index for its own, and cut its log off there (seed 871604). */
-static bool is_persistent(struct node *node, group_id group)
+static bool is_persistent(struct node_context *ctx, group_id group)
 {
     struct storage_key key;
     storage_key_meta(&key, group);
     struct engine_value value;
-    const int err = node->engine->ops->get_persisted(node->engine, storage_key_bytes(&key), &value);
+    const int err = ctx->engine->ops->get_persisted(ctx->engine, storage_key_bytes(&key), &value);
     if (err == Q_OK) {
-        engine_value_release(node->engine, &value);
+        engine_value_release(ctx->engine, &value);
     } else if (err != Q_ENOTFOUND) {
-        node_fail_storage(node, err, "reading what a retired replica left in db/ failed");
+        node_fail_storage(ctx, err, "reading what a retired replica left in db/ failed");
     }
     return err == Q_ENOTFOUND;
 }
 
 /* A copy that is started again could not use any row of the old one: so one is written behind their
  * deletion, other than at any time before. When that is persistent, so is the deletion. */
-static int mark_deleted(struct node *node, const struct retired *retired)
+static int mark_deleted(struct node_context *ctx, const struct retired *retired)
 {
     struct storage_key key;
     storage_key_gone(&key, retired->group);
@@ -288,127 +287,132 @@ static int mark_deleted(struct node *node, const struct retired *retired)
         .key = storage_key_bytes(&key),
         .value = bytes_of(retired->mark, sizeof retired->mark),
     };
-    return node->engine->ops->write(node->engine, &operation, 1);
+    return ctx->engine->ops->write(ctx->engine, &operation, 1);
 }
 
-static bool is_mark_persistent(struct node *node, const struct retired *retired)
+static bool is_mark_persistent(struct node_context *ctx, const struct retired *retired)
 {
     struct storage_key key;
     struct engine_value value;
     storage_key_gone(&key, retired->group);
-    const int err = node->engine->ops->get_persisted(node->engine, storage_key_bytes(&key), &value);
+    const int err = ctx->engine->ops->get_persisted(ctx->engine, storage_key_bytes(&key), &value);
     if (err != Q_OK) {
         if (err != Q_ENOTFOUND) {
-            node_fail_storage(node, err, "reading what a retired replica left in db/ failed");
+            node_fail_storage(ctx, err, "reading what a retired replica left in db/ failed");
         }
         return false;
     }
     const bool is_its = bytes_equal(value.bytes, bytes_of(retired->mark, sizeof retired->mark));
-    engine_value_release(node->engine, &value);
+    engine_value_release(ctx->engine, &value);
     return is_its;
 }
 
-static bool is_deletion_persistent(struct node *node, const struct retired *retired)
+static bool is_deletion_persistent(struct node_context *ctx, const struct retired *retired)
 {
-    return retired->is_copy ? is_mark_persistent(node, retired)
-                            : retired->is_gone || is_persistent(node, retired->group);
+    return retired->is_copy ? is_mark_persistent(ctx, retired)
+                            : retired->is_gone || is_persistent(ctx, retired->group);
 }
 
 /* is_persistent waits for the persistent applied index to go. One that has yet to become persistent
  * would seem gone at once, and come with the next flush: so the deletion waits for it. */
-static bool may_delete(struct node *node, const struct retired *retired)
+static bool may_delete(struct node_context *ctx, const struct retired *retired)
 {
-    if (retired->is_copy || retired->is_gone || !is_persistent(node, retired->group)) {
+    if (retired->is_copy || retired->is_gone || !is_persistent(ctx, retired->group)) {
         return true;
     }
     struct storage_key key;
     storage_key_meta(&key, retired->group);
     struct engine_value value;
-    const int err = engine_get(node->engine, storage_key_bytes(&key), &value);
+    const int err = engine_get(ctx->engine, storage_key_bytes(&key), &value);
     if (err == Q_OK) {
-        engine_value_release(node->engine, &value);
+        engine_value_release(ctx->engine, &value);
     }
-    node_judge_read(node, err);
+    node_judge_read(ctx, err);
     return err == Q_ENOTFOUND;
 }
 
 /* True when the rows are gone for good; else it is looked at again soon. */
-static bool delete (struct node *node, struct retired *retired)
+static bool delete_rows(struct control *control, struct retired *retired)
 {
     int err = Q_OK;
-    if (!retired->is_deleted && may_delete(node, retired)) {
+    if (!retired->is_deleted && may_delete(control->ctx, retired)) {
         retired->flush_at_ms = 0;
         /* A staged snapshot whose removal is not durable would bring the rows back at a start. */
-        err = snapshot_sync_names(node);
-        err = err == Q_OK ? groups_delete_rows(node, retired->group) : err;
-        err = err == Q_OK && retired->is_copy ? mark_deleted(node, retired) : err;
+        err = snapshot_sync_names(control->ctx);
+        err = err == Q_OK ? groups_delete_rows(control->ctx, retired->group) : err;
+        err = err == Q_OK && retired->is_copy ? mark_deleted(control->ctx, retired) : err;
         retired->is_deleted = err == Q_OK;
     }
-    if (retired->is_deleted && is_deletion_persistent(node, retired)) {
+    if (retired->is_deleted && is_deletion_persistent(control->ctx, retired)) {
         return true;
     }
-    if (err == Q_OK && node->failure == Q_OK && node->now_ms >= retired->flush_at_ms) {
-        retired->flush_at_ms = node->now_ms + FLUSH_AGAIN_MS;
-        err = node->engine->ops->flush(node->engine, false);
+    if (err == Q_OK && control->ctx->failure == Q_OK &&
+        control->ctx->now_ms >= retired->flush_at_ms) {
+        retired->flush_at_ms = control->ctx->now_ms + FLUSH_AGAIN_MS;
+        err = control->ctx->engine->ops->flush(control->ctx->engine, false);
     }
     if (err != Q_OK && err != Q_EBUSY) {
-        node_fail_storage(node, err, "deleting a retired replica from db/ failed");
+        node_fail_storage(control->ctx, err, "deleting a retired replica from db/ failed");
     }
     return false;
 }
 
 /* The log says that the replica is gone: now its rows may go. */
-static void clean(struct node *node, struct retired *retired)
+static void clean(struct control *control, struct retired *retired)
 {
-    if (!delete (node, retired)) {
+    if (!delete_rows(control, retired)) {
         return;
     }
     retired->is_clean = true;
-    node->lifecycle->unclean_count--;
+    control->lifecycle->unclean_count--;
     if (retired->is_copy) {
-        (void)wal_append_forget(node->wal, retired->group);
+        (void)wal_append_forget(control->ctx->wal, retired->group);
     }
     if (retired->is_gone || retired->is_copy) {
-        drop(node, retired);
-        groups_start_copies(node);
-    } else if (retired->is_wanted && groups_wants_replica(node, retired->group)) {
-        (void)start(node, retired->group, retired);
+        drop(control, retired);
+        groups_start_copies(control);
+    } else if (retired->is_wanted && groups_wants_replica(control->ctx, retired->group)) {
+        (void)start(control, retired->group, retired);
     }
 }
 
-void retire_tick(struct node *node)
+void retire_tick(struct control *control)
 {
-    for (size_t i = node_replica_count(node); i > 0 && node->lifecycle->leaving_count > 0; i--) {
-        if (may_leave(node_replica_at(node, i - 1))) {
-            leave(node_replica_at(node, i - 1), retire_state_left(node_replica_at(node, i - 1)));
+    for (size_t i = groups_replica_count(control->groups);
+         i > 0 && control->lifecycle->leaving_count > 0; i--) {
+        if (may_leave(groups_replica_at(control->groups, i - 1))) {
+            leave(control, groups_replica_at(control->groups, i - 1),
+                  retire_state_left(groups_replica_at(control->groups, i - 1)));
         }
     }
-    const wal_ticket durable = wal_durable(node->wal);
-    if (node->lifecycle->unclean_count == 0 || node->now_ms < node->lifecycle->retire_at_ms) {
+    const wal_ticket durable = wal_durable(control->ctx->wal);
+    if (control->lifecycle->unclean_count == 0 ||
+        control->ctx->now_ms < control->lifecycle->retire_at_ms) {
         return;
     }
-    node->lifecycle->retire_at_ms = node->now_ms + DELETE_POLL_MS;
-    for (size_t i = node->lifecycle->retired_count; i > 0 && node->lifecycle->unclean_count > 0;
-         i--) {
-        struct retired *retired = &node->lifecycle->retired[i - 1];
-        if (node->failure == Q_OK && !retired->is_clean && durable >= retired->ticket) {
-            clean(node, retired);
+    control->lifecycle->retire_at_ms = control->ctx->now_ms + DELETE_POLL_MS;
+    for (size_t i = control->lifecycle->retired_count;
+         i > 0 && control->lifecycle->unclean_count > 0; i--) {
+        struct retired *retired = &control->lifecycle->retired[i - 1];
+        if (control->ctx->failure == Q_OK && !retired->is_clean && durable >= retired->ticket) {
+            clean(control, retired);
         }
     }
 }
 
-uint64_t retire_deadline(const struct node *node)
+uint64_t retire_deadline(const struct control *control)
 {
     uint64_t at_ms =
-        node->lifecycle->unclean_count > 0 ? node->lifecycle->retire_at_ms : UINT64_MAX;
-    for (size_t i = 0; i < node_replica_count(node) && node->lifecycle->leaving_count > 0; i++) {
-        const struct replica *replica = node_replica_at(node, i);
+        control->lifecycle->unclean_count > 0 ? control->lifecycle->retire_at_ms : UINT64_MAX;
+    for (size_t i = 0;
+         i < groups_replica_count(control->groups) && control->lifecycle->leaving_count > 0; i++) {
+        const struct replica *replica = groups_replica_at(control->groups, i);
         if (replica->is_leaving && leave_at_ms(replica) < at_ms) {
             at_ms = leave_at_ms(replica);
         }
     }
     /* One that is late waits for something that makes a turn by itself, or for its leadership. */
-    const uint64_t soon_ms = node->now_ms + node->options.heartbeat_ms;
+    const uint64_t soon_ms = control->ctx->now_ms + control->ctx->options.heartbeat_ms;
     return at_ms < soon_ms ? soon_ms : at_ms;
 }
 
@@ -416,13 +420,13 @@ uint64_t retire_deadline(const struct node *node)
 
 /* The first group from `from` on that has rows; false when there is none, or, with *out_err, when
  * they cannot be read. */
-static bool next_group(struct node *node, group_id from, group_id *out_group, int *out_err)
+static bool next_group(struct node_context *ctx, group_id from, group_id *out_group, int *out_err)
 {
-    const struct engine_ops *ops = node->engine->ops;
+    const struct engine_ops *ops = ctx->engine->ops;
     struct storage_key key;
     storage_key_space(&key, from, SPACE_META);
     struct engine_iterator *iterator =
-        ops->iterator_new(node->engine, NULL, storage_key_bytes(&key), bytes_of(NULL, 0));
+        ops->iterator_new(ctx->engine, NULL, storage_key_bytes(&key), bytes_of(NULL, 0));
     const bool found = ops->iterator_next(iterator);
     if (found) {
         const struct bytes at = ops->iterator_key(iterator);
@@ -435,14 +439,14 @@ static bool next_group(struct node *node, group_id from, group_id *out_group, in
     return found && *out_err == Q_OK;
 }
 
-int retire_find_rows(struct node *node, char *error, size_t error_size)
+int retire_find_rows(struct control *control, char *error, size_t error_size)
 {
     group_id group = 0;
     int err = Q_OK;
-    while (next_group(node, group, &group, &err)) {
-        const bool is_gone = cluster_map_is_gone(node->view.map, CLUSTER_GONE_SHARD, group);
-        if (is_gone && find(node, group) == NULL) {
-            add(node, group)->is_gone = true;
+    while (next_group(control->ctx, group, &group, &err)) {
+        const bool is_gone = cluster_map_is_gone(control->ctx->view.map, CLUSTER_GONE_SHARD, group);
+        if (is_gone && find(control, group) == NULL) {
+            add(control, group)->is_gone = true;
         }
         if (group == UINT32_MAX) {
             break;
@@ -451,7 +455,7 @@ int retire_find_rows(struct node *node, char *error, size_t error_size)
     }
     if (err != Q_OK) {
         (void)snprintf(error, error_size, "the groups in db/ cannot be listed: %s (%s)",
-                       err_text(err), node->engine->ops->error_text(node->engine));
+                       err_text(err), control->ctx->engine->ops->error_text(control->ctx->engine));
     }
     return err;
 }

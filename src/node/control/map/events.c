@@ -6,6 +6,7 @@
 #include "db/map_buf.h"
 #include "node/context/context.h"
 #include "node/control/map/private.h"
+#include "node/control/state.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -26,14 +27,15 @@ struct events {
     size_t moves_done;
 };
 
-static void say(struct node *node, const char *format, ...) __attribute__((format(printf, 2, 3)));
+static void say(struct control *control, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
 
-static void say(struct node *node, const char *format, ...)
+static void say(struct control *control, const char *format, ...)
 {
-    struct events *events = node->metadata->events;
+    struct events *events = control->metadata->events;
     struct node_event *event = &events->ring[events->count++ % NODE_EVENTS_MAX];
-    event->wall_ms = node->env->wall_ms(node->env->context);
-    event->version = node->view.map->version;
+    event->wall_ms = control->ctx->env->wall_ms(control->ctx->env->context);
+    event->version = control->ctx->view.map->version;
     va_list arguments;
     va_start(arguments, format);
     (void)vsnprintf(event->text, sizeof event->text, format, arguments);
@@ -57,26 +59,26 @@ static const char *nodes_text(const struct cluster_members *members, char out[80
 
 /* ---- differences ---- */
 
-static void compare_nodes(struct node *node, const struct cluster_map *before)
+static void compare_nodes(struct control *control, const struct cluster_map *before)
 {
-    const struct cluster_map *map = node->view.map;
+    const struct cluster_map *map = control->ctx->view.map;
     for (size_t i = 0; i < map->node_count; i++) {
         const struct cluster_node *now = &map->nodes[i];
         const struct cluster_node *was = cluster_map_node(before, now->id);
         if (was == NULL || was->state != now->state) {
-            say(node, "node %u (%s) is %s", now->id, now->peer.text,
+            say(control, "node %u (%s) is %s", now->id, now->peer.text,
                 cluster_node_state_text(now->state));
         } else if (memcmp(&was->peer, &now->peer, sizeof now->peer) != 0) {
-            say(node, "node %u is at %s now", now->id, now->peer.text);
+            say(control, "node %u is at %s now", now->id, now->peer.text);
         }
         if (was != NULL && was->evicts_leaders != now->evicts_leaders) {
-            say(node, "node %u %s", now->id,
+            say(control, "node %u %s", now->id,
                 now->evicts_leaders ? "gives up its leadership" : "may lead again");
         }
     }
     for (size_t i = 0; i < before->node_count; i++) {
         if (cluster_map_node(map, before->nodes[i].id) == NULL) {
-            say(node, "node %u has left", before->nodes[i].id);
+            say(control, "node %u has left", before->nodes[i].id);
         }
     }
 }
@@ -86,9 +88,9 @@ static const char *shard_noun(unsigned count)
     return count == 1 ? "shard" : "shards";
 }
 
-static void compare_keyspaces(struct node *node, const struct cluster_map *before)
+static void compare_keyspaces(struct control *control, const struct cluster_map *before)
 {
-    const struct cluster_map *map = node->view.map;
+    const struct cluster_map *map = control->ctx->view.map;
     for (size_t i = 0; i < map->keyspace_count; i++) {
         const struct cluster_keyspace *now = &map->keyspaces[i];
         const struct cluster_keyspace *was = cluster_map_keyspace(before, now->id);
@@ -96,61 +98,61 @@ static void compare_keyspaces(struct node *node, const struct cluster_map *befor
             continue; /* It is no keyspace for anybody. */
         }
         if (was == NULL) {
-            say(node, "keyspace %s is new, with %u %s", now->name.text, now->shard_count,
+            say(control, "keyspace %s is new, with %u %s", now->name.text, now->shard_count,
                 shard_noun(now->shard_count));
         } else if (was->next_count == 0 && now->next_count > 0) {
-            say(node, "keyspace %s is resharded from %u to %u %s", now->name.text, now->shard_count,
-                now->next_count, shard_noun(now->next_count));
+            say(control, "keyspace %s is resharded from %u to %u %s", now->name.text,
+                now->shard_count, now->next_count, shard_noun(now->next_count));
         } else if (was->shard_count != now->shard_count) {
-            say(node, "keyspace %s has %u %s now", now->name.text, now->shard_count,
+            say(control, "keyspace %s has %u %s now", now->name.text, now->shard_count,
                 shard_noun(now->shard_count));
         } else if (was->next_count > 0 && now->next_count == 0) {
-            say(node, "the reshard of keyspace %s was called off", now->name.text);
+            say(control, "the reshard of keyspace %s was called off", now->name.text);
         }
     }
     for (size_t i = 0; i < before->keyspace_count; i++) {
         if (cluster_map_keyspace(map, before->keyspaces[i].id) == NULL &&
             before->keyspaces[i].succeeds == KEYSPACE_NONE) {
-            say(node, "keyspace %s was dropped", before->keyspaces[i].name.text);
+            say(control, "keyspace %s was dropped", before->keyspaces[i].name.text);
         }
     }
 }
 
-static void compare_shard(struct node *node,
+static void compare_shard(struct control *control,
                           const struct cluster_shard *was,
                           const struct cluster_shard *now)
 {
     char from[80];
     char to[80];
     if (was->epoch != now->epoch) {
-        node->metadata->events->moves_done++;
-        say(node, "shard %u has moved from nodes %s to %s", now->group,
+        control->metadata->events->moves_done++;
+        say(control, "shard %u has moved from nodes %s to %s", now->group,
             nodes_text(&was->replicas, from), nodes_text(&now->replicas, to));
     }
     if (was->pinned_leader != now->pinned_leader && now->pinned_leader != NODE_NONE) {
-        say(node, "shard %u is pinned to node %u", now->group, now->pinned_leader);
+        say(control, "shard %u is pinned to node %u", now->group, now->pinned_leader);
     } else if (was->pinned_leader != now->pinned_leader) {
-        say(node, "shard %u is no longer pinned", now->group);
+        say(control, "shard %u is no longer pinned", now->group);
     }
 }
 
-static void compare_shards(struct node *node, const struct cluster_map *before)
+static void compare_shards(struct control *control, const struct cluster_map *before)
 {
-    const struct cluster_map *map = node->view.map;
-    struct events *events = node->metadata->events;
+    const struct cluster_map *map = control->ctx->view.map;
+    struct events *events = control->metadata->events;
     size_t moving = cluster_shard_is_moving(&map->root);
     for (size_t i = 0; i < map->shard_count; i++) {
         moving += cluster_shard_is_moving(&map->shards[i]);
     }
     if (moving > 0 && events->moves_since_ms == 0) {
-        events->moves_since_ms = node->now_ms;
+        events->moves_since_ms = control->ctx->now_ms;
         events->moves_done = 0;
     }
-    compare_shard(node, &before->root, &map->root);
+    compare_shard(control, &before->root, &map->root);
     for (size_t i = 0; i < map->shard_count; i++) {
         const struct cluster_shard *was = cluster_map_shard(before, map->shards[i].group);
         if (was != NULL) {
-            compare_shard(node, was, &map->shards[i]);
+            compare_shard(control, was, &map->shards[i]);
         }
     }
     events->moves_since_ms = moving > 0 ? events->moves_since_ms : 0;
@@ -158,9 +160,9 @@ static void compare_shards(struct node *node, const struct cluster_map *before)
 
 /* ---- what is under way ---- */
 
-static void note_reshards(struct node *node)
+static void note_reshards(struct control *control)
 {
-    const struct cluster_map *map = node->view.map;
+    const struct cluster_map *map = control->ctx->view.map;
     struct known_reshard known[CLUSTER_KEYSPACES_MAX] = {{0}};
     for (size_t i = 0; i < map->keyspace_count; i++) {
         const struct cluster_keyspace *keyspace = &map->keyspaces[i];
@@ -168,34 +170,35 @@ static void note_reshards(struct node *node)
             continue;
         }
         known[i] = (struct known_reshard){
-            .keyspace = keyspace->id, .job = keyspace->reshard, .since_ms = node->now_ms};
+            .keyspace = keyspace->id, .job = keyspace->reshard, .since_ms = control->ctx->now_ms};
         for (size_t j = 0; j < CLUSTER_KEYSPACES_MAX; j++) {
-            if (node->metadata->events->reshards[j].keyspace == keyspace->id &&
-                node->metadata->events->reshards[j].job == keyspace->reshard) {
-                known[i].since_ms = node->metadata->events->reshards[j].since_ms;
+            if (control->metadata->events->reshards[j].keyspace == keyspace->id &&
+                control->metadata->events->reshards[j].job == keyspace->reshard) {
+                known[i].since_ms = control->metadata->events->reshards[j].since_ms;
             }
         }
     }
-    memcpy(node->metadata->events->reshards, known, sizeof known);
+    memcpy(control->metadata->events->reshards, known, sizeof known);
 }
 
-void events_follow_map(struct node *node)
+void events_follow_map(struct control *control)
 {
-    struct events *events = node->metadata->events;
+    struct events *events = control->metadata->events;
     if (events == NULL) {
         events = heap_alloc(sizeof *events);
         events->seen = map_new();
-        node->metadata->events = events;
+        control->metadata->events = events;
     } else {
-        if (node->view.map->cluster_version != events->seen->cluster_version) {
-            say(node, "the cluster is finalized at version %u", node->view.map->cluster_version);
+        if (control->ctx->view.map->cluster_version != events->seen->cluster_version) {
+            say(control, "the cluster is finalized at version %u",
+                control->ctx->view.map->cluster_version);
         }
-        compare_nodes(node, events->seen);
-        compare_keyspaces(node, events->seen);
-        compare_shards(node, events->seen);
+        compare_nodes(control, events->seen);
+        compare_keyspaces(control, events->seen);
+        compare_shards(control, events->seen);
     }
-    note_reshards(node);
-    cluster_map_copy(events->seen, node->view.map);
+    note_reshards(control);
+    cluster_map_copy(events->seen, control->ctx->view.map);
 }
 
 void events_free(struct events *events)
@@ -208,36 +211,36 @@ void events_free(struct events *events)
 
 /* ---- for operators ---- */
 
-size_t node_event_count(const struct node *node)
+size_t node_event_count(const struct control *control)
 {
-    const uint64_t count = node->metadata->events != NULL ? node->metadata->events->count : 0;
+    const uint64_t count = control->metadata->events != NULL ? control->metadata->events->count : 0;
     return count < NODE_EVENTS_MAX ? (size_t)count : NODE_EVENTS_MAX;
 }
 
-const struct node_event *node_event_at(const struct node *node, size_t place)
+const struct node_event *node_event_at(const struct control *control, size_t place)
 {
-    const size_t kept = node_event_count(node);
+    const size_t kept = node_event_count(control);
     Q_CHECK(place < kept);
-    return &node->metadata->events
-                ->ring[(node->metadata->events->count - kept + place) % NODE_EVENTS_MAX];
+    return &control->metadata->events
+                ->ring[(control->metadata->events->count - kept + place) % NODE_EVENTS_MAX];
 }
 
-uint64_t node_reshard_ms(const struct node *node, keyspace_id id)
+uint64_t node_reshard_ms(const struct control *control, keyspace_id id)
 {
-    for (size_t i = 0; node->metadata->events != NULL && i < CLUSTER_KEYSPACES_MAX; i++) {
-        if (id != KEYSPACE_NONE && node->metadata->events->reshards[i].keyspace == id) {
-            return node->now_ms - node->metadata->events->reshards[i].since_ms + 1;
+    for (size_t i = 0; control->metadata->events != NULL && i < CLUSTER_KEYSPACES_MAX; i++) {
+        if (id != KEYSPACE_NONE && control->metadata->events->reshards[i].keyspace == id) {
+            return control->ctx->now_ms - control->metadata->events->reshards[i].since_ms + 1;
         }
     }
     return 0;
 }
 
-struct node_moves node_moves(const struct node *node)
+struct node_moves node_moves(const struct control *control)
 {
-    const struct events *events = node->metadata->events;
+    const struct events *events = control->metadata->events;
     if (events == NULL || events->moves_since_ms == 0) {
         return (struct node_moves){0};
     }
-    return (struct node_moves){.since_ms = node->now_ms - events->moves_since_ms + 1,
+    return (struct node_moves){.since_ms = control->ctx->now_ms - events->moves_since_ms + 1,
                                .done = events->moves_done};
 }

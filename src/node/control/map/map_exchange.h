@@ -11,6 +11,7 @@
 
 #include "base/cursor.h"
 #include "base/ids.h"
+#include "node/parts.h"
 
 /* Of a newer version that was heard of: a lost answer costs that long. */
 #define MAP_ASK_EVERY_MS 50
@@ -19,8 +20,6 @@
 /* A connected peer that is silent for so long, and may not know this node, is sent the map. */
 #define MAP_PUSH_AFTER_MS 3000
 
-struct node;
-
 struct map_exchange {
     uint64_t ask_at_ms;   /* No question before. */
     uint64_t probe_at_ms; /* Next question by turns. */
@@ -28,14 +27,14 @@ struct map_exchange {
 };
 
 /* A message of `from` said that it has this version. */
-void map_heard(struct node *node, node_id from, uint64_t version);
+void map_heard(struct control *control, node_id from, uint64_t version);
 /* "What changed since this version?" */
-void map_asked(struct node *node, node_id from, struct reader *r);
+void map_asked(struct control *control, node_id from, struct reader *r);
 /* The answer. */
-void map_answered(struct node *node, struct reader *r);
+void map_answered(struct control *control, struct reader *r);
 /* This node has made the map newer: the others may ask for it. */
-void map_tell(struct node *node);
-void map_tick(struct node *node);
-uint64_t map_deadline(const struct node *node);
+void map_tell(struct control *control);
+void map_tick(struct control *control);
+uint64_t map_deadline(const struct control *control);
 
 #endif

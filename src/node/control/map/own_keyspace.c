@@ -6,6 +6,7 @@
 #include "base/os/log.h"
 #include "node/context/context.h"
 #include "node/control/map/private.h"
+#include "node/control/state.h"
 #include "node/router/map_change.h"
 
 /* After a try that came to nothing: about what an election takes. */
@@ -17,25 +18,27 @@ struct own_asking {
     uint64_t ask_at_ms;
 };
 
-static bool is_wanted(const struct node *node)
+static bool is_wanted(const struct node_context *ctx)
 {
-    const struct cluster_keyspace *own = &node->options.own.keyspace;
-    return own->shard_count > 0 && node->booted &&
-           cluster_map_keyspace_by_name(node->view.map, cluster_name_bytes(&own->name)) == NULL;
+    const struct cluster_keyspace *own = &ctx->options.own.keyspace;
+    return own->shard_count > 0 && ctx->booted &&
+           cluster_map_keyspace_by_name(ctx->view.map, cluster_name_bytes(&own->name)) == NULL;
 }
 
 /* The replicas of a shard by the ids that the map has. False when one of the first nodes has left
  * the cluster: its place is not ours to give away. */
-static bool find_seats(const struct node *node, size_t shard, struct cluster_members *out_seats)
+static bool find_seats(const struct node_context *ctx,
+                       size_t shard,
+                       struct cluster_members *out_seats)
 {
-    const struct own_shard *own = &node->options.own.shards[shard];
+    const struct own_shard *own = &ctx->options.own.shards[shard];
     *out_seats = (struct cluster_members){.count = own->count};
     for (size_t i = 0; i < own->count; i++) {
         const size_t place = own->places[i];
         const struct cluster_node *found =
-            place < node->options.address_count
-                ? cluster_map_node_by_peer(node->view.map,
-                                           bytes_of_text(node->options.addresses[place]))
+            place < ctx->options.address_count
+                ? cluster_map_node_by_peer(ctx->view.map,
+                                           bytes_of_text(ctx->options.addresses[place]))
                 : NULL;
         if (found == NULL) {
             return false;
@@ -56,35 +59,37 @@ static void answered(struct map_change *change)
     }
 }
 
-static void change_map(struct node *node,
+static void change_map(struct router *router,
                        struct own_asking *asking,
                        const struct cluster_command *command)
 {
     asking->is_under_way = true;
     asking->change = (struct map_change){.done = answered, .owner = asking};
-    node_change_map(node, &asking->change, command, 0);
+    router_change_map(router, &asking->change, command, 0);
 }
 
 /* True: that had to be asked for, and comes first. */
-static bool spread_first(struct node *node, struct own_asking *asking)
+static bool spread_first(struct control *control, struct own_asking *asking)
 {
-    const struct cluster_keyspace *first = cluster_map_keyspace_by_number(node->view.map, 0);
-    if (!node->options.own.has_guests || first == NULL || first->replication == CLUSTER_RF_ALL) {
+    const struct cluster_keyspace *first =
+        cluster_map_keyspace_by_number(control->ctx->view.map, 0);
+    if (!control->ctx->options.own.has_guests || first == NULL ||
+        first->replication == CLUSTER_RF_ALL) {
         return false;
     }
     struct cluster_command command = {
         .kind = CLUSTER_COMMAND_ALTER, .made_for = first->changed, .keyspace = *first};
     command.keyspace.replication = CLUSTER_RF_ALL;
-    change_map(node, asking, &command);
+    change_map(control->router, asking, &command);
     return true;
 }
 
-static void ask(struct node *node, struct own_asking *asking)
+static void ask(struct control *control, struct own_asking *asking)
 {
-    if (spread_first(node, asking)) {
+    if (spread_first(control, asking)) {
         return;
     }
-    const struct own_keyspace *own = &node->options.own;
+    const struct own_keyspace *own = &control->ctx->options.own;
     uint8_t splits[CLUSTER_COMMAND_SPLIT_MAX * CLUSTER_NODES_MAX];
     uint8_t seats[CLUSTER_COMMAND_SEATS_SIZE * CLUSTER_NODES_MAX];
     struct writer split_writer = writer_of(splits, sizeof splits);
@@ -92,7 +97,7 @@ static void ask(struct node *node, struct own_asking *asking)
     for (size_t i = 0; i < own->keyspace.shard_count; i++) {
         const struct cluster_split *first = &own->shards[i].first_key;
         struct cluster_members members;
-        if (!find_seats(node, i, &members)) {
+        if (!find_seats(control->ctx, i, &members)) {
             return;
         }
         cluster_command_add_seats(&seat_writer, &members);
@@ -103,43 +108,43 @@ static void ask(struct node *node, struct own_asking *asking)
     Q_CHECK(!split_writer.failed && !seat_writer.failed);
     struct cluster_command command = {
         .kind = CLUSTER_COMMAND_CREATE,
-        .made_for = node->view.map->version,
+        .made_for = control->ctx->view.map->version,
         .keyspace = own->keyspace,
         .splits = bytes_of(splits, writer_size(&split_writer)),
         .seats = bytes_of(seats, writer_size(&seat_writer)),
     };
     command.keyspace.replication = CLUSTER_RF_GIVEN;
     if (command.keyspace.placement == CLUSTER_PLACEMENT_RENDEZVOUS &&
-        !node_has_version(node, CLUSTER_VERSION_2)) {
+        !node_has_version(control->ctx, CLUSTER_VERSION_2)) {
         command.keyspace.placement = CLUSTER_PLACEMENT_MOD; /* What nodes of 0.1.0 ask for. */
     }
-    change_map(node, asking, &command);
+    change_map(control->router, asking, &command);
 }
 
-void own_keyspace_turn(struct node *node)
+void own_keyspace_turn(struct control *control)
 {
-    if (!is_wanted(node)) {
+    if (!is_wanted(control->ctx)) {
         return;
     }
-    if (node->metadata->own_asking == NULL) {
-        node->metadata->own_asking = heap_alloc(sizeof *node->metadata->own_asking);
+    if (control->metadata->own_asking == NULL) {
+        control->metadata->own_asking = heap_alloc(sizeof *control->metadata->own_asking);
     }
-    struct own_asking *asking = node->metadata->own_asking;
-    if (!asking->is_under_way && node->now_ms >= asking->ask_at_ms) {
-        asking->ask_at_ms = node->now_ms + AGAIN_MS;
-        ask(node, asking);
+    struct own_asking *asking = control->metadata->own_asking;
+    if (!asking->is_under_way && control->ctx->now_ms >= asking->ask_at_ms) {
+        asking->ask_at_ms = control->ctx->now_ms + AGAIN_MS;
+        ask(control, asking);
     }
 }
 
-uint64_t own_keyspace_deadline(const struct node *node)
+uint64_t own_keyspace_deadline(const struct control *control)
 {
-    const struct own_asking *asking = node->metadata->own_asking;
-    return asking == NULL || asking->is_under_way || !is_wanted(node) ? UINT64_MAX
-                                                                      : asking->ask_at_ms;
+    const struct own_asking *asking = control->metadata->own_asking;
+    return asking == NULL || asking->is_under_way || !is_wanted(control->ctx) ? UINT64_MAX
+                                                                              : asking->ask_at_ms;
 }
 
-void own_keyspace_stop(struct node *node)
+void own_keyspace_stop(struct control *control)
 {
-    heap_free(node->metadata->own_asking);
-    node->metadata->own_asking = NULL;
+    heap_free(control->metadata->own_asking);
+    control->metadata->own_asking = NULL;
 }

@@ -15,31 +15,12 @@
 #ifndef Q_NODE_CONTROL_MAP_OWN_KEYSPACE_H
 #define Q_NODE_CONTROL_MAP_OWN_KEYSPACE_H
 
-#include "base/limits.h"
-#include "core/cluster/map.h"
-
-struct node;
-
-struct own_shard {
-    struct cluster_split first_key; /* In ranges; empty for the first shard. */
-    /* Its replicas, as places in node_options.addresses, the first one in front. */
-    uint8_t count;
-    uint8_t places[CLUSTER_REPLICAS_MAX];
-};
-
-/* At most one shard for each of the first nodes. */
-struct own_keyspace {
-    /* Nodes will come and go by themselves. So the first keyspace is to be on all of them before
-     * this one is made: a fixed number of replicas would hold back who leaves a small cluster. */
-    bool has_guests;
-    /* As in a create command. `replication` does not count. shard_count 0: nothing is wanted. */
-    struct cluster_keyspace keyspace;
-    struct own_shard shards[CLUSTER_NODES_MAX];
-};
+#include "node/context/options.h"
+#include "node/parts.h"
 
 /* node.c calls these: once per turn; the next time something is to be done; at the end. */
-void own_keyspace_turn(struct node *node);
-uint64_t own_keyspace_deadline(const struct node *node);
-void own_keyspace_stop(struct node *node);
+void own_keyspace_turn(struct control *control);
+uint64_t own_keyspace_deadline(const struct control *control);
+void own_keyspace_stop(struct control *control);
 
 #endif

@@ -9,6 +9,7 @@
 #include "node/control/map/events.h"
 #include "node/control/map/map_exchange.h"
 #include "node/control/map/private.h"
+#include "node/control/state.h"
 #include "node/links/upgrade.h"
 #include "node/raft/groups.h"
 #include "node/raft/replica.h"
@@ -27,17 +28,17 @@ static void founded(struct node_request *request, struct bytes reply)
     root->is_under_way = false;
 }
 
-static void propose_first_map(struct node *node)
+static void propose_first_map(struct control *control)
 {
-    if (node->metadata->root == NULL) {
-        node->metadata->root = heap_alloc(sizeof *node->metadata->root);
+    if (control->metadata->root == NULL) {
+        control->metadata->root = heap_alloc(sizeof *control->metadata->root);
     }
-    struct root *root = node->metadata->root;
+    struct root *root = control->metadata->root;
     if (root->is_under_way) {
         return;
     }
     buf_clear(&root->map);
-    map_append(&root->map, node->view.map, 0);
+    map_append(&root->map, control->ctx->view.map, 0);
     const struct bytes argument = buf_bytes(&root->map);
     root->found = (struct node_request){
         .request = {.op = OP_MAP_FOUND,
@@ -48,28 +49,28 @@ static void propose_first_map(struct node *node)
         .owner = root,
     };
     root->is_under_way = true;
-    request_submit(node, &root->found, CLUSTER_GROUP_ROOT);
+    request_submit(control->router, &root->found, CLUSTER_GROUP_ROOT);
     Q_MARK(ROOT_FOUNDED);
 }
 
-void root_map_is_newer(struct node *node)
+void root_map_is_newer(struct control *control)
 {
-    const int version_err = upgrade_follow_map(node);
+    const int version_err = upgrade_follow_map(control->links);
     if (version_err != Q_OK) {
-        node_fail(node, version_err, UPGRADE_WRITE_FAILED);
+        node_fail(control->ctx, version_err, UPGRADE_WRITE_FAILED);
         return;
     }
-    const int err = view_store(&node->view, node->files);
+    const int err = view_store(&control->ctx->view, control->ctx->files);
     if (err != Q_OK) {
-        node_fail(node, err, "storing the cluster map in the file " VIEW_PATH " failed");
+        node_fail(control->ctx, err, "storing the cluster map in the file " VIEW_PATH " failed");
         return;
     }
-    node->hooks->map_changed(node);
+    control->follow_map(control);
 }
 
-void root_turn(struct node *node)
+void root_turn(struct control *control)
 {
-    const struct replica *replica = node_replica(node, CLUSTER_GROUP_ROOT);
+    const struct replica *replica = groups_replica(control->groups, CLUSTER_GROUP_ROOT);
     if (replica == NULL || snapshot_is_installing(replica) || replica->fence.is_up) {
         return;
     }
@@ -78,29 +79,29 @@ void root_turn(struct node *node)
     /* All that earlier leaders committed is applied, and there was no map in it. */
     if (map->version == 0 && raft->role == RAFT_LEADER &&
         raft->applied_index >= raft->term_start_index) {
-        propose_first_map(node);
+        propose_first_map(control);
     }
-    if (map->version > node->view.map->version) {
+    if (map->version > control->ctx->view.map->version) {
         log_event(LOG_INFO, "map_changed", "version=%llu", (unsigned long long)map->version);
-        view_take(&node->view, map);
-        root_map_is_newer(node);
-        if (raft->role == RAFT_LEADER && node->failure == Q_OK) {
-            map_tell(node);
+        view_take(&control->ctx->view, map);
+        root_map_is_newer(control);
+        if (raft->role == RAFT_LEADER && control->ctx->failure == Q_OK) {
+            map_tell(control);
         }
     }
 }
 
-void metadata_init(struct node *node)
+void metadata_init(struct control *control)
 {
-    node->metadata = heap_alloc(sizeof *node->metadata);
+    control->metadata = heap_alloc(sizeof *control->metadata);
 }
 
-void metadata_deinit(struct node *node)
+void metadata_deinit(struct control *control)
 {
-    if (node->metadata->root != NULL) {
-        buf_deinit(&node->metadata->root->map);
-        heap_free(node->metadata->root);
+    if (control->metadata->root != NULL) {
+        buf_deinit(&control->metadata->root->map);
+        heap_free(control->metadata->root);
     }
-    events_free(node->metadata->events);
-    heap_free(node->metadata);
+    events_free(control->metadata->events);
+    heap_free(control->metadata);
 }

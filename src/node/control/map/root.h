@@ -8,14 +8,14 @@
 #ifndef Q_NODE_CONTROL_MAP_ROOT_H
 #define Q_NODE_CONTROL_MAP_ROOT_H
 
-struct node;
+#include "node/parts.h"
 
 /* Proposes the first map when that is due, and takes over a newer one. */
-void root_turn(struct node *node);
+void root_turn(struct control *control);
 /* The view has become newer: it is stored, and lived by. */
-void root_map_is_newer(struct node *node);
+void root_map_is_newer(struct control *control);
 /* The state of this subsystem. */
-void metadata_init(struct node *node);
-void metadata_deinit(struct node *node);
+void metadata_init(struct control *control);
+void metadata_deinit(struct control *control);
 
 #endif

@@ -6,8 +6,10 @@
 #include "base/os/heap.h"
 #include "node/context/context.h"
 #include "node/control/membership/private.h"
+#include "node/control/state.h"
 #include "node/links/peer_message.h"
 #include "node/links/peers.h"
+#include "node/raft/group_status.h"
 
 struct about_book {
     struct buf own; /* Owned. */
@@ -127,10 +129,10 @@ void about_book_free(struct about_book *book)
     heap_free(book);
 }
 
-void node_advertise(struct node *node, const struct client_address *addresses, size_t count)
+void node_advertise(struct control *control, const struct client_address *addresses, size_t count)
 {
     Q_CHECK(count <= LISTENERS_MAX);
-    struct about_book *book = node->membership->about;
+    struct about_book *book = control->membership->about;
     struct about_list list = {.count = count};
     memcpy(list.addresses, addresses, count * sizeof *addresses);
     buf_clear(&book->own);
@@ -139,17 +141,17 @@ void node_advertise(struct node *node, const struct client_address *addresses, s
     Q_CHECK(!w.failed);
     buf_added(&book->own, writer_size(&w));
     book->own_hash = hash_of(buf_bytes(&book->own));
-    for (size_t i = 0; i < node_peer_count(node); i++) {
-        node_peer_at(node, i)->about.again_at_ms = node->now_ms;
+    for (size_t i = 0; i < links_peer_count(control->links); i++) {
+        links_peer_at(control->links, i)->control->about.again_at_ms = control->ctx->now_ms;
     }
 }
 
-size_t node_client_addresses(const struct node *node, node_id id, struct client_address *out)
+size_t node_client_addresses(const struct control *control, node_id id, struct client_address *out)
 {
-    const struct peer *peer = node_peer(node, id);
-    const struct buf *kept = peer != NULL ? &peer->about.list : NULL;
-    if (id == node->self) {
-        kept = &node->membership->about->own;
+    const struct peer *peer = links_peer(control->links, id);
+    const struct buf *kept = peer != NULL ? &peer->control->about.list : NULL;
+    if (id == control->ctx->self) {
+        kept = &control->membership->about->own;
     }
     if (kept == NULL || buf_size(kept) == 0) {
         return 0;
@@ -164,36 +166,36 @@ size_t node_client_addresses(const struct node *node, node_id id, struct client_
 
 /* ---- telling ---- */
 
-static void send_about(struct node *node, const struct peer *to, bool asks)
+static void send_about(struct control *control, const struct peer *to, bool asks)
 {
-    struct buf *out = node_send_begin(node, to->id, PEER_ABOUT);
+    struct buf *out = links_send_begin(control->links, to->id, PEER_ABOUT);
     if (out == NULL) {
         return;
     }
     buf_append_uint(out, asks ? 1 : 0, 1);
-    buf_append_uint(out, to->about.hash, 8);
-    buf_append(out, buf_bytes(&node->membership->about->own));
-    node_send_end(node, to->id);
+    buf_append_uint(out, to->control->about.hash, 8);
+    buf_append(out, buf_bytes(&control->membership->about->own));
+    links_send_end(control->links, to->id);
 }
 
-void about_ask(struct node *node, const struct peer *peer)
+void about_ask(struct control *control, const struct peer *peer)
 {
-    send_about(node, peer, true);
+    send_about(control, peer, true);
 }
 
-void about_tell(const struct node *node, struct peer *peer, bool forgot)
+void about_tell(const struct node_context *ctx, struct peer *peer, bool forgot)
 {
-    struct about_peer *about = &peer->about;
+    struct about_peer *about = &peer->control->about;
     if (!forgot || about->confirmed != 0) {
-        about->again_at_ms = node->now_ms;
+        about->again_at_ms = ctx->now_ms;
     }
     about->confirmed = forgot ? 0 : about->confirmed;
 }
 
-void about_receive(struct node *node, node_id from, struct reader *r)
+void about_receive(struct control *control, node_id from, struct reader *r)
 {
-    struct peer *peer = node_peer(node, from);
-    struct about_peer *about = &peer->about;
+    struct peer *peer = links_peer(control->links, from);
+    struct about_peer *about = &peer->control->about;
     const uint8_t asks = read_u8(r);
     const uint64_t confirmed = read_u64(r);
     const struct bytes encoded = bytes_of(r->at, reader_left(r));
@@ -210,42 +212,43 @@ void about_receive(struct node *node, node_id from, struct reader *r)
         buf_append(&about->list, encoded);
     }
     about->confirmed = confirmed;
-    if (asks == 1 && node->membership->about->may_speak && node->membership->about->own_hash != 0) {
-        send_about(node, peer, false);
+    if (asks == 1 && control->membership->about->may_speak &&
+        control->membership->about->own_hash != 0) {
+        send_about(control, peer, false);
     }
 }
 
 /* Is there anything that this peer still has to be told? */
-static bool is_owed(const struct node *node, const struct peer *peer)
+static bool is_owed(const struct control *control, const struct peer *peer)
 {
-    const struct about_book *book = node->membership->about;
+    const struct about_book *book = control->membership->about;
     /* Two nodes that share no group have nothing else to say to each other: without an answer this
      * one would never learn whether the other has restarted, and forward nothing to it. */
-    const bool is_known = peer->about.confirmed == book->own_hash;
+    const bool is_known = peer->control->about.confirmed == book->own_hash;
     return (!is_known || peer->may_have_restarted) && peer->connected && book->own_hash != 0 &&
            book->may_speak;
 }
 
-void about_tick(struct node *node)
+void about_tick(struct control *control)
 {
-    struct about_book *book = node->membership->about;
-    book->may_speak = book->may_speak || node_takes_part(node);
-    for (size_t i = 0; i < node_peer_count(node); i++) {
-        struct peer *peer = node_peer_at(node, i);
-        if (is_owed(node, peer) && peer->about.again_at_ms <= node->now_ms) {
-            peer->about.again_at_ms = node->now_ms + ABOUT_AGAIN_MS;
-            send_about(node, peer, true);
+    struct about_book *book = control->membership->about;
+    book->may_speak = book->may_speak || node_takes_part(control->groups);
+    for (size_t i = 0; i < links_peer_count(control->links); i++) {
+        struct peer *peer = links_peer_at(control->links, i);
+        if (is_owed(control, peer) && peer->control->about.again_at_ms <= control->ctx->now_ms) {
+            peer->control->about.again_at_ms = control->ctx->now_ms + ABOUT_AGAIN_MS;
+            send_about(control, peer, true);
         }
     }
 }
 
-uint64_t about_next_deadline(const struct node *node)
+uint64_t about_next_deadline(const struct control *control)
 {
     uint64_t at = UINT64_MAX;
-    for (size_t i = 0; i < node_peer_count(node); i++) {
-        const struct peer *peer = node_peer_at(node, i);
-        if (is_owed(node, peer) && peer->about.again_at_ms < at) {
-            at = peer->about.again_at_ms;
+    for (size_t i = 0; i < links_peer_count(control->links); i++) {
+        const struct peer *peer = links_peer_at(control->links, i);
+        if (is_owed(control, peer) && peer->control->about.again_at_ms < at) {
+            at = peer->control->about.again_at_ms;
         }
     }
     return at;

@@ -35,13 +35,13 @@ void about_book_free(struct about_book *book);
 
 /* The connection to `peer` came up, or `peer` is a new process: tell it. */
 struct peer;
-void about_tell(const struct node *node, struct peer *peer, bool forgot);
+void about_tell(const struct node_context *ctx, struct peer *peer, bool forgot);
 /* Asks it for what it says of itself, whatever is known: whoever takes part answers. */
-void about_ask(struct node *node, const struct peer *peer);
-void about_receive(struct node *node, node_id from, struct reader *r);
+void about_ask(struct control *control, const struct peer *peer);
+void about_receive(struct control *control, node_id from, struct reader *r);
 /* Tells those who have not confirmed. */
-void about_tick(struct node *node);
+void about_tick(struct control *control);
 /* When about_tick has something to do; UINT64_MAX = never. */
-uint64_t about_next_deadline(const struct node *node);
+uint64_t about_next_deadline(const struct control *control);
 
 #endif

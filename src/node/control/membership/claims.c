@@ -9,15 +9,17 @@
 #include "node/control/membership/claims_file.h"
 #include "node/control/membership/membership.h"
 #include "node/control/membership/private.h"
+#include "node/control/state.h"
 #include "node/links/peers.h"
 #include "node/links/strangers.h"
+#include "node/raft/group_status.h"
 #include "node/raft/liveness.h"
 
 #include <stdio.h>
 
-static struct claims *claims_of(const struct node *node)
+static struct claims *claims_of(const struct control *control)
 {
-    return &node->membership->claims;
+    return &control->membership->claims;
 }
 
 /* ---- the cluster's age ---- */
@@ -28,18 +30,18 @@ static bool is_special(uint64_t ms)
 }
 
 /* Turns a time of day into an age, and an age into a time of day. */
-static uint64_t before_now(const struct node *node, uint64_t ms)
+static uint64_t before_now(const struct node_context *ctx, uint64_t ms)
 {
     if (is_special(ms)) {
         return ms;
     }
-    const uint64_t now_ms = node->env->wall_ms(node->env->context);
+    const uint64_t now_ms = ctx->env->wall_ms(ctx->env->context);
     return now_ms > ms ? now_ms - ms : 1;
 }
 
-static uint64_t own_age_ms(const struct node *node)
+static uint64_t own_age_ms(const struct control *control)
 {
-    return before_now(node, claims_of(node)->founded_ms);
+    return before_now(control->ctx, claims_of(control)->founded_ms);
 }
 
 static bool has_founder_of_earlier_release(const struct cluster_genesis *genesis)
@@ -54,19 +56,19 @@ static bool has_founder_of_earlier_release(const struct cluster_genesis *genesis
 }
 
 /* A node that has joined at cluster version 3 cannot tell, and waits for a peer's claim. */
-static void determine_age(struct node *node)
+static void determine_age(struct control *control)
 {
-    struct claims *claims = claims_of(node);
-    const struct cluster_genesis *genesis = &node->identity.map;
+    struct claims *claims = claims_of(control);
+    const struct cluster_genesis *genesis = &control->ctx->identity.map;
     if (claims->founded_ms != CLAIM_AGE_UNKNOWN) {
         return;
     }
-    if (node->rescued != NULL || !node_has_version(node, CLUSTER_VERSION_3) ||
+    if (control->rescued != NULL || !node_has_version(control->ctx, CLUSTER_VERSION_3) ||
         has_founder_of_earlier_release(genesis)) {
         claims->founded_ms = CLAIM_AGE_OLDEST;
         claims->is_unstored = true;
     } else if (genesis->version > 0 && !claims->has_lost_age) {
-        claims->founded_ms = before_now(node, 1);
+        claims->founded_ms = before_now(control->ctx, 1);
         claims->is_unstored = true;
     }
 }
@@ -87,44 +89,44 @@ static void log_verdict(const struct foreign_cluster *cluster)
     }
 }
 
-static void follow_verdicts(struct node *node)
+static void follow_verdicts(struct control *control)
 {
-    struct claims *claims = claims_of(node);
+    struct claims *claims = claims_of(control);
     const bool must_stop = foreign_clusters_with(&claims->foreign, FOREIGN_KEPT) != NULL;
-    node->has_split_brain =
+    control->ctx->has_split_brain =
         must_stop || foreign_clusters_with(&claims->foreign, FOREIGN_OLDER) != NULL;
     if (must_stop && claims->stops_at_ms == 0) {
-        claims->stops_at_ms = node->now_ms + CLAIMS_FAREWELL_MS;
+        claims->stops_at_ms = control->ctx->now_ms + CLAIMS_FAREWELL_MS;
     }
 }
 
-static void store(struct node *node)
+static void store(struct control *control)
 {
-    struct claims *claims = claims_of(node);
-    if (!claims->is_unstored || !node_has_version(node, CLUSTER_VERSION_3)) {
+    struct claims *claims = claims_of(control);
+    if (!claims->is_unstored || !node_has_version(control->ctx, CLUSTER_VERSION_3)) {
         return;
     }
     claims->is_unstored = false;
-    const int err =
-        claims_file_store(node->files, node_cluster_id(node), claims->founded_ms, &claims->foreign);
+    const int err = claims_file_store(control->ctx->files, node_cluster_id(control->ctx),
+                                      claims->founded_ms, &claims->foreign);
     if (err != Q_OK) {
-        node_fail(node, err, "storing the file " CLAIMS_PATH " failed");
+        node_fail(control->ctx, err, "storing the file " CLAIMS_PATH " failed");
     }
 }
 
 /* ---- sending ---- */
 
-static size_t write_claim(const struct node *node,
+static size_t write_claim(const struct control *control,
                           uint64_t member_nonce,
                           bool is_answer,
                           uint8_t body[CLAIM_SIZE_MAX])
 {
     struct claim claim = {.is_answer = is_answer,
                           .member_nonce = member_nonce,
-                          .sender_nonce = node->identity.nonce,
-                          .age_ms = own_age_ms(node),
-                          .verdicts = claims_of(node)->foreign};
-    const int err = cluster_address_set(&claim.sender, bytes_of_text(node->options.self));
+                          .sender_nonce = control->ctx->identity.nonce,
+                          .age_ms = own_age_ms(control),
+                          .verdicts = claims_of(control)->foreign};
+    const int err = cluster_address_set(&claim.sender, bytes_of_text(control->ctx->options.self));
     Q_CHECK(err == Q_OK); /* node_start has looked at it. */
     struct writer w = writer_of(body, CLAIM_SIZE_MAX);
     claim_write(&w, &claim);
@@ -132,61 +134,61 @@ static size_t write_claim(const struct node *node,
     return writer_size(&w);
 }
 
-static void send_to_peer(struct node *node, node_id to, bool is_answer)
+static void send_to_peer(struct control *control, node_id to, bool is_answer)
 {
-    const struct cluster_node *member = cluster_map_node(node->view.map, to);
-    struct buf *out = member != NULL ? node_send_begin(node, to, PEER_CLAIM) : NULL;
+    const struct cluster_node *member = cluster_map_node(control->ctx->view.map, to);
+    struct buf *out = member != NULL ? links_send_begin(control->links, to, PEER_CLAIM) : NULL;
     if (out == NULL) {
         return;
     }
     /* The address of a member that is being removed is free for other uses. */
     const uint64_t nonce = member->state == CLUSTER_NODE_REMOVING ? 0 : member->nonce;
-    buf_added(out, write_claim(node, nonce, is_answer, buf_reserve(out, CLAIM_SIZE_MAX)));
-    node_send_end(node, to);
+    buf_added(out, write_claim(control, nonce, is_answer, buf_reserve(out, CLAIM_SIZE_MAX)));
+    links_send_end(control->links, to);
 }
 
-static void answer_stranger(struct node *node, const struct cluster_address *address)
+static void answer_stranger(struct control *control, const struct cluster_address *address)
 {
     uint8_t body[CLAIM_SIZE_MAX];
-    const size_t size = write_claim(node, 0, true, body);
-    strangers_tell(node, address, PEER_CLAIM, bytes_of(body, size));
+    const size_t size = write_claim(control, 0, true, body);
+    strangers_tell(control->links, address, PEER_CLAIM, bytes_of(body, size));
 }
 
 /* To the peers that have not been heard since they connected, or to all. */
-static void send_round(struct node *node, bool to_all)
+static void send_round(struct control *control, bool to_all)
 {
-    struct claims *claims = claims_of(node);
+    struct claims *claims = claims_of(control);
     const struct foreign_cluster *kept = foreign_clusters_with(&claims->foreign, FOREIGN_KEPT);
     claims->send_at_ms = UINT64_MAX;
     if (kept != NULL && kept->member.text[0] != '\0') {
         /* That cluster outlives this one, and passes the decision on to members that are down. */
-        answer_stranger(node, &kept->member);
-        claims->send_at_ms = node->now_ms + CLAIMS_EVERY_MS;
+        answer_stranger(control, &kept->member);
+        claims->send_at_ms = control->ctx->now_ms + CLAIMS_EVERY_MS;
     }
-    for (size_t i = 0; i < node_peer_count(node); i++) {
-        const struct peer *peer = node_peer_at(node, i);
+    for (size_t i = 0; i < links_peer_count(control->links); i++) {
+        const struct peer *peer = links_peer_at(control->links, i);
         if (peer->connected && (to_all || peer->may_have_restarted)) {
-            send_to_peer(node, peer->id, false);
-            claims->send_at_ms = node->now_ms + CLAIMS_EVERY_MS;
+            send_to_peer(control, peer->id, false);
+            claims->send_at_ms = control->ctx->now_ms + CLAIMS_EVERY_MS;
         }
     }
 }
 
 /* Stores a changed verdict, acts on it, and tells the other members. */
-static void publish(struct node *node)
+static void publish(struct control *control)
 {
-    claims_of(node)->is_unstored = true;
-    store(node);
-    follow_verdicts(node);
-    if (node->failure == Q_OK && node_has_version(node, CLUSTER_VERSION_3)) {
-        send_round(node, true);
+    claims_of(control)->is_unstored = true;
+    store(control);
+    follow_verdicts(control);
+    if (control->ctx->failure == Q_OK && node_has_version(control->ctx, CLUSTER_VERSION_3)) {
+        send_round(control, true);
     }
 }
 
 /* True when the verdict is news. */
-static bool note(struct node *node, const struct foreign_cluster *cluster)
+static bool note(struct control *control, const struct foreign_cluster *cluster)
 {
-    const bool is_news = foreign_clusters_note(&claims_of(node)->foreign, cluster);
+    const bool is_news = foreign_clusters_note(&claims_of(control)->foreign, cluster);
     if (is_news) {
         log_verdict(cluster);
     }
@@ -195,169 +197,173 @@ static bool note(struct node *node, const struct foreign_cluster *cluster)
 
 /* ---- receiving ---- */
 
-static void hear_member(struct node *node, node_id from, const struct claim *claim)
+static void hear_member(struct control *control, node_id from, const struct claim *claim)
 {
-    struct claims *claims = claims_of(node);
+    struct claims *claims = claims_of(control);
     if (claims->founded_ms == CLAIM_AGE_UNKNOWN && claim->age_ms != CLAIM_AGE_UNKNOWN) {
-        claims->founded_ms = before_now(node, claim->age_ms);
+        claims->founded_ms = before_now(control->ctx, claim->age_ms);
         claims->is_unstored = true;
     }
     bool has_news = false;
     for (size_t i = 0; i < claim->verdicts.count; i++) {
-        has_news = note(node, &claim->verdicts.all[i]) || has_news;
+        has_news = note(control, &claim->verdicts.all[i]) || has_news;
     }
     if (has_news) {
-        publish(node);
+        publish(control);
     }
-    if (claim->is_answer || node->failure != Q_OK) {
+    if (claim->is_answer || control->ctx->failure != Q_OK) {
         return;
     }
     const bool knows_more =
         (claim->age_ms == CLAIM_AGE_UNKNOWN && claims->founded_ms != CLAIM_AGE_UNKNOWN) ||
         foreign_clusters_are_ahead(&claims->foreign, &claim->verdicts);
     if (knows_more) {
-        send_to_peer(node, from, true);
+        send_to_peer(control, from, true);
     }
-    if (node_takes_part(node)) {
-        liveness_say(node, from); /* That ends the sender's claims. */
+    if (node_takes_part(control->groups)) {
+        liveness_say(control->groups, from); /* That ends the sender's claims. */
     }
 }
 
-static bool is_in_contact(const struct node *node, uint64_t cluster_id)
+static bool is_in_contact(const struct control *control, uint64_t cluster_id)
 {
-    const struct foreign_clusters *foreign = &claims_of(node)->foreign;
+    const struct foreign_clusters *foreign = &claims_of(control)->foreign;
     for (size_t i = 0; i < foreign->count; i++) {
         if (foreign->all[i].id == cluster_id) {
-            return node->now_ms < foreign->all[i].contact_until_ms;
+            return control->ctx->now_ms < foreign->all[i].contact_until_ms;
         }
     }
     return false;
 }
 
 /* `claimant_age_ms`: of that cluster if it claims this node, else CLAIM_AGE_UNKNOWN. */
-static void meet(struct node *node, const struct known_cluster *other, uint64_t claimant_age_ms)
+static void meet(struct control *control,
+                 const struct known_cluster *other,
+                 uint64_t claimant_age_ms)
 {
-    const uint64_t age_ms = own_age_ms(node);
+    const uint64_t age_ms = own_age_ms(control);
     const bool is_older = age_ms != CLAIM_AGE_UNKNOWN && claimant_age_ms > age_ms;
-    const bool was_in_contact = is_in_contact(node, other->cluster_id);
+    const bool was_in_contact = is_in_contact(control, other->cluster_id);
     const struct foreign_cluster cluster = {.id = other->cluster_id,
                                             .verdict = is_older ? FOREIGN_OLDER : FOREIGN_SEEN,
                                             .member = other->member,
-                                            .contact_until_ms = node->now_ms + CLAIMS_CONTACT_MS};
-    const bool is_news = note(node, &cluster);
-    if (!was_in_contact && is_in_contact(node, other->cluster_id)) {
+                                            .contact_until_ms =
+                                                control->ctx->now_ms + CLAIMS_CONTACT_MS};
+    const bool is_news = note(control, &cluster);
+    if (!was_in_contact && is_in_contact(control, other->cluster_id)) {
         log_event(LOG_WARN, "foreign_cluster", "cluster=%016llx member=\"%s\" reason=\"%s\"",
                   (unsigned long long)other->cluster_id, other->member.text,
                   "that cluster and this one have a peer address in common; see quorate "
                   "split-brain status");
     }
     if (is_news) {
-        publish(node);
+        publish(control);
     }
 }
 
-static bool is_former(const struct node *node, uint64_t cluster_id)
+static bool is_former(const struct control *control, uint64_t cluster_id)
 {
-    return foreign_clusters_verdict(&claims_of(node)->foreign, cluster_id) == FOREIGN_FORMER;
+    return foreign_clusters_verdict(&claims_of(control)->foreign, cluster_id) == FOREIGN_FORMER;
 }
 
 /* A cluster that was given up tells the kept one, which tells the nodes that missed it. */
-static void take_concession(struct node *node,
+static void take_concession(struct control *control,
                             const struct known_cluster *other,
                             const struct claim *claim)
 {
     const enum foreign_verdict ours =
-        foreign_clusters_verdict(&claim->verdicts, node_cluster_id(node));
+        foreign_clusters_verdict(&claim->verdicts, node_cluster_id(control->ctx));
     const struct foreign_cluster cluster = {.id = other->cluster_id,
                                             .verdict = ours == FOREIGN_KEPT ? FOREIGN_CONCEDED
                                                                             : FOREIGN_KEPT,
                                             .member = other->member};
-    if ((ours == FOREIGN_KEPT || ours == FOREIGN_CONCEDED) && note(node, &cluster)) {
-        publish(node);
+    if ((ours == FOREIGN_KEPT || ours == FOREIGN_CONCEDED) && note(control, &cluster)) {
+        publish(control);
     }
 }
 
-static void hear_stranger(struct node *node,
+static void hear_stranger(struct control *control,
                           node_id from,
                           uint64_t cluster_id,
                           const struct claim *claim)
 {
     const struct known_cluster other = {cluster_id, claim->sender};
-    if (cluster_map_node_by_nonce(node->view.map, claim->sender_nonce) != NULL) {
+    if (cluster_map_node_by_nonce(control->ctx->view.map, claim->sender_nonce) != NULL) {
         return; /* A member to whose directory a recovery has not been applied yet. */
     }
-    if (is_former(node, cluster_id)) {
-        rescued_dismiss(node, from, claim->sender_nonce, &other);
+    if (is_former(control, cluster_id)) {
+        rescued_dismiss(control, from, claim->sender_nonce, &other);
         return;
     }
-    if (claim->member_nonce == node->identity.nonce) {
+    if (claim->member_nonce == control->ctx->identity.nonce) {
         return; /* It is this node's cluster before or after a recovery. */
     }
-    take_concession(node, &other, claim);
+    take_concession(control, &other, claim);
     /* A cluster that is removing its member at this address is reported, and stops no writes. */
-    meet(node, &other, claim->member_nonce != 0 ? claim->age_ms : CLAIM_AGE_UNKNOWN);
-    if (!claim->is_answer && node->failure == Q_OK) {
-        answer_stranger(node, &claim->sender);
+    meet(control, &other, claim->member_nonce != 0 ? claim->age_ms : CLAIM_AGE_UNKNOWN);
+    if (!claim->is_answer && control->ctx->failure == Q_OK) {
+        answer_stranger(control, &claim->sender);
     }
 }
 
-void claims_note_claimed(struct node *node)
+void claims_note_claimed(struct control *control)
 {
-    claims_of(node)->claimed_until_ms = node->now_ms + CLAIMS_EXPECTED_MS;
+    claims_of(control)->claimed_until_ms = control->ctx->now_ms + CLAIMS_EXPECTED_MS;
 }
 
-bool node_is_claimed(const struct node *node)
+bool node_is_claimed(const struct control *control)
 {
-    return node->env->monotonic_ms(node->env->context) < claims_of(node)->claimed_until_ms;
+    return control->ctx->env->monotonic_ms(control->ctx->env->context) <
+           claims_of(control)->claimed_until_ms;
 }
 
-void claims_receive(struct node *node, node_id from, uint64_t cluster_id, struct reader *r)
+void claims_receive(struct control *control, node_id from, uint64_t cluster_id, struct reader *r)
 {
     struct claim claim;
     claim_read(r, &claim);
-    if (r->failed || cluster_id == 0 || node->options.version_max < CLUSTER_VERSION_3) {
+    if (r->failed || cluster_id == 0 || control->ctx->options.version_max < CLUSTER_VERSION_3) {
         return;
     }
-    if (!node->booted) {
+    if (!control->ctx->booted) {
         if (claim.member_nonce != 0) {
-            claims_note_claimed(node);
+            claims_note_claimed(control);
         }
         /* With its own nonce it is that member, and has only not got the map yet. */
-        if (claim.member_nonce != 0 && claim.member_nonce != node->identity.nonce) {
-            boot_driver_claimed(node, &(struct known_cluster){cluster_id, claim.sender});
+        if (claim.member_nonce != 0 && claim.member_nonce != control->ctx->identity.nonce) {
+            boot_driver_claimed(control, &(struct known_cluster){cluster_id, claim.sender});
         }
         return;
     }
-    determine_age(node);
-    if (cluster_id != node_cluster_id(node)) {
-        hear_stranger(node, from, cluster_id, &claim);
-    } else if (node_peer(node, from) != NULL) {
-        hear_member(node, from, &claim);
+    determine_age(control);
+    if (cluster_id != node_cluster_id(control->ctx)) {
+        hear_stranger(control, from, cluster_id, &claim);
+    } else if (links_peer(control->links, from) != NULL) {
+        hear_member(control, from, &claim);
     }
 }
 
-void claims_infer(struct node *node, uint64_t cluster_id, const struct peer_header *header)
+void claims_infer(struct control *control, uint64_t cluster_id, const struct peer_header *header)
 {
     /* A map is also sent to a node that has left. */
     if (cluster_id == 0 || header->cluster_version >= CLUSTER_VERSION_3 ||
-        header->type == PEER_MAP || node->options.version_max < CLUSTER_VERSION_3) {
+        header->type == PEER_MAP || control->ctx->options.version_max < CLUSTER_VERSION_3) {
         return;
     }
-    if (!node->booted && node->membership->has_boot) {
-        boot_hold(&node->membership->boot, node->now_ms);
-    } else if (node->booted && !is_former(node, cluster_id)) {
-        determine_age(node);
-        meet(node, &(struct known_cluster){.cluster_id = cluster_id}, CLAIM_AGE_OLDEST);
+    if (!control->ctx->booted && control->membership->has_boot) {
+        boot_hold(&control->membership->boot, control->ctx->now_ms);
+    } else if (control->ctx->booted && !is_former(control, cluster_id)) {
+        determine_age(control);
+        meet(control, &(struct known_cluster){.cluster_id = cluster_id}, CLAIM_AGE_OLDEST);
     }
 }
 
 /* ---- the operator ---- */
 
-size_t node_foreign_clusters(const struct node *node,
+size_t node_foreign_clusters(const struct control *control,
                              struct foreign_status out[FOREIGN_CLUSTERS_MAX])
 {
-    const struct foreign_clusters *foreign = &claims_of(node)->foreign;
-    const uint64_t now_ms = node->env->monotonic_ms(node->env->context);
+    const struct foreign_clusters *foreign = &claims_of(control)->foreign;
+    const uint64_t now_ms = control->ctx->env->monotonic_ms(control->ctx->env->context);
     size_t count = 0;
     for (size_t i = 0; i < foreign->count; i++) {
         const struct foreign_cluster *cluster = &foreign->all[i];
@@ -373,18 +379,18 @@ size_t node_foreign_clusters(const struct node *node,
     return count;
 }
 
-bool node_refuses_writes(const struct node *node)
+bool node_refuses_writes(const struct node_context *ctx)
 {
-    return node->has_split_brain;
+    return ctx->has_split_brain;
 }
 
-int node_keep_cluster(struct node *node, uint64_t cluster_id, char *error, size_t error_size)
+int node_keep_cluster(struct control *control, uint64_t cluster_id, char *error, size_t error_size)
 {
-    Q_CHECK(node->booted);
-    node->now_ms = node->env->monotonic_ms(node->env->context);
+    Q_CHECK(control->ctx->booted);
+    control->ctx->now_ms = control->ctx->env->monotonic_ms(control->ctx->env->context);
     struct foreign_status foreign[FOREIGN_CLUSTERS_MAX];
-    const size_t count = node_foreign_clusters(node, foreign);
-    const bool keeps_own = cluster_id == node_cluster_id(node);
+    const size_t count = node_foreign_clusters(control, foreign);
+    const bool keeps_own = cluster_id == node_cluster_id(control->ctx);
     bool is_known = keeps_own;
     for (size_t i = 0; i < count; i++) {
         is_known = is_known || foreign[i].cluster_id == cluster_id;
@@ -392,12 +398,12 @@ int node_keep_cluster(struct node *node, uint64_t cluster_id, char *error, size_
     const char *refusal = NULL;
     if (!is_known) {
         refusal = "this node has not met that cluster: see quorate split-brain status";
-    } else if (keeps_own && claims_of(node)->stops_at_ms != 0) {
+    } else if (keeps_own && claims_of(control)->stops_at_ms != 0) {
         refusal = "this cluster has been given up already";
-    } else if (!keeps_own && foreign_clusters_verdict(&claims_of(node)->foreign, cluster_id) ==
+    } else if (!keeps_own && foreign_clusters_verdict(&claims_of(control)->foreign, cluster_id) ==
                                  FOREIGN_CONCEDED) {
         refusal = "that cluster has been given up already";
-    } else if (!keeps_own && !node_has_version(node, CLUSTER_VERSION_3)) {
+    } else if (!keeps_own && !node_has_version(control->ctx, CLUSTER_VERSION_3)) {
         refusal = "that needs cluster version 3: stop this cluster's nodes instead";
     }
     if (refusal != NULL) {
@@ -409,26 +415,26 @@ int node_keep_cluster(struct node *node, uint64_t cluster_id, char *error, size_
             const struct foreign_cluster decided = {.id = foreign[i].cluster_id,
                                                     .verdict = keeps_own ? FOREIGN_OVERRULED
                                                                          : FOREIGN_KEPT};
-            (void)note(node, &decided); /* A repeated decision is spread again. */
-            publish(node);
+            (void)note(control, &decided); /* A repeated decision is spread again. */
+            publish(control);
         }
     }
-    if (node->failure != Q_OK) {
-        (void)snprintf(error, error_size, "%s", node->failure_text);
+    if (control->ctx->failure != Q_OK) {
+        (void)snprintf(error, error_size, "%s", control->ctx->failure_text);
     }
-    return node->failure;
+    return control->ctx->failure;
 }
 
 /* ---- the node's life ---- */
 
-int claims_start(struct node *node, char *error, size_t error_size)
+int claims_start(struct control *control, char *error, size_t error_size)
 {
-    struct claims *claims = claims_of(node);
-    if (node->identity.cluster_id == 0 || node->options.is_in_jar) {
+    struct claims *claims = claims_of(control);
+    if (control->ctx->identity.cluster_id == 0 || control->ctx->options.is_in_jar) {
         return Q_OK;
     }
-    const int err = claims_file_load(node->files, node->identity.cluster_id, &claims->founded_ms,
-                                     &claims->foreign);
+    const int err = claims_file_load(control->ctx->files, control->ctx->identity.cluster_id,
+                                     &claims->founded_ms, &claims->foreign);
     if (err == Q_ECORRUPT) {
         /* Peers repeat the verdicts and the age. */
         log_event(LOG_WARN, "clusters_unreadable", "file=%s reason=\"%s\"", CLAIMS_PATH,
@@ -446,64 +452,64 @@ int claims_start(struct node *node, char *error, size_t error_size)
             log_verdict(&claims->foreign.all[i]);
         }
     }
-    for (size_t i = 0; rescued_former_cluster_at(node, i) != 0; i++) {
-        const struct foreign_cluster former = {.id = rescued_former_cluster_at(node, i),
+    for (size_t i = 0; rescued_former_cluster_at(control, i) != 0; i++) {
+        const struct foreign_cluster former = {.id = rescued_former_cluster_at(control, i),
                                                .verdict = FOREIGN_FORMER};
-        (void)note(node, &former); /* It is found again at every start. */
+        (void)note(control, &former); /* It is found again at every start. */
     }
-    follow_verdicts(node);
+    follow_verdicts(control);
     return Q_OK;
 }
 
-static void stop(struct node *node)
+static void stop(struct control *control)
 {
     const struct foreign_cluster *kept =
-        foreign_clusters_with(&claims_of(node)->foreign, FOREIGN_KEPT);
+        foreign_clusters_with(&claims_of(control)->foreign, FOREIGN_KEPT);
     char text[ABANDONED_TEXT_SIZE];
     (void)snprintf(text, sizeof text,
                    "this node was given up: the operator has kept cluster %016llx instead of its "
                    "cluster %016llx. Keep the data directory if it may be needed; on an empty one "
                    "this node can come back into the cluster that was kept",
                    (unsigned long long)(kept != NULL ? kept->id : 0),
-                   (unsigned long long)node_cluster_id(node));
-    abandoned_stop(node, text);
+                   (unsigned long long)node_cluster_id(control->ctx));
+    abandoned_stop(control->ctx, text);
 }
 
-void claims_tick(struct node *node)
+void claims_tick(struct control *control)
 {
-    struct claims *claims = claims_of(node);
-    determine_age(node);
-    store(node);
-    if (node->now_ms < claims_deadline(node) || node->failure != Q_OK) {
+    struct claims *claims = claims_of(control);
+    determine_age(control);
+    store(control);
+    if (control->ctx->now_ms < claims_deadline(control) || control->ctx->failure != Q_OK) {
         return;
     }
-    if (claims->stops_at_ms != 0 && node->now_ms >= claims->stops_at_ms) {
-        stop(node);
+    if (claims->stops_at_ms != 0 && control->ctx->now_ms >= claims->stops_at_ms) {
+        stop(control);
         return;
     }
     /* The answers bring what this node lacks: the age, or the operator's decision. */
-    send_round(node, node->has_split_brain || claims->founded_ms == CLAIM_AGE_UNKNOWN);
+    send_round(control, control->ctx->has_split_brain || claims->founded_ms == CLAIM_AGE_UNKNOWN);
 }
 
-uint64_t claims_deadline(const struct node *node)
+uint64_t claims_deadline(const struct control *control)
 {
-    const struct claims *claims = claims_of(node);
-    if (!node_has_version(node, CLUSTER_VERSION_3)) {
+    const struct claims *claims = claims_of(control);
+    if (!node_has_version(control->ctx, CLUSTER_VERSION_3)) {
         return UINT64_MAX;
     }
     const bool stops_first = claims->stops_at_ms != 0 && claims->stops_at_ms < claims->send_at_ms;
     return stops_first ? claims->stops_at_ms : claims->send_at_ms;
 }
 
-void claims_connected(struct node *node, node_id id)
+void claims_connected(struct control *control, node_id id)
 {
-    struct claims *claims = claims_of(node);
-    if (!node_has_version(node, CLUSTER_VERSION_3)) {
+    struct claims *claims = claims_of(control);
+    if (!node_has_version(control->ctx, CLUSTER_VERSION_3)) {
         return;
     }
-    determine_age(node);
-    send_to_peer(node, id, false);
+    determine_age(control);
+    send_to_peer(control, id, false);
     if (claims->send_at_ms == UINT64_MAX) {
-        claims->send_at_ms = node->now_ms + CLAIMS_EVERY_MS;
+        claims->send_at_ms = control->ctx->now_ms + CLAIMS_EVERY_MS;
     }
 }

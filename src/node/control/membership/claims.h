@@ -13,6 +13,7 @@
 
 #include "core/cluster/boot/claim.h"
 #include "node/links/peer_message.h"
+#include "node/parts.h"
 
 #define CLAIMS_EVERY_MS 1000
 /* Another cluster counts as in contact for so long after it was last heard. */
@@ -21,8 +22,6 @@
 #define CLAIMS_FAREWELL_MS 1500
 /* An empty node counts as expected back for so long after a member last claimed or probed it. */
 #define CLAIMS_EXPECTED_MS 3000
-
-struct node;
 
 struct foreign_status {
     uint64_t cluster_id;
@@ -33,28 +32,28 @@ struct foreign_status {
 
 /* The other clusters that are in contact with this node, or keep it from taking writes. Returns
  * their number. */
-size_t node_foreign_clusters(const struct node *node,
+size_t node_foreign_clusters(const struct control *control,
                              struct foreign_status out[FOREIGN_CLUSTERS_MAX]);
-bool node_refuses_writes(const struct node *node);
+bool node_refuses_writes(const struct node_context *ctx);
 /* Of a node without a cluster: one has lately counted it as a member, so it is on its way back. */
-bool node_is_claimed(const struct node *node);
+bool node_is_claimed(const struct control *control);
 /* The operator's decision, which binds only this node's cluster. With that cluster's own id it
  * takes writes again. With the id of a foreign cluster all its nodes stop for good, and keep their
  * data. Q_OK; Q_EINVAL or the error of the disk, with a text. The node must be booted. */
-int node_keep_cluster(struct node *node, uint64_t cluster_id, char *error, size_t error_size);
+int node_keep_cluster(struct control *control, uint64_t cluster_id, char *error, size_t error_size);
 
 /* Loads the age and the verdicts. Q_OK, or Q_EIO with a text. */
-int claims_start(struct node *node, char *error, size_t error_size);
+int claims_start(struct control *control, char *error, size_t error_size);
 /* Of a booted node. */
-void claims_tick(struct node *node);
-uint64_t claims_deadline(const struct node *node);
-void claims_connected(struct node *node, node_id id);
+void claims_tick(struct control *control);
+uint64_t claims_deadline(const struct control *control);
+void claims_connected(struct control *control, node_id id);
 /* A member has claimed or probed this node, which has no cluster. */
-void claims_note_claimed(struct node *node);
+void claims_note_claimed(struct control *control);
 /* PEER_CLAIM, from whomever. */
-void claims_receive(struct node *node, node_id from, uint64_t cluster_id, struct reader *r);
+void claims_receive(struct control *control, node_id from, uint64_t cluster_id, struct reader *r);
 /* A message for a member of another cluster has arrived. Below cluster version 3 that cluster sends
  * no claims, so the message stands for one. */
-void claims_infer(struct node *node, uint64_t cluster_id, const struct peer_header *header);
+void claims_infer(struct control *control, uint64_t cluster_id, const struct peer_header *header);
 
 #endif

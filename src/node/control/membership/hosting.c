@@ -7,8 +7,10 @@
 #include "db/map_buf.h"
 #include "node/context/context.h"
 #include "node/control/membership/about.h"
+#include "node/control/membership/invite.h"
 #include "node/control/membership/map_rebuild.h"
 #include "node/control/membership/private.h"
+#include "node/control/state.h"
 #include "node/links/join_message.h"
 #include "node/links/peers.h"
 #include "node/links/strangers.h"
@@ -19,8 +21,8 @@
 
 /* What a data directory wants. */
 struct wish {
-    struct node *node; /* Borrowed. */
-    uint64_t nonce;    /* 0 = the place is free. */
+    struct control *control; /* Borrowed. */
+    uint64_t nonce;          /* 0 = the place is free. */
     struct cluster_address address;
     struct map_change change;
     bool is_under_way;
@@ -34,10 +36,10 @@ struct hosting {
     struct list invitations;
 };
 
-void hosting_init(struct node *node)
+void hosting_init(struct control *control)
 {
-    node->membership->hosting = heap_alloc(sizeof *node->membership->hosting);
-    list_init(&node->membership->hosting->invitations);
+    control->membership->hosting = heap_alloc(sizeof *control->membership->hosting);
+    list_init(&control->membership->hosting->invitations);
 }
 
 /* ---- invitations ---- */
@@ -47,11 +49,11 @@ void hosting_init(struct node *node)
 static void stop_asking(struct node_invitation *invitation)
 {
     struct cluster_address address;
-    if (invitation->node != NULL &&
+    if (invitation->control != NULL &&
         cluster_address_set(&address, bytes_of_text(invitation->address)) == Q_OK) {
-        strangers_unsay(invitation->node, &address, PEER_WHO);
+        strangers_unsay(invitation->control->links, &address, PEER_WHO);
     }
-    invitation->node = NULL;
+    invitation->control = NULL;
     list_remove(&invitation->link);
 }
 
@@ -64,10 +66,10 @@ static void finish(struct node_invitation *invitation, int result, node_id id, c
     invitation->done(invitation);
 }
 
-static struct node_invitation *invitation_at(const struct node *node,
+static struct node_invitation *invitation_at(const struct control *control,
                                              const struct cluster_address *address)
 {
-    const struct list *all = &node->membership->hosting->invitations;
+    const struct list *all = &control->membership->hosting->invitations;
     for (struct list *link = all->next; link != all; link = link->next) {
         struct node_invitation *invitation = LIST_ITEM(link, struct node_invitation, link);
         if (strcmp(invitation->address, address->text) == 0) {
@@ -77,32 +79,32 @@ static struct node_invitation *invitation_at(const struct node *node,
     return NULL;
 }
 
-void node_invite(struct node *node, struct node_invitation *invitation, const char *address)
+void node_invite(struct control *control, struct node_invitation *invitation, const char *address)
 {
     Q_CHECK(invitation->done != NULL);
-    node->now_ms = node->env->monotonic_ms(node->env->context);
+    control->ctx->now_ms = control->ctx->env->monotonic_ms(control->ctx->env->context);
     list_init(&invitation->link);
-    invitation->node = NULL;
+    invitation->control = NULL;
     struct cluster_address checked;
     if (cluster_address_set(&checked, bytes_of_text(address)) != Q_OK) {
         finish(invitation, Q_EINVAL, NODE_NONE, "the address must be HOST:PORT");
         return;
     }
-    if (!node->booted) {
+    if (!control->ctx->booted) {
         finish(invitation, Q_EUNAVAILABLE, NODE_NONE,
                "this node does not know its cluster yet, nothing was done; /status says what it "
                "waits for");
         return;
     }
-    if (invitation_at(node, &checked) != NULL) {
+    if (invitation_at(control, &checked) != NULL) {
         finish(invitation, Q_EINVAL, NODE_NONE, "that node is being invited already");
         return;
     }
     (void)snprintf(invitation->address, sizeof invitation->address, "%s", checked.text);
-    invitation->node = node;
-    invitation->ask_at_ms = node->now_ms;
-    invitation->until_ms = node->now_ms + NODE_INVITE_MS;
-    list_append(&node->membership->hosting->invitations, &invitation->link);
+    invitation->control = control;
+    invitation->ask_at_ms = control->ctx->now_ms;
+    invitation->until_ms = control->ctx->now_ms + NODE_INVITE_MS;
+    list_append(&control->membership->hosting->invitations, &invitation->link);
 }
 
 void node_invite_cancel(struct node_invitation *invitation)
@@ -112,38 +114,38 @@ void node_invite_cancel(struct node_invitation *invitation)
     }
 }
 
-static void ask_who(struct node *node, const struct node_invitation *invitation)
+static void ask_who(struct control *control, const struct node_invitation *invitation)
 {
     struct cluster_address to;
     struct cluster_address self;
     const int err = cluster_address_set(&to, bytes_of_text(invitation->address));
-    const int self_err = cluster_address_set(&self, bytes_of_text(node->options.self));
+    const int self_err = cluster_address_set(&self, bytes_of_text(control->ctx->options.self));
     Q_CHECK(err == Q_OK && self_err == Q_OK);
     uint8_t body[2 * WHO_SIZE_MAX];
     struct writer w = writer_of(body, sizeof body);
     join_who_write(&w, &self);
-    if (node_has_version(node, CLUSTER_VERSION_2)) {
+    if (node_has_version(control->ctx, CLUSTER_VERSION_2)) {
         join_who_write(&w, &to);
     }
     Q_CHECK(!w.failed);
-    strangers_tell(node, &to, PEER_WHO, bytes_of(body, writer_size(&w)));
+    strangers_tell(control->links, &to, PEER_WHO, bytes_of(body, writer_size(&w)));
 }
 
 /* The invited node goes by another address than the operator has typed, a name for example. */
-static void follow_alias(struct node *node, const struct join_wish *asked)
+static void follow_alias(struct control *control, const struct join_wish *asked)
 {
-    struct node_invitation *invitation = invitation_at(node, &asked->alias);
+    struct node_invitation *invitation = invitation_at(control, &asked->alias);
     if (invitation != NULL) {
-        strangers_unsay(node, &asked->alias, PEER_WHO);
+        strangers_unsay(control->links, &asked->alias, PEER_WHO);
         memcpy(invitation->address, asked->node.peer.text, sizeof invitation->address);
     }
 }
 
 /* Whoever has the address and is neither leaving nor the one to be replaced. */
-static const struct cluster_node *newcomer_at(const struct node *node,
+static const struct cluster_node *newcomer_at(const struct node_context *ctx,
                                               const struct node_invitation *invitation)
 {
-    const struct cluster_map *map = node->view.map;
+    const struct cluster_map *map = ctx->view.map;
     for (size_t i = 0; i < map->node_count; i++) {
         const struct cluster_node *member = &map->nodes[i];
         if (strcmp(member->peer.text, invitation->address) == 0 &&
@@ -155,22 +157,22 @@ static const struct cluster_node *newcomer_at(const struct node *node,
     return NULL;
 }
 
-static void tick_invitation(struct node *node, struct node_invitation *invitation)
+static void tick_invitation(struct control *control, struct node_invitation *invitation)
 {
-    const struct cluster_node *member = newcomer_at(node, invitation);
+    const struct cluster_node *member = newcomer_at(control->ctx, invitation);
     if (member != NULL) {
         finish(invitation, Q_OK, member->id, "");
-    } else if (node->now_ms >= invitation->until_ms) {
+    } else if (control->ctx->now_ms >= invitation->until_ms) {
         char text[JOIN_TEXT_MAX];
         (void)snprintf(text, sizeof text,
                        "nobody at %s asked to join within %u s: start quorate serve --join %s "
                        "there, or --await-invite, on an empty data directory, and look whether the "
                        "two nodes can reach each other's peer addresses",
-                       invitation->address, NODE_INVITE_MS / 1000, node->options.self);
+                       invitation->address, NODE_INVITE_MS / 1000, control->ctx->options.self);
         finish(invitation, Q_EUNAVAILABLE, NODE_NONE, text);
-    } else if (node->now_ms >= invitation->ask_at_ms) {
-        invitation->ask_at_ms = node->now_ms + INVITE_ASK_EVERY_MS;
-        ask_who(node, invitation);
+    } else if (control->ctx->now_ms >= invitation->ask_at_ms) {
+        invitation->ask_at_ms = control->ctx->now_ms + INVITE_ASK_EVERY_MS;
+        ask_who(control, invitation);
     }
 }
 
@@ -182,18 +184,19 @@ static void tell_answer(struct wish *wish)
     struct writer w = writer_of(body, sizeof body);
     join_answer_write(&w, &wish->answer);
     Q_CHECK(!w.failed);
-    strangers_tell(wish->node, &wish->address, PEER_JOIN_ANSWER, bytes_of(body, writer_size(&w)));
+    strangers_tell(wish->control->links, &wish->address, PEER_JOIN_ANSWER,
+                   bytes_of(body, writer_size(&w)));
 }
 
 static void refuse(struct wish *wish, int result, const char *text)
 {
-    struct node *node = wish->node;
-    wish->until_ms = node->now_ms + HOSTING_REFUSAL_MS;
+    struct control *control = wish->control;
+    wish->until_ms = control->ctx->now_ms + HOSTING_REFUSAL_MS;
     wish->answer.nonce = wish->nonce;
     (void)snprintf(wish->answer.text, sizeof wish->answer.text, "%s", text);
     log_event(LOG_WARN, "join_refused", "address=\"%s\" reason=\"%s\"", wish->address.text, text);
     tell_answer(wish);
-    struct node_invitation *invitation = invitation_at(node, &wish->address);
+    struct node_invitation *invitation = invitation_at(control, &wish->address);
     if (invitation != NULL && result == Q_EINVAL) {
         finish(invitation, result, NODE_NONE, text);
     }
@@ -211,33 +214,35 @@ static void changed(struct map_change *change)
 }
 
 /* The place of that directory, or a free one; NULL when there is none. */
-static struct wish *get_wish(struct node *node, const struct cluster_node *asked)
+static struct wish *get_wish(struct control *control, const struct cluster_node *asked)
 {
     struct wish *found = NULL;
     for (size_t i = 0; i < HOSTING_WISHES_MAX; i++) {
-        struct wish *wish = &node->membership->hosting->wishes[i];
+        struct wish *wish = &control->membership->hosting->wishes[i];
         if (wish->nonce == asked->nonce) {
             return wish;
         }
         const bool is_free =
-            wish->nonce == 0 || (!wish->is_under_way && wish->until_ms <= node->now_ms);
+            wish->nonce == 0 || (!wish->is_under_way && wish->until_ms <= control->ctx->now_ms);
         found = is_free && found == NULL ? wish : found;
     }
     if (found != NULL) {
-        *found = (struct wish){.node = node, .nonce = asked->nonce};
+        *found = (struct wish){.control = control, .nonce = asked->nonce};
     }
     return found;
 }
 
 /* True when that directory has a place now, and nothing is said of it already. */
-static bool open_wish(struct node *node, const struct cluster_node *asked, struct wish **out_wish)
+static bool open_wish(struct control *control,
+                      const struct cluster_node *asked,
+                      struct wish **out_wish)
 {
-    struct wish *wish = get_wish(node, asked);
+    struct wish *wish = get_wish(control, asked);
     if (wish == NULL || wish->is_under_way) {
         return false;
     }
     wish->address = asked->peer;
-    if (node->now_ms < wish->until_ms) {
+    if (control->ctx->now_ms < wish->until_ms) {
         tell_answer(wish);
         return false;
     }
@@ -250,34 +255,34 @@ static void run(struct wish *wish, const struct cluster_command *command)
     wish->is_under_way = true;
     wish->change.done = changed;
     wish->change.owner = wish;
-    node_change_map(wish->node, &wish->change, command, 0);
+    router_change_map(wish->control->router, &wish->change, command, 0);
 }
 
 /* Silence means more where everybody is asked for signs of life all the time. */
-static uint32_t alive_ms(const struct node *node)
+static uint32_t alive_ms(const struct node_context *ctx)
 {
-    return node->options.watch_ms > 0 ? HOSTING_WATCHED_MS : HOSTING_ALIVE_MS;
+    return ctx->options.watch_ms > 0 ? HOSTING_WATCHED_MS : HOSTING_ALIVE_MS;
 }
 
 /* Is the member whose address it has certainly not there? Not heard of is not enough: in a large
  * cluster two nodes may have nothing to say to each other for a while. */
-static bool is_vacant(struct node *node, struct wish *wish, node_id id)
+static bool is_vacant(struct control *control, struct wish *wish, node_id id)
 {
-    if (node_silent_ms(node, id) < alive_ms(node)) {
+    if (links_silent_ms(control->links, id) < alive_ms(control->ctx)) {
         char text[JOIN_TEXT_MAX];
         (void)snprintf(text, sizeof text,
                        "%s is the address of node %u, which was heard of less than %u s ago: if it "
                        "still runs elsewhere, give this node an address of its own, or stop the "
                        "other one",
-                       wish->address.text, id, alive_ms(node) / 1000);
+                       wish->address.text, id, alive_ms(control->ctx) / 1000);
         refuse(wish, Q_EINVAL, text);
         return false;
     }
-    if (wish->probed_ms == 0 || node->now_ms - wish->probed_ms > 3 * HOSTING_PROBE_MS) {
-        about_ask(node, node_peer(node, id));
-        wish->probed_ms = node->now_ms;
+    if (wish->probed_ms == 0 || control->ctx->now_ms - wish->probed_ms > 3 * HOSTING_PROBE_MS) {
+        about_ask(control, links_peer(control->links, id));
+        wish->probed_ms = control->ctx->now_ms;
     }
-    return node->now_ms - wish->probed_ms >= HOSTING_PROBE_MS;
+    return control->ctx->now_ms - wish->probed_ms >= HOSTING_PROBE_MS;
 }
 
 /* The member with that address: of one that is being replaced there and the one that does it, the
@@ -295,13 +300,13 @@ static const struct cluster_node *holder_of(const struct cluster_map *map,
 }
 
 /* The listed node at that address was absent at the founding, and this is its first directory. */
-static bool may_take_seat(const struct node *node,
+static bool may_take_seat(const struct node_context *ctx,
                           const struct cluster_node *holder,
                           const struct join_wish *asked)
 {
     return holder != NULL && holder->nonce == cluster_vacant_nonce(holder->id) &&
            holder->state != CLUSTER_NODE_REMOVING && asked->node.first_cell == 0 &&
-           node_has_version(node, CLUSTER_VERSION_2);
+           node_has_version(ctx, CLUSTER_VERSION_2);
 }
 
 static void displaced(struct map_change *change)
@@ -321,24 +326,25 @@ static bool displace(struct wish *wish,
                      const struct cluster_node *holder,
                      const struct join_wish *asked)
 {
-    struct node *node = wish->node;
-    const struct peer *peer = node_peer(node, holder->id);
-    if (!map_rebuild_is_enabled(node) || peer == NULL || asked->node.first_cell != 0 ||
+    struct control *control = wish->control;
+    const struct peer *peer = links_peer(control->links, holder->id);
+    if (!map_rebuild_is_enabled(control->ctx) || peer == NULL || asked->node.first_cell != 0 ||
         holder->state == CLUSTER_NODE_REMOVING) {
         return false;
     }
-    if (!map_rebuild_is_displaced(node, holder)) {
-        const bool is_heard =
-            !peer->may_have_restarted && node_silent_ms(node, holder->id) < HOSTING_WATCHED_MS;
+    if (!map_rebuild_is_displaced(control, holder)) {
+        const bool is_heard = !peer->may_have_restarted &&
+                              links_silent_ms(control->links, holder->id) < HOSTING_WATCHED_MS;
         if (!is_heard) {
             wish->nonce = 0;
-            roll_call_ask_one(node, holder);
+            roll_call_ask_one(control, holder);
         }
         return !is_heard;
     }
-    if (map_rebuild_text(node)[0] != '\0') {
+    if (map_rebuild_text(control)[0] != '\0') {
         wish->answer.nonce = wish->nonce;
-        (void)snprintf(wish->answer.text, sizeof wish->answer.text, "%s", map_rebuild_text(node));
+        (void)snprintf(wish->answer.text, sizeof wish->answer.text, "%s",
+                       map_rebuild_text(control));
         tell_answer(wish);
     }
     const struct cluster_command command = {.kind = CLUSTER_COMMAND_DISPLACE,
@@ -348,19 +354,19 @@ static bool displace(struct wish *wish,
     wish->is_under_way = true;
     wish->change.done = displaced;
     wish->change.owner = wish;
-    node_change_map(node, &wish->change, &command, HOSTING_DISPLACE_MS);
+    router_change_map(control->router, &wish->change, &command, HOSTING_DISPLACE_MS);
     return true;
 }
 
 /* A node that is no member wants to be one. */
-static void let_in(struct node *node, const struct join_wish *asked)
+static void let_in(struct control *control, const struct join_wish *asked)
 {
     struct wish *wish = NULL;
-    if (!open_wish(node, &asked->node, &wish)) {
+    if (!open_wish(control, &asked->node, &wish)) {
         return;
     }
-    const struct cluster_map *map = node->view.map;
-    const struct node_invitation *invitation = invitation_at(node, &asked->node.peer);
+    const struct cluster_map *map = control->ctx->view.map;
+    const struct node_invitation *invitation = invitation_at(control, &asked->node.peer);
     const struct cluster_node *holder = holder_of(map, &asked->node.peer);
     struct cluster_command command = {
         .kind = CLUSTER_COMMAND_JOIN, .made_for = map->version, .node = asked->node};
@@ -368,7 +374,7 @@ static void let_in(struct node *node, const struct join_wish *asked)
     if (invitation != NULL && invitation->replaces != NODE_NONE) {
         old = cluster_map_node(map, invitation->replaces);
     }
-    if ((old == NULL || old == holder) && may_take_seat(node, holder, asked)) {
+    if ((old == NULL || old == holder) && may_take_seat(control->ctx, holder, asked)) {
         command.kind = CLUSTER_COMMAND_UPDATE;
         command.made_for = holder->changed;
         command.node.id = holder->id;
@@ -383,23 +389,23 @@ static void let_in(struct node *node, const struct join_wish *asked)
         command.old = old->id;
         command.made_for = old->changed;
     }
-    const bool is_early = node->options.joins_need_users && map->user_count == 0;
-    if (old == NULL && (is_early || (invitation == NULL && node->options.invited_only))) {
+    const bool is_early = control->ctx->options.joins_need_users && map->user_count == 0;
+    if (old == NULL && (is_early || (invitation == NULL && control->ctx->options.invited_only))) {
         wish->nonce = 0; /* It goes on asking, and may be let in later. */
         return;
     }
-    if (old == NULL || old != holder || is_vacant(node, wish, old->id)) {
+    if (old == NULL || old != holder || is_vacant(control, wish, old->id)) {
         run(wish, &command);
     }
 }
 
 /* A member has another address or zone. */
-static void move(struct node *node,
+static void move(struct control *control,
                  const struct cluster_node *member,
                  const struct join_wish *asked)
 {
     struct wish *wish = NULL;
-    if (!open_wish(node, &asked->node, &wish)) {
+    if (!open_wish(control, &asked->node, &wish)) {
         return;
     }
     struct cluster_command command = {
@@ -416,9 +422,9 @@ static bool is_at_its_place(const struct cluster_node *member, const struct clus
 }
 
 /* It repeats its wish until it has got this. */
-static void invite(struct node *node, const struct cluster_node *member)
+static void invite(struct control *control, const struct cluster_node *member)
 {
-    struct buf *out = node_send_begin(node, member->id, PEER_INVITE);
+    struct buf *out = links_send_begin(control->links, member->id, PEER_INVITE);
     if (out == NULL) {
         return;
     }
@@ -427,23 +433,25 @@ static void invite(struct node *node, const struct cluster_node *member)
     join_invitation_write(&w, &invitation);
     Q_CHECK(!w.failed);
     buf_added(out, writer_size(&w));
-    map_append(out, node->view.map, 0);
-    node_send_end(node, member->id);
+    map_append(out, control->ctx->view.map, 0);
+    links_send_end(control->links, member->id);
 }
 
 /* One that has left the cluster, and was not there to hear it. */
-static void bid_farewell(struct node *node, const struct join_wish *asked)
+static void bid_farewell(struct control *control, const struct join_wish *asked)
 {
     struct buf map = {0};
-    map_append(&map, node->view.map, 0);
-    strangers_tell(node, &asked->node.peer, PEER_MAP, buf_bytes(&map));
+    map_append(&map, control->ctx->view.map, 0);
+    strangers_tell(control->links, &asked->node.peer, PEER_MAP, buf_bytes(&map));
     buf_deinit(&map);
 }
 
-static void refuse_version(struct node *node, const struct join_wish *asked, uint16_t required)
+static void refuse_version(struct control *control,
+                           const struct join_wish *asked,
+                           uint16_t required)
 {
     struct wish *wish = NULL;
-    if (!open_wish(node, &asked->node, &wish)) {
+    if (!open_wish(control, &asked->node, &wish)) {
         return;
     }
     char text[JOIN_TEXT_MAX];
@@ -463,7 +471,7 @@ static bool has_left(const struct cluster_map *map, node_id from, const struct p
            cluster_epoch_of(header->map_version) < cluster_epoch_of(map->version);
 }
 
-void hosting_receive(struct node *node,
+void hosting_receive(struct control *control,
                      node_id from,
                      uint64_t cluster_id,
                      const struct peer_header *header,
@@ -472,50 +480,51 @@ void hosting_receive(struct node *node,
     struct join_wish asked;
     join_wish_read(r, &asked);
     /* Whoever wants to be let in belongs to no cluster yet, and has no number. */
-    const bool is_in_place = asked.is_member ? cluster_id == node_cluster_id(node)
+    const bool is_in_place = asked.is_member ? cluster_id == node_cluster_id(control->ctx)
                                              : cluster_id == 0 && from == NODE_NONE;
-    if (r->failed || !node->booted || !is_in_place) {
+    if (r->failed || !control->ctx->booted || !is_in_place) {
         return;
     }
-    const uint16_t required = upgrade_required_version(node);
+    const uint16_t required = upgrade_required_version(control->links);
     if (required > CLUSTER_VERSION_1 && header->cluster_version < required) {
-        refuse_version(node, &asked, required);
+        refuse_version(control, &asked, required);
         return;
     }
-    const struct cluster_map *map = node->view.map;
+    const struct cluster_map *map = control->ctx->view.map;
     const struct cluster_node *member = cluster_map_node_by_nonce(map, asked.node.nonce);
-    follow_alias(node, &asked);
-    if (member != NULL && member->id == from && node_peer(node, from) != NULL) {
-        peers_redirect(node, node_peer(node, from), &asked.node.peer, header->from_incarnation);
+    follow_alias(control, &asked);
+    if (member != NULL && member->id == from && links_peer(control->links, from) != NULL) {
+        peers_redirect(control->links, links_peer(control->links, from), &asked.node.peer,
+                       header->from_incarnation);
     }
     if (member != NULL && !is_at_its_place(member, &asked.node)) {
-        move(node, member, &asked);
+        move(control, member, &asked);
     } else if (member != NULL && !asked.is_member) {
-        invite(node, member);
+        invite(control, member);
     } else if (member == NULL && !asked.is_member) {
-        let_in(node, &asked);
+        let_in(control, &asked);
     } else if (member == NULL && has_left(map, from, header)) {
-        bid_farewell(node, &asked);
+        bid_farewell(control, &asked);
     }
 }
 
 /* ---- time ---- */
 
-void hosting_tick(struct node *node)
+void hosting_tick(struct control *control)
 {
-    struct list *all = &node->membership->hosting->invitations;
+    struct list *all = &control->membership->hosting->invitations;
     struct list *link = all->next;
     while (link != all) {
         struct node_invitation *invitation = LIST_ITEM(link, struct node_invitation, link);
         link = link->next;
-        tick_invitation(node, invitation);
+        tick_invitation(control, invitation);
     }
 }
 
-uint64_t hosting_deadline(const struct node *node)
+uint64_t hosting_deadline(const struct control *control)
 {
     uint64_t at = UINT64_MAX;
-    const struct list *all = &node->membership->hosting->invitations;
+    const struct list *all = &control->membership->hosting->invitations;
     for (struct list *link = all->next; link != all; link = link->next) {
         const struct node_invitation *invitation = LIST_ITEM(link, struct node_invitation, link);
         at = invitation->ask_at_ms < at ? invitation->ask_at_ms : at;
@@ -524,16 +533,16 @@ uint64_t hosting_deadline(const struct node *node)
     return at;
 }
 
-void hosting_stop(struct node *node)
+void hosting_stop(struct control *control)
 {
     for (size_t i = 0; i < HOSTING_WISHES_MAX; i++) {
-        node_change_map_cancel(node, &node->membership->hosting->wishes[i].change);
+        router_change_map_cancel(control->router, &control->membership->hosting->wishes[i].change);
     }
-    struct list *link = list_first(&node->membership->hosting->invitations);
+    struct list *link = list_first(&control->membership->hosting->invitations);
     while (link != NULL) {
         finish(LIST_ITEM(link, struct node_invitation, link), Q_EUNAVAILABLE, NODE_NONE,
                "this node is stopping");
-        link = list_first(&node->membership->hosting->invitations);
+        link = list_first(&control->membership->hosting->invitations);
     }
-    heap_free(node->membership->hosting);
+    heap_free(control->membership->hosting);
 }

@@ -10,6 +10,7 @@
 #include "base/cursor.h"
 #include "base/ids.h"
 #include "node/links/peer_message.h"
+#include "node/parts.h"
 
 /* Wishes under way or refused a moment ago; others have to wait. */
 #define HOSTING_WISHES_MAX 8
@@ -22,19 +23,18 @@
 /* A change that waits for a group 0 that is being rebuilt is given up, and asked for again. */
 #define HOSTING_DISPLACE_MS 1000
 
-struct node;
 struct hosting;
 
 /* PEER_JOIN, from whomever. */
-void hosting_receive(struct node *node,
+void hosting_receive(struct control *control,
                      node_id from,
                      uint64_t cluster_id,
                      const struct peer_header *header,
                      struct reader *r);
-void hosting_init(struct node *node);
-void hosting_tick(struct node *node);
-uint64_t hosting_deadline(const struct node *node);
+void hosting_init(struct control *control);
+void hosting_tick(struct control *control);
+uint64_t hosting_deadline(const struct control *control);
 /* What is under way goes on without this node; invitations are answered. */
-void hosting_stop(struct node *node);
+void hosting_stop(struct control *control);
 
 #endif

@@ -2,43 +2,48 @@
 
 #include "node/context/context.h"
 #include "node/control/membership/private.h"
+#include "node/control/state.h"
 #include "node/links/peers.h"
 
 /* No member runs there, and no founder did. */
-static bool is_stranger(const struct node *node, const struct cluster_address *address)
+static bool is_stranger(const struct control *control, const struct cluster_address *address)
 {
     const struct bytes text = cluster_address_bytes(address);
-    return strcmp(address->text, node->options.self) != 0 &&
-           cluster_map_node_by_peer(node->view.map, text) == NULL &&
-           peers_id_at(node, address) == NODE_NONE &&
-           cluster_list_find(&node->identity.map.list, text) == NODE_NONE;
+    return strcmp(address->text, control->ctx->options.self) != 0 &&
+           cluster_map_node_by_peer(control->ctx->view.map, text) == NULL &&
+           peers_id_at(control->links, address) == NODE_NONE &&
+           cluster_list_find(&control->ctx->identity.map.list, text) == NODE_NONE;
 }
 
-static bool has_own_list_ignored(const struct node *node, struct cluster_address *out_stranger)
+static bool has_own_list_ignored(const struct control *control,
+                                 struct cluster_address *out_stranger)
 {
-    const struct cluster_map *map = node->view.map;
+    const struct cluster_map *map = control->ctx->view.map;
     size_t stranger_count = 0;
-    for (size_t i = 0; i < node->options.address_count; i++) {
+    for (size_t i = 0; i < control->ctx->options.address_count; i++) {
         struct cluster_address address;
-        if (cluster_address_set(&address, bytes_of_text(node->options.addresses[i])) == Q_OK &&
-            is_stranger(node, &address) && stranger_count++ == 0) {
+        if (cluster_address_set(&address, bytes_of_text(control->ctx->options.addresses[i])) ==
+                Q_OK &&
+            is_stranger(control, &address) && stranger_count++ == 0) {
             *out_stranger = address;
         }
     }
     return stranger_count > map->next_node - 1 - map->node_count;
 }
 
-enum ignored_list node_ignored_list(const struct node *node, struct cluster_address *out_stranger)
+enum ignored_list node_ignored_list(const struct control *control,
+                                    struct cluster_address *out_stranger)
 {
     /* Where nodes join by their lists, a stranger in one is a node that has not come yet. */
-    if (!node->booted || node->options.first_cell != 0 || node->options.joins_formed) {
+    if (!control->ctx->booted || control->ctx->options.first_cell != 0 ||
+        control->ctx->options.joins_formed) {
         return IGNORED_LIST_NONE;
     }
-    if (has_own_list_ignored(node, out_stranger)) {
+    if (has_own_list_ignored(control, out_stranger)) {
         return IGNORED_LIST_OWN;
     }
-    const struct boot *boot = &node->membership->boot;
-    if (node->now_ms < boot->refused_until_ms && is_stranger(node, &boot->refused)) {
+    const struct boot *boot = &control->membership->boot;
+    if (control->ctx->now_ms < boot->refused_until_ms && is_stranger(control, &boot->refused)) {
         *out_stranger = boot->refused;
         return IGNORED_LIST_OTHER;
     }

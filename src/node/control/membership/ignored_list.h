@@ -5,8 +5,7 @@
 #define Q_NODE_CONTROL_MEMBERSHIP_IGNORED_LIST_H
 
 #include "core/cluster/genesis.h"
-
-struct node;
+#include "node/parts.h"
 
 enum ignored_list {
     IGNORED_LIST_NONE,
@@ -15,6 +14,7 @@ enum ignored_list {
 };
 
 /* `out_stranger` is such an address, unless the result is IGNORED_LIST_NONE. */
-enum ignored_list node_ignored_list(const struct node *node, struct cluster_address *out_stranger);
+enum ignored_list node_ignored_list(const struct control *control,
+                                    struct cluster_address *out_stranger);
 
 #endif

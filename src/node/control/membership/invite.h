@@ -7,8 +7,7 @@
 #include "base/ids.h"
 #include "base/list.h"
 #include "core/cluster/genesis.h"
-
-struct node;
+#include "node/parts.h"
 
 /* How long a node may take to answer an invitation. */
 #define NODE_INVITE_MS 10000
@@ -25,14 +24,14 @@ struct node_invitation {
     char text[1024]; /* A sentence that says what to do; empty with Q_OK. */
 
     /* Private. */
-    struct node *node; /* Borrowed; NULL = it is not under way. */
+    struct control *control; /* Borrowed; NULL = it is not under way. */
     struct list link;
     char address[CLUSTER_ADDRESS_SIZE_MAX];
     uint64_t ask_at_ms;
     uint64_t until_ms;
 };
 /* Asks whoever waits at that address (serve --await-invite, or --join) to be a member. */
-void node_invite(struct node *node, struct node_invitation *invitation, const char *address);
+void node_invite(struct control *control, struct node_invitation *invitation, const char *address);
 /* The caller lost interest; the node may become a member all the same. Of an invitation that is not
  * under way, nothing happens. */
 void node_invite_cancel(struct node_invitation *invitation);

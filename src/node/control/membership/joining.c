@@ -11,9 +11,11 @@
 #include "node/control/membership/founding_file.h"
 #include "node/control/membership/map_rebuild.h"
 #include "node/control/membership/private.h"
+#include "node/control/state.h"
 #include "node/links/peer_message.h"
 #include "node/links/peers.h"
 #include "node/links/strangers.h"
+#include "node/raft/group_status.h"
 
 #include <stdio.h>
 
@@ -22,20 +24,20 @@
 
 /* ---- who asks ---- */
 
-static void own_wish(const struct node *node, struct join_wish *out_wish)
+static void own_wish(const struct node_context *ctx, struct join_wish *out_wish)
 {
     /* Who comes with an empty directory to an address that the map knows takes that member's place,
      * if nobody answers there any more: whether it was told to join or to form a cluster. */
-    *out_wish = (struct join_wish){.is_member = node->booted,
-                                   .lost_disk = node->options.rejoin && !node->booted};
-    out_wish->node.nonce = node->identity.nonce;
-    out_wish->node.first_cell = node->options.first_cell;
-    const int err = cluster_address_set(&out_wish->node.peer, bytes_of_text(node->options.self));
-    const int zone_err = cluster_name_set(&out_wish->node.zone, bytes_of_text(node->options.zone));
+    *out_wish = (struct join_wish){.is_member = ctx->booted,
+                                   .lost_disk = ctx->options.rejoin && !ctx->booted};
+    out_wish->node.nonce = ctx->identity.nonce;
+    out_wish->node.first_cell = ctx->options.first_cell;
+    const int err = cluster_address_set(&out_wish->node.peer, bytes_of_text(ctx->options.self));
+    const int zone_err = cluster_name_set(&out_wish->node.zone, bytes_of_text(ctx->options.zone));
     Q_CHECK(err == Q_OK && zone_err == Q_OK); /* node_start has looked at them. */
     const struct cluster_node *self =
-        node->booted ? cluster_map_node(node->view.map, node->self) : NULL;
-    if (self != NULL && node->options.zone[0] == '\0') {
+        ctx->booted ? cluster_map_node(ctx->view.map, ctx->self) : NULL;
+    if (self != NULL && ctx->options.zone[0] == '\0') {
         out_wish->node.zone = self->zone;
     }
 }
@@ -49,33 +51,33 @@ static size_t write_wish(const struct join_wish *wish, uint8_t body[JOIN_SIZE_MA
     return writer_size(&w);
 }
 
-static void tell_wish(struct node *node,
+static void tell_wish(struct control *control,
                       const struct cluster_address *to,
                       const struct cluster_address *alias)
 {
     struct join_wish wish;
-    own_wish(node, &wish);
+    own_wish(control->ctx, &wish);
     if (alias != NULL) {
         wish.alias = *alias;
     }
     uint8_t body[JOIN_SIZE_MAX];
-    strangers_tell(node, to, PEER_JOIN, bytes_of(body, write_wish(&wish, body)));
+    strangers_tell(control->links, to, PEER_JOIN, bytes_of(body, write_wish(&wish, body)));
 }
 
 /* ---- without a number ---- */
 
-static void want(struct node *node)
+static void want(struct control *control)
 {
-    struct joining *joining = &node->membership->joining;
+    struct joining *joining = &control->membership->joining;
     joining->is_wanted = true;
-    joining->ask_at_ms = node->now_ms;
-    joining->log_at_ms = node->now_ms + BOOT_LOG_EVERY_MS;
+    joining->ask_at_ms = control->ctx->now_ms;
+    joining->log_at_ms = control->ctx->now_ms + BOOT_LOG_EVERY_MS;
 }
 
-int joining_start(struct node *node, char *error, size_t error_size)
+int joining_start(struct control *control, char *error, size_t error_size)
 {
-    const struct node_options *options = &node->options;
-    struct joining *joining = &node->membership->joining;
+    const struct node_options *options = &control->ctx->options;
+    struct joining *joining = &control->membership->joining;
     for (size_t i = 0; i < options->contact_count; i++) {
         struct cluster_address *contact = &joining->contacts.addresses[i];
         if (cluster_address_set(contact, bytes_of_text(options->contacts[i])) != Q_OK) {
@@ -91,18 +93,18 @@ int joining_start(struct node *node, char *error, size_t error_size)
             return Q_EINVAL;
         }
         joining->contacts.count++;
-        strangers_keep(node, contact);
+        strangers_keep(control->links, contact);
     }
-    want(node);
+    want(control);
     return Q_OK;
 }
 
-void joining_lost_disk(struct node *node, const struct cluster_address *member)
+void joining_lost_disk(struct control *control, const struct cluster_address *member)
 {
-    struct joining *joining = &node->membership->joining;
+    struct joining *joining = &control->membership->joining;
     struct cluster_list *contacts = &joining->contacts;
     const bool is_first = !joining->is_wanted;
-    if (!node->options.rejoin || (!is_first && !joining->has_lost_disk) ||
+    if (!control->ctx->options.rejoin || (!is_first && !joining->has_lost_disk) ||
         contacts->count == NODES_MAX) {
         return;
     }
@@ -112,46 +114,48 @@ void joining_lost_disk(struct node *node, const struct cluster_address *member)
         }
     }
     contacts->addresses[contacts->count++] = *member;
-    strangers_keep(node, member);
+    strangers_keep(control->links, member);
     if (is_first) {
-        const char *reason = node->options.boots_by_majority
+        const char *reason = control->ctx->options.boots_by_majority
                                  ? "the cluster formed without it, or its disk was lost: it takes "
                                    "its vacant seat, or comes as a new node"
                                  : "its disk was lost: it comes back as a new node";
         log_event(LOG_WARN, "rejoining", "address=\"%s\" member=\"%s\" reason=\"%s\"",
-                  node->options.self, member->text, reason);
+                  control->ctx->options.self, member->text, reason);
         joining->has_lost_disk = true;
-        want(node);
+        want(control);
     }
 }
 
-static void ask(struct node *node)
+static void ask(struct control *control)
 {
-    struct joining *joining = &node->membership->joining;
-    if (node->now_ms < joining->ask_at_ms) {
+    struct joining *joining = &control->membership->joining;
+    if (control->ctx->now_ms < joining->ask_at_ms) {
         return;
     }
     /* A late founder only waits for one change of the map, and its shard may wait for it. */
-    const bool may_be_late = joining->has_lost_disk && node->options.boots_by_majority;
-    joining->ask_at_ms = node->now_ms + (may_be_late ? BOOT_HELLO_EVERY_MS : JOIN_ASK_EVERY_MS);
+    const bool may_be_late = joining->has_lost_disk && control->ctx->options.boots_by_majority;
+    joining->ask_at_ms =
+        control->ctx->now_ms + (may_be_late ? BOOT_HELLO_EVERY_MS : JOIN_ASK_EVERY_MS);
     if (joining->contacts.count > 0) {
         const size_t place = joining->next++ % joining->contacts.count;
-        tell_wish(node, &joining->contacts.addresses[place], place == 0 ? &joining->alias : NULL);
+        tell_wish(control, &joining->contacts.addresses[place],
+                  place == 0 ? &joining->alias : NULL);
     }
 }
 
-static void write_state(const struct node *node, char *out, size_t size)
+static void write_state(const struct control *control, char *out, size_t size)
 {
-    const struct joining *joining = &node->membership->joining;
+    const struct joining *joining = &control->membership->joining;
     if (joining->answered_at_ms != 0 &&
-        node->now_ms < joining->answered_at_ms + JOIN_ANSWER_KEEP_MS) {
+        control->ctx->now_ms < joining->answered_at_ms + JOIN_ANSWER_KEEP_MS) {
         (void)snprintf(out, size, "not let into the cluster yet: %s", joining->answer.text);
         return;
     }
     if (joining->contacts.count == 0) {
         (void)snprintf(out, size,
                        "waiting to be invited: tell the cluster with quorate member add %s",
-                       node->options.self);
+                       control->ctx->options.self);
         return;
     }
     size_t used = (size_t)snprintf(out, size, "waiting to be let into the cluster of");
@@ -161,91 +165,92 @@ static void write_state(const struct node *node, char *out, size_t size)
     }
     if (used < size) {
         (void)snprintf(out + used, size - used,
-                       ": its members must be able to reach this node at %s", node->options.self);
+                       ": its members must be able to reach this node at %s",
+                       control->ctx->options.self);
     }
 }
 
-void joining_text(const struct node *node, char *out, size_t size)
+void joining_text(const struct control *control, char *out, size_t size)
 {
     out[0] = '\0';
-    if (!node->membership->joining.is_wanted) {
+    if (!control->membership->joining.is_wanted) {
         return;
     }
-    write_state(node, out, size);
+    write_state(control, out, size);
     /* A rebuild has advice of its own, and needs no offline recovery. */
-    if (node->membership->has_boot && boot_knows_existing(&node->membership->boot) &&
+    if (control->membership->has_boot && boot_knows_existing(&control->membership->boot) &&
         strstr(out, MAP_REBUILD_WAITS) == NULL) {
         const size_t used = strlen(out);
         struct text text = text_of(out + used, size - used);
         text_word(&text, "; ");
-        known_cluster_explain(&node->membership->boot.existing, &text);
+        known_cluster_explain(&control->membership->boot.existing, &text);
     }
 }
 
-static void log_waiting(struct node *node)
+static void log_waiting(struct control *control)
 {
-    struct joining *joining = &node->membership->joining;
-    if (node->now_ms >= joining->log_at_ms) {
-        joining->log_at_ms = node->now_ms + BOOT_LOG_EVERY_MS;
+    struct joining *joining = &control->membership->joining;
+    if (control->ctx->now_ms >= joining->log_at_ms) {
+        joining->log_at_ms = control->ctx->now_ms + BOOT_LOG_EVERY_MS;
         char text[BOOT_TEXT_SIZE_MAX];
-        joining_text(node, text, sizeof text);
+        joining_text(control, text, sizeof text);
         log_event(LOG_WARN, "joining", "state=\"%s\"", text);
     }
 }
 
-void joining_answered(struct node *node, struct reader *r)
+void joining_answered(struct control *control, struct reader *r)
 {
-    struct joining *joining = &node->membership->joining;
+    struct joining *joining = &control->membership->joining;
     struct join_answer answer;
     join_answer_read(r, &answer);
-    if (r->failed || !joining->is_wanted || answer.nonce != node->identity.nonce) {
+    if (r->failed || !joining->is_wanted || answer.nonce != control->ctx->identity.nonce) {
         return;
     }
     if (strcmp(answer.text, joining->answer.text) != 0) {
-        joining->log_at_ms = node->now_ms;
+        joining->log_at_ms = control->ctx->now_ms;
     }
     joining->answer = answer;
-    joining->answered_at_ms = node->now_ms;
+    joining->answered_at_ms = control->ctx->now_ms;
 }
 
-void joining_asked_who(struct node *node, struct reader *r)
+void joining_asked_who(struct control *control, struct reader *r)
 {
-    struct joining *joining = &node->membership->joining;
+    struct joining *joining = &control->membership->joining;
     struct cluster_address member;
     struct cluster_address alias;
     join_who_read_with_alias(r, &member, &alias);
-    if (!r->failed && node->booted && alias.text[0] != '\0' &&
-        peers_id_at(node, &member) != NODE_NONE) {
-        tell_wish(node, &member, &alias); /* It is a member already. */
+    if (!r->failed && control->ctx->booted && alias.text[0] != '\0' &&
+        peers_id_at(control->links, &member) != NODE_NONE) {
+        tell_wish(control, &member, &alias); /* It is a member already. */
     }
     if (r->failed || !joining->is_wanted ||
-        !(node->options.await_invite || joining->has_lost_disk) ||
-        strcmp(member.text, node->options.self) == 0) {
+        !(control->ctx->options.await_invite || joining->has_lost_disk) ||
+        strcmp(member.text, control->ctx->options.self) == 0) {
         return;
     }
     joining->contacts.addresses[0] = member; /* Whoever asked last: an operator tries again. */
     joining->contacts.count = 1;
     joining->alias = alias;
-    joining->ask_at_ms = node->now_ms;
+    joining->ask_at_ms = control->ctx->now_ms;
 }
 
-bool node_is_outside(const struct node *node)
+bool node_is_outside(const struct control *control)
 {
-    return node->membership->joining.is_wanted && node->membership->joining.has_lost_disk;
+    return control->membership->joining.is_wanted && control->membership->joining.has_lost_disk;
 }
 
 /* ---- invited ---- */
 
 /* The map that came, if it is one, of that cluster, and knows this directory by that number. NULL
  * when not; the caller frees it. */
-static struct cluster_map *read_map(const struct node *node,
+static struct cluster_map *read_map(const struct node_context *ctx,
                                     uint64_t cluster_id,
                                     const struct join_invitation *invitation)
 {
     struct cluster_map *map = map_new();
     const int err = map_merge(map, invitation->map);
     const struct cluster_node *self =
-        err == Q_OK ? cluster_map_node_by_nonce(map, node->identity.nonce) : NULL;
+        err == Q_OK ? cluster_map_node_by_nonce(map, ctx->identity.nonce) : NULL;
     if (self == NULL || self->id != invitation->id || map->cluster_id != cluster_id) {
         heap_free(map);
         return NULL;
@@ -254,56 +259,57 @@ static struct cluster_map *read_map(const struct node *node,
 }
 
 /* The map first: an identity without a map would be of a cluster that nobody can find. */
-static int store(struct node *node)
+static int store(struct node_context *ctx)
 {
-    const int err = view_store(&node->view, node->files);
-    return err == Q_OK ? identity_store(node->files, &node->identity) : err;
+    const int err = view_store(&ctx->view, ctx->files);
+    return err == Q_OK ? identity_store(ctx->files, &ctx->identity) : err;
 }
 
-static void adopt(struct node *node, node_id id, const struct cluster_map *map)
+static void adopt(struct control *control, node_id id, const struct cluster_map *map)
 {
     /* What waits here waits with groups that were a guess. */
-    groups_forget_guess(node);
-    view_replace(&node->view, map);
-    node->self = id;
-    node->identity.self = id;
-    node->identity.cluster_id = map->cluster_id;
-    node->membership->has_boot = false; /* It takes part by the map alone. */
-    const int err = store(node);
+    groups_forget_guess(control);
+    view_replace(&control->ctx->view, map);
+    control->ctx->self = id;
+    control->ctx->identity.self = id;
+    control->ctx->identity.cluster_id = map->cluster_id;
+    control->membership->has_boot = false; /* It takes part by the map alone. */
+    const int err = store(control->ctx);
     if (err != Q_OK) {
-        node_fail(node, err, "storing the invitation into the cluster failed");
+        node_fail(control->ctx, err, "storing the invitation into the cluster failed");
         return;
     }
-    founding_file_remove_all(node->files);
-    node->membership->joining.is_wanted = false;
-    node->has_joined = true;
-    strangers_forget(node);
-    peers_deinit(node);
-    groups_take_map(node);
+    founding_file_remove_all(control->ctx->files);
+    control->membership->joining.is_wanted = false;
+    control->ctx->has_joined = true;
+    strangers_forget(control->links);
+    peers_deinit(control->links);
+    groups_take_map(control);
     log_event(LOG_INFO, "invited", "cluster=%016llx node=%u", (unsigned long long)map->cluster_id,
               id);
 }
 
-void joining_invited(struct node *node, uint64_t cluster_id, struct reader *r)
+void joining_invited(struct control *control, uint64_t cluster_id, struct reader *r)
 {
     struct join_invitation invitation;
     join_invitation_read(r, &invitation);
-    if (r->failed || !node->membership->joining.is_wanted || node->identity.cluster_id != 0 ||
-        invitation.nonce != node->identity.nonce) {
+    if (r->failed || !control->membership->joining.is_wanted ||
+        control->ctx->identity.cluster_id != 0 ||
+        invitation.nonce != control->ctx->identity.nonce) {
         return;
     }
-    struct cluster_map *map = read_map(node, cluster_id, &invitation);
+    struct cluster_map *map = read_map(control->ctx, cluster_id, &invitation);
     if (map != NULL) {
-        adopt(node, invitation.id, map);
+        adopt(control, invitation.id, map);
         heap_free(map);
     }
 }
 
 /* ---- a member ---- */
 
-static const struct cluster_node *own_entry(const struct node *node)
+static const struct cluster_node *own_entry(const struct node_context *ctx)
 {
-    return cluster_map_node(node->view.map, node->self);
+    return cluster_map_node(ctx->view.map, ctx->self);
 }
 
 static void reported(struct map_change *change)
@@ -313,15 +319,15 @@ static void reported(struct map_change *change)
 }
 
 /* Says that this node is ready to be given replicas. */
-static void report_ready(struct node *node)
+static void report_ready(struct control *control)
 {
-    struct joining *joining = &node->membership->joining;
-    const struct cluster_node *self = own_entry(node);
+    struct joining *joining = &control->membership->joining;
+    const struct cluster_node *self = own_entry(control->ctx);
     if (self == NULL || self->state != CLUSTER_NODE_JOINING || joining->is_reporting ||
-        node->now_ms < joining->report_at_ms || !node_takes_part(node)) {
+        control->ctx->now_ms < joining->report_at_ms || !node_takes_part(control->groups)) {
         return;
     }
-    joining->report_at_ms = node->now_ms + JOIN_ASK_EVERY_MS;
+    joining->report_at_ms = control->ctx->now_ms + JOIN_ASK_EVERY_MS;
     joining->is_reporting = true;
     const struct cluster_command command = {
         .kind = CLUSTER_COMMAND_STATE,
@@ -330,37 +336,38 @@ static void report_ready(struct node *node)
     };
     joining->ready.done = reported;
     joining->ready.owner = joining;
-    node_change_map(node, &joining->ready, &command, 0);
+    router_change_map(control->router, &joining->ready, &command, 0);
 }
 
-static bool is_silent(const struct node *node, const struct peer *peer)
+static bool is_silent(const struct node_context *ctx, const struct peer *peer)
 {
     const uint64_t heard_at_ms =
-        peer->heard_at_ms > node->started_at_ms ? peer->heard_at_ms : node->started_at_ms;
-    return node->now_ms - heard_at_ms >= JOIN_SILENCE_MS;
+        peer->heard_at_ms > ctx->started_at_ms ? peer->heard_at_ms : ctx->started_at_ms;
+    return ctx->now_ms - heard_at_ms >= JOIN_SILENCE_MS;
 }
 
 /* The map says something else of this node than it was started with. */
-static bool is_misplaced(const struct node *node)
+static bool is_misplaced(const struct node_context *ctx)
 {
-    const struct cluster_node *self = own_entry(node);
-    const bool has_zone = node->options.zone[0] != '\0';
-    return self != NULL && (strcmp(self->peer.text, node->options.self) != 0 ||
-                            (has_zone && strcmp(self->zone.text, node->options.zone) != 0));
+    const struct cluster_node *self = own_entry(ctx);
+    const bool has_zone = ctx->options.zone[0] != '\0';
+    return self != NULL && (strcmp(self->peer.text, ctx->options.self) != 0 ||
+                            (has_zone && strcmp(self->zone.text, ctx->options.zone) != 0));
 }
 
 /* A member that is connected and says nothing may know that this node has left. Not only when all
  * are silent: several that left at once go on hearing each other. */
-static node_id next_to_knock(const struct node *node)
+static node_id next_to_knock(const struct control *control)
 {
-    const bool tells_all = is_misplaced(node);
+    const bool tells_all = is_misplaced(control->ctx);
     node_id first = NODE_NONE;
-    for (size_t i = 0; i < node_peer_count(node); i++) {
-        const struct peer *peer = node_peer_at(node, i);
-        if (!peer->connected || !(tells_all || is_silent(node, peer) || peer_is_redirected(peer))) {
+    for (size_t i = 0; i < links_peer_count(control->links); i++) {
+        const struct peer *peer = links_peer_at(control->links, i);
+        if (!peer->connected ||
+            !(tells_all || is_silent(control->ctx, peer) || peer_is_redirected(peer))) {
             continue;
         }
-        if (peer->id > node->membership->joining.knocked) {
+        if (peer->id > control->membership->joining.knocked) {
             return peer->id;
         }
         first = first == NODE_NONE ? peer->id : first;
@@ -369,74 +376,74 @@ static node_id next_to_knock(const struct node *node)
 }
 
 /* The others may have moved too. Then only --cluster or --join says where they are. */
-static void knock_at_listed(struct node *node)
+static void knock_at_listed(struct control *control)
 {
-    const struct node_options *options = &node->options;
-    const struct cluster_node *self = own_entry(node);
+    const struct node_options *options = &control->ctx->options;
+    const struct cluster_node *self = own_entry(control->ctx);
     if (self == NULL || strcmp(self->peer.text, options->self) == 0) {
         return;
     }
     const size_t count = options->address_count + options->contact_count;
     size_t knock_count = 0;
     for (size_t i = 0; i < count && knock_count < LISTED_KNOCKS_MAX; i++) {
-        const size_t place = node->membership->joining.next_listed++ % count;
+        const size_t place = control->membership->joining.next_listed++ % count;
         const char *text = place < options->address_count
                                ? options->addresses[place]
                                : options->contacts[place - options->address_count];
         struct cluster_address address;
         if (strcmp(text, options->self) != 0 &&
             cluster_address_set(&address, bytes_of_text(text)) == Q_OK &&
-            peers_id_at(node, &address) == NODE_NONE) {
-            tell_wish(node, &address, NULL);
+            peers_id_at(control->links, &address) == NODE_NONE) {
+            tell_wish(control, &address, NULL);
             knock_count++;
         }
     }
 }
 
-static void knock(struct node *node)
+static void knock(struct control *control)
 {
-    struct joining *joining = &node->membership->joining;
-    if (node->now_ms < joining->ask_at_ms) {
+    struct joining *joining = &control->membership->joining;
+    if (control->ctx->now_ms < joining->ask_at_ms) {
         return;
     }
-    joining->ask_at_ms = node->now_ms + JOIN_ASK_EVERY_MS;
-    knock_at_listed(node);
-    const node_id to = next_to_knock(node);
-    struct buf *out = to != NODE_NONE ? node_send_begin(node, to, PEER_JOIN) : NULL;
+    joining->ask_at_ms = control->ctx->now_ms + JOIN_ASK_EVERY_MS;
+    knock_at_listed(control);
+    const node_id to = next_to_knock(control);
+    struct buf *out = to != NODE_NONE ? links_send_begin(control->links, to, PEER_JOIN) : NULL;
     if (out == NULL) {
         return;
     }
     joining->knocked = to;
     struct join_wish wish;
-    own_wish(node, &wish);
+    own_wish(control->ctx, &wish);
     uint8_t body[JOIN_SIZE_MAX];
     buf_append(out, bytes_of(body, write_wish(&wish, body)));
-    node_send_end(node, to);
+    links_send_end(control->links, to);
 }
 
-bool node_has_seen_removal(const struct node *node)
+bool node_has_seen_removal(const struct node_context *ctx)
 {
-    return node->has_seen_removal;
+    return ctx->has_seen_removal;
 }
 
 /* ---- time ---- */
 
-void joining_tick(struct node *node)
+void joining_tick(struct control *control)
 {
-    if (node->booted) {
-        report_ready(node);
-        knock(node);
-    } else if (node->membership->joining.is_wanted) {
-        ask(node);
-        log_waiting(node);
+    if (control->ctx->booted) {
+        report_ready(control);
+        knock(control);
+    } else if (control->membership->joining.is_wanted) {
+        ask(control);
+        log_waiting(control);
     }
 }
 
-uint64_t joining_deadline(const struct node *node)
+uint64_t joining_deadline(const struct control *control)
 {
-    const struct joining *joining = &node->membership->joining;
-    if (node->booted) {
-        return node_peer_count(node) > 0 ? joining->ask_at_ms : UINT64_MAX;
+    const struct joining *joining = &control->membership->joining;
+    if (control->ctx->booted) {
+        return links_peer_count(control->links) > 0 ? joining->ask_at_ms : UINT64_MAX;
     }
     if (!joining->is_wanted) {
         return UINT64_MAX;
@@ -444,7 +451,7 @@ uint64_t joining_deadline(const struct node *node)
     return joining->ask_at_ms < joining->log_at_ms ? joining->ask_at_ms : joining->log_at_ms;
 }
 
-void joining_stop(struct node *node)
+void joining_stop(struct control *control)
 {
-    node_change_map_cancel(node, &node->membership->joining.ready);
+    router_change_map_cancel(control->router, &control->membership->joining.ready);
 }

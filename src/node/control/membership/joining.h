@@ -26,20 +26,22 @@
 #define JOIN_ANSWER_KEEP_MS 5000
 
 /* Of a node without a cluster that was told to join one. Q_OK; Q_EINVAL with a text. */
-int joining_start(struct node *node, char *error, size_t error_size);
+int joining_start(struct control *control, char *error, size_t error_size);
 /* Of a node that was to form a cluster: that member knows its address by another data directory.
  * Where it is allowed to (node_options.rejoin) it joins as a new node. */
-void joining_lost_disk(struct node *node, const struct cluster_address *member);
-void joining_tick(struct node *node);
-uint64_t joining_deadline(const struct node *node);
-void joining_stop(struct node *node);
+void joining_lost_disk(struct control *control, const struct cluster_address *member);
+void joining_tick(struct control *control);
+uint64_t joining_deadline(const struct control *control);
+void joining_stop(struct control *control);
 /* A message that is about joining, from whomever. */
-void joining_invited(struct node *node, uint64_t cluster_id, struct reader *r);
-void joining_answered(struct node *node, struct reader *r);
-void joining_asked_who(struct node *node, struct reader *r);
+void joining_invited(struct control *control, uint64_t cluster_id, struct reader *r);
+void joining_answered(struct control *control, struct reader *r);
+void joining_asked_who(struct control *control, struct reader *r);
 /* Of a node that has left: it took part in its removal, and did not only hear of it afterwards. */
-bool node_has_seen_removal(const struct node *node);
+bool node_has_seen_removal(const struct node_context *ctx);
 /* What it waits for, terminated; empty when it is not joining. */
-void joining_text(const struct node *node, char *out, size_t size);
+void joining_text(const struct control *control, char *out, size_t size);
+/* A cluster has formed that does not know this directory, and has not let it in so far. */
+bool node_is_outside(const struct control *control);
 
 #endif

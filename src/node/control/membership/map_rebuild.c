@@ -12,6 +12,7 @@
 #include "node/control/map/map_exchange.h"
 #include "node/control/map/root.h"
 #include "node/control/membership/private.h"
+#include "node/control/state.h"
 #include "node/links/peers.h"
 #include "node/raft/groups.h"
 #include "node/raft/replica.h"
@@ -56,16 +57,16 @@ static const struct whole_file kind = {.path = MAP_REBUILD_PATH,
                                        .version = 1,
                                        .body_max = 8 + NODE_SET_ENCODED_MAX};
 
-int map_rebuild_start(struct node *node, char *error, size_t error_size)
+int map_rebuild_start(struct control *control, char *error, size_t error_size)
 {
     struct map_rebuild *rebuild = heap_alloc(sizeof *rebuild);
-    node->membership->map_rebuild = rebuild;
-    if (!node->options.rebuilds_map || node->identity.cluster_id == 0) {
+    control->membership->map_rebuild = rebuild;
+    if (!control->ctx->options.rebuilds_map || control->ctx->identity.cluster_id == 0) {
         return Q_OK;
     }
     struct buf body = {0};
     uint16_t version = 0;
-    int err = whole_file_load(&kind, node->files, &body, &version);
+    int err = whole_file_load(&kind, control->ctx->files, &body, &version);
     if (err == Q_OK) {
         struct reader r = reader_of(buf_bytes(&body));
         rebuild->promise_version = read_u64(&r);
@@ -83,39 +84,39 @@ int map_rebuild_start(struct node *node, char *error, size_t error_size)
     return err;
 }
 
-void map_rebuild_stop(struct node *node)
+void map_rebuild_stop(struct control *control)
 {
-    heap_free(node->membership->map_rebuild);
-    node->membership->map_rebuild = NULL;
+    heap_free(control->membership->map_rebuild);
+    control->membership->map_rebuild = NULL;
 }
 
-static bool has_promised(const struct node *node)
+static bool has_promised(const struct control *control)
 {
-    return node->membership->map_rebuild->promise_version == node->view.map->version;
+    return control->membership->map_rebuild->promise_version == control->ctx->view.map->version;
 }
 
-const struct node_set *map_rebuild_promise(const struct node *node)
+const struct node_set *map_rebuild_promise(const struct control *control)
 {
     static const struct node_set none;
-    return has_promised(node) ? &node->membership->map_rebuild->promise : &none;
+    return has_promised(control) ? &control->membership->map_rebuild->promise : &none;
 }
 
-static int store_promise(struct node *node, const struct node_set *promise)
+static int store_promise(struct node_context *ctx, const struct node_set *promise)
 {
     uint8_t body[8 + NODE_SET_ENCODED_MAX];
     struct writer w = writer_of(body, sizeof body);
-    write_u64(&w, node->view.map->version);
+    write_u64(&w, ctx->view.map->version);
     node_set_write(&w, promise);
     Q_CHECK(!w.failed);
-    return whole_file_store(&kind, node->files, bytes_of(body, writer_size(&w)));
+    return whole_file_store(&kind, ctx->files, bytes_of(body, writer_size(&w)));
 }
 
-bool map_rebuild_fence(struct node *node, const struct node_set *members)
+bool map_rebuild_fence(struct control *control, const struct node_set *members)
 {
-    struct node_set promise = *map_rebuild_promise(node);
+    struct node_set promise = *map_rebuild_promise(control);
     bool grows = false;
     for (size_t i = 0; i < members->count; i++) {
-        if (node_peer(node, members->ids[i]) == NULL) {
+        if (links_peer(control->links, members->ids[i]) == NULL) {
             return false;
         }
         grows = node_set_add(&promise, members->ids[i]) || grows;
@@ -123,32 +124,32 @@ bool map_rebuild_fence(struct node *node, const struct node_set *members)
     if (!grows) {
         return true;
     }
-    if (snapshot_installs_any(node)) {
+    if (snapshot_installs_any(control->groups)) {
         return false; /* An installation cannot stand still; it ends without other nodes. */
     }
-    const int err = store_promise(node, &promise);
+    const int err = store_promise(control->ctx, &promise);
     if (err != Q_OK) {
-        node_fail(node, err, "storing the file " MAP_REBUILD_PATH " failed");
+        node_fail(control->ctx, err, "storing the file " MAP_REBUILD_PATH " failed");
         return false;
     }
-    node->membership->map_rebuild->promise = promise;
-    node->membership->map_rebuild->promise_version = node->view.map->version;
-    node->membership->map_rebuild->look_at_ms = node->now_ms;
+    control->membership->map_rebuild->promise = promise;
+    control->membership->map_rebuild->promise_version = control->ctx->view.map->version;
+    control->membership->map_rebuild->look_at_ms = control->ctx->now_ms;
     return true;
 }
 
-struct roll_call *map_rebuild_roll_call(const struct node *node)
+struct roll_call *map_rebuild_roll_call(const struct control *control)
 {
-    return &node->membership->map_rebuild->roll_call;
+    return &control->membership->map_rebuild->roll_call;
 }
 
 /* ---- fencing ---- */
 
 /* The replica of group 0, if its term or its log is of an earlier epoch than the map. */
-static struct replica *stale_root(const struct node *node)
+static struct replica *stale_root(const struct control *control)
 {
-    const raft_term floor = cluster_epoch_term(node->view.map);
-    struct replica *root = floor > 0 ? node_replica(node, CLUSTER_GROUP_ROOT) : NULL;
+    const raft_term floor = cluster_epoch_term(control->ctx->view.map);
+    struct replica *root = floor > 0 ? groups_replica(control->groups, CLUSTER_GROUP_ROOT) : NULL;
     if (root == NULL || snapshot_is_installing(root)) {
         return NULL;
     }
@@ -156,9 +157,9 @@ static struct replica *stale_root(const struct node *node)
     return root->raft.hard.term < floor || (last_term != 0 && last_term < floor) ? root : NULL;
 }
 
-bool map_rebuild_holds_raft(const struct node *node)
+bool map_rebuild_holds_raft(const struct control *control)
 {
-    return has_promised(node) || stale_root(node) != NULL;
+    return has_promised(control) || stale_root(control) != NULL;
 }
 
 static bool is_of_raft(enum peer_message_type type)
@@ -167,106 +168,107 @@ static bool is_of_raft(enum peer_message_type type)
            type == PEER_SNAPSHOT_ACK;
 }
 
-static bool is_fenced(const struct node *node, node_id id)
+static bool is_fenced(const struct control *control, node_id id)
 {
-    return node_set_has(map_rebuild_promise(node), id) ||
-           cluster_node_is_lost(cluster_map_node(node->view.map, id));
+    return node_set_has(map_rebuild_promise(control), id) ||
+           cluster_node_is_lost(cluster_map_node(control->ctx->view.map, id));
 }
 
 /* Of a message from this cluster. Whoever is refused may still fetch the map, which tells it. */
-static bool is_refused(struct node *node,
+static bool is_refused(struct control *control,
                        node_id from,
                        const struct peer_header *header,
                        struct reader *r)
 {
     const enum peer_message_type type = header->type;
-    const bool is_ignored = is_fenced(node, from);
+    const bool is_ignored = is_fenced(control, from);
     const bool is_same_epoch =
-        cluster_epoch_of(header->map_version) == cluster_epoch_of(node->view.map->version);
+        cluster_epoch_of(header->map_version) == cluster_epoch_of(control->ctx->view.map->version);
     if (!is_ignored && is_same_epoch) {
-        const bool is_strange_map = type == PEER_MAP && node_peer(node, from) == NULL;
-        return is_strange_map ? has_promised(node)
-                              : is_of_raft(type) && map_rebuild_holds_raft(node);
+        const bool is_strange_map = type == PEER_MAP && links_peer(control->links, from) == NULL;
+        return is_strange_map ? has_promised(control)
+                              : is_of_raft(type) && map_rebuild_holds_raft(control);
     }
     if (type == PEER_MAP_ASK) {
-        map_asked(node, from, r);
+        map_asked(control, from, r);
     }
-    if (is_ignored || (has_promised(node) && node_peer(node, from) == NULL)) {
+    if (is_ignored || (has_promised(control) && links_peer(control->links, from) == NULL)) {
         return true;
     }
     if (type == PEER_MAP) {
-        map_answered(node, r);
+        map_answered(control, r);
     }
-    map_heard(node, from, header->map_version);
+    map_heard(control, from, header->map_version);
     return true;
 }
 
-bool map_rebuild_intercepts(struct node *node,
+bool map_rebuild_intercepts(struct control *control,
                             node_id from,
                             uint64_t cluster_id,
                             const struct peer_header *header,
                             struct reader *r)
 {
     const enum peer_message_type type = header->type;
-    if (node->booted && cluster_id == node_cluster_id(node) && type != PEER_HELLO &&
-        type != PEER_JOIN && is_refused(node, from, header, r)) {
+    if (control->ctx->booted && cluster_id == node_cluster_id(control->ctx) && type != PEER_HELLO &&
+        type != PEER_JOIN && is_refused(control, from, header, r)) {
         return true;
     }
     if (type != PEER_PROBE && type != PEER_PROBE_ANSWER) {
         return false;
     }
-    if (node->booted ? map_rebuild_is_enabled(node) : node->options.rebuilds_map) {
-        roll_call_receive(node, from, cluster_id, header, r);
+    if (control->ctx->booted ? map_rebuild_is_enabled(control->ctx)
+                             : control->ctx->options.rebuilds_map) {
+        roll_call_receive(control, from, cluster_id, header, r);
     }
     return true;
 }
 
 /* ---- who is left ---- */
 
-bool map_rebuild_is_enabled(const struct node *node)
+bool map_rebuild_is_enabled(const struct node_context *ctx)
 {
-    const struct cluster_map *map = node->view.map;
-    bool is_enabled = node->options.rebuilds_map && node_has_version(node, CLUSTER_VERSION_2) &&
-                      node_has_version(node, node->options.rebuild_version);
+    const struct cluster_map *map = ctx->view.map;
+    bool is_enabled = ctx->options.rebuilds_map && node_has_version(ctx, CLUSTER_VERSION_2) &&
+                      node_has_version(ctx, ctx->options.rebuild_version);
     for (size_t i = 0; i < map->node_count && is_enabled; i++) {
         is_enabled = map->nodes[i].first_cell == 0; /* Cells name each other by nonce. */
     }
     return is_enabled;
 }
 
-bool map_rebuild_is_displaced(const struct node *node, const struct cluster_node *member)
+bool map_rebuild_is_displaced(const struct control *control, const struct cluster_node *member)
 {
-    const struct roll_answer *answer = roll_call_answer(node, member);
+    const struct roll_answer *answer = roll_call_answer(control, member);
     return cluster_node_is_lost(member) || (answer != NULL && answer->is_empty);
 }
 
 /* Of a member that does not answer: an operator has removed it, or has only announced it. */
-static bool is_written_off(const struct node *node, const struct cluster_node *member)
+static bool is_written_off(const struct control *control, const struct cluster_node *member)
 {
-    const uint64_t since_ms = node->membership->map_rebuild->calling_since_ms;
+    const uint64_t since_ms = control->membership->map_rebuild->calling_since_ms;
     const bool is_announced =
         member->state == CLUSTER_NODE_JOINING && member->nonce == cluster_vacant_nonce(member->id);
     return (member->state == CLUSTER_NODE_REMOVING || is_announced) && since_ms != 0 &&
-           node->now_ms >= since_ms + node_dead_after_ms(node) &&
-           node_silent_ms(node, member->id) >= node_dead_after_ms(node);
+           control->ctx->now_ms >= since_ms + node_dead_after_ms(control->ctx) &&
+           peer_is_dead(control->links, member->id);
 }
 
-static void count_member(const struct node *node,
+static void count_member(const struct control *control,
                          const struct cluster_node *member,
                          struct census *census)
 {
-    const struct node_set *promise = map_rebuild_promise(node);
-    const struct roll_answer *answer = roll_call_answer(node, member);
-    if (map_rebuild_is_displaced(node, member)) {
+    const struct node_set *promise = map_rebuild_promise(control);
+    const struct roll_answer *answer = roll_call_answer(control, member);
+    if (map_rebuild_is_displaced(control, member)) {
         const bool is_loss = member->nonce != cluster_vacant_nonce(member->id);
         (void)node_set_add(&census->lost, member->id);
         census->has_loss = census->has_loss || is_loss;
         census->has_newcomer =
             census->has_newcomer || (is_loss && member->state != CLUSTER_NODE_REMOVING);
     } else if (node_set_has(promise, member->id) ||
-               (answer == NULL && is_written_off(node, member))) {
+               (answer == NULL && is_written_off(control, member))) {
         (void)node_set_add(&census->lost, member->id);
-    } else if (answer == NULL || answer->map_version != node->view.map->version) {
+    } else if (answer == NULL || answer->map_version != control->ctx->view.map->version) {
         (void)node_set_add(&census->missing, member->id);
     } else {
         census->with_data |= answer->with_data;
@@ -274,22 +276,22 @@ static void count_member(const struct node *node,
     }
 }
 
-static void take_census(const struct node *node, struct census *out)
+static void take_census(const struct control *control, struct census *out)
 {
-    const struct cluster_map *map = node->view.map;
-    *out = (struct census){.all_promised = has_promised(node)};
+    const struct cluster_map *map = control->ctx->view.map;
+    *out = (struct census){.all_promised = has_promised(control)};
     for (size_t i = 0; i < map->node_count; i++) {
-        if (map->nodes[i].id != node->self) {
-            count_member(node, &map->nodes[i], out);
+        if (map->nodes[i].id != control->ctx->self) {
+            count_member(control, &map->nodes[i], out);
         }
     }
 }
 
-static bool has_no_leader(const struct node *node,
+static bool has_no_leader(const struct groups *groups,
                           const struct cluster_shard *shard,
                           const struct node_set *lost)
 {
-    const struct replica *replica = node_replica(node, shard->group);
+    const struct replica *replica = groups_replica(groups, shard->group);
     if (replica == NULL || replica->raft.leader != NODE_NONE) {
         return false;
     }
@@ -307,20 +309,20 @@ struct damage {
     uint64_t keyspaces;
 };
 
-static struct damage assess(struct node *node, const struct node_set *lost)
+static struct damage assess(struct control *control, const struct node_set *lost)
 {
-    struct map_rebuild *rebuild = node->membership->map_rebuild;
-    const struct cluster_map *map = node->view.map;
+    struct map_rebuild *rebuild = control->membership->map_rebuild;
+    const struct cluster_map *map = control->ctx->view.map;
     const uint64_t since_ms =
-        rebuild->leaderless_since_ms != 0 ? rebuild->leaderless_since_ms : node->now_ms;
+        rebuild->leaderless_since_ms != 0 ? rebuild->leaderless_since_ms : control->ctx->now_ms;
     struct damage damage = {0};
     rebuild->leaderless_since_ms = 0;
     for (size_t i = 0; i <= map->shard_count; i++) {
         const struct cluster_shard *shard = i == 0 ? &map->root : &map->shards[i - 1];
-        const bool is_leaderless = has_no_leader(node, shard, lost);
+        const bool is_leaderless = has_no_leader(control->groups, shard, lost);
         rebuild->leaderless_since_ms = is_leaderless ? since_ms : rebuild->leaderless_since_ms;
         const bool is_stuck = cluster_shard_lacks_quorum(shard, lost) ||
-                              (is_leaderless && node->now_ms >= since_ms + LEADERLESS_MS);
+                              (is_leaderless && control->ctx->now_ms >= since_ms + LEADERLESS_MS);
         if (is_stuck && i == 0) {
             damage.has_root = true;
         } else if (is_stuck && !cluster_shard_is_leaderless(map, shard)) {
@@ -370,112 +372,114 @@ static void explain_keyspaces(const struct cluster_map *map, uint64_t keyspaces,
     }
 }
 
-static void explain(struct node *node, const struct census *census, uint64_t stuck_keyspaces)
+static void explain(struct control *control, const struct census *census, uint64_t stuck_keyspaces)
 {
-    struct map_rebuild *rebuild = node->membership->map_rebuild;
-    if (node->now_ms < rebuild->calling_since_ms + QUIET_MS) {
+    struct map_rebuild *rebuild = control->membership->map_rebuild;
+    if (control->ctx->now_ms < rebuild->calling_since_ms + QUIET_MS) {
         return;
     }
     struct text text = text_of(rebuild->text, sizeof rebuild->text);
     if (census->missing.count > 0) {
-        explain_missing(node->view.map, &census->missing, &text);
+        explain_missing(control->ctx->view.map, &census->missing, &text);
     } else if (stuck_keyspaces != 0) {
-        explain_keyspaces(node->view.map, stuck_keyspaces, &text);
+        explain_keyspaces(control->ctx->view.map, stuck_keyspaces, &text);
     }
-    if (text.used > 0 && node->now_ms >= rebuild->log_at_ms) {
-        rebuild->log_at_ms = node->now_ms + BOOT_LOG_EVERY_MS;
+    if (text.used > 0 && control->ctx->now_ms >= rebuild->log_at_ms) {
+        rebuild->log_at_ms = control->ctx->now_ms + BOOT_LOG_EVERY_MS;
         log_event(LOG_WARN, "map_rebuild_waits", "state=\"%s\"", rebuild->text);
     }
 }
 
-const char *map_rebuild_text(const struct node *node)
+const char *map_rebuild_text(const struct control *control)
 {
-    return node->membership->map_rebuild->text;
+    return control->membership->map_rebuild->text;
 }
 
 /* ---- the turn ---- */
 
-static void decide(struct node *node, const struct census *census)
+static void decide(struct control *control, const struct census *census)
 {
-    const uint64_t base = node->view.map->version;
+    const uint64_t base = control->ctx->view.map->version;
     struct cluster_map *map = map_new();
-    cluster_map_copy(map, node->view.map);
+    cluster_map_copy(map, control->ctx->view.map);
     cluster_map_rebuild(map, &census->lost, census->with_data);
-    view_take(&node->view, map);
+    view_take(&control->ctx->view, map);
     heap_free(map);
-    root_map_is_newer(node);
-    if (node->failure == Q_OK) {
+    root_map_is_newer(control);
+    if (control->ctx->failure == Q_OK) {
         log_event(LOG_WARN, "map_rebuilt", "epoch=%llu from_version=%llu lost=%zu",
-                  (unsigned long long)cluster_epoch_of(node->view.map->version),
+                  (unsigned long long)cluster_epoch_of(control->ctx->view.map->version),
                   (unsigned long long)base, census->lost.count);
-        map_tell(node);
+        map_tell(control);
     }
 }
 
 /* Every member has answered, and a rebuild is needed or has begun. */
-static void go_on(struct node *node, const struct census *census)
+static void go_on(struct control *control, const struct census *census)
 {
-    const struct cluster_map *map = node->view.map;
+    const struct cluster_map *map = control->ctx->view.map;
     const node_id rebuilder = cluster_rebuilder(map, &census->lost);
     if (rebuilder == NODE_NONE || cluster_epoch_of(map->version) == CLUSTER_EPOCH_MAX) {
         return;
     }
-    if (census->lost.count > map_rebuild_promise(node)->count) {
-        (void)map_rebuild_fence(node, &census->lost); /* Else at the next look. */
-    } else if (rebuilder == node->self && census->all_promised) {
-        decide(node, census);
+    if (census->lost.count > map_rebuild_promise(control)->count) {
+        (void)map_rebuild_fence(control, &census->lost); /* Else at the next look. */
+    } else if (rebuilder == control->ctx->self && census->all_promised) {
+        decide(control, census);
     }
 }
 
-static void look(struct node *node)
+static void look(struct control *control)
 {
-    struct map_rebuild *rebuild = node->membership->map_rebuild;
+    struct map_rebuild *rebuild = control->membership->map_rebuild;
     struct census census;
-    take_census(node, &census);
+    take_census(control, &census);
     const struct node_set none = {0};
-    const struct damage damage = assess(node, census.has_loss ? &census.lost : &none);
+    const struct damage damage = assess(control, census.has_loss ? &census.lost : &none);
     const bool is_calling =
-        has_promised(node) || census.has_newcomer || damage.has_root || damage.keyspaces != 0;
-    roll_call_ask(node, is_calling);
+        has_promised(control) || census.has_newcomer || damage.has_root || damage.keyspaces != 0;
+    roll_call_ask(control, is_calling);
     rebuild->text[0] = '\0';
     if (!is_calling) {
         rebuild->calling_since_ms = 0;
         return;
     }
     if (rebuild->calling_since_ms == 0) {
-        rebuild->calling_since_ms = node->now_ms;
+        rebuild->calling_since_ms = control->ctx->now_ms;
     }
-    census.with_data |= roll_call_own_data(node);
-    const bool is_wanted =
-        has_promised(node) || is_cured_by_rebuild(node->view.map, &damage, census.with_data);
-    explain(node, &census, is_wanted ? 0 : damage.keyspaces);
+    census.with_data |= roll_call_own_data(control);
+    const bool is_wanted = has_promised(control) ||
+                           is_cured_by_rebuild(control->ctx->view.map, &damage, census.with_data);
+    explain(control, &census, is_wanted ? 0 : damage.keyspaces);
     if (is_wanted && census.missing.count == 0) {
-        go_on(node, &census);
+        go_on(control, &census);
     }
 }
 
-void map_rebuild_turn(struct node *node)
+void map_rebuild_turn(struct control *control)
 {
-    struct map_rebuild *rebuild = node->membership->map_rebuild;
-    if (node->now_ms >= map_rebuild_deadline(node)) {
-        rebuild->look_at_ms = node->now_ms + ROLL_CALL_EVERY_MS;
-        if (map_rebuild_is_enabled(node)) {
-            look(node);
+    struct map_rebuild *rebuild = control->membership->map_rebuild;
+    if (control->ctx->now_ms >= map_rebuild_deadline(control)) {
+        rebuild->look_at_ms = control->ctx->now_ms + ROLL_CALL_EVERY_MS;
+        if (map_rebuild_is_enabled(control->ctx)) {
+            look(control);
         }
     }
-    struct replica *root = node->failure == Q_OK ? stale_root(node) : NULL;
+    struct replica *root = control->ctx->failure == Q_OK ? stale_root(control) : NULL;
     if (root != NULL) {
-        groups_begin_anew(root, cluster_epoch_term(node->view.map));
+        groups_begin_anew(control, root, cluster_epoch_term(control->ctx->view.map));
     }
-    const bool holds = map_rebuild_holds_raft(node);
-    for (size_t i = 0;
-         i < node_replica_count(node) && !holds && (rebuild->was_holding || root != NULL); i++) {
-        replica_touch(node_replica_at(node, i));
+    const bool holds = map_rebuild_holds_raft(control);
+    for (size_t i = 0; i < groups_replica_count(control->groups) && !holds &&
+                       (rebuild->was_holding || root != NULL);
+         i++) {
+        replica_touch(groups_replica_at(control->groups, i));
     }
     rebuild->was_holding = holds;
 }
 
-uint64_t map_rebuild_deadline(const struct node *node)
+uint64_t map_rebuild_deadline(const struct control *control)
 {
-    return node->options.rebuilds_map ? node->membership->map_rebuild->look_at_ms : UINT64_MAX;
+    return control->ctx->options.rebuilds_map ? control->membership->map_rebuild->look_at_ms
+                                              : UINT64_MAX;
 }

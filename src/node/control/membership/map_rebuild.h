@@ -23,33 +23,33 @@
 #define MAP_REBUILD_WAITS "members have restarted with empty data directories"
 
 /* Loads the promise. Q_OK, or the error of the file with a text. */
-int map_rebuild_start(struct node *node, char *error, size_t error_size);
-void map_rebuild_stop(struct node *node);
+int map_rebuild_start(struct control *control, char *error, size_t error_size);
+void map_rebuild_stop(struct control *control);
 /* Once per turn of a booted node, after replicas are started and before they are collected. */
-void map_rebuild_turn(struct node *node);
-uint64_t map_rebuild_deadline(const struct node *node);
+void map_rebuild_turn(struct control *control);
+uint64_t map_rebuild_deadline(const struct control *control);
 
 /* Sees every message first. True: it was a probe or an answer, or its sender is fenced off, and
  * nothing more is to be done with it. */
-bool map_rebuild_intercepts(struct node *node,
+bool map_rebuild_intercepts(struct control *control,
                             node_id from,
                             uint64_t cluster_id,
                             const struct peer_header *header,
                             struct reader *r);
 /* While true, no Raft group here receives, sends, stores or applies anything. */
-bool map_rebuild_holds_raft(const struct node *node);
+bool map_rebuild_holds_raft(const struct control *control);
 
 /* This cluster replaces members by what a roll call says, and rebuilds its map. */
-bool map_rebuild_is_enabled(const struct node *node);
+bool map_rebuild_is_enabled(const struct node_context *ctx);
 /* The member is lost, or an empty node has just answered at its address. */
-bool map_rebuild_is_displaced(const struct node *node, const struct cluster_node *member);
+bool map_rebuild_is_displaced(const struct control *control, const struct cluster_node *member);
 /* What this node has been waiting for, terminated; empty when nothing. */
-const char *map_rebuild_text(const struct node *node);
+const char *map_rebuild_text(const struct control *control);
 
 /* For the roll call. The members that this node has promised to ignore; borrowed, maybe empty. */
-const struct node_set *map_rebuild_promise(const struct node *node);
+const struct node_set *map_rebuild_promise(const struct control *control);
 /* Adds them to the promise, durably. False: not now, or they are not other members. */
-bool map_rebuild_fence(struct node *node, const struct node_set *members);
-struct roll_call *map_rebuild_roll_call(const struct node *node);
+bool map_rebuild_fence(struct control *control, const struct node_set *members);
+struct roll_call *map_rebuild_roll_call(const struct control *control);
 
 #endif

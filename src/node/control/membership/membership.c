@@ -9,39 +9,40 @@
 #include "node/control/membership/joining.h"
 #include "node/control/membership/map_rebuild.h"
 #include "node/control/membership/private.h"
+#include "node/control/state.h"
 
 #include <stdio.h>
 
-void membership_init(struct node *node)
+void membership_init(struct control *control)
 {
-    node->membership = heap_alloc(sizeof *node->membership);
-    node->membership->about = about_book_new();
-    hosting_init(node);
+    control->membership = heap_alloc(sizeof *control->membership);
+    control->membership->about = about_book_new();
+    hosting_init(control);
 }
 
-void membership_deinit(struct node *node)
+void membership_deinit(struct control *control)
 {
-    about_book_free(node->membership->about);
-    map_rebuild_stop(node);
-    heap_free(node->membership);
+    about_book_free(control->membership->about);
+    map_rebuild_stop(control);
+    heap_free(control->membership);
 }
 
-void membership_text(const struct node *node, char *out, size_t size)
+void membership_text(const struct control *control, char *out, size_t size)
 {
-    joining_text(node, out, size);
+    joining_text(control, out, size);
     if (out[0] == '\0') {
-        (void)snprintf(out, size, "%s", map_rebuild_text(node));
+        (void)snprintf(out, size, "%s", map_rebuild_text(control));
     }
-    if (node->membership->has_boot && out[0] == '\0') {
-        (void)boot_text(&node->membership->boot, node->now_ms, out, size);
+    if (control->membership->has_boot && out[0] == '\0') {
+        (void)boot_text(&control->membership->boot, control->ctx->now_ms, out, size);
     }
 }
 
-struct node_origin node_origin(const struct node *node)
+struct node_origin node_origin(const struct control *control)
 {
-    return (struct node_origin){.nonce = node->identity.nonce,
-                                .incarnation = node->identity.incarnation,
-                                .is_first_start = node->incarnation_before == 0,
-                                .is_founder = node->identity.map.version > 0,
-                                .is_recovered = node->rescued != NULL};
+    return (struct node_origin){.nonce = control->ctx->identity.nonce,
+                                .incarnation = control->ctx->identity.incarnation,
+                                .is_first_start = control->ctx->incarnation_before == 0,
+                                .is_founder = control->ctx->identity.map.version > 0,
+                                .is_recovered = control->rescued != NULL};
 }

@@ -3,14 +3,14 @@
 #define Q_NODE_CONTROL_MEMBERSHIP_MEMBERSHIP_H
 
 #include "base/bytes.h"
+#include "node/parts.h"
 
 struct known_cluster;
-struct node;
 
-void membership_init(struct node *node);
-void membership_deinit(struct node *node);
+void membership_init(struct control *control);
+void membership_deinit(struct control *control);
 /* What the node waits for to become a member, terminated; empty when it is one. */
-void membership_text(const struct node *node, char *out, size_t size);
+void membership_text(const struct control *control, char *out, size_t size);
 
 /* Which data directory a node runs on, and how that came by its cluster. */
 struct node_origin {
@@ -20,15 +20,15 @@ struct node_origin {
     bool is_founder;
     bool is_recovered;
 };
-struct node_origin node_origin(const struct node *node);
+struct node_origin node_origin(const struct control *control);
 
 /* boot_driver.c */
-int boot_driver_start(struct node *node, char *error, size_t error_size);
-void boot_driver_tick(struct node *node);
+int boot_driver_start(struct control *control, char *error, size_t error_size);
+void boot_driver_tick(struct control *control);
 /* A hello, from whomever. */
-void boot_driver_receive(struct node *node, struct bytes body);
+void boot_driver_receive(struct control *control, struct bytes body);
 /* A member of that cluster knows this node's address by another data directory. */
-void boot_driver_claimed(struct node *node, const struct known_cluster *cluster);
-uint64_t boot_driver_deadline(const struct node *node);
+void boot_driver_claimed(struct control *control, const struct known_cluster *cluster);
+uint64_t boot_driver_deadline(const struct control *control);
 
 #endif

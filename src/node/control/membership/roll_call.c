@@ -9,6 +9,7 @@
 #include "node/control/membership/map_rebuild.h"
 #include "node/control/membership/membership.h"
 #include "node/control/membership/private.h"
+#include "node/control/state.h"
 #include "node/links/join_message.h"
 #include "node/links/peers.h"
 #include "node/links/strangers.h"
@@ -29,30 +30,30 @@ static bool has_unapplied_write(const struct raft *raft)
 }
 
 /* True also when the engine cannot tell. */
-static bool has_keys(struct node *node, group_id group)
+static bool has_keys(struct node_context *ctx, group_id group)
 {
-    const struct engine_ops *ops = node->engine->ops;
+    const struct engine_ops *ops = ctx->engine->ops;
     struct storage_key from;
     struct storage_key to;
     storage_key_space(&from, group, SPACE_KEY);
     storage_key_space(&to, group, SPACE_ELEMENT);
     struct engine_iterator *iterator =
-        ops->iterator_new(node->engine, NULL, storage_key_bytes(&from), storage_key_bytes(&to));
+        ops->iterator_new(ctx->engine, NULL, storage_key_bytes(&from), storage_key_bytes(&to));
     const bool has = ops->iterator_next(iterator) || ops->iterator_error(iterator) != Q_OK;
     ops->iterator_free(iterator);
     return has;
 }
 
-uint64_t roll_call_own_data(struct node *node)
+uint64_t roll_call_own_data(struct control *control)
 {
-    const struct cluster_map *map = node->view.map;
+    const struct cluster_map *map = control->ctx->view.map;
     uint64_t keyspaces = 0;
     for (size_t i = 0; i < map->shard_count; i++) {
-        const struct replica *replica = node_replica(node, map->shards[i].group);
+        const struct replica *replica = groups_replica(control->groups, map->shards[i].group);
         const uint64_t bit = cluster_keyspace_bit(map, &map->shards[i]);
         if (replica != NULL && (keyspaces & bit) == 0 &&
             (snapshot_is_installing(replica) || has_unapplied_write(&replica->raft) ||
-             has_keys(node, replica->group))) {
+             has_keys(control->ctx, replica->group))) {
             keyspaces |= bit;
         }
     }
@@ -61,36 +62,39 @@ uint64_t roll_call_own_data(struct node *node)
 
 /* ---- asking ---- */
 
-static void send(struct node *node, node_id to, enum peer_message_type type, struct bytes body)
+static void send(struct control *control,
+                 node_id to,
+                 enum peer_message_type type,
+                 struct bytes body)
 {
-    struct buf *out = node_send_begin(node, to, type);
+    struct buf *out = links_send_begin(control->links, to, type);
     if (out != NULL) {
         buf_append(out, body);
-        node_send_end(node, to);
+        links_send_end(control->links, to);
     }
 }
 
-void roll_call_ask_one(struct node *node, const struct cluster_node *member)
+void roll_call_ask_one(struct control *control, const struct cluster_node *member)
 {
-    const struct probe probe = {.asked_at_ms = node->now_ms,
+    const struct probe probe = {.asked_at_ms = control->ctx->now_ms,
                                 .member = member->id,
                                 .member_nonce = member->nonce,
                                 .is_leaving = member->state == CLUSTER_NODE_REMOVING,
-                                .sender = node->identity.address,
-                                .fenced = *map_rebuild_promise(node)};
+                                .sender = control->ctx->identity.address,
+                                .fenced = *map_rebuild_promise(control)};
     uint8_t body[PROBE_SIZE_MAX];
     struct writer w = writer_of(body, sizeof body);
     probe_write(&w, &probe);
     Q_CHECK(!w.failed);
-    send(node, member->id, PEER_PROBE, bytes_of(body, writer_size(&w)));
+    send(control, member->id, PEER_PROBE, bytes_of(body, writer_size(&w)));
 }
 
-void roll_call_ask(struct node *node, bool asks_all)
+void roll_call_ask(struct control *control, bool asks_all)
 {
-    const struct cluster_map *map = node->view.map;
+    const struct cluster_map *map = control->ctx->view.map;
     for (size_t i = 0; i < map->node_count; i++) {
         const struct cluster_node *member = &map->nodes[i];
-        const struct peer *peer = node_peer(node, member->id);
+        const struct peer *peer = links_peer(control->links, member->id);
         if (peer == NULL || !peer->connected || !(asks_all || peer->may_have_restarted)) {
             continue;
         }
@@ -99,21 +103,21 @@ void roll_call_ask(struct node *node, bool asks_all)
         if (is_lost && member->state == CLUSTER_NODE_REMOVING) {
             continue;
         }
-        roll_call_ask_one(node, member);
+        roll_call_ask_one(control, member);
     }
 }
 
 /* ---- answering ---- */
 
-static void answer(struct node *node, node_id to, const struct probe *probe, uint64_t asker)
+static void answer(struct control *control, node_id to, const struct probe *probe, uint64_t asker)
 {
     struct probe_answer answer = {.asked_at_ms = probe->asked_at_ms,
                                   .asker_incarnation = asker,
                                   .member = probe->member,
                                   .member_nonce = probe->member_nonce};
-    if (node->booted) {
-        answer.with_data = roll_call_own_data(node);
-        answer.fenced = *map_rebuild_promise(node);
+    if (control->ctx->booted) {
+        answer.with_data = roll_call_own_data(control);
+        answer.fenced = *map_rebuild_promise(control);
     }
     uint8_t bytes[PROBE_ANSWER_SIZE_MAX];
     struct writer w = writer_of(bytes, sizeof bytes);
@@ -121,96 +125,101 @@ static void answer(struct node *node, node_id to, const struct probe *probe, uin
     Q_CHECK(!w.failed);
     const struct bytes body = bytes_of(bytes, writer_size(&w));
     if (to != NODE_NONE) {
-        send(node, to, PEER_PROBE_ANSWER, body);
+        send(control, to, PEER_PROBE_ANSWER, body);
     } else {
-        strangers_tell(node, &probe->sender, PEER_PROBE_ANSWER, body);
+        strangers_tell(control->links, &probe->sender, PEER_PROBE_ANSWER, body);
     }
 }
 
 /* The probe stands for a notice to a node with a list, and for a WHO to one that waits to be
  * invited. The sender may be the only survivor, and in no list. Where anybody who asks may join, it
  * is no invitation: the sender's map may be older than the removal of this node. */
-static void learn_of_cluster(struct node *node, uint64_t cluster_id, const struct probe *probe)
+static void learn_of_cluster(struct control *control,
+                             uint64_t cluster_id,
+                             const struct probe *probe)
 {
-    if (node->membership->has_boot) {
-        boot_driver_claimed(node, &(struct known_cluster){cluster_id, probe->sender});
-    } else if (node->options.invited_only) {
+    if (control->membership->has_boot) {
+        boot_driver_claimed(control, &(struct known_cluster){cluster_id, probe->sender});
+    } else if (control->ctx->options.invited_only) {
         uint8_t body[WHO_SIZE_MAX];
         struct writer w = writer_of(body, sizeof body);
         join_who_write(&w, &probe->sender);
         Q_CHECK(!w.failed);
         struct reader r = reader_of(bytes_of(body, writer_size(&w)));
-        joining_asked_who(node, &r);
+        joining_asked_who(control, &r);
     }
 }
 
-static void answer_as_empty(struct node *node,
+static void answer_as_empty(struct control *control,
                             uint64_t cluster_id,
                             const struct peer_header *header,
                             const struct probe *probe)
 {
     /* With the member's nonce it is the member, and has only not got its map yet. */
-    if (cluster_id == 0 || probe->member_nonce == node->identity.nonce) {
+    if (cluster_id == 0 || probe->member_nonce == control->ctx->identity.nonce) {
         return;
     }
     if (!probe->is_leaving) {
-        claims_note_claimed(node);
-        learn_of_cluster(node, cluster_id, probe);
+        claims_note_claimed(control);
+        learn_of_cluster(control, cluster_id, probe);
     }
-    if (node->failure == Q_OK) {
-        answer(node, peers_id_at(node, &probe->sender), probe, header->from_incarnation);
+    if (control->ctx->failure == Q_OK) {
+        answer(control, peers_id_at(control->links, &probe->sender), probe,
+               header->from_incarnation);
     }
 }
 
 /* True when the sender's promise is part of this node's now. */
-static bool follow(struct node *node,
+static bool follow(struct control *control,
                    node_id from,
                    const struct peer_header *header,
                    const struct node_set *fenced)
 {
-    map_heard(node, from, header->map_version);
-    return header->map_version == node->view.map->version && map_rebuild_fence(node, fenced);
+    map_heard(control, from, header->map_version);
+    return header->map_version == control->ctx->view.map->version &&
+           map_rebuild_fence(control, fenced);
 }
 
-static void answer_as_member(struct node *node,
+static void answer_as_member(struct control *control,
                              node_id from,
                              const struct peer_header *header,
                              const struct probe *probe)
 {
-    if (probe->member != node->self || probe->member_nonce != node->identity.nonce) {
+    if (probe->member != control->ctx->self ||
+        probe->member_nonce != control->ctx->identity.nonce) {
         return;
     }
-    (void)follow(node, from, header, &probe->fenced); /* The answer shows what came of it. */
-    if (node->failure != Q_OK) {
+    (void)follow(control, from, header, &probe->fenced); /* The answer shows what came of it. */
+    if (control->ctx->failure != Q_OK) {
         return;
     }
-    answer(node, from, probe, header->from_incarnation);
-    if (node_takes_part(node)) {
-        liveness_say(node, from); /* That ends the probes after a reconnection. */
+    answer(control, from, probe, header->from_incarnation);
+    if (node_takes_part(control->groups)) {
+        liveness_say(control->groups, from); /* That ends the probes after a reconnection. */
     }
 }
 
 /* ---- answers ---- */
 
-static void note(struct node *node,
+static void note(struct control *control,
                  node_id from,
                  const struct peer_header *header,
                  const struct probe_answer *answer)
 {
-    const struct cluster_map *map = node->view.map;
+    const struct cluster_map *map = control->ctx->view.map;
     const struct cluster_node *member = cluster_map_node(map, answer->member);
     const bool is_empty = from == NODE_NONE;
-    if (member == NULL || member->id == node->self || (!is_empty && from != member->id) ||
+    if (member == NULL || member->id == control->ctx->self || (!is_empty && from != member->id) ||
         answer->member_nonce != member->nonce ||
-        answer->asker_incarnation != node->identity.incarnation ||
-        answer->asked_at_ms > node->now_ms) {
+        answer->asker_incarnation != control->ctx->identity.incarnation ||
+        answer->asked_at_ms > control->ctx->now_ms) {
         return;
     }
-    struct roll_answer *known = &map_rebuild_roll_call(node)->answers[member - map->nodes];
+    struct roll_answer *known = &map_rebuild_roll_call(control)->answers[member - map->nodes];
     if (known->member_nonce == member->nonce && known->asked_at_ms > answer->asked_at_ms) {
         return;
     }
-    const bool is_followed = !is_empty && follow(node, from, header, &answer->fenced);
+    const bool is_followed = !is_empty && follow(control, from, header, &answer->fenced);
     *known = (struct roll_answer){.member_nonce = member->nonce,
                                   .is_empty = is_empty,
                                   .asked_at_ms = answer->asked_at_ms,
@@ -219,43 +228,45 @@ static void note(struct node *node,
                                   .fenced_count = is_followed ? answer->fenced.count : 0};
 }
 
-void roll_call_receive(struct node *node,
+void roll_call_receive(struct control *control,
                        node_id from,
                        uint64_t cluster_id,
                        const struct peer_header *header,
                        struct reader *r)
 {
-    const bool is_from_member =
-        node->booted && cluster_id == node_cluster_id(node) && node_peer(node, from) != NULL;
+    const bool is_from_member = control->ctx->booted &&
+                                cluster_id == node_cluster_id(control->ctx) &&
+                                links_peer(control->links, from) != NULL;
     if (header->type == PEER_PROBE) {
         struct probe probe;
         probe_read(r, &probe);
-        if (!r->failed && node->identity.cluster_id == 0) {
-            answer_as_empty(node, cluster_id, header, &probe);
+        if (!r->failed && control->ctx->identity.cluster_id == 0) {
+            answer_as_empty(control, cluster_id, header, &probe);
         } else if (!r->failed && is_from_member) {
-            answer_as_member(node, from, header, &probe);
+            answer_as_member(control, from, header, &probe);
         }
         return;
     }
     struct probe_answer answer;
     probe_answer_read(r, &answer);
-    const bool is_from_empty = node->booted && cluster_id == 0 && from == NODE_NONE;
+    const bool is_from_empty = control->ctx->booted && cluster_id == 0 && from == NODE_NONE;
     if (!r->failed && (is_from_member || is_from_empty)) {
-        note(node, from, header, &answer);
+        note(control, from, header, &answer);
     }
 }
 
-const struct roll_answer *roll_call_answer(const struct node *node,
+const struct roll_answer *roll_call_answer(const struct control *control,
                                            const struct cluster_node *member)
 {
     const struct roll_answer *answer =
-        &map_rebuild_roll_call(node)->answers[member - node->view.map->nodes];
+        &map_rebuild_roll_call(control)->answers[member - control->ctx->view.map->nodes];
     if (answer->member_nonce != member->nonce ||
-        node->now_ms >= answer->asked_at_ms + ROLL_CALL_VALID_MS) {
+        control->ctx->now_ms >= answer->asked_at_ms + ROLL_CALL_VALID_MS) {
         return NULL;
     }
     /* The member has been heard since: it is back on its own directory. */
     const bool is_refuted =
-        answer->is_empty && node_peer(node, member->id)->heard_at_ms > answer->asked_at_ms;
+        answer->is_empty &&
+        links_peer(control->links, member->id)->heard_at_ms > answer->asked_at_ms;
     return is_refuted ? NULL : answer;
 }

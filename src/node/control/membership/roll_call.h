@@ -13,12 +13,11 @@
 
 #include "node/control/membership/roll_call_message.h"
 #include "node/links/peer_message.h"
+#include "node/parts.h"
 
 #define ROLL_CALL_EVERY_MS 100
 /* From the probe on. Longer than a round trip between machines that are overloaded. */
 #define ROLL_CALL_VALID_MS 3000
-
-struct node;
 
 struct roll_answer {
     uint64_t member_nonce; /* 0 = there is no answer. */
@@ -34,18 +33,18 @@ struct roll_call {
 };
 
 /* Probes all members that are not known to be lost, or only those that may have restarted. */
-void roll_call_ask(struct node *node, bool asks_all);
-void roll_call_ask_one(struct node *node, const struct cluster_node *member);
+void roll_call_ask(struct control *control, bool asks_all);
+void roll_call_ask_one(struct control *control, const struct cluster_node *member);
 /* PEER_PROBE or PEER_PROBE_ANSWER, from whomever. */
-void roll_call_receive(struct node *node,
+void roll_call_receive(struct control *control,
                        node_id from,
                        uint64_t cluster_id,
                        const struct peer_header *header,
                        struct reader *r);
 /* The valid answer from the address of a member of the node's map; NULL when there is none. */
-const struct roll_answer *roll_call_answer(const struct node *node,
+const struct roll_answer *roll_call_answer(const struct control *control,
                                            const struct cluster_node *member);
 /* The Raft keyspaces of which this node holds keys, or writes that it has not applied. */
-uint64_t roll_call_own_data(struct node *node);
+uint64_t roll_call_own_data(struct control *control);
 
 #endif

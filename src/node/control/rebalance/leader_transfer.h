@@ -8,8 +8,8 @@
 #define Q_NODE_CONTROL_REBALANCE_LEADER_TRANSFER_H
 
 #include "core/cluster/map.h"
+#include "node/parts.h"
 
-struct node;
 struct replica;
 
 /* Of one replica; all zero at first. */
@@ -21,9 +21,10 @@ struct leader_transfer {
 };
 
 /* If this node leads the group, the map may want another one to. */
-bool leader_is_misplaced(const struct node *node, const struct cluster_shard *shard);
+bool leader_is_misplaced(const struct node_context *ctx, const struct cluster_shard *shard);
 /* Of a leader that can act. True: a transfer has begun. */
-bool leader_transfer_try(struct leader_transfer *transfer,
+bool leader_transfer_try(struct control *control,
+                         struct leader_transfer *transfer,
                          struct replica *replica,
                          const struct cluster_shard *shard);
 

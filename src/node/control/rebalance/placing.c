@@ -9,6 +9,7 @@
 #include "node/context/context.h"
 #include "node/control/rebalance/leader_transfer.h"
 #include "node/control/rebalance/private.h"
+#include "node/control/state.h"
 #include "node/raft/disk_space.h"
 #include "node/raft/groups.h"
 #include "node/raft/replica.h"
@@ -48,6 +49,7 @@ struct placing {
 };
 
 struct placing_job {
+    struct control *control;
     struct replica *replica; /* Borrowed. */
     enum job_state state;
     struct node_request question;
@@ -70,7 +72,7 @@ static struct replica *replica_of(struct list *link)
 
 static const struct cluster_shard *shard_of(const struct replica *replica)
 {
-    return cluster_map_shard(replica->node->view.map, replica->group);
+    return cluster_map_shard(replica->ctx->view.map, replica->group);
 }
 
 /* ---- sets of nodes ---- */
@@ -107,34 +109,34 @@ static bool has_learner(const struct raft_configuration *configuration, node_id 
 
 /* ---- the job ---- */
 
-static void drop_job(struct replica *replica)
+static void drop_job(struct router *router, struct replica *replica)
 {
     struct placing_job *job = replica->placing->job;
     if (job == NULL) {
         return;
     }
     /* A report that is under way may still be taken: it is true, or names an entry that is gone. */
-    node_change_map_cancel(replica->node, &job->report);
+    router_change_map_cancel(router, &job->report);
     if (job->state == JOB_ASKS_MAP || job->state == JOB_ASKS_LEAD) {
-        node_cancel(replica->node, &job->question);
+        router_cancel(router, &job->question);
     }
     heap_free(job);
     replica->placing->job = NULL;
 }
 
-static void next_step_at(struct node *node, uint64_t at_ms)
+static void next_step_at(struct control *control, uint64_t at_ms)
 {
-    if (at_ms < node->rebalance->placing.moving_at_ms) {
-        node->rebalance->placing.moving_at_ms = at_ms;
+    if (at_ms < control->rebalance->placing.moving_at_ms) {
+        control->rebalance->placing.moving_at_ms = at_ms;
     }
 }
 
 static void answered(struct placing_job *job, bool is_good)
 {
-    struct node *node = job->replica->node;
+    struct control *control = job->control;
     job->state = JOB_READY;
-    job->wait_until_ms = is_good ? 0 : node->now_ms + PAUSE_MS;
-    next_step_at(node, node->now_ms + SOON_MS);
+    job->wait_until_ms = is_good ? 0 : control->ctx->now_ms + PAUSE_MS;
+    next_step_at(control, control->ctx->now_ms + SOON_MS);
 }
 
 static struct reply_item first_item(struct bytes reply)
@@ -183,7 +185,7 @@ static void ask(struct placing_job *job, enum job_state state, const struct clus
         .owner = job,
         .is_part = true,
     };
-    request_submit(job->replica->node, &job->question,
+    request_submit(job->control->router, &job->question,
                    is_map ? CLUSTER_GROUP_ROOT : job->replica->group);
 }
 
@@ -216,7 +218,7 @@ static void report(struct placing_job *job, const struct cluster_shard *shard)
     job->state = JOB_REPORTS;
     job->report.done = report_answered;
     job->report.owner = job;
-    node_change_map(job->replica->node, &job->report, &command, 0);
+    router_change_map(job->control->router, &job->report, &command, 0);
 }
 
 /* ---- steps ---- */
@@ -228,7 +230,7 @@ static bool has_caught_up(const struct placing_job *job, node_id id)
     const struct raft *raft = &job->replica->raft;
     const struct raft_progress *progress = raft_progress_of(raft, id);
     const bool has_looked = job->seen_commit >= raft->configuration_index &&
-                            job->replica->node->now_ms <= job->seen_at_ms + LOOK_MS_MAX;
+                            job->control->ctx->now_ms <= job->seen_at_ms + LOOK_MS_MAX;
     return progress != NULL && progress->state == RAFT_REPLICATE && has_looked &&
            progress->match_index >= job->seen_commit;
 }
@@ -236,7 +238,7 @@ static bool has_caught_up(const struct placing_job *job, node_id id)
 static void note_commit(struct placing_job *job)
 {
     job->seen_commit = job->replica->raft.commit_index;
-    job->seen_at_ms = job->replica->node->now_ms;
+    job->seen_at_ms = job->control->ctx->now_ms;
 }
 
 /* The configuration to go over to. False when somebody has to catch up first. */
@@ -268,13 +270,13 @@ static bool next_members(const struct placing_job *job,
 /* A joint configuration needs a majority of the new voters, and cannot be taken back without it. */
 static bool hears_majority(const struct replica *replica, const struct raft_configuration *next)
 {
-    const struct node *node = replica->node;
+    const struct node_context *ctx = replica->ctx;
     size_t heard = 0;
     for (size_t i = 0; i < next->voter_count; i++) {
         const struct raft_progress *progress = raft_progress_of(&replica->raft, next->voters[i]);
-        heard += next->voters[i] == node->self ||
+        heard += next->voters[i] == ctx->self ||
                  (progress != NULL && progress->heard_at_ms > 0 &&
-                  node->now_ms < progress->heard_at_ms + node->options.election_min_ms);
+                  ctx->now_ms < progress->heard_at_ms + ctx->options.election_min_ms);
     }
     return 2 * heard > next->voter_count;
 }
@@ -282,14 +284,14 @@ static bool hears_majority(const struct replica *replica, const struct raft_conf
 static void take_step(struct placing_job *job, const struct raft_configuration *wanted)
 {
     struct replica *replica = job->replica;
-    struct node *node = replica->node;
+    struct node_context *ctx = replica->ctx;
     struct raft_configuration next;
     const bool may_go = next_members(job, wanted, &next);
     note_commit(job);
     if (!may_go) {
         return;
     }
-    raft_wake(&replica->raft, node->now_ms);
+    raft_wake(&replica->raft, ctx->now_ms);
     if (!hears_majority(replica, &next)) {
         replica_touch(replica); /* A group that was quiet sends heartbeats again. */
         return;
@@ -315,7 +317,7 @@ static bool map_is_fresh(const struct placing_job *job)
 {
     const struct replica *replica = job->replica;
     return job->map_term == replica->raft.hard.term &&
-           replica->node->view.map->version >= job->map_version;
+           replica->ctx->view.map->version >= job->map_version;
 }
 
 static bool may_act(const struct replica *replica)
@@ -333,17 +335,16 @@ static bool is_due(const struct replica *replica, const struct cluster_shard *sh
            !raft_configuration_equal(&replica->raft.configuration, &wanted);
 }
 
-static void step(struct replica *replica)
+static void step(struct control *control, struct replica *replica)
 {
     struct placing_job *job = replica->placing->job;
     const struct raft *raft = &replica->raft;
     const struct cluster_shard *shard = shard_of(replica);
     if (raft->role != RAFT_LEADER || shard == NULL || !is_due(replica, shard)) {
-        placing_look(replica);
+        placing_look(control, replica);
         return;
     }
-    if (job->state != JOB_READY || replica->node->now_ms < job->wait_until_ms ||
-        !may_act(replica)) {
+    if (job->state != JOB_READY || replica->ctx->now_ms < job->wait_until_ms || !may_act(replica)) {
         return;
     }
     if (job->map_term != raft->hard.term) {
@@ -369,55 +370,55 @@ static void step(struct replica *replica)
 
 /* ---- leaders in the wrong place ---- */
 
-static void hand_over(struct replica *replica)
+static void hand_over(struct control *control, struct replica *replica)
 {
-    struct node *node = replica->node;
-    struct placings *all = &node->rebalance->placing;
+    struct placings *all = &control->rebalance->placing;
     const struct cluster_shard *shard = shard_of(replica);
     if (replica->raft.role != RAFT_LEADER || shard == NULL || is_due(replica, shard) ||
-        !leader_is_misplaced(node, shard)) {
-        placing_look(replica);
+        !leader_is_misplaced(control->ctx, shard)) {
+        placing_look(control, replica);
     } else if (all->hand_overs < HAND_OVERS_MAX && may_act(replica)) {
-        all->hand_overs += leader_transfer_try(&replica->placing->transfer, replica, shard);
+        all->hand_overs +=
+            leader_transfer_try(control, &replica->placing->transfer, replica, shard);
     }
 }
 
 /* ---- who needs what ---- */
 
-void placing_init(struct node *node)
+void placing_init(struct control *control)
 {
-    list_init(&node->rebalance->placing.moving);
-    list_init(&node->rebalance->placing.astray);
-    node->rebalance->placing.moving_at_ms = UINT64_MAX;
-    node->rebalance->placing.astray_at_ms = UINT64_MAX;
+    list_init(&control->rebalance->placing.moving);
+    list_init(&control->rebalance->placing.astray);
+    control->rebalance->placing.moving_at_ms = UINT64_MAX;
+    control->rebalance->placing.astray_at_ms = UINT64_MAX;
 }
 
-static void make_job(struct replica *replica)
+static void make_job(struct control *control, struct replica *replica)
 {
     if (replica->placing->job == NULL) {
         replica->placing->job = heap_alloc(sizeof *replica->placing->job);
         replica->placing->job->replica = replica;
+        replica->placing->job->control = control;
     }
 }
 
-void placing_look(struct replica *replica)
+void placing_look(struct control *control, struct replica *replica)
 {
-    struct node *node = replica->node;
-    struct placings *all = &node->rebalance->placing;
+    struct placings *all = &control->rebalance->placing;
     const struct cluster_shard *shard = shard_of(replica);
     const bool leads = replica->raft.role == RAFT_LEADER && shard != NULL;
     list_remove(&replica->placing->link);
     if (leads && is_due(replica, shard)) {
-        make_job(replica);
+        make_job(control, replica);
         list_append(&all->moving, &replica->placing->link);
-        next_step_at(node, node->now_ms + SOON_MS);
+        next_step_at(control, control->ctx->now_ms + SOON_MS);
         return;
     }
-    drop_job(replica);
-    if (leads && leader_is_misplaced(node, shard)) {
+    drop_job(control->router, replica);
+    if (leads && leader_is_misplaced(control->ctx, shard)) {
         list_append(&all->astray, &replica->placing->link);
         if (all->astray_at_ms == UINT64_MAX) {
-            all->astray_at_ms = node->now_ms + ASTRAY_MS;
+            all->astray_at_ms = control->ctx->now_ms + ASTRAY_MS;
         }
     }
 }
@@ -429,35 +430,37 @@ void placing_enter(struct replica *replica)
     list_init(&replica->placing->link);
 }
 
-void placing_leave(struct replica *replica)
+void placing_leave(struct control *control, struct replica *replica)
 {
     list_remove(&replica->placing->link);
-    drop_job(replica);
+    drop_job(control->router, replica);
     heap_free(replica->placing);
     replica->placing = NULL;
 }
 
-void placing_role_changed(struct replica *replica)
+void placing_role_changed(struct control *control, struct replica *replica)
 {
     const struct raft *raft = &replica->raft;
     if (raft->role == RAFT_LEADER && replica->placing->led_term != raft->hard.term) {
         replica->placing->led_term = raft->hard.term;
-        replica->placing->transfer.led_since_ms = replica->node->now_ms;
+        replica->placing->transfer.led_since_ms = control->ctx->now_ms;
     }
-    placing_look(replica);
+    placing_look(control, replica);
 }
 
-void placing_follow_map(struct node *node)
+void placing_follow_map(struct control *control)
 {
-    for (size_t i = 0; i < node_replica_count(node); i++) {
-        if (node_replica_at(node, i)->raft.role == RAFT_LEADER) {
-            placing_look(node_replica_at(node, i));
+    for (size_t i = 0; i < groups_replica_count(control->groups); i++) {
+        if (groups_replica_at(control->groups, i)->raft.role == RAFT_LEADER) {
+            placing_look(control, groups_replica_at(control->groups, i));
         }
     }
 }
 
 /* Each of the list once, whatever they do to it: they come in again at its end, or not at all. */
-static void for_all(struct list *list, void (*act)(struct replica *replica))
+static void for_all(struct control *control,
+                    struct list *list,
+                    void (*act)(struct control *control, struct replica *replica))
 {
     struct list now;
     list_init(&now);
@@ -471,27 +474,29 @@ static void for_all(struct list *list, void (*act)(struct replica *replica))
     while (link != NULL) {
         list_remove(link);
         list_append(list, link);
-        act(replica_of(link));
+        act(control, replica_of(link));
         link = list_first(&now);
     }
 }
 
-void placing_turn(struct node *node)
+void placing_turn(struct control *control)
 {
-    struct placings *all = &node->rebalance->placing;
-    if (node->now_ms >= all->moving_at_ms) {
-        all->moving_at_ms = list_is_empty(&all->moving) ? UINT64_MAX : node->now_ms + STEP_MS;
-        for_all(&all->moving, step);
+    struct placings *all = &control->rebalance->placing;
+    if (control->ctx->now_ms >= all->moving_at_ms) {
+        all->moving_at_ms =
+            list_is_empty(&all->moving) ? UINT64_MAX : control->ctx->now_ms + STEP_MS;
+        for_all(control, &all->moving, step);
     }
-    if (node->now_ms >= all->astray_at_ms) {
-        all->astray_at_ms = list_is_empty(&all->astray) ? UINT64_MAX : node->now_ms + ASTRAY_MS;
+    if (control->ctx->now_ms >= all->astray_at_ms) {
+        all->astray_at_ms =
+            list_is_empty(&all->astray) ? UINT64_MAX : control->ctx->now_ms + ASTRAY_MS;
         all->hand_overs = 0;
-        for_all(&all->astray, hand_over);
+        for_all(control, &all->astray, hand_over);
     }
 }
 
-uint64_t placing_deadline(const struct node *node)
+uint64_t placing_deadline(const struct control *control)
 {
-    const struct placings *all = &node->rebalance->placing;
+    const struct placings *all = &control->rebalance->placing;
     return all->moving_at_ms < all->astray_at_ms ? all->moving_at_ms : all->astray_at_ms;
 }

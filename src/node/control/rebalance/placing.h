@@ -24,25 +24,25 @@
 #include "base/ids.h"
 #include "base/list.h"
 #include "core/raft/log.h"
+#include "node/parts.h"
 
 #include <stddef.h>
 #include <stdint.h>
 
-struct node;
 struct replica;
 
-void placing_init(struct node *node);
+void placing_init(struct control *control);
 /* The replica is new; before anything else of it here. */
 void placing_enter(struct replica *replica);
 /* Raft said so. */
-void placing_role_changed(struct replica *replica);
+void placing_role_changed(struct control *control, struct replica *replica);
 /* The replica's role, or the map's entry of its group, has changed. */
-void placing_look(struct replica *replica);
+void placing_look(struct control *control, struct replica *replica);
 /* The node's map has changed. */
-void placing_follow_map(struct node *node);
+void placing_follow_map(struct control *control);
 /* The replica goes. */
-void placing_leave(struct replica *replica);
-void placing_turn(struct node *node);
-uint64_t placing_deadline(const struct node *node);
+void placing_leave(struct control *control, struct replica *replica);
+void placing_turn(struct control *control);
+uint64_t placing_deadline(const struct control *control);
 
 #endif

@@ -10,6 +10,7 @@
 #include "node/control/rebalance/private.h"
 #include "node/control/rebalance/resharding.h"
 #include "node/control/rebalance/seating.h"
+#include "node/control/state.h"
 #include "node/links/peers.h"
 #include "node/raft/groups.h"
 #include "node/raft/liveness.h"
@@ -30,11 +31,11 @@ struct step {
 };
 
 struct planning {
-    struct node *node;    /* Borrowed. */
-    uint64_t since_ms;    /* When this node began to lead group 0: till then it asked nobody. */
-    uint64_t plan_at_ms;  /* The next plan. */
-    uint64_t map_version; /* Of the last. */
-    size_t stopped_count; /* Nodes that it took for stopped. */
+    struct control *control; /* Borrowed. */
+    uint64_t since_ms;       /* When this node began to lead group 0: till then it asked nobody. */
+    uint64_t plan_at_ms;     /* The next plan. */
+    uint64_t map_version;    /* Of the last. */
+    size_t stopped_count;    /* Nodes that it took for stopped. */
     /* A plan has targets, and all members were asked for a sign of life at `probed_at_ms`. */
     bool is_probing;
     uint64_t probed_at_ms;
@@ -44,63 +45,65 @@ struct planning {
     struct step steps[PLANNER_TARGETS_MAX];
 };
 
-static bool leads_root(const struct node *node)
+static bool leads_root(const struct groups *groups)
 {
-    const struct replica *root = node_replica(node, CLUSTER_GROUP_ROOT);
+    const struct replica *root = groups_replica(groups, CLUSTER_GROUP_ROOT);
     return root != NULL && root->raft.role == RAFT_LEADER &&
            root->raft.applied_index >= root->raft.term_start_index &&
            !snapshot_is_installing(root) && !root->fence.is_up && root->machine.map->version > 0;
 }
 
-static bool is_replaced_at_once(const struct node *node, node_id id)
+static bool is_replaced_at_once(const struct control *control, node_id id)
 {
-    const struct peer *peer = node->options.replaces_stopped ? node_peer(node, id) : NULL;
+    const struct peer *peer =
+        control->ctx->options.replaces_stopped ? links_peer(control->links, id) : NULL;
     return peer != NULL && peer_is_stopped(peer);
 }
 
-static size_t count_stopped(const struct node *node)
+static size_t count_stopped(const struct control *control)
 {
     size_t count = 0;
-    for (size_t i = 0; node->options.replaces_stopped && i < node_peer_count(node); i++) {
-        count += peer_is_stopped(node_peer_at(node, i));
+    for (size_t i = 0;
+         control->ctx->options.replaces_stopped && i < links_peer_count(control->links); i++) {
+        count += peer_is_stopped(links_peer_at(control->links, i));
     }
     return count;
 }
 
 /* How this node sees the cluster. Whoever was not heard since then has been silent since then. */
-static void look_around(const struct node *node, uint64_t since_ms, struct planner_view *out)
+static void look_around(const struct control *control, uint64_t since_ms, struct planner_view *out)
 {
-    const struct cluster_map *map = node->view.map;
-    const uint32_t dead_ms = node_dead_after_ms(node);
-    const uint32_t replace_ms = node->options.replace_after_ms;
-    const uint32_t moves_max = node->options.moves_max;
+    const struct cluster_map *map = control->ctx->view.map;
+    const uint32_t dead_ms = node_dead_after_ms(control->ctx);
+    const uint32_t replace_ms = control->ctx->options.replace_after_ms;
+    const uint32_t moves_max = control->ctx->options.moves_max;
     *out = (struct planner_view){
         .dead_after_ms = dead_ms,
         .replace_after_ms = replace_ms == 0 || replace_ms > dead_ms ? replace_ms : dead_ms,
         .moves_max = moves_max > 0 ? moves_max : PLANNER_MOVES_DEFAULT,
-        .ranks_ring_shards = node->options.replaces_stopped,
+        .ranks_ring_shards = control->ctx->options.replaces_stopped,
     };
-    if (node->options.replaces_stopped && replace_ms == 0) {
+    if (control->ctx->options.replaces_stopped && replace_ms == 0) {
         out->replace_after_ms = UINT64_MAX;
     }
     for (size_t i = 0; i < map->node_count; i++) {
-        if (is_replaced_at_once(node, map->nodes[i].id)) {
+        if (is_replaced_at_once(control, map->nodes[i].id)) {
             out->silent_ms[i] = UINT64_MAX;
             continue;
         }
-        const uint64_t silent_ms = node_silent_ms(node, map->nodes[i].id);
-        const uint64_t most_ms = node->now_ms - since_ms;
+        const uint64_t silent_ms = links_silent_ms(control->links, map->nodes[i].id);
+        const uint64_t most_ms = control->ctx->now_ms - since_ms;
         out->silent_ms[i] = silent_ms < most_ms ? silent_ms : most_ms;
     }
 }
 
-static void ask_the_silent(struct node *node)
+static void ask_the_silent(struct control *control)
 {
-    const struct cluster_map *map = node->view.map;
+    const struct cluster_map *map = control->ctx->view.map;
     for (size_t i = 0; i < map->node_count; i++) {
         const node_id id = map->nodes[i].id;
-        if (node_silent_ms(node, id) >= node_dead_after_ms(node) / ASK_SHARE) {
-            liveness_ask(node, id);
+        if (links_silent_ms(control->links, id) >= node_dead_after_ms(control->ctx) / ASK_SHARE) {
+            liveness_ask(control->groups, id);
         }
     }
 }
@@ -122,20 +125,21 @@ static void propose(struct planning *planning, size_t at, const struct cluster_c
     struct step *step = &planning->steps[at];
     *step = (struct step){.planning = planning, .change = {.done = answered, .owner = step}};
     planning->open_count++;
-    node_change_map(planning->node, &step->change, command, 0);
+    router_change_map(planning->control->router, &step->change, command, 0);
 }
 
 /* Until when an answer to the probe is still waited for; 0 when none is. A dead node gets a short
  * time only, because every plan would wait for it. */
 static uint64_t probe_deadline(const struct planning *planning)
 {
-    const struct node *node = planning->node;
+    const struct control *control = planning->control;
     uint64_t until_ms = 0;
-    for (size_t i = 0; i < node_peer_count(node); i++) {
-        const struct peer *peer = node_peer_at(node, i);
-        const bool is_dead = node_silent_ms(node, peer->id) >= node_dead_after_ms(node);
-        const uint64_t at_ms = planning->probed_at_ms + (is_dead ? node->options.heartbeat_ms
-                                                                 : node->options.election_max_ms);
+    for (size_t i = 0; i < links_peer_count(control->links); i++) {
+        const struct peer *peer = links_peer_at(control->links, i);
+        const bool is_dead = peer_is_dead(control->links, peer->id);
+        const uint64_t at_ms =
+            planning->probed_at_ms +
+            (is_dead ? control->ctx->options.heartbeat_ms : control->ctx->options.election_max_ms);
         if (peer->connected && peer->heard_at_ms < planning->probed_at_ms && at_ms > until_ms) {
             until_ms = at_ms;
         }
@@ -145,33 +149,33 @@ static uint64_t probe_deadline(const struct planning *planning)
 
 static void probe(struct planning *planning)
 {
-    struct node *node = planning->node;
+    struct control *control = planning->control;
     planning->is_probing = true;
-    planning->probed_at_ms = node->now_ms;
-    for (size_t i = 0; i < node_peer_count(node); i++) {
-        liveness_ask(node, node_peer_at(node, i)->id);
+    planning->probed_at_ms = control->ctx->now_ms;
+    for (size_t i = 0; i < links_peer_count(control->links); i++) {
+        liveness_ask(control->groups, links_peer_at(control->links, i)->id);
     }
     planning->plan_at_ms = probe_deadline(planning);
 }
 
 static void make_plan(struct planning *planning)
 {
-    const struct node *node = planning->node;
-    const struct cluster_map *map = node->view.map;
-    look_around(node, planning->since_ms, &planning->view);
+    const struct control *control = planning->control;
+    const struct cluster_map *map = control->ctx->view.map;
+    look_around(control, planning->since_ms, &planning->view);
     for (size_t i = 0; i < map->node_count && planning->is_probing; i++) {
-        const struct peer *peer = node_peer(node, map->nodes[i].id);
+        const struct peer *peer = links_peer(control->links, map->nodes[i].id);
         planning->view.is_unresponsive[i] =
             peer != NULL && (!peer->connected || peer->heard_at_ms < planning->probed_at_ms);
     }
     planner_plan(map, &planning->view, &planning->plan);
     planning->map_version = map->version;
-    planning->stopped_count = count_stopped(node);
+    planning->stopped_count = count_stopped(control);
 }
 
 static void carry_out(struct planning *planning)
 {
-    const struct cluster_map *map = planning->node->view.map;
+    const struct cluster_map *map = planning->control->ctx->view.map;
     const struct planner_plan *found = &planning->plan;
     struct cluster_command command;
     size_t count = 0;
@@ -199,58 +203,58 @@ static void plan(struct planning *planning)
     carry_out(planning);
 }
 
-void planning_turn(struct node *node)
+void planning_turn(struct control *control)
 {
-    if (!leads_root(node)) {
-        if (node->rebalance->planning != NULL && node->rebalance->planning->open_count == 0) {
-            planning_stop(node);
+    if (!leads_root(control->groups)) {
+        if (control->rebalance->planning != NULL && control->rebalance->planning->open_count == 0) {
+            planning_stop(control);
         }
         return;
     }
-    if (node->rebalance->planning == NULL) {
-        node->rebalance->planning = heap_alloc(sizeof *node->rebalance->planning);
-        node->rebalance->planning->node = node;
-        node->rebalance->planning->since_ms = node->now_ms;
-        node->rebalance->planning->plan_at_ms = node->now_ms + PLAN_MS;
+    if (control->rebalance->planning == NULL) {
+        control->rebalance->planning = heap_alloc(sizeof *control->rebalance->planning);
+        control->rebalance->planning->control = control;
+        control->rebalance->planning->since_ms = control->ctx->now_ms;
+        control->rebalance->planning->plan_at_ms = control->ctx->now_ms + PLAN_MS;
     }
-    struct planning *planning = node->rebalance->planning;
-    const bool is_news = node->view.map->version != planning->map_version ||
-                         count_stopped(node) != planning->stopped_count;
+    struct planning *planning = control->rebalance->planning;
+    const bool is_news = control->ctx->view.map->version != planning->map_version ||
+                         count_stopped(control) != planning->stopped_count;
     if (planning->is_probing) {
         planning->plan_at_ms = probe_deadline(planning);
-    } else if (is_news && planning->plan_at_ms > node->now_ms + PLAN_SOON_MS) {
-        planning->plan_at_ms = node->now_ms + PLAN_SOON_MS;
+    } else if (is_news && planning->plan_at_ms > control->ctx->now_ms + PLAN_SOON_MS) {
+        planning->plan_at_ms = control->ctx->now_ms + PLAN_SOON_MS;
     }
-    if (node->now_ms < planning->plan_at_ms || planning->open_count > 0) {
+    if (control->ctx->now_ms < planning->plan_at_ms || planning->open_count > 0) {
         return;
     }
-    planning->plan_at_ms = node->now_ms + PLAN_MS;
-    ask_the_silent(node);
+    planning->plan_at_ms = control->ctx->now_ms + PLAN_MS;
+    ask_the_silent(control);
     plan(planning);
 }
 
-uint64_t planning_deadline(const struct node *node)
+uint64_t planning_deadline(const struct control *control)
 {
-    const struct planning *planning = node->rebalance->planning;
+    const struct planning *planning = control->rebalance->planning;
     return planning == NULL || planning->open_count > 0 ? UINT64_MAX : planning->plan_at_ms;
 }
 
-void planning_stop(struct node *node)
+void planning_stop(struct control *control)
 {
-    heap_free(node->rebalance->planning);
-    node->rebalance->planning = NULL;
+    heap_free(control->rebalance->planning);
+    control->rebalance->planning = NULL;
 }
 
-void node_move_status(const struct node *node, struct node_move_status *out_status)
+void node_move_status(const struct control *control, struct node_move_status *out_status)
 {
     *out_status = (struct node_move_status){0};
-    if (!node->booted) {
+    if (!control->ctx->booted) {
         return;
     }
-    const struct cluster_map *map = node->view.map;
+    const struct cluster_map *map = control->ctx->view.map;
     struct planner_view *view = heap_alloc(sizeof *view);
     struct planner_plan *plan_now = heap_alloc(sizeof *plan_now);
-    look_around(node, node->started_at_ms, view);
+    look_around(control, control->ctx->started_at_ms, view);
     planner_plan(map, view, plan_now);
     out_status->misplaced = plan_now->misplaced;
     out_status->planned = plan_now->target_count;
@@ -262,15 +266,15 @@ void node_move_status(const struct node *node, struct node_move_status *out_stat
     }
 }
 
-void rebalance_init(struct node *node)
+void rebalance_init(struct control *control)
 {
-    node->rebalance = heap_alloc(sizeof *node->rebalance);
-    seating_init(node);
-    placing_init(node);
-    resharding_init(node);
+    control->rebalance = heap_alloc(sizeof *control->rebalance);
+    seating_init(control);
+    placing_init(control);
+    resharding_init(control);
 }
 
-void rebalance_deinit(struct node *node)
+void rebalance_deinit(struct control *control)
 {
-    heap_free(node->rebalance);
+    heap_free(control->rebalance);
 }

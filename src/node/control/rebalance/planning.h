@@ -8,16 +8,29 @@
 #ifndef Q_NODE_CONTROL_REBALANCE_PLANNING_H
 #define Q_NODE_CONTROL_REBALANCE_PLANNING_H
 
+#include "node/parts.h"
+
+#include <stddef.h>
 #include <stdint.h>
 
-struct node;
 struct planning;
 
-void planning_turn(struct node *node);
-uint64_t planning_deadline(const struct node *node);
-void planning_stop(struct node *node);
+void planning_turn(struct control *control);
+uint64_t planning_deadline(const struct control *control);
+void planning_stop(struct control *control);
 /* The state of this subsystem. */
-void rebalance_init(struct node *node);
-void rebalance_deinit(struct node *node);
+void rebalance_init(struct control *control);
+void rebalance_deinit(struct control *control);
+
+/* Where the cluster is on its way to where its replicas should be. */
+struct node_move_status {
+    size_t moving;    /* Groups that have a target they have not reached. */
+    size_t misplaced; /* Replicas on nodes that are to be empty, and those that are missing. */
+    size_t
+        planned; /* Targets that would be set next: 0 and 0 moving = all is where it should be. */
+};
+
+/* As this node knows it. Takes some milliseconds in a very large cluster. */
+void node_move_status(const struct control *control, struct node_move_status *out_status);
 
 #endif

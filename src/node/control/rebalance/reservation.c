@@ -4,6 +4,7 @@
 #include "base/err.h"
 #include "node/context/context.h"
 #include "node/control/health/sight.h"
+#include "node/control/state.h"
 #include "node/links/join_message.h"
 #include "node/links/peers.h"
 #include "node/links/strangers.h"
@@ -19,19 +20,19 @@ static void answered(struct map_change *change)
     reservation->is_asking = false;
 }
 
-static void ask(struct node *node,
+static void ask(struct control *control,
                 struct reservation *reservation,
                 const struct cluster_command *command)
 {
     reservation->is_asking = true;
-    reservation->again_ms = node->now_ms + AGAIN_MS;
+    reservation->again_ms = control->ctx->now_ms + AGAIN_MS;
     reservation->change = (struct map_change){.done = answered, .owner = reservation};
-    node_change_map(node, &reservation->change, command, 0);
+    router_change_map(control->router, &reservation->change, command, 0);
 }
 
-node_id node_reserve(struct node *node, struct reservation *reservation, const char *address)
+node_id node_reserve(struct control *control, struct reservation *reservation, const char *address)
 {
-    const struct cluster_map *map = node->view.map;
+    const struct cluster_map *map = control->ctx->view.map;
     const struct cluster_node *member = cluster_map_node_by_peer(map, bytes_of_text(address));
     /* Another node joined first and got the id for which the nonce was chosen. */
     const bool is_misnumbered = member != NULL && member->nonce == reservation->nonce &&
@@ -39,12 +40,12 @@ node_id node_reserve(struct node *node, struct reservation *reservation, const c
     if (member != NULL && !is_misnumbered) {
         return member->state != CLUSTER_NODE_REMOVING ? member->id : NODE_NONE;
     }
-    if (reservation->is_asking || node->now_ms < reservation->again_ms ||
-        !node_has_version(node, CLUSTER_VERSION_2)) {
+    if (reservation->is_asking || control->ctx->now_ms < reservation->again_ms ||
+        !node_has_version(control->ctx, CLUSTER_VERSION_2)) {
         return NODE_NONE;
     }
     if (is_misnumbered) {
-        ask(node, reservation,
+        ask(control, reservation,
             &(struct cluster_command){.kind = CLUSTER_COMMAND_STATE,
                                       .made_for = member->changed,
                                       .node = {.id = member->id, .state = CLUSTER_NODE_LEFT}});
@@ -55,60 +56,62 @@ node_id node_reserve(struct node *node, struct reservation *reservation, const c
                                       .made_for = map->version,
                                       .node = {.nonce = reservation->nonce}};
     if (cluster_address_set(&command.node.peer, bytes_of_text(address)) == Q_OK) {
-        ask(node, reservation, &command);
+        ask(control, reservation, &command);
     }
     return NODE_NONE;
 }
 
-void node_reserve_cancel(struct node *node, struct reservation *reservation)
+void node_reserve_cancel(struct control *control, struct reservation *reservation)
 {
-    node_change_map_cancel(node, &reservation->change);
+    router_change_map_cancel(control->router, &reservation->change);
 }
 
-uint64_t node_member_age_ms(const struct node *node, node_id id)
+uint64_t node_member_age_ms(const struct control *control, node_id id)
 {
-    const struct peer *peer = node_peer(node, id);
-    return peer != NULL ? node->now_ms - peer->known_at_ms : 0;
+    const struct peer *peer = links_peer(control->links, id);
+    return peer != NULL ? control->ctx->now_ms - peer->known_at_ms : 0;
 }
 
-static void invite(struct node *node, struct peer *peer)
+static void invite(struct control *control, struct peer *peer)
 {
     struct cluster_address self;
-    const int err = cluster_address_set(&self, bytes_of_text(node->options.self));
+    const int err = cluster_address_set(&self, bytes_of_text(control->ctx->options.self));
     uint8_t body[WHO_SIZE_MAX];
     struct writer w = writer_of(body, sizeof body);
     join_who_write(&w, &self);
     Q_CHECK(err == Q_OK && !w.failed);
-    peer->invite_at_ms = node->now_ms + INVITE_ASK_EVERY_MS;
-    strangers_tell(node, &peer->address, PEER_WHO, bytes_of(body, writer_size(&w)));
+    peer->control->invite_at_ms = control->ctx->now_ms + INVITE_ASK_EVERY_MS;
+    strangers_tell(control->links, &peer->address, PEER_WHO, bytes_of(body, writer_size(&w)));
 }
 
 /* A node that was added without a list knows nobody when it restarts with an empty directory. It
  * accepts connections at its member's address, and stays silent until it is invited. */
-static bool may_be_waiting(const struct node *node, const struct cluster_node *member)
+static bool may_be_waiting(const struct control *control, const struct cluster_node *member)
 {
     if (member->state == CLUSTER_NODE_JOINING) {
         /* One that was let in may have lost its only contact before it heard so. */
         return member->nonce == cluster_vacant_nonce(member->id) ||
-               node_member_age_ms(node, member->id) >= JOINED_MS;
+               node_member_age_ms(control, member->id) >= JOINED_MS;
     }
     /* Only the map's leader asks every member for signs of life, so only its silence tells. */
-    return node->options.invited_only && member->state == CLUSTER_NODE_NORMAL &&
-           node_group_leader(node, CLUSTER_GROUP_ROOT) == node->self &&
-           node_silent_ms(node, member->id) >= HOSTING_ALIVE_MS;
+    return control->ctx->options.invited_only && member->state == CLUSTER_NODE_NORMAL &&
+           node_group_leader(control, CLUSTER_GROUP_ROOT) == control->ctx->self &&
+           links_silent_ms(control->links, member->id) >= HOSTING_ALIVE_MS;
 }
 
-void reservation_turn(struct node *node)
+void reservation_turn(struct control *control)
 {
-    const struct cluster_map *map = node->view.map;
-    for (size_t i = 0; node->booted && node->options.joins_formed && i < map->node_count; i++) {
+    const struct cluster_map *map = control->ctx->view.map;
+    for (size_t i = 0;
+         control->ctx->booted && control->ctx->options.joins_formed && i < map->node_count; i++) {
         const struct cluster_node *member = &map->nodes[i];
-        if (!may_be_waiting(node, member)) {
+        if (!may_be_waiting(control, member)) {
             continue;
         }
-        struct peer *peer = node_peer(node, member->id);
-        if (peer != NULL && peer->connected && node->now_ms >= peer->invite_at_ms) {
-            invite(node, peer);
+        struct peer *peer = links_peer(control->links, member->id);
+        if (peer != NULL && peer->connected &&
+            control->ctx->now_ms >= peer->control->invite_at_ms) {
+            invite(control, peer);
         }
     }
 }

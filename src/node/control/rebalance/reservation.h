@@ -19,13 +19,13 @@ struct reservation {
 
 /* Takes the next step; call it until it returns the member at that peer address, which may also be
  * a node that has joined meanwhile. NODE_NONE: not yet, and change.result tells of the last try. */
-node_id node_reserve(struct node *node, struct reservation *reservation, const char *address);
-void node_reserve_cancel(struct node *node, struct reservation *reservation);
+node_id node_reserve(struct control *control, struct reservation *reservation, const char *address);
+void node_reserve_cancel(struct control *control, struct reservation *reservation);
 
 /* How long this node has known that member; 0 for itself, and for an id that is no member. */
-uint64_t node_member_age_ms(const struct node *node, node_id id);
+uint64_t node_member_age_ms(const struct control *control, node_id id);
 
 /* Once per turn: invites whoever may be waiting at the address of a member. */
-void reservation_turn(struct node *node);
+void reservation_turn(struct control *control);
 
 #endif

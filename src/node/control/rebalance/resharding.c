@@ -10,6 +10,7 @@
 #include "db/reply.h"
 #include "node/context/context.h"
 #include "node/control/rebalance/private.h"
+#include "node/control/state.h"
 #include "node/raft/groups.h"
 #include "node/raft/replica.h"
 #include "node/raft/shard_clock.h"
@@ -33,6 +34,7 @@
 #define REPORT_SLOTS (SLOT_COUNT / 8)
 
 struct resharding_job {
+    struct control *control;
     struct replica *replica;      /* Borrowed. */
     struct list link;             /* In struct reshardings. */
     bool is_busy;                 /* `question` is under way. */
@@ -65,9 +67,9 @@ uint32_t resharding_pause_ms(size_t place)
     return pauses_ms[place];
 }
 
-const struct resharding_stats *node_resharding_stats(const struct node *node)
+const struct resharding_stats *node_resharding_stats(const struct control *control)
 {
-    return &node->rebalance->resharding.stats;
+    return &control->rebalance->resharding.stats;
 }
 
 static void note_pause(struct resharding_stats *stats, uint64_t ms)
@@ -85,7 +87,7 @@ static void note_pause(struct resharding_stats *stats, uint64_t ms)
 /* The keyspace that the replica's shard hands keys of over; NULL = none. */
 static const struct cluster_keyspace *keyspace_of(const struct replica *replica)
 {
-    const struct cluster_map *map = replica->node->view.map;
+    const struct cluster_map *map = replica->ctx->view.map;
     const struct cluster_shard *shard = cluster_map_shard(map, replica->group);
     const struct cluster_keyspace *keyspace =
         shard != NULL ? cluster_map_keyspace(map, shard->keyspace) : NULL;
@@ -98,7 +100,7 @@ static const struct cluster_keyspace *keyspace_of(const struct replica *replica)
  * has left the number of shards as it was, and nothing has gone. */
 static bool needs_settling(const struct replica *replica)
 {
-    const struct cluster_map *map = replica->node->view.map;
+    const struct cluster_map *map = replica->ctx->view.map;
     const struct cluster_shard *shard = cluster_map_shard(map, replica->group);
     const struct cluster_keyspace *keyspace =
         shard != NULL ? cluster_map_keyspace(map, shard->keyspace) : NULL;
@@ -109,7 +111,7 @@ static bool needs_settling(const struct replica *replica)
            !handover_is_settled(handover);
 }
 
-void resharding_leave(struct replica *replica)
+void resharding_leave(struct control *control, struct replica *replica)
 {
     struct resharding_job *job = replica->resharding;
     if (job == NULL) {
@@ -117,9 +119,9 @@ void resharding_leave(struct replica *replica)
     }
     list_remove(&job->link);
     /* What is under way may still be done: it is right, whoever leads. */
-    node_change_map_cancel(replica->node, &job->report);
+    router_change_map_cancel(control->router, &job->report);
     if (job->is_busy) {
-        node_cancel(replica->node, &job->question);
+        router_cancel(control->router, &job->question);
     }
     buf_deinit(&job->plan);
     buf_deinit(&job->part);
@@ -129,31 +131,34 @@ void resharding_leave(struct replica *replica)
     replica->resharding = NULL;
 }
 
-static void look_again_at(struct node *node, uint64_t at_ms)
+static void look_again_at(struct control *control, uint64_t at_ms)
 {
-    if (at_ms < node->rebalance->resharding.at_ms) {
-        node->rebalance->resharding.at_ms = at_ms;
+    if (at_ms < control->rebalance->resharding.at_ms) {
+        control->rebalance->resharding.at_ms = at_ms;
     }
 }
 
 /* `keyspace` is NULL when the shard is only to be told that it is over. */
-static void begin_job(struct replica *replica, const struct cluster_keyspace *keyspace)
+static void begin_job(struct control *control,
+                      struct replica *replica,
+                      const struct cluster_keyspace *keyspace)
 {
     struct resharding_job *job = heap_alloc(sizeof *job);
+    job->control = control;
     job->replica = replica;
     if (keyspace != NULL) {
         job->reshard = keyspace->reshard;
-        handover_plan(&job->plan, replica->node->view.map, keyspace);
+        handover_plan(&job->plan, control->ctx->view.map, keyspace);
         job->takes = heap_alloc(keyspace->next_count * sizeof *job->takes);
         job->heard_ms = heap_alloc(keyspace->next_count * sizeof *job->heard_ms);
     }
     replica->resharding = job;
     list_init(&job->link);
-    list_append(&replica->node->rebalance->resharding.jobs, &job->link);
-    look_again_at(replica->node, replica->node->now_ms);
+    list_append(&control->rebalance->resharding.jobs, &job->link);
+    look_again_at(control, control->ctx->now_ms);
 }
 
-void resharding_look(struct replica *replica)
+void resharding_look(struct control *control, struct replica *replica)
 {
     const struct cluster_keyspace *keyspace = keyspace_of(replica);
     const struct resharding_job *job = replica->resharding;
@@ -162,17 +167,17 @@ void resharding_look(struct replica *replica)
      * between a cancelled reshard and the next one. */
     const bool is_other = job != NULL && job->reshard != (keyspace != NULL ? keyspace->reshard : 0);
     if (!has_work || is_other || replica->raft.role != RAFT_LEADER) {
-        resharding_leave(replica);
+        resharding_leave(control, replica);
     }
     if (has_work && replica->raft.role == RAFT_LEADER && replica->resharding == NULL) {
-        begin_job(replica, keyspace);
+        begin_job(control, replica, keyspace);
     }
 }
 
-void resharding_follow_map(struct node *node)
+void resharding_follow_map(struct control *control)
 {
-    for (size_t i = 0; i < node_replica_count(node); i++) {
-        resharding_look(node_replica_at(node, i));
+    for (size_t i = 0; i < groups_replica_count(control->groups); i++) {
+        resharding_look(control, groups_replica_at(control->groups, i));
     }
 }
 
@@ -187,13 +192,13 @@ static bool is_ok(struct bytes reply)
 
 static void answered(struct resharding_job *job, bool is_good)
 {
-    struct node *node = job->replica->node;
+    struct control *control = job->control;
     job->is_busy = false;
     if (!is_good) {
         Q_MARK(RESHARDING_AGAIN);
-        job->wait_until_ms = node->now_ms + PAUSE_MS;
+        job->wait_until_ms = control->ctx->now_ms + PAUSE_MS;
     }
-    look_again_at(node, is_good ? node->now_ms : job->wait_until_ms);
+    look_again_at(control, is_good ? control->ctx->now_ms : job->wait_until_ms);
 }
 
 static void ask(struct resharding_job *job,
@@ -209,7 +214,7 @@ static void ask(struct resharding_job *job,
         .owner = job,
         .is_part = true,
     };
-    request_submit(job->replica->node, &job->question, group);
+    request_submit(job->control->router, &job->question, group);
 }
 
 /* ---- the own log ---- */
@@ -227,7 +232,7 @@ static void entry_applied(struct node_request *request, struct bytes reply)
 static void write_entry(struct resharding_job *job, uint16_t passed, uint16_t frozen)
 {
     const struct replica *replica = job->replica;
-    const struct cluster_shard *shard = cluster_map_shard(replica->node->view.map, replica->group);
+    const struct cluster_shard *shard = cluster_map_shard(replica->ctx->view.map, replica->group);
     const struct bytes args[] = {buf_bytes(&job->plan)};
     const struct request request = {
         .op = OP_HAND_OVER,
@@ -243,18 +248,20 @@ static void write_entry(struct resharding_job *job, uint16_t passed, uint16_t fr
 /* All have what they are to have. */
 static void pass(struct resharding_job *job)
 {
-    struct node *node = job->replica->node;
-    const uint64_t took_ms = node->now_ms - job->began_ms;
-    const uint64_t pace = node->options.reshard_pace > 0 ? node->options.reshard_pace : 100;
+    struct control *control = job->control;
+    const uint64_t took_ms = control->ctx->now_ms - job->began_ms;
+    const uint64_t pace =
+        control->ctx->options.reshard_pace > 0 ? control->ctx->options.reshard_pace : 100;
     if (job->size > 0) {
-        note_pause(&node->rebalance->resharding.stats, took_ms);
+        note_pause(&control->rebalance->resharding.stats, took_ms);
     }
-    node->rebalance->resharding.stats.pieces++;
-    node->rebalance->resharding.stats.bytes += job->size;
+    control->rebalance->resharding.stats.pieces++;
+    control->rebalance->resharding.stats.bytes += job->size;
     const uint16_t end = job->end;
     job->end = 0;
     job->began_ms = 0;
-    node->rebalance->resharding.rests_until_ms = node->now_ms + took_ms * (100 - pace) / pace;
+    control->rebalance->resharding.rests_until_ms =
+        control->ctx->now_ms + took_ms * (100 - pace) / pace;
     write_entry(job, end, end);
 }
 
@@ -262,7 +269,7 @@ static void pass(struct resharding_job *job)
 
 static void note_heard(struct resharding_job *job)
 {
-    const uint64_t now_ms = job->replica->node->now_ms;
+    const uint64_t now_ms = job->control->ctx->now_ms;
     const uint64_t took_ms = now_ms - job->asked_ms;
     job->heard_ms[job->taker] = now_ms;
     job->answer_ms = took_ms > job->answer_ms / 2 ? took_ms : job->answer_ms / 2;
@@ -333,8 +340,8 @@ static void send(struct resharding_job *job,
         .args = args,
         .arg_count = 3,
     };
-    job->asked_ms = replica->node->now_ms;
-    ask(job, group_at(replica->node->view.map, keyspace->id, job->taker), &request, done);
+    job->asked_ms = replica->ctx->now_ms;
+    ask(job, group_at(replica->ctx->view.map, keyspace->id, job->taker), &request, done);
 }
 
 static void greeted(struct node_request *request, struct bytes reply)
@@ -356,7 +363,7 @@ static bool takers_are_there(struct resharding_job *job,
                              uint16_t end)
 {
     const struct handover *handover = &job->replica->machine.handover;
-    const uint64_t now_ms = job->replica->node->now_ms;
+    const uint64_t now_ms = job->control->ctx->now_ms;
     handover_takers(handover, handover->passed, end, job->takes);
     uint64_t lately_ms = HEARD_MS;
     for (uint16_t i = 0; i < keyspace->next_count; i++) {
@@ -381,7 +388,7 @@ static void settle(struct resharding_job *job)
     const struct bytes args[] = {buf_bytes(&handover->tables->plan)};
     const struct request request = {
         .op = OP_HAND_OVER,
-        .keyspace = cluster_map_shard(replica->node->view.map, replica->group)->keyspace,
+        .keyspace = cluster_map_shard(replica->ctx->view.map, replica->group)->keyspace,
         .a = handover->index,
         .b = SLOT_COUNT | (int64_t)SLOT_COUNT << 16 | HANDOVER_SETTLE,
         .args = args,
@@ -392,11 +399,11 @@ static void settle(struct resharding_job *job)
 
 /* One piece at a time: many at once would take each other's time, while nobody can use their keys.
  * One that does not come on holds up no others. */
-static bool is_giving(const struct node *node)
+static bool is_giving(const struct control *control)
 {
-    for (size_t i = 0; i < node_replica_count(node); i++) {
-        const struct resharding_job *job = node_replica_at(node, i)->resharding;
-        if (job != NULL && job->began_ms > 0 && node->now_ms < job->began_ms + HEARD_MS) {
+    for (size_t i = 0; i < groups_replica_count(control->groups); i++) {
+        const struct resharding_job *job = groups_replica_at(control->groups, i)->resharding;
+        if (job != NULL && job->began_ms > 0 && control->ctx->now_ms < job->began_ms + HEARD_MS) {
             return true;
         }
     }
@@ -405,17 +412,18 @@ static bool is_giving(const struct node *node)
 
 static void freeze(struct resharding_job *job, const struct cluster_keyspace *keyspace)
 {
-    struct node *node = job->replica->node;
-    if (node->now_ms < node->rebalance->resharding.rests_until_ms || is_giving(node)) {
-        job->wait_until_ms = node->now_ms + SOON_MS;
+    struct control *control = job->control;
+    if (control->ctx->now_ms < control->rebalance->resharding.rests_until_ms ||
+        is_giving(control)) {
+        job->wait_until_ms = control->ctx->now_ms + SOON_MS;
         return;
     }
     struct machine *machine = &job->replica->machine;
     uint16_t end = 0;
     const int err = handover_weigh(machine, PIECE_SIZE, VISITS_MAX, &end);
-    node_judge_read(node, err);
+    node_judge_read(control->ctx, err);
     if (err == Q_OK && takers_are_there(job, keyspace, end)) {
-        job->began_ms = node->now_ms;
+        job->began_ms = control->ctx->now_ms;
         write_entry(job, machine->handover.passed, end);
     }
 }
@@ -429,7 +437,7 @@ static void begin_piece(struct resharding_job *job)
     job->cursor = (struct handover_cursor){0};
     buf_clear(&job->part);
     job->size = 0;
-    job->began_ms = job->replica->node->now_ms;
+    job->began_ms = job->control->ctx->now_ms;
 }
 
 static void give(struct resharding_job *job, const struct cluster_keyspace *keyspace)
@@ -449,7 +457,7 @@ static void give(struct resharding_job *job, const struct cluster_keyspace *keys
     if (!job->cursor.is_at_end && buf_size(&job->part) < RESHARDING_PART_SIZE) {
         const int err = handover_copy_rows(&replica->machine, job->taker, RESHARDING_PART_SIZE,
                                            VISITS_MAX, &job->cursor, &job->part);
-        node_judge_read(replica->node, err);
+        node_judge_read(replica->ctx, err);
         if (err != Q_OK) {
             return;
         }
@@ -457,7 +465,7 @@ static void give(struct resharding_job *job, const struct cluster_keyspace *keys
     if (job->cursor.is_at_end || buf_size(&job->part) >= RESHARDING_PART_SIZE) {
         send(job, keyspace, job->end, job->cursor.is_at_end, part_taken);
     } else {
-        look_again_at(replica->node, replica->node->now_ms);
+        look_again_at(job->control, replica->ctx->now_ms);
     }
 }
 
@@ -470,9 +478,9 @@ static void reported(struct map_change *change)
     job->has_begun = job->has_begun || change->result == Q_OK;
     if (change->result != Q_OK) {
         job->reported = 0;
-        job->wait_until_ms = job->replica->node->now_ms + PAUSE_MS;
+        job->wait_until_ms = job->control->ctx->now_ms + PAUSE_MS;
     }
-    look_again_at(job->replica->node, job->replica->node->now_ms + SOON_MS);
+    look_again_at(job->control, job->control->ctx->now_ms + SOON_MS);
 }
 
 static void report(struct resharding_job *job,
@@ -489,7 +497,7 @@ static void report(struct resharding_job *job,
     job->reported = passed;
     job->report.done = reported;
     job->report.owner = job;
-    node_change_map(job->replica->node, &job->report, &command, 0);
+    router_change_map(job->control->router, &job->report, &command, 0);
 }
 
 /* ---- steps ---- */
@@ -524,10 +532,10 @@ static void act(struct resharding_job *job, const struct cluster_keyspace *keysp
     } else if (handover_job(handover) < keyspace->reshard) {
         write_entry(job, 0, 0);
     } else if (handover_job(handover) > keyspace->reshard) {
-        job->wait_until_ms = job->replica->node->now_ms + PAUSE_MS; /* The map is late. */
+        job->wait_until_ms = job->control->ctx->now_ms + PAUSE_MS; /* The map is late. */
     } else if (handover->passed == handover->frozen && shard_clock_is_ahead(job->replica)) {
         /* It is rewound first, or its time would pass to the shards that take its keys. */
-        job->wait_until_ms = job->replica->node->now_ms + PAUSE_MS;
+        job->wait_until_ms = job->control->ctx->now_ms + PAUSE_MS;
     } else if (!job->has_begun && handover->frozen > 0) {
         job->has_begun = true; /* Who led before has said so, or nothing would be frozen. */
     } else if (!job->has_begun) {
@@ -536,7 +544,7 @@ static void act(struct resharding_job *job, const struct cluster_keyspace *keysp
             report(job, keyspace, handover->passed);
         }
     } else if (awaits_transactions(job->replica, keyspace)) {
-        job->wait_until_ms = job->replica->node->now_ms + 1;
+        job->wait_until_ms = job->control->ctx->now_ms + 1;
     } else if (handover->passed < handover->frozen) {
         give(job, keyspace);
     } else if (handover->passed < SLOT_COUNT) {
@@ -548,15 +556,14 @@ static void act(struct resharding_job *job, const struct cluster_keyspace *keysp
     }
 }
 
-static void step(struct replica *replica)
+static void step(struct control *control, struct replica *replica)
 {
-    struct node *node = replica->node;
     struct resharding_job *job = replica->resharding;
     const struct cluster_keyspace *keyspace = keyspace_of(replica);
     const bool gives = buf_size(&job->plan) > 0;
     if (gives != (keyspace != NULL) || (!gives && !needs_settling(replica)) ||
         replica->raft.role != RAFT_LEADER) {
-        resharding_look(replica);
+        resharding_look(control, replica);
         return;
     }
     if (job->is_busy) {
@@ -567,9 +574,9 @@ static void step(struct replica *replica)
     if (job->is_reporting && is_final) {
         return; /* Its answer goes on from here. */
     }
-    if (node->now_ms < job->wait_until_ms || !may_act(replica)) {
-        const bool rests = node->now_ms < job->wait_until_ms;
-        look_again_at(node, rests ? job->wait_until_ms : node->now_ms + SOON_MS);
+    if (control->ctx->now_ms < job->wait_until_ms || !may_act(replica)) {
+        const bool rests = control->ctx->now_ms < job->wait_until_ms;
+        look_again_at(control, rests ? job->wait_until_ms : control->ctx->now_ms + SOON_MS);
         return;
     }
     if (!is_final && !job->is_reporting && passed >= job->reported + REPORT_SLOTS &&
@@ -578,20 +585,20 @@ static void step(struct replica *replica)
     }
     act(job, keyspace);
     if (!job->is_busy && !job->is_reporting) {
-        look_again_at(node, node->now_ms + 1);
+        look_again_at(control, control->ctx->now_ms + 1);
     }
 }
 
-void resharding_init(struct node *node)
+void resharding_init(struct control *control)
 {
-    list_init(&node->rebalance->resharding.jobs);
-    node->rebalance->resharding.at_ms = UINT64_MAX;
+    list_init(&control->rebalance->resharding.jobs);
+    control->rebalance->resharding.at_ms = UINT64_MAX;
 }
 
-void resharding_turn(struct node *node)
+void resharding_turn(struct control *control)
 {
-    struct reshardings *all = &node->rebalance->resharding;
-    if (node->now_ms < all->at_ms) {
+    struct reshardings *all = &control->rebalance->resharding;
+    if (control->ctx->now_ms < all->at_ms) {
         return;
     }
     all->at_ms = UINT64_MAX;
@@ -608,12 +615,12 @@ void resharding_turn(struct node *node)
     while (link != NULL) {
         list_remove(link);
         list_append(&all->jobs, link);
-        step(LIST_ITEM(link, struct resharding_job, link)->replica);
+        step(control, LIST_ITEM(link, struct resharding_job, link)->replica);
         link = list_first(&now);
     }
 }
 
-uint64_t resharding_deadline(const struct node *node)
+uint64_t resharding_deadline(const struct control *control)
 {
-    return node->rebalance->resharding.at_ms;
+    return control->rebalance->resharding.at_ms;
 }

@@ -19,11 +19,11 @@
 #define Q_NODE_CONTROL_REBALANCE_RESHARDING_H
 
 #include "base/list.h"
+#include "node/parts.h"
 
 #include <stddef.h>
 #include <stdint.h>
 
-struct node;
 struct replica;
 
 /* Of rows in one entry of a shard that takes them, unless a single row is larger. */
@@ -44,15 +44,15 @@ struct resharding_stats {
 /* The upper ends of those intervals in ms; 0 for the last one. */
 uint32_t resharding_pause_ms(size_t place);
 
-const struct resharding_stats *node_resharding_stats(const struct node *node);
+const struct resharding_stats *node_resharding_stats(const struct control *control);
 
-void resharding_init(struct node *node);
+void resharding_init(struct control *control);
 /* The replica's role, or the map, has changed. */
-void resharding_look(struct replica *replica);
-void resharding_follow_map(struct node *node);
+void resharding_look(struct control *control, struct replica *replica);
+void resharding_follow_map(struct control *control);
 /* The replica goes. */
-void resharding_leave(struct replica *replica);
-void resharding_turn(struct node *node);
-uint64_t resharding_deadline(const struct node *node);
+void resharding_leave(struct control *control, struct replica *replica);
+void resharding_turn(struct control *control);
+uint64_t resharding_deadline(const struct control *control);
 
 #endif

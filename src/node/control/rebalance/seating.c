@@ -6,6 +6,7 @@
 #include "node/control/health/sight.h"
 #include "node/control/rebalance/private.h"
 #include "node/control/rebalance/reservation.h"
+#include "node/control/state.h"
 #include "node/links/peers.h"
 #include "node/raft/liveness.h"
 
@@ -33,10 +34,10 @@
 
 static void finish(struct seating *seating, int result, const char *text)
 {
-    struct node *node = seating->node;
-    node_change_map_cancel(node, &seating->change);
+    struct router *router = seating->control->router;
+    router_change_map_cancel(router, &seating->change);
     list_remove(&seating->link);
-    seating->node = NULL;
+    seating->control = NULL;
     seating->result = result;
     if (text != seating->text) {
         (void)snprintf(seating->text, sizeof seating->text, "%s", text);
@@ -57,13 +58,13 @@ static node_id leaver_at(const struct seating *seating, size_t at)
 /* Asks the members of which it is not known yet whether they are alive. True: there are none. */
 static bool is_everyone_known(const struct seating *seating)
 {
-    struct node *node = seating->node;
+    struct control *control = seating->control;
     bool is_known = true;
-    for (size_t i = 0; i < node_peer_count(node); i++) {
-        const struct peer *peer = node_peer_at(node, i);
+    for (size_t i = 0; i < links_peer_count(control->links); i++) {
+        const struct peer *peer = links_peer_at(control->links, i);
         if (peer->heard_at_ms < seating->began_ms &&
-            node_silent_ms(node, peer->id) < seating->silence_ms) {
-            liveness_ask(node, peer->id);
+            links_silent_ms(control->links, peer->id) < seating->silence_ms) {
+            liveness_ask(control->groups, peer->id);
             is_known = false;
         }
     }
@@ -74,7 +75,7 @@ static void make_plan(struct seating *seating)
 {
     const int result = is_everyone_known(seating) ? seating->plan(seating) : Q_EAGAIN;
     seating->is_planned = result == Q_OK;
-    seating->again_ms = seating->node->now_ms + (result == Q_OK ? SOON_MS : PLAN_AGAIN_MS);
+    seating->again_ms = seating->control->ctx->now_ms + (result == Q_OK ? SOON_MS : PLAN_AGAIN_MS);
     if (result != Q_OK && result != Q_EAGAIN) {
         finish(seating, result, seating->text);
     }
@@ -88,10 +89,10 @@ static void answered(struct map_change *change)
     struct seating *seating = change->owner;
     seating->is_asking = false;
     if (change->result != Q_OK) {
-        seating->again_ms = seating->node->now_ms + AGAIN_MS;
+        seating->again_ms = seating->control->ctx->now_ms + AGAIN_MS;
         return;
     }
-    seating->again_ms = seating->node->now_ms + SOON_MS;
+    seating->again_ms = seating->control->ctx->now_ms + SOON_MS;
     seating->map_version = change->version;
     if (seating->telling == TELLS_RESHARD) {
         seating->has_resharded = true;
@@ -105,7 +106,7 @@ static void ask(struct seating *seating, size_t about, const struct cluster_comm
     seating->telling = about;
     seating->is_asking = true;
     seating->change = (struct map_change){.done = answered, .owner = seating};
-    node_change_map(seating->node, &seating->change, command, 0);
+    router_change_map(seating->control->router, &seating->change, command, 0);
 }
 
 static void ask_for_reshard(struct seating *seating, const struct cluster_keyspace *keyspace)
@@ -136,9 +137,9 @@ static void ask_for_reshard(struct seating *seating, const struct cluster_keyspa
  * be for ever: then there is none, and who wants it asks again when the node has left. */
 static void go_on_without_reshard(struct seating *seating, const struct cluster_keyspace *keyspace)
 {
-    const struct node *node = seating->node;
+    const struct control *control = seating->control;
     const node_id leaver = leaver_at(seating, 0);
-    if (leaver == NODE_NONE || node_is_alive(node, leaver)) {
+    if (leaver == NODE_NONE || node_is_alive(control, leaver)) {
         return;
     }
     const struct cluster_command command = {
@@ -161,20 +162,20 @@ static bool are_ready(const struct cluster_map *map, const struct cluster_member
     return true;
 }
 
-static bool is_dead(const struct node *node, node_id id)
+static bool is_dead(const struct control *control, node_id id)
 {
-    return !node_may_answer(node, id) && node_silent_ms(node, id) >= node_dead_after_ms(node);
+    return !node_may_answer(control, id) && peer_is_dead(control->links, id);
 }
 
 /* The shard only loses dead nodes, and cannot finish that before another dead one returns or
  * leaves. No keys are on their way, so there is nothing to wait for. */
-static bool is_held_by_dead(const struct node *node, const struct cluster_shard *shard)
+static bool is_held_by_dead(const struct control *control, const struct cluster_shard *shard)
 {
     const struct cluster_members *had[] = {&shard->replicas, &shard->abandoned};
     for (size_t k = 0; k < 2; k++) {
         for (size_t i = 0; i < had[k]->count; i++) {
             const node_id id = had[k]->nodes[i];
-            if (!cluster_members_have(&shard->target, id) && !is_dead(node, id)) {
+            if (!cluster_members_have(&shard->target, id) && !is_dead(control, id)) {
                 return false;
             }
         }
@@ -184,7 +185,7 @@ static bool is_held_by_dead(const struct node *node, const struct cluster_shard 
         if (!cluster_members_have(&shard->replicas, shard->target.nodes[i])) {
             return false;
         }
-        has_dead = has_dead || is_dead(node, shard->target.nodes[i]);
+        has_dead = has_dead || is_dead(control, shard->target.nodes[i]);
     }
     return has_dead;
 }
@@ -194,7 +195,7 @@ static bool is_told(struct seating *seating,
                     const struct cluster_keyspace *keyspace,
                     bool *out_is_moving)
 {
-    const struct cluster_map *map = seating->node->view.map;
+    const struct cluster_map *map = seating->control->ctx->view.map;
     *out_is_moving = false;
     for (size_t i = 0; i < map->shard_count; i++) {
         const struct cluster_shard *shard = &map->shards[i];
@@ -207,8 +208,8 @@ static bool is_told(struct seating *seating,
             return false;
         }
         const struct cluster_members *wanted = &seating->shards[shard->index];
-        *out_is_moving = *out_is_moving ||
-                         (cluster_shard_is_moving(shard) && !is_held_by_dead(seating->node, shard));
+        *out_is_moving = *out_is_moving || (cluster_shard_is_moving(shard) &&
+                                            !is_held_by_dead(seating->control, shard));
         if (cluster_members_same(&shard->target, wanted)) {
             continue;
         }
@@ -234,7 +235,7 @@ static bool has_let_go(struct seating *seating)
 {
     for (size_t i = 0; leaver_at(seating, i) != NODE_NONE; i++) {
         const struct cluster_node *node =
-            cluster_map_node(seating->node->view.map, leaver_at(seating, i));
+            cluster_map_node(seating->control->ctx->view.map, leaver_at(seating, i));
         if (node == NULL || node->state == CLUSTER_NODE_REMOVING) {
             continue;
         }
@@ -253,10 +254,10 @@ static bool has_let_go(struct seating *seating)
 /* This node cannot wait for its own end. */
 static bool is_any_leaver_left(const struct seating *seating)
 {
-    const struct node *node = seating->node;
+    const struct node_context *ctx = seating->control->ctx;
     for (size_t i = 0; leaver_at(seating, i) != NODE_NONE; i++) {
         const node_id id = leaver_at(seating, i);
-        if (id != node->self && cluster_map_node(node->view.map, id) != NULL) {
+        if (id != ctx->self && cluster_map_node(ctx->view.map, id) != NULL) {
             return true;
         }
     }
@@ -266,26 +267,28 @@ static bool is_any_leaver_left(const struct seating *seating)
 /* Asks the nodes that have not shown the final map; the question makes them fetch it. */
 static void wait_for_peers(struct seating *seating)
 {
-    struct node *node = seating->node;
+    struct control *control = seating->control;
     if (!seating->are_gone) {
-        seating->are_gone = !is_any_leaver_left(seating) || node->now_ms >= seating->deadline_ms ||
-                            node->now_ms >= seating->done_at_ms + GONE_MS;
-        seating->done_version = node->view.map->version;
-        seating->done_at_ms = seating->are_gone ? node->now_ms : seating->done_at_ms;
+        seating->are_gone = !is_any_leaver_left(seating) ||
+                            control->ctx->now_ms >= seating->deadline_ms ||
+                            control->ctx->now_ms >= seating->done_at_ms + GONE_MS;
+        seating->done_version = control->ctx->view.map->version;
+        seating->done_at_ms = seating->are_gone ? control->ctx->now_ms : seating->done_at_ms;
     }
     bool waits = !seating->are_gone;
-    for (size_t i = 0; i < node_peer_count(node) && node->now_ms < seating->deadline_ms; i++) {
-        const struct peer *peer = node_peer_at(node, i);
+    for (size_t i = 0;
+         i < links_peer_count(control->links) && control->ctx->now_ms < seating->deadline_ms; i++) {
+        const struct peer *peer = links_peer_at(control->links, i);
         const uint64_t since_ms =
             peer->heard_at_ms > seating->done_at_ms ? peer->heard_at_ms : seating->done_at_ms;
         if (peer->connected && peer->map_version < seating->done_version &&
-            node->now_ms < since_ms + SPREAD_SILENCE_MS) {
-            liveness_ask(node, peer->id);
+            control->ctx->now_ms < since_ms + SPREAD_SILENCE_MS) {
+            liveness_ask(control->groups, peer->id);
             waits = true;
         }
     }
     if (waits) {
-        seating->again_ms = node->now_ms + SPREAD_ASK_MS;
+        seating->again_ms = control->ctx->now_ms + SPREAD_ASK_MS;
     } else {
         finish(seating, Q_OK, "");
     }
@@ -293,15 +296,15 @@ static void wait_for_peers(struct seating *seating)
 
 static void reach_end(struct seating *seating)
 {
-    seating->done_version = seating->node->view.map->version;
-    seating->done_at_ms = seating->node->now_ms;
+    seating->done_version = seating->control->ctx->view.map->version;
+    seating->done_at_ms = seating->control->ctx->now_ms;
     wait_for_peers(seating);
 }
 
 /* Whatever is to be done next for the map to be as it is wanted. */
 static void go_on(struct seating *seating)
 {
-    const struct cluster_map *map = seating->node->view.map;
+    const struct cluster_map *map = seating->control->ctx->view.map;
     const struct cluster_keyspace *keyspace =
         cluster_map_keyspace_by_name(map, cluster_name_bytes(&seating->keyspace));
     if (seating->shard_count == 0) {
@@ -342,7 +345,7 @@ static bool is_outdated(const struct seating *seating)
     for (size_t i = 0; i < seating->shard_count; i++) {
         for (size_t k = 0; k < seating->shards[i].count; k++) {
             const struct cluster_node *member =
-                cluster_map_node(seating->node->view.map, seating->shards[i].nodes[k]);
+                cluster_map_node(seating->control->ctx->view.map, seating->shards[i].nodes[k]);
             if (member == NULL || member->state == CLUSTER_NODE_REMOVING) {
                 return true;
             }
@@ -360,8 +363,8 @@ static int judge_refusal(const struct seating *seating)
 
 static void step(struct seating *seating)
 {
-    const struct node *node = seating->node;
-    if (seating->is_asking || node->now_ms < seating->again_ms) {
+    const struct node_context *ctx = seating->control->ctx;
+    if (seating->is_asking || ctx->now_ms < seating->again_ms) {
         return;
     }
     if (seating->done_version != 0) {
@@ -375,54 +378,54 @@ static void step(struct seating *seating)
         finish(seating, last == Q_EINVAL ? judge_refusal(seating) : Q_EUNAVAILABLE, text);
         return;
     }
-    if (node->now_ms >= seating->deadline_ms) {
+    if (ctx->now_ms >= seating->deadline_ms) {
         finish(seating, Q_EUNAVAILABLE,
                seating->is_planned
                    ? "the replicas are still on their way to where they are to be; it goes on"
                    : seating->text);
         return;
     }
-    if (node->booted && !seating->is_planned) {
+    if (ctx->booted && !seating->is_planned) {
         make_plan(seating);
-    } else if (node->booted && node->view.map->version >= seating->map_version) {
+    } else if (ctx->booted && ctx->view.map->version >= seating->map_version) {
         go_on(seating);
     }
 }
 
-void seating_init(struct node *node)
+void seating_init(struct control *control)
 {
-    list_init(&node->rebalance->seatings);
+    list_init(&control->rebalance->seatings);
 }
 
-void seating_turn(struct node *node)
+void seating_turn(struct control *control)
 {
-    reservation_turn(node);
+    reservation_turn(control);
     /* Whoever is told may begin another one, which has its turn later. */
     struct list due;
     list_init(&due);
-    struct list *link = list_first(&node->rebalance->seatings);
+    struct list *link = list_first(&control->rebalance->seatings);
     while (link != NULL) {
         list_remove(link);
         list_append(&due, link);
-        link = list_first(&node->rebalance->seatings);
+        link = list_first(&control->rebalance->seatings);
     }
     link = list_first(&due);
     while (link != NULL) {
         list_remove(link);
-        list_append(&node->rebalance->seatings, link);
+        list_append(&control->rebalance->seatings, link);
         step(LIST_ITEM(link, struct seating, link));
         link = list_first(&due);
     }
 }
 
-uint64_t seating_deadline(const struct node *node)
+uint64_t seating_deadline(const struct control *control)
 {
     uint64_t at = UINT64_MAX;
-    for (struct list *link = node->rebalance->seatings.next; link != &node->rebalance->seatings;
-         link = link->next) {
+    for (struct list *link = control->rebalance->seatings.next;
+         link != &control->rebalance->seatings; link = link->next) {
         const struct seating *seating = LIST_ITEM(link, struct seating, link);
         const uint64_t next =
-            seating->again_ms > node->now_ms ? seating->again_ms : seating->deadline_ms;
+            seating->again_ms > control->ctx->now_ms ? seating->again_ms : seating->deadline_ms;
         at = !seating->is_asking && next < at ? next : at;
     }
     return at;
@@ -430,7 +433,7 @@ uint64_t seating_deadline(const struct node *node)
 
 static bool is_any_shard_moving(const struct seating *seating)
 {
-    const struct cluster_map *map = seating->node->view.map;
+    const struct cluster_map *map = seating->control->ctx->view.map;
     const struct cluster_keyspace *keyspace =
         cluster_map_keyspace_by_name(map, cluster_name_bytes(&seating->keyspace));
     for (size_t i = 0; keyspace != NULL && i < map->shard_count; i++) {
@@ -441,15 +444,16 @@ static bool is_any_shard_moving(const struct seating *seating)
     return false;
 }
 
-void seating_end_own_removal(struct node *node)
+void seating_end_own_removal(struct control *control)
 {
-    if (node->failure != Q_EGONE || cluster_map_node(node->view.map, node->self) != NULL) {
+    if (control->ctx->failure != Q_EGONE ||
+        cluster_map_node(control->ctx->view.map, control->ctx->self) != NULL) {
         return;
     }
-    const struct list *all = &node->rebalance->seatings;
+    const struct list *all = &control->rebalance->seatings;
     for (struct list *link = all->next; link != all; link = link->next) {
         struct seating *seating = LIST_ITEM(link, struct seating, link);
-        if (seating->leaving != node->self) {
+        if (seating->leaving != control->ctx->self) {
             continue;
         }
         if (seating->done_version == 0 && is_any_shard_moving(seating)) {
@@ -461,54 +465,54 @@ void seating_end_own_removal(struct node *node)
     }
 }
 
-void seating_stop(struct node *node)
+void seating_stop(struct control *control)
 {
-    struct list *link = list_first(&node->rebalance->seatings);
+    struct list *link = list_first(&control->rebalance->seatings);
     while (link != NULL) {
         finish(LIST_ITEM(link, struct seating, link), Q_EUNAVAILABLE, "this node stops");
-        link = list_first(&node->rebalance->seatings);
+        link = list_first(&control->rebalance->seatings);
     }
 }
 
 /* ---- for others ---- */
 
-void node_seat(struct node *node, struct seating *seating)
+void node_seat(struct control *control, struct seating *seating)
 {
-    Q_CHECK(seating->done != NULL && seating->node == NULL &&
+    Q_CHECK(seating->done != NULL && seating->control == NULL &&
             seating->shard_count <= SEATING_SHARDS_MAX);
-    node->now_ms = node->env->monotonic_ms(node->env->context);
-    seating->node = node;
-    seating->began_ms = node->now_ms;
+    control->ctx->now_ms = control->ctx->env->monotonic_ms(control->ctx->env->context);
+    seating->control = control;
+    seating->began_ms = control->ctx->now_ms;
     seating->is_planned = seating->plan == NULL;
     seating->are_gone = false;
     (void)snprintf(seating->text, sizeof seating->text,
                    "it is not known yet which nodes are alive");
-    seating->deadline_ms = node->now_ms + seating->timeout_ms;
-    seating->again_ms = node->now_ms + SOON_MS;
+    seating->deadline_ms = control->ctx->now_ms + seating->timeout_ms;
+    seating->again_ms = control->ctx->now_ms + SOON_MS;
     seating->map_version = 0;
     seating->done_version = 0;
     seating->is_asking = false;
     seating->has_resharded = false;
     seating->change = (struct map_change){.result = Q_OK};
     memset(seating->has_told, 0, sizeof seating->has_told);
-    list_append(&node->rebalance->seatings, &seating->link);
+    list_append(&control->rebalance->seatings, &seating->link);
 }
 
 void node_seat_cancel(struct seating *seating)
 {
-    if (seating->node != NULL) {
-        node_change_map_cancel(seating->node, &seating->change);
+    if (seating->control != NULL) {
+        router_change_map_cancel(seating->control->router, &seating->change);
         list_remove(&seating->link);
-        seating->node = NULL;
+        seating->control = NULL;
     }
 }
 
-bool node_seats_of(const struct node *node,
+bool node_seats_of(const struct node_context *ctx,
                    struct bytes keyspace,
                    uint16_t shard,
                    struct cluster_members *out_members)
 {
-    const struct cluster_map *map = node_map(node);
+    const struct cluster_map *map = node_map(ctx);
     const struct cluster_keyspace *found =
         map != NULL ? cluster_map_keyspace_by_name(map, keyspace) : NULL;
     for (size_t i = 0; found != NULL && i < map->shard_count; i++) {

@@ -60,7 +60,7 @@ struct seating {
 
     /* Private. */
     struct list link; /* In node->rebalance->seatings. */
-    struct node *node;
+    struct control *control;
     uint64_t began_ms;
     uint64_t deadline_ms;
     uint64_t again_ms;     /* After a try that came to nothing. */
@@ -82,26 +82,26 @@ static inline uint8_t seating_label(const struct cluster_shard *shard)
     return (uint8_t)placement_label(&shard->split, shard->index);
 }
 
-void node_seat(struct node *node, struct seating *seating);
+void node_seat(struct control *control, struct seating *seating);
 /* The caller lost interest: `done` will not be called. Of one that is not under way, nothing
  * happens. */
 void node_seat_cancel(struct seating *seating);
 
 /* The members of a shard as the newest map has them, in force or about to be; false when there is
  * no such keyspace or shard. */
-bool node_seats_of(const struct node *node,
+bool node_seats_of(const struct node_context *ctx,
                    struct bytes keyspace,
                    uint16_t shard,
                    struct cluster_members *out_members);
 
 /* node.c calls these. */
-void seating_init(struct node *node);
-void seating_turn(struct node *node);
-uint64_t seating_deadline(const struct node *node);
+void seating_init(struct control *control);
+void seating_turn(struct control *control);
+uint64_t seating_deadline(const struct control *control);
 /* The node has failed and makes no more turns. If that is because it has left the cluster as a wish
  * here asked, the wish ends, so that its owner can answer before the process does. */
-void seating_end_own_removal(struct node *node);
+void seating_end_own_removal(struct control *control);
 /* All that is under way ends with Q_EUNAVAILABLE. */
-void seating_stop(struct node *node);
+void seating_stop(struct control *control);
 
 #endif

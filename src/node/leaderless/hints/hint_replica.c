@@ -10,16 +10,17 @@
 
 void hints_offer(const struct round *round)
 {
-    const struct node *node = round->node;
+    const struct copies *copies = round->copies;
     struct hint hint = {.group = round->request->group,
-                        .map_version = node->view.map->version,
+                        .map_version = copies->ctx->view.map->version,
                         .record = payload_bytes(round->record)};
-    if (node->options.hint_bytes_max == 0 || !request_is_remote(round->request) ||
-        !node_has_version(node, CLUSTER_VERSION_2) || leaderless_record_merges(hint.record)) {
+    if (copies->ctx->options.hint_bytes_max == 0 || !request_is_remote(round->request) ||
+        !node_has_version(copies->ctx, CLUSTER_VERSION_2) ||
+        leaderless_record_merges(hint.record)) {
         return;
     }
     struct remote_request *remote = LIST_ITEM(round->request, struct remote_request, base);
-    const struct holders holders = copy_holders(node, hint.group);
+    const struct holders holders = copy_holders(copies, hint.group);
     for (size_t i = 0; i < holders.count; i++) {
         const struct holder *holder = &holders.members[i];
         if (holder->is_now && !write_round_has(&round->write, holder->node)) {
@@ -39,22 +40,22 @@ void hints_offer(const struct round *round)
 void hints_acknowledge(struct copy *copy, node_id to, uint64_t batch_id)
 {
     /* It would be a sign of life. The coordinator sends the batch again. */
-    if (!copies_may_run(copy->node)) {
+    if (!copies_may_run(copy->copies)) {
         return;
     }
     uint8_t ack[HINT_BATCH_HEAD_SIZE];
     struct writer w = writer_of(ack, sizeof ack);
     hint_batch_write(&w, &(struct hint_batch){.id = batch_id, .group = copy->group});
     Q_CHECK(!w.failed);
-    if (to == copy->node->self) {
+    if (to == copy->ctx->self) {
         struct reader r = reader_of(bytes_of(ack, sizeof ack));
-        hints_acknowledged(copy->node, to, &r);
+        hints_acknowledged(copy->copies, to, &r);
         return;
     }
-    struct buf *out = node_send_begin(copy->node, to, PEER_HINTS_ACK);
+    struct buf *out = links_send_begin(copy->copies->links, to, PEER_HINTS_ACK);
     if (out != NULL) {
         buf_append(out, bytes_of(ack, sizeof ack));
-        node_send_end(copy->node, to);
+        links_send_end(copy->copies->links, to);
     }
 }
 
@@ -63,16 +64,17 @@ void hints_acknowledge(struct copy *copy, node_id to, uint64_t batch_id)
  * first answer. */
 static bool can_take(const struct copy *copy, uint64_t map_version)
 {
-    const struct node *node = copy->node;
-    return (copies_may_run(node) || node->options.resume_alone) && !copy->is_new &&
-           copy->sealed == 0 && copy_is_member(copy) && map_version <= node->view.map->version &&
-           wal_appended(node->wal) - wal_durable(node->wal) <= LOG_PENDING_MAX;
+    const struct copies *copies = copy->copies;
+    return (copies_may_run(copies) || copies->ctx->options.resume_alone) && !copy->is_new &&
+           copy->sealed == 0 && copy_is_member(copy) &&
+           map_version <= copies->ctx->view.map->version &&
+           wal_appended(copies->ctx->wal) - wal_durable(copies->ctx->wal) <= LOG_PENDING_MAX;
 }
 
 static bool is_needed(const struct copy *copy, const struct holders *holders, struct bytes record)
 {
-    return hint_is_needed(leaderless_record_dot(record), copy_had(copy),
-                          copy->node->copies->stable.time, holders);
+    return hint_is_needed(leaderless_record_dot(record), copy_had(copy), copy->copies->stable.time,
+                          holders);
 }
 
 /* False when it is stamped too far ahead of the clock here. */
@@ -84,15 +86,15 @@ static bool take(struct copy *copy, struct bytes record, const struct copy_retur
     return true;
 }
 
-void hints_receive(struct node *node, node_id from, uint64_t map_version, struct reader *r)
+void hints_receive(struct copies *copies, node_id from, uint64_t map_version, struct reader *r)
 {
     struct hint_batch batch;
     hint_batch_read(r, &batch);
-    struct copy *copy = r->failed ? NULL : node_copy(node, batch.group);
+    struct copy *copy = r->failed ? NULL : groups_copy(copies->groups, batch.group);
     if (copy == NULL || !can_take(copy, map_version)) {
         return;
     }
-    const struct holders holders = copy_holders(node, batch.group);
+    const struct holders holders = copy_holders(copies, batch.group);
     struct reader records = reader_of(batch.records);
     struct bytes last = bytes_of(NULL, 0); /* Needed, and not logged yet. */
     while (reader_left(&records) > 0) {

@@ -52,25 +52,26 @@ void hints_free(struct hints *hints)
 /* ---- storing ---- */
 
 /* Never more than the log keeps, or compaction would rewrite the hints without end. */
-static bool has_room(const struct node *node, const struct hint *hint)
+static bool has_room(const struct copies *copies, const struct hint *hint)
 {
-    const size_t bytes = node->copies->hints->store.bytes + hint->record.size + HINT_OVERHEAD;
-    return bytes <= node->options.hint_bytes_max && bytes <= node->options.log_keep_bytes;
+    const size_t bytes = copies->hints->store.bytes + hint->record.size + HINT_OVERHEAD;
+    return bytes <= copies->ctx->options.hint_bytes_max &&
+           bytes <= copies->ctx->options.log_keep_bytes;
 }
 
-static void pass_on(struct node *node, struct held_reply *held)
+static void pass_on(struct copies *copies, struct held_reply *held)
 {
     struct reader r = reader_of(buf_bytes(&held->body));
     list_remove(&held->link);
-    if (node_peer(node, held->from) != NULL) {
-        forward_reply_receive(node, held->from, &r);
+    if (links_peer(copies->links, held->from) != NULL) {
+        forward_reply_receive(copies->router, held->from, &r);
     }
     free_reply(held);
 }
 
-void hints_take_reply(struct node *node, node_id from, uint64_t id, struct bytes reply)
+void hints_take_reply(struct copies *copies, node_id from, uint64_t id, struct bytes reply)
 {
-    struct hints *hints = node->copies->hints;
+    struct hints *hints = copies->hints;
     struct reader r = reader_of(reply);
     struct hint hint;
     hint_read(&r, &hint);
@@ -83,13 +84,13 @@ void hints_take_reply(struct node *node, node_id from, uint64_t id, struct bytes
     buf_append_uint(&held->body, id, 8);
     buf_append(&held->body, rest);
     list_append(&hints->replies, &held->link);
-    if (!has_room(node, &hint)) {
-        hints->dropped_total += node->options.hint_bytes_max > 0 ? hint.target_count : 0;
-        pass_on(node, held);
+    if (!has_room(copies, &hint)) {
+        hints->dropped_total += copies->ctx->options.hint_bytes_max > 0 ? hint.target_count : 0;
+        pass_on(copies, held);
         return;
     }
-    held->ticket = hint_store_add(&hints->store, node->wal, &hint);
-    const uint64_t due_ms = node->now_ms + PAUSE_MIN_MS;
+    held->ticket = hint_store_add(&hints->store, copies->ctx->wal, &hint);
+    const uint64_t due_ms = copies->ctx->now_ms + PAUSE_MIN_MS;
     hints->look_at_ms = due_ms < hints->look_at_ms ? due_ms : hints->look_at_ms;
     for (size_t i = 0; i < hint.target_count; i++) {
         struct hint_queue *queue = hint_store_queue(&hints->store, hint.targets[i], hint.group);
@@ -97,40 +98,40 @@ void hints_take_reply(struct node *node, node_id from, uint64_t id, struct bytes
     }
 }
 
-void hints_log_done(struct node *node)
+void hints_log_done(struct copies *copies)
 {
-    struct list *replies = &node->copies->hints->replies;
+    struct list *replies = &copies->hints->replies;
     struct list *link = list_first(replies);
     while (link != NULL &&
-           LIST_ITEM(link, struct held_reply, link)->ticket <= wal_durable(node->wal)) {
-        pass_on(node, LIST_ITEM(link, struct held_reply, link));
+           LIST_ITEM(link, struct held_reply, link)->ticket <= wal_durable(copies->ctx->wal)) {
+        pass_on(copies, LIST_ITEM(link, struct held_reply, link));
         link = list_first(replies);
     }
 }
 
 /* ---- delivering ---- */
 
-static void make_due(struct node *node, struct hint_queue *queue)
+static void make_due(struct copies *copies, struct hint_queue *queue)
 {
-    queue->send_at_ms = node->now_ms;
+    queue->send_at_ms = copies->ctx->now_ms;
     queue->pause_ms = 0;
-    node->copies->hints->look_at_ms = node->now_ms;
+    copies->hints->look_at_ms = copies->ctx->now_ms;
 }
 
-void hints_met(struct node *node, node_id peer)
+void hints_met(struct copies *copies, node_id peer)
 {
-    struct list *queues = &node->copies->hints->store.queues;
+    struct list *queues = &copies->hints->store.queues;
     for (struct list *link = queues->next; link != queues; link = link->next) {
         struct hint_queue *queue = LIST_ITEM(link, struct hint_queue, link);
         if (queue->target == peer) {
-            make_due(node, queue);
+            make_due(copies, queue);
         }
     }
 }
 
-void hints_acknowledged(struct node *node, node_id from, struct reader *r)
+void hints_acknowledged(struct copies *copies, node_id from, struct reader *r)
 {
-    struct hints *hints = node->copies->hints;
+    struct hints *hints = copies->hints;
     struct hint_batch ack;
     hint_batch_read(r, &ack);
     struct hint_queue *queue = r->failed ? NULL : hint_store_queue(&hints->store, from, ack.group);
@@ -139,8 +140,8 @@ void hints_acknowledged(struct node *node, node_id from, struct reader *r)
     }
     const size_t count = queue->batch_count;
     queue->batch_count = 0;
-    make_due(node, queue);
-    hints->delivered_total += hint_store_remove(&hints->store, node->wal, queue, count);
+    make_due(copies, queue);
+    hints->delivered_total += hint_store_remove(&hints->store, copies->ctx->wal, queue, count);
 }
 
 static struct bytes record_at(struct list *link)
@@ -150,10 +151,10 @@ static struct bytes record_at(struct list *link)
 
 /* A batch keeps its id and its hints until it is acknowledged, so any acknowledgement of it counts.
  * The id is random because one that is late may reach the next process of this node. */
-static void begin_batch(struct node *node, struct hint_queue *queue)
+static void begin_batch(struct node_context *ctx, struct hint_queue *queue)
 {
     size_t size = 0;
-    queue->batch_id = prng_next(&node->prng);
+    queue->batch_id = prng_next(&ctx->prng);
     for (struct list *link = queue->items.next; link != &queue->items && size < BATCH_SIZE;
          link = link->next) {
         size += record_at(link).size;
@@ -161,10 +162,10 @@ static void begin_batch(struct node *node, struct hint_queue *queue)
     }
 }
 
-static void append_batch(struct node *node, struct hint_queue *queue, struct buf *out)
+static void append_batch(struct node_context *ctx, struct hint_queue *queue, struct buf *out)
 {
     if (queue->batch_count == 0) {
-        begin_batch(node, queue);
+        begin_batch(ctx, queue);
     }
     struct writer w = writer_of(buf_reserve(out, HINT_BATCH_HEAD_SIZE), HINT_BATCH_HEAD_SIZE);
     hint_batch_write(&w, &(struct hint_batch){.id = queue->batch_id, .group = queue->group});
@@ -179,44 +180,44 @@ static void append_batch(struct node *node, struct hint_queue *queue, struct buf
 
 /* The target is this node if it forwarded the write while its own copy did not serve yet. The queue
  * may then be gone on return. */
-static void send_batch(struct node *node, struct hint_queue *queue)
+static void send_batch(struct copies *copies, struct hint_queue *queue)
 {
-    if (queue->target == node->self) {
+    if (queue->target == copies->ctx->self) {
         struct buf batch = {0};
-        append_batch(node, queue, &batch);
+        append_batch(copies->ctx, queue, &batch);
         struct reader r = reader_of(buf_bytes(&batch));
-        hints_receive(node, node->self, node->view.map->version, &r);
+        hints_receive(copies, copies->ctx->self, copies->ctx->view.map->version, &r);
         buf_deinit(&batch);
         return;
     }
-    const struct peer *peer = node_peer(node, queue->target);
+    const struct peer *peer = links_peer(copies->links, queue->target);
     const bool may_send =
-        peer != NULL && peer->connected && node_has_version(node, CLUSTER_VERSION_2);
-    struct buf *out = may_send ? node_send_begin(node, queue->target, PEER_HINTS) : NULL;
+        peer != NULL && peer->connected && node_has_version(copies->ctx, CLUSTER_VERSION_2);
+    struct buf *out = may_send ? links_send_begin(copies->links, queue->target, PEER_HINTS) : NULL;
     if (out != NULL) {
-        append_batch(node, queue, out);
-        node_send_end(node, queue->target);
+        append_batch(copies->ctx, queue, out);
+        links_send_end(copies->links, queue->target);
     }
 }
 
-static bool has_target_left(const struct node *node, const struct hint_queue *queue)
+static bool has_target_left(const struct node_context *ctx, const struct hint_queue *queue)
 {
-    const struct cluster_shard *shard = cluster_map_shard(node->view.map, queue->group);
-    return node->view.map->version >= queue->map_version &&
+    const struct cluster_shard *shard = cluster_map_shard(ctx->view.map, queue->group);
+    return ctx->view.map->version >= queue->map_version &&
            (shard == NULL || !cluster_members_have(&shard->replicas, queue->target));
 }
 
-static void back_off(const struct node *node, struct hint_queue *queue)
+static void back_off(const struct node_context *ctx, struct hint_queue *queue)
 {
     const uint32_t pause_ms = queue->pause_ms > 0 ? 2 * queue->pause_ms : PAUSE_MIN_MS;
     queue->pause_ms = pause_ms < PAUSE_MAX_MS ? pause_ms : PAUSE_MAX_MS;
-    queue->send_at_ms = node->now_ms + queue->pause_ms;
+    queue->send_at_ms = ctx->now_ms + queue->pause_ms;
 }
 
-void hints_turn(struct node *node)
+void hints_turn(struct copies *copies)
 {
-    struct hints *hints = node->copies->hints;
-    if (node->now_ms < hints_deadline(node)) {
+    struct hints *hints = copies->hints;
+    if (copies->ctx->now_ms < hints_deadline(copies)) {
         return;
     }
     hints->look_at_ms = UINT64_MAX;
@@ -224,35 +225,36 @@ void hints_turn(struct node *node)
     while (link != &hints->store.queues) {
         struct hint_queue *queue = LIST_ITEM(link, struct hint_queue, link);
         link = link->next;
-        if (has_target_left(node, queue)) {
-            hints->dropped_total += hint_store_remove(&hints->store, node->wal, queue, SIZE_MAX);
+        if (has_target_left(copies->ctx, queue)) {
+            hints->dropped_total +=
+                hint_store_remove(&hints->store, copies->ctx->wal, queue, SIZE_MAX);
             continue;
         }
-        const bool is_due = node->now_ms >= queue->send_at_ms;
+        const bool is_due = copies->ctx->now_ms >= queue->send_at_ms;
         if (is_due) {
-            back_off(node, queue);
+            back_off(copies->ctx, queue);
         }
         if (queue->send_at_ms < hints->look_at_ms) {
             hints->look_at_ms = queue->send_at_ms;
         }
         if (is_due) {
-            send_batch(node, queue);
+            send_batch(copies, queue);
         }
     }
 }
 
-uint64_t hints_deadline(const struct node *node)
+uint64_t hints_deadline(const struct copies *copies)
 {
-    const struct hints *hints = node->copies->hints;
-    return hints->store.count > 0 && copies_may_run(node) ? hints->look_at_ms : UINT64_MAX;
+    const struct hints *hints = copies->hints;
+    return hints->store.count > 0 && copies_may_run(copies) ? hints->look_at_ms : UINT64_MAX;
 }
 
-struct hint_store *hints_store(struct node *node)
+struct hint_store *hints_store(struct copies *copies)
 {
-    return &node->copies->hints->store;
+    return &copies->hints->store;
 }
 
-uint64_t hints_dropped(const struct node *node)
+uint64_t hints_dropped(const struct copies *copies)
 {
-    return node->copies->hints->dropped_total;
+    return copies->hints->dropped_total;
 }

@@ -33,6 +33,8 @@
 #include "core/cluster/epoch.h"
 #include "node/context/context.h"
 #include "node/leaderless/copies.h"
+#include "node/leaderless/private.h"
+#include "node/links/links.h"
 #include "node/router/map_change.h"
 
 /* After an answer: the new map is on its way, or something has to change first. */
@@ -57,13 +59,13 @@ struct moving {
 
 static const struct cluster_shard *shard_of(const struct copy *copy)
 {
-    return cluster_map_shard(copy->node->view.map, copy->group);
+    return cluster_map_shard(copy->ctx->view.map, copy->group);
 }
 
 void moving_stop(struct copy *copy)
 {
     if (copy->moving != NULL) {
-        node_change_map_cancel(copy->node, &copy->moving->change);
+        router_change_map_cancel(copy->copies->router, &copy->moving->change);
         heap_free(copy->moving);
         copy->moving = NULL;
     }
@@ -89,9 +91,9 @@ static uint64_t step_version(const struct cluster_map *map, const struct cluster
 static struct moving *step_of(struct copy *copy, const struct cluster_shard *shard)
 {
     const bool is_due = shard != NULL && cluster_shard_is_moving(shard) &&
-                        (cluster_members_have(&shard->target, copy->node->self) ||
+                        (cluster_members_have(&shard->target, copy->ctx->self) ||
                          cluster_members_same(&shard->replicas, &shard->target));
-    const uint64_t about = is_due ? step_version(copy->node->view.map, shard) : 0;
+    const uint64_t about = is_due ? step_version(copy->ctx->view.map, shard) : 0;
     if (copy->moving != NULL && (!is_due || copy->moving->about != about)) {
         moving_stop(copy);
     }
@@ -152,19 +154,18 @@ static size_t merge(const struct moving *moving,
     return count;
 }
 
-static bool is_lost(const struct node *node, node_id id)
+static bool is_lost(const struct copies *copies, node_id id)
 {
-    const struct cluster_node *member = cluster_map_node(node->view.map, id);
+    const struct cluster_node *member = cluster_map_node(copies->ctx->view.map, id);
     return member == NULL || cluster_node_is_lost(member) ||
-           (member->state == CLUSTER_NODE_REMOVING &&
-            node_silent_ms(node, id) >= node_dead_after_ms(node));
+           (member->state == CLUSTER_NODE_REMOVING && peer_is_dead(copies->links, id));
 }
 
-static bool may_give_up(const struct node *node, const struct cluster_members *replicas)
+static bool may_give_up(const struct node_context *ctx, const struct cluster_members *replicas)
 {
-    bool may = node->options.gives_up_lost;
+    bool may = ctx->options.gives_up_lost;
     for (size_t i = 0; i < replicas->count; i++) {
-        may = may || cluster_node_is_lost(cluster_map_node(node->view.map, replicas->nodes[i]));
+        may = may || cluster_node_is_lost(cluster_map_node(ctx->view.map, replicas->nodes[i]));
     }
     return may;
 }
@@ -172,12 +173,12 @@ static bool may_give_up(const struct node *node, const struct cluster_members *r
 bool moving_is_from_nothing(const struct copy *copy)
 {
     const struct cluster_shard *shard = shard_of(copy);
-    if (shard == NULL || !may_give_up(copy->node, &shard->replicas) ||
-        !cluster_members_have(&shard->target, copy->node->self)) {
+    if (shard == NULL || !may_give_up(copy->ctx, &shard->replicas) ||
+        !cluster_members_have(&shard->target, copy->ctx->self)) {
         return false;
     }
     for (size_t i = 0; i < shard->replicas.count; i++) {
-        if (!is_lost(copy->node, shard->replicas.nodes[i])) {
+        if (!is_lost(copy->copies, shard->replicas.nodes[i])) {
             return false;
         }
     }
@@ -191,7 +192,7 @@ static bool have_drained(const struct copy *copy, const struct cluster_shard *sh
     for (size_t i = 0; i < shard->abandoned.count && have; i++) {
         const node_id id = shard->abandoned.nodes[i];
         const struct report *report = report_of(copy->moving, id);
-        have = (report != NULL && report->is_done) || is_lost(copy->node, id);
+        have = (report != NULL && report->is_done) || is_lost(copy->copies, id);
     }
     return have;
 }
@@ -200,10 +201,10 @@ static bool have_drained(const struct copy *copy, const struct cluster_shard *sh
  * replicas, two of which will never come back, the last one has whatever there is. */
 static bool is_enough(const struct copy *copy, const struct cluster_members *replicas, size_t heard)
 {
-    bool are_lost = heard > 0 || may_give_up(copy->node, replicas);
+    bool are_lost = heard > 0 || may_give_up(copy->ctx, replicas);
     for (size_t i = 0; i < replicas->count; i++) {
         const node_id id = replicas->nodes[i];
-        are_lost = are_lost && (report_of(copy->moving, id) != NULL || is_lost(copy->node, id));
+        are_lost = are_lost && (report_of(copy->moving, id) != NULL || is_lost(copy->copies, id));
     }
     return (heard > 0 && 2 * heard >= replicas->count) || are_lost;
 }
@@ -234,7 +235,7 @@ static bool is_reached(const struct copy *copy, const struct cluster_shard *shar
     size_t lost = 0; /* Replicas that only keep a seat for their successors. */
     for (size_t i = 0; i < shard->target.count; i++) {
         const node_id id = shard->target.nodes[i];
-        if (cluster_node_is_lost(cluster_map_node(copy->node->view.map, id)) &&
+        if (cluster_node_is_lost(cluster_map_node(copy->ctx->view.map, id)) &&
             cluster_members_have(&shard->replicas, id)) {
             lost++;
             continue;
@@ -255,7 +256,7 @@ static void forget_lost_reports(const struct copy *copy)
 {
     struct moving *moving = copy->moving;
     for (size_t i = moving->count; i > 0; i--) {
-        if (is_lost(copy->node, moving->reports[i - 1].node)) {
+        if (is_lost(copy->copies, moving->reports[i - 1].node)) {
             moving->reports[i - 1] = moving->reports[--moving->count];
             moving->has_aim = false;
         }
@@ -268,7 +269,7 @@ static void answered(struct map_change *change)
 {
     struct copy *copy = change->owner;
     copy->moving->is_asking = false;
-    copy->moving->wait_until_ms = copy->node->now_ms + PAUSE_MS;
+    copy->moving->wait_until_ms = copy->ctx->now_ms + PAUSE_MS;
 }
 
 static void tell_of_lost(const struct copy *copy, const struct cluster_shard *shard)
@@ -301,16 +302,16 @@ static void ask_for_placed(struct copy *copy, const struct cluster_shard *shard)
     moving->is_asking = true;
     moving->change.done = answered;
     moving->change.owner = copy;
-    node_change_map(copy->node, &moving->change, &command, 0);
+    router_change_map(copy->copies->router, &moving->change, &command, 0);
 }
 
-static bool is_first_alive(const struct node *node, const struct cluster_members *target)
+static bool is_first_alive(const struct copies *copies, const struct cluster_members *target)
 {
     size_t at = 0;
-    while (at < target->count && !node_peer_is_live(node, target->nodes[at])) {
+    while (at < target->count && !peer_is_live(copies->links, target->nodes[at])) {
         at++;
     }
-    return at < target->count && target->nodes[at] == node->self;
+    return at < target->count && target->nodes[at] == copies->ctx->self;
 }
 
 /* The second step, at a replica that leaves. */
@@ -331,22 +332,22 @@ static void drain(struct copy *copy, const struct cluster_shard *shard)
 
 void moving_turn(struct copy *copy)
 {
-    const struct node *node = copy->node;
+    const struct copies *copies = copy->copies;
     const struct cluster_shard *shard = shard_of(copy);
     struct moving *moving = step_of(copy, shard);
     if (moving == NULL) {
         return;
     }
-    if (!cluster_members_have(&shard->target, node->self)) {
+    if (!cluster_members_have(&shard->target, copies->ctx->self)) {
         drain(copy, shard);
         return;
     }
     forget_lost_reports(copy);
     if (!copy->is_new) {
-        note(moving, node->self, false, &copy->core.applied);
+        note(moving, copies->ctx->self, false, &copy->core.applied);
     }
-    if (moving->is_asking || node->now_ms < moving->wait_until_ms ||
-        !is_first_alive(node, &shard->target)) {
+    if (moving->is_asking || copies->ctx->now_ms < moving->wait_until_ms ||
+        !is_first_alive(copies, &shard->target)) {
         return;
     }
     moving->has_aim = moving->has_aim || find_aim(copy, shard);

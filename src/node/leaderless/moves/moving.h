@@ -3,9 +3,9 @@
 #define Q_NODE_LEADERLESS_MOVES_MOVING_H
 
 #include "core/leaderless/message.h"
+#include "node/parts.h"
 
 struct copy;
-struct node;
 
 /* A peer reported its V. */
 void moving_reported(struct copy *copy, node_id from, const struct leaderless_message *report);

@@ -16,7 +16,7 @@ static hlc_time newest_left(const struct copy *copy, const struct holders *holde
     hlc_time newest = 0;
     for (size_t i = 0; i < copy->core.applied.count; i++) {
         const struct dot entry = copy->core.applied.entries[i];
-        if (!holders_has_origin(holders, entry.origin) && entry.origin != copy->node->self) {
+        if (!holders_has_origin(holders, entry.origin) && entry.origin != copy->ctx->self) {
             newest = entry.hlc > newest ? entry.hlc : newest;
         }
     }
@@ -38,8 +38,8 @@ static bool agree(const struct vector *a, const struct vector *b, const struct h
 
 void parting_reported(struct copy *copy, node_id from, const struct leaderless_message *report)
 {
-    const struct cluster_shard *shard = cluster_map_shard(copy->node->view.map, copy->group);
-    const struct holders holders = copy_holders(copy->node, copy->group);
+    const struct cluster_shard *shard = cluster_map_shard(copy->ctx->view.map, copy->group);
+    const struct holders holders = copy_holders(copy->copies, copy->group);
     struct parting *parting = &copy->parting;
     if (report->map_version < shard->changed) {
         return;
@@ -84,7 +84,7 @@ void parting_recover(struct copy *copy)
     if (core->applied.count < VECTOR_MAX) {
         return;
     }
-    const struct holders holders = copy_holders(copy->node, copy->group);
+    const struct holders holders = copy_holders(copy->copies, copy->group);
     for (size_t i = 0; i < core->applied.count; i++) {
         if (core->applied.entries[i].hlc <= core->applied.floor) {
             origin_stream_trim(&core->origins[i].stream, core->applied.floor);
@@ -95,14 +95,14 @@ void parting_recover(struct copy *copy)
 
 bool parting_is_due(const struct copy *copy)
 {
-    const struct holders holders = copy_holders(copy->node, copy->group);
+    const struct holders holders = copy_holders(copy->copies, copy->group);
     return !copy->is_new && newest_left(copy, &holders) != 0;
 }
 
 void parting_turn(struct copy *copy)
 {
-    const struct cluster_shard *shard = cluster_map_shard(copy->node->view.map, copy->group);
-    const struct holders holders = copy_holders(copy->node, copy->group);
+    const struct cluster_shard *shard = cluster_map_shard(copy->ctx->view.map, copy->group);
+    const struct holders holders = copy_holders(copy->copies, copy->group);
     const hlc_time newest = newest_left(copy, &holders);
     struct parting *parting = &copy->parting;
     if (newest == 0 || copy->is_new || copy->is_apart || cluster_shard_is_moving(shard) ||
@@ -112,7 +112,7 @@ void parting_turn(struct copy *copy)
     parting->end = 0;
     if (newest <= copy->core.applied.floor) {
         free_places(copy, &holders);
-    } else if (newest <= copy->node->copies->stable.time && all_agree(copy, shard)) {
+    } else if (newest <= copy->copies->stable.time && all_agree(copy, shard)) {
         const struct vector all = {.floor = newest};
         copy_log_jump(copy, &all);
         parting->end = copy->last;

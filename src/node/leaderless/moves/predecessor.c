@@ -3,6 +3,7 @@
 #include "base/mark.h"
 #include "db/machine/versions.h"
 #include "node/context/context.h"
+#include "node/leaderless/private.h"
 #include "node/leaderless/repair/page.h"
 
 /* Looked at for one page. Fewer than for a transfer: a successor on the same node takes them in
@@ -13,7 +14,7 @@
 
 void predecessor_follow_map(struct copy *copy)
 {
-    const struct cluster_map *map = copy->node->view.map;
+    const struct cluster_map *map = copy->ctx->view.map;
     const struct cluster_shard *shard = cluster_map_shard(map, copy->group);
     const struct cluster_keyspace *successor = cluster_map_successor(map, shard->keyspace);
     const uint64_t sealed = successor != NULL ? successor->sealed : 0;
@@ -27,7 +28,7 @@ void predecessor_follow_map(struct copy *copy)
 
 static bool has_logged_all(const struct copy *copy)
 {
-    const size_t self = vector_place(&copy->core.applied, copy->node->self);
+    const size_t self = vector_place(&copy->core.applied, copy->ctx->self);
     return copy->core.origins[self].logged <= copy->core.applied.entries[self].hlc;
 }
 
@@ -47,7 +48,7 @@ static bool has_everything(const struct copy *copy, const struct holders *holder
     for (size_t i = 0; i < holders->count && has; i++) {
         const origin_id origin = holders->members[i].origin;
         const size_t place = vector_place(&copy->seals, origin);
-        has = holders->members[i].node == copy->node->self ||
+        has = holders->members[i].node == copy->ctx->self ||
               (place < copy->seals.count &&
                vector_covers(&copy->core.applied, copy->seals.entries[place]));
     }
@@ -97,14 +98,14 @@ static int add_stored(struct copy *copy,
 
 void predecessor_asked(struct copy *copy, node_id from, const struct leaderless_message *question)
 {
-    struct node *node = copy->node;
-    const struct cluster_shard *asks = cluster_map_shard(node->view.map, question->other);
-    if (copy->is_new || copy->is_apart || question->map_version > node->view.map->version ||
+    struct copies *copies = copy->copies;
+    const struct cluster_shard *asks = cluster_map_shard(copies->ctx->view.map, question->other);
+    if (copy->is_new || copy->is_apart || question->map_version > copies->ctx->view.map->version ||
         asks == NULL || asks->keyspace != copy->successor || copy->successor == KEYSPACE_NONE) {
         return;
     }
-    const struct holders holders = copy_holders(node, copy->group);
-    struct page page = {.node = node, .keyspace = copy->successor, .group = question->other};
+    const struct holders holders = copy_holders(copies, copy->group);
+    struct page page = {.copies = copies, .keyspace = copy->successor, .group = question->other};
     struct leaderless_message message = {
         .number = question->number, .place = question->place, .other = copy->group};
     const bool knows_some = question->applied.count > 0 || question->applied.floor > 0;
@@ -121,8 +122,8 @@ void predecessor_asked(struct copy *copy, node_id from, const struct leaderless_
         has_everything(copy, &holders) && vector_dominates(&message.applied, &copy->core.applied);
     message.are_all_live = holders_live(&holders) == (1u << holders.count) - 1;
     if (err == Q_OK) {
-        page_send(&page, node, from, question->other, &message);
+        page_send(&page, copies, from, question->other, &message);
     }
     buf_deinit(&page.records);
-    node_judge_read(node, err);
+    node_judge_read(copies->ctx, err);
 }

@@ -67,19 +67,19 @@ struct filling {
 
 static const struct cluster_shard *shard_of(const struct copy *copy)
 {
-    return cluster_map_shard(copy->node->view.map, copy->group);
+    return cluster_map_shard(copy->ctx->view.map, copy->group);
 }
 
 static const struct cluster_keyspace *keyspace_of(const struct copy *copy)
 {
-    return cluster_map_keyspace(copy->node->view.map, shard_of(copy)->keyspace);
+    return cluster_map_keyspace(copy->ctx->view.map, shard_of(copy)->keyspace);
 }
 
 void successor_stop(struct copy *copy)
 {
     if (copy->filling != NULL) {
-        node_change_map_cancel(copy->node, &copy->filling->change);
-        node_change_map_cancel(copy->node, &copy->filling->unseal);
+        router_change_map_cancel(copy->copies->router, &copy->filling->change);
+        router_change_map_cancel(copy->copies->router, &copy->filling->unseal);
         heap_free(copy->filling);
         copy->filling = NULL;
     }
@@ -87,7 +87,7 @@ void successor_stop(struct copy *copy)
 
 static void start(struct copy *copy, const struct cluster_keyspace *successor)
 {
-    const struct cluster_map *map = copy->node->view.map;
+    const struct cluster_map *map = copy->ctx->view.map;
     const size_t count = cluster_map_keyspace(map, successor->succeeds)->shard_count;
     struct filling *filling = heap_alloc(sizeof *filling + count * sizeof filling->sources[0]);
     filling->about = successor->created;
@@ -129,16 +129,17 @@ static void take_over(struct copy *copy)
 /* This node's own, if it has one, and another one with each try that came to nothing. */
 static node_id choose_replica(const struct copy *copy, const struct source *source)
 {
-    const struct node *node = copy->node;
-    const struct cluster_shard *shard = cluster_map_shard(node->view.map, source->group);
+    const struct copies *copies = copy->copies;
+    const struct cluster_shard *shard = cluster_map_shard(copies->ctx->view.map, source->group);
     const size_t count = shard != NULL ? shard->replicas.count : 0;
-    if (count > 0 && source->number == 0 && cluster_members_have(&shard->replicas, node->self)) {
-        return node->self;
+    if (count > 0 && source->number == 0 &&
+        cluster_members_have(&shard->replicas, copies->ctx->self)) {
+        return copies->ctx->self;
     }
     for (size_t i = 0; i < count; i++) {
         const node_id id = shard->replicas.nodes[(source->number + i) % count];
-        const struct peer *peer = node_peer(node, id);
-        if (id == node->self || (peer != NULL && peer->connected)) {
+        const struct peer *peer = links_peer(copies->links, id);
+        if (id == copies->ctx->self || (peer != NULL && peer->connected)) {
             return id;
         }
     }
@@ -149,7 +150,7 @@ static node_id choose_replica(const struct copy *copy, const struct source *sour
  * again. */
 static void follow_epoch(const struct copy *copy, struct source *source)
 {
-    const struct cluster_shard *shard = cluster_map_shard(copy->node->view.map, source->group);
+    const struct cluster_shard *shard = cluster_map_shard(copy->ctx->view.map, source->group);
     if (shard != NULL && shard->epoch != source->epoch) {
         *source = (struct source){.group = source->group, .epoch = shard->epoch};
     }
@@ -159,26 +160,27 @@ static void ask_here(struct copy *copy,
                      struct source *source,
                      const struct leaderless_message *question)
 {
-    struct node *node = copy->node;
-    struct copy *here = node_copy(node, source->group);
-    if (node->copies->own_pages == OWN_PAGES_MAX) {
+    struct copies *copies = copy->copies;
+    struct copy *here = groups_copy(copies->groups, source->group);
+    if (copies->own_pages == OWN_PAGES_MAX) {
         source->is_asked = false;
         source->asked_ms = 0;
         source->since_ms = 0;
-        node->copies->fill_at_ms = node->now_ms;
+        copies->fill_at_ms = copies->ctx->now_ms;
     } else if (here != NULL) {
-        node->copies->own_pages++;
-        predecessor_asked(here, node->self, question);
+        copies->own_pages++;
+        predecessor_asked(here, copies->ctx->self, question);
     }
 }
 
 static void ask(struct copy *copy, struct source *source)
 {
-    struct node *node = copy->node;
-    const struct cluster_shard *shard = cluster_map_shard(node->view.map, source->group);
+    struct copies *copies = copy->copies;
+    const struct cluster_shard *shard = cluster_map_shard(copies->ctx->view.map, source->group);
     const bool has_left = shard == NULL || !cluster_members_have(&shard->replicas, source->from);
-    const bool is_silent = node->now_ms >= source->since_ms + GIVE_UP_MS &&
-                           node->now_ms >= pieces_heard_at_ms(node, source->from) + GIVE_UP_MS;
+    const bool is_silent =
+        copies->ctx->now_ms >= source->since_ms + GIVE_UP_MS &&
+        copies->ctx->now_ms >= pieces_heard_at_ms(copies, source->from) + GIVE_UP_MS;
     const bool gives_up = source->is_asked && (has_left || is_silent);
     if (gives_up || has_left) {
         /* Another one may be behind what the first has said at the beginning. */
@@ -186,29 +188,29 @@ static void ask(struct copy *copy, struct source *source)
         source->place = 0;
     }
     if (gives_up || !source->is_asked) {
-        source->number = ++node->copies->fetches;
-        source->since_ms = node->now_ms;
+        source->number = ++copies->fetches;
+        source->since_ms = copies->ctx->now_ms;
         source->is_asked = true;
     }
-    source->asked_ms = node->now_ms;
+    source->asked_ms = copies->ctx->now_ms;
     const struct leaderless_message message = {
         .kind = LEADERLESS_MSG_FETCH,
-        .map_version = node->view.map->version,
+        .map_version = copies->ctx->view.map->version,
         .number = source->number,
         .other = copy->group,
         .place = source->place,
         .applied = source->has,
     };
-    if (source->from == node->self) {
+    if (source->from == copies->ctx->self) {
         ask_here(copy, source, &message);
     } else if (source->from != NODE_NONE) {
-        (void)copy_send(node, source->from, source->group, &message, 0);
+        (void)copy_send(copies, source->from, source->group, &message, 0);
     }
 }
 
 static bool is_due(const struct copy *copy, const struct source *source)
 {
-    const uint64_t now_ms = copy->node->now_ms;
+    const uint64_t now_ms = copy->ctx->now_ms;
     if (source->is_asked) {
         return now_ms >= source->asked_ms + ASK_AGAIN_MS;
     }
@@ -224,9 +226,9 @@ static bool is_due(const struct copy *copy, const struct source *source)
 static void ask_what_is_due(struct copy *copy)
 {
     struct filling *filling = copy->filling;
-    const uint64_t now_ms = copy->node->now_ms;
+    const uint64_t now_ms = copy->ctx->now_ms;
     size_t open = 0;
-    if (log_is_behind(copy->node)) {
+    if (log_is_behind(copy->ctx)) {
         return; /* What comes would only wait in memory. */
     }
     for (size_t i = 0; i < filling->count; i++) {
@@ -275,7 +277,7 @@ void successor_answered(struct copy *copy,
                         const struct leaderless_message *answer,
                         const struct origin_operation *records)
 {
-    struct node *node = copy->node;
+    struct copies *copies = copy->copies;
     struct source *source = find_source(copy, answer->other);
     if (source == NULL || !source->is_asked || source->number != answer->number ||
         source->place != answer->place) {
@@ -290,11 +292,11 @@ void successor_answered(struct copy *copy,
     note(source, answer, copy->filling->sealed);
     /* The next question need not wait for the next beat; nor, when nobody may write, what others
      * have to be told. */
-    const uint64_t sealed_ms = node->now_ms + SEALED_ASK_MS;
+    const uint64_t sealed_ms = copies->ctx->now_ms + SEALED_ASK_MS;
     if (source->place != 0) {
-        node->copies->fill_at_ms = node->now_ms;
-    } else if (copy->filling->sealed != 0 && sealed_ms < node->copies->beat_at_ms) {
-        node->copies->beat_at_ms = sealed_ms;
+        copies->fill_at_ms = copies->ctx->now_ms;
+    } else if (copy->filling->sealed != 0 && sealed_ms < copies->beat_at_ms) {
+        copies->beat_at_ms = sealed_ms;
     }
 }
 
@@ -304,19 +306,19 @@ static void answered(struct map_change *change)
 {
     struct copy *copy = change->owner;
     copy->filling->is_asking = false;
-    copy->filling->wait_until_ms = copy->node->now_ms + (change->result == Q_OK ? 0 : PAUSE_MS);
+    copy->filling->wait_until_ms = copy->ctx->now_ms + (change->result == Q_OK ? 0 : PAUSE_MS);
 }
 
 static void report(struct copy *copy)
 {
     struct filling *filling = copy->filling;
-    struct node *node = copy->node;
+    struct copies *copies = copy->copies;
     const struct cluster_shard *shard = shard_of(copy);
     size_t place = 0;
-    while (place < shard->replicas.count && shard->replicas.nodes[place] != node->self) {
+    while (place < shard->replicas.count && shard->replicas.nodes[place] != copies->ctx->self) {
         place++;
     }
-    if (filling->is_asking || node->now_ms < filling->wait_until_ms ||
+    if (filling->is_asking || copies->ctx->now_ms < filling->wait_until_ms ||
         place == shard->replicas.count || (shard->passed >> place & 1) != 0) {
         return;
     }
@@ -324,21 +326,21 @@ static void report(struct copy *copy)
         .kind = CLUSTER_COMMAND_FILLED,
         .group = copy->group,
         .epoch = shard->epoch,
-        .filler = node->self,
+        .filler = copies->ctx->self,
         .sealed = filling->sealed,
-        .time = filling->sealed != 0 ? node->copies->clock.hlc.last : 0,
+        .time = filling->sealed != 0 ? copies->clock.hlc.last : 0,
     };
     filling->is_asking = true;
     filling->change.done = answered;
     filling->change.owner = copy;
-    node_change_map(node, &filling->change, &command, 0);
+    router_change_map(copies->router, &filling->change, &command, 0);
 }
 
 static void unsealed(struct map_change *change)
 {
     struct copy *copy = change->owner;
     copy->filling->is_unsealing = false;
-    copy->filling->sealed_ms = copy->node->now_ms; /* Once more, if it was not done. */
+    copy->filling->sealed_ms = copy->ctx->now_ms; /* Once more, if it was not done. */
 }
 
 static void unseal(struct copy *copy)
@@ -353,7 +355,7 @@ static void unseal(struct copy *copy)
     filling->is_unsealing = true;
     filling->unseal.done = unsealed;
     filling->unseal.owner = copy;
-    node_change_map(copy->node, &filling->unseal, &command, 0);
+    router_change_map(copy->copies->router, &filling->unseal, &command, 0);
 }
 
 /* ---- turns ---- */
@@ -361,7 +363,7 @@ static void unseal(struct copy *copy)
 static void note_seal(struct copy *copy, uint64_t sealed)
 {
     struct filling *filling = copy->filling;
-    const uint64_t now_ms = copy->node->now_ms;
+    const uint64_t now_ms = copy->ctx->now_ms;
     if (filling->sealed == sealed) {
         return;
     }
@@ -389,7 +391,7 @@ static bool is_applied(const struct copy *copy)
 static bool is_following(const struct copy *copy)
 {
     const struct filling *filling = copy->filling;
-    bool is = copy->node->now_ms >= filling->rest_until_ms;
+    bool is = copy->ctx->now_ms >= filling->rest_until_ms;
     for (size_t i = 0; i < filling->count; i++) {
         is = is && filling->sources[i].has_all && filling->sources[i].are_all_live;
     }
@@ -410,9 +412,9 @@ static bool has_the_last(struct copy *copy)
     if (filling->ticket == 0) {
         copy->filled = filling->sealed;
         copy_save_state(copy);
-        filling->ticket = wal_appended(copy->node->wal);
+        filling->ticket = wal_appended(copy->ctx->wal);
     }
-    return filling->ticket <= wal_durable(copy->node->wal);
+    return filling->ticket <= wal_durable(copy->ctx->wal);
 }
 
 void successor_turn(struct copy *copy)
@@ -437,7 +439,7 @@ void successor_turn(struct copy *copy)
         report(copy);
     }
     if (keyspace->sealed != 0 && !copy->filling->is_unsealing &&
-        copy->node->now_ms >= copy->filling->sealed_ms + SEALED_MS) {
+        copy->ctx->now_ms >= copy->filling->sealed_ms + SEALED_MS) {
         unseal(copy);
     }
 }

@@ -5,12 +5,13 @@
 #include "base/os/heap.h"
 #include "node/context/context.h"
 #include "node/leaderless/moves/successor.h"
+#include "node/leaderless/private.h"
 #include "node/raft/groups.h"
 
 static bool takes(const struct page *page, struct bytes key)
 {
     return page->keyspace == KEYSPACE_NONE ||
-           view_group_of_key(&page->node->view, page->keyspace, key) == page->group;
+           view_group_of_key(&page->copies->ctx->view, page->keyspace, key) == page->group;
 }
 
 bool page_add(void *context, const struct leaderless_record *record)
@@ -45,11 +46,11 @@ void page_add_operation(struct page *page, struct bytes operation)
 
 /* To a successor on this node: nobody else asks himself. */
 static void deliver(const struct page *page,
-                    struct node *node,
+                    struct groups *groups,
                     group_id group,
                     const struct leaderless_message *message)
 {
-    struct copy *copy = node_copy(node, group);
+    struct copy *copy = groups_copy(groups, group);
     struct origin_operation *operations = heap_alloc(page->count * sizeof *operations + 1);
     struct reader r = reader_of(buf_bytes(&page->records));
     for (size_t i = 0; i < page->count; i++) {
@@ -63,21 +64,21 @@ static void deliver(const struct page *page,
 }
 
 void page_send(struct page *page,
-               struct node *node,
+               struct copies *copies,
                node_id to,
                group_id group,
                struct leaderless_message *message)
 {
     message->kind = LEADERLESS_MSG_STATE;
-    message->map_version = node->view.map->version;
+    message->map_version = copies->ctx->view.map->version;
     message->record_count = page->count;
-    if (to == node->self) {
-        deliver(page, node, group, message);
+    if (to == copies->ctx->self) {
+        deliver(page, copies->groups, group, message);
         buf_clear(&page->records);
         page->count = 0;
         return;
     }
-    struct buf *out = copy_send(node, to, group, message, buf_size(&page->records));
+    struct buf *out = copy_send(copies, to, group, message, buf_size(&page->records));
     if (out != NULL) {
         buf_append(out, buf_bytes(&page->records));
     }

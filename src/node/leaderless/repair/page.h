@@ -11,7 +11,7 @@
 
 /* Zeroed but for `node`: empty, and takes whatever comes. */
 struct page {
-    const struct node *node;
+    const struct copies *copies;
     keyspace_id keyspace; /* Only keys that belong to `group` there; KEYSPACE_NONE = all. */
     group_id group;
     struct buf records; /* Owned. */
@@ -24,7 +24,7 @@ bool page_add(void *page, const struct leaderless_record *record);
 void page_add_operation(struct page *page, struct bytes operation);
 /* Sends it, with its number of records, and empties it. */
 void page_send(struct page *page,
-               struct node *node,
+               struct copies *copies,
                node_id to,
                group_id group,
                struct leaderless_message *message);

@@ -42,7 +42,7 @@ struct scrub {
 
 static void wait_until(struct copy *copy, uint64_t due_ms)
 {
-    struct scrubs *scrubs = &copy->node->copies->scrubs;
+    struct scrubs *scrubs = &copy->copies->scrubs;
     copy->checks.is_waiting = true;
     copy->checks.due_ms = due_ms;
     scrubs->look_at_ms = due_ms < scrubs->look_at_ms ? due_ms : scrubs->look_at_ms;
@@ -50,9 +50,9 @@ static void wait_until(struct copy *copy, uint64_t due_ms)
 
 void scrub_schedule(struct copy *copy)
 {
-    const struct node *node = copy->node;
-    const uint64_t due_ms = node->now_ms + node->options.checksum_every_ms;
-    if (node->options.checksum_every_ms > 0 &&
+    const struct node_context *ctx = copy->ctx;
+    const uint64_t due_ms = ctx->now_ms + ctx->options.checksum_every_ms;
+    if (ctx->options.checksum_every_ms > 0 &&
         (!copy->checks.is_waiting || copy->checks.due_ms > due_ms)) {
         copy->checks.repeats = 0;
         wait_until(copy, due_ms);
@@ -62,14 +62,14 @@ void scrub_schedule(struct copy *copy)
 /* It has a whole state, and so have the others; nobody comes or goes. */
 static bool may_compare(const struct copy *copy)
 {
-    const struct cluster_shard *shard = cluster_map_shard(copy->node->view.map, copy->group);
+    const struct cluster_shard *shard = cluster_map_shard(copy->ctx->view.map, copy->group);
     return !copy->is_new && !copy->is_apart && copy->transfer == NULL && copy_is_member(copy) &&
            !cluster_shard_is_moving(shard);
 }
 
-static void free_step(struct node *node)
+static void free_step(struct copies *copies)
 {
-    struct scrub *step = node->copies->scrubs.step;
+    struct scrub *step = copies->scrubs.step;
     if (step == NULL) {
         return;
     }
@@ -79,15 +79,15 @@ static void free_step(struct node *node)
     buf_deinit(&step->slice.page.records);
     buf_deinit(&step->findings);
     heap_free(step);
-    node->copies->scrubs.step = NULL;
-    node->copies->scrubs.look_at_ms = node->now_ms;
+    copies->scrubs.step = NULL;
+    copies->scrubs.look_at_ms = copies->ctx->now_ms;
 }
 
 void scrub_leave(struct copy *copy)
 {
-    const struct scrub *step = copy->node->copies->scrubs.step;
+    const struct scrub *step = copy->copies->scrubs.step;
     if (step != NULL && step->copy == copy) {
-        free_step(copy->node);
+        free_step(copy->copies);
     }
 }
 
@@ -95,27 +95,27 @@ void scrub_leave(struct copy *copy)
 static void end_step(struct scrub *step)
 {
     struct copy *copy = step->copy;
-    wait_until(copy, copy->node->now_ms + copy->node->options.checksum_every_ms);
-    free_step(copy->node);
+    wait_until(copy, copy->ctx->now_ms + copy->ctx->options.checksum_every_ms);
+    free_step(copy->copies);
 }
 
 static void end_round(struct scrub *step)
 {
     struct copy *copy = step->copy;
-    struct node *node = copy->node;
+    struct copies *copies = copy->copies;
     struct copy_checks *checks = &copy->checks;
-    node->copies->scrubs.rounds++;
+    copies->scrubs.rounds++;
     checks->place = 0;
     checks->is_waiting = false;
     checks->differing = checks->splits;
     if (checks->is_open) {
         checks->repeats += checks->repeats < REPEATS_MAX ? 1 : 0;
-        wait_until(copy,
-                   node->now_ms + ((uint64_t)node->options.checksum_every_ms << checks->repeats));
+        wait_until(copy, copies->ctx->now_ms +
+                             ((uint64_t)copies->ctx->options.checksum_every_ms << checks->repeats));
     } else if (copy->machine.meta.applied_index > checks->begun) {
         scrub_schedule(copy);
     }
-    free_step(node);
+    free_step(copies);
 }
 
 /* ---- asking ---- */
@@ -125,7 +125,7 @@ static void send_question(const struct scrub *step, node_id to, bool asks)
     struct copy *copy = step->copy;
     const struct leaderless_message message = {
         .kind = LEADERLESS_MSG_COMPARE,
-        .map_version = copy->node->view.map->version,
+        .map_version = copy->ctx->view.map->version,
         .number = step->number,
         .asks = asks,
         .place = step->slice.place,
@@ -133,24 +133,24 @@ static void send_question(const struct scrub *step, node_id to, bool asks)
         .low = step->slice.now,
         .hash = step->slice.hash,
     };
-    (void)copy_send(copy->node, to, copy->group, &message, 0);
+    (void)copy_send(copy->copies, to, copy->group, &message, 0);
 }
 
 /* Asks about the slice from `place` on, up to `end` if that is not 0. */
 static void ask(struct scrub *step, uint64_t place, uint64_t end)
 {
-    struct node *node = step->copy->node;
+    struct copies *copies = step->copy->copies;
     step->slice.place = place;
     step->slice.end = end;
-    step->slice.now = node->copies->clock.hlc.last;
+    step->slice.now = copies->clock.hlc.last;
     const int err = slice_read(step->copy, &step->slice, SLICE_KEYS, SLICE_BYTES);
     if (err != Q_OK) {
-        node_judge_read(node, err);
+        node_judge_read(copies->ctx, err);
         end_step(step);
         return;
     }
-    step->number = ++node->copies->scrubs.number;
-    step->asked_at_ms = node->now_ms;
+    step->number = ++copies->scrubs.number;
+    step->asked_at_ms = copies->ctx->now_ms;
     for (size_t i = 1; i < step->count; i++) {
         step->opinions[i].has_spoken = false;
         step->opinions[i].is_wrong = false;
@@ -162,7 +162,7 @@ static void ask(struct scrub *step, uint64_t place, uint64_t end)
  */
 static bool all_are_live(const struct copy *copy)
 {
-    const struct holders holders = copy_holders(copy->node, copy->group);
+    const struct holders holders = copy_holders(copy->copies, copy->group);
     bool are_live = true;
     for (size_t i = 0; i < holders.count; i++) {
         are_live = are_live && (holders.members[i].is_live || !holders.members[i].is_now);
@@ -172,10 +172,10 @@ static bool all_are_live(const struct copy *copy)
 
 static void begin_step(struct copy *copy)
 {
-    struct node *node = copy->node;
+    struct copies *copies = copy->copies;
     struct copy_checks *checks = &copy->checks;
     if (!may_compare(copy) || !all_are_live(copy)) {
-        wait_until(copy, node->now_ms + node->options.checksum_every_ms);
+        wait_until(copy, copies->ctx->now_ms + copies->ctx->options.checksum_every_ms);
         return;
     }
     if (checks->place == 0) {
@@ -183,12 +183,12 @@ static void begin_step(struct copy *copy)
         checks->is_open = false;
         checks->splits = 0;
     }
-    const struct holders holders = copy_holders(node, copy->group);
-    const uint64_t wanted = node->options.checksum_step_bytes;
+    const struct holders holders = copy_holders(copies, copy->group);
+    const uint64_t wanted = copies->ctx->options.checksum_step_bytes;
     struct scrub *step = heap_alloc(sizeof *step);
-    node->copies->scrubs.step = step;
+    copies->scrubs.step = step;
     step->copy = copy;
-    step->map_version = node->view.map->version;
+    step->map_version = copies->ctx->view.map->version;
     step->bytes_left = wanted > 0 ? wanted : CHECKSUM_STEP_BYTES;
     for (size_t i = 0; i < holders.count; i++) { /* Itself first. */
         if (holders.members[i].is_now) {
@@ -243,7 +243,7 @@ static struct payload *make_deletion(const struct leaderless_record *of)
  * covers. False when the key is being written. */
 static bool repair(struct copy *copy, const struct opinion *own, const struct opinion *right)
 {
-    struct node *node = copy->node;
+    struct copies *copies = copy->copies;
     if (copy_is_writing(copy, own->is_at ? own->record.key : right->record.key)) {
         return false;
     }
@@ -255,7 +255,7 @@ static bool repair(struct copy *copy, const struct opinion *own, const struct op
         memcpy(payload->data, right->payload.data, payload->size);
     }
     copy_log(copy, COPY_RESTORE, payload, NULL);
-    copies_saw(node, node->copies->clock.hlc.last); /* Deletions are forgotten while it is busy. */
+    copies_saw(copies, copies->clock.hlc.last); /* Deletions are forgotten while it is busy. */
     return true;
 }
 
@@ -302,7 +302,7 @@ static bool was_found(const struct scrub *step, uint64_t finding)
 static void tell(struct scrub *step, const struct outcome *outcome)
 {
     struct copy *copy = step->copy;
-    copy->node->copies->scrubs.repairs += outcome->repaired;
+    copy->copies->scrubs.repairs += outcome->repaired;
     copy->checks.splits += outcome->split;
     if (outcome->repaired > 0) {
         Q_MARK(SCRUB_REPAIRED);
@@ -372,7 +372,7 @@ static void conclude(struct scrub *step)
     own->records = now.page.records;
     own->applied = copy->core.applied;
     if (err != Q_OK) {
-        node_judge_read(copy->node, err);
+        node_judge_read(copy->ctx, err);
         end_step(step);
         return;
     }
@@ -396,9 +396,9 @@ void scrub_answered(struct copy *copy,
                     const struct leaderless_message *answer,
                     const struct origin_operation *records)
 {
-    struct scrub *step = copy->node->copies->scrubs.step;
+    struct scrub *step = copy->copies->scrubs.step;
     if (step == NULL || step->copy != copy || step->number != answer->number ||
-        step->map_version != copy->node->view.map->version) {
+        step->map_version != copy->ctx->view.map->version) {
         return;
     }
     bool all_have_spoken = true;
@@ -425,9 +425,9 @@ void scrub_answered(struct copy *copy,
 
 void scrub_asked(struct copy *copy, node_id from, const struct leaderless_message *question)
 {
-    struct node *node = copy->node;
+    struct copies *copies = copy->copies;
     struct slice slice = {.place = question->place, .end = question->next, .now = question->low};
-    if (!may_compare(copy) || question->map_version != node->view.map->version) {
+    if (!may_compare(copy) || question->map_version != copies->ctx->view.map->version) {
         return;
     }
     if (question->asks) { /* A majority has something else there. */
@@ -442,7 +442,7 @@ void scrub_asked(struct copy *copy, node_id from, const struct leaderless_messag
     }
     const struct leaderless_message answer = {
         .kind = LEADERLESS_MSG_COMPARED,
-        .map_version = node->view.map->version,
+        .map_version = copies->ctx->view.map->version,
         .number = question->number,
         .is_done = is_same,
         .next = slice.next,
@@ -450,22 +450,22 @@ void scrub_asked(struct copy *copy, node_id from, const struct leaderless_messag
         .record_count = is_same ? 0 : slice.page.count,
     };
     struct buf *out =
-        err == Q_OK ? copy_send(node, from, copy->group, &answer, buf_size(&slice.page.records))
+        err == Q_OK ? copy_send(copies, from, copy->group, &answer, buf_size(&slice.page.records))
                     : NULL;
     if (out != NULL) {
         buf_append(out, buf_bytes(&slice.page.records));
     }
     buf_deinit(&slice.page.records);
-    node_judge_read(node, err);
+    node_judge_read(copies->ctx, err);
 }
 
 /* ---- turns ---- */
 
 /* The copy that has waited longest. */
-static struct copy *first_due(const struct node *node)
+static struct copy *first_due(const struct copies *copies)
 {
     struct copy *first = NULL;
-    const struct list *all = &node->copies->all;
+    const struct list *all = &copies->all;
     for (struct list *link = all->next; link != all; link = link->next) {
         struct copy *copy = LIST_ITEM(link, struct copy, link);
         if (copy->checks.is_waiting &&
@@ -476,24 +476,24 @@ static struct copy *first_due(const struct node *node)
     return first;
 }
 
-void scrubs_turn(struct node *node)
+void scrubs_turn(struct copies *copies)
 {
-    struct scrubs *scrubs = &node->copies->scrubs;
-    if (scrubs->step != NULL && node->now_ms >= scrubs->step->asked_at_ms + GIVE_UP_MS) {
+    struct scrubs *scrubs = &copies->scrubs;
+    if (scrubs->step != NULL && copies->ctx->now_ms >= scrubs->step->asked_at_ms + GIVE_UP_MS) {
         end_step(scrubs->step);
     }
-    if (scrubs->step != NULL || node->now_ms < scrubs->look_at_ms) {
+    if (scrubs->step != NULL || copies->ctx->now_ms < scrubs->look_at_ms) {
         return;
     }
-    struct copy *copy = first_due(node);
+    struct copy *copy = first_due(copies);
     scrubs->look_at_ms = copy != NULL ? copy->checks.due_ms : UINT64_MAX;
-    if (copy != NULL && scrubs->look_at_ms <= node->now_ms) {
+    if (copy != NULL && scrubs->look_at_ms <= copies->ctx->now_ms) {
         begin_step(copy);
     }
 }
 
-uint64_t scrubs_deadline(const struct node *node)
+uint64_t scrubs_deadline(const struct copies *copies)
 {
-    const struct scrubs *scrubs = &node->copies->scrubs;
+    const struct scrubs *scrubs = &copies->scrubs;
     return scrubs->step != NULL ? scrubs->step->asked_at_ms + GIVE_UP_MS : scrubs->look_at_ms;
 }

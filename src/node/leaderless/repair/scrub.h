@@ -18,6 +18,7 @@
 #define Q_NODE_LEADERLESS_REPAIR_SCRUB_H
 
 #include "base/ids.h"
+#include "node/parts.h"
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -25,7 +26,6 @@
 
 struct copy;
 struct leaderless_message;
-struct node;
 struct origin_operation;
 struct scrub;
 
@@ -52,8 +52,8 @@ struct scrubs {
 
 /* The copy's state has changed: it is compared some time, if it is ever. */
 void scrub_schedule(struct copy *copy);
-void scrubs_turn(struct node *node);
-uint64_t scrubs_deadline(const struct node *node);
+void scrubs_turn(struct copies *copies);
+uint64_t scrubs_deadline(const struct copies *copies);
 /* The copy goes. */
 void scrub_leave(struct copy *copy);
 

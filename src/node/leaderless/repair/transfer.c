@@ -44,31 +44,32 @@ static void ask(struct copy *copy)
     struct transfer *transfer = copy->transfer;
     const struct leaderless_message message = {
         .kind = LEADERLESS_MSG_FETCH,
-        .map_version = copy->node->view.map->version,
+        .map_version = copy->ctx->view.map->version,
         .number = transfer->number,
         .place = transfer->place,
         .applied = transfer->known,
     };
-    transfer->asked_at_ms = copy->node->now_ms;
-    copy->progress.tried_at_ms = copy->node->now_ms;
-    (void)copy_send(copy->node, transfer->from, copy->group, &message, 0);
+    transfer->asked_at_ms = copy->ctx->now_ms;
+    copy->progress.tried_at_ms = copy->ctx->now_ms;
+    (void)copy_send(copy->copies, transfer->from, copy->group, &message, 0);
 }
 
 static void begin(struct copy *copy, node_id from)
 {
-    struct node *node = copy->node;
+    struct copies *copies = copy->copies;
     Q_CHECK(copy->transfer == NULL);
     log_event(LOG_INFO, "transfer_begins", "shard=%u from=%u new=%d", copy->group, from,
               copy->is_new);
     copy->transfer = heap_alloc(sizeof *copy->transfer);
-    node->copies->transfer_count++;
-    copies_are_busy(node);
+    copies->transfer_count++;
+    copies_are_busy(copies);
     copy->transfer->from = from;
-    copy->transfer->number = ++node->copies->fetches;
+    copy->transfer->number = ++copies->fetches;
     copy->transfer->known = copy->is_new ? (struct vector){0} : copy->core.applied;
-    copy->transfer->heard_at_ms = node->now_ms;
-    if (copy->progress.tried_at_ms == 0 || node->now_ms > copy->progress.tried_at_ms + GIVE_UP_MS) {
-        copy->progress = (struct transfer_progress){.moved_at_ms = node->now_ms};
+    copy->transfer->heard_at_ms = copies->ctx->now_ms;
+    if (copy->progress.tried_at_ms == 0 ||
+        copies->ctx->now_ms > copy->progress.tried_at_ms + GIVE_UP_MS) {
+        copy->progress = (struct transfer_progress){.moved_at_ms = copies->ctx->now_ms};
     }
     ask(copy);
 }
@@ -94,7 +95,7 @@ void transfer_start(struct copy *copy, node_id from)
 
 void transfer_stop(struct copy *copy)
 {
-    copy->node->copies->transfer_count -= copy->transfer != NULL;
+    copy->copies->transfer_count -= copy->transfer != NULL;
     heap_free(copy->transfer);
     copy->transfer = NULL;
 }
@@ -102,21 +103,21 @@ void transfer_stop(struct copy *copy)
 /* A page may be arriving in pieces, or be queued behind other large messages. */
 static uint64_t or_last_piece(const struct copy *copy, uint64_t at_ms)
 {
-    const uint64_t piece_ms = pieces_heard_at_ms(copy->node, copy->transfer->from);
+    const uint64_t piece_ms = pieces_heard_at_ms(copy->copies, copy->transfer->from);
     return piece_ms > at_ms ? piece_ms : at_ms;
 }
 
 uint64_t transfer_stalled_ms(const struct copy *copy)
 {
-    return copy->transfer != NULL ? copy->node->now_ms - copy->progress.moved_at_ms : 0;
+    return copy->transfer != NULL ? copy->ctx->now_ms - copy->progress.moved_at_ms : 0;
 }
 
-void transfer_note_piece(struct node *node, node_id from, struct bytes incoming)
+void transfer_note_piece(struct copies *copies, node_id from, struct bytes incoming)
 {
     struct reader r = reader_of(incoming);
     const uint8_t type = read_u8(&r);
     (void)read_u32(&r); /* The size. */
-    struct copy *copy = node_copy(node, read_u32(&r));
+    struct copy *copy = groups_copy(copies->groups, read_u32(&r));
     struct leaderless_message page;
     if (type != PEER_LEADERLESS || copy == NULL || copy->transfer == NULL ||
         !leaderless_message_peek_state(read_bytes(&r, reader_left(&r)), &page)) {
@@ -127,18 +128,18 @@ void transfer_note_piece(struct node *node, node_id from, struct bytes incoming)
     if (transfer->from == from && transfer->number == page.number && page.other == 0 &&
         page.place >= progress->place && incoming.size > progress->arrived) {
         progress->arrived = incoming.size;
-        progress->moved_at_ms = node->now_ms;
+        progress->moved_at_ms = copies->ctx->now_ms;
     }
 }
 
 /* Any replica that has everything, but that one. */
 static node_id choose_source(const struct copy *copy, node_id but)
 {
-    const struct holders holders = copy_holders(copy->node, copy->group);
-    const size_t salt = (size_t)(copy->node->now_ms / GIVE_UP_MS);
+    const struct holders holders = copy_holders(copy->copies, copy->group);
+    const size_t salt = (size_t)(copy->ctx->now_ms / GIVE_UP_MS);
     for (size_t i = 0; i < holders.count; i++) {
         const struct holder *holder = &holders.members[(salt + i) % holders.count];
-        if (holder->is_now && holder->is_live && holder->node != copy->node->self &&
+        if (holder->is_now && holder->is_live && holder->node != copy->ctx->self &&
             holder->node != but) {
             return holder->node;
         }
@@ -160,7 +161,7 @@ static void give_up(struct copy *copy)
 /* The next replica whose state is to be asked for; NODE_NONE when that has to wait. */
 static node_id choose_other_part(struct copy *copy)
 {
-    const struct holders holders = copy_holders(copy->node, copy->group);
+    const struct holders holders = copy_holders(copy->copies, copy->group);
     bool waits = false;
     for (size_t i = 0; i < holders.count; i++) {
         const struct holder *holder = &holders.members[i];
@@ -168,7 +169,7 @@ static node_id choose_other_part(struct copy *copy)
         while (at < copy->asked_count && copy->asked[at] != holder->node) {
             at++;
         }
-        if (!holder->is_now || holder->node == copy->node->self || at < copy->asked_count) {
+        if (!holder->is_now || holder->node == copy->ctx->self || at < copy->asked_count) {
             continue;
         }
         if (holder->is_live) {
@@ -195,16 +196,16 @@ static void begin_empty(struct copy *copy)
 
 void transfer_turn(struct copy *copy)
 {
-    const struct node *node = copy->node;
+    const struct node_context *ctx = copy->ctx;
     const struct transfer *transfer = copy->transfer;
     if (successor_is(copy)) {
         return;
     }
     if (transfer != NULL &&
-        (node->now_ms >= or_last_piece(copy, transfer->heard_at_ms) + GIVE_UP_MS ||
-         cluster_node_is_lost(cluster_map_node(node->view.map, transfer->from)))) {
+        (ctx->now_ms >= or_last_piece(copy, transfer->heard_at_ms) + GIVE_UP_MS ||
+         cluster_node_is_lost(cluster_map_node(ctx->view.map, transfer->from)))) {
         give_up(copy);
-    } else if (transfer != NULL && node->now_ms >= transfer->asked_at_ms + ASK_AGAIN_MS) {
+    } else if (transfer != NULL && ctx->now_ms >= transfer->asked_at_ms + ASK_AGAIN_MS) {
         ask(copy);
     } else if (transfer == NULL && copy->is_new && choose_source(copy, NODE_NONE) != NODE_NONE) {
         transfer_start(copy, choose_source(copy, NODE_NONE));
@@ -223,11 +224,11 @@ void transfer_turn(struct copy *copy)
 void transfer_asked(struct copy *copy, node_id from, const struct leaderless_message *question)
 {
     /* Under an older map deletions might still be forgotten without regard to who asks. */
-    const bool is_map_old = question->map_version > copy->node->view.map->version;
+    const bool is_map_old = question->map_version > copy->ctx->view.map->version;
     if (copy->is_new || is_map_old) {
         return;
     }
-    struct page page = {.node = copy->node};
+    struct page page = {.copies = copy->copies};
     struct leaderless_message message = {
         .number = question->number,
         .place = question->place,
@@ -237,10 +238,10 @@ void transfer_asked(struct copy *copy, node_id from, const struct leaderless_mes
     const int err = stored_walk(&copy->machine, &message.next, &question->applied, PAGE_KEYS_MAX,
                                 page_add, &page);
     if (err == Q_OK) {
-        page_send(&page, copy->node, from, copy->group, &message);
+        page_send(&page, copy->copies, from, copy->group, &message);
     }
     buf_deinit(&page.records);
-    node_judge_read(copy->node, err);
+    node_judge_read(copy->ctx, err);
 }
 
 /* ---- and the one that asks ---- */
@@ -274,7 +275,7 @@ void transfer_answered(struct copy *copy,
                        const struct leaderless_message *message,
                        const struct origin_operation *records)
 {
-    struct node *node = copy->node;
+    struct node_context *ctx = copy->ctx;
     struct transfer *transfer = copy->transfer;
     if (transfer == NULL || transfer->from != from || transfer->number != message->number ||
         transfer->place != message->place || (transfer->has_upto && message->place == 0)) {
@@ -288,7 +289,7 @@ void transfer_answered(struct copy *copy,
         transfer->has_upto = true;
     }
     transfer->count += message->record_count;
-    transfer->heard_at_ms = node->now_ms;
+    transfer->heard_at_ms = ctx->now_ms;
     if (message->next == 0) {
         finish(copy);
         return;
@@ -296,7 +297,7 @@ void transfer_answered(struct copy *copy,
     if (message->next > copy->progress.place) {
         copy->progress.place = message->next;
         copy->progress.arrived = 0;
-        copy->progress.moved_at_ms = node->now_ms;
+        copy->progress.moved_at_ms = ctx->now_ms;
     }
     transfer->place = message->next;
     ask(copy);

@@ -13,7 +13,7 @@ void transfer_answered(struct copy *copy,
                        const struct origin_operation *records);
 /* The start of a large message from that peer: progress, if it is the page that a transfer awaits.
  */
-void transfer_note_piece(struct node *node, node_id from, struct bytes incoming);
+void transfer_note_piece(struct copies *copies, node_id from, struct bytes incoming);
 void transfer_turn(struct copy *copy);
 /* For how long the transfer that is under way has got no further, over all its attempts. */
 uint64_t transfer_stalled_ms(const struct copy *copy);

@@ -35,7 +35,7 @@ static void describe_copy(const struct copy *copy,
     out->time = version->dot.hlc;
     out->origin = version->dot.origin;
     out->expires_ms =
-        copy_time_to_real(hlc_to_ms(version->expires), copy->node->copies->copy_time.lead_ms);
+        copy_time_to_real(hlc_to_ms(version->expires), copy->copies->copy_time.lead_ms);
     const struct vector *applied = &copy->core.applied;
     for (size_t i = 0; i < applied->count; i++) {
         buf_append_format(&out->has, "%s%" PRIu32 ":%" PRIu64, i > 0 ? " " : "",
@@ -50,12 +50,12 @@ static void describe_copy(const struct copy *copy,
 
 static void answer_from_copy(struct copy *copy, struct node_request *request)
 {
-    struct node *node = copy->node;
+    struct copies *copies = copy->copies;
     struct stored_version stored;
     const int err = stored_read(&copy->machine, request->request.args[0], &stored);
     if (err != Q_OK) {
-        request_fail(node, request, "ERR", "storage: %s", err_text(err));
-        node_judge_read(node, err);
+        request_fail(copies->router, request, "ERR", "storage: %s", err_text(err));
+        node_judge_read(copies->ctx, err);
         return;
     }
     struct inspection inspection = {0};
@@ -64,7 +64,7 @@ static void answer_from_copy(struct copy *copy, struct node_request *request)
     inspection_print(&inspection, &reply);
     inspection_deinit(&inspection);
     stored_release(&copy->machine, &stored);
-    request_finish(node, request, buf_bytes(&reply));
+    request_finish(copies->router, request, buf_bytes(&reply));
     buf_deinit(&reply);
 }
 
@@ -73,17 +73,17 @@ static bool is_filling(const struct copy *copy)
     return copy->is_new;
 }
 
-static hlc_time stable_time(const struct node *node)
+static hlc_time stable_time(const struct copies *copies)
 {
-    return node->copies->stable.time;
+    return copies->stable.time;
 }
 
-static struct buf *begin_large_reply(struct node *node,
+static struct buf *begin_large_reply(struct copies *copies,
                                      const struct remote_request *remote,
                                      size_t size)
 {
     const struct pieces_name name = {{0, remote->origin_incarnation, remote->origin_id}};
-    return pieces_begin(node, remote->origin, PEER_FORWARD_REPLY, name, size);
+    return pieces_begin(copies, remote->origin, PEER_FORWARD_REPLY, name, size);
 }
 
 const struct leaderless_ops LEADERLESS_OPS = {

@@ -16,7 +16,7 @@ struct round {
     struct list link;      /* In rounds->open. */
     struct list id_link;   /* In rounds->by_number. */
     struct list time_link; /* In rounds->by_time: the stream asks for receipts of its write. */
-    struct node *node;
+    struct copies *copies;
     struct node_request *request; /* Borrowed. */
     uint64_t number;              /* Its name in messages. */
     enum leaderless_level level;

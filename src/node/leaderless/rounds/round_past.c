@@ -16,14 +16,14 @@ static bool find_gap(const struct round *round,
                      hlc_time limit,
                      struct cover_gap *out_gap)
 {
-    const struct node *node = round->node;
-    const struct holders holders = copy_holders(node, copy->group);
+    const struct copies *copies = round->copies;
+    const struct holders holders = copy_holders(copies, copy->group);
     out_gap->had = copy->core.applied;
     if (round->past_stage != PAST_UNASKED) {
         (void)vector_merge(&out_gap->had, &round->past.seen);
     }
-    vector_raise_floor(&out_gap->had, node->copies->stable.time);
-    (void)vector_raise(&out_gap->had, (struct dot){UINT64_MAX, node->self});
+    vector_raise_floor(&out_gap->had, copies->stable.time);
+    (void)vector_raise(&out_gap->had, (struct dot){UINT64_MAX, copies->ctx->self});
     token_find_missing(&round->token, copy->group, &holders, &out_gap->had, limit,
                        &out_gap->wanted);
     return out_gap->wanted.count > 0;
@@ -32,7 +32,7 @@ static bool find_gap(const struct round *round,
 bool round_find_gap(const struct round *round, const struct copy *copy, struct cover_gap *out_gap)
 {
     const hlc_time limit = token_merged_time(&round->token);
-    return limit > round->node->copies->stable.time && find_gap(round, copy, limit, out_gap);
+    return limit > round->copies->stable.time && find_gap(round, copy, limit, out_gap);
 }
 
 /* A SET where the last writer wins has a fixed reply, and replaces any string unseen. */
@@ -58,17 +58,16 @@ static bool must_ask(const struct round *round, const struct copy *copy)
 
 static void begin(struct round *round, struct copy *copy)
 {
-    const struct node *node = round->node;
+    const struct node_context *ctx = round->copies->ctx;
     const uint64_t deadline_ms = round->request->deadline_ms;
-    const uint64_t half_ms = deadline_ms > node->now_ms ? (deadline_ms - node->now_ms) / 2 : 0;
-    const uint64_t silence_ms = node->options.election_max_ms;
+    const uint64_t half_ms = deadline_ms > ctx->now_ms ? (deadline_ms - ctx->now_ms) / 2 : 0;
+    const uint64_t silence_ms = ctx->options.election_max_ms;
     past_round_begin(&round->past, round->level,
-                     node->now_ms + (half_ms < silence_ms ? half_ms : silence_ms), deadline_ms);
+                     ctx->now_ms + (half_ms < silence_ms ? half_ms : silence_ms), deadline_ms);
     /* The clock is above the versions that wait in the log, but after a restart not above all that
      * read repair has stored. */
     const struct merging_stored stored = merging_stored_of(copy, round->key);
-    const struct past_answer own = {node->self, node->view.map->version, copy_had(copy),
-                                    stored.time};
+    const struct past_answer own = {ctx->self, ctx->view.map->version, copy_had(copy), stored.time};
     past_round_answered(&round->past, &own);
     round->past.wants_values =
         stored.size <= SMALL_VALUE_SIZE && (!is_overwrite(round) || merging_is_used(copy));
@@ -80,7 +79,7 @@ static void ask(const struct round *round, const struct holders *holders, uint32
 {
     const struct leaderless_message message = {
         .kind = LEADERLESS_MSG_ASK,
-        .map_version = round->node->view.map->version,
+        .map_version = round->copies->ctx->view.map->version,
         .request = round->number,
         .number = 1,
         .asks = round->past.wants_values,
@@ -89,7 +88,7 @@ static void ask(const struct round *round, const struct holders *holders, uint32
     for (size_t i = 0; i < holders->count; i++) {
         const struct holder *holder = &holders->members[i];
         if ((places >> i & 1) != 0 && !past_round_has(&round->past, holder->node)) {
-            (void)copy_send(round->node, holder->node, round->request->group, &message, 0);
+            (void)copy_send(round->copies, holder->node, round->request->group, &message, 0);
         }
     }
 }
@@ -98,7 +97,7 @@ enum past_outcome round_learn_past(struct round *round,
                                    struct copy *copy,
                                    const struct holders *holders)
 {
-    const uint64_t now_ms = round->node->now_ms;
+    const uint64_t now_ms = round->copies->ctx->now_ms;
     if (round->past_stage == PAST_KNOWN) {
         return PAST_DONE;
     }
@@ -116,7 +115,7 @@ enum past_outcome round_learn_past(struct round *round,
         round->after = round->past.newest > round->after ? round->past.newest : round->after;
     } else if (outcome == PAST_WAITS && past_round_is_due(&round->past, now_ms)) {
         /* Spare replicas are asked when the others are late, or may lack the client's past. */
-        const uint32_t fastest = copies_fastest(round->node, holders);
+        const uint32_t fastest = copies_fastest(round->copies, holders);
         const bool suffice = is_first && covers && holders_suffice(holders, round->level, fastest);
         ask(round, holders, suffice ? fastest : holders_live(holders));
     }
@@ -136,7 +135,8 @@ void round_take_past(struct round *round, node_id from, const struct leaderless_
         record.key = round->key;
     }
     /* No stamp can be above a version from a wrong clock yet. Other replicas may be enough. */
-    if (hlc_is_ahead(record.version.dot.hlc, copies_wall_ms(round->node), ORIGIN_CLOCK_DRIFT_MS)) {
+    if (hlc_is_ahead(record.version.dot.hlc, copies_wall_ms(round->copies),
+                     ORIGIN_CLOCK_DRIFT_MS)) {
         return;
     }
     const bool is_needed = record.is_merged || !is_overwrite(round);

@@ -56,7 +56,7 @@ static struct bytes whole_answer(const struct round *round, node_id node)
 
 static void ask_here(struct round *round, struct copy *copy, const struct read_ask *ask)
 {
-    const struct copy_return answer_to = {round->node->self, round->number, ask->number};
+    const struct copy_return answer_to = {round->copies->ctx->self, round->number, ask->number};
     if (ask->takes_in != NODE_NONE) {
         Q_MARK(LEADERLESS_TAKEN_IN);
         (void)copy_repair(copy, whole_answer(round, ask->takes_in), &answer_to);
@@ -70,34 +70,34 @@ static void ask_here(struct round *round, struct copy *copy, const struct read_a
                                                 .number = ask->number,
                                                 .asks = ask->wants_value,
                                                 .key = round->key};
-    copy_asked(copy, round->node->self, &question);
+    copy_asked(copy, round->copies->ctx->self, &question);
 }
 
 /* The next question that is due; false when there is none now. */
 static bool ask_next(struct round *round, struct copy *copy, const struct holders *holders)
 {
-    struct node *node = round->node;
+    struct copies *copies = round->copies;
     struct read_ask ask;
-    if (!read_round_next(&round->read, holders, node->now_ms, &ask)) {
+    if (!read_round_next(&round->read, holders, copies->ctx->now_ms, &ask)) {
         return false;
     }
     if (ask.is_writeback && round->record == NULL) {
         round->record = whole_record(round);
     }
-    if (ask.node == node->self) {
+    if (ask.node == copies->ctx->self) {
         ask_here(round, copy, &ask);
         return true;
     }
     const struct leaderless_message message = {
         .kind = LEADERLESS_MSG_ASK,
-        .map_version = node->view.map->version,
+        .map_version = copies->ctx->view.map->version,
         .request = round->number,
         .number = ask.number,
         .asks = ask.wants_value,
         .key = round->key,
         .record = ask.is_writeback ? payload_bytes(round->record) : bytes_of(NULL, 0),
     };
-    (void)copy_send(node, ask.node, round->request->group, &message, 0);
+    (void)copy_send(copies, ask.node, round->request->group, &message, 0);
     return true;
 }
 
@@ -136,11 +136,11 @@ static struct dot version_of(const struct leaderless_record *record, hlc_time no
 
 static void finish(struct round *round)
 {
-    struct node *node = round->node;
+    struct copies *copies = round->copies;
     const struct leaderless_record record = found(round);
     struct buf reply = {0};
     /* What the client has seen expire must not come back because of a slow clock. */
-    const uint64_t wall_ms = copies_wall_ms(node);
+    const uint64_t wall_ms = copies_wall_ms(copies);
     const uint64_t seen_ms = hlc_to_ms(round->token.seen);
     const uint64_t now_ms = wall_ms > seen_ms ? wall_ms : seen_ms;
     round_reply(round, &record, now_ms, &reply);
@@ -174,7 +174,7 @@ static bool is_missing_lost(const struct round *round, const struct holders *hol
         vector_covers(&read->seen, read->missing)) {
         return false;
     }
-    const bool is_stable = read->missing.hlc <= round->node->copies->stable.time;
+    const bool is_stable = read->missing.hlc <= round->copies->stable.time;
     for (size_t i = 0; i < holders->count; i++) {
         bool has_answered = false;
         for (size_t k = 0; k < read->place_count; k++) {
@@ -190,7 +190,7 @@ static bool is_missing_lost(const struct round *round, const struct holders *hol
 
 static enum read_outcome judge(struct round *round, const struct holders *holders)
 {
-    const uint64_t now_ms = round->node->now_ms;
+    const uint64_t now_ms = round->copies->ctx->now_ms;
     enum read_outcome outcome = read_round_judge(&round->read, holders, now_ms);
     while (outcome == READ_WAITS && is_missing_lost(round, holders)) {
         token_drop_origin(&round->token, round->request->group, round->read.missing.origin);
@@ -204,11 +204,11 @@ static enum read_outcome judge(struct round *round, const struct holders *holder
  * writes of this node, which the read would have to write back. */
 static struct holders holders_to_ask(const struct round *round)
 {
-    struct holders holders = copy_holders(round->node, round->request->group);
+    struct holders holders = copy_holders(round->copies, round->request->group);
     size_t next = 0;
     for (size_t i = 0; i < holders.count && round->level == LEADERLESS_QUORUM; i++) {
         const struct holder holder = holders.members[i];
-        if (!node_peer_is_spare(round->node, holder.node)) {
+        if (!node_peer_is_spare(round->copies, holder.node)) {
             holders.members[i] = holders.members[next];
             holders.members[next++] = holder;
         }

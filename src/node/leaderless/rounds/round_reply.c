@@ -110,7 +110,7 @@ void round_reply(const struct round *round,
     } else {
         Q_CHECK(op == OP_TTL); /* keyspace_admits lets nothing else in. */
         const uint64_t lead_ms =
-            (request->flags & REQUEST_ABSOLUTE) != 0 ? round->node->copies->copy_time.lead_ms : 0;
+            (request->flags & REQUEST_ABSOLUTE) != 0 ? round->copies->copy_time.lead_ms : 0;
         const uint64_t expires_ms = copy_time_to_real(hlc_to_ms(view.expires), lead_ms);
         reply_integer(reply, is_there ? expiry_left(request, expires_ms, now_ms) : -2);
     }

@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/os/heap.h"
 #include "db/reply.h"
+#include "node/leaderless/private.h"
 #include "node/leaderless/rounds/round_parts.h"
 #include "node/router/requests.h"
 #include "node/router/scan_page.h"
@@ -41,7 +42,7 @@ void round_scan_free(struct round *round)
     }
     for (size_t i = 0; i < scan->question_count; i++) {
         if (scan->questions[i].is_open) {
-            node_cancel(round->node, &scan->questions[i].base);
+            router_cancel(round->copies->router, &scan->questions[i].base);
         }
     }
     heap_free(scan->questions);
@@ -77,7 +78,7 @@ static void on_answer(struct node_request *request, struct bytes reply)
         buf_append(&scan->error, reply);
     }
     if (scan->open_count == 0 || scan->has_lost_replica) {
-        rounds_hurry(round->node);
+        rounds_hurry(round->copies);
     }
 }
 
@@ -87,8 +88,8 @@ static void ask(struct round *round)
     struct round_scan *scan = round->scan;
     struct question *question = &scan->questions[scan->question_count++];
     const struct cluster_shard *shard =
-        cluster_map_shard(round->node->view.map, round->request->group);
-    const uint64_t now_ms = round->node->now_ms;
+        cluster_map_shard(round->copies->ctx->view.map, round->request->group);
+    const uint64_t now_ms = round->copies->ctx->now_ms;
     const uint64_t deadline_ms = round->request->deadline_ms;
     question->round = round;
     question->is_open = true;
@@ -98,7 +99,7 @@ static void ask(struct round *round)
     question->base.is_part = true;
     question->base.done = on_answer;
     scan->open_count++;
-    request_submit(round->node, &question->base, round->request->group);
+    request_submit(round->copies->router, &question->base, round->request->group);
 }
 
 static void ask_for_pages(struct round *round, size_t replica_count)
@@ -178,7 +179,7 @@ static void finish(struct round *round)
 
 bool round_go_on_scanning(struct round *round, struct copy *copy)
 {
-    struct node *node = round->node;
+    struct copies *copies = round->copies;
     struct node_request *request = round->request;
     if (round->scan == NULL) {
         size_t count = 0;
@@ -186,7 +187,7 @@ bool round_go_on_scanning(struct round *round, struct copy *copy)
             count += round->read.places[i].answered != 0;
         }
         if (count == 1 && round->read.places[0].answered != 0 &&
-            round->read.places[0].node == node->self) {
+            round->read.places[0].node == copies->ctx->self) {
             rounds_read_here(copy, request);
             return true;
         }
@@ -200,14 +201,14 @@ bool round_go_on_scanning(struct round *round, struct copy *copy)
         finish(round);
         return true;
     }
-    if (node->now_ms >= request->deadline_ms) {
+    if (copies->ctx->now_ms >= request->deadline_ms) {
         round_refuse(round, "NOREPLICAS", "too few replicas have answered in time");
         return true;
     }
     if (scan->has_lost_replica) {
         round_drop(request); /* Others may suffice: it begins again in a moment. */
-        request_unlink_state(node, request);
-        request_park(node, request);
+        request_unlink_state(copies->router, request);
+        request_park(copies->router, request);
         return true;
     }
     return false;

@@ -15,9 +15,9 @@
  * another type, and the round over. */
 static struct payload *make_record(struct round *round, struct copy *copy, hlc_time time)
 {
-    const struct node *node = round->node;
+    const struct copies *copies = round->copies;
     struct leaderless_record record = {
-        .version = {.dot = {time, node->self},
+        .version = {.dot = {time, copies->ctx->self},
                     .is_tombstone = round->is_deletion,
                     .expires = round->expires},
         .has_deps = true,
@@ -25,13 +25,13 @@ static struct payload *make_record(struct round *round, struct copy *copy, hlc_t
         .key = round->key,
         .value = round->value,
     };
-    token_settle(&record.deps, node->copies->stable.time);
-    record.has_deps = token_is_kept(&record.deps, node->copies->stable.time);
+    token_settle(&record.deps, copies->stable.time);
+    record.has_deps = token_is_kept(&record.deps, copies->stable.time);
     if (merging_is_due(copy, round) && !merging_write(round, copy, &record)) {
         return NULL;
     }
     const size_t most = LEADERLESS_RECORD_HEAD_MAX + record.key.size + record.value.size;
-    struct buf *scratch = &round->node->scratch;
+    struct buf *scratch = &round->copies->ctx->scratch;
     buf_clear(scratch);
     struct writer w = writer_of(buf_reserve(scratch, most), most);
     leaderless_record_encode(&record, &w);
@@ -42,15 +42,14 @@ static struct payload *make_record(struct round *round, struct copy *copy, hlc_t
 }
 
 /* When a SET's key is to expire; 0 = never. */
-static hlc_time expiry_of(struct node *node, const struct request *request)
+static hlc_time expiry_of(struct copies *copies, const struct request *request)
 {
     if ((request->flags & REQUEST_EXPIRES) == 0) {
         return 0;
     }
-    const uint64_t now_ms = copies_wall_ms(node);
+    const uint64_t now_ms = copies_wall_ms(copies);
     const int64_t from_ms =
-        (int64_t)((request->flags & REQUEST_ABSOLUTE) != 0 ? node->copies->copy_time.lead_ms
-                                                           : now_ms);
+        (int64_t)((request->flags & REQUEST_ABSOLUTE) != 0 ? copies->copy_time.lead_ms : now_ms);
     int64_t at_ms = 0;
     if (__builtin_add_overflow(from_ms, request->a, &at_ms)) {
         return hlc_from_ms(HLC_MS_MAX);
@@ -65,14 +64,14 @@ static bool is_too_late(const struct round *round)
 {
     const struct request *request = &round->request->request;
     return request->op == OP_SET && request->b > 0 &&
-           cluster_clock_now(round->node) > (uint64_t)request->b;
+           cluster_clock_now(round->copies->links) > (uint64_t)request->b;
 }
 
 /* Logs it under its stamp, above all that the client has seen and the key has had. NOT_YET: there
  * is no stamp to be had now. */
 static enum written write_once(struct round *round, struct copy *copy)
 {
-    struct node *node = round->node;
+    struct copies *copies = round->copies;
     const hlc_time times[] = {token_newest(&round->token), round->after, copy->since};
     hlc_time after = 0;
     for (size_t i = 0; i < 3; i++) {
@@ -83,7 +82,7 @@ static enum written write_once(struct round *round, struct copy *copy)
         Q_MARK(SUCCESSOR_WRITE_WAITS);
         return NOT_YET;
     }
-    if (!copies_stamp(node, after, &time)) {
+    if (!copies_stamp(copies, after, &time)) {
         Q_MARK(LEADERLESS_NO_STAMP);
         return NOT_YET;
     }
@@ -95,21 +94,21 @@ static enum written write_once(struct round *round, struct copy *copy)
     /* Not earlier: a node that has no stamp to give may not know the time yet. */
     const struct request *request = &round->request->request;
     if (request->op == OP_SET || request->op == OP_RESTORE) {
-        round->expires = expiry_of(node, request);
+        round->expires = expiry_of(copies, request);
     }
     struct payload *payload = make_record(round, copy, time);
     if (payload == NULL) {
         return REFUSED;
     }
     const struct origin_operation operation = {time, payload_bytes(payload)};
-    const struct copy_return answer_to = {node->self, round->number, 0};
+    const struct copy_return answer_to = {copies->ctx->self, round->number, 0};
     round->record = payload_ref(payload);
-    copy_make_stream_room(copy, node->self, 1);
+    copy_make_stream_room(copy, copies->ctx->self, 1);
     leaderless_write(&copy->core, &operation);
-    copies_saw(node, time);
+    copies_saw(copies, time);
     copy_log(copy, COPY_WRITE, payload, &answer_to);
-    write_round_stamped(&round->write, (struct dot){time, node->self});
-    if (round->level >= LEADERLESS_QUORUM && node_has_version(node, CLUSTER_VERSION_2)) {
+    write_round_stamped(&round->write, (struct dot){time, copies->ctx->self});
+    if (round->level >= LEADERLESS_QUORUM && node_has_version(copies->ctx, CLUSTER_VERSION_2)) {
         copy->awaited = time;
         round_await_receipts(round);
     }
@@ -154,13 +153,13 @@ static void ask_to_confirm(const struct round *round, const struct holder *holde
 {
     const struct leaderless_message message = {
         .kind = LEADERLESS_MSG_CONFIRM,
-        .map_version = round->node->view.map->version,
+        .map_version = round->copies->ctx->view.map->version,
         .request = round->number,
         .dot = round->write.dot,
         .key = round->key,
         .record = holder->is_now ? bytes_of(NULL, 0) : payload_bytes(round->record),
     };
-    (void)copy_send(round->node, holder->node, round->request->group, &message, 0);
+    (void)copy_send(round->copies, holder->node, round->request->group, &message, 0);
 }
 
 /* The first time, replicas in force send receipts unasked, if the stream asks for them. Later the
@@ -170,7 +169,7 @@ static void call_on_peers(struct round *round, struct copy *copy, const struct h
     const bool expects_receipts = !round->is_streamed && !list_is_empty(&round->time_link);
     for (size_t i = 0; i < holders->count; i++) {
         const struct holder *holder = &holders->members[i];
-        if (!(expects_receipts && holder->is_now) && holder->node != round->node->self &&
+        if (!(expects_receipts && holder->is_now) && holder->node != round->copies->ctx->self &&
             !write_round_has(&round->write, holder->node)) {
             ask_to_confirm(round, holder);
         }
@@ -202,9 +201,9 @@ void round_end_write(struct round *round)
 
 bool round_go_on_writing(struct round *round)
 {
-    struct node *node = round->node;
+    struct copies *copies = round->copies;
     struct copy *copy = round_copy(round);
-    const struct holders holders = copy_holders(node, round->request->group);
+    const struct holders holders = copy_holders(copies, round->request->group);
     bool is_over = false;
     if (copy != NULL && !round->is_begun && !copy_may_serve(copy)) {
         round_move_on(round);
@@ -213,23 +212,23 @@ bool round_go_on_writing(struct round *round)
     if (copy == NULL || (!round->is_begun && !begin(round, copy, &holders, &is_over))) {
         return is_over;
     }
-    switch (write_round_judge(&round->write, &holders, node->now_ms)) {
+    switch (write_round_judge(&round->write, &holders, copies->ctx->now_ms)) {
     case WRITE_DONE:
         if (round->level == LEADERLESS_QUORUM) {
-            copies_note_quorum(node, &holders, &round->write);
+            copies_note_quorum(copies, &holders, &round->write);
         }
         round_end_write(round);
         return true;
     case WRITE_UNKNOWN:
         Q_MARK(LEADERLESS_WRITE_UNKNOWN);
-        request_fail(node, round->request, "OUTCOMEUNKNOWN",
+        request_fail(copies->router, round->request, "OUTCOMEUNKNOWN",
                      "- fewer replicas than asked for have confirmed the write in time; it may or "
                      "may not take effect");
         return true;
     case WRITE_WAITS:
         /* Nobody else can have it before it is durable here. */
-        if (write_round_has(&round->write, node->self) &&
-            write_round_is_due(&round->write, node->now_ms)) {
+        if (write_round_has(&round->write, copies->ctx->self) &&
+            write_round_is_due(&round->write, copies->ctx->now_ms)) {
             call_on_peers(round, copy, &holders);
         }
         return false;

@@ -30,7 +30,7 @@ struct rounds {
     uint64_t look_at_ms;
 };
 
-void rounds_init(struct node *node)
+void rounds_init(struct copies *copies)
 {
     struct rounds *rounds = heap_alloc(sizeof *rounds);
     list_init(&rounds->open);
@@ -39,13 +39,13 @@ void rounds_init(struct node *node)
         list_init(&rounds->by_time[i]);
     }
     rounds->look_at_ms = UINT64_MAX;
-    node->copies->rounds = rounds;
+    copies->rounds = rounds;
 }
 
-void rounds_deinit(struct node *node)
+void rounds_deinit(struct copies *copies)
 {
-    heap_free(node->copies->rounds);
-    node->copies->rounds = NULL;
+    heap_free(copies->rounds);
+    copies->rounds = NULL;
 }
 
 /* ---- the end ---- */
@@ -72,47 +72,47 @@ void round_drop(struct node_request *request)
  * slept through it. */
 static bool has_successor_taken_over(const struct round *round)
 {
-    const struct node *node = round->node;
-    const struct cluster_keyspace *keyspace = node_keyspace(node, round->request->request.keyspace);
+    const struct node_context *ctx = round->copies->ctx;
+    const struct cluster_keyspace *keyspace = node_keyspace(ctx, round->request->request.keyspace);
     const struct copy *copy = round_copy(round);
     const uint64_t sealed = copy != NULL ? copy->sealed : round->sealed;
-    return cluster_map_shard(node->view.map, round->request->group) == NULL && keyspace != NULL &&
+    return cluster_map_shard(ctx->view.map, round->request->group) == NULL && keyspace != NULL &&
            sealed != 0 && sealed == keyspace->filled;
 }
 
 void round_move_on(struct round *round)
 {
-    struct node *node = round->node;
+    struct router *router = round->copies->router;
     struct node_request *request = round->request;
     if (round->is_write && round->is_begun) {
         /* Everything that was written is in the new shards: so is this, or what has replaced it. */
         if (has_successor_taken_over(round)) {
             round_end_write(round);
         } else {
-            request_say_unknown(node, request);
+            request_say_unknown(router, request);
         }
         return;
     }
     round_drop(request);
-    request_unlink_state(node, request);
-    request_route(node, request);
+    request_unlink_state(router, request);
+    request_route(router, request);
 }
 
 struct copy *round_copy(const struct round *round)
 {
-    return node_copy(round->node, round->request->group);
+    return groups_copy(round->copies->groups, round->request->group);
 }
 
 void round_finish(struct round *round, struct bytes reply)
 {
-    struct node *node = round->node;
+    struct copies *copies = round->copies;
     struct node_request *request = round->request;
-    round->token.map_version = node->view.map->version;
-    token_settle(&round->token, node->copies->stable.time);
+    round->token.map_version = copies->ctx->view.map->version;
+    token_settle(&round->token, copies->stable.time);
     if (request->token != NULL) {
         token_merge(request->token, &round->token);
     }
-    request_finish(node, request, reply);
+    request_finish(copies->router, request, reply);
 }
 
 void round_refuse(struct round *round, const char *prefix, const char *format, ...)
@@ -122,7 +122,7 @@ void round_refuse(struct round *round, const char *prefix, const char *format, .
     va_start(arguments, format);
     (void)vsnprintf(text, sizeof text, format, arguments);
     va_end(arguments);
-    request_refuse(round->node, round->request, prefix, text);
+    request_refuse(round->copies->router, round->request, prefix, text);
 }
 
 void round_refuse_short(struct round *round, const struct holders *holders)
@@ -141,7 +141,8 @@ void round_refuse_short(struct round *round, const struct holders *holders)
 
 /* ---- the beginning ---- */
 
-static enum leaderless_level level_of(const struct node *node, const struct node_request *request)
+static enum leaderless_level level_of(const struct node_context *ctx,
+                                      const struct node_request *request)
 {
     switch (request->request.level) {
     case LEVEL_ONE: return LEADERLESS_ONE;
@@ -152,9 +153,9 @@ static enum leaderless_level level_of(const struct node *node, const struct node
     case LEVEL_LINEARIZABLE:
     case LEVEL_LOCAL: break;
     }
-    const struct cluster_shard *shard = cluster_map_shard(node->view.map, request->group);
+    const struct cluster_shard *shard = cluster_map_shard(ctx->view.map, request->group);
     const struct cluster_keyspace *keyspace =
-        shard != NULL ? cluster_map_keyspace(node->view.map, shard->keyspace) : NULL;
+        shard != NULL ? cluster_map_keyspace(ctx->view.map, shard->keyspace) : NULL;
     const enum cluster_level level = keyspace != NULL ? keyspace->level : CLUSTER_LEVEL_CAUSAL;
     return level == CLUSTER_LEVEL_ONE      ? LEADERLESS_ONE
            : level == CLUSTER_LEVEL_QUORUM ? LEADERLESS_QUORUM
@@ -165,23 +166,23 @@ static enum leaderless_level level_of(const struct node *node, const struct node
 static uint64_t epoch_of(const struct round *round)
 {
     const struct cluster_shard *shard =
-        cluster_map_shard(round->node->view.map, round->request->group);
+        cluster_map_shard(round->copies->ctx->view.map, round->request->group);
     return shard != NULL ? shard->epoch : round->epoch;
 }
 
 /* Answers that carry an earlier number are ignored from now on. */
 static void take_number(struct round *round)
 {
-    struct rounds *rounds = round->node->copies->rounds;
+    struct rounds *rounds = round->copies->rounds;
     round->number = ++rounds->last_number;
     round->epoch = epoch_of(round);
     list_remove(&round->id_link);
     list_append(&rounds->by_number[round->number % BUCKETS], &round->id_link);
 }
 
-static struct round *round_new(struct node *node, struct node_request *request)
+static struct round *round_new(struct copies *copies, struct node_request *request)
 {
-    struct rounds *rounds = node->copies->rounds;
+    struct rounds *rounds = copies->rounds;
     const struct request *asked = &request->request;
     Q_CHECK(asked->arg_count > 0 || asked->op == OP_SCAN);
     const size_t write_size = offsetof(struct round, past) + sizeof(struct past_round);
@@ -189,17 +190,17 @@ static struct round *round_new(struct node *node, struct node_request *request)
     memset(round, 0, offsetof(struct round, read));
     list_init(&round->id_link);
     list_init(&round->time_link);
-    round->node = node;
+    round->copies = copies;
     round->request = request;
     take_number(round);
     /* A SCAN reads any key, to find replicas that suffice. */
     round->key = asked->op == OP_SCAN ? bytes_of("", 1) : asked->args[0];
     /* The empty key cannot be written, so every replica knows the answer; peers refuse to be asked
      * for it. */
-    round->level = round->key.size > 0 ? level_of(node, request) : LEADERLESS_ONE;
+    round->level = round->key.size > 0 ? level_of(copies->ctx, request) : LEADERLESS_ONE;
     round->is_write = op_writes(asked->op);
-    if (node->options.own_copy_ms > 0 && round->level == LEADERLESS_CAUSAL) {
-        round->alone_until_ms = node->now_ms + node->options.own_copy_ms;
+    if (copies->ctx->options.own_copy_ms > 0 && round->level == LEADERLESS_CAUSAL) {
+        round->alone_until_ms = copies->ctx->now_ms + copies->ctx->options.own_copy_ms;
     }
     if (asked->op == OP_SET || asked->op == OP_MSET || asked->op == OP_RESTORE) {
         round->value = asked->args[1];
@@ -214,8 +215,8 @@ static struct round *round_new(struct node *node, struct node_request *request)
     request->round = round;
     request_move(request, REQUEST_COORDINATED);
     list_append(&rounds->open, &round->link);
-    if (rounds->look_at_ms > node->now_ms + LOOK_MS) {
-        rounds->look_at_ms = node->now_ms + LOOK_MS;
+    if (rounds->look_at_ms > copies->ctx->now_ms + LOOK_MS) {
+        rounds->look_at_ms = copies->ctx->now_ms + LOOK_MS;
     }
     return round;
 }
@@ -229,7 +230,7 @@ static bool lacks_past(const struct round *round)
     if (round->alone_until_ms == 0 || round->is_begun || copy == NULL) {
         return false;
     }
-    const struct holders holders = copy_holders(round->node, round->request->group);
+    const struct holders holders = copy_holders(round->copies, round->request->group);
     struct vector missing;
     token_find_missing(&round->token, round->request->group, &holders, &copy->core.applied,
                        UINT64_MAX, &missing);
@@ -237,7 +238,7 @@ static bool lacks_past(const struct round *round)
     for (size_t i = 0; i < missing.count; i++) {
         const struct dot dot = missing.entries[i];
         if (holders_has_origin(&holders, dot.origin) && dot.hlc > holders.stable) {
-            copies_await_stable(round->node, dot.hlc); /* Only a beat may be missing. */
+            copies_await_stable(round->copies, dot.hlc); /* Only a beat may be missing. */
             lacks = true;
         }
     }
@@ -246,7 +247,7 @@ static bool lacks_past(const struct round *round)
 
 static bool wait_for_past(struct round *round)
 {
-    if (round->node->now_ms < round->alone_until_ms) {
+    if (round->copies->ctx->now_ms < round->alone_until_ms) {
         return false;
     }
     round_refuse(round, "CAUSAL",
@@ -296,107 +297,111 @@ static void go_on(struct round *round)
 
 void rounds_read_here(struct copy *copy, struct node_request *request)
 {
-    struct node *node = copy->node;
-    copy->machine.meta.shard_time = hlc_from_ms(copies_wall_ms(node));
+    struct copies *copies = copy->copies;
+    copy->machine.meta.shard_time = hlc_from_ms(copies_wall_ms(copies));
     if (op_has(request->request.op, COMMAND_COUNTS)) {
-        counting_begin(node, &copy->machine, request);
+        counting_begin(copies->router, &copy->machine, request);
         return;
     }
     struct buf reply = {0};
     const int err = machine_read(&copy->machine, &request->request, &reply);
-    request_finish(node, request, buf_bytes(&reply));
+    request_finish(copies->router, request, buf_bytes(&reply));
     buf_deinit(&reply);
-    node_judge_read(node, err);
+    node_judge_read(copies->ctx, err);
 }
 
-static bool needs_round(const struct node *node, const struct node_request *request)
+static bool needs_round(const struct node_context *ctx, const struct node_request *request)
 {
     const enum op op = request->request.op;
     if (op == OP_SCAN) {
-        return level_of(node, request) != LEADERLESS_ONE;
+        return level_of(ctx, request) != LEADERLESS_ONE;
     }
     return !op_has(op, COMMAND_OF_SHARD);
 }
 
 /* A SCAN at LEVEL_LOCAL is the question of a round to one replica (round_scan.c), which answers
  * with what it has, even while it is filled. Nobody can answer in its place. */
-static void take_scan_of_replica(struct node *node, struct node_request *request, struct copy *copy)
+static void take_scan_of_replica(struct copies *copies,
+                                 struct node_request *request,
+                                 struct copy *copy)
 {
-    const bool is_mine = request_is_remote(request) || request->only_to == node->self;
-    if (is_mine && copy != NULL && copies_may_run(node)) {
+    const bool is_mine = request_is_remote(request) || request->only_to == copies->ctx->self;
+    if (is_mine && copy != NULL && copies_may_run(copies)) {
         rounds_read_here(copy, request);
     } else if (is_mine || request->forwarded_to != NODE_NONE ||
-               !forward_send(node, request, request->only_to)) {
-        request_refuse(node, request, "TRYAGAIN", "the replica has gone");
+               !forward_send(copies->router, request, request->only_to)) {
+        request_refuse(copies->router, request, "TRYAGAIN", "the replica has gone");
     }
 }
 
 /* One that was heard lately: the same for all requests of this node, so that it has what their
  * clients wrote before, and another one with each attempt. Else one that may answer all the same:
  * nodes that have nothing in common do not talk. */
-static node_id choose_replica(const struct node *node, struct node_request *request)
+static node_id choose_replica(const struct copies *copies, struct node_request *request)
 {
-    const struct holders holders = copy_holders(node, request->group);
-    const size_t first = (size_t)node->self + request->group + request->attempts;
+    const struct holders holders = copy_holders(copies, request->group);
+    const size_t first = (size_t)copies->ctx->self + request->group + request->attempts;
     node_id chosen = NODE_NONE;
     for (size_t i = 0; i < holders.count; i++) {
         const struct holder *holder = &holders.members[(first + i) % holders.count];
-        if (!holder->is_live || !holder->is_now || holder->node == node->self) {
+        if (!holder->is_live || !holder->is_now || holder->node == copies->ctx->self) {
             continue;
         }
-        const struct peer *peer = node_peer(node, holder->node);
-        if (peer_answers(node, peer) && peer->path.stopping != peer->incarnation) {
+        const struct peer *peer = links_peer(copies->links, holder->node);
+        if (peer_answers(copies->ctx, peer) && peer->stopping != peer->incarnation) {
             chosen = holder->node;
             break;
         }
         chosen = chosen != NODE_NONE ? chosen : holder->node;
     }
     const uint64_t salt = request->id + request->attempts++;
-    return chosen != NODE_NONE ? chosen : groups_guess_leader(node, request->group, salt);
+    return chosen != NODE_NONE ? chosen : groups_guess_leader(copies->groups, request->group, salt);
 }
 
-void rounds_take(struct node *node, struct node_request *request)
+void rounds_take(struct copies *copies, struct node_request *request)
 {
-    struct copy *copy = node_copy(node, request->group);
+    struct copy *copy = groups_copy(copies->groups, request->group);
     if (request->request.op == OP_SCAN && request->request.level == LEVEL_LOCAL &&
         (request->only_to != NODE_NONE || request_is_remote(request))) {
-        take_scan_of_replica(node, request, copy);
+        take_scan_of_replica(copies, request, copy);
         return;
     }
-    if (cluster_map_shard(node->view.map, request->group) == NULL && !request_is_remote(request)) {
-        request_regroup(node, request); /* Its keyspace has other shards now. */
+    if (cluster_map_shard(copies->ctx->view.map, request->group) == NULL &&
+        !request_is_remote(request)) {
+        request_regroup(copies->router, request); /* Its keyspace has other shards now. */
         return;
     }
     const bool is_feed = request->request.op == OP_CHANGES;
-    if (is_feed && copy_feed_forward(node, request)) {
+    if (is_feed && copy_feed_forward(copies, request)) {
         return;
     }
     if (copy != NULL && copy_may_serve(copy)) {
         if (is_feed) {
             copy_feed_read(copy, request);
-        } else if (op_writes(request->request.op) && !admission_takes_write(node, request)) {
+        } else if (op_writes(request->request.op) &&
+                   !admission_takes_write(copies->router, request)) {
             return;
-        } else if (needs_round(node, request)) {
-            go_on(round_new(node, request));
+        } else if (needs_round(copies->ctx, request)) {
+            go_on(round_new(copies, request));
         } else {
             rounds_read_here(copy, request);
         }
         return;
     }
     if (request_is_remote(request)) {
-        forward_reply_retry(node, request);
+        forward_reply_retry(copies->router, request);
         return;
     }
-    const node_id to = choose_replica(node, request);
-    if (to == NODE_NONE || !forward_send(node, request, to)) {
-        request_park(node, request);
+    const node_id to = choose_replica(copies, request);
+    if (to == NODE_NONE || !forward_send(copies->router, request, to)) {
+        request_park(copies->router, request);
     }
 }
 
-void round_expire(struct node *node, struct node_request *request)
+void round_expire(struct copies *copies, struct node_request *request)
 {
     struct round *round = request->round;
-    const struct holders holders = copy_holders(node, request->group);
+    const struct holders holders = copy_holders(copies, request->group);
     if (round->is_begun) {
         go_on(round); /* The rounds of core/leaderless know the same deadline. */
     } else if (round->token.map_version > holders.map_version) {
@@ -419,9 +424,9 @@ void round_expire(struct node *node, struct node_request *request)
 
 /* ---- events ---- */
 
-static struct round *find(const struct node *node, uint64_t number)
+static struct round *find(const struct copies *copies, uint64_t number)
 {
-    struct list *bucket = &node->copies->rounds->by_number[number % BUCKETS];
+    struct list *bucket = &copies->rounds->by_number[number % BUCKETS];
     for (struct list *link = bucket->next; link != bucket; link = link->next) {
         struct round *round = LIST_ITEM(link, struct round, id_link);
         if (round->number == number) {
@@ -431,49 +436,49 @@ static struct round *find(const struct node *node, uint64_t number)
     return NULL;
 }
 
-static void confirmed(struct node *node, uint64_t number, const struct write_confirm *confirm)
+static void confirmed(struct copies *copies, uint64_t number, const struct write_confirm *confirm)
 {
-    struct round *round = find(node, number);
+    struct round *round = find(copies, number);
     if (round != NULL && round->is_write && round->is_begun) {
         write_round_confirmed(&round->write, confirm);
         go_on(round);
     }
 }
 
-void rounds_written(struct node *node, const struct copy_entry *entry)
+void rounds_written(struct copies *copies, const struct copy_entry *entry)
 {
-    struct round *round = find(node, entry->answer_to.request);
-    const struct write_confirm confirm = {
-        .node = node->self, .map_version = node->view.map->version, .dot = entry->dot};
+    struct round *round = find(copies, entry->answer_to.request);
+    const struct write_confirm confirm = {.node = copies->ctx->self,
+                                          .map_version = copies->ctx->view.map->version,
+                                          .dot = entry->dot};
     if (round != NULL) {
         round->has_replaced = entry->has_replaced;
     }
-    confirmed(node, entry->answer_to.request, &confirm);
+    confirmed(copies, entry->answer_to.request, &confirm);
 }
 
-void rounds_confirmed(struct node *node, node_id from, const struct leaderless_message *message)
+void rounds_confirmed(struct copies *copies, node_id from, const struct leaderless_message *message)
 {
     const struct write_confirm confirm = {
         .node = from, .map_version = message->map_version, .dot = message->dot};
-    confirmed(node, message->request, &confirm);
+    confirmed(copies, message->request, &confirm);
 }
 
-static struct list *bucket_of_time(const struct node *node, hlc_time time)
+static struct list *bucket_of_time(const struct copies *copies, hlc_time time)
 {
     /* Fibonacci hashing: stamps differ in their milliseconds or in their counter. */
-    return &node->copies->rounds
-                ->by_time[time * UINT64_C(0x9e3779b97f4a7c15) >> (64 - BUCKET_BITS)];
+    return &copies->rounds->by_time[time * UINT64_C(0x9e3779b97f4a7c15) >> (64 - BUCKET_BITS)];
 }
 
 void round_await_receipts(struct round *round)
 {
     list_remove(&round->time_link);
-    list_append(bucket_of_time(round->node, round->write.dot.hlc), &round->time_link);
+    list_append(bucket_of_time(round->copies, round->write.dot.hlc), &round->time_link);
 }
 
-static struct round *find_by_time(const struct node *node, hlc_time time)
+static struct round *find_by_time(const struct copies *copies, hlc_time time)
 {
-    struct list *bucket = bucket_of_time(node, time);
+    struct list *bucket = bucket_of_time(copies, time);
     for (struct list *link = bucket->next; link != bucket; link = link->next) {
         struct round *round = LIST_ITEM(link, struct round, time_link);
         if (round->write.dot.hlc == time) {
@@ -483,17 +488,18 @@ static struct round *find_by_time(const struct node *node, hlc_time time)
     return NULL;
 }
 
-void rounds_applied(struct node *node, node_id from, const struct leaderless_message *message)
+void rounds_applied(struct copies *copies, node_id from, const struct leaderless_message *message)
 {
     struct reader r = reader_of(message->receipts);
     struct leaderless_receipt receipt;
     while (leaderless_receipt_next(&r, &receipt)) {
-        struct round *round = find_by_time(node, receipt.time);
+        struct round *round = find_by_time(copies, receipt.time);
         if (round == NULL) {
             continue;
         }
-        const struct write_confirm confirm = {
-            .node = from, .map_version = message->map_version, .dot = {receipt.time, node->self}};
+        const struct write_confirm confirm = {.node = from,
+                                              .map_version = message->map_version,
+                                              .dot = {receipt.time, copies->ctx->self}};
         write_round_confirmed(&round->write, &confirm);
         go_on(round);
     }
@@ -525,14 +531,14 @@ static void keep_answer(struct round *round, node_id from, struct bytes bytes, b
 
 /* Written with a clock that was wrong. Nobody else takes it before its time has come, so no quorum
  * can hold it until then: whoever answers with it is no help, and others are asked. */
-static bool is_from_the_future(struct node *node, const struct version *version)
+static bool is_from_the_future(struct copies *copies, const struct version *version)
 {
-    return hlc_to_ms(version->dot.hlc) > copies_earliest_ms(node) + ORIGIN_CLOCK_DRIFT_MS;
+    return hlc_to_ms(version->dot.hlc) > copies_earliest_ms(copies) + ORIGIN_CLOCK_DRIFT_MS;
 }
 
-void rounds_answered(struct node *node, node_id from, const struct leaderless_message *message)
+void rounds_answered(struct copies *copies, node_id from, const struct leaderless_message *message)
 {
-    struct round *round = find(node, message->request);
+    struct round *round = find(copies, message->request);
     if (round != NULL && round->is_write) {
         round_take_past(round, from, message);
         go_on(round);
@@ -546,7 +552,7 @@ void rounds_answered(struct node *node, node_id from, const struct leaderless_me
         const int err = leaderless_record_decode(message->record, &record);
         Q_CHECK(err == Q_OK); /* The message was decoded. */
     }
-    if (round->level >= LEADERLESS_QUORUM && is_from_the_future(node, &record.version)) {
+    if (round->level >= LEADERLESS_QUORUM && is_from_the_future(copies, &record.version)) {
         return;
     }
     struct cells cells = {0};
@@ -568,9 +574,9 @@ void rounds_answered(struct node *node, node_id from, const struct leaderless_me
     go_on(round);
 }
 
-void rounds_leave(struct node *node, group_id group, uint64_t sealed)
+void rounds_leave(struct copies *copies, group_id group, uint64_t sealed)
 {
-    struct rounds *rounds = node->copies->rounds;
+    struct rounds *rounds = copies->rounds;
     struct list left;
     list_init(&left);
     struct list *link = rounds->open.next;
@@ -592,15 +598,15 @@ void rounds_leave(struct node *node, group_id group, uint64_t sealed)
 
 /* ---- time ---- */
 
-void rounds_hurry(struct node *node)
+void rounds_hurry(struct copies *copies)
 {
-    node->copies->rounds->look_at_ms = node->now_ms;
+    copies->rounds->look_at_ms = copies->ctx->now_ms;
 }
 
-void rounds_turn(struct node *node)
+void rounds_turn(struct copies *copies)
 {
-    struct rounds *rounds = node->copies->rounds;
-    if (node->now_ms < rounds->look_at_ms) {
+    struct rounds *rounds = copies->rounds;
+    if (copies->ctx->now_ms < rounds->look_at_ms) {
         return;
     }
     /* Moved aside first: who goes on waiting comes to the same list again. */
@@ -619,10 +625,10 @@ void rounds_turn(struct node *node)
         go_on(LIST_ITEM(link, struct round, link));
         link = list_first(&due);
     }
-    rounds->look_at_ms = list_is_empty(&rounds->open) ? UINT64_MAX : node->now_ms + LOOK_MS;
+    rounds->look_at_ms = list_is_empty(&rounds->open) ? UINT64_MAX : copies->ctx->now_ms + LOOK_MS;
 }
 
-uint64_t rounds_deadline(const struct node *node)
+uint64_t rounds_deadline(const struct copies *copies)
 {
-    return node->copies->rounds->look_at_ms;
+    return copies->rounds->look_at_ms;
 }

@@ -12,37 +12,39 @@
 #define Q_NODE_LEADERLESS_ROUNDS_ROUNDS_H
 
 #include "node/leaderless/copies.h"
-#include "node/node.h"
+#include "node/router/router.h"
 
 struct rounds;
 struct round;
 
-void rounds_init(struct node *node);
-void rounds_deinit(struct node *node);
+void rounds_init(struct copies *copies);
+void rounds_deinit(struct copies *copies);
 
 /* Takes a request whose group is leaderless; it is in no list but that of deadlines. */
-void rounds_take(struct node *node, struct node_request *request);
+void rounds_take(struct copies *copies, struct node_request *request);
 /* The request is over, whatever became of it: its round goes. NULL is fine. */
 void round_drop(struct node_request *request);
 /* Its deadline has come. */
-void round_expire(struct node *node, struct node_request *request);
+void round_expire(struct copies *copies, struct node_request *request);
 
 /* An own write is in the state. */
-void rounds_written(struct node *node, const struct copy_entry *entry);
+void rounds_written(struct copies *copies, const struct copy_entry *entry);
 /* CONFIRMED and ANSWER, from others or from this node. */
-void rounds_confirmed(struct node *node, node_id from, const struct leaderless_message *message);
-void rounds_answered(struct node *node, node_id from, const struct leaderless_message *message);
+void rounds_confirmed(struct copies *copies,
+                      node_id from,
+                      const struct leaderless_message *message);
+void rounds_answered(struct copies *copies, node_id from, const struct leaderless_message *message);
 /* APPLIED: a peer's receipts for writes of this node. */
-void rounds_applied(struct node *node, node_id from, const struct leaderless_message *message);
+void rounds_applied(struct copies *copies, node_id from, const struct leaderless_message *message);
 
 /* Goes on with those that wait for time, for a map, or for an answer that does not come. */
-void rounds_turn(struct node *node);
-uint64_t rounds_deadline(const struct node *node);
+void rounds_turn(struct copies *copies);
+uint64_t rounds_deadline(const struct copies *copies);
 /* The node's copy of the group has gone, sealed like that (copy->sealed): others are asked, or the
  * outcome is not known. */
-void rounds_leave(struct node *node, group_id group, uint64_t sealed);
+void rounds_leave(struct copies *copies, group_id group, uint64_t sealed);
 /* Something has changed that many may wait for. */
-void rounds_hurry(struct node *node);
+void rounds_hurry(struct copies *copies);
 
 /* engine.c */
 struct leaderless_ops;

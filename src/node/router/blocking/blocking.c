@@ -13,9 +13,9 @@
 /* Exchanges with itself in one call; the rest waits for the next turn. */
 #define ROUNDS_MAX 8
 
-struct waits *waits_of(struct node *node)
+struct waits *waits_of(struct router *router)
 {
-    struct waits *waits = node->requests->waits;
+    struct waits *waits = router->waits;
     if (waits != NULL) {
         return waits;
     }
@@ -35,34 +35,34 @@ struct waits *waits_of(struct node *node)
     list_init(&waits->changed);
     list_init(&waits->uncaptured);
     waits->tick_at_ms = UINT64_MAX;
-    node->requests->waits = waits;
+    router->waits = waits;
     return waits;
 }
 
-uint64_t waits_ping_ms(const struct node *node)
+uint64_t waits_ping_ms(const struct node_context *ctx)
 {
-    return node->options.election_max_ms / 2;
+    return ctx->options.election_max_ms / 2;
 }
 
-uint64_t waits_silence_ms(const struct node *node)
+uint64_t waits_silence_ms(const struct node_context *ctx)
 {
-    return (uint64_t)2 * node->options.election_max_ms;
+    return (uint64_t)2 * ctx->options.election_max_ms;
 }
 
-void waits_tick_within(struct node *node, uint64_t delay_ms)
+void waits_tick_within(struct router *router, uint64_t delay_ms)
 {
-    struct waits *waits = waits_of(node);
-    if (node->now_ms + delay_ms < waits->tick_at_ms) {
-        waits->tick_at_ms = node->now_ms + delay_ms;
+    struct waits *waits = waits_of(router);
+    if (router->ctx->now_ms + delay_ms < waits->tick_at_ms) {
+        waits->tick_at_ms = router->ctx->now_ms + delay_ms;
     }
 }
 
 /* ---- messages ---- */
 
-void waits_send(struct node *node, node_id to, const struct wait_message *message)
+void waits_send(struct router *router, node_id to, const struct wait_message *message)
 {
-    if (to == node->self) {
-        struct buf *out = &waits_of(node)->loopback;
+    if (to == router->ctx->self) {
+        struct buf *out = &waits_of(router)->loopback;
         const size_t start = buf_size(out);
         buf_append_uint(out, 0, 4);
         wait_message_write(out, message);
@@ -70,42 +70,43 @@ void waits_send(struct node *node, node_id to, const struct wait_message *messag
         write_u32(&w, (uint32_t)(buf_size(out) - start - 4));
         return;
     }
-    struct peer *peer = node_peer(node, to);
+    struct peer *peer = links_peer(router->links, to);
     if (peer == NULL) {
         return;
     }
     const bool is_for_leader = wait_message_is_for_leader(message);
-    const node_id via = is_for_leader ? peer->path.via : peer->path.waits_via;
+    const node_id via = is_for_leader ? peer->router->path.via : peer->router->path.waits_via;
     if (is_for_leader && via != NODE_NONE) {
-        forward_check_path(node, peer);
+        forward_check_path(router, peer);
     }
-    struct buf *out = relay_send_begin(node, to, via, is_for_leader ? PEER_WAIT : PEER_WAIT_REPLY);
+    struct buf *out =
+        relay_send_begin(router->links, to, via, is_for_leader ? PEER_WAIT : PEER_WAIT_REPLY);
     if (out != NULL) {
         wait_message_write(out, message);
-        relay_send_end(node, to, via);
+        relay_send_end(router->links, to, via);
     }
 }
 
-static void receive(struct node *node, node_id from, struct reader *r)
+static void receive(struct router *router, node_id from, struct reader *r)
 {
     struct wait_message message;
     if (wait_message_read(r, &message)) {
-        (wait_message_is_for_leader(&message) ? sessions_receive : channels_receive)(node, from,
+        (wait_message_is_for_leader(&message) ? sessions_receive : channels_receive)(router, from,
                                                                                      &message);
     }
 }
 
-void blocking_receive(struct node *node,
+void blocking_receive(struct router *router,
                       node_id from,
                       const struct peer_header *header,
                       struct reader *r)
 {
     if (header->type == PEER_WAIT) {
-        node_peer(node, from)->path.waits_via = header->via;
+        links_peer(router->links, from)->router->path.waits_via = header->via;
     }
     /* Epochs begin anew in each process. */
-    if (header->to_incarnation == node->identity.incarnation) {
-        receive(node, from, r);
+    if (header->to_incarnation == router->ctx->identity.incarnation) {
+        receive(router, from, r);
     }
 }
 
@@ -114,35 +115,38 @@ static bool has_work(const struct waits *waits)
     return waits != NULL && (buf_size(&waits->loopback) > 0 || !list_is_empty(&waits->changed));
 }
 
-void blocking_serve(struct node *node)
+void blocking_serve(struct router *router)
 {
-    struct waits *waits = node->requests->waits;
-    for (size_t i = 0; i < ROUNDS_MAX && has_work(waits) && node->failure == Q_OK; i++) {
+    struct waits *waits = router->waits;
+    for (size_t i = 0; i < ROUNDS_MAX && has_work(waits) && router->ctx->failure == Q_OK; i++) {
         struct buf messages = waits->loopback;
         waits->loopback = (struct buf){0};
         struct reader all = reader_of(buf_bytes(&messages));
         while (reader_left(&all) > 0) {
             struct reader one = reader_of(read_sized(&all));
-            receive(node, node->self, &one);
+            receive(router, router->ctx->self, &one);
         }
         buf_deinit(&messages);
-        queues_serve(node);
+        queues_serve(router);
     }
 }
 
 /* ---- events ---- */
 
-void blocking_entry_due(struct replica *replica, raft_index index, const struct raft_entry *entry)
+void blocking_entry_due(struct router *router,
+                        struct replica *replica,
+                        raft_index index,
+                        const struct raft_entry *entry)
 {
-    const struct waits *waits = replica->node->requests->waits;
+    const struct waits *waits = router->waits;
     if (waits != NULL && !list_is_empty(&waits->uncaptured)) {
-        queues_capture(replica, index, entry);
+        queues_capture(router, replica, index, entry);
     }
 }
 
-void blocking_entry_applied(struct replica *replica, raft_index index)
+void blocking_entry_applied(struct router *router, struct replica *replica, raft_index index)
 {
-    struct waits *waits = replica->node->requests->waits;
+    struct waits *waits = router->waits;
     if (waits == NULL || replica->raft.role != RAFT_LEADER || list_is_empty(&waits->all_sessions)) {
         return;
     }
@@ -153,77 +157,76 @@ void blocking_entry_applied(struct replica *replica, raft_index index)
     if (machine_has_flushed(&replica->machine)) {
         queues_all_changed(waits, replica->group);
     }
-    if (index == replica->handover_index) {
-        sessions_note_handover(replica->node, replica->group);
+    if (index == replica->requests->handover_index) {
+        sessions_note_handover(router, replica->group);
     }
 }
 
-void blocking_replica_changed(struct replica *replica, bool is_leaving)
+void blocking_replica_changed(struct router *router, struct replica *replica, bool is_leaving)
 {
-    struct node *node = replica->node;
-    if (node->requests->waits == NULL) {
+    if (router->waits == NULL) {
         return;
     }
     if (is_leaving || replica->raft.role != RAFT_LEADER) {
-        sessions_end_group(node, replica->group);
+        sessions_end_group(router, replica->group);
     }
     if (replica->raft.leader != NODE_NONE) {
-        channels_leader_changed(node, replica->group, replica->raft.leader);
+        channels_leader_changed(router, replica->group, replica->raft.leader);
     }
 }
 
-void blocking_peer_lost(struct node *node, node_id peer)
+void blocking_peer_lost(struct router *router, node_id peer)
 {
-    if (node->requests->waits != NULL) {
-        sessions_peer_lost(node, peer);
-        channels_peer_lost(node, peer);
+    if (router->waits != NULL) {
+        sessions_peer_lost(router, peer);
+        channels_peer_lost(router, peer);
     }
 }
 
-void blocking_group_gone(struct node *node, group_id group)
+void blocking_group_gone(struct router *router, group_id group)
 {
-    if (node->requests->waits != NULL) {
-        channels_group_gone(node, group);
+    if (router->waits != NULL) {
+        channels_group_gone(router, group);
     }
 }
 
-void blocking_turn(struct node *node)
+void blocking_turn(struct router *router)
 {
-    struct waits *waits = node->requests->waits;
+    struct waits *waits = router->waits;
     if (waits == NULL) {
         return;
     }
-    if (node->now_ms >= waits->tick_at_ms) {
+    if (router->ctx->now_ms >= waits->tick_at_ms) {
         waits->tick_at_ms = UINT64_MAX;
-        sessions_tick(node);
-        channels_tick(node);
-        waiters_place(node);
+        sessions_tick(router);
+        channels_tick(router);
+        waiters_place(router);
     }
-    blocking_serve(node);
-    waiters_expire(node);
+    blocking_serve(router);
+    waiters_expire(router);
 }
 
-uint64_t blocking_deadline(const struct node *node)
+uint64_t blocking_deadline(const struct router *router)
 {
-    const struct waits *waits = node->requests->waits;
+    const struct waits *waits = router->waits;
     if (waits == NULL || has_work(waits)) {
-        return waits == NULL ? UINT64_MAX : node->now_ms;
+        return waits == NULL ? UINT64_MAX : router->ctx->now_ms;
     }
     const uint64_t due_ms = timer_heap_next_ms(&waits->timers);
     return due_ms < waits->tick_at_ms ? due_ms : waits->tick_at_ms;
 }
 
-void blocking_stop(struct node *node)
+void blocking_stop(struct router *router)
 {
-    struct waits *waits = node->requests->waits;
+    struct waits *waits = router->waits;
     if (waits == NULL) {
         return;
     }
-    waiters_stop(node);
-    channels_stop(node);
-    sessions_stop(node);
+    waiters_stop(router);
+    channels_stop(router);
+    sessions_stop(router);
     buf_deinit(&waits->loopback);
     timer_heap_deinit(&waits->timers);
     heap_free(waits);
-    node->requests->waits = NULL;
+    router->waits = NULL;
 }

@@ -13,30 +13,33 @@
 #include "node/router/requests.h"
 
 /* Takes a request that its keyspace has admitted and that may wait. It may be answered at once. */
-void blocking_submit(struct node *node, struct node_request *request);
-/* node_cancel of a request in state REQUEST_BLOCKED. */
-void blocking_cancel(struct node *node, struct node_request *request);
+void blocking_submit(struct router *router, struct node_request *request);
+/* router_cancel of a request in state REQUEST_BLOCKED. */
+void blocking_cancel(struct router *router, struct node_request *request);
 
 /* PEER_WAIT and PEER_WAIT_REPLY. */
-void blocking_receive(struct node *node,
+void blocking_receive(struct router *router,
                       node_id from,
                       const struct peer_header *header,
                       struct reader *r);
 /* Entry `index` is applied next. */
-void blocking_entry_due(struct replica *replica, raft_index index, const struct raft_entry *entry);
+void blocking_entry_due(struct router *router,
+                        struct replica *replica,
+                        raft_index index,
+                        const struct raft_entry *entry);
 /* Entry `index` was applied; its batch is not committed. */
-void blocking_entry_applied(struct replica *replica, raft_index index);
+void blocking_entry_applied(struct router *router, struct replica *replica, raft_index index);
 /* The replica has another role or leader, is quarantined, or goes. */
-void blocking_replica_changed(struct replica *replica, bool is_leaving);
+void blocking_replica_changed(struct router *router, struct replica *replica, bool is_leaving);
 /* The peer restarted or its connection broke. */
-void blocking_peer_lost(struct node *node, node_id peer);
-void blocking_group_gone(struct node *node, group_id group);
+void blocking_peer_lost(struct router *router, node_id peer);
+void blocking_group_gone(struct router *router, group_id group);
 
 /* Grants and starts the attempts that have become possible. No batch may be open. */
-void blocking_serve(struct node *node);
-void blocking_turn(struct node *node);
-uint64_t blocking_deadline(const struct node *node);
+void blocking_serve(struct router *router);
+void blocking_turn(struct router *router);
+uint64_t blocking_deadline(const struct router *router);
 /* After all other requests have been answered: answers the waiters, and frees everything. */
-void blocking_stop(struct node *node);
+void blocking_stop(struct router *router);
 
 #endif

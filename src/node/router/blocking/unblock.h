@@ -2,10 +2,10 @@
 #ifndef Q_NODE_ROUTER_BLOCKING_UNBLOCK_H
 #define Q_NODE_ROUTER_BLOCKING_UNBLOCK_H
 
-#include "node/node.h"
+#include "node/router/router.h"
 
 /* Answers the request with `reply`: at once, or if an attempt is under way, when that has found
  * nothing. False if the request does not wait, or has been unblocked before. */
-bool node_unblock(struct node *node, struct node_request *request, struct bytes reply);
+bool router_unblock(struct router *router, struct node_request *request, struct bytes reply);
 
 #endif

@@ -27,9 +27,9 @@ static struct waiter *waiter_at(struct list *link)
     return LIST_ITEM(link, struct waiter, link);
 }
 
-static struct wait_channel *find_channel(struct node *node, group_id group)
+static struct wait_channel *find_channel(struct router *router, group_id group)
 {
-    struct list *bucket = &waits_of(node)->channels[group % SHARD_BUCKETS];
+    struct list *bucket = &waits_of(router)->channels[group % SHARD_BUCKETS];
     for (struct list *link = bucket->next; link != bucket; link = link->next) {
         struct wait_channel *channel = LIST_ITEM(link, struct wait_channel, bucket_link);
         if (channel->group == group) {
@@ -43,7 +43,7 @@ static void stop_searching(struct wait_channel *channel)
 {
     if (channel->is_searching) {
         channel->is_searching = false;
-        node_cancel(channel->node, &channel->search);
+        router_cancel(channel->router, &channel->search);
     }
 }
 
@@ -64,7 +64,7 @@ static void send(struct wait_channel *channel, struct wait_message message)
         message.group = channel->group;
         message.epoch = channel->epoch;
         message.number = channel->sent_count++;
-        waits_send(channel->node, channel->leader, &message);
+        waits_send(channel->router, channel->leader, &message);
     }
 }
 
@@ -83,7 +83,7 @@ void channel_register(struct waiter *waiter)
     send(waiter->channel,
          (struct wait_message){.kind = WAIT_REGISTER,
                                .waiter = waiter->id,
-                               .waited_ms = waiter->node->now_ms - waiter->began_ms,
+                               .waited_ms = waiter->router->ctx->now_ms - waiter->began_ms,
                                .is_new = waiter->is_new,
                                .condition = bytes_of(encoded, size)});
     heap_free(encoded);
@@ -93,14 +93,14 @@ void channel_register(struct waiter *waiter)
 
 static void attach(struct wait_channel *channel, node_id leader)
 {
-    struct node *node = channel->node;
+    struct router *router = channel->router;
     stop_searching(channel);
     channel->leader = leader;
-    channel->epoch = ++waits_of(node)->last_id;
+    channel->epoch = ++waits_of(router)->last_id;
     channel->sent_count = 0;
     channel->received_count = 0;
-    channel->heard_ms = node->now_ms;
-    channel->pinged_ms = node->now_ms;
+    channel->heard_ms = router->ctx->now_ms;
+    channel->pinged_ms = router->ctx->now_ms;
     for (struct list *link = channel->waiters.next; link != &channel->waiters; link = link->next) {
         /* One whose attempt is under way registers when that has found nothing. */
         if (waiter_at(link)->state != WAITER_TRYING) {
@@ -108,19 +108,20 @@ static void attach(struct wait_channel *channel, node_id leader)
             channel_register(waiter_at(link));
         }
     }
-    waits_tick_within(node, waits_ping_ms(node));
+    waits_tick_within(router, waits_ping_ms(router->ctx));
 }
 
 static void detach(struct wait_channel *channel)
 {
     channel->leader = NODE_NONE;
-    waits_tick_within(channel->node, SEARCH_PAUSE_MS);
+    waits_tick_within(channel->router, SEARCH_PAUSE_MS);
 }
 
-node_id channel_leader_of_read(const struct node *node, const struct node_request *read)
+node_id channel_leader_of_read(const struct router *router, const struct node_request *read)
 {
-    const struct replica *replica = node_replica(node, read->group);
-    return replica != NULL && replica->raft.role == RAFT_LEADER ? node->self : read->forwarded_to;
+    const struct replica *replica = groups_replica(router->groups, read->group);
+    return replica != NULL && replica->raft.role == RAFT_LEADER ? router->ctx->self
+                                                                : read->forwarded_to;
 }
 
 /* Calls `act` for each waiter that has no step under way. It may end the waiter, or add others. */
@@ -147,7 +148,7 @@ static void on_search(struct node_request *search, struct bytes reply)
 {
     struct wait_channel *channel = search->owner;
     channel->is_searching = false;
-    const node_id leader = channel_leader_of_read(channel->node, search);
+    const node_id leader = channel_leader_of_read(channel->router, search);
     if (reply_outcome_of(reply) == REPLY_OUTCOME_DONE && search->group == channel->group &&
         leader != NODE_NONE) {
         attach(channel, leader);
@@ -158,53 +159,54 @@ static void on_search(struct node_request *search, struct bytes reply)
 
 static void search(struct wait_channel *channel)
 {
-    struct node *node = channel->node;
+    struct router *router = channel->router;
     const keyspace_id keyspace = waiter_at(channel->waiters.next)->blocking.command.keyspace;
     const bool has_failed = channel->search.refused;
     channel->search = (struct node_request){
         .request = {.op = OP_NOTHING, .keyspace = keyspace},
-        .timeout_ms = (uint32_t)waits_silence_ms(node),
+        .timeout_ms = (uint32_t)waits_silence_ms(router->ctx),
         .done = on_search,
         .owner = channel,
         .is_part = true,
     };
-    if (busy_holds_up_group(node, channel->group)) {
-        channel->heard_ms = node->now_ms;
+    if (busy_holds_up_group(router->groups, channel->group)) {
+        channel->heard_ms = router->ctx->now_ms;
     }
     if (has_failed) {
         /* Commands that no leader has answered yet will not be served at once either. */
         const bool is_cut_off =
-            node->now_ms >= channel->heard_ms + node->options.request_timeout_ms;
+            router->ctx->now_ms >= channel->heard_ms + router->ctx->options.request_timeout_ms;
         each_idle_waiter(channel, is_cut_off ? waiter_cut_off : waiter_blocked);
     }
     channel->is_searching = true;
-    request_submit(node, &channel->search, channel->group);
+    request_submit(router, &channel->search, channel->group);
 }
 
-node_id channel_known_leader(struct node *node, group_id group)
+node_id channel_known_leader(struct router *router, group_id group)
 {
-    const struct wait_channel *channel = find_channel(node, group);
+    const struct wait_channel *channel = find_channel(router, group);
     if (channel != NULL) {
         return channel->leader;
     }
-    const struct replica *replica = node_replica(node, group);
+    const struct replica *replica = groups_replica(router->groups, group);
     const node_id leader = replica != NULL ? replica->raft.leader : NODE_NONE;
-    const struct peer *peer = node_peer(node, leader);
-    return leader == node->self || (peer != NULL && !peer->may_have_restarted) ? leader : NODE_NONE;
+    const struct peer *peer = links_peer(router->links, leader);
+    return leader == router->ctx->self || (peer != NULL && !peer->may_have_restarted) ? leader
+                                                                                      : NODE_NONE;
 }
 
 void channel_join(struct waiter *waiter, group_id group, node_id leader)
 {
-    struct node *node = waiter->node;
-    struct wait_channel *channel = find_channel(node, group);
+    struct router *router = waiter->router;
+    struct wait_channel *channel = find_channel(router, group);
     if (channel == NULL) {
         channel = heap_alloc(sizeof *channel);
-        channel->node = node;
+        channel->router = router;
         channel->group = group;
-        channel->heard_ms = node->now_ms;
+        channel->heard_ms = router->ctx->now_ms;
         list_init(&channel->waiters);
-        list_append(&waits_of(node)->channels[group % SHARD_BUCKETS], &channel->bucket_link);
-        list_append(&waits_of(node)->all_channels, &channel->link);
+        list_append(&waits_of(router)->channels[group % SHARD_BUCKETS], &channel->bucket_link);
+        list_append(&waits_of(router)->all_channels, &channel->link);
     }
     if (channel->leader == NODE_NONE && leader != NODE_NONE) {
         attach(channel, leader);
@@ -231,19 +233,19 @@ static void take_grant(struct wait_channel *channel,
                        const struct wait_message *message)
 {
     /* So that a node without a replica need not ask for the term before it can write. */
-    struct route *route = node_route(channel->node, channel->group);
-    if (message->term >= route->leader_term) {
-        route->leader_term = message->term;
+    struct route *route = groups_route(channel->router->groups, channel->group);
+    if (message->term >= route->router->leader_term) {
+        route->router->leader_term = message->term;
         route->hint = route_knows_leader(route) ? route->hint : channel->leader;
     }
-    resolver_note_committed(channel->node, channel->group, message->shard_time);
+    resolver_note_committed(channel->router, channel->group, message->shard_time);
     waiter_granted(waiter, message->key);
     channel_tell(channel, WAIT_TRYING, message->waiter);
 }
 
-void channels_receive(struct node *node, node_id from, const struct wait_message *message)
+void channels_receive(struct router *router, node_id from, const struct wait_message *message)
 {
-    struct wait_channel *channel = find_channel(node, message->group);
+    struct wait_channel *channel = find_channel(router, message->group);
     if (channel == NULL || channel->leader != from || channel->epoch != message->epoch ||
         (message->kind != WAIT_RESET && message->number < channel->received_count)) {
         return;
@@ -253,8 +255,8 @@ void channels_receive(struct node *node, node_id from, const struct wait_message
         return;
     }
     channel->received_count++;
-    channel->heard_ms = node->now_ms;
-    struct waiter *waiter = waiter_find(node, message->waiter);
+    channel->heard_ms = router->ctx->now_ms;
+    struct waiter *waiter = waiter_find(router, message->waiter);
     if (waiter == NULL || waiter->channel != channel) {
         return; /* It has left, and said so. */
     }
@@ -270,17 +272,17 @@ void channels_receive(struct node *node, node_id from, const struct wait_message
     }
 }
 
-void channels_leader_changed(struct node *node, group_id group, node_id leader)
+void channels_leader_changed(struct router *router, group_id group, node_id leader)
 {
-    struct wait_channel *channel = find_channel(node, group);
+    struct wait_channel *channel = find_channel(router, group);
     if (channel != NULL && channel->leader != NODE_NONE && channel->leader != leader) {
         detach(channel);
     }
 }
 
-void channels_peer_lost(struct node *node, node_id peer)
+void channels_peer_lost(struct router *router, node_id peer)
 {
-    struct list *all = &waits_of(node)->all_channels;
+    struct list *all = &waits_of(router)->all_channels;
     for (struct list *link = all->next; link != all; link = link->next) {
         if (channel_at(link)->leader == peer) {
             detach(channel_at(link));
@@ -288,9 +290,9 @@ void channels_peer_lost(struct node *node, node_id peer)
     }
 }
 
-void channels_group_gone(struct node *node, group_id group)
+void channels_group_gone(struct router *router, group_id group)
 {
-    struct wait_channel *channel = find_channel(node, group);
+    struct wait_channel *channel = find_channel(router, group);
     if (channel == NULL) {
         return;
     }
@@ -303,23 +305,23 @@ void channels_group_gone(struct node *node, group_id group)
 
 static void tick(struct wait_channel *channel)
 {
-    struct node *node = channel->node;
+    struct router *router = channel->router;
     if (channel->leader != NODE_NONE &&
-        node->now_ms >= channel->heard_ms + waits_silence_ms(node)) {
+        router->ctx->now_ms >= channel->heard_ms + waits_silence_ms(router->ctx)) {
         channel->leader = NODE_NONE;
     }
-    waits_tick_within(node, waits_ping_ms(node));
+    waits_tick_within(router, waits_ping_ms(router->ctx));
     if (channel->leader == NODE_NONE && !channel->is_searching) {
         search(channel);
-    } else if (node->now_ms >= channel->pinged_ms + waits_ping_ms(node) / 2) {
-        channel->pinged_ms = node->now_ms;
+    } else if (router->ctx->now_ms >= channel->pinged_ms + waits_ping_ms(router->ctx) / 2) {
+        channel->pinged_ms = router->ctx->now_ms;
         channel_tell(channel, WAIT_PING, 0);
     }
 }
 
-void channels_tick(struct node *node)
+void channels_tick(struct router *router)
 {
-    struct list *all = &waits_of(node)->all_channels;
+    struct list *all = &waits_of(router)->all_channels;
     for (struct list *link = all->next; link != all;) {
         struct wait_channel *channel = channel_at(link);
         link = link->next;
@@ -331,9 +333,9 @@ void channels_tick(struct node *node)
     }
 }
 
-void channels_stop(struct node *node)
+void channels_stop(struct router *router)
 {
-    struct list *all = &waits_of(node)->all_channels;
+    struct list *all = &waits_of(router)->all_channels;
     while (!list_is_empty(all)) {
         channel_free(channel_at(all->next));
     }

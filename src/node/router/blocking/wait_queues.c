@@ -8,6 +8,7 @@
 #include "node/context/context.h"
 #include "node/context/payload.h"
 #include "node/raft/groups.h"
+#include "node/router/private.h"
 
 struct wait_queue {
     struct list bucket_link;
@@ -197,7 +198,7 @@ static void stop_awaiting(struct wait_entry *entry)
     if (entry->is_awaited) {
         entry->is_awaited = false;
         entry->granted->awaited_count--;
-        mark_changed(waits_of(entry->session->node), entry->granted);
+        mark_changed(waits_of(entry->session->router), entry->granted);
     }
 }
 
@@ -211,7 +212,7 @@ static void take_back_grant(struct wait_entry *entry)
     entry->granted->promised -= entry->demand;
     entry->granted = NULL;
     for (size_t i = 0; i < entry->place_count; i++) {
-        mark_changed(waits_of(entry->session->node), entry->places[i].queue);
+        mark_changed(waits_of(entry->session->router), entry->places[i].queue);
     }
 }
 
@@ -242,13 +243,13 @@ static void serve(struct replica *replica, struct wait_queue *queue)
     }
 }
 
-void queues_serve(struct node *node)
+void queues_serve(struct router *router)
 {
-    struct list *changed = &waits_of(node)->changed;
+    struct list *changed = &waits_of(router)->changed;
     while (!list_is_empty(changed)) {
         struct wait_queue *queue = LIST_ITEM(changed->next, struct wait_queue, changed_link);
         list_remove(&queue->changed_link);
-        struct replica *replica = node_replica(node, queue->group);
+        struct replica *replica = groups_replica(router->groups, queue->group);
         /* Else its sessions are about to end. */
         if (replica != NULL && replica->raft.role == RAFT_LEADER &&
             !snapshot_is_installing(replica)) {
@@ -259,7 +260,9 @@ void queues_serve(struct node *node)
 
 /* A command that has just arrived runs at once if it would fail, or if a key has more than the
  * earlier waiters want. It keeps all its keys unless that would let it take theirs. */
-static bool grant_on_arrival(struct replica *replica, struct wait_entry *entry)
+static bool grant_on_arrival(struct router *router,
+                             struct replica *replica,
+                             struct wait_entry *entry)
 {
     bool has_passed_supply = false;
     for (uint32_t i = 0; i < entry->place_count; i++) {
@@ -271,7 +274,7 @@ static bool grant_on_arrival(struct replica *replica, struct wait_entry *entry)
         }
         if (supply > 0) {
             has_passed_supply = true;
-            mark_changed(waits_of(replica->node), entry->places[i].queue);
+            mark_changed(waits_of(router), entry->places[i].queue);
         }
     }
     return false;
@@ -326,9 +329,12 @@ static void capture(struct replica *replica,
     payload_unref(found);
 }
 
-void queues_capture(struct replica *replica, raft_index index, const struct raft_entry *next)
+void queues_capture(struct router *router,
+                    struct replica *replica,
+                    raft_index index,
+                    const struct raft_entry *next)
 {
-    struct list *all = &waits_of(replica->node)->uncaptured;
+    struct list *all = &waits_of(router)->uncaptured;
     for (struct list *link = all->next; link != all;) {
         struct wait_queue *queue = LIST_ITEM(link, struct wait_queue, uncaptured_link);
         link = link->next;
@@ -343,7 +349,7 @@ void queues_capture(struct replica *replica, raft_index index, const struct raft
 
 static struct list *entry_bucket(const struct wait_session *session, uint64_t waiter)
 {
-    return &waits_of(session->node)
+    return &waits_of(session->router)
                 ->entries[(waiter + (uint64_t)61 * session->origin) % WAIT_BUCKETS];
 }
 
@@ -363,18 +369,18 @@ static struct wait_entry *entry_new(struct wait_session *session,
                                     const struct wait_message *message,
                                     const struct request *condition)
 {
-    struct node *node = session->node;
+    struct router *router = session->router;
     const size_t count = condition->arg_count / 2;
     struct wait_entry *entry = heap_alloc(sizeof *entry + count * sizeof *entry->places);
     entry->session = session;
     entry->waiter = message->waiter;
     entry->since_index = UINT64_MAX;
-    entry->since_ms = (int64_t)(node->now_ms - message->waited_ms);
+    entry->since_ms = (int64_t)(router->ctx->now_ms - message->waited_ms);
     entry->demand = condition->b;
     entry->place_count = (uint32_t)count;
     for (size_t i = 0; i < count; i++) {
         entry->places[i].entry = entry;
-        enqueue(queue_for(waits_of(node), session->group, (enum wait_kind)condition->a,
+        enqueue(queue_for(waits_of(router), session->group, (enum wait_kind)condition->a,
                           &condition->args[2 * i]),
                 &entry->places[i]);
     }
@@ -415,15 +421,15 @@ static bool keys_fit(const struct request *condition)
 
 static void capture_from_now(const struct replica *replica, struct wait_entry *entry)
 {
-    if (entry->since_index == UINT64_MAX && node_has_version(replica->node, CLUSTER_VERSION_3)) {
+    if (entry->since_index == UINT64_MAX && node_has_version(replica->ctx, CLUSTER_VERSION_3)) {
         entry->since_index = replica->raft.log.last_index;
     }
 }
 
 void queues_register(struct wait_session *session, const struct wait_message *message)
 {
-    struct node *node = session->node;
-    struct replica *replica = node_replica(node, session->group);
+    struct router *router = session->router;
+    struct replica *replica = groups_replica(router->groups, session->group);
     struct wait_message answer = {.kind = WAIT_QUEUED, .waiter = message->waiter};
     struct wait_entry *entry = find_entry(session, message->waiter);
     if (entry != NULL) {
@@ -438,7 +444,7 @@ void queues_register(struct wait_session *session, const struct wait_message *me
         return;
     }
     struct request condition;
-    if (request_decode(message->condition, &condition, node->args) != Q_OK ||
+    if (request_decode(message->condition, &condition, router->ctx->args) != Q_OK ||
         condition.op != OP_PEEK || !keys_fit(&condition)) {
         return;
     }
@@ -448,12 +454,12 @@ void queues_register(struct wait_session *session, const struct wait_message *me
         return;
     }
     entry = entry_new(session, message, &condition);
-    if (message->is_new && grant_on_arrival(replica, entry)) {
+    if (message->is_new && grant_on_arrival(router, replica, entry)) {
         return;
     }
     capture_from_now(replica, entry);
     for (size_t i = 0; !message->is_new && i < entry->place_count; i++) {
-        mark_changed(waits_of(node), entry->places[i].queue);
+        mark_changed(waits_of(router), entry->places[i].queue);
     }
     session_tell(session, answer);
 }
@@ -495,7 +501,7 @@ static bool has_moved(const struct replica *replica, const struct wait_entry *en
 
 void queues_drop_moved(struct wait_session *session)
 {
-    const struct replica *replica = node_replica(session->node, session->group);
+    const struct replica *replica = groups_replica(session->router->groups, session->group);
     for (struct list *link = session->entries.next; link != &session->entries;) {
         struct wait_entry *entry = LIST_ITEM(link, struct wait_entry, session_link);
         link = link->next;

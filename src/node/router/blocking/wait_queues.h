@@ -13,7 +13,7 @@
 
 /* The waiters that one node has registered for one shard. */
 struct wait_session {
-    struct node *node;
+    struct router *router;
     struct list bucket_link;
     struct list link;
     struct list entries;
@@ -42,8 +42,11 @@ void queues_key_changed(struct waits *waits, group_id group, struct bytes key);
 void queues_all_changed(struct waits *waits, group_id group);
 /* Before entry `index` is applied: keeps what has arrived for stream readers, in case it is deleted
  * before their attempts. */
-void queues_capture(struct replica *replica, raft_index index, const struct raft_entry *next);
+void queues_capture(struct router *router,
+                    struct replica *replica,
+                    raft_index index,
+                    const struct raft_entry *next);
 /* Grants what the changed queues allow. */
-void queues_serve(struct node *node);
+void queues_serve(struct router *router);
 
 #endif

@@ -4,20 +4,21 @@
 #include "node/context/context.h"
 #include "node/raft/groups.h"
 #include "node/router/blocking/wait_queues.h"
+#include "node/router/private.h"
 
 static struct wait_session *session_at(struct list *link)
 {
     return LIST_ITEM(link, struct wait_session, link);
 }
 
-static struct list *bucket_of(struct node *node, group_id group, node_id origin)
+static struct list *bucket_of(struct router *router, group_id group, node_id origin)
 {
-    return &waits_of(node)->sessions[(group + (uint64_t)61 * origin) % SHARD_BUCKETS];
+    return &waits_of(router)->sessions[(group + (uint64_t)61 * origin) % SHARD_BUCKETS];
 }
 
-static struct wait_session *find_session(struct node *node, group_id group, node_id origin)
+static struct wait_session *find_session(struct router *router, group_id group, node_id origin)
 {
-    struct list *bucket = bucket_of(node, group, origin);
+    struct list *bucket = bucket_of(router, group, origin);
     for (struct list *link = bucket->next; link != bucket; link = link->next) {
         struct wait_session *session = LIST_ITEM(link, struct wait_session, bucket_link);
         if (session->group == group && session->origin == origin) {
@@ -27,19 +28,19 @@ static struct wait_session *find_session(struct node *node, group_id group, node
     return NULL;
 }
 
-static struct wait_session *begin_session(struct node *node,
+static struct wait_session *begin_session(struct router *router,
                                           node_id origin,
                                           const struct wait_message *first)
 {
     struct wait_session *session = heap_alloc(sizeof *session);
-    session->node = node;
+    session->router = router;
     session->group = first->group;
     session->origin = origin;
     session->epoch = first->epoch;
     list_init(&session->entries);
-    list_append(bucket_of(node, first->group, origin), &session->bucket_link);
-    list_append(&waits_of(node)->all_sessions, &session->link);
-    waits_tick_within(node, waits_ping_ms(node));
+    list_append(bucket_of(router, first->group, origin), &session->bucket_link);
+    list_append(&waits_of(router)->all_sessions, &session->link);
+    waits_tick_within(router, waits_ping_ms(router->ctx));
     return session;
 }
 
@@ -56,7 +57,7 @@ void session_tell(struct wait_session *session, struct wait_message message)
     message.group = session->group;
     message.epoch = session->epoch;
     message.number = session->sent_count++;
-    waits_send(session->node, session->origin, &message);
+    waits_send(session->router, session->origin, &message);
 }
 
 static void reset_session(struct wait_session *session)
@@ -75,7 +76,7 @@ static bool can_serve(const struct replica *replica)
 static void take(struct wait_session *session, const struct wait_message *message)
 {
     session->received_count++;
-    session->heard_ms = session->node->now_ms;
+    session->heard_ms = session->router->ctx->now_ms;
     if (message->kind == WAIT_REGISTER) {
         queues_register(session, message);
     } else if (message->kind == WAIT_TRYING) {
@@ -87,9 +88,9 @@ static void take(struct wait_session *session, const struct wait_message *messag
     }
 }
 
-void sessions_receive(struct node *node, node_id from, const struct wait_message *message)
+void sessions_receive(struct router *router, node_id from, const struct wait_message *message)
 {
-    struct wait_session *session = find_session(node, message->group, from);
+    struct wait_session *session = find_session(router, message->group, from);
     if (session != NULL &&
         (message->epoch < session->epoch ||
          (message->epoch == session->epoch && message->number < session->received_count))) {
@@ -97,7 +98,7 @@ void sessions_receive(struct node *node, node_id from, const struct wait_message
     }
     const bool is_next = session != NULL && message->epoch == session->epoch &&
                          message->number == session->received_count;
-    const bool is_served = can_serve(node_replica(node, message->group));
+    const bool is_served = can_serve(groups_replica(router->groups, message->group));
     if (is_next && is_served) {
         take(session, message);
         return;
@@ -106,25 +107,25 @@ void sessions_receive(struct node *node, node_id from, const struct wait_message
         drop_session(session);
     }
     if (message->number == 0 && is_served) {
-        take(begin_session(node, from, message), message);
+        take(begin_session(router, from, message), message);
         return;
     }
     const struct wait_message reset = {
         .kind = WAIT_RESET, .group = message->group, .epoch = message->epoch};
-    waits_send(node, from, &reset);
+    waits_send(router, from, &reset);
 }
 
-void sessions_note_handover(struct node *node, group_id group)
+void sessions_note_handover(struct router *router, group_id group)
 {
-    struct list *all = &waits_of(node)->all_sessions;
+    struct list *all = &waits_of(router)->all_sessions;
     for (struct list *link = all->next; link != all; link = link->next) {
         session_at(link)->has_unchecked_keys |= session_at(link)->group == group;
     }
 }
 
-void sessions_end_group(struct node *node, group_id group)
+void sessions_end_group(struct router *router, group_id group)
 {
-    struct list *all = &waits_of(node)->all_sessions;
+    struct list *all = &waits_of(router)->all_sessions;
     for (struct list *link = all->next; link != all;) {
         struct wait_session *session = session_at(link);
         link = link->next;
@@ -134,9 +135,9 @@ void sessions_end_group(struct node *node, group_id group)
     }
 }
 
-void sessions_peer_lost(struct node *node, node_id peer)
+void sessions_peer_lost(struct router *router, node_id peer)
 {
-    struct list *all = &waits_of(node)->all_sessions;
+    struct list *all = &waits_of(router)->all_sessions;
     for (struct list *link = all->next; link != all;) {
         struct wait_session *session = session_at(link);
         link = link->next;
@@ -146,14 +147,14 @@ void sessions_peer_lost(struct node *node, node_id peer)
     }
 }
 
-void sessions_tick(struct node *node)
+void sessions_tick(struct router *router)
 {
-    struct list *all = &waits_of(node)->all_sessions;
+    struct list *all = &waits_of(router)->all_sessions;
     for (struct list *link = all->next; link != all;) {
         struct wait_session *session = session_at(link);
         link = link->next;
-        if (node->now_ms >= session->heard_ms + waits_silence_ms(node) ||
-            !can_serve(node_replica(node, session->group))) {
+        if (router->ctx->now_ms >= session->heard_ms + waits_silence_ms(router->ctx) ||
+            !can_serve(groups_replica(router->groups, session->group))) {
             reset_session(session);
             continue;
         }
@@ -161,13 +162,13 @@ void sessions_tick(struct node *node)
             session->has_unchecked_keys = false;
             queues_drop_moved(session);
         }
-        waits_tick_within(node, waits_ping_ms(node));
+        waits_tick_within(router, waits_ping_ms(router->ctx));
     }
 }
 
-void sessions_stop(struct node *node)
+void sessions_stop(struct router *router)
 {
-    struct list *all = &waits_of(node)->all_sessions;
+    struct list *all = &waits_of(router)->all_sessions;
     while (!list_is_empty(all)) {
         drop_session(session_at(all->next));
     }

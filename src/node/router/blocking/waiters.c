@@ -2,7 +2,7 @@
  *
  * Only an attempt takes an element, and only this node sends one. So a waiter that has been
  * cancelled or timed out takes nothing, and one whose attempt is under way ends with that attempt.
- * A waiter's requests may be answered from within node_submit, which may free it: each is sent
+ * A waiter's requests may be answered from within router_submit, which may free it: each is sent
  * last. */
 #include "base/check.h"
 #include "base/mark.h"
@@ -37,9 +37,9 @@ static struct waiter *root_of(struct waiter *waiter)
     return waiter->parent != NULL ? waiter->parent : waiter;
 }
 
-struct waiter *waiter_find(struct node *node, uint64_t id)
+struct waiter *waiter_find(struct router *router, uint64_t id)
 {
-    struct list *bucket = &waits_of(node)->waiters[id % WAIT_BUCKETS];
+    struct list *bucket = &waits_of(router)->waiters[id % WAIT_BUCKETS];
     for (struct list *link = bucket->next; link != bucket; link = link->next) {
         struct waiter *waiter = LIST_ITEM(link, struct waiter, id_link);
         if (waiter->id == id) {
@@ -53,7 +53,7 @@ struct waiter *waiter_find(struct node *node, uint64_t id)
 
 static void withdraw(struct waiter *waiter)
 {
-    node_cancel(waiter->node, &waiter->step);
+    router_cancel(waiter->router, &waiter->step);
     channel_leave(waiter);
     list_remove(&waiter->id_link);
 }
@@ -61,7 +61,7 @@ static void withdraw(struct waiter *waiter)
 /* Afterwards nothing refers to it. */
 static void detach(struct waiter *waiter)
 {
-    struct waits *waits = waits_of(waiter->node);
+    struct waits *waits = waits_of(waiter->router);
     withdraw(waiter);
     for (size_t i = 0; i < child_count(waiter); i++) {
         withdraw(&waiter->children[i]);
@@ -102,21 +102,21 @@ static void refuse(struct waiter *waiter, const char *prefix, const char *text)
     request_refuse_unsubmitted(request, prefix, text);
 }
 
-void blocking_cancel(struct node *node, struct node_request *request)
+void blocking_cancel(struct router *router, struct node_request *request)
 {
     struct waiter *waiter = request->waiter;
-    Q_CHECK(waiter != NULL && waiter->node == node);
+    Q_CHECK(waiter != NULL && waiter->router == router);
     detach(waiter);
     waiter_free(waiter);
 }
 
-bool node_unblock(struct node *node, struct node_request *request, struct bytes reply)
+bool router_unblock(struct router *router, struct node_request *request, struct bytes reply)
 {
     struct waiter *waiter = request->state == REQUEST_BLOCKED ? request->waiter : NULL;
     if (waiter == NULL || buf_size(&waiter->last_reply) > 0) {
         return false;
     }
-    Q_CHECK(waiter->node == node && reply.size > 0);
+    Q_CHECK(waiter->router == router && reply.size > 0);
     if (waiter->state == WAITER_TRYING) {
         buf_append(&waiter->last_reply, reply);
     } else {
@@ -131,12 +131,12 @@ static void on_step(struct node_request *step, struct bytes reply);
 
 static void send_step(struct waiter *waiter, enum waiter_state state, struct request request)
 {
-    node_cancel(waiter->node, &waiter->step);
+    router_cancel(waiter->router, &waiter->step);
     waiter->state = state;
     waiter->step = (struct node_request){
         .request = request, .done = on_step, .owner = waiter, .token = waiter->request->token};
     waiter->step.pipeline = waiter->parent == NULL ? waiter->request->pipeline : NULL;
-    node_submit(waiter->node, &waiter->step);
+    router_submit(waiter->router, &waiter->step);
 }
 
 static void attempt(struct waiter *waiter, uint32_t key)
@@ -168,8 +168,8 @@ static void put_aside(struct waiter *waiter, uint64_t pause_ms)
 {
     waiter->state = WAITER_UNPLACED;
     list_remove(&waiter->link);
-    list_append(&waits_of(waiter->node)->unplaced, &waiter->link);
-    waits_tick_within(waiter->node, pause_ms);
+    list_append(&waits_of(waiter->router)->unplaced, &waiter->link);
+    waits_tick_within(waiter->router, pause_ms);
 }
 
 static void take_place(struct waiter *waiter)
@@ -197,9 +197,10 @@ static bool take_next_grant(struct waiter *parent)
             return true;
         }
         if (child->is_new) {
-            const group_id group = keyspace_group_of(child->node, &child->blocking.condition);
+            const group_id group =
+                keyspace_group_of(child->router->ctx, &child->blocking.condition);
             child->is_new = false;
-            channel_join(child, group, channel_known_leader(child->node, group));
+            channel_join(child, group, channel_known_leader(child->router, group));
             take_place(child);
         }
     }
@@ -217,7 +218,7 @@ static void go_on_waiting(struct waiter *waiter)
     }
     if (waiter->children == NULL) {
         take_place(waiter);
-    } else if (node_keyspace(waiter->node, waiter->blocking.command.keyspace) == NULL) {
+    } else if (node_keyspace(waiter->router->ctx, waiter->blocking.command.keyspace) == NULL) {
         attempt(waiter, WAIT_ALL_KEYS); /* It is refused. */
         return;
     } else if (take_next_grant(waiter)) {
@@ -231,12 +232,14 @@ static void go_on_waiting(struct waiter *waiter)
 static bool is_in_several_shards(const struct waiter *waiter)
 {
     const struct request *condition = &waiter->blocking.condition;
-    if (condition->arg_count == 2 || node_keyspace(waiter->node, condition->keyspace) == NULL) {
+    if (condition->arg_count == 2 ||
+        node_keyspace(waiter->router->ctx, condition->keyspace) == NULL) {
         return false;
     }
-    const group_id first = keyspace_group_of(waiter->node, condition);
+    const group_id first = keyspace_group_of(waiter->router->ctx, condition);
     for (size_t i = 2; i < condition->arg_count; i += 2) {
-        if (node_group_of_key(waiter->node, condition->keyspace, condition->args[i]) != first) {
+        if (node_group_of_key(waiter->router->ctx, condition->keyspace, condition->args[i]) !=
+            first) {
             return true;
         }
     }
@@ -246,9 +249,10 @@ static bool is_in_several_shards(const struct waiter *waiter)
 /* A new command looks at its keys in order. The first one often decides, without a transaction. */
 static void add_children(struct waiter *parent)
 {
-    struct node *node = parent->node;
-    struct waits *waits = waits_of(node);
-    if (!keyspace_crosses_shards(node, node_keyspace(node, parent->blocking.command.keyspace))) {
+    struct router *router = parent->router;
+    struct waits *waits = waits_of(router);
+    if (!keyspace_crosses_shards(router->ctx,
+                                 node_keyspace(router->ctx, parent->blocking.command.keyspace))) {
         refuse(parent, "CROSSSLOT",
                "the keys of this command have been moved to different shards; nothing was done");
         return;
@@ -258,7 +262,7 @@ static void add_children(struct waiter *parent)
     waits->memory += memory_of(parent);
     for (size_t i = 0; i < child_count(parent); i++) {
         struct waiter *child = &parent->children[i];
-        *child = (struct waiter){.node = node,
+        *child = (struct waiter){.router = router,
                                  .request = parent->request,
                                  .parent = parent,
                                  .blocking = {.command = parent->blocking.command,
@@ -307,8 +311,8 @@ static void take_location(struct waiter *waiter, struct bytes reply)
         return;
     }
     const group_id group = waiter->step.group;
-    if (cluster_map_shard(waiter->node->view.map, group) != NULL) {
-        channel_join(waiter, group, channel_leader_of_read(waiter->node, &waiter->step));
+    if (cluster_map_shard(waiter->router->ctx->view.map, group) != NULL) {
+        channel_join(waiter, group, channel_leader_of_read(waiter->router, &waiter->step));
     }
     go_on_waiting(waiter);
 }
@@ -317,14 +321,15 @@ static void take_location(struct waiter *waiter, struct bytes reply)
  * it without a grant. */
 static void take_check(struct waiter *waiter, struct bytes reply)
 {
-    struct node *node = waiter->node;
+    struct router *router = waiter->router;
     if (!condition_holds(reply)) {
         time_out(waiter);
         return;
     }
     waiter->state = waiter->channel != NULL ? WAITER_WAITING : WAITER_UNPLACED;
     waiter->is_overdue = true;
-    timer_heap_set(&waits_of(node)->timers, &waiter->timer, node->now_ms + waits_ping_ms(node));
+    timer_heap_set(&waits_of(router)->timers, &waiter->timer,
+                   router->ctx->now_ms + waits_ping_ms(router->ctx));
 }
 
 static void take_nothing(struct waiter *waiter)
@@ -374,22 +379,22 @@ static void on_step(struct node_request *step, struct bytes reply)
 
 /* ---- events ---- */
 
-void blocking_submit(struct node *node, struct node_request *request)
+void blocking_submit(struct router *router, struct node_request *request)
 {
     if (request->request.request_id.size > 0) {
         request_refuse_unsubmitted(request, "ERR",
                                    "a blocking command cannot have a REQID; nothing was done");
         return;
     }
-    struct waits *waits = waits_of(node);
+    struct waits *waits = waits_of(router);
     struct waiter *waiter = heap_alloc(sizeof *waiter);
     const bool fits = blocking_init(&waiter->blocking, &request->request);
-    node->now_ms = node->env->monotonic_ms(node->env->context);
-    waiter->node = node;
+    router->ctx->now_ms = router->ctx->env->monotonic_ms(router->ctx->env->context);
+    waiter->router = router;
     waiter->request = request;
     waiter->id = ++waits->last_id;
     waiter->timer.rank = waiter->id;
-    waiter->began_ms = node->now_ms;
+    waiter->began_ms = router->ctx->now_ms;
     waiter->is_new = true;
     list_init(&waiter->link);
     list_append(&waits->waiters[waiter->id % WAIT_BUCKETS], &waiter->id_link);
@@ -408,14 +413,14 @@ void blocking_submit(struct node *node, struct node_request *request)
     if (waiter->blocking.timeout_ms > 0) {
         /* The clock has counted only part of this millisecond. */
         timer_heap_set(&waits->timers, &waiter->timer,
-                       node->now_ms + waiter->blocking.timeout_ms + 1);
+                       router->ctx->now_ms + waiter->blocking.timeout_ms + 1);
     }
     if (is_in_several_shards(waiter) && !blocking_needs_last_ids(&waiter->blocking)) {
         add_children(waiter);
         return;
     }
-    const group_id group = keyspace_group_of(node, &waiter->blocking.condition);
-    const node_id leader = channel_known_leader(node, group);
+    const group_id group = keyspace_group_of(router->ctx, &waiter->blocking.condition);
+    const node_id leader = channel_known_leader(router, group);
     const bool is_halted = request->pipeline != NULL && request->pipeline->is_halted;
     /* A stream reader must not be shown entries that its own earlier commands add and delete. */
     const bool must_follow = waiter->blocking.condition.a == WAIT_STREAM &&
@@ -480,10 +485,10 @@ void waiter_displace(struct waiter *waiter)
     }
 }
 
-void waiters_place(struct node *node)
+void waiters_place(struct router *router)
 {
     /* Moved aside first: one that is refused at once goes to the end of the same list. */
-    struct list *unplaced = &waits_of(node)->unplaced;
+    struct list *unplaced = &waits_of(router)->unplaced;
     struct list due;
     list_init(&due);
     while (!list_is_empty(unplaced)) {
@@ -500,11 +505,11 @@ void waiters_place(struct node *node)
     }
 }
 
-void waiters_expire(struct node *node)
+void waiters_expire(struct router *router)
 {
-    struct waits *waits = waits_of(node);
-    while (timer_heap_next_ms(&waits->timers) <= node->now_ms) {
-        struct timer *timer = timer_heap_take(&waits->timers, node->now_ms);
+    struct waits *waits = waits_of(router);
+    while (timer_heap_next_ms(&waits->timers) <= router->ctx->now_ms) {
+        struct timer *timer = timer_heap_take(&waits->timers, router->ctx->now_ms);
         struct waiter *waiter = LIST_ITEM(timer, struct waiter, timer);
         waiter->is_expired = true;
         if (waiter->state != WAITER_WAITING && waiter->state != WAITER_UNPLACED) {
@@ -518,9 +523,9 @@ void waiters_expire(struct node *node)
     }
 }
 
-void waiters_stop(struct node *node)
+void waiters_stop(struct router *router)
 {
-    struct waits *waits = waits_of(node);
+    struct waits *waits = waits_of(router);
     for (size_t i = 0; i < WAIT_BUCKETS; i++) {
         while (!list_is_empty(&waits->waiters[i])) {
             refuse(root_of(LIST_ITEM(waits->waiters[i].next, struct waiter, id_link)),

@@ -45,7 +45,7 @@ enum waiter_state {
 };
 
 struct waiter {
-    struct node *node;
+    struct router *router;
     struct node_request *request; /* Borrowed: the client's. */
     struct blocking blocking;
     struct node_request step; /* The read or attempt of its state. */
@@ -57,7 +57,7 @@ struct waiter {
     struct waiter *children; /* Owned: blocking.key_count, or NULL. */
     struct waiter *parent;
     struct waiter *granted; /* The child for which the attempt is under way; NULL = none. */
-    struct buf last_reply;  /* Of node_unblock, while an attempt is under way. */
+    struct buf last_reply;  /* Of router_unblock, while an attempt is under way. */
     uint64_t id;
     uint64_t began_ms;
     struct timer timer;
@@ -71,7 +71,7 @@ struct waiter {
 
 /* This node's waiters of one shard, and their session with its leader. */
 struct wait_channel {
-    struct node *node;
+    struct router *router;
     struct list bucket_link;
     struct list link;
     struct list waiters;        /* In order of arrival. */
@@ -87,17 +87,17 @@ struct wait_channel {
 };
 
 /* blocking.c */
-struct waits *waits_of(struct node *node);
+struct waits *waits_of(struct router *router);
 /* A message that cannot be sent is a gap for its receiver. */
-void waits_send(struct node *node, node_id to, const struct wait_message *message);
+void waits_send(struct router *router, node_id to, const struct wait_message *message);
 /* Channels and sessions are looked at within `delay_ms`. */
-void waits_tick_within(struct node *node, uint64_t delay_ms);
+void waits_tick_within(struct router *router, uint64_t delay_ms);
 /* Between two pings; and the silence after which either side ends a session. */
-uint64_t waits_ping_ms(const struct node *node);
-uint64_t waits_silence_ms(const struct node *node);
+uint64_t waits_ping_ms(const struct node_context *ctx);
+uint64_t waits_silence_ms(const struct node_context *ctx);
 
 /* waiters.c */
-struct waiter *waiter_find(struct node *node, uint64_t id);
+struct waiter *waiter_find(struct router *router, uint64_t id);
 void waiter_granted(struct waiter *waiter, uint32_t key);
 /* It will not be served at once. The last call on it: its client may end it. */
 void waiter_blocked(struct waiter *waiter);
@@ -107,36 +107,36 @@ void waiter_missed(struct waiter *waiter, struct bytes reply);
 void waiter_cut_off(struct waiter *waiter);
 /* Takes it out of its channel: it has to find its shard again. */
 void waiter_displace(struct waiter *waiter);
-void waiters_place(struct node *node);
-void waiters_expire(struct node *node);
-void waiters_stop(struct node *node);
+void waiters_place(struct router *router);
+void waiters_expire(struct router *router);
+void waiters_stop(struct router *router);
 
 /* wait_channels.c */
 /* The leader that a waiter of the group could register with at once; NODE_NONE = none is known. */
-node_id channel_known_leader(struct node *node, group_id group);
+node_id channel_known_leader(struct router *router, group_id group);
 /* The node that answered a linearizable read. */
-node_id channel_leader_of_read(const struct node *node, const struct node_request *read);
+node_id channel_leader_of_read(const struct router *router, const struct node_request *read);
 /* Adds the waiter to the group's channel. `leader` is used if the channel has none. */
 void channel_join(struct waiter *waiter, group_id group, node_id leader);
 void channel_register(struct waiter *waiter);
 void channel_leave(struct waiter *waiter);
 /* Sends a message that names a waiter, if the channel has a session. */
 void channel_tell(struct wait_channel *channel, enum wait_message_kind kind, uint64_t waiter);
-void channels_receive(struct node *node, node_id from, const struct wait_message *message);
-void channels_leader_changed(struct node *node, group_id group, node_id leader);
-void channels_peer_lost(struct node *node, node_id peer);
-void channels_group_gone(struct node *node, group_id group);
-void channels_tick(struct node *node);
+void channels_receive(struct router *router, node_id from, const struct wait_message *message);
+void channels_leader_changed(struct router *router, group_id group, node_id leader);
+void channels_peer_lost(struct router *router, node_id peer);
+void channels_group_gone(struct router *router, group_id group);
+void channels_tick(struct router *router);
 /* No waiter may be left. */
-void channels_stop(struct node *node);
+void channels_stop(struct router *router);
 
 /* wait_sessions.c */
-void sessions_receive(struct node *node, node_id from, const struct wait_message *message);
+void sessions_receive(struct router *router, node_id from, const struct wait_message *message);
 /* Keys of the group may have gone to another shard. */
-void sessions_note_handover(struct node *node, group_id group);
-void sessions_end_group(struct node *node, group_id group);
-void sessions_peer_lost(struct node *node, node_id peer);
-void sessions_tick(struct node *node);
-void sessions_stop(struct node *node);
+void sessions_note_handover(struct router *router, group_id group);
+void sessions_end_group(struct router *router, group_id group);
+void sessions_peer_lost(struct router *router, node_id peer);
+void sessions_tick(struct router *router);
+void sessions_stop(struct router *router);
 
 #endif

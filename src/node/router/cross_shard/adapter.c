@@ -20,7 +20,7 @@
 #define WAITED_MS        126
 
 struct cross_shard {
-    struct node *node;
+    struct router *router;
     struct cross_shard_host host;
     struct key_history history;
     struct coordinator *coordinator; /* Owned. */
@@ -32,38 +32,40 @@ struct cross_shard {
 struct call {
     struct node_request request;
     struct shard_call asked;
-    struct node *node;
+    struct router *router;
 };
 
 /* ---- the host: time and requests ---- */
 
 static uint64_t now_ms(void *context)
 {
-    struct node *node = context;
-    node->now_ms = node->env->monotonic_ms(node->env->context);
-    return node->now_ms;
+    struct router *router = context;
+    router->ctx->now_ms = router->ctx->env->monotonic_ms(router->ctx->env->context);
+    return router->ctx->now_ms;
 }
 
-static uint64_t wall_ms(void *node)
+static uint64_t wall_ms(void *context)
 {
-    return cluster_clock_now(node);
+    struct router *router = context;
+    return cluster_clock_now(router->links);
 }
 
-static uint64_t process(void *node)
+static uint64_t process(void *context)
 {
-    return resolver_process(node);
+    struct router *router = context;
+    return resolver_process(router->ctx);
 }
 
 /* A refusal that comes long before the call's time is up is about the request, such as a full disk,
  * unless the shard has gone. */
 static enum call_outcome outcome_of_error(const struct call *call, struct bytes reply)
 {
-    const struct node *node = call->node;
+    const struct node_context *ctx = call->router->ctx;
     if (reply_outcome_of(reply) == REPLY_OUTCOME_IN_DOUBT) {
         return CALL_IN_DOUBT;
     }
-    const bool is_prompt = node->now_ms + call->asked.timeout_ms / 2 < call->request.deadline_ms;
-    return is_prompt && cluster_map_shard(node->view.map, call->asked.group) != NULL
+    const bool is_prompt = ctx->now_ms + call->asked.timeout_ms / 2 < call->request.deadline_ms;
+    return is_prompt && cluster_map_shard(ctx->view.map, call->asked.group) != NULL
                ? CALL_REFUSED
                : CALL_UNREACHED;
 }
@@ -90,7 +92,7 @@ static void call_done(struct node_request *request, struct bytes reply)
 static void send(void *context, const struct shard_call *asked, const struct request *request)
 {
     struct call *call = heap_alloc(sizeof *call);
-    call->node = context;
+    call->router = context;
     call->asked = *asked;
     call->request.request = *request;
     call->request.request.keyspace = asked->keyspace;
@@ -98,31 +100,33 @@ static void send(void *context, const struct shard_call *asked, const struct req
     call->request.timeout_ms = asked->timeout_ms;
     call->request.token = asked->token;
     call->request.done = call_done;
-    request_submit(call->node, &call->request, asked->group);
+    request_submit(call->router, &call->request, asked->group);
 }
 
 /* ---- the host: the map ---- */
 
 static uint64_t map_version(void *context)
 {
-    const struct node *node = context;
-    return node->view.map->version;
+    const struct router *router = context;
+    return router->ctx->view.map->version;
 }
 
-static const struct cluster_keyspace *keyspace(void *node, keyspace_id id)
+static const struct cluster_keyspace *keyspace(void *context, keyspace_id id)
 {
-    return node_keyspace(node, id);
+    struct router *router = context;
+    return node_keyspace(router->ctx, id);
 }
 
-static group_id locate(void *node, keyspace_id id, struct bytes key)
+static group_id locate(void *context, keyspace_id id, struct bytes key)
 {
-    return node_group_of_key(node, id, key);
+    struct router *router = context;
+    return node_group_of_key(router->ctx, id, key);
 }
 
 static bool next_shard(void *context, keyspace_id id, size_t *at, group_id *out_group)
 {
-    const struct node *node = context;
-    const struct cluster_map *map = node->view.map;
+    const struct router *router = context;
+    const struct cluster_map *map = router->ctx->view.map;
     while (*at < map->shard_count) {
         const struct cluster_shard *shard = &map->shards[(*at)++];
         if (shard->keyspace == id) {
@@ -135,24 +139,25 @@ static bool next_shard(void *context, keyspace_id id, size_t *at, group_id *out_
 
 static bool is_gone(void *context, group_id group, uint64_t version)
 {
-    const struct node *node = context;
-    return node->view.map->version >= version && cluster_map_shard(node->view.map, group) == NULL;
+    const struct router *router = context;
+    return router->ctx->view.map->version >= version &&
+           cluster_map_shard(router->ctx->view.map, group) == NULL;
 }
 
 static void learn(void *context, group_id group, uint64_t reshard, uint16_t passed)
 {
-    struct node *node = context;
-    view_learn(&node->view, group, reshard, passed);
+    struct router *router = context;
+    view_learn(&router->ctx->view, group, reshard, passed);
 }
 
 /* ---- the host: state ---- */
 
 static bool run(void *context, keyspace_id id, struct workspace *workspace, enum run_result *out)
 {
-    struct node *node = context;
-    struct workspace_scratch *scratch = &node->requests->cross_shard->scratch;
+    struct router *router = context;
+    struct workspace_scratch *scratch = &router->cross_shard->scratch;
     if (workspace->has_script) {
-        return scripting_run_in(node, id, workspace, scratch, out);
+        return scripting_run_in(router, id, workspace, scratch, out);
     }
     struct evaluation evaluation = {0};
     *out = workspace_run(workspace, &evaluation, scratch);
@@ -166,23 +171,26 @@ static struct machine *machine_if_led(struct replica *replica)
     return leads ? &replica->machine : NULL;
 }
 
-static struct machine *next_led(void *node, size_t *at)
+static struct machine *next_led(void *context, size_t *at)
 {
+    struct router *router = context;
     struct machine *machine = NULL;
-    while (machine == NULL && *at < node_replica_count(node)) {
-        machine = machine_if_led(node_replica_at(node, (*at)++));
+    while (machine == NULL && *at < groups_replica_count(router->groups)) {
+        machine = machine_if_led(groups_replica_at(router->groups, (*at)++));
     }
     return machine;
 }
 
-static struct machine *led(void *node, group_id group)
+static struct machine *led(void *context, group_id group)
 {
-    return machine_if_led(node_replica(node, group));
+    struct router *router = context;
+    return machine_if_led(groups_replica(router->groups, group));
 }
 
-static bool may_have_changed(void *node, group_id group, struct bytes list, bool counts_flush)
+static bool may_have_changed(void *context, group_id group, struct bytes list, bool counts_flush)
 {
-    const struct replica *replica = node_replica(node, group);
+    struct router *router = context;
+    const struct replica *replica = groups_replica(router->groups, group);
     struct buf keys = {0};
     bool has_changed = replica == NULL;
     for (struct reader r = reader_of(list); !has_changed && reader_left(&r) > 0;) {
@@ -201,16 +209,16 @@ static bool may_have_changed(void *node, group_id group, struct bytes list, bool
 
 /* ---- life cycle ---- */
 
-struct cross_shard *cross_shard_new(struct node *node)
+struct cross_shard *cross_shard_new(struct router *router)
 {
     struct cross_shard *cross_shard = heap_alloc(sizeof *cross_shard);
-    cross_shard->node = node;
+    cross_shard->router = router;
     cross_shard->host =
-        (struct cross_shard_host){.context = node,
-                                  .args = node->args,
-                                  .patience_ms = 2 * node->options.election_max_ms,
-                                  .decision_keep_ms = 2 * node->options.request_timeout_ms,
-                                  .run_ms_max = 4 * scripting_time_limit_ms(node),
+        (struct cross_shard_host){.context = router,
+                                  .args = router->ctx->args,
+                                  .patience_ms = 2 * router->ctx->options.election_max_ms,
+                                  .decision_keep_ms = 2 * router->ctx->options.request_timeout_ms,
+                                  .run_ms_max = 4 * scripting_time_limit_ms(router->ctx),
                                   .now_ms = now_ms,
                                   .wall_ms = wall_ms,
                                   .process = process,
@@ -224,8 +232,8 @@ struct cross_shard *cross_shard_new(struct node *node)
                                   .run = run,
                                   .next_led = next_led,
                                   .led = led};
-    cross_shard->history = (struct key_history){may_have_changed, node};
-    node->shared.history = &cross_shard->history;
+    cross_shard->history = (struct key_history){may_have_changed, router};
+    router->ctx->shared.history = &cross_shard->history;
     cross_shard->coordinator = coordinator_new(&cross_shard->host);
     cross_shard->recovery.host = &cross_shard->host;
     return cross_shard;
@@ -246,7 +254,7 @@ void cross_shard_free(struct cross_shard *cross_shard)
 
 void cross_shard_turn(struct cross_shard *cross_shard)
 {
-    if (cross_shard_deadline(cross_shard) <= cross_shard->node->now_ms) {
+    if (cross_shard_deadline(cross_shard) <= cross_shard->router->ctx->now_ms) {
         coordinator_turn(cross_shard->coordinator);
         lock_recovery_turn(&cross_shard->recovery);
     }
@@ -264,9 +272,9 @@ void cross_shard_watch(struct cross_shard *cross_shard)
     lock_recovery_watch(&cross_shard->recovery);
 }
 
-struct cross_shard_stats node_cross_shard_stats(const struct node *node)
+struct cross_shard_stats node_cross_shard_stats(const struct router *router)
 {
-    const struct cross_shard *cross_shard = node->requests->cross_shard;
+    const struct cross_shard *cross_shard = router->cross_shard;
     struct cross_shard_stats stats = *coordinator_stats(cross_shard->coordinator);
     stats.recovered = cross_shard->recovery.count;
     return stats;
@@ -279,7 +287,7 @@ struct cross_shard_stats node_cross_shard_stats(const struct node *node)
 #define ATOMIC_KEYS_MAX     100000
 
 struct spread {
-    const struct node *node;
+    const struct router *router;
     keyspace_id keyspace;
     group_id group; /* Of the keys so far; 0 = there was none. */
 };
@@ -287,7 +295,7 @@ struct spread {
 static bool is_in_same_shard(void *context, struct bytes key)
 {
     struct spread *spread = context;
-    const group_id group = node_group_of_key(spread->node, spread->keyspace, key);
+    const group_id group = node_group_of_key(spread->router->ctx, spread->keyspace, key);
     const bool is_same = spread->group == 0 || spread->group == group;
     spread->group = group;
     return is_same;
@@ -312,7 +320,7 @@ static bool stays_split(const struct request *request)
 
 /* What is about keys and may be part of a transaction. A weak read of several keys promises no
  * snapshot, and is split instead. */
-static bool can_run_across(const struct node *node, const struct request *request)
+static bool can_run_across(const struct node_context *ctx, const struct request *request)
 {
     const unsigned flags = op_infos[request->op].flags;
     const bool is_weak_read = request_splits(request) && !op_writes(request->op) &&
@@ -321,38 +329,39 @@ static bool can_run_across(const struct node *node, const struct request *reques
                                request->op == flush_op() ||
                                ((flags & COMMAND_IN_MULTI) == 0 && transaction_takes(request->op));
     return is_about_keys && !is_weak_read && !stays_split(request) &&
-           keyspace_crosses_shards(node, node_keyspace(node, request->keyspace));
+           keyspace_crosses_shards(ctx, node_keyspace(ctx, request->keyspace));
 }
 
-bool cross_shard_is_only_way(const struct node *node, const struct request *request)
+bool cross_shard_is_only_way(const struct node_context *ctx, const struct request *request)
 {
     const bool may_reach = request->op == OP_EXEC || request->a == SORT_READS_ANY_KEY;
     return may_reach && !op_has(request->op, COMMAND_IN_MULTI) &&
-           request_may_reach_all_keys(request, node->args) &&
-           keyspace_has_several_shards(node_keyspace(node, request->keyspace));
+           request_may_reach_all_keys(request, ctx->args) &&
+           keyspace_has_several_shards(node_keyspace(ctx, request->keyspace));
 }
 
-bool cross_shard_is_needed(const struct node *node, const struct request *request)
+bool cross_shard_is_needed(const struct router *router, const struct request *request)
 {
     const struct key_spec *keys = &op_infos[request->op].keys;
     const bool has_one_key = key_spec_has_keys(keys) && !key_spec_has_many(keys);
     if ((has_one_key && request->a != SORT_READS_ANY_KEY) ||
-        !keyspace_has_several_shards(node_keyspace(node, request->keyspace))) {
+        !keyspace_has_several_shards(node_keyspace(router->ctx, request->keyspace))) {
         return false;
     }
-    struct spread spread = {node, request->keyspace, 0};
-    return cross_shard_is_only_way(node, request) ||
-           (can_run_across(node, request) &&
+    struct spread spread = {router, request->keyspace, 0};
+    return cross_shard_is_only_way(router->ctx, request) ||
+           (can_run_across(router->ctx, request) &&
             (request->op == flush_op() ||
-             !request_all_keys(request, node->args, REQUEST_ARGS_MAX, is_in_same_shard, &spread)));
+             !request_all_keys(request, router->ctx->args, REQUEST_ARGS_MAX, is_in_same_shard,
+                               &spread)));
 }
 
-bool cross_shard_can_take(const struct node *node, const struct node_request *request)
+bool cross_shard_can_take(const struct node_context *ctx, const struct node_request *request)
 {
-    return node_has_version(node, CLUSTER_VERSION_3) &&
+    return node_has_version(ctx, CLUSTER_VERSION_3) &&
            (request->group == GROUP_SEVERAL ||
-            (!request->is_part && can_run_across(node, &request->request))) &&
-           node_keyspace(node, request->request.keyspace) != NULL;
+            (!request->is_part && can_run_across(ctx, &request->request))) &&
+           node_keyspace(ctx, request->request.keyspace) != NULL;
 }
 
 /* Whatever a lock can turn away may queue for it, also WATCH and a part of a split request. */
@@ -369,7 +378,7 @@ bool cross_shard_takes_over(const struct node_request *request,
 static void transaction_done(void *owner, const struct transaction_end *end)
 {
     struct node_request *request = owner;
-    struct node *node = end->context;
+    struct router *router = end->context;
     const bool is_lost_read = end->outcome == TRANSACTION_IN_DOUBT && !request_is_write(request);
     struct buf error = {0};
     if (is_lost_read) {
@@ -386,7 +395,7 @@ static void transaction_done(void *owner, const struct transaction_end *end)
     request->version = (struct dot){end->version, ORIGIN_RAFT};
     request->refused =
         is_lost_read || (end->outcome == TRANSACTION_REFUSED && !request->maybe_executed);
-    lanes_end_transaction(node, request, reply_outcome_of(reply));
+    lanes_end_transaction(router, request, reply_outcome_of(reply));
     request->done(request, reply);
     buf_deinit(&error);
 }
@@ -398,22 +407,22 @@ static void cancel_transaction(void *coordinator, struct node_request *request)
 
 void cross_shard_take(struct cross_shard *cross_shard, struct node_request *request)
 {
-    struct node *node = cross_shard->node;
+    struct router *router = cross_shard->router;
     if (cross_shard->is_stopping) {
-        request_refuse(node, request, "CLUSTERDOWN", "this node is stopping; nothing was done");
+        request_refuse(router, request, "CLUSTERDOWN", "this node is stopping; nothing was done");
         return;
     }
     if (coordinator_bytes(cross_shard->coordinator) > WAITING_BYTES_MAX) {
-        request_refuse(node, request, "BUSY", "too many transactions are in flight on this node");
+        request_refuse(router, request, "BUSY", "too many transactions are in flight on this node");
         return;
     }
-    if (!request_is_well_formed(&request->request, node->args)) {
-        request_refuse(node, request, "ERR", "this request is malformed; nothing was done");
+    if (!request_is_well_formed(&request->request, router->ctx->args)) {
+        request_refuse(router, request, "ERR", "this request is malformed; nothing was done");
         return;
     }
     coordinator_begin(cross_shard->coordinator,
                       &(struct transaction_order){
-                          .keyspace = node_keyspace(node, request->request.keyspace)->id,
+                          .keyspace = node_keyspace(router->ctx, request->request.keyspace)->id,
                           .request = payload_bytes(request_body_payload(request)),
                           .request_id = request->request.request_id,
                           .deadline_ms = request->deadline_ms,
@@ -421,7 +430,7 @@ void cross_shard_take(struct cross_shard *cross_shard, struct node_request *requ
                           .token = request->token,
                           .done = transaction_done,
                           .owner = request});
-    request_unlink(node, request);
+    request_unlink(router, request);
     request_scatter(request, cross_shard->coordinator, cancel_transaction);
 }
 
@@ -437,28 +446,27 @@ static void pause_done(void *owner, const struct transaction_end *end)
     pause->done(pause);
 }
 
-void node_pause_begin(struct node *node,
+void node_pause_begin(struct router *router,
                       struct write_pause *pause,
                       keyspace_id id,
                       uint32_t limit_ms)
 {
-    coordinator_pause(node->requests->cross_shard->coordinator,
+    coordinator_pause(router->cross_shard->coordinator,
                       &(struct transaction_order){.keyspace = id,
-                                                  .deadline_ms = now_ms(node) + limit_ms,
+                                                  .deadline_ms = now_ms(router) + limit_ms,
                                                   .done = pause_done,
                                                   .owner = pause});
 }
 
-void node_pause_end(struct node *node, struct write_pause *pause)
+void node_pause_end(struct router *router, struct write_pause *pause)
 {
     pause->is_held = false;
-    if (!coordinator_resume(node->requests->cross_shard->coordinator, pause->number, pause_done,
-                            pause)) {
+    if (!coordinator_resume(router->cross_shard->coordinator, pause->number, pause_done, pause)) {
         pause->done(pause);
     }
 }
 
-void node_pause_cancel(struct node *node, struct write_pause *pause)
+void node_pause_cancel(struct router *router, struct write_pause *pause)
 {
-    coordinator_cancel(node->requests->cross_shard->coordinator, pause);
+    coordinator_cancel(router->cross_shard->coordinator, pause);
 }

@@ -12,7 +12,7 @@ struct cross_shard;
 struct reply_elsewhere;
 
 /* The caller owns the result. */
-struct cross_shard *cross_shard_new(struct node *node);
+struct cross_shard *cross_shard_new(struct router *router);
 /* Ends its transactions, after the node's other requests have ended. */
 void cross_shard_stop(struct cross_shard *cross_shard);
 void cross_shard_free(struct cross_shard *cross_shard);
@@ -22,15 +22,15 @@ uint64_t cross_shard_deadline(const struct cross_shard *cross_shard);
 void cross_shard_watch(struct cross_shard *cross_shard);
 
 /* Whether a request that is being submitted must run as a transaction. */
-bool cross_shard_is_needed(const struct node *node, const struct request *request);
+bool cross_shard_is_needed(const struct router *router, const struct request *request);
 /* Whether one shard alone would give it a wrong answer, and it cannot be split: it has a SORT with
  * patterns, or a command on all keys inside MULTI. */
-bool cross_shard_is_only_way(const struct node *node, const struct request *request);
+bool cross_shard_is_only_way(const struct node_context *ctx, const struct request *request);
 /* Whether a request that was turned away for this reason is to run as one. */
 bool cross_shard_takes_over(const struct node_request *request,
                             const struct reply_elsewhere *elsewhere);
 /* Whether one that was submitted can. */
-bool cross_shard_can_take(const struct node *node, const struct node_request *request);
+bool cross_shard_can_take(const struct node_context *ctx, const struct node_request *request);
 /* Runs it. It is in no list but `deadlines`, and keeps its place in its pipeline. */
 void cross_shard_take(struct cross_shard *cross_shard, struct node_request *request);
 

@@ -4,8 +4,7 @@
 #define Q_NODE_ROUTER_CROSS_SHARD_PAUSE_H
 
 #include "core/cluster/map.h"
-
-struct node;
+#include "node/parts.h"
 
 /* The caller owns it and keeps it until `done` or node_pause_cancel. */
 struct write_pause {
@@ -17,12 +16,12 @@ struct write_pause {
 
 /* The pause ends by itself after `limit_ms`, which includes the wait for it. The keyspace is there,
  * and the cluster has version 3. */
-void node_pause_begin(struct node *node,
+void node_pause_begin(struct router *router,
                       struct write_pause *pause,
                       keyspace_id id,
                       uint32_t limit_ms);
-void node_pause_end(struct node *node, struct write_pause *pause);
+void node_pause_end(struct router *router, struct write_pause *pause);
 /* `done` will not be called. */
-void node_pause_cancel(struct node *node, struct write_pause *pause);
+void node_pause_cancel(struct router *router, struct write_pause *pause);
 
 #endif

@@ -2,6 +2,8 @@
 #ifndef Q_NODE_ROUTER_CROSS_SHARD_STATS_H
 #define Q_NODE_ROUTER_CROSS_SHARD_STATS_H
 
+#include "node/parts.h"
+
 #include <stdint.h>
 
 struct cross_shard_stats {
@@ -13,8 +15,6 @@ struct cross_shard_stats {
     uint64_t recovered; /* Locks and decisions whose coordinator was silent. */
 };
 
-struct node;
-
-struct cross_shard_stats node_cross_shard_stats(const struct node *node);
+struct cross_shard_stats node_cross_shard_stats(const struct router *router);
 
 #endif

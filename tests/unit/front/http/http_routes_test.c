@@ -206,7 +206,7 @@ TEST(a_page_of_another_host_changes_nothing)
         {"https://db1.example", true},
     };
     struct bench *bench = bench_new(SESSION_HTTP);
-    struct node *node = &bench->node;
+    struct fake_node *node = &bench->node;
     node->status.self = 2;
     node->address_count[2] = 1;
     (void)snprintf(node->addresses[2][0].host, sizeof node->addresses[2][0].host, "DB1.example");

@@ -9,7 +9,7 @@
 /* Three nodes, shards 1 and 2 of three replicas; this is node 1, which leads shard 1. */
 static void make_three_nodes(struct bench *bench)
 {
-    struct node *node = &bench->node;
+    struct fake_node *node = &bench->node;
     struct node_status *status = &node->status;
     node->map = heap_alloc(sizeof *node->map);
     maps_init(node->map, 3, 0, 2, 3);

@@ -12,7 +12,7 @@
 
 static void make_token(const struct bench *bench, uint64_t other, char out[CAUSAL_TEXT_MAX])
 {
-    const struct cluster_map *map = node_map(&bench->node);
+    const struct cluster_map *map = node_map(bench->node.parts.ctx);
     const struct token token = {.map_version = 3, .seen = 9};
     causal_print((map != NULL ? map->cluster_id : 0) + other, &token, out);
 }

@@ -5,7 +5,7 @@
 
 #define NOW_MS 5000 /* The fake clock stands still. */
 
-static void publish_map(struct node *node)
+static void publish_map(struct fake_node *node)
 {
     memcpy(node->map->keyspaces, node->keyspaces, sizeof node->keyspaces);
     node->map->keyspace_count = node->keyspace_count;
@@ -23,7 +23,7 @@ static struct bench *open_bench(void)
     return bench;
 }
 
-static void swap_in_map(struct node *node)
+static void swap_in_map(struct fake_node *node)
 {
     const struct cluster_keyspace first = node->keyspaces[0];
     node->keyspaces[0].number = node->keyspaces[1].number;

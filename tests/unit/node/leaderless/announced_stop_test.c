@@ -32,7 +32,7 @@ TEST(no_write_is_forwarded_to_a_replica_that_is_stopping)
     world.judge = note_forward;
     const node_id first = coordinator_of_write(outside);
     EXPECT(coordinator_of_write(outside) == first);
-    node_announce_stop(world.places[first].node);
+    router_announce_stop(world.places[first].node->router);
     root_run_for(&world, 5);
     EXPECT(coordinator_of_write(outside) != first);
     loose_close();

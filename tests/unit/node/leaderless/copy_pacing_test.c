@@ -105,8 +105,9 @@ static void keep_busy(node_id at)
 static node_id peer_that(bool is_spare)
 {
     const struct node *origin = loose_node(replicas[0]);
-    REQUIRE(node_peer_is_spare(origin, replicas[1]) != node_peer_is_spare(origin, replicas[2]));
-    return replicas[node_peer_is_spare(origin, replicas[1]) == is_spare ? 1 : 2];
+    REQUIRE(node_peer_is_spare(origin->copies, replicas[1]) !=
+            node_peer_is_spare(origin->copies, replicas[2]));
+    return replicas[node_peer_is_spare(origin->copies, replicas[1]) == is_spare ? 1 : 2];
 }
 
 TEST(one_peer_gets_each_quorum_write_and_the_other_batches)
@@ -203,15 +204,16 @@ static void fall_behind(void)
     struct node *behind = loose_node(replicas[0]);
     struct node *ahead = loose_node(replicas[1]);
     for (size_t i = 1; i <= 2; i++) {
-        node_peer(behind, replicas[i])->resumes_at_ms = behind->now_ms + 1000;
+        links_peer(behind->links, replicas[i])->leaderless->resumes_at_ms =
+            behind->ctx->now_ms + 1000;
     }
-    hlc_observe(&ahead->copies->clock.hlc, hlc_from_ms(copies_time_ms(ahead) + 400));
+    hlc_observe(&ahead->copies->clock.hlc, hlc_from_ms(copies_time_ms(ahead->copies) + 400));
 }
 
 TEST(a_quorum_write_is_logged_once_and_above_what_a_faster_clock_wrote)
 {
     open_cluster(3, lingering);
-    const struct copy *copy = node_copy(loose_node(replicas[0]), loose_shard());
+    const struct copy *copy = groups_copy(loose_node(replicas[0])->groups, loose_shard());
     fall_behind();
     (void)set(replicas[1], LEVEL_QUORUM, "first");
     const raft_index before = copy->last;
@@ -257,7 +259,7 @@ TEST(concurrent_writes_of_one_key_are_each_logged_once)
     static struct answer answers[300];
     const size_t count = sizeof answers / sizeof answers[0];
     open_cluster(3, lingering);
-    const struct copy *copy = node_copy(loose_node(replicas[0]), loose_shard());
+    const struct copy *copy = groups_copy(loose_node(replicas[0])->groups, loose_shard());
     const raft_index before = copy->last;
     const struct bytes args[] = {bytes_of_text("k"), bytes_of_text("v")};
     const struct request request = {
@@ -287,7 +289,7 @@ TEST(weaker_levels_ask_for_no_receipts)
 TEST(there_are_no_receipts_before_the_cluster_is_finalized)
 {
     open_cluster(3, as_released);
-    REQUIRE(!node_has_version(loose_node(2), CLUSTER_VERSION_2));
+    REQUIRE(!node_has_version(loose_node(2)->ctx, CLUSTER_VERSION_2));
     for (size_t i = 0; i < 3; i++) {
         keep_busy(replicas[i]);
         (void)set(replicas[i], LEVEL_ALL, "all");

@@ -12,7 +12,7 @@ TEST(a_write_becomes_stable_although_the_nodes_of_other_shards_are_idle)
     root_run_for(&world, 1000);
     EXPECT(loose_node(writer)->copies->stable.time >= answer.request.version.hlc);
     for (node_id at = 1; at <= 4; at++) {
-        EXPECT(copies_pace_ms(loose_node(at)) == 0);
+        EXPECT(copies_pace_ms(loose_node(at)->copies) == 0);
     }
     loose_close();
 }

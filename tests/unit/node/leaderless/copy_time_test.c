@@ -125,7 +125,7 @@ TEST(nodes_follow_one_that_has_stepped)
     loose_open(3, 3, 1);
     int64_t version = 0;
     expect_time(0, &version);
-    copy_time_step(loose_node(1), loose_node(1)->copies->time_ahead_ms + HOUR_MS);
+    copy_time_step(loose_node(1)->copies, loose_node(1)->copies->time_ahead_ms + HOUR_MS);
     root_run_for(&world, 3000);
     expect_time(0, &version);
     for (node_id id = 1; id <= 3; id++) {
@@ -145,7 +145,7 @@ TEST(a_step_is_announced_until_all_nodes_have_followed)
     root_run_for(&world, 6000);
     world.places[2].disk_holds = true;
     world.places[3].disk_holds = true;
-    copy_time_step(loose_node(1), loose_node(1)->copies->time_ahead_ms + HOUR_MS);
+    copy_time_step(loose_node(1)->copies, loose_node(1)->copies->time_ahead_ms + HOUR_MS);
     root_run_for(&world, 1000);
     /* Nodes 2 and 3 have followed, and lose that in a power cut. */
     for (node_id id = 2; id <= 3; id++) {

@@ -43,10 +43,10 @@ TEST(alone_it_serves_level_one_and_its_raft_groups_stay_silent)
     EXPECT(loose_holds(1, LEVEL_ONE, "k", "first"));
     loose_set(1, LEVEL_ONE, "k", "second");
     EXPECT(loose_is_refused(loose_run(1, OP_GET, LEVEL_QUORUM, "k", NULL), "NOREPLICAS"));
-    EXPECT(!node_replica(loose_node(1), CLUSTER_GROUP_ROOT)->resume.is_done);
+    EXPECT(!groups_replica(loose_node(1)->groups, CLUSTER_GROUP_ROOT)->resume.is_done);
     start_and_wait(2);
     EXPECT(loose_holds(2, LEVEL_QUORUM, "k", "second"));
-    EXPECT(node_replica(loose_node(1), CLUSTER_GROUP_ROOT)->resume.is_done);
+    EXPECT(groups_replica(loose_node(1)->groups, CLUSTER_GROUP_ROOT)->resume.is_done);
     loose_close();
 }
 
@@ -66,7 +66,8 @@ TEST(an_old_copy_that_has_written_alone_is_stopped_when_it_meets_a_peer)
     start_and_wait(1);
     loose_set(1, LEVEL_ONE, "k", "alone");
     start_and_wait(2);
-    EXPECT(node_health(loose_node(1), &error) == Q_ESTALE && strstr(error, "old copy") != NULL);
+    EXPECT(node_health(loose_node(1)->ctx, &error) == Q_ESTALE &&
+           strstr(error, "old copy") != NULL);
     EXPECT(loose_holds(2, LEVEL_ONE, "other", "forgotten"));
     temporary_directory_remove(&old);
     loose_close();

@@ -10,7 +10,7 @@
 static uint64_t unapplied(node_id at)
 {
     struct copy_status status;
-    node_copy_status(loose_node(at), 0, &status);
+    node_copy_status(loose_node(at)->copies, 0, &status);
     return status.unapplied;
 }
 
@@ -20,7 +20,7 @@ static void fall_behind(void)
     loose_open(3, 3, 1);
     loose_set(1, LEVEL_ALL, "k7", "old");
     for (node_id at = 1; at <= 3; at++) {
-        loose_node(at)->options.log_keep_bytes = 1000;
+        loose_node(at)->ctx->options.log_keep_bytes = 1000;
     }
     loose_cut_off(3, true);
     for (int i = 0; i < KEYS; i++) {
@@ -52,10 +52,10 @@ TEST(the_state_is_fetched_once_while_the_disk_stalls)
 TEST(a_transfer_waits_while_the_log_has_too_much_to_write)
 {
     fall_behind();
-    loose_node(3)->options.log_pending_max = 500;
+    loose_node(3)->ctx->options.log_pending_max = 500;
     root_run_for(&world, 10000);
     EXPECT(unapplied(3) < KEYS / 2);
-    loose_node(3)->options.log_pending_max = 0;
+    loose_node(3)->ctx->options.log_pending_max = 0;
     catch_up();
 }
 

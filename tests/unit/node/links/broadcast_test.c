@@ -70,7 +70,7 @@ static enum world_verdict judge(struct world *world, const struct world_message 
 static void listen_at(struct scene *scene, node_id id)
 {
     scene->inboxes[id] = (struct inbox){.id = id};
-    node_set_receiver(scene->world.places[id].node, receive, &scene->inboxes[id]);
+    links_set_receiver(scene->world.places[id].node->links, receive, &scene->inboxes[id]);
 }
 
 static struct scene *open_scene(void)
@@ -106,7 +106,7 @@ static struct call *send_sized(struct scene *scene, size_t size)
     uint8_t *message = heap_alloc(size);
     struct writer w = writer_of(message, size);
     write_u64(&w, call->number);
-    node_broadcast(sender(scene), &call->broadcast, bytes_of(message, size));
+    links_broadcast(sender(scene)->links, &call->broadcast, bytes_of(message, size));
     heap_free(message);
     return call;
 }
@@ -140,7 +140,7 @@ TEST(each_node_gets_each_message_once_and_in_order_over_a_bad_network)
         EXPECT(scene->calls[i].is_done && scene->calls[i].answered_by == ALL_NODES);
     }
     EXPECT(scene->inboxes[2].count == CALLS_MAX && scene->inboxes[3].count == CALLS_MAX);
-    EXPECT(broadcasts_deadline(sender(scene)) == UINT64_MAX);
+    EXPECT(broadcasts_deadline(sender(scene)->links) == UINT64_MAX);
     close_scene(scene);
 }
 
@@ -153,7 +153,7 @@ TEST(a_silent_node_delays_one_broadcast_and_catches_up)
     EXPECT(scene->calls[1].answered_by == BUT_NODE_3 && scene->inboxes[3].count == 0);
     scene->deaf = NODE_NONE;
     world_run_for(&scene->world, 1100);
-    EXPECT(scene->inboxes[3].count == 2 && broadcasts_dropped(sender(scene)) == 0);
+    EXPECT(scene->inboxes[3].count == 2 && broadcasts_dropped(sender(scene)->links) == 0);
     (void)wait_for(scene, send_sized(scene, 8));
     EXPECT(scene->calls[3].answered_by == ALL_NODES);
     close_scene(scene);
@@ -165,7 +165,7 @@ TEST(old_messages_are_dropped_and_their_node_is_counted_again_when_it_is_back)
     scene->deaf = 3;
     (void)send_sized(scene, 8);
     world_run_for(&scene->world, BROADCAST_KEEP_MS + 10);
-    EXPECT(broadcasts_dropped(sender(scene)) == 1);
+    EXPECT(broadcasts_dropped(sender(scene)->links) == 1);
     scene->deaf = NODE_NONE;
     world_run_for(&scene->world, 1100);
     (void)wait_for(scene, send_sized(scene, 8));
@@ -190,15 +190,15 @@ TEST(the_queue_is_bounded_and_only_messages_that_have_ended_make_room)
 {
     struct scene *scene = open_scene();
     scene->deaf = 3;
-    while (node_broadcast_has_room(sender(scene), LARGE_SIZE)) {
+    while (links_broadcast_has_room(sender(scene)->links, LARGE_SIZE)) {
         (void)send_sized(scene, LARGE_SIZE);
     }
     EXPECT(scene->sent == BROADCAST_QUEUE_MAX / LARGE_SIZE - 1);
-    node_broadcast_cancel(sender(scene), &scene->calls[1].broadcast);
+    links_broadcast_cancel(sender(scene)->links, &scene->calls[1].broadcast);
     (void)wait_for(scene, &scene->calls[scene->sent]);
     EXPECT(!scene->calls[1].is_done && scene->inboxes[2].count == scene->sent);
-    EXPECT(node_broadcast_has_room(sender(scene), LARGE_SIZE));
-    EXPECT(broadcasts_dropped(sender(scene)) == 1);
+    EXPECT(links_broadcast_has_room(sender(scene)->links, LARGE_SIZE));
+    EXPECT(broadcasts_dropped(sender(scene)->links) == 1);
     close_scene(scene);
 }
 
@@ -208,7 +208,7 @@ TEST(malformed_batches_and_acknowledgements_change_nothing)
     struct prng prng;
     prng_init(&prng, 66);
     struct node *node = scene->world.places[2].node;
-    node_set_receiver(node, NULL, NULL);
+    links_set_receiver(node->links, NULL, NULL);
     const struct peer_header header = {.from_incarnation = 1};
     for (size_t round = 0; round < 2000; round++) {
         uint8_t body[40] = {0};
@@ -217,8 +217,8 @@ TEST(malformed_batches_and_acknowledgements_change_nothing)
         }
         struct reader batch = reader_of(bytes_of(body, prng_below(&prng, sizeof body + 1)));
         struct reader acknowledgement = batch;
-        broadcasts_receive(node, 3, &header, &batch);
-        broadcasts_acknowledged(sender(scene), 3, &header, &acknowledgement);
+        broadcasts_receive(node->links, 3, &header, &batch);
+        broadcasts_acknowledged(sender(scene)->links, 3, &header, &acknowledgement);
     }
     listen_at(scene, 2);
     (void)wait_for(scene, send_sized(scene, 8));

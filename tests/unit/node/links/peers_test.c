@@ -6,7 +6,7 @@
 
 static void add_member(struct node *node, node_id id, const char *address)
 {
-    struct cluster_map *map = node->view.map;
+    struct cluster_map *map = node->ctx->view.map;
     struct cluster_node *member = &map->nodes[map->node_count++];
     *member = (struct cluster_node){.id = id, .state = CLUSTER_NODE_JOINING, .nonce = id};
     REQUIRE(cluster_address_set(&member->peer, bytes_of_text(address)) == Q_OK);
@@ -15,7 +15,7 @@ static void add_member(struct node *node, node_id id, const char *address)
 
 static void remove_member(struct node *node, size_t place)
 {
-    struct cluster_map *map = node->view.map;
+    struct cluster_map *map = node->ctx->view.map;
     map->node_count--;
     memmove(map->nodes + place, map->nodes + place + 1,
             (map->node_count - place) * sizeof map->nodes[0]);
@@ -24,9 +24,9 @@ static void remove_member(struct node *node, size_t place)
 static bool link_is(const struct node *node, size_t place, node_id id, const char *address)
 {
     struct node_link link;
-    node_link_at(node, place, &link);
+    node_link_at(node->links, place, &link);
     return link.id == id && strcmp(link.address, address) == 0 &&
-           strcmp(node_address(node, id), address) == 0;
+           strcmp(node_address(node->links, id), address) == 0;
 }
 
 TEST(before_there_is_a_cluster_the_peers_are_those_of_the_list)
@@ -35,12 +35,14 @@ TEST(before_there_is_a_cluster_the_peers_are_those_of_the_list)
     world_prepare(&world, 3);
     world_start(&world, 2);
     const struct node *node = world.places[2].node;
-    EXPECT(node_link_count(node) == 2);
+    EXPECT(node_link_count(node->links) == 2);
     EXPECT(link_is(node, 0, 1, "127.0.0.1:7001"));
     EXPECT(link_is(node, 1, 3, "127.0.0.1:7003"));
-    EXPECT(node_peer(node, 2) == NULL && strcmp(node_address(node, 2), "127.0.0.1:7002") == 0);
-    EXPECT(node_peer(node, NODE_NONE) == NULL && node_address(node, NODE_NONE) == NULL);
-    EXPECT(node_peer(node, 4) == NULL && node_address(node, 4) == NULL);
+    EXPECT(links_peer(node->links, 2) == NULL &&
+           strcmp(node_address(node->links, 2), "127.0.0.1:7002") == 0);
+    EXPECT(links_peer(node->links, NODE_NONE) == NULL &&
+           node_address(node->links, NODE_NONE) == NULL);
+    EXPECT(links_peer(node->links, 4) == NULL && node_address(node->links, 4) == NULL);
     world_close(&world);
 }
 
@@ -50,30 +52,30 @@ TEST(peers_come_move_and_go_with_the_map_and_the_version_tells)
     world_open(&world, 3);
     (void)world_settle(&world);
     struct node *node = world.places[1].node;
-    const struct peer *third = node_peer(node, 3);
-    uint64_t version = node_peers_version(node);
+    const struct peer *third = links_peer(node->links, 3);
+    uint64_t version = links_peers_version(node->links);
 
     add_member(node, 9, "127.0.0.1:7009");
-    peers_follow_map(node);
-    EXPECT(node_peers_version(node) != version);
-    version = node_peers_version(node);
-    EXPECT(node_link_count(node) == 3 && link_is(node, 2, 9, "127.0.0.1:7009"));
-    EXPECT(node_peer(node, 3) == third); /* Whoever stays is not forgotten. */
+    peers_follow_map(node->links);
+    EXPECT(links_peers_version(node->links) != version);
+    version = links_peers_version(node->links);
+    EXPECT(node_link_count(node->links) == 3 && link_is(node, 2, 9, "127.0.0.1:7009"));
+    EXPECT(links_peer(node->links, 3) == third); /* Whoever stays is not forgotten. */
 
-    peers_follow_map(node);
-    EXPECT(node_peers_version(node) == version);
+    peers_follow_map(node->links);
+    EXPECT(links_peers_version(node->links) == version);
 
-    REQUIRE(cluster_address_set(&node->view.map->nodes[2].peer, bytes_of_text("b:7")) == Q_OK);
-    peers_follow_map(node);
-    EXPECT(node_peers_version(node) != version);
-    version = node_peers_version(node);
-    EXPECT(link_is(node, 1, 3, "b:7") && node_peer(node, 3) == third);
+    REQUIRE(cluster_address_set(&node->ctx->view.map->nodes[2].peer, bytes_of_text("b:7")) == Q_OK);
+    peers_follow_map(node->links);
+    EXPECT(links_peers_version(node->links) != version);
+    version = links_peers_version(node->links);
+    EXPECT(link_is(node, 1, 3, "b:7") && links_peer(node->links, 3) == third);
 
     remove_member(node, 1);
-    peers_follow_map(node);
-    EXPECT(node_peers_version(node) != version);
-    EXPECT(node_link_count(node) == 2 && node_peer(node, 2) == NULL);
-    EXPECT(node_address(node, 2) == NULL && link_is(node, 0, 3, "b:7"));
+    peers_follow_map(node->links);
+    EXPECT(links_peers_version(node->links) != version);
+    EXPECT(node_link_count(node->links) == 2 && links_peer(node->links, 2) == NULL);
+    EXPECT(node_address(node->links, 2) == NULL && link_is(node, 0, 3, "b:7"));
     world_close(&world);
 }
 
@@ -86,7 +88,7 @@ TEST(a_status_lists_all_members_in_order_whatever_the_number_of_this_one)
     for (node_id id = 1; id <= 3; id++) {
         struct node *node = world.places[id].node;
         add_member(node, 9, "127.0.0.1:7009");
-        peers_follow_map(node);
+        peers_follow_map(node->links);
         node_status(node, &status);
         EXPECT(status.peer_count == 4);
         EXPECT(status.peers[0].id == 1 && status.peers[1].id == 2 && status.peers[2].id == 3);
@@ -101,7 +103,7 @@ static size_t write_vote(const struct node *from, node_id candidate, uint8_t *ou
 {
     struct writer w = writer_of(out, size);
     const struct peer_header header = {.type = PEER_RAFT,
-                                       .from_incarnation = from->identity.incarnation};
+                                       .from_incarnation = from->ctx->identity.incarnation};
     peer_header_write(&w, &header);
     write_u32(&w, GROUP_FIRST);
     const struct raft_message message = {.kind = RAFT_MSG_VOTE,
@@ -122,21 +124,21 @@ TEST(who_is_no_peer_is_not_heard_and_nothing_is_sent_to_it)
     world_open(&world, 3);
     (void)world_settle(&world);
     struct node *node = world.places[1].node;
-    const raft_term term = node_raft(node, GROUP_FIRST)->hard.term;
+    const raft_term term = node_raft(node->groups, GROUP_FIRST)->hard.term;
     uint8_t body[256];
     const size_t size = write_vote(world.places[2].node, 9, body, sizeof body);
     const node_id strangers[] = {NODE_NONE, 1, 9, LINK_STRANGER_FIRST, UINT32_MAX};
     for (size_t i = 0; i < sizeof strangers / sizeof strangers[0]; i++) {
-        node_receive(node, strangers[i], node_cluster_id(node), bytes_of(body, size));
+        node_receive(node, strangers[i], node_cluster_id(node->ctx), bytes_of(body, size));
         node_peer_changed(node, strangers[i], true);
-        EXPECT(node_send_begin(node, strangers[i], PEER_HELLO) == NULL);
+        EXPECT(links_send_begin(node->links, strangers[i], PEER_HELLO) == NULL);
     }
     node_turn(node);
-    EXPECT(node_raft(node, GROUP_FIRST)->hard.term == term);
+    EXPECT(node_raft(node->groups, GROUP_FIRST)->hard.term == term);
     /* The same from a peer is heard. */
     const size_t again = write_vote(world.places[2].node, 2, body, sizeof body);
-    node_receive(node, 2, node_cluster_id(node), bytes_of(body, again));
-    EXPECT(node_raft(node, GROUP_FIRST)->hard.term == 100);
+    node_receive(node, 2, node_cluster_id(node->ctx), bytes_of(body, again));
+    EXPECT(node_raft(node->groups, GROUP_FIRST)->hard.term == 100);
     world_close(&world);
 }
 
@@ -154,11 +156,11 @@ TEST(what_a_peer_was_asked_is_answered_otherwise_when_it_goes)
     answer_set(&world, asked, &answer, "key", "value");
     REQUIRE(answer.request.state == REQUEST_FORWARDED);
     size_t place = 0;
-    while (node->view.map->nodes[place].id != leader) {
+    while (node->ctx->view.map->nodes[place].id != leader) {
         place++;
     }
     remove_member(node, place);
-    peers_follow_map(node);
+    peers_follow_map(node->links);
     EXPECT(answer.count == 1); /* It may have been executed. */
     answer_deinit(&answer);
     world_close(&world);

@@ -66,7 +66,7 @@ static bool is_refused(const char *named, const char *unnamed)
 {
     struct cluster_command command;
     struct buf why = {0};
-    const bool agrees = node_finalize_command(node_at(1), &command, &why);
+    const bool agrees = node_finalize_command(node_at(1)->links, &command, &why);
     buf_append(&why, bytes_of("", 1));
     const char *text = (const char *)buf_bytes(&why).data;
     const bool is_right = !agrees && strstr(text, named) != NULL && strstr(text, unnamed) == NULL;
@@ -78,7 +78,7 @@ static struct cluster_command finalize_command(void)
 {
     struct cluster_command command;
     struct buf why = {0};
-    REQUIRE(node_finalize_command(node_at(1), &command, &why));
+    REQUIRE(node_finalize_command(node_at(1)->links, &command, &why));
     return command;
 }
 
@@ -96,7 +96,7 @@ TEST(a_cluster_of_new_nodes_starts_finalized_and_announces_nothing)
 {
     open_with(2, 2, 2);
     for (node_id id = 1; id <= 3; id++) {
-        EXPECT(node_has_version(node_at(id), CLUSTER_VERSION_2) && directory_version(id) == 2);
+        EXPECT(node_has_version(node_at(id)->ctx, CLUSTER_VERSION_2) && directory_version(id) == 2);
     }
     EXPECT(announcements == 0 && newer_messages > 0);
     world_close(&world);
@@ -107,7 +107,8 @@ TEST(one_old_founder_keeps_messages_and_directories_at_version_1)
     open_with(2, 2, 1);
     for (node_id id = 1; id <= 3; id++) {
         EXPECT(takes_writes(id));
-        EXPECT(!node_has_version(node_at(id), CLUSTER_VERSION_2) && directory_version(id) == 1);
+        EXPECT(!node_has_version(node_at(id)->ctx, CLUSTER_VERSION_2) &&
+               directory_version(id) == 1);
     }
     EXPECT(announcements > 0 && newer_messages == 0);
     EXPECT(is_refused("node 3", "node 2"));
@@ -118,7 +119,7 @@ TEST(founders_of_versions_2_and_3_start_at_version_1_which_both_compute)
 {
     open_with(3, 3, 2);
     for (node_id id = 1; id <= 3; id++) {
-        EXPECT(takes_writes(id) && node_cluster_version(node_at(id)) == CLUSTER_VERSION_1);
+        EXPECT(takes_writes(id) && node_cluster_version(node_at(id)->ctx) == CLUSTER_VERSION_1);
     }
     world_close(&world);
 }
@@ -134,7 +135,7 @@ TEST(a_cluster_of_version_2_is_finalized_at_3_once_every_member_supports_it)
     EXPECT(root_change(&world, 1, &command) == Q_OK);
     world_run_for(&world, 1000);
     for (node_id id = 1; id <= 3; id++) {
-        EXPECT(node_has_version(node_at(id), CLUSTER_VERSION_3) && directory_version(id) == 3);
+        EXPECT(node_has_version(node_at(id)->ctx, CLUSTER_VERSION_3) && directory_version(id) == 3);
     }
     world_close(&world);
 }
@@ -179,7 +180,7 @@ TEST(a_node_that_missed_the_finalization_catches_up)
     EXPECT(directory_version(1) == 2 && directory_version(3) == 1);
     root_start(&world, 3);
     EXPECT(takes_writes(3));
-    EXPECT(node_has_version(node_at(3), CLUSTER_VERSION_2) && directory_version(3) == 2);
+    EXPECT(node_has_version(node_at(3)->ctx, CLUSTER_VERSION_2) && directory_version(3) == 2);
     world_close(&world);
 }
 
@@ -194,7 +195,8 @@ TEST(a_node_rolled_back_during_finalizing_is_refused_until_it_is_upgraded_again)
     programs[3] = 1;
     root_start(&world, 3);
     EXPECT(!takes_writes(3) && takes_writes(1));
-    EXPECT(node_silent_ms(node_at(1), 3) > 3000 && node_supported_version(node_at(1), 3) == 0);
+    EXPECT(links_silent_ms(node_at(1)->links, 3) > 3000 &&
+           node_supported_version(node_at(1)->links, 3) == 0);
     EXPECT(directory_version(3) == 1);
     restart_with(3, 2);
     EXPECT(takes_writes(3) && directory_version(3) == 2);
@@ -206,13 +208,14 @@ TEST(a_cluster_finalized_at_an_unsupported_version_stops_the_node)
     open_with(CLUSTER_VERSION_MAX, CLUSTER_VERSION_MAX, CLUSTER_VERSION_MAX);
     uint8_t body[PEER_HEADER_SIZE];
     struct writer w = writer_of(body, sizeof body);
-    peer_header_write(&w,
-                      &(struct peer_header){.type = PEER_ALIVE,
-                                            .from_incarnation = node_at(2)->identity.incarnation,
-                                            .cluster_version = CLUSTER_VERSION_MAX + 1});
-    node_receive(node_at(1), 2, node_cluster_id(node_at(1)), bytes_of(body, sizeof body));
+    peer_header_write(
+        &w, &(struct peer_header){.type = PEER_ALIVE,
+                                  .from_incarnation = node_at(2)->ctx->identity.incarnation,
+                                  .cluster_version = CLUSTER_VERSION_MAX + 1});
+    node_receive(node_at(1), 2, node_cluster_id(node_at(1)->ctx), bytes_of(body, sizeof body));
     const char *text = NULL;
-    EXPECT(node_health(node_at(1), &text) == Q_EINVAL && strstr(text, "supports only") != NULL);
+    EXPECT(node_health(node_at(1)->ctx, &text) == Q_EINVAL &&
+           strstr(text, "supports only") != NULL);
     EXPECT(directory_version(1) == CLUSTER_VERSION_MAX);
     world_close(&world);
 }

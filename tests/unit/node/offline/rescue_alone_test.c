@@ -35,7 +35,7 @@ static void open_world(size_t count)
 static void open_case(void)
 {
     open_world(2);
-    const struct cluster_map *map = node_map(f.world.places[1].node);
+    const struct cluster_map *map = node_map(f.world.places[1].node->ctx);
     left = map->root.replicas.nodes[0] == 1 ? 2 : 1;
     former_id = map->cluster_id;
     pledge_make_all_kinds(&f, 6);
@@ -87,10 +87,11 @@ static bool starts_alone(void)
     REQUIRE(finish() == Q_OK);
     fault_world_start(&f, left);
     const struct node *node = place()->node;
-    const struct cluster_map *map = node_map(node);
+    const struct cluster_map *map = node_map(node->ctx);
     const bool is_alone = map->cluster_id != former_id;
-    REQUIRE(node_cluster_id(node) == map->cluster_id && map->node_count == (is_alone ? 1U : 2U));
-    REQUIRE(node_former_cluster(node) == (is_alone ? former_id : 0));
+    REQUIRE(node_cluster_id(node->ctx) == map->cluster_id &&
+            map->node_count == (is_alone ? 1U : 2U));
+    REQUIRE(node_former_cluster(node->control) == (is_alone ? former_id : 0));
     fault_world_kill(&f, left, 0);
     return is_alone;
 }
@@ -132,17 +133,17 @@ TEST(a_power_failure_at_any_call_to_the_disk_leaves_one_cluster)
 TEST(only_who_is_left_of_two_without_the_one_vote_may_do_it)
 {
     open_world(2);
-    const node_id voter = node_map(f.world.places[1].node)->root.replicas.nodes[0];
+    const node_id voter = node_map(f.world.places[1].node->ctx)->root.replicas.nodes[0];
     const node_id other = voter == 1 ? 2 : 1;
-    EXPECT(node_can_go_on_alone(f.world.places[other].node, voter));
-    EXPECT(!node_can_go_on_alone(f.world.places[voter].node, other));
-    EXPECT(!node_can_go_on_alone(f.world.places[other].node, other));
-    f.world.places[other].node->options.goes_on_alone = false;
-    EXPECT(!node_can_go_on_alone(f.world.places[other].node, voter));
+    EXPECT(node_can_go_on_alone(f.world.places[other].node->ctx, voter));
+    EXPECT(!node_can_go_on_alone(f.world.places[voter].node->ctx, other));
+    EXPECT(!node_can_go_on_alone(f.world.places[other].node->ctx, other));
+    f.world.places[other].node->ctx->options.goes_on_alone = false;
+    EXPECT(!node_can_go_on_alone(f.world.places[other].node->ctx, voter));
     fault_world_close(&f);
     open_world(3);
     for (node_id id = 2; id <= 3; id++) {
-        EXPECT(!node_can_go_on_alone(f.world.places[1].node, id));
+        EXPECT(!node_can_go_on_alone(f.world.places[1].node->ctx, id));
     }
     fault_world_close(&f);
 }

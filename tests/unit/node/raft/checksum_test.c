@@ -38,7 +38,7 @@ static void write_keys(struct world *world, node_id at)
 
 static struct replica *replica_at(struct world *world, node_id id)
 {
-    return node_replica(world->places[id].node, GROUP_FIRST);
+    return groups_replica(world->places[id].node->groups, GROUP_FIRST);
 }
 
 /* Over all nodes, since they started. */
@@ -91,7 +91,7 @@ TEST(an_idle_cluster_proposes_nothing)
     world_run_for(&world, 100 * EVERY_MS);
     EXPECT(sums(&world).checksums == before);
     EXPECT(last_index(&world) == last);
-    EXPECT(checksum_deadline(world.places[1].node) == UINT64_MAX);
+    EXPECT(checksum_deadline(world.places[1].node->groups) == UINT64_MAX);
     world_close(&world);
 }
 
@@ -109,7 +109,7 @@ TEST(after_writes_one_round_is_made_and_then_there_is_quiet)
     EXPECT(last_index(&world) == last);
     EXPECT(sums(&world).divergences == 0 && sums(&world).splits == 0);
     for (node_id id = 1; id <= 3; id++) {
-        EXPECT(checksum_deadline(world.places[id].node) == UINT64_MAX);
+        EXPECT(checksum_deadline(world.places[id].node->groups) == UINT64_MAX);
     }
     world_close(&world);
 }
@@ -241,7 +241,7 @@ TEST(a_new_leader_goes_on_where_the_last_one_was)
     EXPECT(bytes_equal(buf_bytes(&checks->cursor),
                        buf_bytes(&replica_at(&world, leader)->checks.cursor)));
     const raft_index round = checks->round_index;
-    node_transfer(world.places[leader].node, GROUP_FIRST, next);
+    node_transfer(world.places[leader].node->groups, GROUP_FIRST, next);
     world_run_for(&world, 5 * EVERY_MS);
     EXPECT(world_leader(&world) == next);
     EXPECT(sums(&world).checksums > 3);
@@ -291,7 +291,7 @@ static node_id back_off(struct world *world, node_id leader)
     for (int i = 0; i < 1000 && checks->repeats < 7; i++) {
         world_run_for(world, EVERY_MS);
     }
-    REQUIRE(checks->due_ms > world->places[leader].node->now_ms + 100 * EVERY_MS);
+    REQUIRE(checks->due_ms > world->places[leader].node->ctx->now_ms + 100 * EVERY_MS);
     return away;
 }
 
@@ -315,13 +315,13 @@ TEST(a_node_that_leads_again_compares_without_waiting_for_its_old_backoff)
     const node_id leader = world_settle(&world);
     const node_id away = back_off(&world, leader);
     const node_id other = world_other(&world, leader, away);
-    world.places[other].node->options.checksum_every_ms = 0;
-    node_transfer(world.places[leader].node, GROUP_FIRST, other);
+    world.places[other].node->ctx->options.checksum_every_ms = 0;
+    node_transfer(world.places[leader].node->groups, GROUP_FIRST, other);
     world_start(&world, away);
     world_run_for(&world, 20 * EVERY_MS);
     REQUIRE(world_leader(&world) == other);
     const raft_index before = last_index(&world);
-    node_transfer(world.places[other].node, GROUP_FIRST, leader);
+    node_transfer(world.places[other].node->groups, GROUP_FIRST, leader);
     world_run_for(&world, 10 * EVERY_MS);
     REQUIRE(world_leader(&world) == leader);
     EXPECT(replica_at(&world, leader)->checks.round_index > before);
@@ -340,10 +340,10 @@ TEST(a_result_without_an_answer_is_sent_again_and_given_up)
     world_run_for(&world, 5 * EVERY_MS);
     const node_id follower = world_other(&world, leader, leader);
     const struct node *node = world.places[follower].node;
-    EXPECT(checksum_reports_deadline(node) != UINT64_MAX);
+    EXPECT(checksum_reports_deadline(node->groups) != UINT64_MAX);
     EXPECT(replica_at(&world, follower)->checks.result.tries >= 1);
     world_run_for(&world, 60000);
-    EXPECT(checksum_reports_deadline(node) == UINT64_MAX);
+    EXPECT(checksum_reports_deadline(node->groups) == UINT64_MAX);
     world_close(&world);
 }
 

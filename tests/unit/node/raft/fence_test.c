@@ -40,7 +40,7 @@ static void write_at(struct world *world, node_id at, const char *key, const cha
 
 static struct replica *replica_at(struct scene *scene, node_id id)
 {
-    return node_replica(scene->world.places[id].node, GROUP_FIRST);
+    return groups_replica(scene->world.places[id].node->groups, GROUP_FIRST);
 }
 
 static void scene_open_shards(struct scene *scene, size_t value_size, uint32_t shard_count)
@@ -98,7 +98,7 @@ static void spoil(struct scene *scene, node_id id)
 
 static bool is_fenced(struct scene *scene, node_id id)
 {
-    return node_is_fenced(scene->world.places[id].node, GROUP_FIRST);
+    return node_is_fenced(scene->world.places[id].node->groups, GROUP_FIRST);
 }
 
 /* Spoils the state of a node and steps until that has been noticed. */
@@ -135,10 +135,10 @@ static void expect_healed(struct scene *scene)
     REQUIRE(is_whole(scene));
     world_run_for(world, 6000 + 40 * EVERY_MS);
     REQUIRE(is_whole(scene));
-    const uint64_t hash = node_state_hash(world->places[1].node, GROUP_FIRST);
+    const uint64_t hash = node_state_hash(world->places[1].node->groups, GROUP_FIRST);
     for (node_id id = 1; id <= 3; id++) {
         raft_check(&replica_at(scene, id)->raft);
-        REQUIRE(node_state_hash(world->places[id].node, GROUP_FIRST) == hash && hash != 0);
+        REQUIRE(node_state_hash(world->places[id].node->groups, GROUP_FIRST) == hash && hash != 0);
     }
     const struct checks *checks = &replica_at(scene, world_leader(world))->checks;
     REQUIRE(checks->whole_index > 0 && checks->whole_index == checks->round_index);
@@ -261,7 +261,7 @@ TEST(reads_and_counts_that_wait_at_a_leader_go_to_the_next_one)
     struct request slot_count = {.op = OP_SLOT_COUNT, .a = slot_of_key(bytes_of_text("slot"))};
     answer_get(world, scene.leader, &read, "k7");
     answer_ask(world, scene.leader, &count, slot_count, 0);
-    for (int i = 0; i < 20 && list_is_empty(&world->places[scene.leader].node->requests->counting);
+    for (int i = 0; i < 20 && list_is_empty(&world->places[scene.leader].node->router->counting);
          i++) {
         world_step(world);
     }
@@ -289,7 +289,7 @@ TEST(a_fenced_replica_votes_and_acknowledges_and_never_leads)
     scene.holds_requests = true;
     spoil_and_find(&scene, scene.victim);
     /* It is not taken for a successor that takes over. */
-    node_transfer(world->places[scene.leader].node, GROUP_FIRST, scene.victim);
+    node_transfer(world->places[scene.leader].node->groups, GROUP_FIRST, scene.victim);
     world_run_for(world, 2000);
     EXPECT(world_leader(world) == scene.leader);
     world_crash(world, scene.leader, SIZE_MAX);
@@ -318,7 +318,7 @@ TEST(the_fence_survives_a_crash_and_an_engine_that_has_lost_its_last_batches)
             world_crash(world, scene.victim, keep == 0 ? 0 : SIZE_MAX);
             world_start(world, scene.victim);
             EXPECT(is_fenced(&scene, scene.victim));
-            EXPECT(node_state_hash(world->places[scene.victim].node, GROUP_FIRST) == 0);
+            EXPECT(node_state_hash(world->places[scene.victim].node->groups, GROUP_FIRST) == 0);
             world_run_for(world, 2000);
             EXPECT(is_fenced(&scene, scene.victim));
         }
@@ -343,7 +343,7 @@ static bool is_at(struct scene *scene, enum stage stage)
     switch (stage) {
     case STAGE_FENCED: return is_fenced(scene, scene->victim);
     case STAGE_CHUNKS: return node->groups->receiver != NULL;
-    case STAGE_INSTALLS: return snapshot_installs_any(node);
+    case STAGE_INSTALLS: return snapshot_installs_any(node->groups);
     case STAGE_LIFTED: return !is_fenced(scene, scene->victim);
     case STAGES: break;
     }
@@ -409,7 +409,8 @@ TEST(entries_go_on_while_the_state_is_replaced)
     scene_open(&scene, (size_t)200 * 1024);
     struct world *world = &scene.world;
     spoil_and_find(&scene, scene.victim);
-    for (int i = 0; i < 5000 && !snapshot_installs_any(world->places[scene.victim].node); i++) {
+    for (int i = 0; i < 5000 && !snapshot_installs_any(world->places[scene.victim].node->groups);
+         i++) {
         world_step(world);
     }
     struct replica *replica = replica_at(&scene, scene.victim);
@@ -433,7 +434,7 @@ TEST(an_idle_group_is_healed_too)
     spoil_and_find(&scene, scene.victim);
     /* Nobody writes, and comparing is off: the leader makes an entry because it is asked. */
     for (node_id id = 1; id <= 3; id++) {
-        world->places[id].node->options.checksum_every_ms = 0;
+        world->places[id].node->ctx->options.checksum_every_ms = 0;
         list_remove(&replica_at(&scene, id)->checks.due_link);
     }
     world_run_for(world, 3000);
@@ -458,7 +459,7 @@ TEST(a_replica_far_behind_is_healed_by_the_snapshot_that_it_needs_anyway)
     world_crash(world, scene.victim, SIZE_MAX);
     for (node_id id = 1; id <= 3; id++) {
         if (id != scene.victim) {
-            world->places[id].node->options.log_keep_bytes = 4096;
+            world->places[id].node->ctx->options.log_keep_bytes = 4096;
         }
     }
     char value[1001];
@@ -485,11 +486,11 @@ TEST(a_state_that_is_wrong_again_and_again_stops_the_node)
     const struct node *node = world->places[scene.victim].node;
     const char *error = "";
     for (int i = 0; i < 3; i++) {
-        EXPECT(node_health(node, &error) == Q_OK);
+        EXPECT(node_health(node->ctx, &error) == Q_OK);
         spoil_and_find(&scene, scene.victim);
         world_run_for(world, 6000);
     }
-    EXPECT(node_health(node, &error) == Q_ECORRUPT);
+    EXPECT(node_health(node->ctx, &error) == Q_ECORRUPT);
     EXPECT(strstr(error, "the memory or the disk of this machine is bad") != NULL);
     world_close(world);
 }
@@ -500,10 +501,10 @@ TEST(while_another_group_has_the_stream_a_fenced_replica_waits)
     scene_open_shards(&scene, 20, 2);
     struct world *world = &scene.world;
     struct node *leader = world->places[scene.leader].node;
-    struct replica *second = node_replica(leader, GROUP_FIRST + 1);
+    struct replica *second = groups_replica(leader->groups, GROUP_FIRST + 1);
     for (int i = 0; i < 100 && second->raft.role != RAFT_LEADER; i++) {
         for (node_id id = 1; id <= 3; id++) {
-            node_transfer(world->places[id].node, GROUP_FIRST + 1, scene.leader);
+            node_transfer(world->places[id].node->groups, GROUP_FIRST + 1, scene.leader);
         }
         world_run_for(world, 50);
     }

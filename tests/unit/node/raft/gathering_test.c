@@ -34,7 +34,7 @@ static void open_scene(struct scene *scene, size_t count)
     for (int i = 0; i < 100 && scene->raft->commit_index < last; i++) {
         world_turns(world);
         for (node_id id = 1; id <= 3; id++) {
-            if (wal_in_flight(node_wal(world->places[id].node))) {
+            if (wal_in_flight(node_wal(world->places[id].node->ctx))) {
                 world_do_job(&world->places[id]);
             }
         }

@@ -19,7 +19,7 @@ static void open_groups(struct world *world, size_t count, uint32_t groups)
 
 static const struct raft *raft_at(const struct world *world, node_id id, group_id group)
 {
-    return node_raft(world->places[id].node, group);
+    return node_raft(world->places[id].node->groups, group);
 }
 
 static node_id leader_of(const struct world *world, group_id group)
@@ -67,7 +67,7 @@ static void key_of(const struct world *world, group_id group, unsigned n, char *
     node = node != NULL ? node : world->places[2].node;
     for (unsigned i = 0;; i++) {
         (void)snprintf(out, size, "key-%u", i);
-        if (node_group_of_key(node, KEYSPACE_NONE, bytes_of_text(out)) == group && n-- == 0) {
+        if (node_group_of_key(node->ctx, KEYSPACE_NONE, bytes_of_text(out)) == group && n-- == 0) {
             return;
         }
     }
@@ -100,9 +100,9 @@ static void expect_equal_states(struct world *world, uint32_t groups)
 {
     world_run_for(world, 1000);
     for (group_id group = GROUP_FIRST; group < GROUP_FIRST + groups; group++) {
-        const uint64_t hash = node_state_hash(world->places[1].node, group);
+        const uint64_t hash = node_state_hash(world->places[1].node->groups, group);
         for (node_id id = 1; id <= world->count; id++) {
-            REQUIRE(hash != 0 && node_state_hash(world->places[id].node, group) == hash);
+            REQUIRE(hash != 0 && node_state_hash(world->places[id].node->groups, group) == hash);
             raft_check(raft_at(world, id, group));
         }
     }
@@ -118,12 +118,12 @@ TEST(each_key_has_one_group_and_the_groups_share_the_slots_evenly)
     for (unsigned i = 0; i < 3000; i++) {
         char key[32];
         (void)snprintf(key, sizeof key, "user:%u", i);
-        const group_id group = node_group_of_key(node, KEYSPACE_NONE, bytes_of_text(key));
+        const group_id group = node_group_of_key(node->ctx, KEYSPACE_NONE, bytes_of_text(key));
         EXPECT(group >= GROUP_FIRST && group < GROUP_FIRST + 3);
         keys[group - GROUP_FIRST]++;
         char tagged[48];
         (void)snprintf(tagged, sizeof tagged, "more{user:%u}", i);
-        EXPECT(node_group_of_key(node, KEYSPACE_NONE, bytes_of_text(tagged)) == group);
+        EXPECT(node_group_of_key(node->ctx, KEYSPACE_NONE, bytes_of_text(tagged)) == group);
     }
     EXPECT(keys[0] > 800 && keys[1] > 800 && keys[2] > 800);
     world_close(&world);
@@ -137,30 +137,30 @@ TEST(places_of_scan_and_keys_agree_on_the_group)
         open_groups(&world, 1, COUNTS[c]);
         world_run_for(&world, 300);
         const struct node *node = world.places[1].node;
-        EXPECT(node->booted);
+        EXPECT(node->ctx->booted);
         size_t stretches = 0;
         struct scan_stop stop;
         struct scan_stop last;
         uint64_t cursor = 0;
         do {
-            REQUIRE(scan_stop_at(node, KEYSPACE_NONE, cursor, &stop));
+            REQUIRE(scan_stop_at(node->ctx, KEYSPACE_NONE, cursor, &stop));
             EXPECT(stop.place == cursor && stop.place_end > cursor);
             EXPECT(stop.next == (stop.place_end < KEY_PLACE_END ? stop.place_end : 0));
-            EXPECT(node_replica(node, stop.group) != NULL);
-            EXPECT(scan_stop_at(node, KEYSPACE_NONE, stop.place_end - 1, &last));
+            EXPECT(groups_replica(node->groups, stop.group) != NULL);
+            EXPECT(scan_stop_at(node->ctx, KEYSPACE_NONE, stop.place_end - 1, &last));
             EXPECT(last.group == stop.group && last.next == stop.next);
             cursor = stop.next;
             stretches++;
         } while (cursor != 0);
         EXPECT(stop.place_end == KEY_PLACE_END);
-        EXPECT(!scan_stop_at(node, KEYSPACE_NONE, KEY_PLACE_END, &stop));
+        EXPECT(!scan_stop_at(node->ctx, KEYSPACE_NONE, KEY_PLACE_END, &stop));
         EXPECT(stretches == COUNTS[c]);
         for (unsigned i = 0; i < 200; i++) {
             char key[16];
             (void)snprintf(key, sizeof key, "k%u", i);
             const uint64_t place = key_place(bytes_of_text(key));
-            REQUIRE(scan_stop_at(node, KEYSPACE_NONE, place, &stop));
-            EXPECT(node_group_of_key(node, KEYSPACE_NONE, bytes_of_text(key)) == stop.group);
+            REQUIRE(scan_stop_at(node->ctx, KEYSPACE_NONE, place, &stop));
+            EXPECT(node_group_of_key(node->ctx, KEYSPACE_NONE, bytes_of_text(key)) == stop.group);
         }
         world_close(&world);
     }
@@ -172,7 +172,7 @@ TEST(groups_are_led_by_different_nodes_and_any_node_serves_all_keys)
     open_groups(&world, 3, GROUPS);
     settle(&world, GROUPS);
     for (group_id group = GROUP_FIRST; group < GROUP_FIRST + GROUPS; group++) {
-        node_transfer(world.places[leader_of(&world, group)].node, group, 1 + group % 3);
+        node_transfer(world.places[leader_of(&world, group)].node->groups, group, 1 + group % 3);
     }
     world_run_for(&world, 1000);
     settle(&world, GROUPS);
@@ -183,9 +183,9 @@ TEST(groups_are_led_by_different_nodes_and_any_node_serves_all_keys)
             expect_stored(&world, 1 + id % 3, group, id, "value");
         }
     }
-    EXPECT(node_group_count(world.places[1].node) == 1 + GROUPS);
+    EXPECT(node_group_count(world.places[1].node->groups) == 1 + GROUPS);
     struct node_group_status status;
-    node_group_status(world.places[1].node, 3, &status);
+    node_group_status(world.places[1].node->groups, 3, &status);
     EXPECT(status.group == GROUP_FIRST + 2 && status.leader == 1 + status.group % 3);
     EXPECT(status.takes_part && status.applied_index == status.commit_index);
     expect_equal_states(&world, GROUPS);
@@ -214,7 +214,7 @@ TEST(all_groups_come_back_after_a_crash_of_all_nodes)
             expect_stored(&world, 2, group, n, "before");
         }
     }
-    EXPECT(node_group_count(world.places[2].node) == 1 + GROUPS);
+    EXPECT(node_group_count(world.places[2].node->groups) == 1 + GROUPS);
     expect_equal_states(&world, GROUPS);
     world_close(&world);
 }
@@ -231,7 +231,7 @@ TEST(the_number_of_shards_is_that_of_the_first_start)
         world.options.shard_count = OTHERS[i];
         world_start(&world, 1);
         settle(&world, GROUPS);
-        EXPECT(node_group_count(world.places[1].node) == 1 + GROUPS);
+        EXPECT(node_group_count(world.places[1].node->groups) == 1 + GROUPS);
         expect_stored(&world, 1, GROUP_FIRST, 0, "value");
     }
     world_close(&world);
@@ -259,10 +259,11 @@ TEST(one_group_without_a_majority_does_not_stop_the_others)
     write_to(&world, 1, 2, 0, "two");
     /* Group 2 alone is asked for nothing: its leader's disk and the others' are fine, but a part of
      * the requests of group 1 waits for a leader. */
-    struct replica *replica = node_replica(world.places[1].node, 1);
-    EXPECT(replica != NULL && node_replica(world.places[1].node, 3) == NULL);
+    struct replica *replica = groups_replica(world.places[1].node->groups, 1);
+    EXPECT(replica != NULL && groups_replica(world.places[1].node->groups, 3) == NULL);
     const node_id first = leader_of(&world, 1);
-    node_transfer(world.places[leader_of(&world, 2)].node, 2, world_other(&world, first, first));
+    node_transfer(world.places[leader_of(&world, 2)].node->groups, 2,
+                  world_other(&world, first, first));
     world_run_for(&world, 1000);
     settle(&world, 2);
     EXPECT(leader_of(&world, 2) != leader_of(&world, 1));
@@ -332,7 +333,7 @@ TEST(a_node_that_lags_in_many_groups_is_sent_one_snapshot_after_the_other)
     }
     settle(&world, MANY);
     for (group_id group = GROUP_FIRST; group < GROUP_FIRST + MANY; group++) {
-        node_transfer(world.places[leader_of(&world, group)].node, group, 1);
+        node_transfer(world.places[leader_of(&world, group)].node->groups, group, 1);
     }
     world_run_for(&world, 1000);
     settle(&world, MANY);
@@ -433,10 +434,10 @@ TEST(a_replica_that_goes_leaves_the_others_and_its_requests_are_answered)
     world.places[leader].disk_holds = true;
     answer_set(&world, leader, &answers[0], key, "value");
     answer_get(&world, leader, &answers[1], key);
-    groups_remove(node, node_replica(node, 3));
-    EXPECT(node_group_count(node) == 3 && node_group_at(node, 2) == 2);
+    groups_remove(node->control, groups_replica(node->groups, 3));
+    EXPECT(node_group_count(node->groups) == 3 && node_group_at(node->groups, 2) == 2);
     EXPECT(answer_starts(&answers[0], "OUTCOMEUNKNOWN 3."));
-    EXPECT(node_replica(node, 3) == NULL && node_state_hash(node, 3) == 0);
+    EXPECT(groups_replica(node->groups, 3) == NULL && node_state_hash(node->groups, 3) == 0);
     world.places[leader].disk_holds = false;
     world_do_job(&world.places[leader]);
     write_to(&world, leader, 2, 1, "more");
@@ -462,7 +463,7 @@ TEST(a_follower_whose_disk_hangs_takes_only_so_much_and_catches_up_later)
     settle(&world, GROUPS);
     const node_id away = world_other(&world, leader_of(&world, 1), leader_of(&world, 1));
     for (group_id group = 1; group <= GROUPS; group++) {
-        node_transfer(world.places[away].node, group, leader_of(&world, 1));
+        node_transfer(world.places[away].node->groups, group, leader_of(&world, 1));
     }
     world_run_for(&world, 500);
     settle(&world, GROUPS);
@@ -470,7 +471,7 @@ TEST(a_follower_whose_disk_hangs_takes_only_so_much_and_catches_up_later)
     memset(value, 'v', sizeof value - 1);
     value[sizeof value - 1] = '\0';
     world.places[away].disk_holds = true;
-    const struct wal *wal = node_wal(world.places[away].node);
+    const struct wal *wal = node_wal(world.places[away].node->ctx);
     for (unsigned n = 0; n < 40; n++) {
         write_to(&world, leader_of(&world, 1), 1 + n % GROUPS, n, value);
         EXPECT(wal_appended(wal) - wal_durable(wal) < 20000 + 5000);

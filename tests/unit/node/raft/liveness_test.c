@@ -23,12 +23,12 @@ static enum world_verdict count(struct world *ignored, const struct world_messag
 
 static const struct raft *raft_at(node_id id, group_id group)
 {
-    return node_raft(world.places[id].node, group);
+    return node_raft(world.places[id].node->groups, group);
 }
 
 static group_id group_of_k(void)
 {
-    return node_group_of_key(world.places[1].node, 0, bytes_of_text("k"));
+    return node_group_of_key(world.places[1].node->ctx, 0, bytes_of_text("k"));
 }
 
 static size_t quiet_groups(node_id id)
@@ -126,7 +126,7 @@ TEST(without_the_setting_no_group_is_quiet_and_nobody_gives_signs)
         EXPECT(quiet_groups(1) + quiet_groups(2) + quiet_groups(3) == 0);
     }
     EXPECT(signs == 0);
-    EXPECT(liveness_deadline(world.places[1].node) == UINT64_MAX);
+    EXPECT(liveness_deadline(world.places[1].node->groups) == UINT64_MAX);
     world_close(&world);
 }
 
@@ -135,12 +135,12 @@ TEST(the_pause_before_quiet_is_never_too_short_to_be_a_proof)
     open_quietly();
     EXPECT(raft_at(1, GROUP_FIRST)->config.quiet_after_ms == QUIET_AFTER);
     struct node *node = world.places[1].node;
-    node->options.quiet_after_ms = QUIET_AFTER + 1;
-    EXPECT(liveness_quiet_after_ms(node) == QUIET_AFTER + 1);
-    node->options.quiet_after_ms = QUIET_AFTER;
-    EXPECT(liveness_quiet_after_ms(node) == QUIET_AFTER);
-    node->options.quiet_after_ms = 0;
-    EXPECT(liveness_quiet_after_ms(node) == 0);
+    node->ctx->options.quiet_after_ms = QUIET_AFTER + 1;
+    EXPECT(liveness_quiet_after_ms(node->ctx) == QUIET_AFTER + 1);
+    node->ctx->options.quiet_after_ms = QUIET_AFTER;
+    EXPECT(liveness_quiet_after_ms(node->ctx) == QUIET_AFTER);
+    node->ctx->options.quiet_after_ms = 0;
+    EXPECT(liveness_quiet_after_ms(node->ctx) == 0);
     world_close(&world);
 }
 
@@ -196,7 +196,7 @@ TEST(when_a_node_falls_silent_the_groups_it_led_elect_at_once_and_not_all_togeth
     open_quietly();
     const node_id dead = raft_at(1, GROUP_FIRST)->leader;
     for (group_id group = GROUP_FIRST; group < GROUP_FIRST + GROUPS; group++) {
-        node_transfer(world.places[raft_at(1, group)->leader].node, group, dead);
+        node_transfer(world.places[raft_at(1, group)->leader].node->groups, group, dead);
     }
     world_run_for(&world, 200);
     wait_for_quiet();
@@ -299,7 +299,7 @@ TEST(a_local_read_that_may_not_be_old_asks_the_leader_of_a_quiet_group)
     const group_id group = group_of_k();
     const node_id leader = raft_at(1, group)->leader;
     const node_id follower = world_other(&world, leader, NODE_NONE);
-    const struct replica *replica = node_replica(world.places[follower].node, group);
+    const struct replica *replica = groups_replica(world.places[follower].node->groups, group);
     EXPECT(replica_age_ms(replica) >= 5000); /* It claims no more than it knows. */
     struct answer answer = {0};
     get_local(follower, &answer, 0);
@@ -343,7 +343,7 @@ TEST(checksums_of_a_group_that_is_not_written_to_let_it_be_quiet)
     wait_for_quiet();
     uint64_t proposed = 0;
     for (node_id id = 1; id <= 3; id++) {
-        proposed += world.places[id].node->counters.checksums_proposed;
+        proposed += world.places[id].node->ctx->counters.checksums_proposed;
     }
     EXPECT(proposed > 0);
     for (int i = 0; i < 20000; i++) {
@@ -351,7 +351,7 @@ TEST(checksums_of_a_group_that_is_not_written_to_let_it_be_quiet)
         EXPECT(all_are_quiet());
     }
     for (node_id id = 1; id <= 3; id++) {
-        proposed -= world.places[id].node->counters.checksums_proposed;
+        proposed -= world.places[id].node->ctx->counters.checksums_proposed;
     }
     EXPECT(proposed == 0);
     world_close(&world);
@@ -362,7 +362,7 @@ TEST(long_work_on_every_node_wakes_no_quiet_group)
     open_quietly();
     world.now_ms += 2000;
     for (node_id id = 1; id <= 3; id++) {
-        node_was_busy(world.places[id].node);
+        node_was_busy(world.places[id].node->groups);
     }
     for (int i = 0; i < 1000; i++) {
         world_step(&world);
@@ -380,7 +380,7 @@ TEST(repeated_long_work_on_the_survivors_does_not_hide_a_dead_leader)
         world_run_for(&world, 100);
         for (node_id id = 1; id <= 3; id++) {
             if (id != dead) {
-                node_was_busy(world.places[id].node);
+                node_was_busy(world.places[id].node->groups);
             }
         }
     }

@@ -27,12 +27,12 @@ static void write_keys(node_id at, int count)
 
 static const struct raft *raft_at(node_id id)
 {
-    return node_raft(world.places[id].node, GROUP_FIRST);
+    return node_raft(world.places[id].node->groups, GROUP_FIRST);
 }
 
 static const struct raft_configuration *members_in_state(node_id id)
 {
-    return &node_replica(world.places[id].node, GROUP_FIRST)->machine.meta.members;
+    return &groups_replica(world.places[id].node->groups, GROUP_FIRST)->machine.meta.members;
 }
 
 /* `first` and `second` vote, `learner` learns. */
@@ -49,7 +49,7 @@ static struct raft_configuration two_and_learner(node_id first, node_id second, 
 static void change(node_id leader, const struct raft_configuration *target)
 {
     raft_index index = 0;
-    struct replica *replica = node_replica(world.places[leader].node, GROUP_FIRST);
+    struct replica *replica = groups_replica(world.places[leader].node->groups, GROUP_FIRST);
     REQUIRE(replica_change_members(replica, target, &index) == Q_OK);
     REQUIRE(index == replica->raft.log.last_index);
 }
@@ -65,7 +65,7 @@ static void open_small_logs(void)
 {
     world_open(&world, 3);
     for (node_id id = 1; id <= 3; id++) {
-        world.places[id].node->options.log_keep_bytes = (uint64_t)64 * 1024;
+        world.places[id].node->ctx->options.log_keep_bytes = (uint64_t)64 * 1024;
     }
     world.options.log_keep_bytes = (uint64_t)64 * 1024;
 }
@@ -85,8 +85,8 @@ TEST(members_are_changed_applied_and_survive_a_restart)
     for (node_id id = 1; id <= 3; id++) {
         expect_members(id, &target);
     }
-    const uint64_t hash = node_state_hash(world.places[leader].node, GROUP_FIRST);
-    EXPECT(node_state_hash(world.places[third].node, GROUP_FIRST) == hash);
+    const uint64_t hash = node_state_hash(world.places[leader].node->groups, GROUP_FIRST);
+    EXPECT(node_state_hash(world.places[third].node->groups, GROUP_FIRST) == hash);
     for (node_id id = 1; id <= 3; id++) {
         world_crash(&world, id, 0);
     }
@@ -104,14 +104,14 @@ TEST(members_refused_leave_nothing_behind)
     world_open(&world, 3);
     const node_id leader = world_settle(&world);
     const node_id other = world_other(&world, leader, leader);
-    struct replica *replica = node_replica(world.places[leader].node, GROUP_FIRST);
+    struct replica *replica = groups_replica(world.places[leader].node->groups, GROUP_FIRST);
     struct raft_configuration first;
     raft_configuration_first(&first, 3);
     raft_index index = 7;
     const raft_index last = replica->raft.log.last_index;
     EXPECT(replica_change_members(replica, &first, &index) == Q_EEXIST);
-    EXPECT(replica_change_members(node_replica(world.places[other].node, GROUP_FIRST), &first,
-                                  &index) == Q_ENOTLEADER);
+    EXPECT(replica_change_members(groups_replica(world.places[other].node->groups, GROUP_FIRST),
+                                  &first, &index) == Q_ENOTLEADER);
     EXPECT(index == 7 && replica->raft.log.last_index == last);
     world_close(&world); /* Whoever lost the payload would be told by the sanitizer. */
 }
@@ -142,7 +142,7 @@ static void run_to_installation(node_id id)
     for (int i = 0; i < 10000; i++) {
         world.now_ms++;
         world_deliver(&world);
-        if (snapshot_installs_any(world.places[id].node)) {
+        if (snapshot_installs_any(world.places[id].node->groups)) {
             return;
         }
         world_turns(&world);
@@ -189,7 +189,7 @@ TEST(when_the_log_is_discarded_the_state_says_who_the_members_are)
     const struct raft_configuration target = demote_in_absence(&third);
     run_to_installation(third);
     world.places[third].disk_holds = true;
-    for (int i = 0; i < 1000 && snapshot_installs_any(world.places[third].node); i++) {
+    for (int i = 0; i < 1000 && snapshot_installs_any(world.places[third].node->groups); i++) {
         world_step(&world);
     }
     world_crash(&world, third, 0);

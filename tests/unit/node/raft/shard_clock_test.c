@@ -117,7 +117,7 @@ static void make_leader(node_id id)
     for (int i = 0; i < PATIENCE_MS && world_leader(&world) != id; i++) {
         const node_id leader = world_leader(&world);
         if (leader != NODE_NONE && i % 50 == 0) {
-            node_transfer(world.places[leader].node, GROUP_FIRST, id);
+            node_transfer(world.places[leader].node->groups, GROUP_FIRST, id);
         }
         root_step(&world);
     }
@@ -161,7 +161,8 @@ TEST(a_step_of_the_leaders_clock_does_not_move_shard_time)
         for (size_t i = 0; i < 3; i++) {
             world.places[leader].wall_ahead_ms = STEPS_MS[i];
             expect_real_time();
-            EXPECT(node_shard_ms(world.places[leader].node, GROUP_FIRST) <= (uint64_t)real_ms());
+            EXPECT(node_shard_ms(world.places[leader].node->groups, GROUP_FIRST) <=
+                   (uint64_t)real_ms());
         }
         EXPECT(count_keys("old") == KEYS);
         world_close(&world);
@@ -272,17 +273,19 @@ TEST(a_replica_gets_the_rewind_with_a_snapshot)
     make_leader(1);
     const int64_t version = go_a_day_ahead();
     world_crash(&world, 3, 0);
-    const raft_index lacks = node_raft(world.places[1].node, GROUP_FIRST)->log.last_index + 1;
+    const raft_index lacks =
+        node_raft(world.places[1].node->groups, GROUP_FIRST)->log.last_index + 1;
     shift_all(0);
     root_run_for(&world, 1000);
-    for (int i = 0; node_raft(world.places[1].node, GROUP_FIRST)->log.start_index < lacks + 20;
-         i++) {
+    for (int i = 0;
+         node_raft(world.places[1].node->groups, GROUP_FIRST)->log.start_index < lacks + 20; i++) {
         REQUIRE(i < PATIENCE_MS);
         (void)set_until("filler", 0, real_ms() + HOUR_MS);
     }
     root_start(&world, 3);
     make_leader(3);
-    EXPECT(node_replica(world.places[3].node, GROUP_FIRST)->machine.time.rewound_by_ms > DAY_MS);
+    EXPECT(groups_replica(world.places[3].node->groups, GROUP_FIRST)->machine.time.rewound_by_ms >
+           DAY_MS);
     expect_recovered(version);
     world_close(&world);
 }
@@ -295,7 +298,7 @@ TEST(a_leader_whose_machine_was_suspended_does_not_rewind)
     /* Both its clocks have lost an hour, so its samples agree with its wall clock. */
     world.places[2].wall_ahead_ms = HOUR_MS;
     world.places[3].wall_ahead_ms = HOUR_MS;
-    struct replica *replica = node_replica(world.places[1].node, GROUP_FIRST);
+    struct replica *replica = groups_replica(world.places[1].node->groups, GROUP_FIRST);
     hlc_observe(&replica->clock, hlc_from_ms((uint64_t)(real_ms() + HOUR_MS)));
     (void)set_until("k", 0, real_ms() + DAY_MS);
     root_run_for(&world, 1000);
@@ -319,10 +322,10 @@ TEST(shards_that_version_1_left_ahead_are_rewound_once_the_upgrade_is_finalized)
     root_run_for(&world, (uint64_t)4 * UPGRADE_ANNOUNCE_EVERY_MS);
     EXPECT(increment(0, real_ms()).kind == REPLY_ERROR);
     EXPECT(clock_messages == 0);
-    EXPECT(!node_replica(world.places[1].node, GROUP_FIRST)->machine.time.is_stored);
+    EXPECT(!groups_replica(world.places[1].node->groups, GROUP_FIRST)->machine.time.is_stored);
     struct cluster_command command;
     struct buf why = {0};
-    REQUIRE(node_finalize_command(world.places[1].node, &command, &why));
+    REQUIRE(node_finalize_command(world.places[1].node->links, &command, &why));
     REQUIRE(root_change(&world, 1, &command) == Q_OK);
     root_run_for(&world, 2000);
     expect_recovered(version);

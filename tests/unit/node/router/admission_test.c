@@ -32,7 +32,7 @@ static node_id open_watched(size_t count)
         .measure = measure, .is_stalled = is_stalled, .log_shrink_min = UINT64_MAX};
     free_space = 1000;
     has_stall = false;
-    node_watch_disk(world.places[leader].node, &probe);
+    node_watch_disk(world.places[leader].node->groups, &probe);
     return leader;
 }
 
@@ -111,10 +111,10 @@ TEST(a_stalled_engine_costs_no_term_and_later_writes_are_told_busy_instead_of_en
 {
     enum { COUNT = 17 };
     const node_id leader = open_watched(3);
-    const struct raft *raft = node_raft(world.places[leader].node, GROUP_FIRST);
+    const struct raft *raft = node_raft(world.places[leader].node->groups, GROUP_FIRST);
     const raft_term term = raft->hard.term;
     const raft_index applied = raft->applied_index;
-    const uint32_t timeout_ms = node_request_timeout_ms(world.places[leader].node);
+    const uint32_t timeout_ms = node_request_timeout_ms(world.places[leader].node->ctx);
     has_stall = true;
     uint8_t *value = heap_alloc(2 * MIB);
     const struct bytes args[] = {bytes_of_text("k"), bytes_of(value, 2 * MIB)};
@@ -175,7 +175,8 @@ static size_t most_in_a_turn(enum op op, enum level level)
         struct node *node = world.places[1].node;
         if (world.places[1].job) {
             world.places[1].job = false;
-            REQUIRE(wal_job_write(node_wal(node)) == Q_OK && wal_job_sync(node_wal(node)) == Q_OK);
+            REQUIRE(wal_job_write(node_wal(node->ctx)) == Q_OK &&
+                    wal_job_sync(node_wal(node->ctx)) == Q_OK);
             node_log_done(node, Q_OK);
         }
         node_turn(node);

@@ -56,11 +56,11 @@ static inline void caller_close(struct caller *caller)
     struct node *node = caller->world->places[caller->node].node;
     for (size_t i = 0; i < caller->count; i++) {
         if (node != NULL) {
-            node_cancel(node, &caller->answers[i].request);
+            router_cancel(node->router, &caller->answers[i].request);
         }
         answer_deinit(&caller->answers[i]);
     }
-    pipeline_deinit(&caller->pipeline, node);
+    pipeline_deinit(&caller->pipeline);
 }
 
 /* Waits for the reply. `wanted` has its scalars, separated by spaces; of an error, a prefix. */
@@ -122,7 +122,7 @@ static inline node_id node_beside(const struct world *world, node_id leader, boo
 {
     node_id id = 1;
     while (id == leader || world->places[id].node == NULL ||
-           (node_replica(world->places[id].node, GROUP_FIRST) != NULL) != has_replica) {
+           (groups_replica(world->places[id].node->groups, GROUP_FIRST) != NULL) != has_replica) {
         REQUIRE(++id <= world->count);
     }
     return id;
@@ -130,7 +130,7 @@ static inline node_id node_beside(const struct world *world, node_id leader, boo
 
 static inline struct replica *shard_at(const struct world *world, node_id id)
 {
-    return node_replica(world->places[id].node, GROUP_FIRST);
+    return groups_replica(world->places[id].node->groups, GROUP_FIRST);
 }
 
 /* No connection breaks: to the others it looks paused. */

@@ -42,13 +42,13 @@ static bool firm_holds(node_id at, enum level level, const char *key, const char
 
 static group_id firm_shard(void)
 {
-    return node_group_of_key(loose_node(1), firm, bytes_of_text("r"));
+    return node_group_of_key(loose_node(1)->ctx, firm, bytes_of_text("r"));
 }
 
 static node_id follower(void)
 {
     node_id at = 1;
-    while (node_replica(loose_node(at), firm_shard())->raft.role == RAFT_LEADER) {
+    while (groups_replica(loose_node(at)->groups, firm_shard())->raft.role == RAFT_LEADER) {
         at++;
     }
     return at;
@@ -125,16 +125,16 @@ TEST(who_only_writes_to_raft_keyspaces_leaves_nothing_with_its_values)
     EXPECT(run_firm(1, OP_SET, LEVEL_DEFAULT, "b", "1")->kind == REPLY_STATUS);
     EXPECT(run_firm(1, OP_SET, LEVEL_DEFAULT, "c", "1")->kind == REPLY_STATUS);
     EXPECT(token.exact_count == 2);
-    const group_id groups[] = {node_group_of_key(loose_node(1), firm, bytes_of_text("a")),
-                               node_group_of_key(loose_node(1), firm, bytes_of_text("b"))};
+    const group_id groups[] = {node_group_of_key(loose_node(1)->ctx, firm, bytes_of_text("a")),
+                               node_group_of_key(loose_node(1)->ctx, firm, bytes_of_text("b"))};
     EXPECT(groups[0] != groups[1]);
-    EXPECT(node_replica(loose_node(1), groups[0])->machine.past == NULL);
-    EXPECT(node_replica(loose_node(1), groups[1])->machine.past == NULL);
+    EXPECT(groups_replica(loose_node(1)->groups, groups[0])->machine.past == NULL);
+    EXPECT(groups_replica(loose_node(1)->groups, groups[1])->machine.past == NULL);
     /* Who has read at level causal does. */
     EXPECT(firm_holds(1, LEVEL_CAUSAL, "a", "1"));
     EXPECT(run_firm(1, OP_SET, LEVEL_DEFAULT, "a", "2")->kind == REPLY_STATUS);
     root_run_for(&world, 500);
-    const struct token *past = node_replica(loose_node(1), groups[0])->machine.past;
+    const struct token *past = groups_replica(loose_node(1)->groups, groups[0])->machine.past;
     EXPECT(past != NULL && token_raft_time(past, groups[1]) > 0);
     loose_close();
 }
@@ -155,14 +155,14 @@ TEST(after_a_reshard_a_replica_counts_when_a_leader_has_told_it_the_time)
         REQUIRE(cluster_map_keyspace(root_map(&world), firm)->next_count == 0);
     }
     const node_id at = follower();
-    const struct replica *replica = node_replica(loose_node(at), firm_shard());
+    const struct replica *replica = groups_replica(loose_node(at)->groups, firm_shard());
     answer.request.token = &token;
-    EXPECT(replica->confirmed_for == 0);
+    EXPECT(replica->requests->confirmed_for == 0);
     loose_cut_off(at, true);
     EXPECT(loose_is_refused(run_firm(at, OP_GET, LEVEL_CAUSAL, "r", NULL), "CAUSAL"));
     loose_cut_off(at, false);
     EXPECT(firm_holds(at, LEVEL_CAUSAL, "r", "1"));
-    EXPECT(replica->confirmed_for > 0 && token.map_version > 0);
+    EXPECT(replica->requests->confirmed_for > 0 && token.map_version > 0);
     root_run_for(&world, 500);
     loose_cut_off(at, true);
     EXPECT(firm_holds(at, LEVEL_CAUSAL, "r", "1"));

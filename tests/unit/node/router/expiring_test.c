@@ -4,12 +4,12 @@
 
 static raft_index last_index(const struct world *world, node_id id)
 {
-    return node_raft(world->places[id].node, GROUP_FIRST)->log.last_index;
+    return node_raft(world->places[id].node->groups, GROUP_FIRST)->log.last_index;
 }
 
 static const struct machine *machine_at(const struct world *world, node_id id)
 {
-    return &node_replica(world->places[id].node, GROUP_FIRST)->machine;
+    return &groups_replica(world->places[id].node->groups, GROUP_FIRST)->machine;
 }
 
 static void ask(
@@ -147,7 +147,8 @@ TEST(a_busy_shard_does_not_tick)
 /* All clocks step, and the nodes have noticed; the leader does not tick before `tick_in_ms`. */
 static void step_clocks(struct world *world, node_id leader, int64_t ahead_ms, uint64_t tick_in_ms)
 {
-    node_replica(world->places[leader].node, GROUP_FIRST)->tick_at_ms = world->now_ms + tick_in_ms;
+    groups_replica(world->places[leader].node->groups, GROUP_FIRST)->requests->tick_at_ms =
+        world->now_ms + tick_in_ms;
     for (node_id id = 1; id <= world->count; id++) {
         world->places[id].wall_ahead_ms = ahead_ms;
     }
@@ -206,7 +207,8 @@ TEST(a_waiting_read_is_answered_when_an_earlier_entry_removes_the_due_key)
         ask(&world, leader, &answer, (struct request){.op = deletes ? OP_EXISTS : OP_DBSIZE}, "k");
         world_run_for(&world, 50);
         EXPECT(answer.count == 0 &&
-               !list_is_empty(&node_replica(world.places[leader].node, GROUP_FIRST)->due_reads));
+               !list_is_empty(&groups_replica(world.places[leader].node->groups, GROUP_FIRST)
+                                   ->requests->due_reads));
         hold_disks(&world, false);
         answer_wait(&world, &answer);
         EXPECT(answer.item.kind == REPLY_INTEGER && answer.item.integer == 0);
@@ -235,7 +237,8 @@ TEST(a_read_that_waits_for_a_tick_follows_the_leader)
     set_for(&world, leader, "k", 60000);
     world.places[leader].wall_ahead_ms = 60000;
     /* No tick yet, as if one had just been. */
-    node_replica(world.places[leader].node, GROUP_FIRST)->tick_at_ms = world.now_ms + 2000;
+    groups_replica(world.places[leader].node->groups, GROUP_FIRST)->requests->tick_at_ms =
+        world.now_ms + 2000;
     ask(&world, leader, &answer, (struct request){.op = OP_GET}, "k");
     for (int i = 0; i < 1000 && answer.request.state != REQUEST_DUE; i++) {
         world_step(&world);
@@ -266,7 +269,7 @@ TEST(what_one_leader_let_go_does_not_come_back_with_the_next)
     world.places[leader].wall_ahead_ms = 3600000;
     EXPECT(read_at(&world, leader, OP_GET, LEVEL_DEFAULT).kind == REPLY_NIL);
     const node_id next = world_other(&world, leader, leader);
-    node_transfer(world.places[leader].node, GROUP_FIRST, next);
+    node_transfer(world.places[leader].node->groups, GROUP_FIRST, next);
     for (int i = 0; i < 5000 && world_leader(&world) != next; i++) {
         world_step(&world);
     }

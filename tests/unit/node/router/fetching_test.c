@@ -73,7 +73,7 @@ static void end_fetches(struct disk *disk, bool has_failed)
         struct fetch *fetch = LIST_ITEM(disk->fetches.next, struct fetch, link);
         list_remove(&fetch->link);
         fetch->has_failed = has_failed;
-        node_fetched(disk->world.places[disk->at].node, fetch);
+        router_fetched(disk->world.places[disk->at].node->router, fetch);
         world_step(&disk->world);
     }
 }
@@ -103,7 +103,7 @@ TEST(a_waiting_read_ends_by_its_deadline_or_its_cancellation_or_with_the_node)
     struct answer answers[3] = {0};
     get_cold(&disk, &answers[0], (struct request){0}, 1);
     get_cold(&disk, &answers[1], (struct request){0}, 1);
-    node_cancel(disk.world.places[disk.at].node, &answers[1].request);
+    router_cancel(disk.world.places[disk.at].node->router, &answers[1].request);
     answer_wait(&disk.world, &answers[0]);
     EXPECT(answer_starts(&answers[0], "TRYAGAIN reading from the disk took longer"));
     end_fetches(&disk, false);
@@ -140,7 +140,7 @@ TEST(a_confirmed_read_is_answered_though_its_node_leads_no_more)
         world_cut(&disk.world, disk.at, id, id != disk.at);
     }
     world_run_for(&disk.world, 1500);
-    EXPECT(node_raft(disk.world.places[disk.at].node, GROUP_FIRST)->role != RAFT_LEADER);
+    EXPECT(node_raft(disk.world.places[disk.at].node->groups, GROUP_FIRST)->role != RAFT_LEADER);
     end_fetches(&disk, false);
     EXPECT(answer_starts(&answer, "old"));
     answer_deinit(&answer);

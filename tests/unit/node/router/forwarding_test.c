@@ -52,7 +52,7 @@ static void make_leader(struct world *world, node_id wanted)
             return;
         }
         struct raft *raft =
-            (struct raft *)(uintptr_t)node_raft(world->places[leader].node, GROUP_FIRST);
+            (struct raft *)(uintptr_t)node_raft(world->places[leader].node->groups, GROUP_FIRST);
         (void)raft_transfer(raft, world->now_ms, wanted);
         world_run_for(world, 30);
     }
@@ -273,8 +273,8 @@ static void forge_reply(struct world *world, const struct world_message *forward
     struct buf body = {0};
     const struct peer_header header = {
         .type = PEER_FORWARD_REPLY,
-        .from_incarnation = world->places[forward->to].node->identity.incarnation,
-        .to_incarnation = world->places[forward->from].node->identity.incarnation};
+        .from_incarnation = world->places[forward->to].node->ctx->identity.incarnation,
+        .to_incarnation = world->places[forward->from].node->ctx->identity.incarnation};
     struct writer w = writer_of(buf_reserve(&body, PEER_HEADER_SIZE), PEER_HEADER_SIZE);
     peer_header_write(&w, &header);
     buf_added(&body, PEER_HEADER_SIZE);
@@ -352,7 +352,8 @@ TEST(a_second_try_that_is_refused_does_not_make_the_first_undone)
     world.judge = NULL;
     /* Node 2 tries again, for there is an id, and finds node 3, which takes nothing. */
     world_cut(&world, 2, 1, true);
-    struct raft *raft = (struct raft *)(uintptr_t)node_raft(world.places[1].node, GROUP_FIRST);
+    struct raft *raft =
+        (struct raft *)(uintptr_t)node_raft(world.places[1].node->groups, GROUP_FIRST);
     (void)raft_transfer(raft, world.now_ms, 3);
     world_run_for(&world, 5);
     node_peer_changed(world.places[2].node, 1, false);

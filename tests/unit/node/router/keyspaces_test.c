@@ -4,13 +4,15 @@
 #include "harness/cluster_maps.h"
 #include "harness/node_inside.h"
 #include "harness/test.h"
+#include "node/router/private.h"
 
 #include <stdio.h>
 
 #define SHARDS 5
 
 struct bench {
-    struct node *node;           /* Nothing but a map. */
+    struct node_context *ctx; /* Nothing but a map. */
+    struct router router;
     struct node_request request; /* The last one refused ... */
     struct buf reply;            /* ... and how. */
     keyspace_id of[CLUSTER_PLACEMENT_FULL + 1];
@@ -19,7 +21,8 @@ struct bench {
 /* Keyspaces `default`, and one for each kind of placement: number = kind. */
 static void bench_open(struct bench *bench)
 {
-    *bench = (struct bench){.node = heap_alloc(sizeof *bench->node)};
+    *bench = (struct bench){.ctx = heap_alloc(sizeof *bench->ctx)};
+    bench->router.ctx = bench->ctx;
     struct cluster_map *map = heap_alloc(sizeof *map);
     maps_init(map, 3, 0, 3, 3);
     const struct cluster_split splits[] = {maps_split("b"), maps_split("d"), maps_split("m"),
@@ -30,9 +33,9 @@ static void bench_open(struct bench *bench)
         bench->of[kind] = maps_add_keyspace(map, maps_keyspace((uint16_t)kind, kind, shards),
                                             kind == CLUSTER_PLACEMENT_RANGES ? splits : NULL);
     }
-    view_init(&bench->node->view);
+    view_init(&bench->ctx->view);
     const struct bytes whole = maps_delta(map, 0);
-    REQUIRE(view_merge(&bench->node->view, whole));
+    REQUIRE(view_merge(&bench->ctx->view, whole));
     maps_delta_free(whole);
     heap_free(map);
 }
@@ -40,13 +43,13 @@ static void bench_open(struct bench *bench)
 static void bench_close(struct bench *bench)
 {
     buf_deinit(&bench->reply);
-    view_deinit(&bench->node->view);
-    heap_free(bench->node);
+    view_deinit(&bench->ctx->view);
+    heap_free(bench->ctx);
 }
 
-static bool is_group_of(const struct node *node, group_id group, keyspace_id keyspace)
+static bool is_group_of(const struct node_context *ctx, group_id group, keyspace_id keyspace)
 {
-    const struct cluster_shard *shard = cluster_map_shard(node->view.map, group);
+    const struct cluster_shard *shard = cluster_map_shard(ctx->view.map, group);
     return shard != NULL && shard->keyspace == keyspace;
 }
 
@@ -61,8 +64,8 @@ TEST(every_key_has_a_group_of_its_keyspace_in_every_placement)
         for (int i = 0; i < 500; i++) {
             char key[32];
             (void)snprintf(key, sizeof key, "%c{%c%d}", 'a' + i % 26, 'a' + i % 25, i);
-            const group_id group = node_group_of_key(bench.node, keyspace, bytes_of_text(key));
-            EXPECT(is_group_of(bench.node, group, keyspace));
+            const group_id group = node_group_of_key(bench.ctx, keyspace, bytes_of_text(key));
+            EXPECT(is_group_of(bench.ctx, group, keyspace));
             groups += !used[group];
             used[group] = true;
         }
@@ -82,14 +85,14 @@ TEST(keys_of_one_point_are_in_one_group)
             char other[32];
             (void)snprintf(one, sizeof one, "c{tag%d}", i);
             (void)snprintf(other, sizeof other, "z{tag%d}", i);
-            const bool same = node_point_of_key(bench.node, keyspace, bytes_of_text(one)) ==
-                              node_point_of_key(bench.node, keyspace, bytes_of_text(other));
+            const bool same = node_point_of_key(bench.ctx, keyspace, bytes_of_text(one)) ==
+                              node_point_of_key(bench.ctx, keyspace, bytes_of_text(other));
             EXPECT(same == (kind != CLUSTER_PLACEMENT_RANGES));
-            EXPECT(!same || node_group_of_key(bench.node, keyspace, bytes_of_text(one)) ==
-                                node_group_of_key(bench.node, keyspace, bytes_of_text(other)));
+            EXPECT(!same || node_group_of_key(bench.ctx, keyspace, bytes_of_text(one)) ==
+                                node_group_of_key(bench.ctx, keyspace, bytes_of_text(other)));
         }
     }
-    EXPECT(node_point_of_key(bench.node, bench.of[CLUSTER_PLACEMENT_SLOTS], bytes_of_text("foo")) ==
+    EXPECT(node_point_of_key(bench.ctx, bench.of[CLUSTER_PLACEMENT_SLOTS], bytes_of_text("foo")) ==
            12182);
     bench_close(&bench);
 }
@@ -101,8 +104,8 @@ static size_t walk(const struct bench *bench, keyspace_id keyspace, bool *seen)
     uint64_t cursor = 0;
     size_t steps = 0;
     do {
-        REQUIRE(scan_stop_at(bench->node, keyspace, cursor, &stop));
-        REQUIRE(is_group_of(bench->node, stop.group, keyspace));
+        REQUIRE(scan_stop_at(bench->ctx, keyspace, cursor, &stop));
+        REQUIRE(is_group_of(bench->ctx, stop.group, keyspace));
         REQUIRE(stop.next == 0 || stop.next > cursor);
         REQUIRE((int64_t)stop.next >= 0);
         seen[stop.group] = true;
@@ -120,7 +123,7 @@ TEST(cursors_lead_through_all_groups_of_a_keyspace_and_no_other)
         bool seen[64] = {false};
         EXPECT(walk(&bench, bench.of[kind], seen) == (kind == CLUSTER_PLACEMENT_FULL ? 1 : SHARDS));
         for (group_id group = 0; group < 64; group++) {
-            EXPECT(seen[group] == is_group_of(bench.node, group, bench.of[kind]));
+            EXPECT(seen[group] == is_group_of(bench.ctx, group, bench.of[kind]));
         }
     }
     bench_close(&bench);
@@ -136,22 +139,22 @@ TEST(a_cursor_of_any_place_comes_back_as_that_place)
     struct scan_stop stop;
     uint64_t base = 0;
     for (uint16_t shard = 0; shard < SHARDS; shard++) {
-        REQUIRE(scan_stop_at(bench.node, ring, base, &stop));
-        EXPECT(cluster_map_shard(bench.node->view.map, stop.group)->index == shard);
+        REQUIRE(scan_stop_at(bench.ctx, ring, base, &stop));
+        EXPECT(cluster_map_shard(bench.ctx->view.map, stop.group)->index == shard);
         for (size_t i = 0; i < sizeof places / sizeof places[0]; i++) {
             struct scan_stop again;
             const uint64_t cursor = stop.base + (places[i] >> stop.shift);
-            REQUIRE(scan_stop_at(bench.node, ring, cursor, &again));
+            REQUIRE(scan_stop_at(bench.ctx, ring, cursor, &again));
             EXPECT(again.group == stop.group && again.place == places[i]);
             EXPECT(again.next == stop.next && again.base == stop.base);
         }
         base = stop.next;
     }
     /* Nobody gave these out. */
-    EXPECT(!scan_stop_at(bench.node, ring, stop.base + (KEY_PLACE_END >> stop.shift), &stop));
-    EXPECT(!scan_stop_at(bench.node, ring, INT64_MAX, &stop));
-    EXPECT(!scan_stop_at(bench.node, bench.of[CLUSTER_PLACEMENT_SLOTS], KEY_PLACE_END, &stop));
-    EXPECT(scan_stop_at(bench.node, bench.of[CLUSTER_PLACEMENT_SLOTS], KEY_PLACE_END - 1, &stop));
+    EXPECT(!scan_stop_at(bench.ctx, ring, stop.base + (KEY_PLACE_END >> stop.shift), &stop));
+    EXPECT(!scan_stop_at(bench.ctx, ring, INT64_MAX, &stop));
+    EXPECT(!scan_stop_at(bench.ctx, bench.of[CLUSTER_PLACEMENT_SLOTS], KEY_PLACE_END, &stop));
+    EXPECT(scan_stop_at(bench.ctx, bench.of[CLUSTER_PLACEMENT_SLOTS], KEY_PLACE_END - 1, &stop));
     bench_close(&bench);
 }
 
@@ -159,21 +162,21 @@ TEST(keyspaces_are_found_by_id_number_and_name)
 {
     struct bench bench;
     bench_open(&bench);
-    bench.node->booted = true;
-    struct node *node = bench.node;
-    EXPECT(node_keyspace_count(node) == 6);
+    bench.ctx->booted = true;
+    struct node_context *ctx = bench.ctx;
+    EXPECT(node_keyspace_count(ctx) == 6);
     for (size_t i = 0; i < 6; i++) {
-        const struct cluster_keyspace *keyspace = node_keyspace_at(node, i);
-        EXPECT(node_keyspace(node, keyspace->id) == keyspace);
-        EXPECT(node_keyspace_by_number(node, keyspace->number) == keyspace);
-        EXPECT(node_keyspace_by_name(node, cluster_name_bytes(&keyspace->name)) == keyspace);
+        const struct cluster_keyspace *keyspace = node_keyspace_at(ctx, i);
+        EXPECT(node_keyspace(ctx, keyspace->id) == keyspace);
+        EXPECT(node_keyspace_by_number(ctx, keyspace->number) == keyspace);
+        EXPECT(node_keyspace_by_name(ctx, cluster_name_bytes(&keyspace->name)) == keyspace);
     }
-    EXPECT(node_keyspace(node, KEYSPACE_NONE) == node_keyspace_at(node, 0));
-    EXPECT(node_keyspace(node, 77) == NULL && node_keyspace_by_number(node, 77) == NULL);
-    EXPECT(node_keyspace_by_name(node, bytes_of_text("nobody")) == NULL);
+    EXPECT(node_keyspace(ctx, KEYSPACE_NONE) == node_keyspace_at(ctx, 0));
+    EXPECT(node_keyspace(ctx, 77) == NULL && node_keyspace_by_number(ctx, 77) == NULL);
+    EXPECT(node_keyspace_by_name(ctx, bytes_of_text("nobody")) == NULL);
     /* One that is not to be selected has no number that could be asked for. */
-    node->view.map->keyspaces[5].number = CLUSTER_NUMBER_NONE;
-    EXPECT(node_keyspace_by_number(node, CLUSTER_NUMBER_NONE) == NULL);
+    ctx->view.map->keyspaces[5].number = CLUSTER_NUMBER_NONE;
+    EXPECT(node_keyspace_by_number(ctx, CLUSTER_NUMBER_NONE) == NULL);
     bench_close(&bench);
 }
 
@@ -188,7 +191,7 @@ static bool is_refused(struct bench *bench, struct request request, const char *
 {
     buf_clear(&bench->reply);
     bench->request = (struct node_request){.request = request, .done = refused, .owner = bench};
-    node_submit(bench->node, &bench->request);
+    router_submit(&bench->router, &bench->request);
     struct reader r = reader_of(buf_bytes(&bench->reply));
     struct reply_item item;
     if (!reply_read(&r, &item) || item.kind != REPLY_ERROR) {
@@ -204,12 +207,12 @@ TEST(a_node_that_has_its_map_but_has_not_started_shows_only_the_default_keyspace
     struct bench bench;
     bench_open(&bench);
     const struct cluster_keyspace *ring =
-        node_keyspace(bench.node, bench.of[CLUSTER_PLACEMENT_RING]);
-    EXPECT(node_map(bench.node) == NULL); /* As between its invitation and the next turn. */
-    EXPECT(node_keyspace_by_name(bench.node, cluster_name_bytes(&ring->name)) == NULL);
-    EXPECT(node_keyspace_by_number(bench.node, ring->number) == NULL);
-    EXPECT(node_keyspace_by_name(bench.node, bytes_of_text("default")) != NULL);
-    EXPECT(node_keyspace_by_number(bench.node, 0) != NULL);
+        node_keyspace(bench.ctx, bench.of[CLUSTER_PLACEMENT_RING]);
+    EXPECT(node_map(bench.ctx) == NULL); /* As between its invitation and the next turn. */
+    EXPECT(node_keyspace_by_name(bench.ctx, cluster_name_bytes(&ring->name)) == NULL);
+    EXPECT(node_keyspace_by_number(bench.ctx, ring->number) == NULL);
+    EXPECT(node_keyspace_by_name(bench.ctx, bytes_of_text("default")) != NULL);
+    EXPECT(node_keyspace_by_number(bench.ctx, 0) != NULL);
     bench_close(&bench);
 }
 
@@ -222,14 +225,14 @@ TEST(requests_for_what_is_not_there_are_refused_at_once)
     EXPECT(is_refused(&bench, get, "ERR the keyspace was dropped; nothing was done"));
     EXPECT(is_refused(&bench, (struct request){.op = OP_SCAN, .keyspace = 77}, "ERR the keyspace"));
     EXPECT(is_refused(&bench, (struct request){.op = OP_DBSIZE, .keyspace = 77}, "ERR the key"));
-    bench.node->view.map->keyspaces[0].number = CLUSTER_NUMBER_NONE;
+    bench.ctx->view.map->keyspaces[0].number = CLUSTER_NUMBER_NONE;
     EXPECT(is_refused(&bench, (struct request){.op = OP_DBSIZE}, "ERR there is no keyspace of nu"));
     const struct request count = {.op = OP_SLOT_COUNT,
                                   .keyspace = bench.of[CLUSTER_PLACEMENT_RING]};
     EXPECT(is_refused(&bench, count, "ERR this keyspace is not placed by hash slots"));
     /* A node that knows of no cluster. */
-    view_deinit(&bench.node->view);
-    view_init(&bench.node->view);
+    view_deinit(&bench.ctx->view);
+    view_init(&bench.ctx->view);
     EXPECT(is_refused(&bench, get, "CLUSTERDOWN this node is not a member of a cluster yet"));
     EXPECT(is_refused(&bench, (struct request){.op = OP_NOTHING}, "CLUSTERDOWN this node is not"));
     bench_close(&bench);

@@ -11,7 +11,7 @@ static node_id leader;
 
 static const struct raft *raft_at(node_id id)
 {
-    return node_raft(world.places[id].node, GROUP_FIRST);
+    return node_raft(world.places[id].node->groups, GROUP_FIRST);
 }
 
 static void set(node_id id, const char *value)
@@ -44,7 +44,7 @@ static bool is_answered_at_once(enum op op)
     answer_ask(&world, leader, &answer, request, 0);
     const bool is_answered = answer.count == 1;
     REQUIRE(!is_answered || answer_starts(&answer, "old"));
-    node_cancel(world.places[leader].node, &answer.request);
+    router_cancel(world.places[leader].node->router, &answer.request);
     answer_deinit(&answer);
     return is_answered;
 }
@@ -57,7 +57,7 @@ TEST(steady_reads_are_all_answered_at_once_for_few_entries)
         EXPECT(is_answered_at_once(OP_GET));
         world_run_for(&world, LEASE_MS / 50);
     }
-    EXPECT(world.places[leader].node->counters.lease_reads_total == 100);
+    EXPECT(world.places[leader].node->ctx->counters.lease_reads_total == 100);
     EXPECT(raft_at(leader)->log.last_index <= before + 5);
     EXPECT(!is_answered_at_once(OP_NOTHING));
     world_close(&world);
@@ -88,7 +88,7 @@ TEST(a_read_waits_for_a_write_that_only_others_have_applied)
     world.places[leader].disk_holds = false;
     answer_wait(&world, &read);
     EXPECT(answer_starts(&read, "new") &&
-           world.places[leader].node->counters.lease_reads_total == 1);
+           world.places[leader].node->ctx->counters.lease_reads_total == 1);
     answer_deinit(&write);
     answer_deinit(&read);
     world_close(&world);

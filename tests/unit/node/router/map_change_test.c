@@ -64,7 +64,7 @@ TEST(any_node_changes_the_map)
 TEST(a_node_without_a_vote_changes_the_map)
 {
     open_root(4); /* Three have a vote. */
-    REQUIRE(node_replica(world.places[4].node, CLUSTER_GROUP_ROOT) == NULL);
+    REQUIRE(groups_replica(world.places[4].node->groups, CLUSTER_GROUP_ROOT) == NULL);
     const struct cluster_command command = drain(2);
     EXPECT(root_change(&world, 4, &command) == Q_OK);
     EXPECT(state_of(2) == CLUSTER_NODE_DRAINING);
@@ -170,10 +170,11 @@ TEST(a_cancelled_change_is_not_answered)
     const struct cluster_command command = drain(1);
     struct asked_change asked;
     root_ask(&world, other, &asked, &command, 0);
-    node_change_map_cancel(world.places[other].node, &asked.change);
+    router_change_map_cancel(world.places[other].node->router, &asked.change);
     world_run_for(&world, 6000);
     EXPECT(asked.count == 0);
-    node_change_map_cancel(world.places[other].node, &asked.change); /* Once more: nothing. */
+    router_change_map_cancel(world.places[other].node->router,
+                             &asked.change); /* Once more: nothing. */
     world_close(&world);
 }
 
@@ -219,7 +220,7 @@ TEST(before_the_cluster_is_known_there_is_no_map_to_change)
 {
     world_prepare(&world, 3);
     root_start(&world, 1);
-    EXPECT(node_map(world.places[1].node) == NULL);
+    EXPECT(node_map(world.places[1].node->ctx) == NULL);
     struct asked_change asked;
     const struct cluster_command command = {.kind = CLUSTER_COMMAND_STATE};
     root_ask(&world, 1, &asked, &command, 0);

@@ -51,7 +51,7 @@ static void client_close(struct client *client)
     for (size_t i = 0; i < client->count; i++) {
         answer_deinit(&client->answers[i]);
     }
-    pipeline_deinit(&client->pipeline, client->world->places[client->node].node);
+    pipeline_deinit(&client->pipeline);
 }
 
 static bool log_is(struct world *world, node_id id, const char *wanted)
@@ -122,7 +122,7 @@ static void tap_deliver(struct world *world, struct tap *tap)
 static void move_leader(struct world *world, node_id to)
 {
     for (int i = 0; i < 100 && world_settle(world) != to; i++) {
-        node_transfer(world->places[world_leader(world)].node, GROUP_FIRST, to);
+        node_transfer(world->places[world_leader(world)].node->groups, GROUP_FIRST, to);
         world_run_for(world, 50);
     }
     REQUIRE(world_settle(world) == to);
@@ -375,8 +375,8 @@ TEST(a_cancelled_request_lets_the_next_one_go)
     struct answer *second = append(&client);
     const struct answer *third = append(&client);
     EXPECT(second->request.state == REQUEST_HELD);
-    node_cancel(world.places[client.node].node, &second->request);
-    node_cancel(world.places[client.node].node, &first->request);
+    router_cancel(world.places[client.node].node->router, &second->request);
+    router_cancel(world.places[client.node].node->router, &first->request);
     answer_wait(&world, third);
     EXPECT(log_is(&world, client.node, "C"));
     client_close(&client);
@@ -397,15 +397,15 @@ static node_id open_fully_ordered(struct world *world,
     }
     world_run_for(world, 2000);
     for (node_id id = 1; id <= 3; id++) {
-        world->places[id].node->view.map->keyspaces[0].is_fully_ordered = true;
-        node_transfer(world->places[id].node, GROUP_FIRST, 1);
-        node_transfer(world->places[id].node, GROUP_FIRST + 1, 1);
+        world->places[id].node->ctx->view.map->keyspaces[0].is_fully_ordered = true;
+        node_transfer(world->places[id].node->groups, GROUP_FIRST, 1);
+        node_transfer(world->places[id].node->groups, GROUP_FIRST + 1, 1);
     }
     world_run_for(world, 500);
     const struct node *node = world->places[1].node;
-    const group_id group = node_group_of_key(node, KEYSPACE_NONE, bytes_of_text("log"));
+    const group_id group = node_group_of_key(node->ctx, KEYSPACE_NONE, bytes_of_text("log"));
     size_t i = 0;
-    while (node_group_of_key(node, KEYSPACE_NONE, bytes_of_text(KEYS[i])) == group) {
+    while (node_group_of_key(node->ctx, KEYSPACE_NONE, bytes_of_text(KEYS[i])) == group) {
         REQUIRE(++i < sizeof KEYS / sizeof KEYS[0]);
     }
     *out_other = KEYS[i];

@@ -21,7 +21,7 @@ static bool is_found(struct world *world, node_id id, const char *key, size_t co
     answer_wait(world, &answer);
     const bool has_all = answer.item.kind == REPLY_INTEGER && answer.item.integer == (int64_t)count;
     answer_deinit(&answer);
-    REQUIRE(requests_load(world->places[id].node).bytes == 0);
+    REQUIRE(requests_load(world->places[id].node->router).bytes == 0);
     return has_all;
 }
 

@@ -87,7 +87,7 @@ TEST(a_proposed_write_is_in_doubt_at_its_deadline_and_names_its_entry)
         world_cut(&world, leader, id, true);
     }
     ask_for(&world, leader, &answer, OP_INCRBY, 0);
-    const struct raft *raft = node_raft(world.places[leader].node, GROUP_FIRST);
+    const struct raft *raft = node_raft(world.places[leader].node->groups, GROUP_FIRST);
     char text[80];
     (void)snprintf(text, sizeof text, "OUTCOMEUNKNOWN 1.%llu.%llu ",
                    (unsigned long long)raft->hard.term, (unsigned long long)raft->log.last_index);
@@ -195,13 +195,13 @@ TEST(the_node_takes_as_many_requests_as_it_may_and_not_one_more)
     struct answer answers[4] = {0};
     world_open(&world, 2);
     world_crash(&world, 2, 0);
-    world.places[1].node->options.parked_max = 3;
+    world.places[1].node->ctx->options.parked_max = 3;
     for (size_t i = 0; i < 4; i++) {
         ask_for(&world, 1, &answers[i], OP_GET, 300);
         EXPECT(answers[i].count == (i == 3 ? 1 : 0));
     }
     EXPECT(answer_starts(&answers[3], "BUSY too many requests are in flight on this node"));
-    node_cancel(world.places[1].node, &answers[0].request);
+    router_cancel(world.places[1].node->router, &answers[0].request);
     ask_for(&world, 1, &answers[3], OP_GET, 300);
     EXPECT(answers[3].count == 0);
     world_run_for(&world, 400);
@@ -232,16 +232,16 @@ TEST(the_node_takes_as_many_bytes_of_requests_as_it_may_or_one_request)
     answer_set(&world, 1, &answers[0], "k", value);
     const size_t size = bytes_at(&world, 1);
     EXPECT(size > 1000 && size < 1100);
-    world.places[1].node->options.waiting_bytes_max = size * 2;
+    world.places[1].node->ctx->options.waiting_bytes_max = size * 2;
     answer_set(&world, 1, &answers[1], "k", value);
     EXPECT(answers[1].count == 0 && bytes_at(&world, 1) == size * 2);
     answer_set(&world, 1, &answers[2], "k", value);
     EXPECT(answer_starts(&answers[2], "BUSY too many requests are in flight on this node"));
     EXPECT(bytes_at(&world, 1) == size * 2);
-    node_cancel(world.places[1].node, &answers[0].request);
-    node_cancel(world.places[1].node, &answers[1].request);
+    router_cancel(world.places[1].node->router, &answers[0].request);
+    router_cancel(world.places[1].node->router, &answers[1].request);
     EXPECT(bytes_at(&world, 1) == 0);
-    world.places[1].node->options.waiting_bytes_max = 1; /* Still room for one. */
+    world.places[1].node->ctx->options.waiting_bytes_max = 1; /* Still room for one. */
     answer_set(&world, 1, &answers[3], "k", value);
     EXPECT(answers[3].count == 0);
     world_close(&world);
@@ -273,8 +273,8 @@ TEST(messages_that_wait_for_the_log_device_are_bounded)
     answer_set(&world, leader, &answer, "k", "w");
     answer_wait(&world, &answer);
     world_run_for(&world, 1000);
-    EXPECT(node_raft(world.places[other].node, GROUP_FIRST)->applied_index ==
-           node_raft(world.places[leader].node, GROUP_FIRST)->applied_index);
+    EXPECT(node_raft(world.places[other].node->groups, GROUP_FIRST)->applied_index ==
+           node_raft(world.places[leader].node->groups, GROUP_FIRST)->applied_index);
     answer_deinit(&answer);
     world_close(&world);
 }
@@ -352,7 +352,7 @@ TEST(dbsize_counts_in_slices_what_there_was_when_it_began)
     EXPECT(answer_starts(&cut, "TRYAGAIN "));
     ask_for(&world, 1, &sizes[0], OP_DBSIZE, 0);
     world_step(&world);
-    node_cancel(world.places[1].node, &sizes[0].request);
+    router_cancel(world.places[1].node->router, &sizes[0].request);
     ask_for(&world, 1, &sizes[1], OP_DBSIZE, 0);
     answer_wait(&world, &sizes[1]);
     EXPECT(sizes[0].count == 0 && sizes[1].item.integer == 60011);
@@ -486,7 +486,7 @@ static void chain_done(struct node_request *request, struct bytes reply)
     REQUIRE(reply.size > 0);
     chain->count++;
     if (chain->victim != NULL) {
-        node_cancel(chain->world->places[1].node, chain->victim);
+        router_cancel(chain->world->places[1].node->router, chain->victim);
         chain->victim = NULL;
     }
     if (chain->count < 5) {
@@ -506,7 +506,7 @@ static void chain_ask(struct chain *chain, enum level level)
     };
     chain->request.timeout_ms = 0;
     chain->request.done = chain_done;
-    node_submit(chain->world->places[1].node, &chain->request);
+    router_submit(chain->world->places[1].node->router, &chain->request);
 }
 
 TEST(done_may_submit_the_same_request_and_cancel_others)
@@ -565,11 +565,11 @@ TEST(a_long_backlog_is_applied_over_several_turns)
     world_step(&world);
     place->disk_holds = false;
     place->job = false;
-    EXPECT(wal_job_write(node_wal(place->node)) == Q_OK);
-    EXPECT(wal_job_sync(node_wal(place->node)) == Q_OK);
+    EXPECT(wal_job_write(node_wal(place->node->ctx)) == Q_OK);
+    EXPECT(wal_job_sync(node_wal(place->node->ctx)) == Q_OK);
     node_log_done(place->node, Q_OK);
     size_t turns = 0;
-    const struct raft *raft = node_raft(place->node, GROUP_FIRST);
+    const struct raft *raft = node_raft(place->node->groups, GROUP_FIRST);
     while (raft->applied_index < raft->log.last_index) {
         const uint64_t before_ms = world.now_ms;
         node_turn(place->node);
@@ -615,12 +615,12 @@ TEST(a_write_that_was_committed_but_not_applied_is_in_doubt_when_the_node_stops)
     place->engine->ops = &broken;
     ask_for(&world, 1, &answer, OP_INCRBY, 0);
     const char *error = NULL;
-    for (int i = 0; i < 100 && node_health(place->node, &error) == Q_OK; i++) {
+    for (int i = 0; i < 100 && node_health(place->node->ctx, &error) == Q_OK; i++) {
         world.now_ms++;
         node_turn(place->node);
         world_do_job(place);
     }
-    EXPECT(node_health(place->node, &error) == Q_EIO);
+    EXPECT(node_health(place->node->ctx, &error) == Q_EIO);
     world.now_ms += 10000;
     node_turn(place->node);
     EXPECT(answer.count == 0);
@@ -668,12 +668,12 @@ TEST(replies_past_their_limit_are_delivered_before_more_entries_are_applied)
     const struct bytes args[] = {bytes_of_text("k"), bytes_of(block, writer_size(&w))};
     struct applied_at execs[5] = {0};
     for (size_t i = 0; i < 5; i++) {
-        execs[i].raft = node_raft(world.places[leader].node, GROUP_FIRST);
+        execs[i].raft = node_raft(world.places[leader].node->groups, GROUP_FIRST);
         execs[i].request =
             (struct node_request){.request = {.op = OP_EXEC, .args = args, .arg_count = 2},
                                   .done = note_applied,
                                   .owner = &execs[i]};
-        node_submit(world.places[leader].node, &execs[i].request);
+        router_submit(world.places[leader].node->router, &execs[i].request);
     }
     world_run_for(&world, 50);
     const raft_index first = execs[0].index;

@@ -216,12 +216,13 @@ static enum world_verdict lose_all_answers(struct world *unused,
 static node_id find_outsider(group_id group, char *command, size_t size)
 {
     node_id id = 1;
-    while (node_replica(world.places[id].node, group) != NULL) {
+    while (groups_replica(world.places[id].node->groups, group) != NULL) {
         id++;
     }
     const struct node *node = world.places[id].node;
-    for (int i = 0; i == 0 || view_group_of_key(&node->view, node->view.map->keyspaces[0].id,
-                                                bytes_of_text(command + strlen("INCR "))) != group;
+    for (int i = 0;
+         i == 0 || view_group_of_key(&node->ctx->view, node->ctx->view.map->keyspaces[0].id,
+                                     bytes_of_text(command + strlen("INCR "))) != group;
          i++) {
         (void)snprintf(command, size, "INCR k%d", i);
     }
@@ -251,7 +252,7 @@ TEST(the_former_replicas_of_a_removed_shard_tell_what_became_of_a_write)
     reshard.keyspace.shard_count = 1;
     REQUIRE(root_change(&world, root_leader(&world), &reshard) == Q_OK);
     world_run_for(&world, 6000);
-    REQUIRE(node_map(world.places[caller.node].node)->shard_count == 1 && lost->count == 0);
+    REQUIRE(node_map(world.places[caller.node].node->ctx)->shard_count == 1 && lost->count == 0);
     world.judge = NULL;
     EXPECT(answer_says(&world, lost, "2"));
     EXPECT(answer_says(&world, caller_send(&caller, command), "3"));

@@ -36,7 +36,7 @@ static int64_t count_keys(struct world *world, struct scan_snapshot *snapshot)
 static struct scan_snapshot *begin(struct world *world, node_id id, enum level level, uint32_t ms)
 {
     const struct node_request like = {.request = {.level = level}, .timeout_ms = ms};
-    return scan_snapshot_new(world->places[id].node, &like);
+    return scan_snapshot_new(world->places[id].node->router, &like);
 }
 
 static void set(struct world *world, node_id id, const char *key)

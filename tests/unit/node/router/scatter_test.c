@@ -18,7 +18,7 @@ static bool has_leaders(const struct world *world)
         bool found = false;
         for (node_id id = 1; id <= world->count; id++) {
             const struct node *node = world->places[id].node;
-            const struct raft *raft = node != NULL ? node_raft(node, group) : NULL;
+            const struct raft *raft = node != NULL ? node_raft(node->groups, group) : NULL;
             found = found || (raft != NULL && raft->role == RAFT_LEADER &&
                               raft->applied_index >= raft->term_start_index);
         }
@@ -105,7 +105,7 @@ TEST(the_letters_are_in_several_groups)
     for (int letter = 'a'; letter <= 'i'; letter++) {
         const char c = (char)letter;
         const group_id group =
-            node_group_of_key(bench.world.places[1].node, KEYSPACE_NONE, bytes_of(&c, 1));
+            node_group_of_key(bench.world.places[1].node->ctx, KEYSPACE_NONE, bytes_of(&c, 1));
         count += !seen[group - GROUP_FIRST];
         seen[group - GROUP_FIRST] = true;
     }
@@ -294,18 +294,18 @@ TEST(a_write_that_is_done_in_part_says_which_keys_are_in_doubt)
     bench_open(&bench, 3);
     struct node *node = bench.world.places[1].node;
     /* One part is in a log that nobody acknowledges, and its replica goes. */
-    const group_id group = node_group_of_key(node, KEYSPACE_NONE, bytes_of_text("a"));
-    for (int i = 0; i < 3000 && node_raft(node, group)->role != RAFT_LEADER; i++) {
+    const group_id group = node_group_of_key(node->ctx, KEYSPACE_NONE, bytes_of_text("a"));
+    for (int i = 0; i < 3000 && node_raft(node->groups, group)->role != RAFT_LEADER; i++) {
         for (node_id id = 2; id <= 3; id++) {
-            node_transfer(bench.world.places[id].node, group, 1);
+            node_transfer(bench.world.places[id].node->groups, group, 1);
         }
         world_step(&bench.world);
     }
     world_run_for(&bench.world, 300);
-    REQUIRE(node_raft(node, group)->role == RAFT_LEADER);
+    REQUIRE(node_raft(node->groups, group)->role == RAFT_LEADER);
     ask(&bench, &bench.answer, 1, OP_MSET, LETTERS);
     EXPECT(bench.answer.count == 0);
-    groups_remove(node, node_replica(node, group));
+    groups_remove(node->control, groups_replica(node->groups, group));
     answer_wait(&bench.world, &bench.answer);
     EXPECT(answer_starts(&bench.answer,
                          "OUTCOMEUNKNOWN - the write of several keys is not whole: it may or may "
@@ -332,8 +332,8 @@ TEST(a_cancelled_request_is_not_answered_and_nothing_is_left_of_it)
     EXPECT(load.requests > 5);
     for (size_t i = 0; i < 3; i++) {
         EXPECT(answers[i].count == 0);
-        node_cancel(node, &answers[i].request);
-        node_cancel(node, &answers[i].request);
+        router_cancel(node->router, &answers[i].request);
+        router_cancel(node->router, &answers[i].request);
     }
     node_load(node, &load);
     EXPECT(load.requests == 0 && load.request_bytes == 0);
@@ -348,7 +348,7 @@ TEST(where_there_is_no_room_for_all_parts_none_is_begun)
     char text[64];
     bench_open(&bench, 1);
     struct answer first = {0};
-    bench.world.places[1].node->options.parked_max = 2;
+    bench.world.places[1].node->ctx->options.parked_max = 2;
     ask(&bench, &first, 1, OP_SET, "x y");
     ask(&bench, &bench.answer, 1, OP_MSET, LETTERS);
     EXPECT(answer_starts(&bench.answer, "BUSY too many requests"));

@@ -45,7 +45,7 @@ static node_id open_world(struct world *world)
         struct answer answer = {0};
         answer_set(world, id, &answer, "warm", "up");
         answer_wait(world, &answer);
-        REQUIRE(node_has_version(world->places[id].node, CLUSTER_VERSION_2));
+        REQUIRE(node_has_version(world->places[id].node->ctx, CLUSTER_VERSION_2));
         answer_deinit(&answer);
     }
     return leader;
@@ -66,7 +66,7 @@ static bool says_number(struct world *world, struct answer *answer, int64_t want
 
 static raft_index last_index(const struct world *world, node_id id)
 {
-    return node_replica(world->places[id].node, GROUP_FIRST)->raft.log.last_index;
+    return groups_replica(world->places[id].node->groups, GROUP_FIRST)->raft.log.last_index;
 }
 
 TEST(scripts_and_plain_writes_enter_the_log_together_and_none_is_answered_before_its_commit)
@@ -132,7 +132,7 @@ TEST(long_scripts_take_turns_and_keep_the_order_of_their_connection)
         for (size_t i = 0; i < 8; i++) {
             EXPECT(says_number(&world, &answers[i], (int64_t)(8 * round + i + 1)));
         }
-        pipeline_deinit(&pipeline, world.places[askers[round]].node);
+        pipeline_deinit(&pipeline);
     }
     world_close(&world);
 }
@@ -211,7 +211,7 @@ TEST(a_leader_fetches_the_text_of_a_hash_and_keeps_the_order_of_the_connection)
         for (size_t i = 0; i < 6; i++) {
             EXPECT(says_number(&world, &answers[i], (int64_t)i + 1));
         }
-        pipeline_deinit(&pipeline, world.places[asker].node);
+        pipeline_deinit(&pipeline);
         world_close(&world);
     }
 }
@@ -228,7 +228,7 @@ TEST(a_read_only_script_waits_for_its_text)
         run_script(&world, asker, &answer, "return 7",
                    (struct request){.op = OP_SCRIPT_RO, .a = SCRIPT_BY_HASH});
         EXPECT(says_number(&world, &answer, 7));
-        pipeline_deinit(&pipeline, world.places[asker].node);
+        pipeline_deinit(&pipeline);
         world_close(&world);
     }
 }
@@ -281,11 +281,13 @@ TEST(a_leader_whose_replica_of_the_registry_is_behind_asks_the_leader_of_the_reg
     node_id leader = open_world(&world);
     const node_id other = world_other(&world, leader, leader);
     for (node_id id = 1; id <= 3; id++) {
-        node_transfer(world.places[id].node, CLUSTER_GROUP_ROOT, other);
+        node_transfer(world.places[id].node->groups, CLUSTER_GROUP_ROOT, other);
     }
     world_run_for(&world, 50);
-    REQUIRE(node_replica(world.places[other].node, CLUSTER_GROUP_ROOT)->raft.role == RAFT_LEADER);
-    REQUIRE(node_replica(world.places[leader].node, GROUP_FIRST)->raft.role == RAFT_LEADER);
+    REQUIRE(groups_replica(world.places[other].node->groups, CLUSTER_GROUP_ROOT)->raft.role ==
+            RAFT_LEADER);
+    REQUIRE(groups_replica(world.places[leader].node->groups, GROUP_FIRST)->raft.role ==
+            RAFT_LEADER);
     world.judge = withhold_text;
     world.judge_context = &leader;
     change_registry(&world, other, OP_SCRIPT_STORE, ADD_ONE);
@@ -387,7 +389,7 @@ TEST(a_script_that_meets_damaged_data_runs_at_the_next_leader)
     struct world world;
     const node_id leader = open_world(&world);
     world.places[leader].may_fail = true;
-    struct engine *engine = world.places[leader].node->env->engine;
+    struct engine *engine = world.places[leader].node->ctx->env->engine;
     const struct engine_ops *whole = engine->ops;
     struct engine_ops damaged = *whole;
     damaged.get = get_damaged;
@@ -397,9 +399,9 @@ TEST(a_script_that_meets_damaged_data_runs_at_the_next_leader)
     struct answer answer = {.request.pipeline = &pipeline};
     run_script(&world, follower, &answer, ADD_ONE, (struct request){0});
     EXPECT(says_number(&world, &answer, 1));
-    EXPECT(world.places[leader].node->failure == Q_ECORRUPT);
+    EXPECT(world.places[leader].node->ctx->failure == Q_ECORRUPT);
     engine->ops = whole;
-    pipeline_deinit(&pipeline, world.places[follower].node);
+    pipeline_deinit(&pipeline);
     world_close(&world);
 }
 

@@ -50,14 +50,14 @@ TEST(a_member_is_where_it_says_or_else_where_the_rule_leads)
     struct bench *bench = bench_new(SESSION_HTTP);
     const struct cluster_node member = member_at("10.0.0.2:50000");
     char out[NODE_ADDRESS_SIZE_MAX];
-    view_client_address(&bench->node, &member, out);
+    view_client_address(bench->node.parts.control, &member, out);
     EXPECT(strcmp(out, "10.0.0.2:40000") == 0);
     bench->node.addresses[1][0] =
         (struct client_address){.name = "http", .host = "10.0.0.2", .port = 7481};
     bench->node.addresses[1][1] =
         (struct client_address){.name = "sharded", .host = "10.0.0.2", .port = 60000};
     bench->node.address_count[1] = 2;
-    view_client_address(&bench->node, &member, out);
+    view_client_address(bench->node.parts.control, &member, out);
     EXPECT(strcmp(out, "10.0.0.2:60000") == 0);
     bench_free(bench);
 }

@@ -9,12 +9,12 @@
 static struct partitioning there;
 static struct seating *wish;
 
-bool node_seats_of(const struct node *node,
+bool node_seats_of(const struct node_context *ctx,
                    struct bytes keyspace,
                    uint16_t shard,
                    struct cluster_members *out_members)
 {
-    (void)node;
+    (void)ctx;
     if (!bytes_equal(keyspace, bytes_of_text("partitioned")) || shard >= there.count) {
         return false;
     }
@@ -22,9 +22,9 @@ bool node_seats_of(const struct node *node,
     return true;
 }
 
-void node_seat(struct node *node, struct seating *seating)
+void node_seat(struct control *control, struct seating *seating)
 {
-    (void)node;
+    (void)control;
     REQUIRE(wish == NULL && seating->timeout_ms > 0);
     wish = seating;
 }

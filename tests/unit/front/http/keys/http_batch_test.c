@@ -23,7 +23,7 @@ static bool is(struct bytes bytes, const char *text)
 TEST(operations_become_requests_and_their_replies_results)
 {
     struct bench *bench = bench_new(SESSION_HTTP);
-    struct node *node = &bench->node;
+    struct fake_node *node = &bench->node;
     post(bench, "/v1/default", "",
          "[{\"op\":\"put\",\"key\":\"a%20b\",\"value\":\"\\u00e4\\u0000\",\"ttl\":50},"
          "{\"op\":\"append\",\"key\":\"c\",\"value_base64\":\"/w==\"},"
@@ -68,7 +68,7 @@ TEST(operations_become_requests_and_their_replies_results)
 TEST(reads_wait_for_writes_and_writes_for_reads)
 {
     struct bench *bench = bench_new(SESSION_HTTP);
-    struct node *node = &bench->node;
+    struct fake_node *node = &bench->node;
     post(bench, "/v1/default?level=linearizable", "Idempotency-Key: 1700000000000-x\r\n",
          "{\"operations\":[{\"op\":\"put\",\"key\":\"a\",\"value\":\"1\"},"
          "{\"op\":\"put\",\"key\":\"b\",\"value\":\"2\"},{\"op\":\"get\",\"key\":\"a\"},"
@@ -110,7 +110,7 @@ static uint64_t read_clock(void *context)
 TEST(a_batch_has_one_time_for_all_its_operations)
 {
     struct bench *bench = bench_new(SESSION_HTTP);
-    struct node *node = &bench->node;
+    struct fake_node *node = &bench->node;
     uint64_t now_ms = 1000;
     bench->env =
         (struct env){.monotonic_ms = read_clock, .wall_ms = bench->env.wall_ms, .context = &now_ms};
@@ -133,7 +133,7 @@ TEST(a_batch_has_one_time_for_all_its_operations)
                     "{\"status\":503,\"error\":\"unavailable\",\"message\":\"nothing was done; try "
                     "again\",\"detail\":\"the batch's time was over before this was begun\"}]}"));
     post(bench, "/v1/default", "", "[{\"op\":\"get\",\"key\":\"a\"}]");
-    EXPECT(node->requests[17].request->timeout_ms == node_request_timeout_ms(node));
+    EXPECT(node->requests[17].request->timeout_ms == node_request_timeout_ms(node->parts.ctx));
     buf_deinit(&body);
     bench_free(bench);
 }
@@ -230,7 +230,7 @@ TEST(a_batch_has_its_limit_of_operations_and_not_one_more)
 TEST(an_atomic_batch_is_one_transaction)
 {
     struct bench *bench = bench_new(SESSION_HTTP);
-    struct node *node = &bench->node;
+    struct fake_node *node = &bench->node;
     post(bench, "/v1/default", "Idempotency-Key: 1700000000000-x\r\n", TWO);
     REQUIRE(node->submitted == 1);
     const struct request *exec = last_request(bench);

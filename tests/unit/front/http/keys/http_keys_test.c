@@ -182,7 +182,7 @@ static const char *header(struct bench *bench, const char *name, char out[1024])
 TEST(in_leaderless_keyspaces_a_token_goes_from_answer_to_request)
 {
     struct bench *bench = keys_bench();
-    struct node *node = &bench->node;
+    struct fake_node *node = &bench->node;
     char token[1024];
     char again[1024];
     char more[1200];

@@ -26,7 +26,7 @@ static void ask_cut(struct world *world, node_id id, struct opened *opened)
 {
     *opened =
         (struct opened){.opening = {.group = GROUP_FIRST, .done = on_opened, .owner = opened}};
-    node_cut_open(world->places[id].node, &opened->opening);
+    node_cut_open(world->places[id].node->control, &opened->opening);
 }
 
 static int wait_cut(struct world *world, node_id id, struct opened *opened)
@@ -65,7 +65,7 @@ static void ask_page(struct world *world,
     read->page.done = on_page;
     read->page.owner = read;
     read->count = 0;
-    node_cut_read(world->places[id].node, &read->page);
+    node_cut_read(world->places[id].node->control, &read->page);
 }
 
 static int wait_page(struct world *world,
@@ -184,7 +184,7 @@ TEST(a_cut_stays_what_it_was_and_its_slots_add_up)
     EXPECT(wait_cut(&world, leader, &opened) == Q_OK);
     const struct node_cut cut = opened.opening.cut;
     EXPECT(cut.id > 0 && cut.id < UINT64_C(1) << 53 && cut.group == GROUP_FIRST);
-    EXPECT(cut.index == node_raft(world.places[leader].node, GROUP_FIRST)->applied_index);
+    EXPECT(cut.index == node_raft(world.places[leader].node->groups, GROUP_FIRST)->applied_index);
     const struct seen before = read_run(&world, leader, &read, run_of(&opened, CUT_RECORDS));
     for (int i = 100; i < 400; i++) {
         set(&world, leader, i, bytes_of_text("after"), 0);
@@ -272,18 +272,18 @@ TEST(only_a_leader_that_a_majority_confirms_gives_a_cut)
     EXPECT(wait_cut(&world, follower, &opened) == Q_ENOTLEADER);
     EXPECT(opened.opening.leader == leader);
     opened = (struct opened){.opening = {.group = 77, .done = on_opened, .owner = &opened}};
-    node_cut_open(world.places[leader].node, &opened.opening);
+    node_cut_open(world.places[leader].node->control, &opened.opening);
     EXPECT(opened.count == 1 && opened.opening.result == Q_ENOTFOUND);
     opened = (struct opened){.opening = {.group = 0, .done = on_opened, .owner = &opened}};
-    node_cut_open(world.places[leader].node, &opened.opening);
+    node_cut_open(world.places[leader].node->control, &opened.opening);
     EXPECT(opened.count == 1 && opened.opening.result == Q_ENOTFOUND);
     /* It believes that it leads, and the others know better. */
     world_cut(&world, leader, follower, true);
     world_cut(&world, leader, third, true);
-    EXPECT(node_raft(world.places[leader].node, GROUP_FIRST)->role == RAFT_LEADER);
+    EXPECT(node_raft(world.places[leader].node->groups, GROUP_FIRST)->role == RAFT_LEADER);
     const int result = wait_cut(&world, leader, &opened);
     EXPECT(result == Q_EUNAVAILABLE || result == Q_ENOTLEADER);
-    EXPECT(node_cut_count(world.places[leader].node) == 0);
+    EXPECT(node_cut_count(world.places[leader].node->control) == 0);
     /* Who loses interest hears nothing. */
     world_cut(&world, leader, follower, false);
     world_cut(&world, leader, third, false);
@@ -291,7 +291,7 @@ TEST(only_a_leader_that_a_majority_confirms_gives_a_cut)
     ask_cut(&world, next, &opened);
     node_cut_open_cancel(&opened.opening);
     world_run_for(&world, 3000);
-    EXPECT(opened.count == 0 && node_cut_count(world.places[next].node) == 0);
+    EXPECT(opened.count == 0 && node_cut_count(world.places[next].node->control) == 0);
     world_close(&world);
 }
 
@@ -330,17 +330,18 @@ TEST(pages_are_read_in_order_and_a_cut_that_nobody_reads_is_dropped)
     /* It is held as long as somebody asks for it. */
     struct node_cut about;
     world_run_for(&world, CUT_LEASE_MS - 1000);
-    EXPECT(node_cut_renew(node, run.cut, &about) && about.index == opened.opening.cut.index);
+    EXPECT(node_cut_renew(node->control, run.cut, &about) &&
+           about.index == opened.opening.cut.index);
     world_run_for(&world, CUT_LEASE_MS - 1000);
-    EXPECT(node_cut_count(node) == 1);
+    EXPECT(node_cut_count(node->control) == 1);
     world_run_for(&world, 2000);
-    EXPECT(node_cut_count(node) == 0 && !node_cut_renew(node, run.cut, &about));
+    EXPECT(node_cut_count(node->control) == 0 && !node_cut_renew(node->control, run.cut, &about));
     EXPECT(wait_page(&world, leader, &read, &run) == Q_ENOTFOUND);
     /* Whoever waits for a page of one that is closed, or whose node stops, is told so. */
     EXPECT(wait_cut(&world, leader, &opened) == Q_OK);
     run = run_of(&opened, CUT_SLOTS);
     ask_page(&world, leader, &read, &run);
-    EXPECT(node_cut_close(node, run.cut) && !node_cut_close(node, run.cut));
+    EXPECT(node_cut_close(node->control, run.cut) && !node_cut_close(node->control, run.cut));
     EXPECT(read.count == 1 && read.page.result == Q_ENOTFOUND);
     EXPECT(wait_cut(&world, leader, &opened) == Q_OK);
     run = run_of(&opened, CUT_SLOTS);
@@ -361,7 +362,8 @@ TEST(a_node_holds_a_bounded_number_of_cuts)
     for (size_t i = 0; i < CUTS_MAX; i++) {
         EXPECT(wait_cut(&world, leader, &opened) == Q_OK);
     }
-    EXPECT(wait_cut(&world, leader, &opened) == Q_EBUSY && node_cut_count(node) == CUTS_MAX);
+    EXPECT(wait_cut(&world, leader, &opened) == Q_EBUSY &&
+           node_cut_count(node->control) == CUTS_MAX);
     world_close(&world);
 }
 

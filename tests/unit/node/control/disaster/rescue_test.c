@@ -46,7 +46,7 @@ static group_id group_of(node_id at, unsigned number)
 {
     char key[16];
     key_of(number, key);
-    return node_group_of_key(node_at(at), KEYSPACE_NONE, bytes_of_text(key));
+    return node_group_of_key(node_at(at)->ctx, KEYSPACE_NONE, bytes_of_text(key));
 }
 
 /* Answered with success in the end: leaders have yet to be elected. */
@@ -104,7 +104,7 @@ static void expect_equal_states(const node_id *places, size_t count)
     for (group_id group = CLUSTER_GROUP_ROOT; group < 64; group++) {
         uint64_t hash = 0;
         for (size_t i = 0; i < count; i++) {
-            const uint64_t here = node_state_hash(node_at(places[i]), group);
+            const uint64_t here = node_state_hash(node_at(places[i])->groups, group);
             REQUIRE(hash == 0 || here == 0 || here == hash);
             hash = here != 0 ? here : hash;
         }
@@ -116,7 +116,7 @@ TEST(the_last_of_three_nodes_serves_all_that_was_written)
     open_nodes(3, 1, 3);
     set_all(1);
     world_run_for(&world, 1500);
-    const raft_index committed = node_raft(node_at(2), GROUP_FIRST)->commit_index;
+    const raft_index committed = node_raft(node_at(2)->groups, GROUP_FIRST)->commit_index;
     set(1, "last", "value");
     world_run_for(&world, 500);
     crash_all();
@@ -133,7 +133,7 @@ TEST(the_last_of_three_nodes_serves_all_that_was_written)
     }
     set(2, "new", "value");
     expect_stored(2, "new", "value");
-    const struct cluster_map *map = node_map(node_at(2));
+    const struct cluster_map *map = node_map(node_at(2)->ctx);
     EXPECT(map->node_count == 1 && map->cluster_id == rescue.plan.map->cluster_id);
     EXPECT(map->cluster_id != rescue.plan.former_id);
 
@@ -174,7 +174,7 @@ TEST(lost_nodes_that_come_back_are_told_and_stop_even_when_they_are_a_majority)
     world_run_for(&world, 10000);
     for (node_id id = 2; id <= 3; id++) {
         const char *error = "";
-        EXPECT(node_health(node_at(id), &error) == Q_EGONE);
+        EXPECT(node_health(node_at(id)->ctx, &error) == Q_EGONE);
         EXPECT(strstr(error, "given up as lost") != NULL && strstr(error, "--join") != NULL);
     }
     expect_stored(1, "key", "newer");
@@ -203,7 +203,7 @@ TEST(a_survivor_that_is_behind_is_not_chosen_and_follows_the_one_that_is)
     EXPECT(group->fate == RESCUE_FORCED && group->source == ahead);
     expect_stored(behind, "key", "new");
     expect_equal_states(left, 2);
-    EXPECT(node_raft(node_at(behind), GROUP_FIRST)->log.last_index > 0);
+    EXPECT(node_raft(node_at(behind)->groups, GROUP_FIRST)->log.last_index > 0);
     rescue_case_close(&rescue);
     world_close(&world);
 }
@@ -225,7 +225,7 @@ TEST(a_replica_whose_state_is_wrong_is_no_source_and_begins_anew)
     for (node_id id = 1; id <= 5; id++) {
         world_cut(&world, wrong, id, id != wrong);
     }
-    fence_raise(node_replica(node_at(wrong), GROUP_FIRST));
+    fence_raise(groups_replica(node_at(wrong)->groups, GROUP_FIRST));
     world_run_for(&world, 50);
     crash_all();
     memset(world.cut, 0, sizeof world.cut);
@@ -235,9 +235,9 @@ TEST(a_replica_whose_state_is_wrong_is_no_source_and_begins_anew)
     expect_stored(wrong, "key", "old");
     set(wrong, "key", "newer");
     expect_equal_states(left, 2);
-    const struct raft *raft = node_raft(node_at(wrong), GROUP_FIRST);
-    EXPECT(!node_is_fenced(node_at(wrong), GROUP_FIRST));
-    EXPECT(raft->applied_index == node_raft(node_at(behind), GROUP_FIRST)->applied_index);
+    const struct raft *raft = node_raft(node_at(wrong)->groups, GROUP_FIRST);
+    EXPECT(!node_is_fenced(node_at(wrong)->groups, GROUP_FIRST));
+    EXPECT(raft->applied_index == node_raft(node_at(behind)->groups, GROUP_FIRST)->applied_index);
     rescue_case_close(&rescue);
     world_close(&world);
 }
@@ -306,15 +306,15 @@ TEST(a_new_node_that_joins_gets_replicas_of_all)
     world_wipe(&world, 3);
     world.tweak = join_by_the_first;
     world_start(&world, 3);
-    for (int i = 0; i < 60000 && node_group_count(node_at(3)) < 4; i++) {
+    for (int i = 0; i < 60000 && node_group_count(node_at(3)->groups) < 4; i++) {
         world_step(&world);
     }
-    EXPECT(node_group_count(node_at(3)) >= 4);
+    EXPECT(node_group_count(node_at(3)->groups) >= 4);
     world_run_for(&world, 10000);
-    for (size_t i = 0; i < node_group_count(node_at(3)); i++) {
-        const group_id group = node_group_at(node_at(3), i);
-        EXPECT(raft_configuration_has_voter(&node_raft(node_at(3), group)->configuration,
-                                            node_self(node_at(3))));
+    for (size_t i = 0; i < node_group_count(node_at(3)->groups); i++) {
+        const group_id group = node_group_at(node_at(3)->groups, i);
+        EXPECT(raft_configuration_has_voter(&node_raft(node_at(3)->groups, group)->configuration,
+                                            node_self(node_at(3)->ctx)));
     }
     const node_id both[] = {1, 3};
     expect_equal_states(both, 2);
@@ -359,7 +359,7 @@ TEST(a_plan_that_is_applied_twice_changes_nothing_more)
     world_crash(&world, 1, 0);
     rescue_case_apply(&rescue, &world, 1);
     world_start(&world, 1);
-    EXPECT(node_cluster_id(node_at(1)) == rescue.plan.map->cluster_id);
+    EXPECT(node_cluster_id(node_at(1)->ctx) == rescue.plan.map->cluster_id);
     expect_stored(1, "key", "newer");
     rescue_case_close(&rescue);
     world_close(&world);

@@ -45,7 +45,7 @@ static void send_back(void *context, node_id to, struct bytes body)
                                       .to = to,
                                       .from_id = place->id,
                                       .to_id = to,
-                                      .cluster_id = node_cluster_id(place->node),
+                                      .cluster_id = node_cluster_id(place->node->ctx),
                                       .size = body.size};
     memcpy(message->body, body.data, body.size);
     world_post(place->world, message, place->world->now_ms + 1);
@@ -68,7 +68,7 @@ static void open_scene(struct scene *scene, size_t count, uint16_t version_max)
     world->judge_context = scene;
     root_open(world);
     for (node_id id = 1; id <= count; id++) {
-        node_watch_links(node_of(scene, id), send_back, reset_link);
+        node_watch_links(node_of(scene, id)->control, send_back, reset_link);
     }
     root_run_for(world, REACHABILITY_CONNECT_MS + 500);
 }
@@ -83,7 +83,7 @@ static void set_link(struct scene *scene, node_id from, node_id to, enum fault f
 static bool counts(struct scene *scene, node_id asked, const char *up)
 {
     for (node_id id = 1; id <= scene->world.count; id++) {
-        if (node_is_up(node_of(scene, asked), id) != (up[id - 1] == '1')) {
+        if (node_is_up(node_of(scene, asked)->control, id) != (up[id - 1] == '1')) {
             print_message("# node %u on node %u\n", asked, id);
             return false;
         }
@@ -115,9 +115,9 @@ TEST(a_member_that_nobody_can_connect_to_is_down_at_every_node_until_it_is_reach
         set_link(&scene, 3, 2, fault);
         root_run_for(&scene.world, KNOWN_MS);
         EXPECT(all_count(&scene, "101"));
-        EXPECT(node_is_alive(node_of(&scene, 1), 2) == (fault != REFUSED));
+        EXPECT(node_is_alive(node_of(&scene, 1)->control, 2) == (fault != REFUSED));
         const struct broken_link *links = NULL;
-        REQUIRE(node_broken_links(node_of(&scene, 2), &links) == 2);
+        REQUIRE(node_broken_links(node_of(&scene, 2)->control, &links) == 2);
         EXPECT(links[0].from == 1 && links[0].to == 2 && links[1].from == 3 && links[1].to == 2);
         set_link(&scene, 1, 2, WHOLE);
         set_link(&scene, 3, 2, WHOLE);
@@ -160,12 +160,14 @@ TEST(a_member_that_ends_or_hangs_takes_no_other_with_it)
         }
         for (int ms = 0; ms < KNOWN_MS; ms += 50) {
             root_run_for(&scene.world, 50);
-            EXPECT(node_is_up(node_of(&scene, 2), 2) && node_is_up(node_of(&scene, 2), 3));
-            EXPECT(node_is_up(node_of(&scene, 3), 2) && node_is_up(node_of(&scene, 3), 3));
+            EXPECT(node_is_up(node_of(&scene, 2)->control, 2) &&
+                   node_is_up(node_of(&scene, 2)->control, 3));
+            EXPECT(node_is_up(node_of(&scene, 3)->control, 2) &&
+                   node_is_up(node_of(&scene, 3)->control, 3));
         }
         const struct broken_link *links = NULL;
         EXPECT(counts(&scene, 2, "011") && counts(&scene, 3, "011") && counts(&scene, 1, "100"));
-        EXPECT(node_broken_links(node_of(&scene, 2), &links) == 0);
+        EXPECT(node_broken_links(node_of(&scene, 2)->control, &links) == 0);
         world_close(&scene.world);
     }
 }

@@ -22,8 +22,8 @@ static bool is_ready(node_id place)
 {
     char reason[READINESS_TEXT_SIZE];
     struct node *node = node_at(place);
-    const bool is = node->booted && node_is_ready(node, false, reason);
-    REQUIRE(is || !node->booted || reason[0] != '\0');
+    const bool is = node->ctx->booted && node_is_ready(node->control, false, reason);
+    REQUIRE(is || !node->ctx->booted || reason[0] != '\0');
     return is;
 }
 
@@ -66,7 +66,7 @@ static void wait_ready(node_id place, bool reads)
     for (unsigned number = 0; !is_ready(place); number++) {
         REQUIRE(world.now_ms < until_ms);
         world_step(&world);
-        if (reads && node_at(place)->booted) {
+        if (reads && node_at(place)->ctx->booted) {
             expect_no_gap(place, number % KEYS);
         }
     }
@@ -117,7 +117,7 @@ static void replace(node_id place)
 /* No group counts a node that is gone, or has fewer replicas than at first. */
 static void expect_full_strength(node_id place)
 {
-    const struct cluster_map *map = node_map(node_at(place));
+    const struct cluster_map *map = node_map(node_at(place)->ctx);
     REQUIRE(map->root.replicas.count == world.count);
     for (size_t i = 0; i <= map->shard_count; i++) {
         const struct cluster_members *replicas =
@@ -143,7 +143,7 @@ static node_id replace_all(size_t count, uint8_t leaderless_rf)
         expect_found(1, (struct request){.level = LEVEL_QUORUM, .keyspace = leaderless}, number,
                      false);
     }
-    const node_id had = node_map(node_at(1))->next_node - 1;
+    const node_id had = node_map(node_at(1)->ctx)->next_node - 1;
     world_close(&world);
     return had;
 }
@@ -172,9 +172,9 @@ TEST(a_restarted_node_is_ready_when_it_has_caught_up)
     EXPECT(!is_ready(3));
     wait_ready(3, false);
     for (group_id group = 0; group <= 4; group++) {
-        const struct raft *raft = node_raft(node_at(3), group);
+        const struct raft *raft = node_raft(node_at(3)->groups, group);
         REQUIRE(raft->leader != NODE_NONE);
-        EXPECT(raft->applied_index >= node_raft(node_at(1), group)->commit_index);
+        EXPECT(raft->applied_index >= node_raft(node_at(1)->groups, group)->commit_index);
     }
     world_close(&world);
 }

@@ -18,24 +18,25 @@ TEST(members_are_alive_until_nothing_was_heard_of_them_for_a_while)
     open_three(&world);
     struct node *node = world.places[1].node;
     for (node_id id = 1; id <= 3; id++) {
-        EXPECT(node_is_alive(node, id));
+        EXPECT(node_is_alive(node->control, id));
     }
-    EXPECT(!node_is_alive(node, 4) && !node_is_alive(node, NODE_NONE));
+    EXPECT(!node_is_alive(node->control, 4) && !node_is_alive(node->control, NODE_NONE));
     /* The connection stays: a process that is paused. */
     world_cut(&world, 1, 3, true);
-    root_run_for(&world, SIGHT_CONNECTED_MS - 2000);
-    EXPECT(node_is_alive(node, 3));
+    root_run_for(&world, PEER_HEARD_CONNECTED_MS - 2000);
+    EXPECT(node_is_alive(node->control, 3));
     root_run_for(&world, 2100);
-    EXPECT(!node_is_alive(node, 3) && node_is_alive(node, 2));
-    EXPECT(node_may_answer(node, 3) && node_may_answer(node, 1) && !node_may_answer(node, 4));
+    EXPECT(!node_is_alive(node->control, 3) && node_is_alive(node->control, 2));
+    EXPECT(node_may_answer(node->control, 3) && node_may_answer(node->control, 1) &&
+           !node_may_answer(node->control, 4));
     world_cut(&world, 1, 3, false);
     root_run_for(&world, 1500);
-    EXPECT(node_is_alive(node, 3));
+    EXPECT(node_is_alive(node->control, 3));
     /* The connection breaks: a process that ended. */
     world_cut(&world, 1, 3, true);
     node_peer_changed(node, 3, false);
-    root_run_for(&world, SIGHT_BROKEN_MS + 500);
-    EXPECT(!node_is_alive(node, 3) && !node_may_answer(node, 3));
+    root_run_for(&world, PEER_HEARD_BROKEN_MS + 500);
+    EXPECT(!node_is_alive(node->control, 3) && !node_may_answer(node->control, 3));
     world_close(&world);
 }
 
@@ -45,12 +46,12 @@ TEST(whoever_was_silent_is_asked_when_somebody_looks)
     open_three(&world);
     struct node *node = world.places[1].node;
     world_cut(&world, 1, 3, true);
-    root_run_for(&world, SIGHT_CONNECTED_MS + 100);
+    root_run_for(&world, PEER_HEARD_CONNECTED_MS + 100);
     world_cut(&world, 1, 3, false);
-    EXPECT(!node_is_alive(node, 3));
-    node_ask_silent(node);
+    EXPECT(!node_is_alive(node->control, 3));
+    node_ask_silent(node->control);
     root_run_for(&world, 20);
-    EXPECT(node_is_alive(node, 3));
+    EXPECT(node_is_alive(node->control, 3));
     world_close(&world);
 }
 
@@ -58,10 +59,10 @@ TEST(whoever_was_silent_is_asked_when_somebody_looks)
 static size_t place_of(const struct node *node, group_id group)
 {
     size_t place = 0;
-    while (place < node_group_count(node) && node_group_at(node, place) != group) {
+    while (place < node_group_count(node->groups) && node_group_at(node->groups, place) != group) {
         place++;
     }
-    REQUIRE(place < node_group_count(node));
+    REQUIRE(place < node_group_count(node->groups));
     return place;
 }
 
@@ -70,22 +71,22 @@ TEST(all_agree_on_the_leaders_and_a_leader_knows_who_lags)
     struct world world;
     open_three(&world);
     for (group_id group = 0; group <= 2; group++) {
-        const node_id leader = node_group_leader(world.places[1].node, group);
+        const node_id leader = node_group_leader(world.places[1].node->control, group);
         EXPECT(leader != NODE_NONE);
-        EXPECT(node_group_leader(world.places[2].node, group) == leader);
-        EXPECT(node_group_leader(world.places[3].node, group) == leader);
+        EXPECT(node_group_leader(world.places[2].node->control, group) == leader);
+        EXPECT(node_group_leader(world.places[3].node->control, group) == leader);
     }
-    EXPECT(node_group_leader(world.places[1].node, 3) == NODE_NONE);
+    EXPECT(node_group_leader(world.places[1].node->control, 3) == NODE_NONE);
     const group_id group = 1;
-    const node_id leader = node_group_leader(world.places[1].node, group);
+    const node_id leader = node_group_leader(world.places[1].node->control, group);
     const node_id other = world_other(&world, leader, NODE_NONE);
     struct node *node = world.places[leader].node;
     uint64_t lag = 9;
-    EXPECT(node_group_lag(node, place_of(node, group), leader, &lag) && lag == 0);
-    EXPECT(node_group_lag(node, place_of(node, group), other, &lag) && lag == 0);
-    EXPECT(!node_group_lag(node, place_of(node, group), 4, &lag));
+    EXPECT(node_group_lag(node->control, place_of(node, group), leader, &lag) && lag == 0);
+    EXPECT(node_group_lag(node->control, place_of(node, group), other, &lag) && lag == 0);
+    EXPECT(!node_group_lag(node->control, place_of(node, group), 4, &lag));
     const struct node *follower = world.places[other].node;
-    EXPECT(!node_group_lag(follower, place_of(follower, group), leader, &lag));
+    EXPECT(!node_group_lag(follower->control, place_of(follower, group), leader, &lag));
     /* What is written while one of three is away, is what it lags behind. */
     for (node_id id = 1; id <= 3; id++) {
         world_cut(&world, other, id, id != other);
@@ -100,10 +101,10 @@ TEST(all_agree_on_the_leaders_and_a_leader_knows_who_lags)
         EXPECT(answer_starts(&answer, "OK"));
         answer_deinit(&answer);
     }
-    EXPECT(node_group_lag(node, place_of(node, group), other, &largest) && largest > 0);
-    const uint64_t age_ms = node_group_lag_ms(node, place_of(node, group), other);
+    EXPECT(node_group_lag(node->control, place_of(node, group), other, &largest) && largest > 0);
+    const uint64_t age_ms = node_group_lag_ms(node->control, place_of(node, group), other);
     root_run_for(&world, 1000);
-    EXPECT(node_group_lag_ms(node, place_of(node, group), other) == age_ms + 1000);
+    EXPECT(node_group_lag_ms(node->control, place_of(node, group), other) == age_ms + 1000);
     world_close(&world);
 }
 
@@ -122,17 +123,17 @@ TEST(a_member_that_has_not_answered_a_new_leader_lags_since_the_election)
             answer_deinit(&answer);
         }
         root_run_for(&world, 3000);
-        const node_id gone = node_group_leader(world.places[1].node, 1);
+        const node_id gone = node_group_leader(world.places[1].node->control, 1);
         world_crash(&world, gone, 0);
         root_run_for(&world, 2500);
         const node_id other = world_other(&world, gone, NODE_NONE);
-        const node_id leader = node_group_leader(world.places[other].node, 1);
+        const node_id leader = node_group_leader(world.places[other].node->control, 1);
         REQUIRE(leader != NODE_NONE && leader != gone);
         const struct node *node = world.places[leader].node;
-        const uint64_t age_ms = node_group_lag_ms(node, place_of(node, 1), gone);
+        const uint64_t age_ms = node_group_lag_ms(node->control, place_of(node, 1), gone);
         EXPECT(age_ms > 0 && age_ms <= 2500);
         root_run_for(&world, 1000);
-        EXPECT(node_group_lag_ms(node, place_of(node, 1), gone) == age_ms + 1000);
+        EXPECT(node_group_lag_ms(node->control, place_of(node, 1), gone) == age_ms + 1000);
         world_close(&world);
     }
 }
@@ -143,7 +144,7 @@ static uint64_t count_requests(const struct node *node)
     uint64_t sum = 0;
     uint64_t count = 0;
     group_id group = 0;
-    for (size_t i = 0; node_shard_requests(node, i, &group, &count); i++) {
+    for (size_t i = 0; node_shard_requests(node->control, i, &group, &count); i++) {
         sum += group != CLUSTER_GROUP_ROOT ? count : 0;
     }
     return sum;

@@ -28,7 +28,7 @@ static raft_index first_index(const struct world *world, node_id id)
 
 static uint64_t log_bytes(const struct world *world, node_id id)
 {
-    return node_raft(world->places[id].node, GROUP_FIRST)->log.bytes;
+    return node_raft(world->places[id].node->groups, GROUP_FIRST)->log.bytes;
 }
 
 /* Writes a value of `size` bytes and waits for the answer. */
@@ -89,7 +89,8 @@ TEST(the_disk_is_given_back_as_fast_as_it_is_filled)
     }
     world_run_for(&world, 300);
     write_small(&world); /* With which the log is cut off. */
-    EXPECT(wal_stats(world.places[1].node->wal).disk_bytes <= (uint64_t)SEGMENTS_MAX * SEGMENT);
+    EXPECT(wal_stats(world.places[1].node->ctx->wal).disk_bytes <=
+           (uint64_t)SEGMENTS_MAX * SEGMENT);
     world_close(&world);
 }
 
@@ -149,7 +150,7 @@ TEST(a_log_held_back_by_a_snapshot_stream_is_no_reason_to_flush)
     }
     world_run_for(&world, 1000);
     world_cut(&world, away, leader, false);
-    const struct replica *replica = node_replica(world.places[leader].node, GROUP_FIRST);
+    const struct replica *replica = groups_replica(world.places[leader].node->groups, GROUP_FIRST);
     for (int i = 0; i < 5000 && snapshot_send_index(replica) == UINT64_MAX; i++) {
         world_step(&world);
     }

@@ -3,6 +3,7 @@
 #include "node/context/context.h"
 #include "node/context/log_memory.h"
 #include "node/control/lifecycle/private.h"
+#include "node/control/state.h"
 #include "node/leaderless/copies.h"
 #include "node/raft/groups.h"
 
@@ -48,7 +49,7 @@ static void set_budget(struct node_options *options)
 
 static uint64_t held_count(node_id at)
 {
-    const struct raft_log *log = &node_raft(world.places[at].node, GROUP_FIRST)->log;
+    const struct raft_log *log = &node_raft(world.places[at].node->groups, GROUP_FIRST)->log;
     return log->last_index - log->start_index;
 }
 
@@ -84,7 +85,7 @@ TEST(what_a_start_has_applied_is_persistent_before_its_log_goes)
     set_budget(&world.options);
     world_crash(&world, 1, 0);
     world_start(&world, 1);
-    struct replica *replica = node_replica(world.places[1].node, GROUP_FIRST);
+    struct replica *replica = groups_replica(world.places[1].node->groups, GROUP_FIRST);
     uint64_t persisted = 0;
     REQUIRE(machine_persisted(&replica->machine, &persisted) == Q_OK);
     EXPECT(replica->raft.log.start_index > 0 && persisted >= replica->raft.log.start_index);
@@ -97,7 +98,8 @@ TEST(a_start_applies_nothing_that_was_not_committed_however_old_it_is)
     open_roomy(3);
     const node_id leader = world_settle(&world);
     EXPECT(increment(leader) == 1);
-    const raft_index committed = node_raft(world.places[leader].node, GROUP_FIRST)->commit_index;
+    const raft_index committed =
+        node_raft(world.places[leader].node->groups, GROUP_FIRST)->commit_index;
     for (node_id id = 1; id <= 3; id++) {
         world_cut(&world, leader, id, id != leader);
     }
@@ -109,7 +111,7 @@ TEST(a_start_applies_nothing_that_was_not_committed_however_old_it_is)
     world_crash(&world, leader, 0);
     set_budget(&world.options);
     world_start(&world, leader);
-    EXPECT(node_raft(world.places[leader].node, GROUP_FIRST)->applied_index <= committed);
+    EXPECT(node_raft(world.places[leader].node->groups, GROUP_FIRST)->applied_index <= committed);
     world_run_for(&world, 3000);
     for (node_id id = 1; id <= 3; id++) {
         world_cut(&world, leader, id, false);
@@ -130,15 +132,15 @@ TEST(a_burst_of_writes_does_not_take_the_log_past_its_limit_and_its_ring_shrinks
         (void)increment(1);
     }
     struct node *node = world.places[1].node;
-    REQUIRE(node_replica(node, GROUP_FIRST)->capacity > 1024);
-    set_budget(&node->options);
-    node->lifecycle->compact_at_ms = UINT64_MAX / 2;
+    REQUIRE(groups_replica(node->groups, GROUP_FIRST)->capacity > 1024);
+    set_budget(&node->ctx->options);
+    node->control->lifecycle->compact_at_ms = UINT64_MAX / 2;
     for (int i = 0; i < WRITES; i++) {
         (void)increment(1);
-        REQUIRE(log_memory_stats(node).size <= LOG_MAX);
+        REQUIRE(log_memory_stats(node->ctx).size <= LOG_MAX);
     }
-    EXPECT(log_memory_stats(node).stalls > 0);
-    EXPECT(node_replica(node, GROUP_FIRST)->capacity < 1024);
+    EXPECT(log_memory_stats(node->ctx).stalls > 0);
+    EXPECT(groups_replica(node->groups, GROUP_FIRST)->capacity < 1024);
     world_close(&world);
 }
 
@@ -148,7 +150,7 @@ static void write_backlog(bool is_bounded)
     for (int i = 0; i < WRITES; i++) {
         loose_set(1, LEVEL_QUORUM, key_of(i), "value");
         world_step(&world);
-        REQUIRE(!is_bounded || log_memory_stats(loose_node(1)).size <= LOG_MAX);
+        REQUIRE(!is_bounded || log_memory_stats(loose_node(1)->ctx).size <= LOG_MAX);
     }
 }
 
@@ -166,22 +168,22 @@ static void expect_backlog_arrives(void)
 TEST(the_backlog_of_a_leaderless_replica_that_is_away_stays_within_the_limit)
 {
     loose_open(3, 3, 1);
-    set_budget(&loose_node(1)->options);
+    set_budget(&loose_node(1)->ctx->options);
     write_backlog(true);
-    EXPECT(node_copy(loose_node(1), loose_shard())->first > 1);
+    EXPECT(groups_copy(loose_node(1)->groups, loose_shard())->first > 1);
     expect_backlog_arrives();
 }
 
 TEST(a_start_does_not_load_a_long_leaderless_backlog_and_the_replica_still_gets_it)
 {
     loose_open(3, 3, 1);
-    loose_node(1)->options.log_keep_bytes = ROOMY;
+    loose_node(1)->ctx->options.log_keep_bytes = ROOMY;
     write_backlog(false);
-    REQUIRE(log_memory_stats(loose_node(1)).size > 2 * LOG_MAX);
+    REQUIRE(log_memory_stats(loose_node(1)->ctx).size > 2 * LOG_MAX);
     set_budget(&world.options);
     world_crash(&world, 1, 0);
     world_start(&world, 1);
-    EXPECT(log_memory_stats(loose_node(1)).size <= LOG_MAX);
+    EXPECT(log_memory_stats(loose_node(1)->ctx).size <= LOG_MAX);
     root_run_for(&world, 3000);
     expect_backlog_arrives();
 }

@@ -22,12 +22,12 @@ static struct node *node_at(node_id id)
 
 static struct replica *replica_at(node_id id)
 {
-    return node_replica(node_at(id), group);
+    return groups_replica(node_at(id)->groups, group);
 }
 
 static const struct raft *raft_at(node_id id)
 {
-    return node_raft(node_at(id), group);
+    return node_raft(node_at(id)->groups, group);
 }
 
 /* What the engine of a node holds of the group. */
@@ -74,7 +74,7 @@ static void key_of(unsigned n, char *out, size_t size)
 {
     for (unsigned i = 0;; i++) {
         (void)snprintf(out, size, "key-%u", i);
-        if (node_group_of_key(node_at(first), KEYSPACE_NONE, bytes_of_text(out)) == group &&
+        if (node_group_of_key(node_at(first)->ctx, KEYSPACE_NONE, bytes_of_text(out)) == group &&
             n-- == 0) {
             return;
         }
@@ -109,7 +109,7 @@ static void move_to(node_id to)
     for (int i = 0; i < 20000; i++) {
         const struct cluster_shard *shard = cluster_map_shard(root_map(&world), group);
         if (!cluster_shard_is_moving(shard) && cluster_members_have(&shard->replicas, to) &&
-            !groups_keeps_replica(node_at(from), group)) {
+            !groups_keeps_replica(node_at(from)->ctx, group)) {
             return;
         }
         world_step(&world);
@@ -129,8 +129,8 @@ static void expect_equal_states(node_id a, node_id b)
 {
     world_run_for(&world, 1000);
     REQUIRE(raft_at(a)->applied_index == raft_at(b)->applied_index);
-    const uint64_t hash = node_state_hash(node_at(a), group);
-    REQUIRE(hash != 0 && hash == node_state_hash(node_at(b), group));
+    const uint64_t hash = node_state_hash(node_at(a)->groups, group);
+    REQUIRE(hash != 0 && hash == node_state_hash(node_at(b)->groups, group));
     raft_check(raft_at(a));
     raft_check(raft_at(b));
 }
@@ -156,7 +156,7 @@ TEST(checksums_of_replicas_that_came_later_agree)
 {
     open_world(GROUPS);
     for (node_id id = 1; id <= NODES; id++) {
-        node_at(id)->options.checksum_every_ms = 100;
+        node_at(id)->ctx->options.checksum_every_ms = 100;
     }
     write_keys(0, 20);
     move_to(third);
@@ -184,7 +184,7 @@ TEST(a_replica_that_is_started_again_is_bound_by_what_it_promised)
     world_cut(&world, third, second, true); /* Nobody tells it anything. */
     world_cut(&world, first, second, true);
     world_run_for(&world, 200); /* Until its rows are gone for good. */
-    REQUIRE(groups_start_replica_now(node_at(second), group) == Q_OK);
+    REQUIRE(groups_start_replica_now(node_at(second)->control, group) == Q_OK);
     const struct raft *raft = raft_at(second);
     REQUIRE(replica_at(second) != NULL && raft->log.last_index == 0);
     EXPECT(raft->hard.term >= hard.term);
@@ -201,14 +201,14 @@ TEST(a_replica_that_is_started_again_is_bound_by_what_it_promised)
 TEST(a_replica_that_a_leader_speaks_to_is_not_retired)
 {
     open_world(GROUPS);
-    groups_retire(node_at(second), replica_at(second));
+    groups_retire(node_at(second)->control, replica_at(second));
     world_run_for(&world, 5000);
     EXPECT(replica_at(second) != NULL);
     /* And stays when it is wanted again. */
-    REQUIRE(groups_start_replica_now(node_at(second), group) == Q_OK);
+    REQUIRE(groups_start_replica_now(node_at(second)->control, group) == Q_OK);
     world_cut(&world, first, second, true);
     world_run_for(&world, 5000);
-    EXPECT(replica_at(second) != NULL && node_at(second)->lifecycle->leaving_count == 0);
+    EXPECT(replica_at(second) != NULL && node_at(second)->control->lifecycle->leaving_count == 0);
     world_close(&world);
 }
 
@@ -240,7 +240,7 @@ TEST(whatever_a_crash_leaves_of_a_retirement_a_start_finishes_it)
         root_start(&world, third);
         world_run_for(&world, 100);
         EXPECT(replica_at(third) == NULL && rows_at(third) == 0);
-        REQUIRE(groups_start_replica_now(node_at(third), group) == Q_OK);
+        REQUIRE(groups_start_replica_now(node_at(third)->control, group) == Q_OK);
         REQUIRE(replica_at(third) != NULL);
         EXPECT(raft_at(third)->promised_term >= last_term);
         EXPECT(raft_at(third)->promised_index >= last);
@@ -264,7 +264,7 @@ TEST(rows_that_were_never_flushed_do_not_come_back_after_a_retirement)
     move_to(third);
     wait_until_retired(second);
     world_run_for(&world, 100);
-    EXPECT(node_at(second)->lifecycle->unclean_count == 0);
+    EXPECT(node_at(second)->control->lifecycle->unclean_count == 0);
     world_crash(&world, second, with_rows);
     EXPECT(rows_at(second) == 0);
     world_close(&world);
@@ -294,10 +294,10 @@ TEST(of_a_group_that_is_gone_nothing_is_left)
     open_world(GROUPS);
     write_keys(0, 20);
     REQUIRE(rows_at(second) > 0);
-    groups_forget(node_at(second), group);
+    groups_forget(node_at(second)->control, group);
     EXPECT(replica_at(second) == NULL);
     wait_until_retired(second);
-    EXPECT(node_at(second)->lifecycle->retired_count == 0);
+    EXPECT(node_at(second)->control->lifecycle->retired_count == 0);
     world_close(&world);
 }
 

@@ -16,7 +16,7 @@ static struct client_address address_of(const char *name, const char *host, uint
 static void advertise(struct world *world, node_id id, uint16_t port)
 {
     const struct client_address address = address_of("client", "127.0.0.1", port);
-    node_advertise(world->places[id].node, &address, 1);
+    node_advertise(world->places[id].node->control, &address, 1);
 }
 
 /* The harness tells only those already up of a new connection; here both sides must know. */
@@ -35,8 +35,9 @@ static void connect_all(struct world *world)
 static unsigned known_port(struct world *world, node_id asked, node_id id)
 {
     struct client_address addresses[LISTENERS_MAX];
-    return node_client_addresses(world->places[asked].node, id, addresses) == 1 ? addresses[0].port
-                                                                                : 0;
+    return node_client_addresses(world->places[asked].node->control, id, addresses) == 1
+               ? addresses[0].port
+               : 0;
 }
 
 static bool all_know(struct world *world)
@@ -204,7 +205,7 @@ TEST(a_malformed_message_changes_nothing)
     struct node *node = world.places[2].node;
     EXPECT(known_port(&world, 2, 1) == 7001);
     const struct peer_header header = {
-        .type = PEER_ABOUT, .from_incarnation = world.places[1].node->identity.incarnation};
+        .type = PEER_ABOUT, .from_incarnation = world.places[1].node->ctx->identity.incarnation};
     static const uint8_t bodies[][17] = {
         {2, 0, 0, 0, 0, 0, 0, 0, 0, 1, CLIENT_RESP, 1, 0, 1, 'n', 1, 'h'}, /* Asks how? */
         {1, 0, 0, 0, 0, 0, 0, 0, 0, 1, CLIENT_RESP, 0, 0, 1, 'n', 1, 'h'}, /* Port 0. */
@@ -215,7 +216,7 @@ TEST(a_malformed_message_changes_nothing)
         peer_header_write(&w, &header);
         write_bytes(&w, bytes_of(bodies[i], sizeof bodies[i]));
         EXPECT(!w.failed);
-        node_receive(node, 1, node_cluster_id(node), bytes_of(body, sizeof body));
+        node_receive(node, 1, node_cluster_id(node->ctx), bytes_of(body, sizeof body));
         EXPECT(known_port(&world, 2, 1) == 7001);
     }
     world_close(&world);
@@ -228,8 +229,8 @@ static void check_views(const struct node *node, node_id self)
 {
     struct node_shard_view view;
     uint32_t next = 0;
-    for (size_t i = 0; i < node_shard_view_count(node, KEYSPACE_NONE); i++) {
-        node_shard_view_at(node, KEYSPACE_NONE, i, &view);
+    for (size_t i = 0; i < node_shard_view_count(node->ctx, KEYSPACE_NONE); i++) {
+        node_shard_view_at(node->control, KEYSPACE_NONE, i, &view);
         REQUIRE(view.first_slot == next && view.last_slot >= next);
         REQUIRE(view.leader != NODE_NONE && view.term > 0);
         REQUIRE(node_shard_view_has(&view, self) && node_shard_view_has(&view, view.leader));
@@ -238,9 +239,9 @@ static void check_views(const struct node *node, node_id self)
     }
     REQUIRE(next == SLOT_COUNT);
     for (uint32_t slot = 0; slot < SLOT_COUNT; slot++) {
-        REQUIRE(node_shard_view_of(node, KEYSPACE_NONE, (uint16_t)slot, &view));
+        REQUIRE(node_shard_view_of(node->control, KEYSPACE_NONE, (uint16_t)slot, &view));
         REQUIRE(slot >= view.first_slot && slot <= view.last_slot);
-        REQUIRE(view.group == node_group_of_slot(node, KEYSPACE_NONE, (uint16_t)slot));
+        REQUIRE(view.group == node_group_of_slot(node->ctx, KEYSPACE_NONE, (uint16_t)slot));
     }
 }
 
@@ -255,11 +256,11 @@ TEST(the_runs_of_all_groups_are_all_slots)
             world_start(&world, id);
         }
         struct node_shard_view view;
-        EXPECT(node_shard_view_count(world.places[1].node, KEYSPACE_NONE) == 0);
-        EXPECT(!node_shard_view_of(world.places[1].node, KEYSPACE_NONE, 0, &view));
+        EXPECT(node_shard_view_count(world.places[1].node->ctx, KEYSPACE_NONE) == 0);
+        EXPECT(!node_shard_view_of(world.places[1].node->control, KEYSPACE_NONE, 0, &view));
         world_run_for(&world, 5000);
         for (node_id id = 1; id <= 3; id++) {
-            EXPECT(node_shard_view_count(world.places[id].node, KEYSPACE_NONE) == counts[i]);
+            EXPECT(node_shard_view_count(world.places[id].node->ctx, KEYSPACE_NONE) == counts[i]);
             check_views(world.places[id].node, id);
         }
         world_close(&world);

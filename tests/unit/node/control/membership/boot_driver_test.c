@@ -56,15 +56,15 @@ TEST(an_address_corrected_before_the_cluster_formed_is_the_one_that_counts)
     world_open(&world, 2);
     world_crash(&world, 2, 0);
     world_run_for(&world, 300);
-    EXPECT(node_cluster_id(world.places[1].node) == 0);
+    EXPECT(node_cluster_id(world.places[1].node->ctx) == 0);
     world_crash(&world, 1, 0);
     world.tweak = move_to_a_list_of_one;
     world_start(&world, 1);
     world_run_for(&world, 1500);
-    EXPECT(node_cluster_id(world.places[1].node) != 0);
+    EXPECT(node_cluster_id(world.places[1].node->ctx) != 0);
     world_crash(&world, 1, 0);
     world_start(&world, 1);
-    EXPECT(node_cluster_id(world.places[1].node) != 0);
+    EXPECT(node_cluster_id(world.places[1].node->ctx) != 0);
     world_close(&world);
 }
 
@@ -95,19 +95,19 @@ TEST(a_node_whose_list_is_not_that_of_the_map_it_adopts_gets_the_number_of_the_m
     world_open(&world, 3);
     world.judge = keep_three_out;
     world_run_for(&world, 1000);
-    EXPECT(node_cluster_id(world.places[1].node) != 0);
-    EXPECT(node_cluster_id(world.places[3].node) == 0);
+    EXPECT(node_cluster_id(world.places[1].node->ctx) != 0);
+    EXPECT(node_cluster_id(world.places[3].node->ctx) == 0);
     world_crash(&world, 3, 0);
     world.judge = NULL;
     world.tweak = add_a_fourth_address;
     world_start(&world, 3);
     struct node *node = world.places[3].node;
-    EXPECT(node_self(node) == 4);
+    EXPECT(node_self(node->ctx) == 4);
     world_settle(&world);
-    EXPECT(node->booted && node_self(node) == 3 && node_link_count(node) == 2);
+    EXPECT(node->ctx->booted && node_self(node->ctx) == 3 && node_link_count(node->links) == 2);
     world_crash(&world, 3, 0);
     world_start(&world, 3);
-    EXPECT(node_self(world.places[3].node) == 3);
+    EXPECT(node_self(world.places[3].node->ctx) == 3);
     world_settle(&world);
     world_close(&world);
 }

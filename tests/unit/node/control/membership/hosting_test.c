@@ -48,7 +48,7 @@ static void run_until_done(struct world *world, const int *count)
 
 static bool knows(struct world *world, node_id place, node_id id, enum cluster_node_state state)
 {
-    const struct cluster_node *entry = cluster_map_node(node_of(world, place)->view.map, id);
+    const struct cluster_node *entry = cluster_map_node(node_of(world, place)->ctx->view.map, id);
     return entry != NULL && entry->state == state;
 }
 
@@ -63,16 +63,16 @@ TEST(a_node_that_waits_is_invited_and_becomes_a_member)
                                       "add 127.0.0.1:7004") == 0);
     int count = 0;
     struct node_invitation invitation = {.done = count_done, .owner = &count};
-    node_invite(node_of(&world, 2), &invitation, "127.0.0.1:7004");
+    node_invite(node_of(&world, 2)->control, &invitation, "127.0.0.1:7004");
     run_until_done(&world, &count);
     EXPECT(invitation.result == Q_OK && invitation.id == 4 && invitation.text[0] == '\0');
     for (int i = 0; i < 10000 && !knows(&world, 1, 4, CLUSTER_NODE_NORMAL); i++) {
         world_step(&world);
     }
-    EXPECT(knows(&world, 1, 4, CLUSTER_NODE_NORMAL) && node_self(node_of(&world, 4)) == 4);
+    EXPECT(knows(&world, 1, 4, CLUSTER_NODE_NORMAL) && node_self(node_of(&world, 4)->ctx) == 4);
     /* Once more: it is a member. */
     struct node_invitation again = {.done = count_done, .owner = &count};
-    node_invite(node_of(&world, 1), &again, "127.0.0.1:7004");
+    node_invite(node_of(&world, 1)->control, &again, "127.0.0.1:7004");
     world_run_for(&world, 10);
     EXPECT(count == 2 && again.result == Q_OK && again.id == 4);
     node_invite_cancel(&again); /* It is over: nothing happens. */
@@ -93,12 +93,12 @@ TEST(a_node_whose_only_contact_dies_halfway_is_invited_by_the_others)
     (void)world_settle(&world);
     int count = 0;
     struct node_invitation invitation = {.done = count_done, .owner = &count};
-    node_invite(node_of(&world, 2), &invitation, "127.0.0.1:7004");
+    node_invite(node_of(&world, 2)->control, &invitation, "127.0.0.1:7004");
     for (int i = 0; i < 10000 && !knows(&world, 1, 4, CLUSTER_NODE_JOINING); i++) {
         world_step(&world);
     }
     world_crash(&world, 2, 0);
-    REQUIRE(knows(&world, 1, 4, CLUSTER_NODE_JOINING) && !node_of(&world, 4)->booted);
+    REQUIRE(knows(&world, 1, 4, CLUSTER_NODE_JOINING) && !node_of(&world, 4)->ctx->booted);
     world_run_for(&world, 5000);
     EXPECT(knows(&world, 1, 4, CLUSTER_NODE_NORMAL));
     world_close(&world);
@@ -111,10 +111,10 @@ TEST(a_node_that_waits_may_take_the_place_of_one_that_is_gone)
     world_crash(&world, 3, 0);
     int count = 0;
     struct node_invitation invitation = {.replaces = 3, .done = count_done, .owner = &count};
-    node_invite(node_of(&world, 1), &invitation, "127.0.0.1:7004");
+    node_invite(node_of(&world, 1)->control, &invitation, "127.0.0.1:7004");
     run_until_done(&world, &count);
     EXPECT(invitation.result == Q_OK && invitation.id == 4);
-    const struct cluster_map *map = node_of(&world, 1)->view.map;
+    const struct cluster_map *map = node_of(&world, 1)->ctx->view.map;
     EXPECT(cluster_map_node(map, 4)->replaces == 3 || cluster_map_node(map, 3) == NULL);
     world_close(&world);
 }
@@ -126,7 +126,7 @@ TEST(a_refusal_by_the_map_is_the_answer_to_the_invitation)
     world_run_for(&world, 500);
     int count = 0;
     struct node_invitation first = {.replaces = 3, .done = count_done, .owner = &count};
-    node_invite(node_of(&world, 1), &first, "127.0.0.1:7004");
+    node_invite(node_of(&world, 1)->control, &first, "127.0.0.1:7004");
     run_until_done(&world, &count);
     REQUIRE(first.result == Q_OK);
     /* Another one for the same place. */
@@ -136,7 +136,7 @@ TEST(a_refusal_by_the_map_is_the_answer_to_the_invitation)
     world_start(&world, 4);
     struct node_invitation second = {.replaces = 3, .done = count_done, .owner = &count};
     count = 0;
-    node_invite(node_of(&world, 1), &second, "127.0.0.1:7104");
+    node_invite(node_of(&world, 1)->control, &second, "127.0.0.1:7104");
     run_until_done(&world, &count);
     EXPECT(second.result == Q_EINVAL);
     EXPECT(strstr(second.text, "node 3 is being replaced by node 4 already") != NULL);
@@ -151,7 +151,7 @@ TEST(an_address_where_nobody_asks_to_join_is_named_in_time)
     int count = 0;
     struct node_invitation invitation = {.done = count_done, .owner = &count};
     const uint64_t since_ms = world.now_ms;
-    node_invite(node_of(&world, 1), &invitation, "127.0.0.1:7004");
+    node_invite(node_of(&world, 1)->control, &invitation, "127.0.0.1:7004");
     run_until_done(&world, &count);
     EXPECT(invitation.result == Q_EUNAVAILABLE && invitation.id == NODE_NONE);
     EXPECT(world.now_ms - since_ms <= NODE_INVITE_MS + 10);
@@ -167,7 +167,7 @@ TEST(an_invitation_that_is_over_is_not_taken_by_whoever_starts_there_later)
         world_crash(&world, 4, 0);
         int count = 0;
         struct node_invitation invitation = {.done = count_done, .owner = &count};
-        node_invite(node_of(&world, 1), &invitation, "127.0.0.1:7004");
+        node_invite(node_of(&world, 1)->control, &invitation, "127.0.0.1:7004");
         if (i == 0) {
             run_until_done(&world, &count);
             EXPECT(invitation.result == Q_EUNAVAILABLE);
@@ -177,8 +177,8 @@ TEST(an_invitation_that_is_over_is_not_taken_by_whoever_starts_there_later)
         }
         world_start(&world, 4);
         world_run_for(&world, 3000);
-        EXPECT(node_of(&world, 1)->view.map->node_count == 3);
-        EXPECT(node_self(node_of(&world, 4)) == NODE_NONE);
+        EXPECT(node_of(&world, 1)->ctx->view.map->node_count == 3);
+        EXPECT(node_self(node_of(&world, 4)->ctx) == NODE_NONE);
         world_close(&world);
     }
 }
@@ -205,10 +205,10 @@ TEST(who_was_not_invited_waits_until_it_is_where_only_guests_are_let_in)
     }
     (void)world_settle(&world);
     world_run_for(&world, 5000);
-    EXPECT(node_of(&world, 1)->view.map->node_count == 3);
+    EXPECT(node_of(&world, 1)->ctx->view.map->node_count == 3);
     int count = 0;
     struct node_invitation invitation = {.done = count_done, .owner = &count};
-    node_invite(node_of(&world, 1), &invitation, "127.0.0.1:7004");
+    node_invite(node_of(&world, 1)->control, &invitation, "127.0.0.1:7004");
     run_until_done(&world, &count);
     EXPECT(invitation.result == Q_OK && invitation.id == 4);
     world_close(&world);
@@ -220,19 +220,19 @@ TEST(an_invitation_that_cannot_be_is_answered_at_once)
     open_with_one_waiting(&world);
     int count = 0;
     struct node_invitation bad = {.done = count_done, .owner = &count};
-    node_invite(node_of(&world, 1), &bad, "nowhere");
+    node_invite(node_of(&world, 1)->control, &bad, "nowhere");
     EXPECT(count == 1 && bad.result == Q_EINVAL);
     struct node_invitation early = {.done = count_done, .owner = &count};
-    node_invite(node_of(&world, 4), &early, "127.0.0.1:7001");
+    node_invite(node_of(&world, 4)->control, &early, "127.0.0.1:7001");
     EXPECT(count == 2 && early.result == Q_EUNAVAILABLE);
     struct node_invitation first = {.done = count_done, .owner = &count};
     struct node_invitation second = {.done = count_done, .owner = &count};
-    node_invite(node_of(&world, 1), &first, "127.0.0.1:7009");
-    node_invite(node_of(&world, 1), &second, "127.0.0.1:7009");
+    node_invite(node_of(&world, 1)->control, &first, "127.0.0.1:7009");
+    node_invite(node_of(&world, 1)->control, &second, "127.0.0.1:7009");
     EXPECT(count == 3 && second.result == Q_EINVAL);
     /* Who lost interest hears nothing; who waits hears when the node stops. */
     node_invite_cancel(&first);
-    node_invite(node_of(&world, 1), &second, "127.0.0.1:7009");
+    node_invite(node_of(&world, 1)->control, &second, "127.0.0.1:7009");
     world_close(&world);
     EXPECT(count == 4 && second.result == Q_EUNAVAILABLE);
 }
@@ -255,15 +255,15 @@ TEST(damaged_messages_about_joining_change_nothing_and_stop_nobody)
             }
             const size_t size = prng_between(&world.prng, PEER_HEADER_SIZE, sizeof body);
             const node_id from = (node_id)prng_below(&world.prng, 6);
-            node_receive(node_of(&world, 1), from, node_cluster_id(node_of(&world, 1)),
+            node_receive(node_of(&world, 1), from, node_cluster_id(node_of(&world, 1)->ctx),
                          bytes_of(body, size));
             node_receive(node_of(&world, 4), from, 77, bytes_of(body, size));
         }
         world_run_for(&world, 20);
     }
-    EXPECT(node_of(&world, 1)->view.map->node_count == 3);
-    EXPECT(node_self(node_of(&world, 4)) == NODE_NONE);
-    EXPECT(node_of(&world, 1)->peering->strangers.count <= STRANGERS_MAX);
+    EXPECT(node_of(&world, 1)->ctx->view.map->node_count == 3);
+    EXPECT(node_self(node_of(&world, 4)->ctx) == NODE_NONE);
+    EXPECT(node_of(&world, 1)->links->strangers.count <= STRANGERS_MAX);
     world_close(&world);
 }
 

@@ -36,7 +36,7 @@ static void open_three_of_four(struct world *world)
 
 static const struct cluster_node *entry_of(struct world *world, node_id asked, node_id id)
 {
-    return cluster_map_node(node_of(world, asked)->view.map, id);
+    return cluster_map_node(node_of(world, asked)->ctx->view.map, id);
 }
 
 static bool is_normal_everywhere(struct world *world, node_id id)
@@ -78,7 +78,7 @@ static int change_map(struct world *world, node_id at, const struct cluster_comm
 {
     bool is_done = false;
     struct map_change change = {.done = done, .owner = &is_done};
-    node_change_map(node_of(world, at), &change, command, 0);
+    router_change_map(node_of(world, at)->router, &change, command, 0);
     for (int i = 0; i < 10000 && !is_done; i++) {
         world_step(world);
     }
@@ -101,23 +101,23 @@ TEST(a_node_that_asks_a_member_becomes_one_and_needs_no_flag_after_a_restart)
     struct world world;
     open_three_of_four(&world);
     world_start(&world, 4);
-    EXPECT(node_self(node_of(&world, 4)) == NODE_NONE);
+    EXPECT(node_self(node_of(&world, 4)->ctx) == NODE_NONE);
     EXPECT(strcmp(waiting_text(node_of(&world, 4)),
                   "waiting to be let into the cluster of 127.0.0.1:7001, 127.0.0.1:7002: its "
                   "members must be able to reach this node at 127.0.0.1:7004") == 0);
     REQUIRE(run_until_normal(&world, 4));
     struct node *node = node_of(&world, 4);
-    EXPECT(node_self(node) == 4);
-    EXPECT(node_cluster_id(node) == node_cluster_id(node_of(&world, 1)));
-    EXPECT(node_link_count(node) == 3 && node_link_count(node_of(&world, 1)) == 3);
-    EXPECT(strcmp(node_address(node_of(&world, 2), 4), "127.0.0.1:7004") == 0);
+    EXPECT(node_self(node->ctx) == 4);
+    EXPECT(node_cluster_id(node->ctx) == node_cluster_id(node_of(&world, 1)->ctx));
+    EXPECT(node_link_count(node->links) == 3 && node_link_count(node_of(&world, 1)->links) == 3);
+    EXPECT(strcmp(node_address(node_of(&world, 2)->links, 4), "127.0.0.1:7004") == 0);
     EXPECT(waiting_text(node)[0] == '\0');
 
     world_crash(&world, 4, 0);
     world.tweak = NULL; /* The list of the others, and it is not in it. */
     world_start(&world, 4);
-    EXPECT(node_self(node_of(&world, 4)) == 4);
-    EXPECT(node_cluster_id(node_of(&world, 4)) == node_cluster_id(node_of(&world, 1)));
+    EXPECT(node_self(node_of(&world, 4)->ctx) == 4);
+    EXPECT(node_cluster_id(node_of(&world, 4)->ctx) == node_cluster_id(node_of(&world, 1)->ctx));
     struct answer answer = {0};
     world_run_for(&world, 2000);
     answer_set(&world, 4, &answer, "key", "value"); /* Served by the others. */
@@ -155,8 +155,8 @@ TEST(a_node_is_let_in_once_however_often_it_asks)
     world_start(&world, 4);
     REQUIRE(run_until_normal(&world, 4));
     world_run_for(&world, 3000);
-    EXPECT(node_of(&world, 1)->view.map->node_count == 4);
-    EXPECT(node_of(&world, 1)->view.map->next_node == 5);
+    EXPECT(node_of(&world, 1)->ctx->view.map->node_count == 4);
+    EXPECT(node_of(&world, 1)->ctx->view.map->next_node == 5);
     world_close(&world);
 }
 
@@ -175,12 +175,12 @@ TEST(one_that_stops_before_it_is_invited_goes_on_where_it_was)
     world_run_for(&world, 3000);
     REQUIRE(entry_of(&world, 1, 4) != NULL);
     EXPECT(entry_of(&world, 1, 4)->state == CLUSTER_NODE_JOINING);
-    EXPECT(node_self(node_of(&world, 4)) == NODE_NONE);
+    EXPECT(node_self(node_of(&world, 4)->ctx) == NODE_NONE);
     world_crash(&world, 4, 0);
     world.judge = NULL;
     world_start(&world, 4);
     EXPECT(run_until_normal(&world, 4));
-    EXPECT(node_self(node_of(&world, 4)) == 4);
+    EXPECT(node_self(node_of(&world, 4)->ctx) == 4);
     world_close(&world);
 }
 
@@ -199,7 +199,7 @@ TEST(who_is_refused_is_told_why)
     EXPECT(strstr(waiting_text(node_of(&world, 4)),
                   "not let into the cluster yet: this data directory was node 4 of this cluster, "
                   "which has left for good: start with an empty data directory") != NULL);
-    EXPECT(node_of(&world, 1)->view.map->node_count == 3);
+    EXPECT(node_of(&world, 1)->ctx->view.map->node_count == 3);
     /* The cause goes, and so does the text. */
     world_crash(&world, 4, 0);
     world_wipe(&world, 4);
@@ -225,8 +225,8 @@ TEST(nobody_is_let_in_at_the_address_of_a_member)
     world.tweak = join_at_the_address_of_one;
     world_start(&world, 4);
     world_run_for(&world, 5000);
-    EXPECT(node_of(&world, 1)->view.map->node_count == 3);
-    EXPECT(node_self(node_of(&world, 4)) == NODE_NONE);
+    EXPECT(node_of(&world, 1)->ctx->view.map->node_count == 3);
+    EXPECT(node_self(node_of(&world, 4)->ctx) == NODE_NONE);
     /* The member at that address is not disturbed by the answers. */
     EXPECT(waiting_text(node_of(&world, 3))[0] == '\0');
     world_close(&world);
@@ -260,10 +260,10 @@ TEST(one_that_left_is_told_so_stops_and_does_not_start_again)
     world.places[4].may_fail = true;
     let_leave(&world, 1, 4);
     const char *error = NULL;
-    for (int i = 0; i < 10000 && node_health(gone, &error) == Q_OK; i++) {
+    for (int i = 0; i < 10000 && node_health(gone->ctx, &error) == Q_OK; i++) {
         world_step(&world);
     }
-    EXPECT(node_health(gone, &error) == Q_EGONE);
+    EXPECT(node_health(gone->ctx, &error) == Q_EGONE);
     EXPECT(strstr(error, "this node has left the cluster") != NULL);
     EXPECT(strstr(error, "its data directory may be deleted") != NULL);
     world_crash(&world, 4, 0);
@@ -271,7 +271,7 @@ TEST(one_that_left_is_told_so_stops_and_does_not_start_again)
     EXPECT(world_try_start(&world, 4, text, sizeof text) == Q_EGONE);
     EXPECT(strstr(text, "this node has left the cluster") != NULL);
     world_run_for(&world, STRANGER_STAYS_MS + 1000);
-    EXPECT(node_link_count(node_of(&world, 1)) == 2); /* Not even that for the farewell. */
+    EXPECT(node_link_count(node_of(&world, 1)->links) == 2); /* Not even that for the farewell. */
     world_close(&world);
 }
 
@@ -287,10 +287,10 @@ TEST(one_that_was_away_when_it_left_is_told_when_it_comes_back)
     world.places[4].may_fail = true;
     world_start(&world, 4);
     const char *error = NULL;
-    for (int i = 0; i < 10000 && node_health(node_of(&world, 4), &error) == Q_OK; i++) {
+    for (int i = 0; i < 10000 && node_health(node_of(&world, 4)->ctx, &error) == Q_OK; i++) {
         world_step(&world);
     }
-    EXPECT(node_health(node_of(&world, 4), &error) == Q_EGONE);
+    EXPECT(node_health(node_of(&world, 4)->ctx, &error) == Q_EGONE);
     world_close(&world);
 }
 
@@ -312,8 +312,8 @@ TEST(a_member_that_was_away_learns_of_a_newcomer_from_the_newcomer_alone)
 static void say_alive(struct world *world, node_id from, node_id to)
 {
     const char *error = NULL;
-    if (node_health(node_of(world, from), &error) == Q_OK) {
-        liveness_say(node_of(world, from), to);
+    if (node_health(node_of(world, from)->ctx, &error) == Q_OK) {
+        liveness_say(node_of(world, from)->groups, to);
     }
 }
 
@@ -343,8 +343,8 @@ TEST(two_that_were_away_when_they_left_do_not_keep_each_other_company)
         world_run_for(&world, 1000);
     }
     const char *error = NULL;
-    EXPECT(node_health(node_of(&world, 4), &error) == Q_EGONE);
-    EXPECT(node_health(node_of(&world, 5), &error) == Q_EGONE);
+    EXPECT(node_health(node_of(&world, 4)->ctx, &error) == Q_EGONE);
+    EXPECT(node_health(node_of(&world, 5)->ctx, &error) == Q_EGONE);
     world_close(&world);
 }
 
@@ -363,16 +363,16 @@ TEST(a_node_with_its_disk_at_another_address_is_the_same_node)
         (void)snprintf(address, sizeof address, "127.0.0.1:%u", 7100 + id);
         world_start(&world, id);
         world_run_for(&world, 3000);
-        EXPECT(node_self(node_of(&world, id)) == id);
+        EXPECT(node_self(node_of(&world, id)->ctx) == id);
         for (node_id at = 1; at <= 4; at++) {
-            EXPECT(strcmp(node_address(node_of(&world, at), id), address) == 0);
+            EXPECT(strcmp(node_address(node_of(&world, at)->links, id), address) == 0);
         }
-        EXPECT(node_of(&world, 1)->view.map->node_count == 4);
+        EXPECT(node_of(&world, 1)->ctx->view.map->node_count == 4);
         /* The next start is as any. */
         world_crash(&world, id, 0);
         world_start(&world, id);
         world_run_for(&world, 3000);
-        EXPECT(strcmp(node_of(&world, id)->identity.address.text, address) == 0);
+        EXPECT(strcmp(node_of(&world, id)->ctx->identity.address.text, address) == 0);
     }
     (void)world_settle(&world);
     world_close(&world);
@@ -419,12 +419,12 @@ TEST(a_listed_node_with_an_empty_disk_comes_back_as_another_one_when_the_old_one
     EXPECT(strstr(waiting_text(node_of(&world, 3)),
                   "127.0.0.1:7003 is the address of node 3, which was heard of less than 5 s "
                   "ago") != NULL);
-    EXPECT(node_of(&world, 1)->view.map->node_count == 3);
-    for (int i = 0; i < 15000 && node_self(node_of(&world, 3)) != 4; i++) {
+    EXPECT(node_of(&world, 1)->ctx->view.map->node_count == 3);
+    for (int i = 0; i < 15000 && node_self(node_of(&world, 3)->ctx) != 4; i++) {
         world_step(&world);
     }
-    EXPECT(node_self(node_of(&world, 3)) == 4);
-    const struct cluster_map *map = node_of(&world, 1)->view.map;
+    EXPECT(node_self(node_of(&world, 3)->ctx) == 4);
+    const struct cluster_map *map = node_of(&world, 1)->ctx->view.map;
     EXPECT(cluster_map_node(map, 4) != NULL);
     EXPECT(cluster_map_node(map, 3) == NULL ||
            (cluster_map_node(map, 3)->state == CLUSTER_NODE_REMOVING &&
@@ -458,16 +458,16 @@ TEST(a_place_is_vacant_when_nobody_answers_there_not_when_nothing_was_heard_of_i
             world_run_for(&world, 3000);
         }
         for (int i = 0; i < 6; i++) {
-            struct peer *third = node_peer(node_of(&world, 1), 3);
+            struct peer *third = links_peer(node_of(&world, 1)->links, 3);
             /* As in a cluster where they have nothing to say to each other. */
             if (third->heard_at_ms + 200 < world.now_ms || i == 0) {
                 third->heard_at_ms = 0;
             }
-            node_of(&world, 1)->started_at_ms = 0;
+            node_of(&world, 1)->ctx->started_at_ms = 0;
             claim_the_place_of_three(&world);
             world_run_for(&world, 500);
         }
-        EXPECT(node_of(&world, 1)->view.map->node_count == (is_down == 1 ? 4 : 3));
+        EXPECT(node_of(&world, 1)->ctx->view.map->node_count == (is_down == 1 ? 4 : 3));
     }
     world_close(&world);
 }
@@ -480,7 +480,7 @@ TEST(a_listed_node_with_an_empty_disk_waits_for_its_old_one_where_it_is_told_to)
     world_wipe(&world, 3);
     world_start(&world, 3);
     world_run_for(&world, 12000);
-    EXPECT(node_of(&world, 1)->view.map->node_count == 3);
+    EXPECT(node_of(&world, 1)->ctx->view.map->node_count == 3);
     EXPECT(strstr(waiting_text(node_of(&world, 3)), "disk was lost or replaced") != NULL);
     world_close(&world);
 }

@@ -27,7 +27,7 @@ static node_id leader_of(group_id group)
     raft_term term = 0;
     for (node_id id = 1; id <= world.count; id++) {
         const struct node *node = world.places[id].node;
-        const struct raft *raft = node != NULL ? node_raft(node, group) : NULL;
+        const struct raft *raft = node != NULL ? node_raft(node->groups, group) : NULL;
         if (raft != NULL && raft->role == RAFT_LEADER && raft->hard.term > term) {
             leader = id;
             term = raft->hard.term;
@@ -61,7 +61,7 @@ static bool are_members(group_id group, const node_id *nodes, uint8_t count)
         return false;
     }
     const struct raft_configuration *now =
-        &node_raft(world.places[leader].node, group)->configuration;
+        &node_raft(world.places[leader].node->groups, group)->configuration;
     bool all = now->voter_count == count && now->old_voter_count == 0 && now->learner_count == 0;
     for (uint8_t i = 0; i < count; i++) {
         all = all && raft_configuration_has_voter(now, nodes[i]);
@@ -240,7 +240,7 @@ TEST(a_target_that_is_given_up_leaves_nothing_behind)
     set_target(1, wanted, 2);
     world_run_for(&world, 2000);
     EXPECT(!is_in_force(1, wanted, 2));
-    const struct raft *raft = node_raft(world.places[leader_of(1)].node, 1);
+    const struct raft *raft = node_raft(world.places[leader_of(1)].node->groups, 1);
     EXPECT(raft->configuration.learner_count == 1 && raft->configuration.voter_count == 2);
     set_target(1, old.nodes, 2);
     EXPECT(shard(1)->abandoned.count == 1);
@@ -273,7 +273,7 @@ TEST(the_move_goes_on_under_the_next_leader)
 
 static const struct raft_configuration *configuration_of(node_id leader, group_id group)
 {
-    return &node_raft(world.places[leader].node, group)->configuration;
+    return &node_raft(world.places[leader].node->groups, group)->configuration;
 }
 
 /* Nodes that have no replica of the group, into `out`. */
@@ -358,7 +358,7 @@ TEST(who_comes_votes_when_it_holds_what_was_committed)
     const node_id leader = wait_for_leader(1);
     node_id wanted[2] = {leader};
     others_of(1, wanted + 1, 1);
-    const struct raft *raft = node_raft(world.places[leader].node, 1);
+    const struct raft *raft = node_raft(world.places[leader].node->groups, 1);
     const raft_index written = raft->commit_index;
     set_target(1, wanted, 2);
     const struct raft_progress *newcomer = NULL;
@@ -396,7 +396,7 @@ TEST(a_leader_with_an_older_map_does_not_undo_what_was_placed)
     set_target(1, before, 3);
     REQUIRE(wait_in_force(1, before, 3));
     if (leader_of(1) != 1) {
-        node_transfer(world.places[leader_of(1)].node, 1, 1);
+        node_transfer(world.places[leader_of(1)].node->groups, 1, 1);
         root_run_for(&world, 500);
     }
     REQUIRE(leader_of(1) == 1);
@@ -405,10 +405,10 @@ TEST(a_leader_with_an_older_map_does_not_undo_what_was_placed)
     const node_id after[] = {1, 3, 4};
     set_target(1, after, 3);
     REQUIRE(wait_in_force(1, after, 3));
-    node_transfer(world.places[1].node, 1, 4);
+    node_transfer(world.places[1].node->groups, 1, 4);
     root_run_for(&world, 500);
     REQUIRE(leader_of(1) == 4);
-    REQUIRE(node_map(world.places[4].node)->version < root_map(&world)->version);
+    REQUIRE(node_map(world.places[4].node->ctx)->version < root_map(&world)->version);
     root_run_for(&world, 3000);
     EXPECT(are_members(1, after, 3));
     world.judge = NULL;

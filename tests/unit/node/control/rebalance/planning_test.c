@@ -53,7 +53,7 @@ static size_t moving(void)
 static struct node_move_status status_at(node_id id)
 {
     struct node_move_status status;
-    node_move_status(world.places[id].node, &status);
+    node_move_status(world.places[id].node->control, &status);
     return status;
 }
 
@@ -155,12 +155,12 @@ TEST(a_node_that_has_nothing_to_say_does_not_count_as_dead)
     REQUIRE(load_of(4) == 0);
     for (int i = 0; i < 10; i++) {
         world_run_for(&world, DEAD_MS / 2);
-        EXPECT(node_silent_ms(world.places[root_leader(&world)].node, 4) < DEAD_MS);
+        EXPECT(links_silent_ms(world.places[root_leader(&world)].node->links, 4) < DEAD_MS);
     }
-    EXPECT(node_silent_ms(world.places[1].node, 1) == 0);
+    EXPECT(links_silent_ms(world.places[1].node->links, 1) == 0);
     world_crash(&world, 4, 0);
     world_run_for(&world, 2 * DEAD_MS);
-    EXPECT(node_silent_ms(world.places[root_leader(&world)].node, 4) > DEAD_MS);
+    EXPECT(links_silent_ms(world.places[root_leader(&world)].node->links, 4) > DEAD_MS);
     world_close(&world);
 }
 
@@ -273,10 +273,10 @@ static node_id leader_of(group_id group)
     raft_term term = 0;
     for (node_id id = 1; id <= world.count; id++) {
         const struct node *node = world.places[id].node;
-        if (node != NULL && node_raft(node, group)->role == RAFT_LEADER &&
-            node_raft(node, group)->hard.term > term) {
+        if (node != NULL && node_raft(node->groups, group)->role == RAFT_LEADER &&
+            node_raft(node->groups, group)->hard.term > term) {
             leader = id;
-            term = node_raft(node, group)->hard.term;
+            term = node_raft(node->groups, group)->hard.term;
         }
     }
     return leader;
@@ -324,12 +324,12 @@ TEST(leadership_does_not_go_to_and_fro)
     const node_id first = preferred(1);
     const node_id other = world_other(&world, first, first);
     REQUIRE(leader_of(1) == first);
-    node_transfer(world.places[first].node, 1, other);
+    node_transfer(world.places[first].node->groups, 1, other);
     world_run_for(&world, 200);
     REQUIRE(leader_of(1) == other);
     world_run_for(&world, 2000);
     REQUIRE(leader_of(1) == first); /* It handed over, now or as it began. */
-    node_transfer(world.places[first].node, 1, other);
+    node_transfer(world.places[first].node->groups, 1, other);
     world_run_for(&world, 5000);
     EXPECT(leader_of(1) == other); /* Not again so soon. */
     world_run_for(&world, 8000);
@@ -344,7 +344,7 @@ TEST(without_the_setting_whoever_leads_goes_on)
     root_open(&world);
     world_run_for(&world, 1000);
     const node_id other = preferred(1) == 1 ? 2 : 1;
-    node_transfer(world.places[leader_of(1)].node, 1, other);
+    node_transfer(world.places[leader_of(1)].node->groups, 1, other);
     world_run_for(&world, 10000);
     EXPECT(leader_of(1) == other);
     world_close(&world);

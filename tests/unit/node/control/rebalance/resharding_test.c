@@ -51,7 +51,7 @@ static keyspace_id create_of(enum cluster_placement placement, uint16_t shards, 
     const keyspace_id id =
         cluster_map_keyspace_by_name(root_map(&world), bytes_of_text("other"))->id;
     for (node_id node = 1; node <= world.count; node++) {
-        for (int i = 0; i < PATIENCE_MS && node_keyspace(world.places[node].node, id) == NULL;
+        for (int i = 0; i < PATIENCE_MS && node_keyspace(world.places[node].node->ctx, id) == NULL;
              i++) {
             world_step(&world);
         }
@@ -78,8 +78,8 @@ static bool is_over(keyspace_id id)
 {
     for (node_id node = 1; node <= world.count; node++) {
         const struct node *at = world.places[node].node;
-        if (at != NULL && (node_keyspace(at, id)->next_count > 0 ||
-                           node_map(at)->version < root_map(&world)->version)) {
+        if (at != NULL && (node_keyspace(at->ctx, id)->next_count > 0 ||
+                           node_map(at->ctx)->version < root_map(&world)->version)) {
             return false;
         }
     }
@@ -250,7 +250,7 @@ static const struct replica *giver(keyspace_id id)
         const struct cluster_shard *shard = &map->shards[i];
         if (shard->keyspace == id && shard->index == 0) {
             const struct node *node = world.places[shard->replicas.nodes[0]].node;
-            const struct replica *replica = node_replica(node, shard->group);
+            const struct replica *replica = groups_replica(node->groups, shard->group);
             const struct handover *handover = &replica->machine.handover;
             return handover->frozen > handover->passed ? replica : NULL;
         }
@@ -271,7 +271,7 @@ TEST(writes_that_wait_for_another_shard_do_not_fill_the_log)
     }
     const struct replica *replica = giver(id);
     REQUIRE(replica != NULL);
-    const node_id at = replica->node->self;
+    const node_id at = replica->ctx->self;
     world_cut(&world, at, 1 + at % 3, true);
     world_cut(&world, at, 1 + (at + 1) % 3, true);
     const raft_index before = replica->raft.log.last_index;
@@ -303,7 +303,7 @@ TEST(a_reshard_is_not_over_before_all_that_has_gone_is_deleted)
 {
     open_world(3);
     const keyspace_id id = create(CLUSTER_PLACEMENT_MOD, 1);
-    const group_id group = node_group_of_key(world.places[1].node, id, bytes_of_text("k1"));
+    const group_id group = node_group_of_key(world.places[1].node->ctx, id, bytes_of_text("k1"));
     fill(id);
     ask_for(id, 3, (struct bytes){0});
     const struct handover *handover = NULL;
@@ -311,13 +311,13 @@ TEST(a_reshard_is_not_over_before_all_that_has_gone_is_deleted)
     for (int i = 0; i < PATIENCE_MS && (handover == NULL || handover->passed < SLOT_COUNT); i++) {
         world_step(&world);
         for (node_id at = 1; at <= 3; at++) {
-            const struct replica *replica = node_replica(world.places[at].node, group);
+            const struct replica *replica = groups_replica(world.places[at].node->groups, group);
             leader = replica->raft.role == RAFT_LEADER ? at : leader;
         }
-        handover = &node_replica(world.places[leader].node, group)->machine.handover;
+        handover = &groups_replica(world.places[leader].node->groups, group)->machine.handover;
     }
     REQUIRE(!handover_is_done(handover));
-    node_transfer(world.places[leader].node, group, 1 + leader % 3);
+    node_transfer(world.places[leader].node->groups, group, 1 + leader % 3);
     wait_until_over(id);
     EXPECT(handover_is_done(handover));
     ask_for(id, 2, (struct bytes){0});

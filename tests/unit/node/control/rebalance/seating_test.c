@@ -59,7 +59,7 @@ static void wish_begin(struct wish *wish, node_id at, uint16_t shard_count, uint
     wish->seating.shard_count = shard_count;
     wish->seating.timeout_ms = timeout_ms;
     REQUIRE(cluster_name_set(&wish->seating.keyspace, bytes_of_text("own")) == Q_OK);
-    node_seat(world.places[at].node, &wish->seating);
+    node_seat(world.places[at].node->control, &wish->seating);
     REQUIRE(!wish->is_over);
 }
 
@@ -117,12 +117,13 @@ TEST(a_node_that_removes_itself_is_told_before_it_stops)
     wish.seating.leaving = 2;
     wish_begin(&wish, 2, 2, PATIENCE_MS);
     const char *reason = NULL;
-    for (int i = 0; i < PATIENCE_MS && node_health(world.places[2].node, &reason) == Q_OK; i++) {
-        struct peer *lagging = node_peer(world.places[2].node, 5);
+    for (int i = 0; i < PATIENCE_MS && node_health(world.places[2].node->ctx, &reason) == Q_OK;
+         i++) {
+        struct peer *lagging = links_peer(world.places[2].node->links, 5);
         lagging->heard_at_ms = world.now_ms; /* It is alive, and has an old map. */
         root_step(&world);
     }
-    EXPECT(node_health(world.places[2].node, &reason) == Q_EGONE);
+    EXPECT(node_health(world.places[2].node->ctx, &reason) == Q_EGONE);
     EXPECT(wish.is_over && wish.seating.result == Q_OK);
     world_close(&world);
 }

@@ -13,7 +13,7 @@ static node_id absent[2]; /* The other two. */
 static struct copies_summary summary(void)
 {
     struct copies_summary found;
-    node_copies_summary(loose_node(coordinator), &found);
+    node_copies_summary(loose_node(coordinator)->copies, &found);
     return found;
 }
 
@@ -37,7 +37,7 @@ static void open_with(size_t bytes_max)
     world.options.hint_bytes_max = bytes_max;
     world.options.resume_alone = true;
     for (node_id at = 1; at <= 4; at++) {
-        loose_node(at)->options.hint_bytes_max = bytes_max;
+        loose_node(at)->ctx->options.hint_bytes_max = bytes_max;
     }
     loose_set(coordinator, LEVEL_ALL, "k", "old");
     REQUIRE(summary().hints == 0);
@@ -121,7 +121,7 @@ TEST(a_late_hint_neither_revives_a_purged_key_nor_replaces_a_newer_value)
     loose_set(origin, LEVEL_ALL, "k", "newer");
     (void)loose_run(origin, OP_DEL, LEVEL_ALL, "gone", NULL);
     root_run_for(&world, 3000);
-    node_copy_status(loose_node(absent[0]), 0, &status);
+    node_copy_status(loose_node(absent[0])->copies, 0, &status);
     EXPECT(status.forgettable == 0 && summary().hints == 4);
     world.judge = NULL;
     run_until_no_hints();
@@ -148,7 +148,7 @@ TEST(hints_are_dropped_when_their_target_leaves)
 {
     open_with(LOG_KEEP_BYTES);
     for (node_id at = 1; at <= 4; at++) {
-        loose_node(at)->options.dead_after_ms = 1000;
+        loose_node(at)->ctx->options.dead_after_ms = 1000;
     }
     crash(absent[0]);
     root_run_for(&world, 1500);
@@ -169,7 +169,7 @@ TEST(a_hint_that_waits_does_not_pin_the_log)
     static char value[60000];
     memset(value, 'v', sizeof value - 1);
     open_with(LOG_KEEP_BYTES);
-    loose_node(coordinator)->options.log_keep_bytes = (size_t)256 * 1024;
+    loose_node(coordinator)->ctx->options.log_keep_bytes = (size_t)256 * 1024;
     loose_cut_off(absent[0], true);
     root_run_for(&world, 1000);
     loose_set(coordinator, LEVEL_ONE, "k", "waits");
@@ -177,7 +177,7 @@ TEST(a_hint_that_waits_does_not_pin_the_log)
     loose_cut_off(absent[1], true);
     /* Hints that come and go fill the log behind it. */
     struct hint_store *store = &loose_node(coordinator)->copies->hints->store;
-    struct wal *wal = node_wal(loose_node(coordinator));
+    struct wal *wal = node_wal(loose_node(coordinator)->ctx);
     struct leaderless_record record = {.version = {.dot = {1, origin}}, .key = bytes_of_text("x")};
     record.value = bytes_of_text(value);
     static uint8_t memory[sizeof value + LEADERLESS_RECORD_HEAD_MAX];
@@ -187,7 +187,7 @@ TEST(a_hint_that_waits_does_not_pin_the_log)
         .target_count = 1, .targets = {9}, .record = bytes_of(memory, writer_size(&w))};
     for (int i = 0; i < 80; i++) {
         (void)hint_store_add(store, wal, &filler);
-        hints_met(loose_node(coordinator), 9);
+        hints_met(loose_node(coordinator)->copies, 9);
         root_run_for(&world, 120);
     }
     EXPECT(wal_stats(wal).segments < 12 && summary().hints == 2);
@@ -207,7 +207,7 @@ static void as_released(const struct world_place *place, struct node_options *op
 TEST(there_are_no_hints_before_the_cluster_is_finalized)
 {
     loose_open_tweaked(4, 3, as_released);
-    REQUIRE(!node_has_version(loose_node(2), CLUSTER_VERSION_2));
+    REQUIRE(!node_has_version(loose_node(2)->ctx, CLUSTER_VERSION_2));
     world.judge = drop_hints;
     for (coordinator = 1; coordinator <= 4; coordinator++) {
         loose_set(coordinator, LEVEL_ONE, "k", "value");

@@ -46,8 +46,8 @@ static void tell_refused(node_id stopped, bool replaces)
     root_run_for(&world, 10);
     for (node_id at = 1; at <= world.count; at++) {
         if (loose_node(at) != NULL) {
-            loose_node(at)->options.replaces_stopped = replaces;
-            node_peer_refused(loose_node(at), stopped);
+            loose_node(at)->ctx->options.replaces_stopped = replaces;
+            node_peer_refused(loose_node(at)->groups, stopped);
         }
     }
 }
@@ -185,7 +185,7 @@ TEST(what_a_new_replica_answered_before_it_had_the_state_does_not_count_after_th
     root_run_for(&world, 200);
     gap.ends = UINT32_C(1) << behind;
     /* The new replica must not pass on what it gets. */
-    node_peer(loose_node(behind), comes)->resumes_at_ms = UINT64_MAX;
+    links_peer(loose_node(behind)->links, comes)->leaderless->resumes_at_ms = UINT64_MAX;
     answer_wait(&world, &answer);
     EXPECT(answer.item.kind == REPLY_BULK && bytes_equal(answer.item.bytes, bytes_of_text("new")));
     loose_close();
@@ -199,7 +199,7 @@ static void replace_stopped(const struct world_place *place, struct node_options
 
 static const struct vector *vector_at(node_id at)
 {
-    return &node_copy(loose_node(at), loose_shard())->core.applied;
+    return &groups_copy(loose_node(at)->groups, loose_shard())->core.applied;
 }
 
 TEST(a_restarted_replica_regains_the_beats_that_it_forgot_at_once)
@@ -214,7 +214,7 @@ TEST(a_restarted_replica_regains_the_beats_that_it_forgot_at_once)
     root_run_for(&world, 100);
     root_start(&world, restarts);
     REQUIRE(vector_time(vector_at(restarts), writer) < vector_time(&before, writer));
-    for (int i = 0; i < PATIENCE_MS && !copies_know_time(loose_node(restarts)); i++) {
+    for (int i = 0; i < PATIENCE_MS && !copies_know_time(loose_node(restarts)->copies); i++) {
         root_step(&world);
     }
     root_run_for(&world, LEADERLESS_ANEW_MS / 2);

@@ -51,7 +51,7 @@ static void close_world(void)
 
 static group_id shard(void)
 {
-    return node_group_of_key(node_at(1), loose, bytes_of_text("k"));
+    return node_group_of_key(node_at(1)->ctx, loose, bytes_of_text("k"));
 }
 
 static const struct reply_item *run(node_id at, enum op op, const char *key, const char *value)
@@ -92,7 +92,7 @@ static node_id replica(size_t n)
 static struct copies_summary summary_of(node_id at)
 {
     struct copies_summary summary;
-    node_copies_summary(node_at(at), &summary);
+    node_copies_summary(node_at(at)->copies, &summary);
     return summary;
 }
 
@@ -169,7 +169,8 @@ TEST(keys_that_a_replica_has_lost_come_back)
     }
     compare();
     EXPECT(summary_of(3).repairs == KEYS);
-    EXPECT(node_copy_hash(node_at(3), shard()) == node_copy_hash(node_at(1), shard()));
+    EXPECT(node_copy_hash(node_at(3)->copies, shard()) ==
+           node_copy_hash(node_at(1)->copies, shard()));
     EXPECT(holds(3, "k7", "k7"));
     close_world();
 }
@@ -247,7 +248,7 @@ TEST(healthy_replicas_are_never_repaired)
     world.twice_percent = 10;
     world.delay_max_ms = 40;
     for (node_id at = 1; at <= 3; at++) {
-        node_at(at)->options.checksum_every_ms = 3;
+        node_at(at)->ctx->options.checksum_every_ms = 3;
     }
     char key[16];
     for (int i = 0; i < 1000; i++) {

@@ -75,7 +75,8 @@ static bool is(const char *got, const char *wanted)
 static void hold_streams_back(uint64_t ms)
 {
     for (node_id from = 1; from <= 2; from++) {
-        node_peer(loose_node(3), from)->resumes_at_ms = loose_node(3)->now_ms + ms;
+        links_peer(loose_node(3)->links, from)->leaderless->resumes_at_ms =
+            loose_node(3)->ctx->now_ms + ms;
     }
 }
 
@@ -183,10 +184,10 @@ TEST(a_set_of_a_client_that_only_used_strings_asks_nobody)
     answer.request.token = &token;
     loose_cut_off(3, true);
     loose_set(1, LEVEL_CAUSAL, "key", "first");
-    const uint64_t asked_ms = loose_node(3)->now_ms;
+    const uint64_t asked_ms = loose_node(3)->ctx->now_ms;
     loose_set(3, LEVEL_CAUSAL, "key", "second");
-    EXPECT(loose_node(3)->now_ms - asked_ms < 50);
-    EXPECT(node_copy(loose_node(3), loose_shard())->machine.meta.list_count == 0);
+    EXPECT(loose_node(3)->ctx->now_ms - asked_ms < 50);
+    EXPECT(groups_copy(loose_node(3)->groups, loose_shard())->machine.meta.list_count == 0);
     loose_close();
 }
 

@@ -27,7 +27,7 @@ TEST(a_token_that_names_a_lost_write_blocks_reads_only_until_its_node_is_removed
     const node_id asked = lost == 2 ? 3 : 2;
     loose_set(lost, LEVEL_ALL, "k", "kept");
     for (node_id at = 1; at <= 4; at++) {
-        loose_node(at)->options.dead_after_ms = 1000;
+        loose_node(at)->ctx->options.dead_after_ms = 1000;
     }
     loose_cut_off(lost, true);
     answer.request.token = &token;

@@ -129,7 +129,8 @@ TEST(a_waiter_that_is_gone_takes_nothing)
     EXPECT(says(expired, "nil"));
     isolate(&world, silent, true);
     EXPECT(node_says(&world, leader, "RPUSH q a", "1"));
-    node_cancel(world.places[follower].node, &cancelled->request); /* Its grant is on the way. */
+    router_cancel(world.places[follower].node->router,
+                  &cancelled->request); /* Its grant is on the way. */
     EXPECT(says(last, "q a") && cancelled->count == 0 && cut_off->count == 0);
     isolate(&world, silent, false);
     EXPECT(node_says(&world, leader, "RPUSH q b", "1") && says(cut_off, "q b"));
@@ -151,7 +152,8 @@ TEST(an_element_in_flight_survives_the_timeout_an_unblock_and_the_leader)
     EXPECT(node_says(&world, leader, "RPUSH q a", "1"));
     world_run_for(&world, 500);
     const uint8_t nil = REPLY_NIL_ARRAY;
-    EXPECT(node_unblock(world.places[follower].node, &waiter->request, bytes_of(&nil, 1)));
+    EXPECT(
+        router_unblock(world.places[follower].node->router, &waiter->request, bytes_of(&nil, 1)));
     EXPECT(waiter->count == 0 && node_says(&world, leader, "LLEN q", "0"));
     world_crash(&world, leader, 0);
     world.judge = NULL;

@@ -1,0 +1,110 @@
+#include "node/control/control.h"
+
+#include "base/os/heap.h"
+#include "node/context/context.h"
+#include "node/control/disaster/rescued.h"
+#include "node/control/health/sight.h"
+#include "node/control/lifecycle/lifecycle.h"
+#include "node/control/map/events.h"
+#include "node/control/map/root.h"
+#include "node/control/membership/claims.h"
+#include "node/control/membership/map_rebuild.h"
+#include "node/control/membership/membership.h"
+#include "node/control/rebalance/placing.h"
+#include "node/control/rebalance/planning.h"
+#include "node/control/rebalance/resharding.h"
+#include "node/control/state.h"
+#include "node/links/peers.h"
+#include "node/links/upgrade.h"
+#include "node/raft/groups.h"
+
+static void follow_map(struct control *control)
+{
+    char error[512];
+    const int err = identity_check_map(control->ctx, error, sizeof error);
+    if (err != Q_OK) {
+        node_fail(control->ctx, err, "%s", error);
+        return;
+    }
+    groups_follow_map(control);
+    placing_follow_map(control);
+    resharding_follow_map(control);
+    events_follow_map(control);
+}
+
+struct control *control_new(struct node_context *ctx,
+                            struct links *links,
+                            struct groups *groups,
+                            struct router *router,
+                            struct copies *copies)
+{
+    struct control *control = heap_alloc(sizeof *control);
+    control->ctx = ctx;
+    control->links = links;
+    control->groups = groups;
+    control->router = router;
+    control->copies = copies;
+    control->follow_map = follow_map;
+    metadata_init(control);
+    health_init(control);
+    rebalance_init(control);
+    lifecycle_init(control);
+    membership_init(control);
+    return control;
+}
+
+int control_start(struct control *control, char *error, size_t error_size)
+{
+    struct recovery *recovery = NULL;
+    int err = upgrade_start(control->links, error, error_size);
+    if (err == Q_OK) {
+        err = rescued_load(control, error, error_size);
+    }
+    if (err == Q_OK) {
+        err = boot_driver_start(control, error, error_size);
+    }
+    if (err == Q_OK) {
+        err = map_rebuild_start(control, error, error_size);
+    }
+    if (err == Q_OK) {
+        err = claims_start(control, error, error_size);
+    }
+    if (err == Q_OK) {
+        err = groups_open(control, error, error_size);
+    }
+    if (err == Q_OK) {
+        err = snapshot_recover(control->ctx, error, error_size);
+    }
+    if (err == Q_OK) {
+        err = recovery_open_log(control, &recovery, error, error_size);
+    }
+    if (err == Q_OK && control->ctx->identity.cluster_id != 0) {
+        err = groups_start(control, recovery, error, error_size);
+    } else if (err == Q_OK) {
+        err = recovery_expect_nothing(recovery, error, error_size);
+    }
+    recovery_free(recovery);
+    return err;
+}
+
+void control_free(struct control *control)
+{
+    lifecycle_deinit(control);
+    membership_deinit(control);
+    rescued_free(control);
+    rebalance_deinit(control);
+    health_deinit(control);
+    metadata_deinit(control);
+    heap_free(control);
+}
+
+void control_peer_added(struct peer *peer)
+{
+    peer->control = heap_alloc(sizeof *peer->control);
+}
+
+void control_peer_freed(struct peer *peer)
+{
+    buf_deinit(&peer->control->about.list);
+    heap_free(peer->control);
+}

@@ -1,0 +1,42 @@
+/* The state of the control plane. Each of its folders defines its own in a private.h. */
+#ifndef Q_NODE_CONTROL_STATE_H
+#define Q_NODE_CONTROL_STATE_H
+
+#include "base/os/buf.h"
+#include "node/parts.h"
+
+/* The client addresses that a peer has advertised (membership/about.h). */
+struct about_peer {
+    struct buf list;    /* Owned, encoded; empty = none. */
+    uint64_t hash;      /* Of `list`; 0 = none. */
+    uint64_t confirmed; /* Hash of the list that the peer has of this node. */
+    uint64_t again_at_ms;
+};
+
+/* What the control plane keeps of a peer. */
+struct control_peer {
+    struct about_peer about;
+    uint64_t invite_at_ms; /* Of a reserved seat: when its address is asked next. */
+};
+
+struct control {
+    /* The parts below; borrowed. */
+    struct node_context *ctx;
+    struct links *links;
+    struct groups *groups;
+    struct router *router;
+    struct copies *copies;
+    /* Tells all tasks that the cached cluster map is newer, and stored. */
+    void (*follow_map)(struct control *control);
+
+    /* Owned. */
+    struct metadata *metadata;
+    struct health *health;
+    struct rebalance *rebalance;
+    struct lifecycle *lifecycle;
+    struct rescued *rescued; /* NULL = the directory has never been recovered. */
+    struct membership *membership;
+    struct cuts *cuts; /* NULL = nobody has asked for a backup. */
+};
+
+#endif

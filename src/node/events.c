@@ -1,0 +1,167 @@
+#include "node/events.h"
+
+#include "node/context/context.h"
+#include "node/control/control.h"
+#include "node/control/rebalance/placing.h"
+#include "node/control/rebalance/resharding.h"
+#include "node/leaderless/copies.h"
+#include "node/links/peers.h"
+#include "node/node.h"
+#include "node/raft/groups.h"
+#include "node/raft/liveness.h"
+#include "node/router/attached_reads.h"
+#include "node/router/blocking/blocking.h"
+#include "node/router/fetching.h"
+#include "node/router/requests.h"
+
+static void peer_added(struct peer *peer)
+{
+    groups_peer_added(peer);
+    router_peer_added(peer);
+    copies_peer_added(peer);
+    control_peer_added(peer);
+}
+
+static void peer_freed(struct peer *peer)
+{
+    groups_peer_freed(peer);
+    router_peer_freed(peer);
+    copies_peer_freed(peer);
+    control_peer_freed(peer);
+}
+
+static void peer_removed(void *owner, struct peer *peer)
+{
+    struct node *node = owner;
+    liveness_renewed(node->ctx, peer);
+    forward_peer_lost(node->router, peer->id);
+}
+
+static void clock_changed(void *owner)
+{
+    struct node *node = owner;
+    schedule_touch_leaders(node->groups);
+}
+
+static void time_settled(void *owner)
+{
+    struct node *node = owner;
+    requests_retry_parked(node->router);
+}
+
+static bool takes_part(void *owner)
+{
+    struct node *node = owner;
+    return node_takes_part(node->groups);
+}
+
+struct links_events node_links_events(struct node *node)
+{
+    return (struct links_events){
+        .peer_added = peer_added,
+        .peer_freed = peer_freed,
+        .owner = node,
+        .peer_removed = peer_removed,
+        .clock_changed = clock_changed,
+        .time_settled = time_settled,
+        .takes_part = takes_part,
+    };
+}
+
+static bool entry_due(void *owner,
+                      struct replica *replica,
+                      raft_index index,
+                      const struct raft_entry *entry,
+                      struct buf *replies)
+{
+    struct node *node = owner;
+    blocking_entry_due(node->router, replica, index, entry);
+    return node->ctx->failure == Q_OK &&
+           attached_reads_serve(node->router, replica, index, entry, replies);
+}
+
+static void entries_logged(void *owner, struct replica *replica, raft_index first, raft_index last)
+{
+    struct node *node = owner;
+    fetching_warm_entries(node->router, replica, first, last);
+}
+
+static void entry_applied(
+    void *owner, struct replica *replica, raft_index index, raft_term term, size_t reply_start)
+{
+    struct node *node = owner;
+    requests_applied(replica, index, term, reply_start);
+    blocking_entry_applied(node->router, replica, index);
+}
+
+static void batch_committed(void *owner, struct replica *replica)
+{
+    struct node *node = owner;
+    requests_deliver(node->router, replica);
+}
+
+static void state_advanced(void *owner, struct replica *replica)
+{
+    struct node *node = owner;
+    requests_serve_ready(node->router, replica);
+    expiring_applied(node->router, replica);
+    blocking_serve(node->router);
+}
+
+static void replica_acknowledged(void *owner, struct replica *replica)
+{
+    struct node *node = owner;
+    expiring_applied(node->router, replica);
+}
+
+static void reads_confirmed(void *owner,
+                            struct replica *replica,
+                            uint64_t context,
+                            raft_index index)
+{
+    struct node *node = owner;
+    requests_reads_confirmed(node->router, replica, context, index);
+}
+
+static void role_changed(void *owner, struct replica *replica)
+{
+    struct node *node = owner;
+    requests_role_changed(node->router, replica);
+    blocking_replica_changed(node->router, replica, false);
+    placing_role_changed(node->control, replica);
+    resharding_look(node->control, replica);
+}
+
+static void replica_fenced(void *owner, struct replica *replica)
+{
+    struct node *node = owner;
+    requests_fenced(node->router, replica);
+}
+
+static void snapshot_installed(void *owner, struct replica *replica, raft_index index)
+{
+    struct node *node = owner;
+    requests_jumped(node->router, replica, index);
+}
+
+struct groups_events node_groups_events(struct node *node)
+{
+    return (struct groups_events){
+        .route_added = router_route_added,
+        .route_freed = router_route_freed,
+        .replica_added = router_replica_added,
+        .replica_freed = router_replica_freed,
+        .owner = node,
+        .time_settled = time_settled,
+        .entry_due = entry_due,
+        .entries_logged = entries_logged,
+        .entry_applied = entry_applied,
+        .batch_committed = batch_committed,
+        .state_advanced = state_advanced,
+        .replica_acknowledged = replica_acknowledged,
+        .reads_confirmed = reads_confirmed,
+        .role_changed = role_changed,
+        .replica_fenced = replica_fenced,
+        .snapshot_installed = snapshot_installed,
+    };
+}

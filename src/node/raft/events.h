@@ -1,0 +1,53 @@
+/* What Raft shards report to the parts above them. node/events.c says who gets each event. Handlers
+ * run at once, and may call the shard. */
+#ifndef Q_NODE_RAFT_EVENTS_H
+#define Q_NODE_RAFT_EVENTS_H
+
+#include "core/raft/raft.h"
+
+struct buf;
+struct replica;
+struct route;
+
+struct groups_events {
+    /* Higher parts allocate and free their state of a group and of a replica. */
+    void (*route_added)(struct route *route);
+    void (*route_freed)(struct route *route);
+    void (*replica_added)(struct replica *replica);
+    void (*replica_freed)(struct replica *replica);
+
+    void *owner; /* The first argument of the handlers below. */
+    /* Requests that waited for a shard's time may go on. */
+    void (*time_settled)(void *owner);
+    /* The entry is applied next. True: a read was served before it, into `replies`; call again. */
+    bool (*entry_due)(void *owner,
+                      struct replica *replica,
+                      raft_index index,
+                      const struct raft_entry *entry,
+                      struct buf *replies);
+    /* The entries [first, last] are on their way to the disk; there may be none. */
+    void (*entries_logged)(void *owner, struct replica *replica, raft_index first, raft_index last);
+    /* The entry's reply starts at `reply_start` in replica_batch_replies; it is not committed yet.
+     */
+    void (*entry_applied)(
+        void *owner, struct replica *replica, raft_index index, raft_term term, size_t reply_start);
+    /* The entries that were applied are in the engine. */
+    void (*batch_committed)(void *owner, struct replica *replica);
+    /* All that Raft gave to apply is applied. */
+    void (*state_advanced)(void *owner, struct replica *replica);
+    /* A follower has answered an append. */
+    void (*replica_acknowledged)(void *owner, struct replica *replica);
+    /* The ReadIndex rounds up to `context` are confirmed at `index`. */
+    void (*reads_confirmed)(void *owner,
+                            struct replica *replica,
+                            uint64_t context,
+                            raft_index index);
+    /* The replica's role, term or leader has changed. */
+    void (*role_changed)(void *owner, struct replica *replica);
+    /* The replica's state was found to be wrong, and is quarantined. */
+    void (*replica_fenced)(void *owner, struct replica *replica);
+    /* The replica's state is now that of a snapshot at `index`. */
+    void (*snapshot_installed)(void *owner, struct replica *replica, raft_index index);
+};
+
+#endif

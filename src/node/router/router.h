@@ -1,0 +1,23 @@
+/* The router: takes a request from admission to its one reply.
+ *
+ * The reply comes through `done`: at once (local and lease reads, refusals), when the log entry is
+ * applied, when a ReadIndex round has confirmed the leader, or at the deadline. A request that
+ * reaches a follower is forwarded to the leader, and one that finds no leader is parked.
+ * docs/internals/request-path.md follows a write and a read. */
+#ifndef Q_NODE_ROUTER_ROUTER_H
+#define Q_NODE_ROUTER_ROUTER_H
+
+#include "node/parts.h"
+#include "node/router/keyspaces.h"
+#include "node/router/node_request.h"
+
+void router_submit(struct router *router, struct node_request *request);
+/* The caller lost interest: `done` will not be called. The write may still happen. */
+void router_cancel(struct router *router, struct node_request *request);
+/* Tells the peers to choose other coordinators for leaderless requests. The node should stay a
+ * moment, to answer the forwards that are on their way. */
+void router_announce_stop(struct router *router);
+/* Reads that wait for a ReadIndex round with this context or a smaller one. */
+size_t router_reads_waiting(const struct router *router, group_id group, uint64_t context);
+
+#endif

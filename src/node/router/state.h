@@ -1,0 +1,66 @@
+/* The router's state of each peer, shard and local Raft replica. */
+#ifndef Q_NODE_ROUTER_STATE_H
+#define Q_NODE_ROUTER_STATE_H
+
+#include "base/ids.h"
+#include "base/list.h"
+#include "core/hlc/hlc.h"
+#include "core/raft/raft.h"
+
+/* Ids remembered per peer, to recognise a repeated FORWARD. */
+#define FORWARD_WINDOW 16384
+/* Ordered forwards of one stream must arrive in the order of their ids. */
+#define FORWARD_STREAMS 64
+
+/* The forwards taken from one incarnation of a peer. */
+struct forwards_taken {
+    uint64_t id_max;
+    /* A bit for each id up to the largest: it has arrived; it is a write that others may follow. */
+    uint64_t seen[FORWARD_WINDOW / 64];
+    uint64_t chainable[FORWARD_WINDOW / 64];
+    uint64_t stream_id_max[FORWARD_STREAMS];
+};
+
+/* The path of forwarded requests to a peer (node/router/forward_check.h). */
+struct peer_path {
+    node_id via;             /* The node that relays them; NODE_NONE = they go directly. */
+    node_id waits_via;       /* The path of the peer's last PEER_WAIT, which the answers take. */
+    uint32_t next_relay;     /* Place among the peers of the next node to be tried. */
+    bool is_wanted;          /* It is probed at the next look. */
+    uint64_t asked_at_ms;    /* First probe since the last answer; 0 = none is unanswered. */
+    uint64_t works_until_ms; /* The last answer counts until then. */
+};
+
+struct router_peer {
+    struct forwards_taken forwards;
+    struct peer_path path;
+};
+
+/* Of a shard, with or without a replica here. */
+struct router_shard {
+    struct list parked;       /* Requests that wait for a leader. */
+    struct list forwarded;    /* Requests sent to another node. */
+    raft_term leader_term;    /* The newest term in which a leader has said that it leads. */
+    hlc_time committed_time;  /* Of the newest entry that a leader has said is committed. */
+    uint64_t committed_at_ms; /* When a leader last said so. */
+};
+
+struct router_replica {
+    /* Requests, by their state (request_state.h). */
+    struct list proposed; /* Sorted by index; several of one index after a change of leader. */
+    struct list completing;
+    struct list reading; /* Sorted by ReadIndex context. */
+    struct list ready;
+    struct list due_reads;
+
+    raft_index handover_index; /* Of the last entry proposed here that moves keys. */
+    uint64_t tick_at_ms;       /* No entry that only advances shard time is proposed before. */
+    uint64_t read_at_ms;       /* Of the last read that could use a lease. */
+    bool missed_lease;         /* Reads may be waiting for a round that a lease would do for. */
+    /* The leader was at `confirmed_time` when the keyspace had last been changed in the map version
+     * `confirmed_for`: keys that came from other shards until then are there (causality.c). */
+    uint64_t confirmed_for;
+    hlc_time confirmed_time;
+};
+
+#endif

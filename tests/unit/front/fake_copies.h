@@ -1,0 +1,61 @@
+/* The fake node's leaderless shards. Part of fake_node.h. */
+#ifndef Q_TESTS_UNIT_FRONT_FAKE_COPIES_H
+#define Q_TESTS_UNIT_FRONT_FAKE_COPIES_H
+
+#include "node/leaderless/conflicts.h"
+#include "node/leaderless/copy_status.h"
+
+uint64_t node_conflict_total(const struct copies *copies)
+{
+    (void)copies;
+    return 2;
+}
+
+size_t node_conflict_count(const struct copies *copies)
+{
+    (void)copies;
+    return 1;
+}
+
+const struct node_conflict *node_conflict_at(const struct copies *copies, size_t place)
+{
+    static const struct node_conflict conflict = {.keyspace = 1,
+                                                  .wall_ms = 1700000000000,
+                                                  .won_by = 2,
+                                                  .won_ms = 1699999999999,
+                                                  .lost_by = 3,
+                                                  .lost_ms = 1699999999998,
+                                                  .key_size = 1,
+                                                  .value_size = 3,
+                                                  .key = "k",
+                                                  .value = "old"};
+    (void)copies;
+    (void)place;
+    return &conflict;
+}
+
+void node_copy_status(const struct copies *copies, size_t place, struct copy_status *out_status)
+{
+    (void)copies;
+    *out_status =
+        (struct copy_status){.group = (group_id)(place + 2),
+                             .is_whole = place == 0,
+                             .applied = {.count = 1, .entries = {{.hlc = 9, .origin = 3}}},
+                             .last_writes = {7}};
+}
+
+void node_copies_summary(const struct copies *copies, struct copies_summary *out_summary)
+{
+    (void)copies;
+    *out_summary = (struct copies_summary){
+        .count = 4,
+        .forgettable = 2,
+        .comparisons = 8,
+        .repairs = 1,
+        .differing = 5,
+        .waits_for = 3,
+        .peer_count = 1,
+        .peers = {{.node = 3, .operations = 12, .bytes = 3456, .age_ms = 7890}}};
+}
+
+#endif
