@@ -180,7 +180,7 @@ target_link_libraries(q_db PUBLIC q_core q_store q_wire q_base ${lua} m)
 # Replicas on different processors must compute the same positions and distances.
 file(GLOB geo_sources ${CMAKE_SOURCE_DIR}/src/db/types/geo*.c)
 set_source_files_properties(${geo_sources} PROPERTIES COMPILE_OPTIONS -ffp-contract=off)
-room(q_node src/node)
+room(q_node src/node src/compat/*/node)
 target_link_libraries(q_node PUBLIC q_db q_core q_store q_base)
 room(q_front src/front src/compat/*/front)
 target_link_libraries(q_front PUBLIC q_node q_wire ${JANSSON_LIBRARIES})

@@ -4,9 +4,10 @@
 #include "base/err.h"
 #include "base/hash.h"
 #include "base/os/heap.h"
+#include "compat/common/node/map_rebuild.h"
 #include "db/map_buf.h"
 #include "db/reply.h"
-#include "node/control/membership/map_rebuild.h"
+#include "node/control/membership/epoch_fence.h"
 #include "node/router/map_change.h"
 #include "sim/fault/awaited_call.h"
 #include "sim/world/clock.h"
@@ -191,7 +192,7 @@ static bool has_settled(const struct scenario *scenario)
     for (node_id id = 1; id <= scenario->count; id++) {
         const struct node *node = ward_node(&scenario->ward, id);
         if (map == NULL || !node_takes_part(node->groups) ||
-            node_map(node->ctx)->version != map->version || map_rebuild_holds_raft(node->control)) {
+            node_map(node->ctx)->version != map->version || epoch_fence_holds_raft(node->control)) {
             return false;
         }
     }

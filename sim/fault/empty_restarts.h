@@ -1,6 +1,6 @@
 /* A scenario of its own, run after some seeds: nodes that are configured as the profiles `sharded`
  * and `partitioned` restart with empty disks, often most voters of the cluster map at once
- * (node/control/membership/map_rebuild.h).
+ * (compat/common/node/map_rebuild.h).
  *
  * Before a loss the doomed nodes may commit a map that no survivor has seen; their messages arrive
  * in the middle of the rebuild. A survivor may be down or stalled for a while. During the rebuild

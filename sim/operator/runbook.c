@@ -4,7 +4,8 @@
  * removes the members whose disks are lost, and adds nodes if there are too few. It runs `recover`
  * only if a group has really lost the majority of its disks. The cluster must become whole.
  */
-#include "node/control/membership/map_rebuild.h"
+#include "compat/common/node/map_rebuild.h"
+#include "node/control/membership/epoch_fence.h"
 #include "sim/operator/session.h"
 
 #define CHECKER "repair"
@@ -199,7 +200,7 @@ static bool is_rebuilding(const struct fleet *fleet)
     for (node_id place = 1; place <= SIM_NODES_MAX; place++) {
         const struct node *node = ward_node(&fleet->ward, place);
         if (node != NULL && fleet_is_member(fleet, place) &&
-            map_rebuild_holds_raft(node->control)) {
+            epoch_fence_holds_raft(node->control)) {
             return true;
         }
     }

@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/os/heap.h"
+#include "compat/common/node/policy.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -202,6 +203,7 @@ int ward_start(struct ward *ward,
                               .peer_end = peer_end,
                               .log_start = log_start,
                               .flush = flush};
+    options.policy = &DIALECT_POLICY; /* Inert without the options of a profile. */
     return node_start(&options, &place->env, &place->node, error, error_size);
 }
 

@@ -1,6 +1,6 @@
 /* A dialect's wish that this node go on without the only other one of its cluster, because a client
- * has said that it is gone (node/offline/rescue_alone.h). The node has to be stopped for that, so
- * it is the server that does it; connections stay.
+ * has said that it is gone (compat/common/node/rescue_alone.h). The node has to be stopped for
+ * that, so it is the server that does it; connections stay.
  */
 #ifndef Q_FRONT_GOING_ALONE_H
 #define Q_FRONT_GOING_ALONE_H

@@ -7,10 +7,11 @@
 #include "node/control/map/map_exchange.h"
 #include "node/control/membership/about.h"
 #include "node/control/membership/claims.h"
+#include "node/control/membership/epoch_fence.h"
 #include "node/control/membership/hosting.h"
 #include "node/control/membership/joining.h"
-#include "node/control/membership/map_rebuild.h"
 #include "node/control/membership/membership.h"
+#include "node/control/membership/policy.h"
 #include "node/leaderless/copies.h"
 #include "node/leaderless/copy_rejoin.h"
 #include "node/leaderless/hints/hints.h"
@@ -146,10 +147,10 @@ static void receive_by_type(struct node *node,
     case PEER_INVITE:
     case PEER_JOIN_ANSWER:
     case PEER_CLAIM:
+    case PEER_PROBE:
+    case PEER_PROBE_ANSWER:
     case PEER_WHO: return;     /* receive_from_anybody. */
     case PEER_VERSION: return; /* upgrade_admits. */
-    case PEER_PROBE:
-    case PEER_PROBE_ANSWER: return; /* map_rebuild_intercepts. */
     case PEER_RAFT:
     case PEER_RAFT_BATCH: receive_raft(node->groups, from, header->type, r); return;
     case PEER_RESUME: resume_driver_question(node->groups, from, header, r); return;
@@ -226,6 +227,8 @@ static bool receive_from_anybody(struct node *node,
         joining_answered(node->control, r);
     } else if (header->type == PEER_CLAIM) {
         claims_receive(node->control, from, cluster_id, r);
+    } else if (header->type == PEER_PROBE || header->type == PEER_PROBE_ANSWER) {
+        policy_receive_probe(node->control, from, cluster_id, header, r);
     } else if (header->type == PEER_WHO) {
         joining_asked_who(node->control, r);
     } else if (header->type == PEER_MAP && is_ours && links_peer(node->links, from) == NULL) {
@@ -252,7 +255,7 @@ void node_receive(struct node *node, node_id from, uint64_t cluster_id, struct b
     if (node->ctx->booted && cluster_id != node_cluster_id(node->ctx)) {
         rescued_hear(node->control, from, cluster_id);
     }
-    if (map_rebuild_intercepts(node->control, from, cluster_id, &header, &r) ||
+    if (epoch_fence_refuses(node->control, from, cluster_id, &header, &r) ||
         receive_from_anybody(node, from, cluster_id, &header, &r)) {
         return;
     }

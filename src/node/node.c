@@ -5,10 +5,9 @@
 #include "node/context/context.h"
 #include "node/control/backup/cut.h"
 #include "node/control/control.h"
-#include "node/control/map/own_keyspace.h"
 #include "node/control/membership/hosting.h"
 #include "node/control/membership/joining.h"
-#include "node/control/rebalance/seating.h"
+#include "node/control/membership/policy.h"
 #include "node/events.h"
 #include "node/leaderless/copies.h"
 #include "node/links/peers.h"
@@ -48,9 +47,8 @@ void node_free(struct node *node)
     hosting_stop(node->control);
     requests_stop(node->router);
     map_change_stop(node->router);
-    seating_stop(node->control);
+    policy_stop(node->control);
     planning_stop(node->control);
-    own_keyspace_stop(node->control);
     cuts_stop(node->control);
     scan_snapshots_stop(node->router);
     snapshot_send_stop(node->groups);

@@ -3,7 +3,6 @@
 #include "base/check.h"
 #include "node/context/context.h"
 #include "node/control/membership/joining.h"
-#include "node/control/membership/map_rebuild.h"
 #include "node/control/membership/membership.h"
 #include "node/leaderless/copy_clock.h"
 #include "node/leaderless/copy_time.h"

@@ -7,18 +7,17 @@
 #include "node/control/health/sight.h"
 #include "node/control/lifecycle/lifecycle.h"
 #include "node/control/map/map_exchange.h"
-#include "node/control/map/own_keyspace.h"
 #include "node/control/map/root.h"
 #include "node/control/membership/about.h"
 #include "node/control/membership/claims.h"
+#include "node/control/membership/epoch_fence.h"
 #include "node/control/membership/hosting.h"
 #include "node/control/membership/joining.h"
-#include "node/control/membership/map_rebuild.h"
 #include "node/control/membership/membership.h"
+#include "node/control/membership/policy.h"
 #include "node/control/rebalance/placing.h"
 #include "node/control/rebalance/planning.h"
 #include "node/control/rebalance/resharding.h"
-#include "node/control/rebalance/seating.h"
 #include "node/leaderless/copies.h"
 #include "node/leaderless/copy_status.h"
 #include "node/leaderless/hints/hints.h"
@@ -91,9 +90,7 @@ static void start_groups(struct node *node)
     X(control, placing_turn, placing_deadline)                                                     \
     X(control, resharding_turn, resharding_deadline)                                               \
     X(control, planning_turn, planning_deadline)                                                   \
-    X(control, own_keyspace_turn, own_keyspace_deadline)                                           \
     X(control, retire_tick, retire_deadline)                                                       \
-    X(control, map_rebuild_turn, map_rebuild_deadline)                                             \
     X(copies, copies_turn, copies_deadline)                                                        \
     X(copies, hints_turn, hints_deadline)                                                          \
     X(links, broadcasts_turn, broadcasts_deadline)
@@ -101,7 +98,7 @@ static void start_groups(struct node *node)
 /* Requests may wait for a cluster, so these always run. */
 #define REQUEST_TASKS(X)                                                                           \
     X(router, map_change_turn, map_change_deadline)                                                \
-    X(control, seating_turn, seating_deadline)                                                     \
+    X(control, policy_turn, policy_deadline)                                                       \
     X(router, elsewhere_turn, elsewhere_deadline)                                                  \
     X(router, blocking_turn, blocking_deadline)                                                    \
     X(router, requests_tick, requests_deadline)
@@ -150,7 +147,7 @@ static uint64_t proposal_deadline(struct router *router, struct replica *replica
 static void collect(struct node *node)
 {
     bool in_time = true;
-    while (schedule_has_work(node->groups) && map_rebuild_holds_raft(node->control)) {
+    while (schedule_has_work(node->groups) && epoch_fence_holds_raft(node->control)) {
         (void)schedule_take(node->groups); /* All are touched again when the hold ends. */
     }
     while (in_time && node->ctx->failure == Q_OK && schedule_has_work(node->groups)) {
@@ -175,7 +172,7 @@ static void run_turn(struct node *node)
     node->ctx->now_ms = node->ctx->env->monotonic_ms(node->ctx->env->context);
     requests_begin_turn(node->router);
     gathering_turn(node->groups);
-    if (schedule_has_work(node->groups) && !map_rebuild_holds_raft(node->control)) {
+    if (schedule_has_work(node->groups) && !epoch_fence_holds_raft(node->control)) {
         give_head_start(node);
     }
     if (node->ctx->failure != Q_OK) {
@@ -189,8 +186,11 @@ static void run_turn(struct node *node)
         MEMBER_TASKS(RUN)
     }
     REQUEST_TASKS(RUN)
+    if (node->ctx->booted) {
+        epoch_fence_turn(node->control);
+    }
     collect(node);
-    if (node->ctx->failure == Q_OK && !map_rebuild_holds_raft(node->control)) {
+    if (node->ctx->failure == Q_OK && !epoch_fence_holds_raft(node->control)) {
         root_turn(node->control);
     }
     if (node->ctx->failure == Q_OK) {
@@ -204,7 +204,9 @@ void node_turn(struct node *node)
     scripting_begin_turn(node->router);
     run_turn(node);
     scripting_end_turn(node->router);
-    seating_end_own_removal(node->control);
+    if (node->ctx->failure != Q_OK) {
+        policy_failed(node->control);
+    }
 }
 
 uint64_t node_next_deadline(const struct node *node)

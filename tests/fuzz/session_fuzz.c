@@ -8,6 +8,7 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "base/prng.h"
+#include "compat/common/node/rescue_alone.h"
 #include "db/reply.h"
 #include "db/transaction.h"
 #include "front/resp/resp_swap.h"

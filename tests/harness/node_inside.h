@@ -2,6 +2,7 @@
 #ifndef Q_S_HARNESS_NODE_INSIDE_H
 #define Q_S_HARNESS_NODE_INSIDE_H
 
+#include "compat/common/node/seating.h"
 #include "node/context/context.h"
 #include "node/control/disaster/rescued.h"
 #include "node/control/health/private.h"
@@ -16,7 +17,6 @@
 #include "node/control/rebalance/placing.h"
 #include "node/control/rebalance/planning.h"
 #include "node/control/rebalance/private.h"
-#include "node/control/rebalance/seating.h"
 #include "node/control/state.h"
 #include "node/leaderless/copy_clock.h"
 #include "node/leaderless/private.h"

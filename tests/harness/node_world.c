@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
+#include "compat/common/node/policy.h"
 
 enum peer_message_type world_message_type(const struct world_message *message)
 {
@@ -177,6 +178,7 @@ int world_try_start(struct world *world, node_id id, char *error, size_t error_s
     }
     place->env.files = place->node_files != NULL ? place->node_files : place->files;
     place->env.engine = place->node_engine != NULL ? place->node_engine : place->engine;
+    options.policy = &DIALECT_POLICY;
     const int err = node_start(&options, &place->env, &place->node, error, error_size);
     if (err == Q_OK) {
         if (world->dials) {

@@ -115,10 +115,10 @@ struct node_options {
      * they remember of it. It still asks, and stops when its directory is an old copy. */
     bool resume_alone;
     /* Of two nodes, one that cannot remove the other for want of its vote may go on without it:
-     * node/offline/rescue_alone.h. */
+     * compat/common/node/rescue_alone.h. */
     bool goes_on_alone;
     /* An empty node at a member's address replaces it at once, and the cluster map is rebuilt when
-     * such nodes were its majority: node/control/membership/map_rebuild.h. The same on all nodes.
+     * such nodes were its majority: compat/common/node/map_rebuild.h. The same on all nodes.
      */
     bool rebuilds_map;
     uint16_t rebuild_version; /* The cluster version that this needs, if later than 2. */
@@ -130,7 +130,9 @@ struct node_options {
     /* The nonce of the first cell of its process (core/cluster/processes.h); 0 = it is that one. */
     uint64_t first_cell;
     char zone[CLUSTER_NAME_SIZE_MAX]; /* For the spread of replicas; may be empty. */
-    bool is_in_jar;          /* It is looked at, and will not run: node/offline/rescue_jar.h. */
+    bool is_in_jar; /* It is looked at, and will not run: node/offline/rescue_jar.h. */
+    /* Borrowed; NULL = none. `own`, `rebuilds_map` and `joins_formed` need one. */
+    const struct node_policy *policy;
     struct own_keyspace own; /* That the cluster is to have besides the first one. */
     /* For tests: the node behaves like a program that supports no newer cluster version than this;
      * 0 = CLUSTER_VERSION_MAX. */

@@ -8,8 +8,8 @@
 #include "node/control/map/events.h"
 #include "node/control/map/root.h"
 #include "node/control/membership/claims.h"
-#include "node/control/membership/map_rebuild.h"
 #include "node/control/membership/membership.h"
+#include "node/control/membership/policy.h"
 #include "node/control/rebalance/placing.h"
 #include "node/control/rebalance/planning.h"
 #include "node/control/rebalance/resharding.h"
@@ -64,7 +64,7 @@ int control_start(struct control *control, char *error, size_t error_size)
         err = boot_driver_start(control, error, error_size);
     }
     if (err == Q_OK) {
-        err = map_rebuild_start(control, error, error_size);
+        err = policy_start(control, error, error_size);
     }
     if (err == Q_OK) {
         err = claims_start(control, error, error_size);

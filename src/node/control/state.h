@@ -36,7 +36,8 @@ struct control {
     struct lifecycle *lifecycle;
     struct rescued *rescued; /* NULL = the directory has never been recovered. */
     struct membership *membership;
-    struct cuts *cuts; /* NULL = nobody has asked for a backup. */
+    struct policy_state *policy; /* NULL = the node has no policy (membership/policy.h). */
+    struct cuts *cuts;           /* NULL = nobody has asked for a backup. */
 };
 
 #endif

@@ -4,6 +4,7 @@
 #include "base/limits.h"
 #include "base/os/log.h"
 #include "cli/text_file.h"
+#include "compat/common/node/policy.h"
 #include "compat/common/server/profile.h"
 #include "compat/replicas/front/replicas.h"
 #include "core/cluster/map.h"
@@ -497,6 +498,7 @@ static bool read_profile_ports(const struct options *options,
     }
     (void)address_parse(options_text(options, "peer"), &config->peer); /* It was checked. */
     config->profile = profile->name;
+    config->node.policy = &DIALECT_POLICY;
     config->node.own = start->own_keyspace;
     config->partition_size = start->partition_size;
     config->starts_over = profile->starts_over;

@@ -1,12 +1,12 @@
-/* Stops the node, has its directory go on as a cluster of its own (node/offline/rescue_alone.h),
- * and starts it again, while the clients stay connected.
+/* Stops the node, has its directory go on as a cluster of its own
+ * (compat/common/node/rescue_alone.h), and starts it again, while the clients stay connected.
  */
 #include "base/err.h"
 #include "base/os/clock.h"
 #include "base/os/log.h"
+#include "compat/common/node/rescue_alone.h"
 #include "front/going_alone.h"
 #include "node/control/health/sight.h"
-#include "node/offline/rescue_alone.h"
 #include "server/server_private.h"
 
 #include <stdio.h>

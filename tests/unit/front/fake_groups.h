@@ -2,6 +2,7 @@
 #ifndef Q_TESTS_UNIT_FRONT_FAKE_GROUPS_H
 #define Q_TESTS_UNIT_FRONT_FAKE_GROUPS_H
 
+#include "compat/common/node/rescue_alone.h"
 #include "harness/fake_claims.h"
 #include "harness/fake_peers.h"
 #include "harness/fake_probe.h"

@@ -1,9 +1,9 @@
 #include "compat/common/front/view.h"
 
 #include "base/check.h"
+#include "compat/common/node/map_rebuild.h"
 #include "node/control/health/routing.h"
 #include "node/control/health/sight.h"
-#include "node/control/membership/map_rebuild.h"
 #include "node/node_status.h"
 
 #include <stdio.h>

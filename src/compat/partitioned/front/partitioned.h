@@ -8,7 +8,7 @@
  * docs/reference/dialects.md has the whole contract. A partition is a shard of a leaderless
  * keyspace of the dialect's own, its id the shard's label, or its index in a keyspace placed by
  * mod; which replicas a shard has is said here (dialects/partitioning) and done by
- * node/control/rebalance/seating. `causal_payload` is a token of the engine.
+ * compat/common/node/seating. `causal_payload` is a token of the engine.
  */
 #ifndef Q_COMPAT_PARTITIONED_FRONT_PARTITIONED_H
 #define Q_COMPAT_PARTITIONED_FRONT_PARTITIONED_H

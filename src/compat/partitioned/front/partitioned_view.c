@@ -5,7 +5,7 @@
  *   add     invite it -> give it a seat, maybe in a new partition
  *   remove  take it out of its partition -> dissolve one, if there are too many now
  *
- * Each arrow is a wish to node/control/rebalance/seating, which ends when the replicas are where
+ * Each arrow is a wish to compat/common/node/seating, which ends when the replicas are where
  * they are to be and have what they are to have; so the client, who gets its answer then, finds all
  * keys moved. A node leaves its partition before others move: it may be dead already, and no
  * reshard is possible while a replica is silent. For one that was alone this node stands in, with
@@ -18,6 +18,7 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "compat/common/front/view.h"
+#include "compat/common/node/rescue_alone.h"
 #include "compat/partitioned/front/partitioned.h"
 #include "front/going_alone.h"
 #include "front/http/http_answer.h"

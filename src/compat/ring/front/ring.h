@@ -10,7 +10,7 @@
 #ifndef Q_COMPAT_RING_FRONT_RING_H
 #define Q_COMPAT_RING_FRONT_RING_H
 
-#include "node/control/map/own_keyspace.h"
+#include "compat/common/node/own_keyspace.h"
 
 #define RING_SERVERS  4
 #define RING_REPLICAS 3

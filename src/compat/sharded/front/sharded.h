@@ -8,10 +8,10 @@
 #ifndef Q_COMPAT_SHARDED_FRONT_SHARDED_H
 #define Q_COMPAT_SHARDED_FRONT_SHARDED_H
 
+#include "compat/common/node/own_keyspace.h"
+#include "compat/common/node/seating.h"
 #include "front/http/http_session.h"
 #include "front/http/json_scan.h"
-#include "node/control/map/own_keyspace.h"
-#include "node/control/rebalance/seating.h"
 
 #include <jansson.h>
 

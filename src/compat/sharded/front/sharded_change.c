@@ -1,15 +1,16 @@
 /* Changes of the view and of the shards, from the request to the answer: it comes when the replicas
- * are where they are to be, and the other nodes know it (node/control/rebalance/seating.h). What is
+ * are where they are to be, and the other nodes know it (compat/common/node/seating.h). What is
  * to be where is decided in sharded_plan.c. */
 #include "base/check.h"
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "compat/common/front/view.h"
+#include "compat/common/node/rescue_alone.h"
+#include "compat/common/node/reservation.h"
 #include "compat/sharded/front/sharded.h"
 #include "front/going_alone.h"
 #include "front/http/http_answer.h"
 #include "node/control/health/sight.h"
-#include "node/control/rebalance/reservation.h"
 
 #include <stdio.h>
 

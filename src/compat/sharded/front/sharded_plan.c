@@ -1,5 +1,5 @@
 /* Who is to be in which shard after a change, given who is alive: the plans of
- * node/control/rebalance/seating.h.
+ * compat/common/node/seating.h.
  *
  * A shard cannot take a new member or be resharded while it waits for a silent replica. The two
  * requests that restore fault tolerance, reshard and add-member, therefore first evict the replicas
@@ -8,9 +8,9 @@
  */
 #include "base/err.h"
 #include "compat/common/front/view.h"
+#include "compat/common/node/reservation.h"
 #include "compat/sharded/front/sharded.h"
 #include "node/control/health/sight.h"
-#include "node/control/rebalance/reservation.h"
 
 #include <stdio.h>
 

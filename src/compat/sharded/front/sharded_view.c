@@ -1,11 +1,11 @@
 /* What the dialect `sharded` tells of the view and the shards, and the way to their changes. */
 #include "compat/common/front/view.h"
+#include "compat/common/node/reservation.h"
 #include "compat/sharded/front/sharded.h"
 #include "db/reply.h"
 #include "front/acl/http_access.h"
 #include "front/http/http_answer.h"
 #include "node/control/health/reachability.h"
-#include "node/control/rebalance/reservation.h"
 
 #include <stdio.h>
 

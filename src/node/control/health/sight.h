@@ -20,10 +20,6 @@ bool node_may_answer(const struct control *control, node_id id);
 /* A majority of group 0's voters may answer. Without one a leader that lost its followers would
  * take a change of the map, and nobody could say what becomes of it. */
 bool node_sees_majority(const struct control *control);
-/* `lost` is the only other member, and the only one that votes on the cluster map; and this node
- * may go on without it (node/offline/rescue_alone.h) when it was silent for ALONE_SILENCE_MS. */
-#define ALONE_SILENCE_MS 3000
-bool node_can_go_on_alone(const struct node_context *ctx, node_id lost);
 /* The cluster that this node went on from, 0 = none. What its clients have seen there counts. */
 uint64_t node_former_cluster(const struct control *control);
 /* Leaderless shards do so some time after a start only. */

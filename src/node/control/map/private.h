@@ -7,8 +7,7 @@
 struct metadata {
     struct root *root; /* Owned; NULL = there was nothing to do yet. */
     struct map_exchange exchange;
-    struct own_asking *own_asking; /* Owned; NULL = the cluster never lacked options.own here. */
-    struct events *events;         /* Owned; NULL = there was no map yet. */
+    struct events *events; /* Owned; NULL = there was no map yet. */
 };
 
 #endif

@@ -4,11 +4,12 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
+#include "core/cluster/epoch.h"
 #include "db/map_buf.h"
 #include "node/context/context.h"
 #include "node/control/membership/about.h"
 #include "node/control/membership/invite.h"
-#include "node/control/membership/map_rebuild.h"
+#include "node/control/membership/policy.h"
 #include "node/control/membership/private.h"
 #include "node/control/state.h"
 #include "node/links/join_message.h"
@@ -327,24 +328,19 @@ static bool displace(struct wish *wish,
                      const struct join_wish *asked)
 {
     struct control *control = wish->control;
-    const struct peer *peer = links_peer(control->links, holder->id);
-    if (!map_rebuild_is_enabled(control->ctx) || peer == NULL || asked->node.first_cell != 0 ||
-        holder->state == CLUSTER_NODE_REMOVING) {
+    const enum displacement verdict =
+        asked->node.first_cell == 0 ? policy_displacement(control, holder) : DISPLACEMENT_NONE;
+    if (verdict == DISPLACEMENT_NONE) {
         return false;
     }
-    if (!map_rebuild_is_displaced(control, holder)) {
-        const bool is_heard = !peer->may_have_restarted &&
-                              links_silent_ms(control->links, holder->id) < HOSTING_WATCHED_MS;
-        if (!is_heard) {
-            wish->nonce = 0;
-            roll_call_ask_one(control, holder);
-        }
-        return !is_heard;
+    if (verdict == DISPLACEMENT_PENDING) {
+        wish->nonce = 0; /* It asks again. */
+        return true;
     }
-    if (map_rebuild_text(control)[0] != '\0') {
+    if (policy_waiting_text(control)[0] != '\0') {
         wish->answer.nonce = wish->nonce;
         (void)snprintf(wish->answer.text, sizeof wish->answer.text, "%s",
-                       map_rebuild_text(control));
+                       policy_waiting_text(control));
         tell_answer(wish);
     }
     const struct cluster_command command = {.kind = CLUSTER_COMMAND_DISPLACE,

@@ -9,7 +9,7 @@
 #include "node/context/context.h"
 #include "node/control/lifecycle/lifecycle.h"
 #include "node/control/membership/founding_file.h"
-#include "node/control/membership/map_rebuild.h"
+#include "node/control/membership/policy.h"
 #include "node/control/membership/private.h"
 #include "node/control/state.h"
 #include "node/links/peer_message.h"

@@ -7,7 +7,7 @@
 #include "node/control/membership/about.h"
 #include "node/control/membership/hosting.h"
 #include "node/control/membership/joining.h"
-#include "node/control/membership/map_rebuild.h"
+#include "node/control/membership/policy.h"
 #include "node/control/membership/private.h"
 #include "node/control/state.h"
 
@@ -23,7 +23,6 @@ void membership_init(struct control *control)
 void membership_deinit(struct control *control)
 {
     about_book_free(control->membership->about);
-    map_rebuild_stop(control);
     heap_free(control->membership);
 }
 
@@ -31,7 +30,7 @@ void membership_text(const struct control *control, char *out, size_t size)
 {
     joining_text(control, out, size);
     if (out[0] == '\0') {
-        (void)snprintf(out, size, "%s", map_rebuild_text(control));
+        (void)snprintf(out, size, "%s", policy_waiting_text(control));
     }
     if (control->membership->has_boot && out[0] == '\0') {
         (void)boot_text(&control->membership->boot, control->ctx->now_ms, out, size);
@@ -45,4 +44,9 @@ struct node_origin node_origin(const struct control *control)
                                 .is_first_start = control->ctx->incarnation_before == 0,
                                 .is_founder = control->ctx->identity.map.version > 0,
                                 .is_recovered = control->rescued != NULL};
+}
+
+bool membership_has_list(const struct control *control)
+{
+    return control->membership->has_boot;
 }

@@ -9,6 +9,8 @@ struct known_cluster;
 
 void membership_init(struct control *control);
 void membership_deinit(struct control *control);
+/* The node is a founder, or wants to be one. */
+bool membership_has_list(const struct control *control);
 /* What the node waits for to become a member, terminated; empty when it is one. */
 void membership_text(const struct control *control, char *out, size_t size);
 

@@ -42,9 +42,9 @@ struct membership {
     bool has_boot; /* `boot` runs: this node is a founder, or wants to be one. */
     struct joining joining;
     struct claims claims;
-    struct hosting *hosting;         /* Owned. */
-    struct about_book *about;        /* Owned. */
-    struct map_rebuild *map_rebuild; /* Owned. */
+    struct hosting *hosting;  /* Owned. */
+    struct about_book *about; /* Owned. */
+    bool was_holding_raft;    /* In the last turn (epoch_fence.h). */
 };
 
 #endif

@@ -9,7 +9,6 @@
 #include "node/control/rebalance/placing.h"
 #include "node/control/rebalance/private.h"
 #include "node/control/rebalance/resharding.h"
-#include "node/control/rebalance/seating.h"
 #include "node/control/state.h"
 #include "node/links/peers.h"
 #include "node/raft/groups.h"
@@ -269,7 +268,6 @@ void node_move_status(const struct control *control, struct node_move_status *ou
 void rebalance_init(struct control *control)
 {
     control->rebalance = heap_alloc(sizeof *control->rebalance);
-    seating_init(control);
     placing_init(control);
     resharding_init(control);
 }

@@ -26,7 +26,6 @@ struct rebalance {
     struct placings placing;
     struct reshardings resharding;
     struct planning *planning; /* Owned; NULL = nothing was planned here yet. */
-    struct list seatings; /* Wishes of where replicas are to be (node/control/rebalance/seating). */
 };
 
 #endif

@@ -12,13 +12,13 @@
  * From then on it is a keyspace as any other, and a TARGET command moves its replicas. Once dropped
  * it is made anew, empty.
  */
-#ifndef Q_NODE_CONTROL_MAP_OWN_KEYSPACE_H
-#define Q_NODE_CONTROL_MAP_OWN_KEYSPACE_H
+#ifndef Q_COMPAT_COMMON_NODE_OWN_KEYSPACE_H
+#define Q_COMPAT_COMMON_NODE_OWN_KEYSPACE_H
 
 #include "node/context/options.h"
 #include "node/parts.h"
 
-/* node.c calls these: once per turn; the next time something is to be done; at the end. */
+/* policy.c calls these: once per turn; the next time something is to be done; at the end. */
 void own_keyspace_turn(struct control *control);
 uint64_t own_keyspace_deadline(const struct control *control);
 void own_keyspace_stop(struct control *control);

@@ -1,8 +1,9 @@
-#include "node/control/membership/map_rebuild.h"
+#include "compat/common/node/map_rebuild.h"
 
 #include "base/check.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
+#include "compat/common/node/private.h"
 #include "core/cluster/boot/boot.h"
 #include "core/cluster/text.h"
 #include "db/map_buf.h"
@@ -11,7 +12,6 @@
 #include "node/control/lifecycle/lifecycle.h"
 #include "node/control/map/map_exchange.h"
 #include "node/control/map/root.h"
-#include "node/control/membership/private.h"
 #include "node/control/state.h"
 #include "node/links/peers.h"
 #include "node/raft/groups.h"
@@ -29,7 +29,6 @@ struct map_rebuild {
     struct roll_call roll_call;
     uint64_t promise_version; /* The promise binds while the node has this map. */
     struct node_set promise;
-    bool was_holding;
     uint64_t look_at_ms;
     uint64_t calling_since_ms;    /* All members are probed; 0 = they are not. */
     uint64_t leaderless_since_ms; /* 0 = every group here that matters has a leader. */
@@ -60,7 +59,7 @@ static const struct whole_file kind = {.path = MAP_REBUILD_PATH,
 int map_rebuild_start(struct control *control, char *error, size_t error_size)
 {
     struct map_rebuild *rebuild = heap_alloc(sizeof *rebuild);
-    control->membership->map_rebuild = rebuild;
+    control->policy->map_rebuild = rebuild;
     if (!control->ctx->options.rebuilds_map || control->ctx->identity.cluster_id == 0) {
         return Q_OK;
     }
@@ -86,19 +85,19 @@ int map_rebuild_start(struct control *control, char *error, size_t error_size)
 
 void map_rebuild_stop(struct control *control)
 {
-    heap_free(control->membership->map_rebuild);
-    control->membership->map_rebuild = NULL;
+    heap_free(control->policy->map_rebuild);
+    control->policy->map_rebuild = NULL;
 }
 
 static bool has_promised(const struct control *control)
 {
-    return control->membership->map_rebuild->promise_version == control->ctx->view.map->version;
+    return control->policy->map_rebuild->promise_version == control->ctx->view.map->version;
 }
 
 const struct node_set *map_rebuild_promise(const struct control *control)
 {
     static const struct node_set none;
-    return has_promised(control) ? &control->membership->map_rebuild->promise : &none;
+    return has_promised(control) ? &control->policy->map_rebuild->promise : &none;
 }
 
 static int store_promise(struct node_context *ctx, const struct node_set *promise)
@@ -132,95 +131,27 @@ bool map_rebuild_fence(struct control *control, const struct node_set *members)
         node_fail(control->ctx, err, "storing the file " MAP_REBUILD_PATH " failed");
         return false;
     }
-    control->membership->map_rebuild->promise = promise;
-    control->membership->map_rebuild->promise_version = control->ctx->view.map->version;
-    control->membership->map_rebuild->look_at_ms = control->ctx->now_ms;
+    control->policy->map_rebuild->promise = promise;
+    control->policy->map_rebuild->promise_version = control->ctx->view.map->version;
+    control->policy->map_rebuild->look_at_ms = control->ctx->now_ms;
     return true;
 }
 
 struct roll_call *map_rebuild_roll_call(const struct control *control)
 {
-    return &control->membership->map_rebuild->roll_call;
+    return &control->policy->map_rebuild->roll_call;
 }
 
-/* ---- fencing ---- */
-
-/* The replica of group 0, if its term or its log is of an earlier epoch than the map. */
-static struct replica *stale_root(const struct control *control)
+void map_rebuild_receive_probe(struct control *control,
+                               node_id from,
+                               uint64_t cluster_id,
+                               const struct peer_header *header,
+                               struct reader *r)
 {
-    const raft_term floor = cluster_epoch_term(control->ctx->view.map);
-    struct replica *root = floor > 0 ? groups_replica(control->groups, CLUSTER_GROUP_ROOT) : NULL;
-    if (root == NULL || snapshot_is_installing(root)) {
-        return NULL;
-    }
-    const raft_term last_term = raft_log_last_term(&root->raft.log);
-    return root->raft.hard.term < floor || (last_term != 0 && last_term < floor) ? root : NULL;
-}
-
-bool map_rebuild_holds_raft(const struct control *control)
-{
-    return has_promised(control) || stale_root(control) != NULL;
-}
-
-static bool is_of_raft(enum peer_message_type type)
-{
-    return type == PEER_RAFT || type == PEER_RAFT_BATCH || type == PEER_SNAPSHOT_CHUNK ||
-           type == PEER_SNAPSHOT_ACK;
-}
-
-static bool is_fenced(const struct control *control, node_id id)
-{
-    return node_set_has(map_rebuild_promise(control), id) ||
-           cluster_node_is_lost(cluster_map_node(control->ctx->view.map, id));
-}
-
-/* Of a message from this cluster. Whoever is refused may still fetch the map, which tells it. */
-static bool is_refused(struct control *control,
-                       node_id from,
-                       const struct peer_header *header,
-                       struct reader *r)
-{
-    const enum peer_message_type type = header->type;
-    const bool is_ignored = is_fenced(control, from);
-    const bool is_same_epoch =
-        cluster_epoch_of(header->map_version) == cluster_epoch_of(control->ctx->view.map->version);
-    if (!is_ignored && is_same_epoch) {
-        const bool is_strange_map = type == PEER_MAP && links_peer(control->links, from) == NULL;
-        return is_strange_map ? has_promised(control)
-                              : is_of_raft(type) && map_rebuild_holds_raft(control);
-    }
-    if (type == PEER_MAP_ASK) {
-        map_asked(control, from, r);
-    }
-    if (is_ignored || (has_promised(control) && links_peer(control->links, from) == NULL)) {
-        return true;
-    }
-    if (type == PEER_MAP) {
-        map_answered(control, r);
-    }
-    map_heard(control, from, header->map_version);
-    return true;
-}
-
-bool map_rebuild_intercepts(struct control *control,
-                            node_id from,
-                            uint64_t cluster_id,
-                            const struct peer_header *header,
-                            struct reader *r)
-{
-    const enum peer_message_type type = header->type;
-    if (control->ctx->booted && cluster_id == node_cluster_id(control->ctx) && type != PEER_HELLO &&
-        type != PEER_JOIN && is_refused(control, from, header, r)) {
-        return true;
-    }
-    if (type != PEER_PROBE && type != PEER_PROBE_ANSWER) {
-        return false;
-    }
     if (control->ctx->booted ? map_rebuild_is_enabled(control->ctx)
                              : control->ctx->options.rebuilds_map) {
         roll_call_receive(control, from, cluster_id, header, r);
     }
-    return true;
 }
 
 /* ---- who is left ---- */
@@ -245,7 +176,7 @@ bool map_rebuild_is_displaced(const struct control *control, const struct cluste
 /* Of a member that does not answer: an operator has removed it, or has only announced it. */
 static bool is_written_off(const struct control *control, const struct cluster_node *member)
 {
-    const uint64_t since_ms = control->membership->map_rebuild->calling_since_ms;
+    const uint64_t since_ms = control->policy->map_rebuild->calling_since_ms;
     const bool is_announced =
         member->state == CLUSTER_NODE_JOINING && member->nonce == cluster_vacant_nonce(member->id);
     return (member->state == CLUSTER_NODE_REMOVING || is_announced) && since_ms != 0 &&
@@ -311,7 +242,7 @@ struct damage {
 
 static struct damage assess(struct control *control, const struct node_set *lost)
 {
-    struct map_rebuild *rebuild = control->membership->map_rebuild;
+    struct map_rebuild *rebuild = control->policy->map_rebuild;
     const struct cluster_map *map = control->ctx->view.map;
     const uint64_t since_ms =
         rebuild->leaderless_since_ms != 0 ? rebuild->leaderless_since_ms : control->ctx->now_ms;
@@ -374,7 +305,7 @@ static void explain_keyspaces(const struct cluster_map *map, uint64_t keyspaces,
 
 static void explain(struct control *control, const struct census *census, uint64_t stuck_keyspaces)
 {
-    struct map_rebuild *rebuild = control->membership->map_rebuild;
+    struct map_rebuild *rebuild = control->policy->map_rebuild;
     if (control->ctx->now_ms < rebuild->calling_since_ms + QUIET_MS) {
         return;
     }
@@ -392,7 +323,7 @@ static void explain(struct control *control, const struct census *census, uint64
 
 const char *map_rebuild_text(const struct control *control)
 {
-    return control->membership->map_rebuild->text;
+    return control->policy->map_rebuild->text;
 }
 
 /* ---- the turn ---- */
@@ -431,7 +362,7 @@ static void go_on(struct control *control, const struct census *census)
 
 static void look(struct control *control)
 {
-    struct map_rebuild *rebuild = control->membership->map_rebuild;
+    struct map_rebuild *rebuild = control->policy->map_rebuild;
     struct census census;
     take_census(control, &census);
     const struct node_set none = {0};
@@ -458,28 +389,17 @@ static void look(struct control *control)
 
 void map_rebuild_turn(struct control *control)
 {
-    struct map_rebuild *rebuild = control->membership->map_rebuild;
+    struct map_rebuild *rebuild = control->policy->map_rebuild;
     if (control->ctx->now_ms >= map_rebuild_deadline(control)) {
         rebuild->look_at_ms = control->ctx->now_ms + ROLL_CALL_EVERY_MS;
         if (map_rebuild_is_enabled(control->ctx)) {
             look(control);
         }
     }
-    struct replica *root = control->ctx->failure == Q_OK ? stale_root(control) : NULL;
-    if (root != NULL) {
-        groups_begin_anew(control, root, cluster_epoch_term(control->ctx->view.map));
-    }
-    const bool holds = map_rebuild_holds_raft(control);
-    for (size_t i = 0; i < groups_replica_count(control->groups) && !holds &&
-                       (rebuild->was_holding || root != NULL);
-         i++) {
-        replica_touch(groups_replica_at(control->groups, i));
-    }
-    rebuild->was_holding = holds;
 }
 
 uint64_t map_rebuild_deadline(const struct control *control)
 {
-    return control->ctx->options.rebuilds_map ? control->membership->map_rebuild->look_at_ms
+    return control->ctx->options.rebuilds_map ? control->policy->map_rebuild->look_at_ms
                                               : UINT64_MAX;
 }

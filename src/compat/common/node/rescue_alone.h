@@ -14,10 +14,11 @@
  * The file is the decision. Before it is durable nothing has happened; from then on no start comes
  * past the rest, whose every step can be done again, and which follows from the survey alone.
  */
-#ifndef Q_NODE_OFFLINE_RESCUE_ALONE_H
-#define Q_NODE_OFFLINE_RESCUE_ALONE_H
+#ifndef Q_COMPAT_COMMON_NODE_RESCUE_ALONE_H
+#define Q_COMPAT_COMMON_NODE_RESCUE_ALONE_H
 
 #include "node/control/disaster/rescue.h"
+#include "node/parts.h"
 
 #define ALONE_PATH     "alone"
 #define ALONE_PATH_NEW "alone.new"
@@ -28,5 +29,10 @@ int rescue_alone_decide(const struct rescue_disk *disk, char *error, size_t erro
 /* Before each start: does what was decided, if anything was. Q_OK, or an error with its text: then
  * no node may start. */
 int rescue_alone_finish(const struct rescue_disk *disk, char *error, size_t error_size);
+
+/* `lost` is the only other member, and the only one that votes on the cluster map; and this node
+ * may go on without it when it was silent for ALONE_SILENCE_MS. */
+#define ALONE_SILENCE_MS 3000
+bool node_can_go_on_alone(const struct node_context *ctx, node_id lost);
 
 #endif

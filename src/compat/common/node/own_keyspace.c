@@ -1,11 +1,11 @@
-#include "node/control/map/own_keyspace.h"
+#include "compat/common/node/own_keyspace.h"
 
 #include "base/check.h"
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
+#include "compat/common/node/private.h"
 #include "node/context/context.h"
-#include "node/control/map/private.h"
 #include "node/control/state.h"
 #include "node/router/map_change.h"
 
@@ -126,10 +126,10 @@ void own_keyspace_turn(struct control *control)
     if (!is_wanted(control->ctx)) {
         return;
     }
-    if (control->metadata->own_asking == NULL) {
-        control->metadata->own_asking = heap_alloc(sizeof *control->metadata->own_asking);
+    if (control->policy->own_asking == NULL) {
+        control->policy->own_asking = heap_alloc(sizeof *control->policy->own_asking);
     }
-    struct own_asking *asking = control->metadata->own_asking;
+    struct own_asking *asking = control->policy->own_asking;
     if (!asking->is_under_way && control->ctx->now_ms >= asking->ask_at_ms) {
         asking->ask_at_ms = control->ctx->now_ms + AGAIN_MS;
         ask(control, asking);
@@ -138,13 +138,13 @@ void own_keyspace_turn(struct control *control)
 
 uint64_t own_keyspace_deadline(const struct control *control)
 {
-    const struct own_asking *asking = control->metadata->own_asking;
+    const struct own_asking *asking = control->policy->own_asking;
     return asking == NULL || asking->is_under_way || !is_wanted(control->ctx) ? UINT64_MAX
                                                                               : asking->ask_at_ms;
 }
 
 void own_keyspace_stop(struct control *control)
 {
-    heap_free(control->metadata->own_asking);
-    control->metadata->own_asking = NULL;
+    heap_free(control->policy->own_asking);
+    control->policy->own_asking = NULL;
 }

@@ -1,14 +1,13 @@
-#include "node/control/membership/roll_call.h"
+#include "compat/common/node/roll_call.h"
 
 #include "base/check.h"
+#include "compat/common/node/map_rebuild.h"
 #include "core/cluster/boot/known_cluster.h"
 #include "node/context/context.h"
 #include "node/control/map/map_exchange.h"
 #include "node/control/membership/claims.h"
 #include "node/control/membership/joining.h"
-#include "node/control/membership/map_rebuild.h"
 #include "node/control/membership/membership.h"
-#include "node/control/membership/private.h"
 #include "node/control/state.h"
 #include "node/links/join_message.h"
 #include "node/links/peers.h"
@@ -138,7 +137,7 @@ static void learn_of_cluster(struct control *control,
                              uint64_t cluster_id,
                              const struct probe *probe)
 {
-    if (control->membership->has_boot) {
+    if (membership_has_list(control)) {
         boot_driver_claimed(control, &(struct known_cluster){cluster_id, probe->sender});
     } else if (control->ctx->options.invited_only) {
         uint8_t body[WHO_SIZE_MAX];

@@ -1,8 +1,8 @@
-/* node/control/membership/roll_call_message: seeded round trips, and what the readers refuse. */
+/* compat/common/node/roll_call_message: seeded round trips, and what the readers refuse. */
 #include "base/err.h"
 #include "base/prng.h"
+#include "compat/common/node/roll_call_message.h"
 #include "harness/test.h"
-#include "node/control/membership/roll_call_message.h"
 
 static struct node_set random_set(struct prng *prng)
 {

@@ -2,12 +2,12 @@
  * time the next start finds one cluster or the other, whole, and nothing is missing.
  */
 #include "base/err.h"
+#include "compat/common/node/rescue_alone.h"
 #include "harness/fault_run.h"
 #include "harness/fault_world.h"
 #include "harness/node_inside.h"
 #include "harness/rescue_world.h"
 #include "node/control/health/sight.h"
-#include "node/offline/rescue_alone.h"
 
 /* Of the interrupted ones so many are looked at by running the node. */
 #define STRIDE 12

@@ -4,8 +4,8 @@
  * node that asks to join from that address takes the seat as a late founder does, so this needs
  * cluster version 2. A node there that waits to be invited is invited.
  */
-#ifndef Q_NODE_CONTROL_REBALANCE_RESERVATION_H
-#define Q_NODE_CONTROL_REBALANCE_RESERVATION_H
+#ifndef Q_COMPAT_COMMON_NODE_RESERVATION_H
+#define Q_COMPAT_COMMON_NODE_RESERVATION_H
 
 #include "node/router/map_change.h"
 

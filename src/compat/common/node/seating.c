@@ -1,11 +1,11 @@
-#include "node/control/rebalance/seating.h"
+#include "compat/common/node/seating.h"
 
 #include "base/check.h"
 #include "base/err.h"
+#include "compat/common/node/private.h"
+#include "compat/common/node/reservation.h"
 #include "node/context/context.h"
 #include "node/control/health/sight.h"
-#include "node/control/rebalance/private.h"
-#include "node/control/rebalance/reservation.h"
 #include "node/control/state.h"
 #include "node/links/peers.h"
 #include "node/raft/liveness.h"
@@ -392,27 +392,21 @@ static void step(struct seating *seating)
     }
 }
 
-void seating_init(struct control *control)
-{
-    list_init(&control->rebalance->seatings);
-}
-
 void seating_turn(struct control *control)
 {
-    reservation_turn(control);
     /* Whoever is told may begin another one, which has its turn later. */
     struct list due;
     list_init(&due);
-    struct list *link = list_first(&control->rebalance->seatings);
+    struct list *link = list_first(&control->policy->seatings);
     while (link != NULL) {
         list_remove(link);
         list_append(&due, link);
-        link = list_first(&control->rebalance->seatings);
+        link = list_first(&control->policy->seatings);
     }
     link = list_first(&due);
     while (link != NULL) {
         list_remove(link);
-        list_append(&control->rebalance->seatings, link);
+        list_append(&control->policy->seatings, link);
         step(LIST_ITEM(link, struct seating, link));
         link = list_first(&due);
     }
@@ -421,8 +415,8 @@ void seating_turn(struct control *control)
 uint64_t seating_deadline(const struct control *control)
 {
     uint64_t at = UINT64_MAX;
-    for (struct list *link = control->rebalance->seatings.next;
-         link != &control->rebalance->seatings; link = link->next) {
+    for (struct list *link = control->policy->seatings.next; link != &control->policy->seatings;
+         link = link->next) {
         const struct seating *seating = LIST_ITEM(link, struct seating, link);
         const uint64_t next =
             seating->again_ms > control->ctx->now_ms ? seating->again_ms : seating->deadline_ms;
@@ -450,7 +444,7 @@ void seating_end_own_removal(struct control *control)
         cluster_map_node(control->ctx->view.map, control->ctx->self) != NULL) {
         return;
     }
-    const struct list *all = &control->rebalance->seatings;
+    const struct list *all = &control->policy->seatings;
     for (struct list *link = all->next; link != all; link = link->next) {
         struct seating *seating = LIST_ITEM(link, struct seating, link);
         if (seating->leaving != control->ctx->self) {
@@ -467,10 +461,10 @@ void seating_end_own_removal(struct control *control)
 
 void seating_stop(struct control *control)
 {
-    struct list *link = list_first(&control->rebalance->seatings);
+    struct list *link = list_first(&control->policy->seatings);
     while (link != NULL) {
         finish(LIST_ITEM(link, struct seating, link), Q_EUNAVAILABLE, "this node stops");
-        link = list_first(&control->rebalance->seatings);
+        link = list_first(&control->policy->seatings);
     }
 }
 
@@ -495,7 +489,7 @@ void node_seat(struct control *control, struct seating *seating)
     seating->has_resharded = false;
     seating->change = (struct map_change){.result = Q_OK};
     memset(seating->has_told, 0, sizeof seating->has_told);
-    list_append(&control->rebalance->seatings, &seating->link);
+    list_append(&control->policy->seatings, &seating->link);
 }
 
 void node_seat_cancel(struct seating *seating)

@@ -1,4 +1,4 @@
-#include "node/offline/rescue_alone.h"
+#include "compat/common/node/rescue_alone.h"
 
 #include "base/err.h"
 #include "base/os/log.h"

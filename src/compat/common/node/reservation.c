@@ -1,4 +1,4 @@
-#include "node/control/rebalance/reservation.h"
+#include "compat/common/node/reservation.h"
 
 #include "base/check.h"
 #include "base/err.h"

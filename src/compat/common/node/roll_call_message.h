@@ -1,7 +1,7 @@
-/* The messages of a roll call (node/control/membership/roll_call.h). docs/formats/peer-messages.md
+/* The messages of a roll call (compat/common/node/roll_call.h). docs/formats/peer-messages.md
  * has the bytes. */
-#ifndef Q_NODE_CONTROL_MEMBERSHIP_ROLL_CALL_MESSAGE_H
-#define Q_NODE_CONTROL_MEMBERSHIP_ROLL_CALL_MESSAGE_H
+#ifndef Q_COMPAT_COMMON_NODE_ROLL_CALL_MESSAGE_H
+#define Q_COMPAT_COMMON_NODE_ROLL_CALL_MESSAGE_H
 
 #include "core/cluster/epoch.h"
 

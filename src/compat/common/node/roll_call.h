@@ -1,17 +1,17 @@
 /* Who is at the members' addresses: the member, a node with an empty data directory, or nobody.
  *
  * A probe goes to the address of a member. The member answers with its map version and its promise
- * (node/control/membership/map_rebuild.h). A node without a cluster answers that it is empty,
+ * (compat/common/node/map_rebuild.h). A node without a cluster answers that it is empty,
  * remembers that the cluster exists, and asks the sender to be let in. An answer repeats the time
  * of its probe, so a delayed one is not taken for news.
  *
  * A member is probed when its connection has come up and it has not been heard since. All are
  * probed while map_rebuild needs to know.
  */
-#ifndef Q_NODE_CONTROL_MEMBERSHIP_ROLL_CALL_H
-#define Q_NODE_CONTROL_MEMBERSHIP_ROLL_CALL_H
+#ifndef Q_COMPAT_COMMON_NODE_ROLL_CALL_H
+#define Q_COMPAT_COMMON_NODE_ROLL_CALL_H
 
-#include "node/control/membership/roll_call_message.h"
+#include "compat/common/node/roll_call_message.h"
 #include "node/links/peer_message.h"
 #include "node/parts.h"
 

@@ -1,7 +1,7 @@
 /* Rebuilds the cluster map when nodes that restarted empty have left a Raft group without a
  * majority (node_options.rebuilds_map). Decision 0048 has the safety argument.
  *
- *   roll call   every member has answered, intact or empty (node/control/membership/roll_call.h)
+ *   roll call   every member has answered, intact or empty (compat/common/node/roll_call.h)
  *   promise     each survivor stores the set of lost members for its map version. Until it has a
  *               newer map it ignores them, and its Raft groups stand still. Promises spread with
  *               probes and answers, and only grow.
@@ -12,15 +12,14 @@
  *
  * Leaderless shards serve throughout. The empty nodes then join in the ordinary way.
  */
-#ifndef Q_NODE_CONTROL_MEMBERSHIP_MAP_REBUILD_H
-#define Q_NODE_CONTROL_MEMBERSHIP_MAP_REBUILD_H
+#ifndef Q_COMPAT_COMMON_NODE_MAP_REBUILD_H
+#define Q_COMPAT_COMMON_NODE_MAP_REBUILD_H
 
-#include "node/control/membership/roll_call.h"
+#include "compat/common/node/roll_call.h"
+#include "node/control/membership/policy.h"
 
 #define MAP_REBUILD_PATH     "fenced"
 #define MAP_REBUILD_PATH_NEW "fenced.new"
-/* How the text begins that names the members who have not answered. Empty nodes are sent it too. */
-#define MAP_REBUILD_WAITS "members have restarted with empty data directories"
 
 /* Loads the promise. Q_OK, or the error of the file with a text. */
 int map_rebuild_start(struct control *control, char *error, size_t error_size);
@@ -29,15 +28,11 @@ void map_rebuild_stop(struct control *control);
 void map_rebuild_turn(struct control *control);
 uint64_t map_rebuild_deadline(const struct control *control);
 
-/* Sees every message first. True: it was a probe or an answer, or its sender is fenced off, and
- * nothing more is to be done with it. */
-bool map_rebuild_intercepts(struct control *control,
-                            node_id from,
-                            uint64_t cluster_id,
-                            const struct peer_header *header,
-                            struct reader *r);
-/* While true, no Raft group here receives, sends, stores or applies anything. */
-bool map_rebuild_holds_raft(const struct control *control);
+void map_rebuild_receive_probe(struct control *control,
+                               node_id from,
+                               uint64_t cluster_id,
+                               const struct peer_header *header,
+                               struct reader *r);
 
 /* This cluster replaces members by what a roll call says, and rebuilds its map. */
 bool map_rebuild_is_enabled(const struct node_context *ctx);

@@ -1,4 +1,4 @@
-#include "node/control/membership/roll_call_message.h"
+#include "compat/common/node/roll_call_message.h"
 
 #include "node/links/join_message.h"
 

@@ -21,8 +21,8 @@
  *
  * When the time is over, what was begun goes on without anybody who waits for it.
  */
-#ifndef Q_NODE_CONTROL_REBALANCE_SEATING_H
-#define Q_NODE_CONTROL_REBALANCE_SEATING_H
+#ifndef Q_COMPAT_COMMON_NODE_SEATING_H
+#define Q_COMPAT_COMMON_NODE_SEATING_H
 
 #include "core/cluster/placement.h"
 #include "node/router/map_change.h"
@@ -59,7 +59,7 @@ struct seating {
     char text[CLUSTER_ANSWER_TEXT_MAX]; /* A sentence that says why; empty with Q_OK. */
 
     /* Private. */
-    struct list link; /* In node->rebalance->seatings. */
+    struct list link; /* In policy->seatings. */
     struct control *control;
     uint64_t began_ms;
     uint64_t deadline_ms;
@@ -94,8 +94,7 @@ bool node_seats_of(const struct node_context *ctx,
                    uint16_t shard,
                    struct cluster_members *out_members);
 
-/* node.c calls these. */
-void seating_init(struct control *control);
+/* policy.c calls these. */
 void seating_turn(struct control *control);
 uint64_t seating_deadline(const struct control *control);
 /* The node has failed and makes no more turns. If that is because it has left the cluster as a wish

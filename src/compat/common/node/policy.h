@@ -1,0 +1,11 @@
+/* What the older systems' profiles add to a node: a keyspace of their own, explicit placement of
+ * replicas, reserved seats, and the rebuild of the cluster map. */
+#ifndef Q_COMPAT_COMMON_NODE_POLICY_H
+#define Q_COMPAT_COMMON_NODE_POLICY_H
+
+#include "node/control/membership/policy.h"
+
+/* For node_options.policy. */
+extern const struct node_policy DIALECT_POLICY;
+
+#endif

@@ -1,0 +1,13 @@
+/* The state of the dialects' policy. */
+#ifndef Q_COMPAT_COMMON_NODE_PRIVATE_H
+#define Q_COMPAT_COMMON_NODE_PRIVATE_H
+
+#include "base/list.h"
+
+struct policy_state {
+    struct map_rebuild *map_rebuild; /* Owned. */
+    struct own_asking *own_asking;   /* Owned; NULL = the cluster never lacked options.own here. */
+    struct list seatings;            /* Those under way (seating.h). */
+};
+
+#endif

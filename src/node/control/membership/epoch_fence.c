@@ -1,0 +1,96 @@
+#include "node/control/membership/epoch_fence.h"
+
+#include "node/context/context.h"
+#include "node/control/lifecycle/lifecycle.h"
+#include "node/control/map/map_exchange.h"
+#include "node/control/membership/policy.h"
+#include "node/control/membership/private.h"
+#include "node/control/state.h"
+#include "node/links/peers.h"
+#include "node/raft/groups.h"
+#include "node/raft/replica.h"
+
+/* The replica of group 0, if its term or its log is of an earlier epoch than the map. */
+static struct replica *stale_root(const struct control *control)
+{
+    const raft_term floor = cluster_epoch_term(control->ctx->view.map);
+    struct replica *root = floor > 0 ? groups_replica(control->groups, CLUSTER_GROUP_ROOT) : NULL;
+    if (root == NULL || snapshot_is_installing(root)) {
+        return NULL;
+    }
+    const raft_term last_term = raft_log_last_term(&root->raft.log);
+    return root->raft.hard.term < floor || (last_term != 0 && last_term < floor) ? root : NULL;
+}
+
+bool epoch_fence_holds_raft(const struct control *control)
+{
+    return policy_promise(control) != NULL || stale_root(control) != NULL;
+}
+
+static bool is_of_raft(enum peer_message_type type)
+{
+    return type == PEER_RAFT || type == PEER_RAFT_BATCH || type == PEER_SNAPSHOT_CHUNK ||
+           type == PEER_SNAPSHOT_ACK;
+}
+
+static bool is_fenced(const struct control *control, node_id id)
+{
+    const struct node_set *promise = policy_promise(control);
+    return (promise != NULL && node_set_has(promise, id)) ||
+           cluster_node_is_lost(cluster_map_node(control->ctx->view.map, id));
+}
+
+/* Of a message from this cluster. Whoever is refused may still fetch the map, which tells it. */
+static bool is_refused(struct control *control,
+                       node_id from,
+                       const struct peer_header *header,
+                       struct reader *r)
+{
+    const enum peer_message_type type = header->type;
+    const bool is_ignored = is_fenced(control, from);
+    const bool is_same_epoch =
+        cluster_epoch_of(header->map_version) == cluster_epoch_of(control->ctx->view.map->version);
+    if (!is_ignored && is_same_epoch) {
+        const bool is_strange_map = type == PEER_MAP && links_peer(control->links, from) == NULL;
+        return is_strange_map ? policy_promise(control) != NULL
+                              : is_of_raft(type) && epoch_fence_holds_raft(control);
+    }
+    if (type == PEER_MAP_ASK) {
+        map_asked(control, from, r);
+    }
+    if (is_ignored ||
+        (policy_promise(control) != NULL && links_peer(control->links, from) == NULL)) {
+        return true;
+    }
+    if (type == PEER_MAP) {
+        map_answered(control, r);
+    }
+    map_heard(control, from, header->map_version);
+    return true;
+}
+
+bool epoch_fence_refuses(struct control *control,
+                         node_id from,
+                         uint64_t cluster_id,
+                         const struct peer_header *header,
+                         struct reader *r)
+{
+    return control->ctx->booted && cluster_id == node_cluster_id(control->ctx) &&
+           header->type != PEER_HELLO && header->type != PEER_JOIN &&
+           is_refused(control, from, header, r);
+}
+
+void epoch_fence_turn(struct control *control)
+{
+    struct replica *root = control->ctx->failure == Q_OK ? stale_root(control) : NULL;
+    if (root != NULL) {
+        groups_begin_anew(control, root, cluster_epoch_term(control->ctx->view.map));
+    }
+    const bool holds = epoch_fence_holds_raft(control);
+    for (size_t i = 0; i < groups_replica_count(control->groups) && !holds &&
+                       (control->membership->was_holding_raft || root != NULL);
+         i++) {
+        replica_touch(groups_replica_at(control->groups, i));
+    }
+    control->membership->was_holding_raft = holds;
+}

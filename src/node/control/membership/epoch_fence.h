@@ -1,0 +1,22 @@
+/* Keeps the epochs of a rebuilt cluster map apart (core/cluster/epoch.h).
+ *
+ * Only a policy rebuilds a map, but every node that has such a map follows these rules: it ignores
+ * lost members and other epochs, and restarts its replica of group 0 in the new epoch. */
+#ifndef Q_NODE_CONTROL_MEMBERSHIP_EPOCH_FENCE_H
+#define Q_NODE_CONTROL_MEMBERSHIP_EPOCH_FENCE_H
+
+#include "node/links/peer_message.h"
+#include "node/parts.h"
+
+/* Sees every message first. True: nothing more is to be done with it. */
+bool epoch_fence_refuses(struct control *control,
+                         node_id from,
+                         uint64_t cluster_id,
+                         const struct peer_header *header,
+                         struct reader *r);
+/* While true, no Raft group here receives, sends, stores or applies anything. */
+bool epoch_fence_holds_raft(const struct control *control);
+/* Once per turn of a booted node, after replicas are started and before they are collected. */
+void epoch_fence_turn(struct control *control);
+
+#endif
