@@ -48,6 +48,14 @@ enum command_flag {
     COMMAND_MAY_HAVE_SCRIPT = 1 << 30 /* Operations only. */
 };
 
+/* More flags of operations. An enum has no room for them. */
+#define COMMAND_UNLOCKS (UINT64_C(1) << 32) /* It releases the locks of a transaction. */
+#define COMMAND_REPEATABLE                                                                         \
+    (UINT64_C(1) << 33) /* A write without effect: one in doubt is sent again. */
+#define COMMAND_RUNS_NO_LUA (UINT64_C(1) << 34) /* About scripts, and allowed while they are off.  \
+                                                 */
+#define COMMAND_OF_REPLICA (UINT64_C(1) << 35)  /* Each replica answers for itself alone. */
+
 /* The operation of a COMMAND row has no name here, so that a new row rebuilds few files. It is
  * command_rows[CMD_<id>].op. */
 enum op {
@@ -64,7 +72,7 @@ enum op {
 
 struct op_info {
     const char *name; /* Upper case; NULL = no operation has this number. */
-    unsigned flags;
+    uint64_t flags;
     struct key_spec keys;
     size_t args_min;
     size_t args_max;
@@ -75,7 +83,7 @@ struct op_info {
 extern const struct op_info op_infos[OP_LIMIT];
 
 /* Whether the operation has any of these flags. */
-static inline bool op_has(enum op op, unsigned flags)
+static inline bool op_has(enum op op, uint64_t flags)
 {
     return (op_infos[op].flags & flags) != 0;
 }
@@ -94,7 +102,7 @@ static inline bool op_adds_data(enum op op)
 /* The cluster version that the operation needs. */
 static inline uint16_t op_cluster_version(enum op op)
 {
-    const unsigned flags = op_infos[op].flags;
+    const uint64_t flags = op_infos[op].flags;
     if ((flags & COMMAND_SINCE_0_3) != 0) {
         return CLUSTER_VERSION_3;
     }

@@ -25,7 +25,7 @@ bool absent_since_read(uint64_t version, group_id group, uint64_t *out_index)
 
 bool transaction_takes(enum op op)
 {
-    const unsigned flags = op_infos[op].flags;
+    const uint64_t flags = op_infos[op].flags;
     return key_spec_has_keys(&op_infos[op].keys) ? (flags & COMMAND_NO_MULTI) == 0
                                                  : (flags & COMMAND_IN_MULTI) != 0;
 }
@@ -75,10 +75,38 @@ struct bytes transaction_command(const struct request *exec, size_t i)
     return exec->args[1 + 2 * (size_t)exec->a + i];
 }
 
-static bool plain_keys(const struct request *request, key_visit_fn holds, void *context)
+bool request_all_commands(const struct request *request,
+                          struct bytes *spare,
+                          size_t spare_count,
+                          command_visit_fn holds,
+                          void *context)
 {
-    return key_spec_each(&op_infos[request->op].keys, request->args, request->arg_count, holds,
-                         context);
+    if (request->op != OP_EXEC) {
+        return holds(context, request);
+    }
+    const size_t count = transaction_command_count(request);
+    for (size_t i = 0; i < count; i++) {
+        struct request command;
+        const int err =
+            request_decode_inner(transaction_command(request, i), &command, spare, spare_count);
+        Q_CHECK(err == Q_OK); /* The request is well formed. */
+        if (!holds(context, &command)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+struct key_visit {
+    key_visit_fn holds;
+    void *context;
+};
+
+static bool visit_keys(void *context, const struct request *command)
+{
+    const struct key_visit *visit = context;
+    return key_spec_each(&op_infos[command->op].keys, command->args, command->arg_count,
+                         visit->holds, visit->context);
 }
 
 bool request_all_keys(const struct request *request,
@@ -87,20 +115,13 @@ bool request_all_keys(const struct request *request,
                       key_visit_fn holds,
                       void *context)
 {
-    if (request->op != OP_EXEC) {
-        return plain_keys(request, holds, context);
+    bool do_hold = true;
+    if (request->op == OP_EXEC) {
+        do_hold = holds(context, request->args[0]);
+        for (size_t i = 0; i < (size_t)request->a && do_hold; i++) {
+            do_hold = holds(context, transaction_watched(request, i).key);
+        }
     }
-    bool do_hold = holds(context, request->args[0]);
-    for (size_t i = 0; i < (size_t)request->a && do_hold; i++) {
-        do_hold = holds(context, transaction_watched(request, i).key);
-    }
-    const size_t count = transaction_command_count(request);
-    for (size_t i = 0; i < count && do_hold; i++) {
-        struct request command;
-        const int err =
-            request_decode_inner(transaction_command(request, i), &command, spare, spare_count);
-        Q_CHECK(err == Q_OK); /* request_decode has looked. */
-        do_hold = plain_keys(&command, holds, context);
-    }
-    return do_hold;
+    struct key_visit visit = {holds, context};
+    return do_hold && request_all_commands(request, spare, spare_count, visit_keys, &visit);
 }

@@ -57,4 +57,12 @@ bool request_all_keys(const struct request *request,
                       key_visit_fn holds,
                       void *context);
 
+/* As request_all_keys, for each command of a transaction; any other request is its one command. */
+typedef bool (*command_visit_fn)(void *context, const struct request *command);
+bool request_all_commands(const struct request *request,
+                          struct bytes *spare,
+                          size_t spare_count,
+                          command_visit_fn holds,
+                          void *context);
+
 #endif

@@ -196,12 +196,6 @@ struct merging_stored merging_stored_of(struct copy *copy, struct bytes key)
 
 /* ---- writes ---- */
 
-bool merging_adds(enum op op)
-{
-    return op == OP_INCRBY || op == OP_SADD || op == OP_SREM || op == OP_HSET || op == OP_HDEL ||
-           op == OP_RESTORE;
-}
-
 /* By the shard: a request of another node names no keyspace. */
 static const struct cluster_keyspace *keyspace_of(const struct round *round)
 {
@@ -220,7 +214,7 @@ static bool keeps_siblings(const struct round *round)
 static const struct cells_context *context_of(const struct round *round, struct cells_context *out)
 {
     const struct request *request = &round->request->request;
-    if (request->op != OP_REPLACE) {
+    if (!round->op->has_context) {
         return NULL;
     }
     if (!cells_context_parse(request->args[1], out)) {
@@ -232,7 +226,7 @@ static const struct cells_context *context_of(const struct round *round, struct 
 void merging_begin(struct round *round)
 {
     struct cells_context context;
-    round->is_addition = merging_adds(round->request->request.op) || keeps_siblings(round);
+    round->is_addition = round->op->merges || keeps_siblings(round);
     if (context_of(round, &context) != NULL && context.count > 0) {
         const hlc_time newest = context.dots[context.count - 1].hlc;
         round->after = newest > round->after ? newest : round->after;
@@ -302,10 +296,10 @@ static int compare_elements(const void *left, const void *right)
 }
 
 /* Those of a request, ascending, and of each name the last. Returns how many. */
-static size_t sort_elements(const struct request *request, struct cells_element *out_elements)
+static size_t sort_elements(const struct request *request,
+                            bool has_values,
+                            struct cells_element *out_elements)
 {
-    const bool has_values =
-        request->op == OP_HSET || (request->op == OP_RESTORE && request->b == RESTORE_FIELDS);
     const size_t step = has_values ? 2 : 1;
     size_t count = 0;
     for (size_t i = 1; i < request->arg_count; i += step) {
@@ -396,10 +390,11 @@ static bool change_elements(struct round *round,
     struct cells_element *elements = heap_alloc_raw(request.arg_count * sizeof *elements);
     struct cover_gap gap;
     const struct cells_change change = {
-        .kind = request_merges_as_set(request.op) ? CELL_MEMBER : CELL_FIELD,
-        .is_removal = request.op == OP_SREM || request.op == OP_HDEL,
+        .kind = round->op->changes == CELLS_SET ? CELL_MEMBER : CELL_FIELD,
+        .is_removal = round->op->removes_elements,
         .elements = elements,
-        .count = sort_elements(&request, elements),
+        .count = sort_elements(
+            &request, round->op->changes == CELLS_HASH && !round->op->removes_elements, elements),
     };
     round->answer = (int64_t)(round_find_gap(round, round_copy(round), &gap)
                                   ? cells_change_unseen(held, dot, &change, w)
@@ -439,28 +434,28 @@ static void restore(struct round *round, const struct cells *held, struct dot do
     const struct cells_change change = {
         .kind = request.b == RESTORE_FIELDS ? CELL_FIELD : CELL_MEMBER,
         .elements = elements,
-        .count = sort_elements(&request, elements),
+        .count = sort_elements(&request, request.b == RESTORE_FIELDS, elements),
     };
     (void)cells_change(held, dot, &change, w); /* How many were new is of no interest. */
     heap_free(elements);
 }
 
-/* What merging_adds. */
+/* Makes the delta of a write that merges. */
 static bool add(struct round *round, const struct cells *held, struct dot dot, struct writer *w)
 {
-    const enum op op = round->request->request.op;
-    if (op == OP_RESTORE) {
+    const enum cells_kind kind = round->op->changes;
+    if (kind == CELLS_NOTHING) {
         restore(round, held, dot, w);
         return true;
     }
     struct cells_view view;
     cells_view(held, dot.hlc, &view);
-    if (view.kind != CELLS_NOTHING && view.kind != merging_kind_for(op)) {
+    if (view.kind != CELLS_NOTHING && view.kind != kind) {
         return refuse(round, "WRONGTYPE",
                       "Operation against a key holding the wrong kind of value");
     }
-    return op == OP_INCRBY ? add_number(round, held, &view, dot, w)
-                           : change_elements(round, held, dot, w);
+    return kind == CELLS_STRING ? add_number(round, held, &view, dot, w)
+                                : change_elements(round, held, dot, w);
 }
 
 /* SET, DEL or REPLACE where siblings are kept. */
@@ -501,7 +496,7 @@ bool merging_write(struct round *round, struct copy *copy, struct leaderless_rec
         return refuse(round, "ERR", "the storage failed");
     }
     /* An element takes up to 21 bytes besides itself, and in the request at least 4. */
-    const bool is_addition = merging_adds(round->request->request.op);
+    const bool is_addition = round->op->merges;
     const size_t most =
         CELLS_HEAD_MAX + COVER_SIZE_MAX +
         (is_addition ? 6 * round->request->payload->size : held.bytes.size + record->value.size);
@@ -519,7 +514,7 @@ bool merging_write(struct round *round, struct copy *copy, struct leaderless_rec
     if (!is_addition && round_find_gap(round, copy, &gap) &&
         node_has_version(copy->ctx, CLUSTER_VERSION_2)) {
         Q_MARK(LEADERLESS_COVERED);
-        cover_write(&gap, record->version.dot, round->request->request.op == OP_REPLACE, &w);
+        cover_write(&gap, record->version.dot, round->op->has_context, &w);
     }
     /* The answer tells of all that is in the value. */
     for (size_t i = 0; is_addition && i < held.seen.count; i++) {
@@ -533,13 +528,6 @@ bool merging_write(struct round *round, struct copy *copy, struct leaderless_rec
 }
 
 /* ---- reads ---- */
-
-enum cells_kind merging_kind_for(enum op op)
-{
-    return request_merges_as_set(op)    ? CELLS_SET
-           : request_merges_as_hash(op) ? CELLS_HASH
-                                        : CELLS_STRING;
-}
 
 void merging_view(const struct leaderless_record *record, hlc_time now, struct cells_view *out_view)
 {

@@ -43,9 +43,7 @@ bool merging_is_news(struct copy *copy, const struct leaderless_record *record);
 
 /* Of a write that was just begun: what its stamp must be above, and whether it is an addition. */
 void merging_begin(struct round *round);
-/* INCRBY, SADD, SREM, HSET, HDEL, RESTORE: it adds to a value that merges. */
-bool merging_adds(enum op op);
-/* It does, or the shard or the client's past has such values: its write has to be made by
+/* The write merges, or the shard or the client's past has such values: its write has to be made by
  * merging_write. */
 bool merging_is_due(const struct copy *copy, const struct round *round);
 /* Turns `record`, with its version filled in, into the delta of the round's write; its value is
@@ -53,8 +51,6 @@ bool merging_is_due(const struct copy *copy, const struct round *round);
  * is over. */
 bool merging_write(struct round *round, struct copy *copy, struct leaderless_record *record);
 
-/* The type of value that an operation on one key is for. */
-enum cells_kind merging_kind_for(enum op op);
 /* What a read shows at `now`, also of a plain version. */
 void merging_view(const struct leaderless_record *record,
                   hlc_time now,

@@ -57,24 +57,11 @@ bool admission_takes_arguments(struct node_context *ctx, struct node_request *re
     return true;
 }
 
-static bool adds_data(struct node_context *ctx, const struct request *request)
+static bool adds_no_data(void *unused, const struct request *command)
 {
-    if (request->op == OP_REPLACE) {
-        return request->arg_count == 3; /* Without a value it deletes. */
-    }
-    if (request->op != OP_EXEC) {
-        return op_adds_data(request->op);
-    }
-    for (size_t i = 0; i < transaction_command_count(request); i++) {
-        struct request command;
-        const int err = request_decode_inner(transaction_command(request, i), &command, ctx->args,
-                                             REQUEST_ARGS_MAX);
-        Q_CHECK(err == Q_OK); /* The request is well formed. */
-        if (op_adds_data(command.op)) {
-            return true;
-        }
-    }
-    return false;
+    (void)unused;
+    const bool is_deletion = command->op == OP_REPLACE && command->arg_count < 3;
+    return is_deletion || !op_adds_data(command->op);
 }
 
 /* Logged writes have used a third of their time: one behind them might end in doubt. */
@@ -124,7 +111,8 @@ bool admission_takes_write(struct router *router, struct node_request *request)
     }
     char why[DISK_REFUSAL_SIZE];
     if (disk_space_is_short(router->groups, request->group, why) &&
-        adds_data(router->ctx, &request->request)) {
+        !request_all_commands(&request->request, router->ctx->args, REQUEST_ARGS_MAX, adds_no_data,
+                              NULL)) {
         disk_space_count_refusal(router->groups);
         request_refuse(router, request, "NOSPACE", why);
         return false;

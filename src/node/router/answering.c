@@ -138,7 +138,7 @@ bool request_survives_doubt(const struct node_request *request)
 {
     return request_is_write(request) && !request_is_remote(request) &&
            (request->request.request_id.size > 0 || resolver_covers(request) ||
-            request->request.op == OP_RESOLVE);
+            op_has(request->request.op, COMMAND_REPEATABLE));
 }
 
 void request_unknown(struct router *router, struct node_request *request)
@@ -152,8 +152,8 @@ void request_unknown(struct router *router, struct node_request *request)
         request_route(router, request);
     } else if (resolver_covers(request)) {
         resolver_begin(router, request);
-    } else if (request->request.op == OP_RESOLVE) {
-        request_retry(router, request); /* It has no effect. */
+    } else if (op_has(request->request.op, COMMAND_REPEATABLE)) {
+        request_retry(router, request);
     } else {
         request_say_unknown(router, request);
     }

@@ -90,7 +90,7 @@ static void expire(struct router *router, struct node_request *request)
     } else if (request_may_be_logged(request)) {
         Q_MARK(REQUEST_EXPIRED_IN_DOUBT);
         request_say_unknown(router, request);
-    } else if (request->request.op == OP_INSPECT) {
+    } else if (op_has(request->request.op, COMMAND_OF_REPLICA)) {
         request_refuse(router, request, "CLUSTERDOWN", "the node did not answer in time");
     } else if (request->state == REQUEST_HELD &&
                keyspace_is_leaderless(router->ctx, request->request.keyspace)) {

@@ -185,7 +185,7 @@ static void take_as_leader(struct router *router,
 static void dispatch(struct router *router, struct node_request *request)
 {
     Q_CHECK(request->link.next == &request->link);
-    if (request->request.op == OP_INSPECT) {
+    if (op_has(request->request.op, COMMAND_OF_REPLICA)) {
         /* It was asked once, and nobody can answer in its place. */
         request_refuse(router, request, "TRYAGAIN", "the replica has gone, or its keys have");
         return;
@@ -259,7 +259,7 @@ void request_route(struct router *router, struct node_request *request)
 void request_first_try(struct router *router, struct node_request *request)
 {
     struct replica *replica = groups_replica(router->groups, request->group);
-    if (request->request.op == OP_INSPECT) {
+    if (op_has(request->request.op, COMMAND_OF_REPLICA)) {
         request_inspect(router, request);
     } else if (request->request.level == LEVEL_LOCAL && replica != NULL &&
                !request_is_write(request) && !replica_is_filling(replica) &&
@@ -287,7 +287,7 @@ void request_link_deadline(struct router *router, struct node_request *request)
  * fill the node may be waiting for those locks. */
 static bool is_full(const struct router *router, const struct node_request *request)
 {
-    if (request->request.op == OP_ABORT || request->request.op == OP_COMMIT) {
+    if (op_has(request->request.op, COMMAND_UNLOCKS)) {
         return router->request_count > router->ctx->options.parked_max + RELEASES_RESERVE;
     }
     const size_t bytes_max = router->ctx->options.waiting_bytes_max > 0

@@ -38,6 +38,9 @@
 
 enum outcome { OUTCOME_DONE, OUTCOME_REFUSED, OUTCOME_UNKNOWN };
 
+/* Who gets a part of a request. */
+enum spread { SPREAD_NONE, SPREAD_KEYS, SPREAD_SHARDS, SPREAD_REPLICAS };
+
 /* What goes to one group. */
 struct part {
     struct node_request base;
@@ -52,6 +55,7 @@ struct scatter {
     struct router *router;      /* Borrowed. */
     struct node_request *whole; /* Borrowed. */
     enum op op;
+    enum spread spread;
     struct part *parts; /* Owned. */
     size_t part_count;
     size_t next;       /* First part not submitted yet. */
@@ -189,19 +193,13 @@ static void gather_array(const struct scatter *scatter, struct buf *out)
     }
 }
 
-static bool switches_expiry(enum op op)
-{
-    return op == command_rows[CMD_Q_HOLDEXPIRY].op || op == command_rows[CMD_Q_RESUMEEXPIRY].op;
-}
-
+/* All parts have succeeded, with replies of one type. */
 static void gather_done(const struct scatter *scatter, struct buf *out)
 {
-    const enum op op = scatter->op;
-    if (op == OP_MGET || op == OP_VERSIONS || op == OP_PEEK) {
-        gather_array(scatter, out);
-    } else if (op == OP_DBSIZE && scatter->whole->request.a == DBSIZE_AT_ONCE) {
-        gather_two_sums(scatter, out);
-    } else if (op == OP_DEL || op == OP_EXISTS || op == OP_DBSIZE || switches_expiry(op)) {
+    const enum reply_kind kind = first_item(&scatter->parts[0]).kind;
+    if (kind == REPLY_ARRAY) {
+        (scatter->spread == SPREAD_KEYS ? gather_array : gather_two_sums)(scatter, out);
+    } else if (kind == REPLY_INTEGER) {
         gather_sum(scatter, out);
     } else {
         reply_status(out, "OK");
@@ -211,7 +209,7 @@ static void gather_done(const struct scatter *scatter, struct buf *out)
 /* A write of which parts are not done, or may not be. */
 static void gather_doubt(const struct scatter *scatter, struct buf *out)
 {
-    if (scatter->op == flush_op() || switches_expiry(scatter->op)) {
+    if (scatter->spread == SPREAD_SHARDS) {
         reply_error(out, "OUTCOMEUNKNOWN", "- some shards may not have been %s; repeat the command",
                     scatter->op == flush_op() ? "flushed" : "reached");
         return;
@@ -277,7 +275,7 @@ static void gather(struct scatter *scatter)
     const struct part *unknown = find_outcome(scatter, OUTCOME_UNKNOWN);
     const bool some_done = find_outcome(scatter, OUTCOME_DONE) != NULL;
     struct buf reply = {0};
-    if (scatter->op == OP_INSPECT) {
+    if (scatter->spread == SPREAD_REPLICAS) {
         gather_replicas(scatter, &reply);
     } else if (refused == NULL && unknown == NULL) {
         gather_done(scatter, &reply);
@@ -351,14 +349,17 @@ static void cancel_scatter(void *parts, struct node_request *whole)
 
 /* ---- scattering ---- */
 
-static bool has_many_keys(enum op op)
+static enum spread spread_of(const struct request *request)
 {
-    return (op_infos[op].flags & COMMAND_SPLITS) != 0;
-}
-
-static bool asks_all(enum op op)
-{
-    return op == OP_DBSIZE || op == flush_op() || switches_expiry(op);
+    const enum op op = request->op;
+    if (op_has(op, COMMAND_SPLITS)) {
+        return request->arg_count > stride_of(op) ? SPREAD_KEYS : SPREAD_NONE;
+    }
+    if (op == OP_DBSIZE || op == flush_op() || op == command_rows[CMD_Q_HOLDEXPIRY].op ||
+        op == command_rows[CMD_Q_RESUMEEXPIRY].op) {
+        return SPREAD_SHARDS;
+    }
+    return op_has(op, COMMAND_OF_REPLICA) ? SPREAD_REPLICAS : SPREAD_NONE;
 }
 
 static void show_key(char *out, size_t size, struct bytes key)
@@ -472,7 +473,7 @@ static void plan_replicas(struct scatter *scatter, const struct request *request
 static struct bytes *deal_args(const struct scatter *scatter, const struct request *request)
 {
     const size_t stride = stride_of(scatter->op);
-    if (scatter->op == OP_INSPECT) {
+    if (scatter->spread == SPREAD_REPLICAS) {
         struct bytes *same = heap_alloc_raw(scatter->part_count * sizeof *same);
         for (size_t i = 0; i < scatter->part_count; i++) {
             same[i] = request->args[0];
@@ -499,7 +500,7 @@ static struct bytes *deal_args(const struct scatter *scatter, const struct reque
 static size_t window_of(const struct scatter *scatter)
 {
     const size_t share = scatter->router->ctx->options.parked_max / ASK_SHARE;
-    const bool is_bounded = scatter->key_count > 0 || scatter->op == OP_INSPECT;
+    const bool is_bounded = scatter->spread != SPREAD_SHARDS;
     return is_bounded ? scatter->part_count : share > 0 ? share : 1;
 }
 
@@ -521,28 +522,31 @@ static bool is_in_one_group(const struct node_context *ctx, const struct request
 
 bool scatter_submit(struct router *router, struct node_request *whole)
 {
+    const enum spread spread = spread_of(&whole->request);
+    if (spread == SPREAD_NONE) {
+        return false;
+    }
     const struct request request = whole->request;
-    const bool many_keys = has_many_keys(request.op) && request.arg_count > stride_of(request.op);
-    const bool is_leaderless = many_keys && keyspace_is_leaderless(router->ctx, request.keyspace);
-    const bool is_split = (many_keys || asks_all(request.op)) &&
-                          (is_leaderless || !is_in_one_group(router->ctx, &request));
-    if (!is_split && request.op != OP_INSPECT) {
+    const bool is_leaderless =
+        spread == SPREAD_KEYS && keyspace_is_leaderless(router->ctx, request.keyspace);
+    if (spread != SPREAD_REPLICAS && !is_leaderless && is_in_one_group(router->ctx, &request)) {
         return false;
     }
     struct scatter *scatter = heap_alloc(sizeof *scatter);
     scatter->router = router;
     scatter->whole = whole;
     scatter->op = request.op;
-    if (request.op == OP_INSPECT) {
+    scatter->spread = spread;
+    if (spread == SPREAD_REPLICAS) {
         plan_replicas(scatter, &request);
     } else if (is_leaderless) {
         plan_each_key(scatter, &request);
-    } else if (many_keys) {
+    } else if (spread == SPREAD_KEYS) {
         plan_keys(scatter, &request);
     } else {
         plan_all(scatter, &request);
     }
-    if (scatter->part_count <= 1 && request.op != OP_INSPECT) {
+    if (scatter->part_count <= 1 && spread != SPREAD_REPLICAS) {
         scatter_free(scatter);
         return false;
     }

@@ -153,7 +153,7 @@ static bool is_ready(struct script_texts *texts, const struct request *command)
     struct script_sha sha;
     struct bytes function;
     struct bytes text;
-    if ((command->op != OP_SCRIPT && command->op != OP_SCRIPT_RO) ||
+    if (!op_has(command->op, COMMAND_MAY_HAVE_SCRIPT) ||
         !request_script_name(command, &sha, &function)) {
         return true;
     }
@@ -166,17 +166,25 @@ static bool is_ready(struct script_texts *texts, const struct request *command)
                                   function.size > 0);
 }
 
+struct readiness_check {
+    struct script_texts *texts;
+    bool are_ready;
+};
+
+/* Goes on after a missing text, so that all lookups start together. */
+static bool check_command(void *context, const struct request *command)
+{
+    struct readiness_check *check = context;
+    check->are_ready = is_ready(check->texts, command) && check->are_ready;
+    return true;
+}
+
 bool script_texts_are_ready(struct script_texts *texts, const struct request *request)
 {
-    bool are_ready = is_ready(texts, request);
-    for (size_t i = 0; request->op == OP_EXEC && i < transaction_command_count(request); i++) {
-        struct request command;
-        const int err = request_decode_inner(transaction_command(request, i), &command,
-                                             texts->router->ctx->args + request->arg_count,
-                                             REQUEST_ARGS_MAX - request->arg_count);
-        Q_CHECK(err == Q_OK); /* request_decode has looked. */
-        are_ready = is_ready(texts, &command) && are_ready;
-    }
+    struct readiness_check check = {texts, true};
+    (void)request_all_commands(request, texts->router->ctx->args + request->arg_count,
+                               REQUEST_ARGS_MAX - request->arg_count, check_command, &check);
+    const bool are_ready = check.are_ready;
     for (size_t i = 0; i < texts->lookup_count; i++) {
         struct lookup *lookup = texts->lookups[i];
         if (are_ready && lookup->was_used && lookup->state == LOOKUP_DROPPED) {

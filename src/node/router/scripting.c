@@ -368,12 +368,6 @@ static void submit_libraries(struct router *router, struct node_request *request
     heap_free(args);
 }
 
-/* With scripts switched off, libraries can still be listed, deleted and backed up. */
-static bool needs_scripts(enum op op)
-{
-    return op != OP_FUNCTION_FETCH && op != OP_FUNCTION_DELETE && op != OP_SCRIPT_LIST;
-}
-
 bool scripting_submit(struct router *router, struct node_request *request)
 {
     if (request->request.op == OP_VERSIONS && !node_has_version(router->ctx, CLUSTER_VERSION_2)) {
@@ -388,7 +382,7 @@ bool scripting_submit(struct router *router, struct node_request *request)
         return false;
     }
     request->is_part = false;
-    if (router->ctx->options.scripts_off && needs_scripts(op)) {
+    if (router->ctx->options.scripts_off && !op_has(op, COMMAND_RUNS_NO_LUA)) {
         request_refuse_unsubmitted(request, "ERR", OFF_TEXT);
     } else if (!router->ctx->booted) {
         request_refuse_unsubmitted(request, "CLUSTERDOWN",

@@ -29,7 +29,7 @@ TEST(every_subcommand_has_one_parent)
 TEST(commands_that_travel_as_arguments_are_gated_and_take_no_trailing_options)
 {
     for (size_t op = 0; op < OP_LIMIT; op++) {
-        const unsigned flags = op_infos[op].flags;
+        const uint64_t flags = op_infos[op].flags;
         if (op_infos[op].name != NULL) {
             EXPECT((flags & COMMAND_SINCE_0_2) != 0 || op < OP_FIRST_COMMAND);
             EXPECT(((flags & COMMAND_WRITE) != 0) != ((flags & COMMAND_READONLY) != 0));

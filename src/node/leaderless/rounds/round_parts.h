@@ -8,6 +8,7 @@
 #include "core/leaderless/write_round.h"
 #include "node/context/context.h"
 #include "node/leaderless/rounds/rounds.h"
+#include "node/leaderless/write_ops.h"
 
 /* Of the read that may precede a write. */
 enum past_stage { PAST_UNASKED, PAST_ASKING, PAST_KNOWN };
@@ -20,6 +21,7 @@ struct round {
     struct node_request *request; /* Borrowed. */
     uint64_t number;              /* Its name in messages. */
     enum leaderless_level level;
+    const struct write_op *op;
     bool is_write;
     bool is_deletion;
     bool is_addition; /* Writes: to a value that merges, so nothing newer takes it away. */
@@ -93,9 +95,5 @@ void round_reply(const struct round *round,
                  const struct leaderless_record *found,
                  uint64_t now_ms,
                  struct buf *reply);
-/* round_elements.c: the same of a read of a set or a hash, given all its parts. */
-void round_reply_elements(const struct request *request,
-                          struct cells_parts parts,
-                          struct buf *reply);
 
 #endif

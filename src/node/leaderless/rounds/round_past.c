@@ -39,8 +39,8 @@ bool round_find_gap(const struct round *round, const struct copy *copy, struct c
 static bool is_overwrite(const struct round *round)
 {
     const struct request *request = &round->request->request;
-    return (request->op == OP_SET || request->op == OP_MSET) &&
-           (request->flags & REQUEST_SAY_REPLACED) == 0 && !round->is_addition;
+    return round->op->overwrites && (request->flags & REQUEST_SAY_REPLACED) == 0 &&
+           !round->is_addition;
 }
 
 static bool is_covered(const struct round *round, const struct copy *copy)

@@ -1,5 +1,7 @@
 /* What a read answers, from the version that was found. */
 #include "base/check.h"
+#include "base/glob.h"
+#include "base/os/heap.h"
 #include "core/hlc/hlc.h"
 #include "db/machine/machine_private.h"
 #include "node/leaderless/copy_time.h"
@@ -7,14 +9,26 @@
 #include "node/leaderless/private.h"
 #include "node/leaderless/rounds/round_parts.h"
 
-static void reply_value(const struct cells_view *view, struct bytes text, struct buf *reply)
-{
-    if (view->kind == CELLS_STRING) {
-        reply_bulk(reply, text);
-    } else {
-        reply_nil(reply);
-    }
-}
+#include <stdlib.h>
+
+/* The members of a set or the fields of a hash, ascending by name. */
+struct elements {
+    struct cells_element *items; /* Owned; names and values are borrowed. */
+    size_t count;
+};
+
+/* A read and the value that it has found. */
+struct read {
+    const struct round *round;
+    const struct request *request;
+    const struct leaderless_record *found;
+    struct cells_view view;
+    struct bytes text;        /* Of a string or a counter. */
+    struct elements elements; /* Only for an operation on sets or hashes. */
+    uint64_t now_ms;
+};
+
+/* ---- strings and keys ---- */
 
 /* Without any cell when it is a plain version. */
 static struct cells cells_in(const struct leaderless_record *found)
@@ -26,19 +40,15 @@ static struct cells cells_in(const struct leaderless_record *found)
     return cells;
 }
 
-/* The newest first, which is `shown`: what GET returns, with counts added. Of more than a context
+/* The newest first, which is what GET returns, with counts added. Of more than a context
  * or a reply holds, the newest that fit; once they are replaced the next read shows the others. */
-static void reply_siblings(const struct leaderless_record *found,
-                           const struct cells_view *view,
-                           struct bytes shown,
-                           hlc_time now,
-                           struct buf *reply)
+static void reply_siblings(struct read *read, struct buf *reply)
 {
-    const struct cells cells = cells_in(found);
+    const struct cells cells = cells_in(read->found);
     struct cells_context context;
     struct bytes texts[CELLS_SIBLINGS_MAX] = {{0}};
     char text[CELLS_CONTEXT_TEXT_MAX];
-    cells_context_of(&cells, now, &context);
+    cells_context_of(&cells, hlc_from_ms(read->now_ms), &context);
     struct reader r = reader_of(cells.bytes);
     struct cell cell;
     size_t count = 0;
@@ -50,9 +60,9 @@ static void reply_siblings(const struct leaderless_record *found,
             size += cell.text.size;
         }
     }
-    if (view->kind == CELLS_STRING) {
+    if (read->view.kind == CELLS_STRING) {
         count += count == 0;
-        texts[count - 1] = shown;
+        texts[count - 1] = read->text;
     }
     size_t first = 0;
     for (; size > CELLS_SIBLINGS_SIZE_MAX; first++) {
@@ -67,51 +77,195 @@ static void reply_siblings(const struct leaderless_record *found,
     }
 }
 
-/* The key has a value, and one that the command is not for. */
-static bool is_wrong_type(enum op op, const struct cells_view *view)
+static void reply_get(struct read *read, struct buf *reply)
 {
-    const bool is_for_any = op == OP_EXISTS || op == OP_TYPE || op == OP_TTL || op == OP_MGET;
-    return !is_for_any && view->kind != CELLS_NOTHING && view->kind != merging_kind_for(op);
+    if (read->view.kind == CELLS_STRING) {
+        reply_bulk(reply, read->text);
+    } else {
+        reply_nil(reply);
+    }
 }
+
+static void reply_mget(struct read *read, struct buf *reply)
+{
+    reply_array(reply, 1);
+    reply_get(read, reply);
+}
+
+static void reply_exists(struct read *read, struct buf *reply)
+{
+    reply_integer(reply, read->view.kind != CELLS_NOTHING);
+}
+
+static void reply_strlen(struct read *read, struct buf *reply)
+{
+    reply_integer(reply, (int64_t)read->text.size);
+}
+
+static void reply_type(struct read *read, struct buf *reply)
+{
+    reply_status(reply, cells_kind_name(read->view.kind));
+}
+
+static void reply_getrange(struct read *read, struct buf *reply)
+{
+    reply_bulk(reply, string_part(read->text, read->request));
+}
+
+static void reply_ttl(struct read *read, struct buf *reply)
+{
+    const uint64_t lead_ms =
+        (read->request->flags & REQUEST_ABSOLUTE) != 0 ? read->round->copies->copy_time.lead_ms : 0;
+    const uint64_t expires_ms = copy_time_to_real(hlc_to_ms(read->view.expires), lead_ms);
+    reply_integer(reply, read->view.kind != CELLS_NOTHING
+                             ? expiry_left(read->request, expires_ms, read->now_ms)
+                             : -2);
+}
+
+/* ---- sets and hashes: each is one value, and has been read as a whole ---- */
+
+static struct elements elements_of(struct cells_parts parts)
+{
+    struct elements elements = {.items =
+                                    heap_alloc_raw((parts.count + 1) * sizeof *elements.items)};
+    struct cells_element element = {0};
+    while (cells_parts_next(&parts, &element.name) &&
+           (parts.kind != CELL_FIELD || cells_parts_next(&parts, &element.value))) {
+        elements.items[elements.count++] = element;
+    }
+    return elements;
+}
+
+static int compare_name(const void *name, const void *element)
+{
+    return bytes_compare(*(const struct bytes *)name,
+                         ((const struct cells_element *)element)->name);
+}
+
+static const struct cells_element *find(const struct elements *elements, struct bytes name)
+{
+    return bsearch(&name, elements->items, elements->count, sizeof *elements->items, compare_name);
+}
+
+/* `what`: LIST_NAMES, LIST_VALUES or both. */
+static void reply_all(const struct elements *elements, int64_t what, struct buf *reply)
+{
+    reply_array(reply, elements->count * (what == (LIST_NAMES | LIST_VALUES) ? 2 : 1));
+    for (size_t i = 0; i < elements->count; i++) {
+        if ((what & LIST_NAMES) != 0) {
+            reply_bulk(reply, elements->items[i].name);
+        }
+        if ((what & LIST_VALUES) != 0) {
+            reply_bulk(reply, elements->items[i].value);
+        }
+    }
+}
+
+static void reply_count(struct read *read, struct buf *reply)
+{
+    reply_integer(reply, (int64_t)read->elements.count);
+}
+
+static void reply_smembers(struct read *read, struct buf *reply)
+{
+    reply_all(&read->elements, LIST_NAMES, reply);
+}
+
+static void reply_hgetall(struct read *read, struct buf *reply)
+{
+    reply_all(&read->elements, read->request->a, reply);
+}
+
+static void reply_has(struct read *read, struct buf *reply)
+{
+    reply_integer(reply, find(&read->elements, read->request->args[1]) != NULL);
+}
+
+static void reply_hstrlen(struct read *read, struct buf *reply)
+{
+    const struct cells_element *found = find(&read->elements, read->request->args[1]);
+    reply_integer(reply, found != NULL ? (int64_t)found->value.size : 0);
+}
+
+/* One page, whatever cursor and COUNT say, as Redis answers for small collections. */
+static void reply_scan(struct read *read, struct buf *reply)
+{
+    const struct request *request = read->request;
+    struct elements *elements = &read->elements;
+    size_t kept = 0;
+    for (size_t i = 0; i < elements->count; i++) {
+        if (request->arg_count == 1 ||
+            glob_matches(request->args[1], elements->items[i].name, GLOB_EXACT)) {
+            elements->items[kept++] = elements->items[i];
+        }
+    }
+    elements->count = kept;
+    reply_array(reply, 2);
+    reply_bulk(reply, bytes_of_text("0"));
+    reply_all(elements, read->view.kind == CELLS_SET ? LIST_NAMES : LIST_NAMES | LIST_VALUES,
+              reply);
+}
+
+/* A field may be named any number of times. */
+static void reply_hmget(struct read *read, struct buf *reply)
+{
+    const struct request *request = read->request;
+    reply_array(reply, request->arg_count - 1);
+    for (size_t i = 1; i < request->arg_count && buf_size(reply) <= REPLY_SIZE_MAX; i++) {
+        const struct cells_element *found = find(&read->elements, request->args[i]);
+        if (found != NULL) {
+            reply_bulk(reply, found->value);
+        } else {
+            reply_nil(reply);
+        }
+    }
+    if (buf_size(reply) > REPLY_SIZE_MAX) {
+        buf_clear(reply);
+        reply_error(reply, "TOOBIG", "the reply would exceed 64 MiB; ask for fewer fields");
+    }
+}
+
+/* ---- the reads of a leaderless keyspace ---- */
+
+struct read_op {
+    void (*reply)(struct read *read, struct buf *reply);
+    enum cells_kind kind; /* Of the value that it needs; CELLS_NOTHING = any. */
+};
+
+static const struct read_op READS[OP_FIRST_COMMAND] = {
+    [OP_GET] = {reply_get, CELLS_STRING},           [OP_STRLEN] = {reply_strlen, CELLS_STRING},
+    [OP_GETRANGE] = {reply_getrange, CELLS_STRING}, [OP_SIBLINGS] = {reply_siblings, CELLS_STRING},
+    [OP_MGET] = {reply_mget, CELLS_NOTHING},        [OP_EXISTS] = {reply_exists, CELLS_NOTHING},
+    [OP_TYPE] = {reply_type, CELLS_NOTHING},        [OP_TTL] = {reply_ttl, CELLS_NOTHING},
+    [OP_SCARD] = {reply_count, CELLS_SET},          [OP_SMEMBERS] = {reply_smembers, CELLS_SET},
+    [OP_SISMEMBER] = {reply_has, CELLS_SET},        [OP_SSCAN] = {reply_scan, CELLS_SET},
+    [OP_HLEN] = {reply_count, CELLS_HASH},          [OP_HGETALL] = {reply_hgetall, CELLS_HASH},
+    [OP_HEXISTS] = {reply_has, CELLS_HASH},         [OP_HSCAN] = {reply_scan, CELLS_HASH},
+    [OP_HMGET] = {reply_hmget, CELLS_HASH},         [OP_HSTRLEN] = {reply_hstrlen, CELLS_HASH},
+};
 
 void round_reply(const struct round *round,
                  const struct leaderless_record *found,
                  uint64_t now_ms,
                  struct buf *reply)
 {
-    const struct request *request = &round->request->request;
-    const enum op op = request->op;
-    struct cells_view view;
-    char number[24];
-    merging_view(found, hlc_from_ms(now_ms), &view);
-    const bool is_there = view.kind != CELLS_NOTHING;
-    const struct bytes text = cells_text(&view, number);
-    if (is_wrong_type(op, &view)) {
+    struct read read = {
+        .round = round, .request = &round->request->request, .found = found, .now_ms = now_ms};
+    /* keyspace_admits lets no other read in. */
+    Q_CHECK(read.request->op < OP_FIRST_COMMAND && READS[read.request->op].reply != NULL);
+    const struct read_op *op = &READS[read.request->op];
+    merging_view(found, hlc_from_ms(now_ms), &read.view);
+    if (op->kind != CELLS_NOTHING && read.view.kind != CELLS_NOTHING &&
+        read.view.kind != op->kind) {
         reply_wrong_type(reply);
-    } else if (op == OP_GET) {
-        reply_value(&view, text, reply);
-    } else if (op == OP_MGET) {
-        reply_array(reply, 1);
-        reply_value(&view, text, reply);
-    } else if (op == OP_EXISTS) {
-        reply_integer(reply, is_there);
-    } else if (op == OP_STRLEN) {
-        reply_integer(reply, (int64_t)text.size);
-    } else if (op == OP_TYPE) {
-        reply_status(reply, cells_kind_name(view.kind));
-    } else if (op == OP_GETRANGE) {
-        reply_bulk(reply, string_part(text, request));
-    } else if (op == OP_SIBLINGS) {
-        reply_siblings(found, &view, text, hlc_from_ms(now_ms), reply);
-    } else if (merging_kind_for(op) != CELLS_STRING) {
-        const struct request whole = round->request->request;
-        const struct cells cells = cells_in(found);
-        round_reply_elements(&whole, cells_parts_of(&cells, &view, hlc_from_ms(now_ms)), reply);
-    } else {
-        Q_CHECK(op == OP_TTL); /* keyspace_admits lets nothing else in. */
-        const uint64_t lead_ms =
-            (request->flags & REQUEST_ABSOLUTE) != 0 ? round->copies->copy_time.lead_ms : 0;
-        const uint64_t expires_ms = copy_time_to_real(hlc_to_ms(view.expires), lead_ms);
-        reply_integer(reply, is_there ? expiry_left(request, expires_ms, now_ms) : -2);
+        return;
     }
+    char number[24];
+    read.text = cells_text(&read.view, number);
+    if (op->kind == CELLS_SET || op->kind == CELLS_HASH) {
+        const struct cells cells = cells_in(found);
+        read.elements = elements_of(cells_parts_of(&cells, &read.view, hlc_from_ms(now_ms)));
+    }
+    op->reply(&read, reply);
+    heap_free(read.elements.items);
 }

@@ -93,7 +93,7 @@ static enum written write_once(struct round *round, struct copy *copy)
     }
     /* Not earlier: a node that has no stamp to give may not know the time yet. */
     const struct request *request = &round->request->request;
-    if (request->op == OP_SET || request->op == OP_RESTORE) {
+    if (round->op->takes_expiry) {
         round->expires = expiry_of(copies, request);
     }
     struct payload *payload = make_record(round, copy, time);
@@ -182,7 +182,7 @@ void round_end_write(struct round *round)
 {
     struct buf reply = {0};
     const struct request *request = &round->request->request;
-    if (merging_adds(request->op) && request->op != OP_RESTORE) {
+    if (round->op->changes != CELLS_NOTHING) {
         reply_integer(&reply, round->answer);
     } else if (request->op == OP_DEL || (request->flags & REQUEST_SAY_REPLACED) != 0) {
         reply_integer(&reply, round->has_replaced);

@@ -184,7 +184,8 @@ static struct round *round_new(struct copies *copies, struct node_request *reque
 {
     struct rounds *rounds = copies->rounds;
     const struct request *asked = &request->request;
-    Q_CHECK(asked->arg_count > 0 || asked->op == OP_SCAN);
+    const bool has_key = !op_has(asked->op, COMMAND_OF_SHARD);
+    Q_CHECK(asked->arg_count > 0 || !has_key);
     const size_t write_size = offsetof(struct round, past) + sizeof(struct past_round);
     struct round *round = heap_alloc_raw(op_writes(asked->op) ? write_size : sizeof *round);
     memset(round, 0, offsetof(struct round, read));
@@ -194,7 +195,7 @@ static struct round *round_new(struct copies *copies, struct node_request *reque
     round->request = request;
     take_number(round);
     /* A SCAN reads any key, to find replicas that suffice. */
-    round->key = asked->op == OP_SCAN ? bytes_of("", 1) : asked->args[0];
+    round->key = has_key ? asked->args[0] : bytes_of("", 1);
     /* The empty key cannot be written, so every replica knows the answer; peers refuse to be asked
      * for it. */
     round->level = round->key.size > 0 ? level_of(copies->ctx, request) : LEADERLESS_ONE;
@@ -202,13 +203,12 @@ static struct round *round_new(struct copies *copies, struct node_request *reque
     if (copies->ctx->options.own_copy_ms > 0 && round->level == LEADERLESS_CAUSAL) {
         round->alone_until_ms = copies->ctx->now_ms + copies->ctx->options.own_copy_ms;
     }
-    if (asked->op == OP_SET || asked->op == OP_MSET || asked->op == OP_RESTORE) {
-        round->value = asked->args[1];
+    round->op = write_op_of(asked->op);
+    if (round->op->value_arg != 0 && round->op->value_arg < asked->arg_count) {
+        round->value = asked->args[round->op->value_arg];
+    } else {
+        round->is_deletion = round->op->deletes;
     }
-    if (asked->op == OP_REPLACE && asked->arg_count == 3) {
-        round->value = asked->args[2];
-    }
-    round->is_deletion = asked->op == OP_DEL || (asked->op == OP_REPLACE && asked->arg_count == 2);
     if (request->token != NULL) {
         round->token = *request->token;
     }

@@ -322,7 +322,7 @@ static bool stays_split(const struct request *request)
  * snapshot, and is split instead. */
 static bool can_run_across(const struct node_context *ctx, const struct request *request)
 {
-    const unsigned flags = op_infos[request->op].flags;
+    const uint64_t flags = op_infos[request->op].flags;
     const bool is_weak_read = request_splits(request) && !op_writes(request->op) &&
                               (request->level == LEVEL_LOCAL || request->level == LEVEL_CAUSAL);
     const bool is_about_keys = (flags & COMMAND_MAY_HAVE_SCRIPT) != 0 ||
