@@ -163,8 +163,21 @@ static void jump(struct leaderless *leaderless, struct dot dot)
     (void)vector_raise(&leaderless->applied, dot);
 }
 
+/* The writes of an earlier replica on this node come with the first state, and are in no stream
+ * here. A stream that began before them would tell a peer that there were none. Writes up to the
+ * floor are on every peer. */
+static void skip_earlier_writes(struct leaderless *leaderless, const struct vector *to)
+{
+    const hlc_time earlier = vector_time(to, leaderless->self);
+    struct origin_stream *stream = leaderless_stream(leaderless, leaderless->self);
+    if (stream->start == 0 && stream->count == 0 && earlier > to->floor) {
+        stream->start = earlier;
+    }
+}
+
 void leaderless_jump(struct leaderless *leaderless, const struct vector *to)
 {
+    skip_earlier_writes(leaderless, to);
     for (size_t i = 0; i < leaderless->applied.count; i++) {
         jump(leaderless, (struct dot){to->floor, leaderless->applied.entries[i].origin});
     }

@@ -291,6 +291,22 @@ TEST(there_is_room_for_so_many_origins)
     EXPECT(leaderless_add_origin(&replica, VECTOR_MAX + 1, 0) == NULL);
 }
 
+TEST(the_own_stream_begins_after_the_writes_of_an_earlier_replica_on_this_node)
+{
+    struct fixture fixture;
+    start(&fixture);
+    struct stretch stretch;
+    leaderless_beat(&fixture.replica, 30);
+    leaderless_jump(&fixture.replica,
+                    &(struct vector){.floor = 5, .count = 1, .entries = {{20, 1}}});
+    EXPECT(leaderless_relay(&fixture.replica, 1, 19, 1000, &stretch) == STREAM_GONE);
+    /* A later transfer knows only of beats. */
+    leaderless_jump(&fixture.replica, &(struct vector){.count = 1, .entries = {{25, 1}}});
+    REQUIRE(leaderless_relay(&fixture.replica, 1, 20, 1000, &stretch) == STREAM_STRETCH);
+    EXPECT(stretch.prev == 20 && stretch.until == 30);
+    leaderless_check(&fixture.replica);
+}
+
 TEST_MAIN(CASE(an_own_write_counts_and_leaves_when_it_is_durable),
           CASE(a_stretch_is_taken_without_a_gap_and_once),
           CASE(what_cannot_be_taken_now_is_refused_with_the_reason),
@@ -303,4 +319,5 @@ TEST_MAIN(CASE(an_own_write_counts_and_leaves_when_it_is_durable),
           CASE(after_a_start_own_writes_win_over_all_that_is_here),
           CASE(replicas_that_remain_are_sent_what_follows),
           CASE(a_write_that_others_have_is_waited_for_by_its_origin_alone),
-          CASE(there_is_room_for_so_many_origins))
+          CASE(there_is_room_for_so_many_origins),
+          CASE(the_own_stream_begins_after_the_writes_of_an_earlier_replica_on_this_node))

@@ -222,10 +222,52 @@ TEST(a_restarted_replica_regains_the_beats_that_it_forgot_at_once)
     loose_close();
 }
 
+struct leavers {
+    node_id writer;
+    node_id stale;
+    node_id stays;
+};
+
+/* Two replicas leave. The writer hands "k" over and drops its copy. The other one is cut off from
+ * all leaderless messages, so it lacks "k" and keeps its copy. */
+static struct leavers open_with_leavers(void)
+{
+    loose_open(4, 3, 1);
+    const node_id *old = shard_now()->replicas.nodes;
+    const struct leavers nodes = {.writer = old[0], .stale = old[1], .stays = old[2]};
+    const node_id comes = outsider();
+    loose_set(nodes.stays, LEVEL_ALL, "other", "value");
+    gap.ends = UINT32_C(1) << nodes.stale;
+    gap.others = ~gap.ends;
+    world.judge = drop_across_gap;
+    loose_set(nodes.writer, LEVEL_QUORUM, "k", "value");
+    move_to((node_id[]){nodes.stays, comes}, 2);
+    REQUIRE(comes_to_be_on(nodes.stays, comes));
+    root_run_for(&world, 1000);
+    return nodes;
+}
+
+TEST(a_replica_that_returns_does_not_hide_its_earlier_writes_from_a_stale_one)
+{
+    const struct leavers nodes = open_with_leavers();
+    move_to((node_id[]){nodes.stays, nodes.writer}, 2);
+    REQUIRE(comes_to_be_on(nodes.stays, nodes.writer));
+    move_to((node_id[]){nodes.stays, nodes.writer, nodes.stale}, 3);
+    root_run_for(&world, 100);
+    gap.others &= ~(UINT32_C(1) << nodes.writer);
+    root_run_for(&world, 2000);
+    world.judge = NULL;
+    root_run_for(&world, PATIENCE_MS);
+    REQUIRE(cluster_members_have(&shard_now()->replicas, nodes.stale));
+    EXPECT(loose_holds(nodes.stale, LEVEL_ONE, "k", "value"));
+    loose_close();
+}
+
 TEST_MAIN(CASE(one_of_two_replicas_is_enough_to_move_and_the_other_drains_later),
           CASE(a_dead_node_in_the_target_does_not_block_reads_with_a_token),
           CASE(a_node_that_refuses_connections_is_replaced_only_where_that_is_set),
           CASE(a_move_is_planned_anew_when_the_replica_that_was_to_stay_is_given_up),
           CASE(a_move_is_planned_anew_when_the_replica_that_was_to_stay_is_removed),
           CASE(what_a_new_replica_answered_before_it_had_the_state_does_not_count_after_the_move),
-          CASE(a_restarted_replica_regains_the_beats_that_it_forgot_at_once))
+          CASE(a_restarted_replica_regains_the_beats_that_it_forgot_at_once),
+          CASE(a_replica_that_returns_does_not_hide_its_earlier_writes_from_a_stale_one))
