@@ -585,7 +585,12 @@ static void take_for_copy(struct copy *copy,
     case LEADERLESS_MSG_REPORT: take_report(copy, from, message); return;
     case LEADERLESS_MSG_CONFIRM: copy_asked_to_confirm(copy, from, message); return;
     case LEADERLESS_MSG_ASK: copy_asked(copy, from, message); return;
-    case LEADERLESS_MSG_GONE: transfer_start(copy, from); return;
+    case LEADERLESS_MSG_GONE:
+        /* A new copy chooses its source: a leaver may lack this node's earlier writes. */
+        if (!copy->is_new) {
+            transfer_start(copy, from);
+        }
+        return;
     case LEADERLESS_MSG_FETCH:
         if (message->other != 0) {
             predecessor_asked(copy, from, message);

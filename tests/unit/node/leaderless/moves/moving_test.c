@@ -4,6 +4,7 @@
 #include "harness/node_inside.h"
 #include "node/leaderless/copies.h"
 #include "node/leaderless/copy_clock.h"
+#include "node/leaderless/repair/transfer.h"
 
 /* Less than it takes for a silent node to count as dead. */
 #define PATIENCE_MS 5000
@@ -263,6 +264,30 @@ TEST(a_replica_that_returns_does_not_hide_its_earlier_writes_from_a_stale_one)
     loose_close();
 }
 
+TEST(a_replica_that_returns_is_not_filled_by_a_stale_one)
+{
+    const struct leavers nodes = open_with_leavers();
+    gap.ends |= UINT32_C(1) << nodes.writer;
+    gap.others = ~gap.ends;
+    loose_cut_off(nodes.stale, true);
+    move_to((node_id[]){nodes.stays, nodes.writer}, 2);
+    root_run_for(&world, 200);
+    loose_cut_off(nodes.stale, false);
+    root_run_for(&world, 1000);
+    struct copy *copy = node_copy(loose_node(nodes.writer), loose_shard());
+    REQUIRE(copy != NULL && copy->is_new);
+    /* The offer arrives between two attempts to fetch from a current replica. */
+    transfer_stop(copy);
+    const struct leaderless_message offer = {.kind = LEADERLESS_MSG_GONE,
+                                             .map_version = root_map(&world)->version};
+    REQUIRE(copy_send(loose_node(nodes.stale), nodes.writer, loose_shard(), &offer, 0) != NULL);
+    root_run_for(&world, 100);
+    world.judge = NULL;
+    REQUIRE(comes_to_be_on(nodes.stays, nodes.writer));
+    EXPECT(loose_holds(nodes.writer, LEVEL_ONE, "k", "value"));
+    loose_close();
+}
+
 TEST_MAIN(CASE(one_of_two_replicas_is_enough_to_move_and_the_other_drains_later),
           CASE(a_dead_node_in_the_target_does_not_block_reads_with_a_token),
           CASE(a_node_that_refuses_connections_is_replaced_only_where_that_is_set),
@@ -270,4 +295,5 @@ TEST_MAIN(CASE(one_of_two_replicas_is_enough_to_move_and_the_other_drains_later)
           CASE(a_move_is_planned_anew_when_the_replica_that_was_to_stay_is_removed),
           CASE(what_a_new_replica_answered_before_it_had_the_state_does_not_count_after_the_move),
           CASE(a_restarted_replica_regains_the_beats_that_it_forgot_at_once),
-          CASE(a_replica_that_returns_does_not_hide_its_earlier_writes_from_a_stale_one))
+          CASE(a_replica_that_returns_does_not_hide_its_earlier_writes_from_a_stale_one),
+          CASE(a_replica_that_returns_is_not_filled_by_a_stale_one))
