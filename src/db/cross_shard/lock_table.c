@@ -326,6 +326,11 @@ bool locks_hold_key(const struct machine *machine, struct bytes key)
     return lock_holder_of(machine, key) != NULL;
 }
 
+bool locks_stop_all_writes(const struct machine *machine)
+{
+    return machine->has_locks && machine->locks->wide_holder != NULL;
+}
+
 bool locks_hold_shard(const struct machine *machine)
 {
     const struct lock_owner *holder = machine->has_locks ? machine->locks->wide_holder : NULL;

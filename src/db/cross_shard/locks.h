@@ -12,6 +12,8 @@ void locks_free(struct machine *machine);
 bool locks_hold_key(const struct machine *machine, struct bytes key);
 /* False after replying that a key of the request is locked. Only if machine->has_locks. */
 bool locks_admit(const struct machine *machine, const struct request *request, struct buf *reply);
+/* Whether a pause or a transaction holds the whole shard. */
+bool locks_stop_all_writes(const struct machine *machine);
 /* Whether a transaction may yet write any key: the shard must not take keys from another one. */
 bool locks_hold_shard(const struct machine *machine);
 /* Whether a transaction may yet write a key that is frozen for another shard. */

@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/mark.h"
+#include "db/cross_shard/locks.h"
 #include "db/reply.h"
 #include "db/script/evaluate.h"
 #include "db/transaction.h"
@@ -26,6 +27,8 @@
 #define DOUBLINGS_MAX 6
 /* Groups asked one right after the other. */
 #define HOPS_MAX 3
+/* A smaller write is logged although its key is locked: the release may be in the log before it. */
+#define LARGE_WRITE_SIZE ((size_t)64 * 1024)
 
 void elsewhere_init(struct node *node)
 {
@@ -188,16 +191,20 @@ void request_elsewhere(struct node *node,
 bool elsewhere_turns_away(struct replica *replica, struct node_request *request)
 {
     struct machine *machine = &replica->machine;
+    const bool checks_locks =
+        machine->has_locks && request_is_write(request) &&
+        (locks_stop_all_writes(machine) || request->body_size >= LARGE_WRITE_SIZE);
     /* When nothing is on its way, what has gone is rarely asked for. But a write must be known to
      * be in place before another one may follow it into the log. */
-    if (machine->handover.tables == NULL ||
+    if ((machine->handover.tables == NULL && !checks_locks) ||
         (!request_is_write(request) && handover_is_settled(&machine->handover))) {
         return false;
     }
     /* The log would say the same, with an entry for each try. */
     struct buf reply = {0};
-    const bool is_away = request_is_well_formed(&request->request, machine->args) &&
-                         !machine_has_keys(machine, &request->request, &reply);
+    const bool is_away =
+        request_is_well_formed(&request->request, machine->args) &&
+        !(checks_locks ? machine_admits : machine_has_keys)(machine, &request->request, &reply);
     if (is_away) {
         request_finish(replica->node, request, buf_bytes(&reply));
     }

@@ -1,0 +1,59 @@
+/* Writes that meet the pause of a backup. */
+#include "node/request/cross_shard/pause.h"
+#include "unit/node/request/caller.h"
+
+#define TIMEOUT_MS 3000
+
+static struct world world;
+static struct write_pause backup;
+
+static void ignore_done(struct write_pause *pause)
+{
+    (void)pause;
+}
+
+static group_id shard_of(const char *key)
+{
+    return node_group_of_key(world.places[1].node, KEYSPACE_NONE, bytes_of_text(key));
+}
+
+/* Node 3 pauses the writes of two shards, one with the key "a" and one with "b". */
+static void open_paused(uint32_t limit_ms)
+{
+    world_prepare(&world, 3);
+    world.options.shard_count = 2;
+    world.options.request_timeout_ms = TIMEOUT_MS;
+    world.dials = true;
+    for (node_id id = 1; id <= 3; id++) {
+        world_start(&world, id);
+    }
+    world_run_for(&world, 2000);
+    REQUIRE(shard_of("a") != shard_of("b") && node_says(&world, 1, "MSET a 0 b 0", "OK"));
+    struct node *node = world.places[3].node;
+    backup = (struct write_pause){.done = ignore_done};
+    node_pause_begin(node, &backup, node_keyspace(node, KEYSPACE_NONE)->id, limit_ms);
+    world_run_for(&world, 100);
+    REQUIRE(backup.is_held);
+}
+
+TEST(a_paused_write_is_not_logged_until_the_pause_ends)
+{
+    open_paused(1000);
+    const struct raft_log *log = &node_raft(world.places[1].node, shard_of("a"))->log;
+    const raft_index before = log->last_index;
+    struct caller callers[3];
+    for (node_id i = 0; i < 3; i++) {
+        callers[i] = (struct caller){.world = &world, .node = i + 1};
+        (void)caller_send(&callers[i], "INCR a");
+    }
+    world_run_for(&world, 500);
+    EXPECT(log->last_index == before);
+    for (node_id i = 0; i < 3; i++) {
+        answer_wait(&world, &callers[i].answers[0]);
+        caller_close(&callers[i]);
+    }
+    EXPECT(node_says(&world, 1, "GET a", "3"));
+    world_close(&world);
+}
+
+TEST_MAIN(CASE(a_paused_write_is_not_logged_until_the_pause_ends))
