@@ -646,7 +646,7 @@ void sim_options_draw(struct sim_options *out, uint64_t seed)
     draw_pipeliners(out, seed);
     draw_commands(out, seed);
     draw_functions_and_mover(out, seed);
-    /* A feed keeps one request for each shard waiting all the time: clients need room besides. */
+    /* A feed keeps one request for each shard waiting all the time. */
     if (out->parked_max < 1000) {
         out->parked_max += out->onlooker_every_us > 0 ? out->shard_count : 0;
         out->parked_max += out->cache_every_us > 0 ? out->shard_count : 0;

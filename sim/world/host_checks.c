@@ -350,6 +350,9 @@ static void check_node(struct host *host, bool is_healthy)
                                  .groups = host_group_count(host)};
     struct node_load load;
     node_load(host->node, &load);
+    /* Long polls have an allowance of their own. */
+    const size_t polls = requests_load(host->node).poll_count;
+    load.requests -= polls < world->options.parked_max ? polls : world->options.parked_max;
     for (size_t i = 0; i < limits.groups; i++) {
         const struct replica *replica = node_replica_at(host->node, i);
         const group_id group = replica->group;

@@ -44,6 +44,7 @@ void request_unlink(struct node *node, struct node_request *request)
     request_body_release(request);
     request_move(request, REQUEST_DONE);
     node->requests->request_count--;
+    node->requests->poll_count -= op_has(request->request.op, COMMAND_POLLS);
 }
 
 void request_finish(struct node *node, struct node_request *request, struct bytes reply)

@@ -14,6 +14,7 @@ struct reply_elsewhere;
 struct requests {
     /* Requests. Each is in the list of its state and in `deadlines`. */
     size_t request_count;
+    size_t poll_count;    /* Those among them with COMMAND_POLLS. */
     size_t request_bytes; /* The sum of their body_size. */
     uint64_t last_request_id;
     struct list deadlines; /* Sorted by deadline. */

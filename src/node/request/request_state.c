@@ -111,6 +111,7 @@ void requests_check(const struct node *node)
     size_t count = 0;
     size_t bytes = 0;
     size_t parked_count = 0;
+    size_t poll_count = 0;
     uint64_t deadline_ms = 0;
     for (struct list *link = requests->deadlines.next; link != &requests->deadlines;
          link = link->next) {
@@ -121,7 +122,8 @@ void requests_check(const struct node *node)
         count++;
         bytes += request->body_size;
         parked_count += request->state == REQUEST_PARKED;
+        poll_count += op_has(request->request.op, COMMAND_POLLS);
     }
     Q_CHECK(count == requests->request_count && bytes == requests->request_bytes);
-    Q_CHECK(parked_count == requests->parked_count);
+    Q_CHECK(parked_count == requests->parked_count && poll_count == requests->poll_count);
 }

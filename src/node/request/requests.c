@@ -307,16 +307,20 @@ void request_link_deadline(struct node *node, struct node_request *request)
 }
 
 /* A lone request is never too large. Steps that release locks have a reserve: the requests that
- * fill the node may be waiting for those locks. */
+ * fill the node may be waiting for those locks. Long polls count only against other polls,
+ * because a change feed keeps one waiting for each shard all the time. */
 static bool is_full(const struct node *node, const struct node_request *request)
 {
+    const size_t count =
+        node->requests->request_count -
+        (op_has(request->request.op, COMMAND_POLLS) ? 0 : node->requests->poll_count);
     if (request->request.op == OP_ABORT || request->request.op == OP_COMMIT) {
-        return node->requests->request_count > node->options.parked_max + RELEASES_RESERVE;
+        return count > node->options.parked_max + RELEASES_RESERVE;
     }
     const size_t bytes_max =
         node->options.waiting_bytes_max > 0 ? node->options.waiting_bytes_max : WAITING_BYTES_MAX;
-    return node->requests->request_count > node->options.parked_max ||
-           (node->requests->request_bytes > bytes_max && node->requests->request_count > 1);
+    return count > node->options.parked_max ||
+           (node->requests->request_bytes > bytes_max && count > 1);
 }
 
 void request_encode_token(struct node *node, struct node_request *request)
@@ -340,6 +344,7 @@ static void take_body(struct node *node, struct node_request *request)
         request_body_take(request);
     }
     node->requests->request_count++;
+    node->requests->poll_count += op_has(request->request.op, COMMAND_POLLS);
     node->requests->request_bytes += request->body_size;
 }
 
@@ -619,5 +624,6 @@ void requests_begin_turn(struct node *node)
 struct request_load requests_load(const struct node *node)
 {
     return (struct request_load){.count = node->requests->request_count,
+                                 .poll_count = node->requests->poll_count,
                                  .bytes = node->requests->request_bytes};
 }

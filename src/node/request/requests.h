@@ -18,6 +18,7 @@ void requests_begin_turn(struct node *node);
 /* What is in flight. */
 struct request_load {
     size_t count;
+    size_t poll_count; /* Long polls among them. */
     size_t bytes;
 };
 struct request_load requests_load(const struct node *node);

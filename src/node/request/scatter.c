@@ -506,8 +506,9 @@ static bool has_room(const struct scatter *scatter)
 {
     const size_t wanted =
         scatter->window < scatter->part_count ? scatter->window : scatter->part_count;
-    return scatter->node->requests->request_count == 0 ||
-           scatter->node->requests->request_count + wanted <= scatter->node->options.parked_max;
+    const size_t count =
+        scatter->node->requests->request_count - scatter->node->requests->poll_count;
+    return count == 0 || count + wanted <= scatter->node->options.parked_max;
 }
 
 /* All keys that it may be about. */

@@ -4,6 +4,7 @@
 #include "harness/node_world.h"
 #include "harness/test.h"
 #include "node/replica/disk_space.h"
+#include "unit/node/request/caller.h"
 
 #define MIB ((size_t)1024 * 1024)
 
@@ -193,8 +194,36 @@ TEST(slow_requests_with_small_replies_take_several_turns)
     EXPECT(most_in_a_turn(OP_DEL, LEVEL_LINEARIZABLE) <= 12);
 }
 
+TEST(long_polls_are_limited_and_leave_room_for_commands)
+{
+    enum { LIMIT = 4 };
+    world_prepare(&world, 3);
+    world.options.parked_max = LIMIT;
+    world.options.shard_count = 2;
+    world.dials = true;
+    for (node_id id = 1; id <= 3; id++) {
+        world_start(&world, id);
+    }
+    world_run_for(&world, 2000);
+    struct answer polls[LIMIT + 1] = {0};
+    for (size_t i = 0; i <= LIMIT; i++) {
+        polls[i].request.only_group = GROUP_FIRST;
+        answer_ask(&world, 1, &polls[i], (struct request){.op = OP_ACKNOWLEDGED, .a = 3}, 0);
+    }
+    EXPECT(answer_starts(&polls[LIMIT], "BUSY"));
+    EXPECT(node_says(&world, 1, "SET k v", "OK"));
+    EXPECT(node_says(&world, 1, "DBSIZE", "1"));
+    for (size_t i = 0; i <= LIMIT; i++) {
+        EXPECT(polls[i].count == (i == LIMIT));
+        node_cancel(world.places[1].node, &polls[i].request);
+        answer_deinit(&polls[i]);
+    }
+    world_close(&world);
+}
+
 TEST_MAIN(
     CASE(below_the_reserve_only_writes_that_add_data_are_refused_also_in_transactions),
     CASE(more_arguments_than_the_first_release_decodes_wait_for_the_upgrade),
     CASE(a_stalled_engine_costs_no_term_and_later_writes_are_told_busy_instead_of_ending_in_doubt),
-    CASE(slow_requests_with_small_replies_take_several_turns))
+    CASE(slow_requests_with_small_replies_take_several_turns),
+    CASE(long_polls_are_limited_and_leave_room_for_commands))
