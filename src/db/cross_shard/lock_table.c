@@ -193,6 +193,18 @@ static bool goes_before(const struct lock_owner *other, const struct lock_owner 
                                                             is_older(&other->head, &owner->head)));
 }
 
+bool lock_owner_waits_for_shard(const struct machine *machine, const struct lock_owner *owner)
+{
+    const struct lock_table *table = machine->locks;
+    for (size_t row = 0; table->wide_count > 0 && row < machine->meta.layout.lock_rows; row++) {
+        const struct lock_owner *other = table->owners[row];
+        if (other != NULL && is_wide(other) && goes_before(other, owner)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool lock_owner_is_blocked(const struct machine *machine,
                            const struct lock_owner *owner,
                            uint32_t *out_ahead)

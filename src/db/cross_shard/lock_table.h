@@ -69,6 +69,8 @@ void lock_owner_set(struct machine *machine,
                     struct lock_owner *owner,
                     enum lock_state state,
                     enum lock_scope scope);
+/* Whether it is queued behind a lock on the whole shard. */
+bool lock_owner_waits_for_shard(const struct machine *machine, const struct lock_owner *owner);
 /* Whether it must wait: another one holds one of its keys, or an older one waits for it. *out_ahead
  * is the length of the longest such queue. */
 bool lock_owner_is_blocked(const struct machine *machine,

@@ -51,7 +51,7 @@ enum row_detail {
 
 enum shard_answer {
     ANSWER_OK,
-    ANSWER_WAIT,    /* Then u32: how many transactions are queued before it. */
+    ANSWER_WAIT,    /* Then u32: how many are queued before it; u8: 1 if one locks the shard. */
     ANSWER_MOVED,   /* Then the reshard u64 and the slots passed u16. */
     ANSWER_ABORTED, /* Then u64: the number that the next attempt must exceed. */
     ANSWER_CHANGED, /* What was read is no longer there. */

@@ -34,8 +34,10 @@ static void extend_deadline(struct node *node, struct node_request *request)
     request->extended_ms += EXTENSION_MS;
     request->deadline_ms =
         (request->deadline_ms > node->now_ms ? request->deadline_ms : node->now_ms) + EXTENSION_MS;
-    list_remove(&request->deadline_link);
-    request_link_deadline(node, request);
+    if (request->state != REQUEST_SCATTERED) { /* A transaction's coordinator has the timer. */
+        list_remove(&request->deadline_link);
+        request_link_deadline(node, request);
+    }
 }
 
 void request_wait_for_pause(struct node *node, struct node_request *request)

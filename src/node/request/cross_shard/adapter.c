@@ -391,6 +391,14 @@ static void transaction_done(void *owner, const struct transaction_end *end)
     buf_deinit(&error);
 }
 
+static uint32_t transaction_paused(void *node, void *owner)
+{
+    struct node_request *request = owner;
+    const uint32_t before_ms = request->extended_ms;
+    request_wait_for_pause(node, request);
+    return request->extended_ms - before_ms;
+}
+
 static void cancel_transaction(void *coordinator, struct node_request *request)
 {
     coordinator_cancel(coordinator, request);
@@ -420,6 +428,7 @@ void cross_shard_take(struct cross_shard *cross_shard, struct node_request *requ
                           .waited_ms = request->turned_away >= LOCKED_TRIES_MAX ? WAITED_MS : 0,
                           .token = request->token,
                           .done = transaction_done,
+                          .paused = transaction_paused,
                           .owner = request});
     request_unlink(node, request);
     request_scatter(request, cross_shard->coordinator, cancel_transaction);

@@ -88,6 +88,10 @@ static void take_setback(struct coordination *transaction,
     } else if (result->answer == ANSWER_WAIT) {
         const uint32_t ahead = read_u32(&r);
         transaction->ahead = ahead > transaction->ahead ? ahead : transaction->ahead;
+        struct transaction_order *order = &transaction->order;
+        if (read_u8(&r) == 1 && order->done != NULL && order->paused != NULL) {
+            order->deadline_ms += order->paused(host->context, order->owner);
+        }
         workspace_unload(&transaction->workspace, shard);
         conclude(transaction, VERDICT_WAIT);
     } else if (result->answer == ANSWER_MOVED) {

@@ -39,6 +39,9 @@ struct transaction_order {
     uint64_t waited_ms;        /* Counts toward its age. */
     const struct token *token; /* Copied; may be NULL. */
     void (*done)(void *owner, const struct transaction_end *end);
+    /* It waits behind a lock on a whole shard. Returns the ms to add to its deadline. May be NULL.
+     */
+    uint32_t (*paused)(void *context, void *owner);
     void *owner;
 };
 

@@ -56,4 +56,34 @@ TEST(a_paused_write_is_not_logged_until_the_pause_ends)
     world_close(&world);
 }
 
-TEST_MAIN(CASE(a_paused_write_is_not_logged_until_the_pause_ends))
+TEST(writes_within_and_across_shards_outlast_the_pause_of_a_lost_node)
+{
+    open_paused(TIMEOUT_MS);
+    world_crash(&world, 3, 0);
+    struct caller within = {.world = &world, .node = 1};
+    struct caller across = {.world = &world, .node = 2};
+    const struct answer *set = caller_send(&within, "SET c 1");
+    const struct answer *mset = caller_send(&across, "MSET a 1 b 2");
+    const struct answer *behind = caller_send(&across, "MGET a b");
+    world_run_for(&world, TIMEOUT_MS);
+    EXPECT(set->count == 0 && mset->count == 0);
+    EXPECT(answer_says(&world, set, "OK"));
+    EXPECT(answer_says(&world, mset, "OK"));
+    EXPECT(answer_says(&world, behind, "1 2"));
+    caller_close(&within);
+    caller_close(&across);
+    world_close(&world);
+}
+
+TEST(a_write_across_shards_gives_up_on_a_pause_of_three_timeouts)
+{
+    open_paused(3 * TIMEOUT_MS);
+    EXPECT(node_says(&world, 1, "MSET a 1 b 2", "TRYAGAIN"));
+    world_run_for(&world, (uint64_t)2 * TIMEOUT_MS);
+    EXPECT(node_says(&world, 1, "MGET a b", "0 0"));
+    world_close(&world);
+}
+
+TEST_MAIN(CASE(a_paused_write_is_not_logged_until_the_pause_ends),
+          CASE(writes_within_and_across_shards_outlast_the_pause_of_a_lost_node),
+          CASE(a_write_across_shards_gives_up_on_a_pause_of_three_timeouts))
