@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/hash.h"
+#include "node/peer/upgrade.h"
 #include "sim/fault/atlas.h"
 #include "sim/world/draw.h"
 #include "sim/world/world.h"
@@ -52,11 +53,16 @@ void actors_deinit(struct world *world)
     buf_deinit(&world->actors.joined);
 }
 
+static bool has_work(const struct actor *actor)
+{
+    return actor->role->has_work != NULL && actor->role->has_work(actor);
+}
+
 bool actors_are_closed(const struct world *world)
 {
     for (uint32_t i = 0; i < world->actors.count && world_has_version_2(world); i++) {
         const struct actor *actor = &world->actors.all[i];
-        if (actor->replies_due > 0 || actor->role->has_work(actor)) {
+        if (actor->replies_due > 0 || has_work(actor)) {
             return false;
         }
     }
@@ -83,6 +89,12 @@ void actors_disconnect(struct world *world, uint32_t host)
 }
 
 /* ---- commands ---- */
+
+bool actor_has_version_3(const struct actor *actor)
+{
+    const struct host *host = &actor->world->hosts[actor->connection.host];
+    return host_has_booted(host) && node_has_version(host->node, CLUSTER_VERSION_3);
+}
 
 void actor_say(struct actor *actor, const char *format, ...)
 {
@@ -151,7 +163,7 @@ void actor_wake(struct actor *actor, const struct event *event)
         disconnect(actor);
     }
     if (actor->replies_due == 0 &&
-        (has_faults || (world->phase == PHASE_CLOSING && actor->role->has_work(actor)))) {
+        (has_faults || (world->phase == PHASE_CLOSING && has_work(actor)))) {
         send_batch(actor);
     }
     actor_wake_after(actor, draw_gap(actor));

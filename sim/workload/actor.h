@@ -17,7 +17,8 @@ struct actor;
 
 struct actor_role {
     const char *name;
-    /* After the faults: whether it has more to send. The closing phase waits for that to end. */
+    /* After the faults: whether it has more to send. The closing phase waits for that to end.
+     * NULL = never. */
     bool (*has_work)(const struct actor *actor);
     /* Fills the next batch by actor_say; it may leave it empty. */
     void (*act)(struct actor *actor);
@@ -68,6 +69,8 @@ void actor_wake(struct actor *actor, const struct event *event);
 /* Replaces the time of its next batch. */
 void actor_wake_after(struct actor *actor, uint64_t delay_us);
 
+/* Whether the node that it is connected to has cluster version 3. */
+bool actor_has_version_3(const struct actor *actor);
 /* Adds a command to the batch, as resp_append_words. */
 void actor_say(struct actor *actor, const char *format, ...) __attribute__((format(printf, 2, 3)));
 /* Reports a reply that its command cannot get. */

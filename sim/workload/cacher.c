@@ -27,12 +27,6 @@ static uint32_t draw_key(struct actor *actor)
 
 /* ---- the writer ---- */
 
-static bool has_no_work(const struct actor *actor)
-{
-    (void)actor;
-    return false;
-}
-
 static void writer_act(struct actor *actor)
 {
     actor_say(actor, "INCR cached%u", draw_key(actor));
@@ -159,7 +153,7 @@ static void hear(struct actor *actor, uint32_t at, const struct resp_reply *repl
 void cachers_init(struct world *world)
 {
     static const struct actor_role WRITER = {
-        .name = "cache writer", .has_work = has_no_work, .act = writer_act, .hear = writer_hear};
+        .name = "cache writer", .act = writer_act, .hear = writer_hear};
     static const struct actor_role CACHER = {.name = "cacher",
                                              .has_work = has_work,
                                              .act = act,

@@ -11,12 +11,6 @@
 /* The place of XADD in a counter's batch. */
 #define XADD_AT 3
 
-static bool has_no_work(const struct actor *actor)
-{
-    (void)actor;
-    return false;
-}
-
 static bool is_excused(const struct world *world, node_id id)
 {
     const struct cluster_node *member = cluster_map_node(world->maps.map, id);
@@ -183,17 +177,12 @@ static void hear_stream(struct actor *actor, uint32_t at, const struct resp_repl
     }
 }
 
-static const struct actor_role COUNTER = {.name = "counter",
-                                          .has_work = has_no_work,
-                                          .act = count,
-                                          .hear = hear_count,
-                                          .lose = lose_count};
+static const struct actor_role COUNTER = {
+    .name = "counter", .act = count, .hear = hear_count, .lose = lose_count};
 static const struct actor_role POPPER = {
-    .name = "popper", .has_work = has_no_work, .act = pop, .hear = hear_pop, .lose = lose_pop};
-static const struct actor_role WATCHER = {
-    .name = "watcher", .has_work = has_no_work, .act = watch, .hear = hear_watch};
-static const struct actor_role READER = {
-    .name = "reader", .has_work = has_no_work, .act = read_stream, .hear = hear_stream};
+    .name = "popper", .act = pop, .hear = hear_pop, .lose = lose_pop};
+static const struct actor_role WATCHER = {.name = "watcher", .act = watch, .hear = hear_watch};
+static const struct actor_role READER = {.name = "reader", .act = read_stream, .hear = hear_stream};
 
 void canaries_init(struct world *world)
 {

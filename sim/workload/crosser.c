@@ -38,11 +38,6 @@ static bool is_on_lists(const struct crosser *crosser)
     return crosser->kind <= CROSSING_PLAIN;
 }
 
-static bool host_crosses_shards(const struct actor *actor)
-{
-    return node_has_version(actor->world->hosts[actor->connection.host].node, CLUSTER_VERSION_3);
-}
-
 /* ---- asking ---- */
 
 static uint32_t draw_lists(struct prng *prng)
@@ -201,7 +196,7 @@ static void stir_another(struct actor *actor)
 static void act(struct actor *actor)
 {
     const struct crosser *crosser = crosser_of(actor);
-    if (!host_crosses_shards(actor)) {
+    if (!actor_has_version_3(actor)) {
         return;
     }
     if (crosser->repeat_count == 0 || actor->world->phase != PHASE_FIRE) {
@@ -367,7 +362,7 @@ static void pauser_act(struct actor *actor)
     if (crossers->step == PAUSE_READING) {
         crossers->step = PAUSE_ENDING;
         node_pause_end(node, &crossers->pause);
-    } else if (crossers->step == PAUSE_NONE && host_crosses_shards(actor) &&
+    } else if (crossers->step == PAUSE_NONE && actor_has_version_3(actor) &&
                actor->world->now_us >= crossers->pause_at_us) {
         crossers->step = PAUSE_BEGINNING;
         crossers->pause_at_us = actor->world->now_us + actor->gap_mean_us;

@@ -1,6 +1,5 @@
 #include "sim/workload/expiry_hold.h"
 
-#include "node/peer/upgrade.h"
 #include "sim/world/world.h"
 
 #define BATCHES   40
@@ -16,9 +15,8 @@ static bool has_work(const struct actor *actor)
 static void act(struct actor *actor)
 {
     struct world *world = actor->world;
-    const struct host *host = &world->hosts[actor->connection.host];
     struct expiry_hold *hold = &world->expiry_hold;
-    if (!host_has_booted(host) || !node_has_version(host->node, CLUSTER_VERSION_3)) {
+    if (!actor_has_version_3(actor)) {
         return;
     }
     hold->step = world->phase == PHASE_FIRE ? hold->step : HOLD_ENDS;

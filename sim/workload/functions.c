@@ -1,29 +1,16 @@
 #include "sim/workload/functions.h"
 
-#include "node/peer/upgrade.h"
 #include "sim/world/world.h"
 
 #define CHANGES 12
 #define CALLS   24
-
-static bool has_no_work(const struct actor *actor)
-{
-    (void)actor;
-    return false;
-}
-
-static bool has_functions(const struct actor *actor)
-{
-    const struct host *host = &actor->world->hosts[actor->connection.host];
-    return host_has_booted(host) && node_has_version(host->node, CLUSTER_VERSION_3);
-}
 
 /* ---- changes ---- */
 
 static void send_change(struct actor *actor)
 {
     struct functions *functions = &actor->world->functions;
-    if (!has_functions(actor) || functions->change_count == FUNCTION_CHANGES_MAX) {
+    if (!actor_has_version_3(actor) || functions->change_count == FUNCTION_CHANGES_MAX) {
         return;
     }
     const uint32_t number = functions->change_count++;
@@ -61,7 +48,7 @@ static void hear_change(struct actor *actor, uint32_t at, const struct resp_repl
 
 static void send_call(struct actor *actor)
 {
-    if (has_functions(actor)) {
+    if (actor_has_version_3(actor)) {
         actor->world->functions.expected = actor->world->functions.acknowledged;
         actor_say(actor, "%s number 1 {f%u}",
                   prng_chance(&actor->prng, 1, 2) ? "FCALL" : "FCALL_RO",
@@ -101,12 +88,10 @@ static void hear_call(struct actor *actor, uint32_t at, const struct resp_reply 
 
 void functions_init(struct world *world)
 {
-    static const struct actor_role LOADER = {.name = "function loader",
-                                             .has_work = has_no_work,
-                                             .act = send_change,
-                                             .hear = hear_change};
+    static const struct actor_role LOADER = {
+        .name = "function loader", .act = send_change, .hear = hear_change};
     static const struct actor_role CALLER = {
-        .name = "function caller", .has_work = has_no_work, .act = send_call, .hear = hear_call};
+        .name = "function caller", .act = send_call, .hear = hear_call};
     if (!world->options.functions) {
         return;
     }

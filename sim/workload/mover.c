@@ -1,18 +1,11 @@
 #include "sim/workload/mover.h"
 
-#include "node/peer/upgrade.h"
 #include "sim/world/world.h"
 
 #define BATCHES 60
 
 /* The places of the replies to MOVER_LOOKS. */
 enum { LOOK_SOURCE, LOOK_SELECT, LOOK_TARGET };
-
-static bool has_no_work(const struct actor *actor)
-{
-    (void)actor;
-    return false;
-}
 
 static bool copies(const struct mover *mover)
 {
@@ -21,10 +14,9 @@ static bool copies(const struct mover *mover)
 
 static void act(struct actor *actor)
 {
-    const struct host *host = &actor->world->hosts[actor->connection.host];
     struct mover *mover = &actor->world->mover;
     const unsigned database = actor->world->options.database;
-    if (!host_has_booted(host) || !node_has_version(host->node, CLUSTER_VERSION_3)) {
+    if (!actor_has_version_3(actor)) {
         return;
     }
     switch (mover->step) {
@@ -86,8 +78,7 @@ static void hear(struct actor *actor, uint32_t at, const struct resp_reply *repl
 
 void mover_init(struct world *world)
 {
-    static const struct actor_role ROLE = {
-        .name = "mover", .has_work = has_no_work, .act = act, .hear = hear};
+    static const struct actor_role ROLE = {.name = "mover", .act = act, .hear = hear};
     if (world->options.mover && world->options.database != 0) {
         actors_add(world, &ROLE, 0, BATCHES);
     }

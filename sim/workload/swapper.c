@@ -1,7 +1,6 @@
 #include "sim/workload/swapper.h"
 
 #include "front/resp/swap_gate.h"
-#include "node/peer/upgrade.h"
 #include "sim/world/world.h"
 
 #define SWAPS 20
@@ -10,18 +9,6 @@
 #define EAGER_US (100 * MILLISECOND)
 /* A gate's time limit, less a margin for clocks that run fast. */
 #define GATE_US (SWAP_CLOSED_MS_MAX * MILLISECOND / 2)
-
-static bool has_no_work(const struct actor *actor)
-{
-    (void)actor;
-    return false;
-}
-
-static bool can_swap(const struct actor *actor)
-{
-    const struct host *host = &actor->world->hosts[actor->connection.host];
-    return host_has_booted(host) && node_has_version(host->node, CLUSTER_VERSION_3);
-}
 
 static uint64_t count_processes(const struct world *world)
 {
@@ -49,7 +36,7 @@ static void wake_readers(struct swapper *swapper)
 static void act_as_swapper(struct actor *actor)
 {
     struct swapper *swapper = &actor->world->swapper;
-    if (!can_swap(actor) || swapper->is_in_doubt) {
+    if (!actor_has_version_3(actor) || swapper->is_in_doubt) {
         return;
     }
     if (swapper->marked_count == 2) {
@@ -109,7 +96,7 @@ static bool gates_hold(const struct world *world)
 static void act_as_reader(struct actor *actor)
 {
     struct swapper *swapper = &actor->world->swapper;
-    if (!can_swap(actor) || swapper->marked_count < 2) {
+    if (!actor_has_version_3(actor) || swapper->marked_count < 2) {
         return;
     }
     if (actor->is_greeted) {
@@ -154,15 +141,10 @@ static void hear_as_reader(struct actor *actor, uint32_t at, const struct resp_r
 
 void swapper_init(struct world *world)
 {
-    static const struct actor_role SWAPPER = {.name = "swapper",
-                                              .has_work = has_no_work,
-                                              .act = act_as_swapper,
-                                              .hear = hear_as_swapper,
-                                              .lose = lose_swapper};
-    static const struct actor_role READER = {.name = "swap reader",
-                                             .has_work = has_no_work,
-                                             .act = act_as_reader,
-                                             .hear = hear_as_reader};
+    static const struct actor_role SWAPPER = {
+        .name = "swapper", .act = act_as_swapper, .hear = hear_as_swapper, .lose = lose_swapper};
+    static const struct actor_role READER = {
+        .name = "swap reader", .act = act_as_reader, .hear = hear_as_reader};
     if (!world->options.swapper || world->options.database >= SWAPPER_DATABASE) {
         return;
     }
