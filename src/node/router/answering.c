@@ -44,6 +44,7 @@ void request_unlink(struct router *router, struct node_request *request)
     request_body_release(request);
     request_move(request, REQUEST_DONE);
     router->request_count--;
+    router->poll_count -= op_has(request->request.op, COMMAND_POLLS);
 }
 
 void request_finish(struct router *router, struct node_request *request, struct bytes reply)

@@ -35,8 +35,10 @@ static void extend_deadline(struct router *router, struct node_request *request)
     request->deadline_ms =
         (request->deadline_ms > router->ctx->now_ms ? request->deadline_ms : router->ctx->now_ms) +
         EXTENSION_MS;
-    list_remove(&request->deadline_link);
-    request_link_deadline(router, request);
+    if (request->state != REQUEST_SCATTERED) { /* A transaction's coordinator has the timer. */
+        list_remove(&request->deadline_link);
+        request_link_deadline(router, request);
+    }
 }
 
 void request_wait_for_pause(struct router *router, struct node_request *request)

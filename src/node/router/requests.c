@@ -284,17 +284,20 @@ void request_link_deadline(struct router *router, struct node_request *request)
 }
 
 /* A lone request is never too large. Steps that release locks have a reserve: the requests that
- * fill the node may be waiting for those locks. */
+ * fill the node may be waiting for those locks. Long polls count only against other polls,
+ * because a change feed keeps one waiting for each shard all the time. */
 static bool is_full(const struct router *router, const struct node_request *request)
 {
+    const size_t count = router->request_count -
+                         (op_has(request->request.op, COMMAND_POLLS) ? 0 : router->poll_count);
     if (op_has(request->request.op, COMMAND_UNLOCKS)) {
-        return router->request_count > router->ctx->options.parked_max + RELEASES_RESERVE;
+        return count > router->ctx->options.parked_max + RELEASES_RESERVE;
     }
     const size_t bytes_max = router->ctx->options.waiting_bytes_max > 0
                                  ? router->ctx->options.waiting_bytes_max
                                  : WAITING_BYTES_MAX;
-    return router->request_count > router->ctx->options.parked_max ||
-           (router->request_bytes > bytes_max && router->request_count > 1);
+    return count > router->ctx->options.parked_max ||
+           (router->request_bytes > bytes_max && count > 1);
 }
 
 void request_encode_token(struct router *router, struct node_request *request)
@@ -318,6 +321,7 @@ static void take_body(struct router *router, struct node_request *request)
         request_body_take(request);
     }
     router->request_count++;
+    router->poll_count += op_has(request->request.op, COMMAND_POLLS);
     router->request_bytes += request->body_size;
 }
 
@@ -592,5 +596,7 @@ void requests_begin_turn(struct router *router)
 
 struct request_load requests_load(const struct router *router)
 {
-    return (struct request_load){.count = router->request_count, .bytes = router->request_bytes};
+    return (struct request_load){.count = router->request_count,
+                                 .poll_count = router->poll_count,
+                                 .bytes = router->request_bytes};
 }

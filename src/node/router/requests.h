@@ -30,6 +30,7 @@ void requests_begin_turn(struct router *router);
 /* What is in flight. */
 struct request_load {
     size_t count;
+    size_t poll_count; /* Long polls among them. */
     size_t bytes;
 };
 struct request_load requests_load(const struct router *router);

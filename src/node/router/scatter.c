@@ -509,8 +509,8 @@ static bool has_room(const struct scatter *scatter)
 {
     const size_t wanted =
         scatter->window < scatter->part_count ? scatter->window : scatter->part_count;
-    return scatter->router->request_count == 0 ||
-           scatter->router->request_count + wanted <= scatter->router->ctx->options.parked_max;
+    const size_t count = scatter->router->request_count - scatter->router->poll_count;
+    return count == 0 || count + wanted <= scatter->router->ctx->options.parked_max;
 }
 
 /* All keys that it may be about. */
