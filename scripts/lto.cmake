@@ -19,6 +19,7 @@ if(QUORATE_LTO AND CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_BUILD_TYPE STREQ
     db/machine/expiry.c db/machine/keys.c db/machine/layout.c db/machine/machine.c
     db/machine/notify.c db/machine/overlay.c db/machine/prefetch.c db/machine/shard_time.c
     db/types/strings.c db/types/string_value.c
+    node/events.c node/context/context.c
     node/context/payload.c node/context/view.c node/links/cluster_clock.c node/links/upgrade.c
     node/raft/applying.c node/raft/changes.c node/raft/groups.c node/raft/outcomes.c
     node/raft/replica.c node/raft/shard_clock.c
@@ -27,7 +28,7 @@ if(QUORATE_LTO AND CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_BUILD_TYPE STREQ
     node/router/fetching.c node/router/forwarding.c node/router/keyspaces.c
     node/router/leasing.c node/router/pipeline*.c node/router/reading.c
     node/router/request_body.c node/router/request_state.c node/router/requests.c
-    node/router/resolver.c node/router/scripting.c
+    node/router/raft_*.c node/router/resolver.c node/router/routing.c node/router/scripting.c
     front/command_stats.c front/failover.c front/fair_share.c front/metrics.c front/request_level.c
     front/session.c front/acl/audit.c
     front/resp/resp_blocking.c front/resp/resp_causal.c front/resp/resp_deferred.c

@@ -386,20 +386,6 @@ static bool has_its_turn(const struct call *call)
            fair_share_admits(share, &resp->place, &resp->replies[run_of(call->command)]);
 }
 
-/* The keyspace of a command that the node keeps in order with all others like it, reads and writes:
- * one on named keys, where there is one Raft shard. Else KEYSPACE_NONE. */
-static keyspace_id lane_keyspace_of(const struct call *call,
-                                    const struct cluster_keyspace *keyspace)
-{
-    const enum op op = call->command->op;
-    const bool is_plain = key_spec_has_keys(&op_infos[op].keys) && transaction_takes(op) &&
-                          op != OP_SCRIPT && op != OP_SCRIPT_RO && op != OP_VERSIONS;
-    return is_plain && keyspace != NULL && keyspace->engine == CLUSTER_ENGINE_RAFT &&
-                   keyspace->shard_count == 1 && keyspace->next_count == 0
-               ? keyspace->id
-               : KEYSPACE_NONE;
-}
-
 /* Whether it has to wait for what is in flight, because the node would not keep their order. */
 static bool is_of_other_run(const struct call *call, bool by_errand)
 {
@@ -409,13 +395,14 @@ static bool is_of_other_run(const struct call *call, bool by_errand)
     }
     const struct node_context *ctx = resp->session->front->node->ctx;
     return by_errand || resp->lane_keyspace == KEYSPACE_NONE ||
-           resp->lane_keyspace != lane_keyspace_of(call, node_keyspace(ctx, resp->keyspace));
+           resp->lane_keyspace !=
+               pipeline_single_lane(call->command->op, node_keyspace(ctx, resp->keyspace));
 }
 
 static void note_in_flight(const struct call *call, enum run run)
 {
     struct resp_session *resp = call->resp;
-    const keyspace_id keyspace = lane_keyspace_of(call, call->keyspace);
+    const keyspace_id keyspace = pipeline_single_lane(call->command->op, call->keyspace);
     const bool is_first = resp->in_flight == 0;
     resp->lane_keyspace = is_first || resp->lane_keyspace == keyspace ? keyspace : KEYSPACE_NONE;
     resp->is_mixed = !is_first && (resp->is_mixed || run != resp->run);

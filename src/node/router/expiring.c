@@ -17,11 +17,6 @@
 
 #define TICK_EVERY_MS 100
 
-static struct node_request *item(struct list *link)
-{
-    return LIST_ITEM(link, struct node_request, link);
-}
-
 uint64_t expiring_clock_ms(const struct router *router, const struct replica *replica)
 {
     /* What it stamped, or saw stamped, this clock has passed, whatever cluster time says now. */
@@ -138,7 +133,7 @@ void expiring_applied(struct router *router, struct replica *replica)
     }
     link = list_first(&moved);
     while (link != NULL) {
-        struct node_request *request = item(link);
+        struct node_request *request = request_at(link);
         list_remove(link);
         /* After a rewind, the time that the read began with would move the shard ahead again. */
         const bool is_rewound = request->read_now_ms > expiring_clock_ms(router, replica);

@@ -15,11 +15,6 @@
 /* Nodes that are tried as relays at a time. */
 #define RELAYS_TRIED_MAX 3
 
-static struct node_request *request_at(struct list *link)
-{
-    return LIST_ITEM(link, struct node_request, link);
-}
-
 /* Between two looks, and the age at which a forward is asked about. */
 static uint64_t interval_ms(const struct node_context *ctx)
 {

@@ -423,9 +423,7 @@ void forward_leader_changed(struct router *router, struct route *route, node_id 
             if (request->deadline_ms > patience_ms) {
                 /* A leader that handed over still answers what it has in its log; a dead or paused
                  * one never does, and the client should not wait for it until the end. */
-                request->deadline_ms = patience_ms;
-                list_remove(&request->deadline_link);
-                request_link_deadline(router, request);
+                request_set_deadline(router, request, patience_ms);
             }
         }
         link = list_first(&others);

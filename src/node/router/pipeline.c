@@ -26,3 +26,13 @@ void pipeline_resume(struct pipeline *pipeline, bool halts_on_error)
     pipeline->halts_on_error = halts_on_error;
     pipeline->is_halted = false;
 }
+
+keyspace_id pipeline_single_lane(enum op op, const struct cluster_keyspace *keyspace)
+{
+    const bool is_plain = key_spec_has_keys(&op_infos[op].keys) &&
+                          !op_has(op, COMMAND_NO_MULTI | COMMAND_MAY_HAVE_SCRIPT);
+    return is_plain && keyspace != NULL && keyspace->engine == CLUSTER_ENGINE_RAFT &&
+                   keyspace->shard_count == 1 && keyspace->next_count == 0
+               ? keyspace->id
+               : KEYSPACE_NONE;
+}

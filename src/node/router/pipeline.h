@@ -24,7 +24,9 @@
 #include "base/ids.h"
 #include "base/list.h"
 #include "base/os/buf.h"
+#include "core/cluster/map.h"
 #include "core/raft/log.h"
+#include "db/op.h"
 #include "db/reply_outcome.h"
 #include "node/parts.h"
 
@@ -73,5 +75,8 @@ void pipeline_deinit(struct pipeline *pipeline);
 void pipeline_note_outcome(struct pipeline *pipeline, enum reply_outcome outcome);
 /* Accepts requests again after a halt, and says whether to halt again. */
 void pipeline_resume(struct pipeline *pipeline, bool halts_on_error);
+/* The keyspace's id if all such reads and writes share one lane, and so may be in flight together:
+ * those on named keys of a single Raft shard. Else KEYSPACE_NONE. `keyspace` may be NULL. */
+keyspace_id pipeline_single_lane(enum op op, const struct cluster_keyspace *keyspace);
 
 #endif

@@ -560,8 +560,6 @@ bool lanes_extend_deadline(struct router *router, struct node_request *request)
     if (request->timeout_ms > 0 || deadline_ms <= request->deadline_ms) {
         return false;
     }
-    request->deadline_ms = deadline_ms;
-    list_remove(&request->deadline_link);
-    request_link_deadline(router, request);
+    request_set_deadline(router, request, deadline_ms);
     return true;
 }

@@ -7,6 +7,7 @@
 #include "node/router/map_change.h"
 #include "node/router/pipeline_lanes.h"
 #include "node/router/requests.h"
+#include "node/router/shard_engine.h"
 #include "node/router/state.h"
 
 #define ID_BUCKETS 4096
@@ -52,20 +53,32 @@ struct router {
     struct scripting *scripting;     /* Owned; NULL until it is needed. */
 };
 
+/* The request that a link of a state's list belongs to. */
+static inline struct node_request *request_at(struct list *link)
+{
+    return LIST_ITEM(link, struct node_request, link);
+}
+
 /* requests.c */
 /* Answers one that was not submitted and was asked for in vain; nothing was done. */
 void request_refuse_unsubmitted(struct node_request *request, const char *prefix, const char *text);
+/* Encodes it anew, with its token as that is now. */
+void request_encode_token(struct router *router, struct node_request *request);
+/* Also moves the request to its place in `deadlines`. */
+void request_set_deadline(struct router *router,
+                          struct node_request *request,
+                          uint64_t deadline_ms);
+bool request_is_write(const struct node_request *request);
+
+/* routing.c */
 /* Ends it: nothing was done, unless an earlier attempt is in doubt; the keyspace is gone. */
 void request_refuse_gone(struct router *router, struct node_request *request);
 /* The first attempt of a request that was submitted. */
 void request_first_try(struct router *router, struct node_request *request);
-/* Encodes it anew, with its token as that is now. */
-void request_encode_token(struct router *router, struct node_request *request);
 /* Routes the requests of a list again. */
 void requests_route_all(struct router *router, struct list *from);
-/* Puts it into `deadlines` by its deadline_ms. */
-void request_link_deadline(struct router *router, struct node_request *request);
-bool request_is_write(const struct node_request *request);
+
+/* raft_engine.c */
 /* Whether an entry that this leader proposes now finds its keys where they are in the applied
  * state. If not, it may be sent on to another shard when it is applied, and a write that followed
  * it would come first. */
@@ -104,7 +117,7 @@ void request_read_again(struct router *router,
 bool leasing_read(struct router *router, struct replica *replica, struct node_request *request);
 
 /* answering.c */
-/* ... and out of all others: the node has nothing to do with it any more. */
+/* Takes the request out of all lists and releases its body. */
 void request_unlink(struct router *router, struct node_request *request);
 /* Another node refused it without doing anything: passed on, unless an earlier attempt is in doubt.
  */
@@ -181,11 +194,6 @@ bool route_knows_leader(const struct route *route);
 /* `leader` is known to lead the group: what was forwarded to others will hardly be answered by
  * them. */
 void forward_leader_changed(struct router *router, struct route *route, node_id leader);
-
-/* inspecting.c */
-/* inspecting.c: answers OP_INSPECT from the replica here, or sends it to the node that it is for.
- */
-void request_inspect(struct router *router, struct node_request *request);
 
 /* acknowledged.c */
 /* Answers OP_ACKNOWLEDGED, at once or when enough replicas have everything up to

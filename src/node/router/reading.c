@@ -14,11 +14,6 @@
 /* As READ_REPLIES_MAX, for reads that take long whatever the size of their replies. */
 #define READ_MS_MAX 4
 
-static struct node_request *item(struct list *link)
-{
-    return LIST_ITEM(link, struct node_request, link);
-}
-
 bool request_is_turned_away(struct router *router,
                             struct replica *replica,
                             struct node_request *request)
@@ -175,7 +170,7 @@ size_t router_reads_waiting(const struct router *router, group_id group, uint64_
     size_t count = 0;
     for (struct list *link = replica->requests->reading.next; link != &replica->requests->reading;
          link = link->next) {
-        count += item(link)->read_context <= context;
+        count += request_at(link)->read_context <= context;
     }
     return count;
 }
@@ -186,8 +181,8 @@ void requests_reads_confirmed(struct router *router,
                               raft_index index)
 {
     struct list *link = list_first(&replica->requests->reading);
-    while (link != NULL && item(link)->read_context <= context) {
-        confirm(replica, item(link), index);
+    while (link != NULL && request_at(link)->read_context <= context) {
+        confirm(replica, request_at(link), index);
         link = list_first(&replica->requests->reading);
     }
     requests_serve_ready(router, replica);
@@ -207,9 +202,9 @@ static size_t prepare_reads(struct router *router, struct replica *replica)
     size_t count = 0;
     for (struct list *link = replica->requests->ready.next;
          link != &replica->requests->ready && count < PREFETCH_REQUESTS_MAX &&
-         item(link)->index <= replica->raft.applied_index;
+         request_at(link)->index <= replica->raft.applied_index;
          link = link->next) {
-        struct node_request *request = item(link);
+        struct node_request *request = request_at(link);
         const bool has_key = key_spec_has_keys(&op_infos[request->request.op].keys);
         reads[count] = request;
         keys[count++] =
@@ -230,14 +225,14 @@ void requests_serve_ready(struct router *router, struct replica *replica)
     size_t prepared = 0;
     struct list *link = list_first(&replica->requests->ready);
     Q_MARK_IF(REQUEST_READ_WAITS_FOR_APPLY,
-              link != NULL && item(link)->index > replica->raft.applied_index);
-    while (link != NULL && item(link)->index <= replica->raft.applied_index) {
+              link != NULL && request_at(link)->index > replica->raft.applied_index);
+    while (link != NULL && request_at(link)->index <= replica->raft.applied_index) {
         if (router_has_read_enough(router)) {
             replica_touch(replica); /* The rest next turn: a later state is as good. */
             return;
         }
         prepared = (prepared > 0 ? prepared : prepare_reads(router, replica)) - 1;
-        struct node_request *request = item(link);
+        struct node_request *request = request_at(link);
         list_remove(link);
         request_read_again(router, replica, request);
         link = list_first(&replica->requests->ready);

@@ -31,14 +31,11 @@ static void doubt_hint(struct groups *groups, const struct node_request *request
 
 static void extend_deadline(struct router *router, struct node_request *request)
 {
+    const uint64_t now_ms = router->ctx->now_ms;
     request->extended_ms += EXTENSION_MS;
-    request->deadline_ms =
-        (request->deadline_ms > router->ctx->now_ms ? request->deadline_ms : router->ctx->now_ms) +
-        EXTENSION_MS;
-    if (request->state != REQUEST_SCATTERED) { /* A transaction's coordinator has the timer. */
-        list_remove(&request->deadline_link);
-        request_link_deadline(router, request);
-    }
+    request_set_deadline(router, request,
+                         (request->deadline_ms > now_ms ? request->deadline_ms : now_ms) +
+                             EXTENSION_MS);
 }
 
 void request_wait_for_pause(struct router *router, struct node_request *request)

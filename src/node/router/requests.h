@@ -36,14 +36,18 @@ struct request_load {
 struct request_load requests_load(const struct router *router);
 /* router_submit of a request that concerns one group, which is there. */
 void request_submit(struct router *router, struct node_request *request, group_id group);
-/* The group has left the map, by a reshard or with its keyspace; its replica is gone already. Its
- * requests go to their new groups. False while writes wait for their outcome: the route must stay.
- */
-bool requests_group_gone(struct router *router, group_id group);
+
+/* routing.c */
 /* Sends a request on its way again; it must be in no list but `deadlines`. */
 void request_route(struct router *router, struct node_request *request);
 /* Leaves it waiting for a leader; it must be in no list but `deadlines`. */
 void request_park(struct router *router, struct node_request *request);
+/* The group has left the map, by a reshard or with its keyspace; its replica is gone already. Its
+ * requests go to their new groups. False while writes wait for their outcome: the route must stay.
+ */
+bool requests_group_gone(struct router *router, group_id group);
+
+/* raft_events.c */
 /* Entry `index` of `term` was applied with the reply that starts there in replica_batch_replies. */
 void requests_applied(struct replica *replica,
                       raft_index index,
@@ -51,15 +55,6 @@ void requests_applied(struct replica *replica,
                       size_t reply_start);
 /* The batch is committed: deliver. */
 void requests_deliver(struct router *router, struct replica *replica);
-void requests_reads_confirmed(struct router *router,
-                              struct replica *replica,
-                              uint64_t context,
-                              raft_index index);
-/* The reads of this turn have taken their share of it. */
-bool router_has_read_enough(const struct router *router);
-void requests_serve_ready(struct router *router, struct replica *replica);
-/* ... those that an earlier turn had no time for. */
-void requests_go_on_reading(struct router *router, struct replica *replica);
 /* Leadership changed: queued reads are void, parked requests may go. */
 void requests_role_changed(struct router *router, struct replica *replica);
 /* The replica is fenced: whoever waits to read goes elsewhere, or is refused. */
@@ -68,6 +63,17 @@ void requests_fenced(struct router *router, struct replica *replica);
 void requests_jumped(struct router *router, struct replica *replica, raft_index index);
 /* The replica goes: what waits in it is answered, or goes elsewhere. */
 void requests_leave(struct router *router, struct replica *replica);
+
+/* reading.c */
+void requests_reads_confirmed(struct router *router,
+                              struct replica *replica,
+                              uint64_t context,
+                              raft_index index);
+/* The reads of this turn have taken their share of it. */
+bool router_has_read_enough(const struct router *router);
+void requests_serve_ready(struct router *router, struct replica *replica);
+/* Serves the reads that an earlier turn had no time for. */
+void requests_go_on_reading(struct router *router, struct replica *replica);
 
 /* request_timeouts.c */
 /* Answers everything that is in flight. */
@@ -165,32 +171,5 @@ void expiring_turn(struct router *router, struct replica *replica);
 uint64_t expiring_deadline(struct router *router, struct replica *replica);
 /* Shard time may have moved. */
 void expiring_applied(struct router *router, struct replica *replica);
-
-/* The leaderless engine, which is above this layer and takes the requests of its shards. */
-struct leaderless_ops {
-    /* Begins the round of a request that is in no list but `deadlines`. */
-    void (*take)(struct copies *copies, struct node_request *request);
-    /* The time of a request with a round is up. */
-    void (*expire)(struct copies *copies, struct node_request *request);
-    /* Frees the round of a request that ends. */
-    void (*drop)(struct node_request *request);
-    /* Stores the hint in a FORWARD_HINTED reply, then passes the rest to forward_reply_receive. */
-    void (*take_hinted_reply)(struct copies *copies, node_id from, uint64_t id, struct bytes reply);
-    /* The copy has never had a whole state. */
-    bool (*is_filling)(const struct copy *copy);
-    /* Answers OP_INSPECT. */
-    void (*inspect)(struct copy *copy, struct node_request *request);
-    /* Every copy has all writes up to this time. */
-    hlc_time (*stable_time)(const struct copies *copies);
-    /* A reply of that size does not fit into one frame. */
-    bool (*is_large)(const struct copies *copies, size_t size);
-    /* As links_send_begin for such a reply, without a links_send_end. */
-    struct buf *(*begin_large_reply)(struct copies *copies,
-                                     const struct remote_request *remote,
-                                     size_t size);
-};
-void router_set_leaderless(struct router *router,
-                           const struct leaderless_ops *ops,
-                           struct copies *copies);
 
 #endif

@@ -39,11 +39,6 @@ struct inquiry {
     bool is_asking;
 };
 
-static struct node_request *request_at(struct list *link)
-{
-    return LIST_ITEM(link, struct node_request, link);
-}
-
 static uint64_t process_of(node_id id, uint64_t incarnation)
 {
     return (uint64_t)id << 32 | (uint32_t)incarnation;

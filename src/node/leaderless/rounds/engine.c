@@ -1,4 +1,4 @@
-/* The leaderless engine as the request layer sees it (struct leaderless_ops). */
+/* The leaderless engine as the router sees it (struct leaderless_ops). */
 #include "base/check.h"
 #include "core/hlc/hlc.h"
 #include "core/leaderless/cells.h"
@@ -16,6 +16,7 @@
 #include "node/leaderless/private.h"
 #include "node/leaderless/rounds/rounds.h"
 #include "node/links/peer_message.h"
+#include "node/router/fetching.h"
 #include "node/router/requests.h"
 
 #include <inttypes.h>
@@ -48,9 +49,10 @@ static void describe_copy(const struct copy *copy,
     }
 }
 
-static void answer_from_copy(struct copy *copy, struct node_request *request)
+static void inspect(void *state, struct route *route, struct node_request *request)
 {
-    struct copies *copies = copy->copies;
+    struct copies *copies = state;
+    struct copy *copy = route->copy;
     struct stored_version stored;
     const int err = stored_read(&copy->machine, request->request.args[0], &stored);
     if (err != Q_OK) {
@@ -68,9 +70,20 @@ static void answer_from_copy(struct copy *copy, struct node_request *request)
     buf_deinit(&reply);
 }
 
-static bool is_filling(const struct copy *copy)
+static void take(void *state, struct route *route, struct node_request *request)
 {
-    return copy->is_new;
+    struct copies *copies = state;
+    if (!fetching_awaits_key(copies->router, request)) {
+        rounds_take(copies, route->copy, request);
+    }
+}
+
+static enum local_replica local_replica(const struct route *route)
+{
+    if (route->copy == NULL) {
+        return LOCAL_REPLICA_NONE;
+    }
+    return route->copy->is_new ? LOCAL_REPLICA_FILLING : LOCAL_REPLICA_WHOLE;
 }
 
 static hlc_time stable_time(const struct copies *copies)
@@ -87,12 +100,10 @@ static struct buf *begin_large_reply(struct copies *copies,
 }
 
 const struct leaderless_ops LEADERLESS_OPS = {
-    .take = rounds_take,
+    .engine = {.take = take, .local_replica = local_replica, .inspect = inspect},
     .expire = round_expire,
     .drop = round_drop,
     .take_hinted_reply = hints_take_reply,
-    .is_filling = is_filling,
-    .inspect = answer_from_copy,
     .stable_time = stable_time,
     .is_large = pieces_are_needed,
     .begin_large_reply = begin_large_reply,

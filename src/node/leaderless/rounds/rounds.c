@@ -358,9 +358,8 @@ static node_id choose_replica(const struct copies *copies, struct node_request *
     return chosen != NODE_NONE ? chosen : groups_guess_leader(copies->groups, request->group, salt);
 }
 
-void rounds_take(struct copies *copies, struct node_request *request)
+void rounds_take(struct copies *copies, struct copy *copy, struct node_request *request)
 {
-    struct copy *copy = groups_copy(copies->groups, request->group);
     if (request->request.op == OP_SCAN && request->request.level == LEVEL_LOCAL &&
         (request->only_to != NODE_NONE || request_is_remote(request))) {
         take_scan_of_replica(copies, request, copy);

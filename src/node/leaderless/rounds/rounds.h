@@ -13,6 +13,7 @@
 
 #include "node/leaderless/copies.h"
 #include "node/router/router.h"
+#include "node/router/shard_engine.h"
 
 struct rounds;
 struct round;
@@ -21,7 +22,7 @@ void rounds_init(struct copies *copies);
 void rounds_deinit(struct copies *copies);
 
 /* Takes a request whose group is leaderless; it is in no list but that of deadlines. */
-void rounds_take(struct copies *copies, struct node_request *request);
+void rounds_take(struct copies *copies, struct copy *copy, struct node_request *request);
 /* The request is over, whatever became of it: its round goes. NULL is fine. */
 void round_drop(struct node_request *request);
 /* Its deadline has come. */

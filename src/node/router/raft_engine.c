@@ -1,0 +1,213 @@
+/* Requests to a Raft shard: the leader proposes or reads, and any other node forwards. */
+#include "base/check.h"
+#include "base/mark.h"
+#include "db/cross_shard/locks.h"
+#include "db/script/evaluate.h"
+#include "node/context/context.h"
+#include "node/links/peer_health.h"
+#include "node/links/peers.h"
+#include "node/raft/groups.h"
+#include "node/router/admission.h"
+#include "node/router/private.h"
+#include "node/router/resolver.h"
+#include "node/router/scripting.h"
+
+/* ---- proposing ---- */
+
+/* Keeps the list sorted; nearly always the place is the end. */
+static void insert_proposed(struct replica *replica, struct node_request *request)
+{
+    struct list *before = &replica->requests->proposed;
+    while (before->previous != &replica->requests->proposed &&
+           request_at(before->previous)->index > request->index) {
+        before = before->previous;
+    }
+    request_wait(request, REQUEST_PROPOSED, before);
+}
+
+bool request_keys_stay(const struct replica *replica)
+{
+    return replica->machine.meta.applied_term == replica->raft.hard.term &&
+           replica->machine.meta.applied_index >= replica->requests->handover_index;
+}
+
+static void note_proposed(struct router *router,
+                          struct replica *replica,
+                          struct node_request *request)
+{
+    if (op_has(request->request.op, COMMAND_MOVES_KEYS)) {
+        replica->requests->handover_index = request->index;
+    }
+    if (op_has(request->request.op, COMMAND_LOCKS)) {
+        locks_note_proposed(&replica->machine, &request->request, request->index);
+    }
+    request->order.term = request->term;
+    request->order.is_chainable =
+        request_keys_stay(replica) && !locks_may_stop(&replica->machine, &request->request);
+    (void)attached_reads_add(router, request);
+    if (request->order.is_chainable && request_is_remote(request)) {
+        forward_note_chainable(router, request);
+    }
+}
+
+static void propose(struct router *router, struct replica *replica, struct node_request *request)
+{
+    /* Once committed, it would stop every replica. A forwarded request was checked on arrival. */
+    if (!request_is_remote(request) &&
+        !request_is_well_formed(&request->request, router->ctx->args)) {
+        request_refuse(router, request, "ERR", "this request is malformed; nothing was done");
+        return;
+    }
+    if (!admission_takes_write(router, request)) {
+        return;
+    }
+    replica_make_room(replica, 1);
+    replica_wake(replica);
+    raft_index index = 0;
+    if (request->request.op == OP_TAKE) {
+        /* Keys that have expired where they come from must not come back here. */
+        shard_clock_observe_giver(replica, &request->request);
+    }
+    hlc_time hlc = shard_clock_stamp(replica);
+    struct payload *entry = op_has(request->request.op, COMMAND_MAY_HAVE_SCRIPT) &&
+                                    request_needs_evaluation(&request->request)
+                                ? scripting_evaluate(router, replica, request, &hlc)
+                                : maintenance_entry(replica, &request->request, request->payload);
+    if (entry == NULL) {
+        return;
+    }
+    const int err = raft_propose(&replica->raft, hlc, payload_bytes(entry), &index);
+    if (err != Q_OK) {
+        payload_unref(entry);
+    }
+    if (err == Q_EBUSY && replica->raft.transfer_target != NODE_NONE) {
+        Q_MARK(REQUEST_PARKED_IN_TRANSFER);
+        (forward_is_ordered(request) ? forward_reply_retry : request_park)(router, request);
+        return;
+    }
+    if (err != Q_OK) {
+        request_refuse(router, request, "BUSY", "too many writes are waiting to be committed");
+        return;
+    }
+    replica_touch(replica);
+    replica_sync_payloads(replica);
+    replica_set_payload(replica, index, entry);
+    request->index = index;
+    request->term = replica->raft.hard.term;
+    insert_proposed(replica, request);
+    note_proposed(router, replica, request);
+}
+
+/* ---- choosing the node ---- */
+
+/* The map wants a replica of the group here. One that has been taken out of its group, and is not
+ * gone yet, hears nothing of it any more: what it knows of its leader is of no use. */
+static bool is_member(const struct node_context *ctx, const struct replica *replica)
+{
+    const struct cluster_shard *shard =
+        replica != NULL ? cluster_map_shard(ctx->view.map, replica->group) : NULL;
+    return shard != NULL && (cluster_members_have(&shard->replicas, ctx->self) ||
+                             cluster_members_have(&shard->target, ctx->self));
+}
+
+/* Who led the group when it was last asked; not one that leaves questions unanswered since. */
+static node_id hint_of(const struct router *router, const struct route *route)
+{
+    const struct peer *peer = links_peer(router->links, route->hint);
+    return peer != NULL && !peer_answers(router->ctx, peer) ? NODE_NONE : route->hint;
+}
+
+/* A leader steps down when the entry that removes it is committed, and would not learn what becomes
+ * of later ones. */
+static bool is_being_removed(const struct replica *leader)
+{
+    return !raft_configuration_has_voter(&leader->raft.configuration, leader->ctx->self);
+}
+
+static void take_as_leader(struct router *router,
+                           struct replica *replica,
+                           struct node_request *request)
+{
+    if (!lanes_may_send(request, NODE_NONE, replica->raft.hard.term)) {
+        request_park(router, request);
+    } else if (elsewhere_turns_away(router, replica, request)) {
+        return;
+    } else if (!shard_clock_admits(replica, &request->request) ||
+               (request_is_write(request) && is_being_removed(replica))) {
+        (forward_is_ordered(request) ? forward_reply_retry : request_park)(router, request);
+    } else if (request_is_write(request)) {
+        propose(router, replica, request);
+    } else {
+        request_start_read(router, replica, request);
+    }
+}
+
+static void forward_to_leader(struct router *router,
+                              struct route *route,
+                              struct node_request *request)
+{
+    const struct replica *replica = route->replica;
+    const bool knows = replica != NULL && is_member(router->ctx, replica);
+    const node_id known = knows ? replica->raft.leader : NODE_NONE;
+    node_id leader = known != NODE_NONE ? known : hint_of(router, route);
+    if (!knows && leader == NODE_NONE && router->ctx->booted) {
+        /* Whoever has a replica may know more; each attempt asks another one. */
+        leader =
+            groups_guess_leader(router->groups, request->group, request->id + request->attempts++);
+    }
+    const bool is_other = leader != NODE_NONE && leader != router->ctx->self;
+    if (is_other && !lanes_may_send(request, leader, forward_term(router, request->group))) {
+        request_park(router, request);
+        return;
+    }
+    if (is_other && forward_send(router, request, leader)) {
+        return;
+    }
+    if (!knows) {
+        /* A hint that leads nowhere (its node is down) is not followed for ever: who is asked next
+         * may know better by now. */
+        route->hint = NODE_NONE;
+    }
+    Q_MARK_IF(REQUEST_PARKED, router->ctx->booted && leader == NODE_NONE);
+    request_park(router, request);
+}
+
+static void take(void *state, struct route *route, struct node_request *request)
+{
+    struct router *router = state;
+    struct replica *replica = route->replica;
+    if (replica != NULL && causality_is_here(replica, request)) {
+        request_read_again(router, replica, request);
+        return;
+    }
+    causality_ask_leader(router->ctx, request);
+    const bool leads = replica != NULL && replica->raft.role == RAFT_LEADER;
+    if (leads && !snapshot_is_installing(replica) && !replica->fence.is_up) {
+        resolver_note_attempt(router, request);
+        take_as_leader(router, replica, request);
+        return;
+    }
+    if (request_is_remote(request)) {
+        Q_MARK(FORWARD_HOP_REFUSED);
+        forward_reply_retry(router, request);
+        return;
+    }
+    forward_to_leader(router, route, request);
+}
+
+static enum local_replica local_replica(const struct route *route)
+{
+    if (route->replica == NULL) {
+        return LOCAL_REPLICA_NONE;
+    }
+    return replica_is_filling(route->replica) ? LOCAL_REPLICA_FILLING : LOCAL_REPLICA_WHOLE;
+}
+
+static void inspect(void *state, struct route *route, struct node_request *request)
+{
+    request->request.level = LEVEL_LOCAL;
+    request_read_local(state, route->replica, request);
+}
+
+const struct shard_engine RAFT_ENGINE = {
+    .take = take, .local_replica = local_replica, .inspect = inspect};

@@ -1,0 +1,114 @@
+/* What the events of a Raft replica mean for the requests that wait in it. */
+#include "base/check.h"
+#include "base/mark.h"
+#include "node/context/context.h"
+#include "node/raft/groups.h"
+#include "node/router/blocking/blocking.h"
+#include "node/router/cross_shard/adapter.h"
+#include "node/router/private.h"
+#include "node/router/resolver.h"
+
+void requests_applied(struct replica *replica, raft_index index, raft_term term, size_t reply_start)
+{
+    struct list *link = list_first(&replica->requests->proposed);
+    /* Terms in a log never decrease: no entry of an earlier one can follow this. */
+    while (link != NULL && (request_at(link)->index <= index || request_at(link)->term < term)) {
+        struct node_request *request = request_at(link);
+        request_wait(request, REQUEST_COMPLETING, &replica->requests->completing);
+        request->reply_start = reply_start;
+        /* Where another entry was committed in its place it never takes effect. */
+        const bool mine = request->index == index && request->term == term;
+        request->reply_size = mine ? replica_batch_replies(replica).size - reply_start : SIZE_MAX;
+        request->version = (struct dot){replica->machine.entry_hlc, ORIGIN_RAFT};
+        link = list_first(&replica->requests->proposed);
+    }
+}
+
+void requests_deliver(struct router *router, struct replica *replica)
+{
+    if (replica->machine.meta.layout.lock_rows > 0) {
+        cross_shard_watch(router->cross_shard);
+    }
+    struct list *link = list_first(&replica->requests->completing);
+    while (link != NULL) {
+        struct node_request *request = request_at(link);
+        if (request->reply_size == SIZE_MAX) {
+            Q_MARK(REQUEST_OVERWRITTEN);
+            request_retry(router, request);
+        } else if (request->request.op == OP_RESOLVE) {
+            resolver_answer(router, replica, request);
+        } else {
+            const struct bytes all = replica_batch_replies(replica);
+            Q_CHECK(request->reply_start + request->reply_size <= all.size);
+            request_finish(router, request,
+                           bytes_of(all.data + request->reply_start, request->reply_size));
+        }
+        link = list_first(&replica->requests->completing);
+    }
+}
+
+void requests_role_changed(struct router *router, struct replica *replica)
+{
+    struct route *route = groups_route(router->groups, replica->group);
+    Q_MARK_IF(REQUEST_READ_REROUTED, !list_is_empty(&replica->requests->reading));
+    requests_route_all(router, &replica->requests->reading);
+    requests_route_all(router, &replica->requests->due_reads);
+    requests_route_all(router, &route->router->parked);
+    if (replica->raft.leader != NODE_NONE) {
+        forward_leader_changed(router, route, replica->raft.leader);
+    }
+}
+
+void requests_fenced(struct router *router, struct replica *replica)
+{
+    attached_reads_fail(router, replica);
+    requests_route_all(router, &replica->requests->reading);
+    requests_route_all(router, &replica->requests->ready);
+    requests_route_all(router, &replica->requests->due_reads);
+    struct list counts;
+    list_init(&counts);
+    struct list *link = router->counting.next;
+    while (link != &router->counting) {
+        struct node_request *request = request_at(link);
+        link = link->next;
+        if (request->group == replica->group) {
+            list_remove(&request->link);
+            list_append(&counts, &request->link);
+        }
+    }
+    link = list_first(&counts);
+    while (link != NULL) {
+        counting_stop(request_at(link));
+        request_unlink_state(router, request_at(link));
+        (void)request_is_turned_away(router, replica, request_at(link));
+        link = list_first(&counts);
+    }
+}
+
+void requests_jumped(struct router *router, struct replica *replica, raft_index index)
+{
+    attached_reads_fail(router, replica);
+    struct list *link = list_first(&replica->requests->proposed);
+    while (link != NULL && request_at(link)->index <= index) {
+        struct node_request *request = request_at(link);
+        Q_MARK(REQUEST_JUMPED);
+        request_unknown(router, request);
+        link = list_first(&replica->requests->proposed);
+    }
+    requests_serve_ready(router, replica);
+}
+
+void requests_leave(struct router *router, struct replica *replica)
+{
+    Q_CHECK(list_is_empty(&replica->requests->completing));
+    blocking_replica_changed(router, replica, true);
+    attached_reads_fail(router, replica);
+    struct list *link = list_first(&replica->requests->proposed);
+    while (link != NULL) {
+        request_unknown(router, request_at(link));
+        link = list_first(&replica->requests->proposed);
+    }
+    requests_route_all(router, &replica->requests->reading);
+    requests_route_all(router, &replica->requests->ready);
+    requests_route_all(router, &replica->requests->due_reads);
+}

@@ -1,0 +1,146 @@
+/* Hands a request to the engine of its shard, at first and after every setback. */
+#include "base/check.h"
+#include "base/mark.h"
+#include "node/context/context.h"
+#include "node/raft/groups.h"
+#include "node/router/blocking/blocking.h"
+#include "node/router/forward_check.h"
+#include "node/router/private.h"
+#include "node/router/resolver.h"
+
+static const struct shard_engine *engine_of(const struct router *router, const struct route *route)
+{
+    return route->is_leaderless ? &router->leaderless->engine : &RAFT_ENGINE;
+}
+
+static void *engine_state(struct router *router, const struct route *route)
+{
+    return route->is_leaderless ? (void *)router->copies : router;
+}
+
+void request_park(struct router *router, struct node_request *request)
+{
+    request_move(request, REQUEST_SUBMITTED); /* A read that was about to be served starts over. */
+    if (lanes_take_back(router, request)) {
+        return;
+    }
+    request_wait(request, REQUEST_PARKED,
+                 &groups_route(router->groups, request->group)->router->parked);
+    router->parked_count++;
+    forward_check_arm(router);
+}
+
+void request_refuse_gone(struct router *router, struct node_request *request)
+{
+    request_refuse(router, request, "ERR", "the keyspace was dropped; nothing was done");
+}
+
+static void dispatch(struct router *router, struct node_request *request)
+{
+    Q_CHECK(request->link.next == &request->link);
+    if (op_has(request->request.op, COMMAND_OF_REPLICA)) {
+        /* The chosen replica has been asked, and no other can answer for it. */
+        request_refuse(router, request, "TRYAGAIN", "the replica has gone, or its keys have");
+        return;
+    }
+    struct route *route = groups_route(router->groups, request->group);
+    if (route == NULL || (route->is_gone && !route->is_leaderless)) {
+        if (request_is_remote(request)) {
+            forward_reply_retry(router, request);
+        } else {
+            request_regroup(router, request);
+        }
+        return;
+    }
+    engine_of(router, route)->take(engine_state(router, route), route, request);
+}
+
+/* Sends the request to the node that it names, or answers it from the replica here. */
+static void ask_one_replica(struct router *router, struct node_request *request)
+{
+    if (request->only_to != NODE_NONE && request->only_to != router->ctx->self) {
+        if (!forward_send(router, request, request->only_to)) {
+            request_refuse(router, request, "CLUSTERDOWN", "the node cannot be reached");
+        }
+        return;
+    }
+    struct route *route = groups_route(router->groups, request->group);
+    if (route == NULL || engine_of(router, route)->local_replica(route) == LOCAL_REPLICA_NONE) {
+        request_refuse(router, request, "TRYAGAIN", "the node has no replica of the shard yet");
+    } else if (engine_of(router, route)->local_replica(route) == LOCAL_REPLICA_FILLING) {
+        request_refuse(router, request, "TRYAGAIN",
+                       "the node's replica of the shard is still filling");
+    } else {
+        engine_of(router, route)->inspect(engine_state(router, route), route, request);
+    }
+}
+
+void request_route(struct router *router, struct node_request *request)
+{
+    request_move(request, REQUEST_SUBMITTED);
+    if (!lanes_take_back(router, request)) {
+        dispatch(router, request);
+    }
+}
+
+void request_first_try(struct router *router, struct node_request *request)
+{
+    struct replica *replica = groups_replica(router->groups, request->group);
+    if (op_has(request->request.op, COMMAND_OF_REPLICA)) {
+        ask_one_replica(router, request);
+    } else if (request->request.level == LEVEL_LOCAL && replica != NULL &&
+               !request_is_write(request) && !replica_is_filling(replica) &&
+               !changes_need_leader(replica, request)) {
+        request_read_local(router, replica, request);
+    } else {
+        dispatch(router, request);
+    }
+}
+
+void requests_route_all(struct router *router, struct list *from)
+{
+    /* Moved aside first: a request that must wait again goes to the end of the same list. */
+    struct list moved;
+    list_init(&moved);
+    struct list *link = list_first(from);
+    while (link != NULL) {
+        request_unlink_state(router, request_at(link));
+        list_append(&moved, link);
+        link = list_first(from);
+    }
+    link = list_first(&moved);
+    while (link != NULL) {
+        list_remove(link);
+        request_route(router, request_at(link));
+        link = list_first(&moved);
+    }
+}
+
+/* A write without an id cannot leave its group: only its answer, or the resolver, can tell whether
+ * it took effect before its keys left. Nothing will be learnt of one whose keyspace was dropped. */
+static bool can_leave_group(const struct router *router,
+                            const struct node_request *request,
+                            const void *unused)
+{
+    (void)unused;
+    return !request_is_write(request) || request->request.request_id.size > 0 ||
+           node_keyspace(router->ctx, request->request.keyspace) == NULL;
+}
+
+bool requests_group_gone(struct router *router, group_id group)
+{
+    struct route *route = groups_route(router->groups, group);
+    Q_CHECK(route != NULL && route->replica == NULL && route->is_gone);
+    blocking_group_gone(router, group);
+    struct list *link = list_first(&route->router->parked);
+    while (link != NULL) {
+        request_unlink_state(router, request_at(link));
+        request_regroup(router, request_at(link));
+        link = list_first(&route->router->parked);
+    }
+    /* Leaderless replicas answer for the last of their requests, too. */
+    if (!route->is_leaderless) {
+        (void)forward_give_up(router, route, can_leave_group, NULL);
+    }
+    return resolver_group_gone(router, group) && list_is_empty(&route->router->forwarded);
+}

@@ -1,0 +1,50 @@
+/* What the router needs from a replication engine.
+ *
+ * raft_engine.c implements it for Raft shards, and leaderless/rounds/engine.c for leaderless ones.
+ * An engine gets a request that is in no list but `deadlines`, and ends it with request_finish or
+ * request_refuse, now or later. */
+#ifndef Q_NODE_ROUTER_SHARD_ENGINE_H
+#define Q_NODE_ROUTER_SHARD_ENGINE_H
+
+#include "node/router/requests.h"
+
+enum local_replica {
+    LOCAL_REPLICA_NONE,
+    LOCAL_REPLICA_FILLING, /* It may lack keys, and must not answer by itself. */
+    LOCAL_REPLICA_WHOLE
+};
+
+struct shard_engine {
+    /* Serves the request here, forwards it to a node that can, or parks it. */
+    void (*take)(void *state, struct route *route, struct node_request *request);
+    enum local_replica (*local_replica)(const struct route *route);
+    /* Answers OP_INSPECT from the local replica, which is whole. */
+    void (*inspect)(void *state, struct route *route, struct node_request *request);
+};
+
+/* Its state is the struct router. */
+extern const struct shard_engine RAFT_ENGINE;
+
+/* The leaderless engine is above the router, and adds what only its shards have. */
+struct leaderless_ops {
+    struct shard_engine engine; /* Its state is the struct copies. */
+    /* The time of a request with a round is up. */
+    void (*expire)(struct copies *copies, struct node_request *request);
+    /* Frees the round of a request that ends. */
+    void (*drop)(struct node_request *request);
+    /* Stores the hint in a FORWARD_HINTED reply, then passes the rest to forward_reply_receive. */
+    void (*take_hinted_reply)(struct copies *copies, node_id from, uint64_t id, struct bytes reply);
+    /* Every copy has all writes up to this time. */
+    hlc_time (*stable_time)(const struct copies *copies);
+    /* A reply of that size does not fit into one frame. */
+    bool (*is_large)(const struct copies *copies, size_t size);
+    /* As links_send_begin for such a reply, without a links_send_end. */
+    struct buf *(*begin_large_reply)(struct copies *copies,
+                                     const struct remote_request *remote,
+                                     size_t size);
+};
+void router_set_leaderless(struct router *router,
+                           const struct leaderless_ops *ops,
+                           struct copies *copies);
+
+#endif
