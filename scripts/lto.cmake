@@ -9,6 +9,7 @@ if(QUORATE_LTO AND CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_BUILD_TYPE STREQ
     AND NOT QUORATE_PLANTS)
   set(patterns
     base/budget.c base/bytes.c base/histogram.c base/os/buf.c base/os/clock.c base/os/heap.c
+    base/os/hash_table.c
     core/cluster/map.c core/cluster/placement.c core/cluster/slot.c core/hlc/hlc.c
     core/leaderless/token.c core/raft/log.c core/raft/raft.c core/raft/read_index.c
     wire/resp.c

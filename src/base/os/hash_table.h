@@ -11,11 +11,13 @@ struct hash_entry {
     uint64_t hash;
 };
 
-/* Zeroed = empty. An empty table owns no memory. */
+/* Zeroed = empty. An empty table owns no memory, unless it has `buckets_min`. */
 struct hash_table {
     struct hash_entry **buckets;
     size_t bucket_count;
     size_t count;
+    /* In: for a table that fills and drains all the time. A power of two, or 0. */
+    size_t buckets_min;
 };
 
 /* Does not free the entries. */
@@ -23,7 +25,34 @@ void hash_table_deinit(struct hash_table *table);
 void hash_table_add(struct hash_table *table, struct hash_entry *entry, uint64_t hash);
 /* The entry must be in the table. */
 void hash_table_remove(struct hash_table *table, const struct hash_entry *entry);
-/* The chain that has all entries with this hash, and others; NULL when it is empty. */
+/* The chain that has all entries with this hash, the newest first, and others; NULL when it is
+ * empty. */
 struct hash_entry *hash_table_chain(const struct hash_table *table, uint64_t hash);
+/* The first entry of a bucket at or after *place, which it sets to that bucket; NULL = none. */
+struct hash_entry *hash_table_next_chain(const struct hash_table *table, size_t *place);
+
+/* An entry that knows its table, for an owner that is in a table only at times. Zeroed = in none.
+ */
+struct hash_link {
+    struct hash_entry entry;
+    struct hash_table *table;
+};
+
+/* Does nothing to a link that is in no table. */
+static inline void hash_link_remove(struct hash_link *link)
+{
+    if (link->table != NULL) {
+        hash_table_remove(link->table, &link->entry);
+        link->table = NULL;
+    }
+}
+
+/* Takes the link out of its present table first. */
+static inline void hash_link_add(struct hash_table *table, struct hash_link *link, uint64_t hash)
+{
+    hash_link_remove(link);
+    hash_table_add(table, &link->entry, hash);
+    link->table = table;
+}
 
 #endif

@@ -27,7 +27,7 @@ void request_unlink_state(struct router *router, struct node_request *request)
     }
     request_move(request, REQUEST_SUBMITTED);
     list_remove(&request->link);
-    list_remove(&request->id_link);
+    hash_link_remove(&request->id_link);
 }
 
 void request_unlink(struct router *router, struct node_request *request)

@@ -12,8 +12,6 @@
 #include "node/router/private.h"
 #include "node/router/resolver.h"
 
-#define BUCKETS 1024
-
 /* An attached read names its write's entry in `term` and `index`. Those of a forwarded write are
  * not known, so it has this term and the sequence number of the write's origin. */
 #define TERM_OF_FORWARD 0
@@ -23,23 +21,12 @@ static const char LOST[] = "this node's replica cannot serve the read at its pla
 void attached_reads_init(struct router *router)
 {
     list_init(&router->attached.all);
+    router->attached.by_entry.buckets_min = REQUEST_BUCKETS_MIN;
 }
 
 void attached_reads_deinit(struct router *router)
 {
-    heap_free(router->attached.by_entry);
-}
-
-static struct list *bucket_of(struct router *router, raft_index index)
-{
-    struct attached_reads *reads = &router->attached;
-    if (reads->by_entry == NULL) {
-        reads->by_entry = heap_alloc_raw(BUCKETS * sizeof *reads->by_entry);
-        for (size_t i = 0; i < BUCKETS; i++) {
-            list_init(&reads->by_entry[i]);
-        }
-    }
-    return &reads->by_entry[index % BUCKETS];
+    hash_table_deinit(&router->attached.by_entry);
 }
 
 /* ---- when ---- */
@@ -98,16 +85,20 @@ bool attached_reads_add(struct router *router, struct node_request *write)
     while (read->order.previous != NULL && attached_reads_accept(read->order.previous)) {
         read = read->order.previous;
     }
-    const bool has_any = read != write;
+    const struct node_request *first = read;
     const bool is_proposed = write->state == REQUEST_PROPOSED;
     for (; read != write; read = read->order.next) {
         request_wait(read, REQUEST_ATTACHED, &router->attached.all);
         read->order.carrier = write->id;
         read->term = is_proposed ? write->term : TERM_OF_FORWARD;
         read->index = is_proposed ? write->index : write->request.origin.sequence;
-        list_append(bucket_of(router, read->index), &read->id_link);
     }
-    return has_any;
+    /* Backwards, because the table finds the newest entry first. */
+    while (read != first) {
+        read = read->order.previous;
+        hash_link_add(&router->attached.by_entry, &read->id_link, read->index);
+    }
+    return first != write;
 }
 
 struct node_request *attached_reads_release(struct router *router, const struct node_request *write)
@@ -135,8 +126,8 @@ static struct node_request *find(struct router *router,
                                  raft_term term,
                                  raft_index index)
 {
-    struct list *bucket = bucket_of(router, index);
-    for (struct list *link = bucket->next; link != bucket; link = link->next) {
+    for (struct hash_entry *link = hash_table_chain(&router->attached.by_entry, index);
+         link != NULL; link = link->next) {
         struct node_request *read = LIST_ITEM(link, struct node_request, id_link);
         if (read->index == index && read->term == term && read->group == replica->group) {
             return read;
@@ -185,7 +176,7 @@ bool attached_reads_serve(struct router *router,
         buf_chop_to(replies, start); /* Sent on, it would come after its write. */
         reply_error(replies, "TRYAGAIN", "%s", LOST);
     }
-    list_remove(&read->id_link);
+    hash_link_remove(&read->id_link);
     request_wait(read, REQUEST_COMPLETING, &replica->requests->completing);
     read->version = (struct dot){replica->machine.met_hlc, ORIGIN_RAFT};
     read->reply_start = start;

@@ -12,7 +12,7 @@
 
 struct attached_reads {
     struct list all;
-    struct list *by_entry; /* Owned: hash table; NULL until it is needed. */
+    struct hash_table by_entry;
 };
 
 void attached_reads_init(struct router *router);

@@ -173,15 +173,15 @@ bool forward_send(struct router *router, struct node_request *request, node_id t
     request->attempt.via = via;
     forward_check_arm(router);
     peer->asked_at_ms = peer->asked_at_ms != 0 ? peer->asked_at_ms : router->ctx->now_ms;
-    list_append(&router->forwarded[request->id % ID_BUCKETS], &request->id_link);
+    hash_link_add(&router->forwarded, &request->id_link, request->id);
     router->ctx->counters.forwarded_total++;
     return true;
 }
 
 static struct node_request *find_forwarded(struct router *router, uint64_t id)
 {
-    struct list *bucket = &router->forwarded[id % ID_BUCKETS];
-    for (struct list *link = bucket->next; link != bucket; link = link->next) {
+    for (struct hash_entry *link = hash_table_chain(&router->forwarded, id); link != NULL;
+         link = link->next) {
         struct node_request *request = LIST_ITEM(link, struct node_request, id_link);
         if (request->id == id) {
             return request;

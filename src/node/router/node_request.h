@@ -42,7 +42,7 @@ struct node_request {
     /* Private to the node from here. */
     struct list link;          /* In the list of its state. */
     struct list deadline_link; /* In the list of all, by deadline. */
-    struct list id_link;       /* FORWARDED: in the table by id. */
+    struct hash_link id_link;  /* FORWARDED: in the table by id. */
     struct pipeline_place order;
     struct request_attempt attempt;
     enum request_state state; /* Changed by request_move alone. */

@@ -24,6 +24,7 @@
 #include "base/ids.h"
 #include "base/list.h"
 #include "base/os/buf.h"
+#include "base/os/hash_table.h"
 #include "core/cluster/map.h"
 #include "core/raft/log.h"
 #include "db/op.h"
@@ -58,7 +59,10 @@ struct pipeline {
 struct pipeline_place {
     struct node_request *previous; /* In its lane; NULL = it is the head. */
     struct node_request *next;
-    struct list link; /* In the backlog, or in the table of lane tails. */
+    union {
+        struct hash_link tail_link; /* In a lane: in the table of tails, if it is the last. */
+        struct list link;           /* In the backlog. */
+    };
     uint64_t lane;
     raft_term term;   /* A write in flight: the only term in which it can enter the log. */
     uint64_t carrier; /* A read: id of the write that it is attached to; 0 = none. */

@@ -11,7 +11,6 @@
 #include "node/router/private.h"
 #include "node/router/requests.h"
 
-#define TAIL_BUCKETS 4096
 /* More than a session has in flight. */
 #define WINDOW_MAX 2048
 
@@ -76,20 +75,19 @@ static bool may_leave_lane(const struct node_context *ctx,
 
 /* ---- lanes ---- */
 
-static struct list *bucket_of(const struct router *router,
-                              const struct pipeline *pipeline,
-                              uint64_t lane)
+static uint64_t lane_hash(const struct pipeline *pipeline, uint64_t lane)
 {
-    return &router->lanes.tails[(pipeline->id * 61 + lane) % TAIL_BUCKETS];
+    return pipeline->id * 61 + lane;
 }
 
 static struct node_request *find_tail(const struct router *router,
                                       const struct pipeline *pipeline,
                                       uint64_t lane)
 {
-    struct list *bucket = bucket_of(router, pipeline, lane);
-    for (struct list *link = bucket->next; link != bucket; link = link->next) {
-        struct node_request *tail = LIST_ITEM(link, struct node_request, order.link);
+    for (struct hash_entry *link =
+             hash_table_chain(&router->lanes.tails, lane_hash(pipeline, lane));
+         link != NULL; link = link->next) {
+        struct node_request *tail = LIST_ITEM(link, struct node_request, order.tail_link);
         if (tail->pipeline == pipeline && tail->order.lane == lane) {
             return tail;
         }
@@ -119,12 +117,14 @@ static bool try_queue(struct router *router, struct node_request *request)
     struct node_request *tail =
         pipeline->queued_count > 0 ? find_tail(router, pipeline, lane) : NULL;
     if (tail != NULL) {
-        list_remove(&tail->order.link);
+        hash_link_remove(&tail->order.tail_link);
         tail->order.next = request;
     }
-    list_remove(&request->order.link);
+    if (request->order.is_in_backlog) {
+        list_remove(&request->order.link);
+    }
     request->order = (struct pipeline_place){.previous = tail, .lane = lane, .is_queued = true};
-    list_append(bucket_of(router, pipeline, lane), &request->order.link);
+    hash_link_add(&router->lanes.tails, &request->order.tail_link, lane_hash(pipeline, lane));
     pipeline->queued_count++;
     return true;
 }
@@ -332,17 +332,13 @@ static void start_backlog(struct router *router, struct pipeline *pipeline)
 
 void lanes_init(struct router *router)
 {
-    router->lanes.tails = heap_alloc(TAIL_BUCKETS * sizeof *router->lanes.tails);
-    for (size_t i = 0; i < TAIL_BUCKETS; i++) {
-        list_init(&router->lanes.tails[i]);
-    }
+    router->lanes.tails.buckets_min = REQUEST_BUCKETS_MIN;
     list_init(&router->lanes.ready);
 }
 
 void lanes_deinit(struct router *router)
 {
-    heap_free(router->lanes.tails);
-    router->lanes.tails = NULL;
+    hash_table_deinit(&router->lanes.tails);
 }
 
 void lanes_turn(struct router *router)
@@ -383,7 +379,6 @@ bool lanes_enter(struct router *router, struct node_request *request)
         return true;
     }
     request->order = (struct pipeline_place){0};
-    list_init(&request->order.link);
     if (!list_is_empty(&pipeline->backlog) || !try_queue(router, request)) {
         request_move(request, REQUEST_HELD);
         request->order.is_in_backlog = true;
@@ -404,14 +399,19 @@ void lanes_leave(struct router *router, struct node_request *request)
     if (!place->is_queued && !place->is_in_backlog) {
         return;
     }
-    list_remove(&place->link);
+    if (place->is_in_backlog) {
+        list_remove(&place->link);
+    } else {
+        hash_link_remove(&place->tail_link);
+    }
     if (place->previous != NULL) {
         place->previous->order.next = place->next;
     }
     if (place->next != NULL) {
         place->next->order.previous = place->previous;
     } else if (place->previous != NULL) {
-        list_append(bucket_of(router, pipeline, place->lane), &place->previous->order.link);
+        hash_link_add(&router->lanes.tails, &place->previous->order.tail_link,
+                      lane_hash(pipeline, place->lane));
     }
     if (place->previous == NULL) {
         wake(router, place->next);

@@ -7,8 +7,8 @@
 
 /* The lanes of all connections of a node. */
 struct lanes {
-    struct list *tails; /* Owned: hash table of the last request of each lane. */
-    struct list ready;  /* Held requests whose turn has come. */
+    struct hash_table tails; /* The last request of each lane, by pipeline and lane. */
+    struct list ready;       /* Held requests whose turn has come. */
     uint64_t last_pipeline_id;
 };
 

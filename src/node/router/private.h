@@ -10,7 +10,8 @@
 #include "node/router/shard_engine.h"
 #include "node/router/state.h"
 
-#define ID_BUCKETS 4096
+/* Of the hash tables that every request passes. */
+#define REQUEST_BUCKETS_MIN 4096
 
 struct reply_elsewhere;
 
@@ -36,10 +37,10 @@ struct router {
     uint64_t map_retry_at_ms;
     struct lanes lanes;
     struct attached_reads attached;
-    struct list *forwarded; /* Owned: ID_BUCKETS lists by id. */
-    size_t read_bytes;      /* Replies of reads in this turn. */
-    uint64_t read_ms;       /* The time that they took. */
-    struct buf spare_reply; /* Empty; the room of the last read's reply, for the next. */
+    struct hash_table forwarded; /* By id. */
+    size_t read_bytes;           /* Replies of reads in this turn. */
+    uint64_t read_ms;            /* The time that they took. */
+    struct buf spare_reply;      /* Empty; the room of the last read's reply, for the next. */
     size_t parked_count;
     uint64_t parked_retry_at_ms;
     struct list unsettled;      /* Requests whose keys are on their way to another group ... */

@@ -80,9 +80,9 @@ static void check_lists(const struct node_request *request)
 {
     const bool is_listed = !list_is_empty(&request->link);
     Q_CHECK(request->state == REQUEST_HELD || is_listed == (request->state != REQUEST_COORDINATED));
-    Q_CHECK(list_is_empty(&request->id_link) ||
+    Q_CHECK(request->id_link.table == NULL ||
             is_in(request, IN(FORWARDED) | IN(RESOLVING) | IN(ATTACHED)));
-    Q_CHECK(!list_is_empty(&request->id_link) || !is_in(request, IN(FORWARDED) | IN(ATTACHED)));
+    Q_CHECK(request->id_link.table != NULL || !is_in(request, IN(FORWARDED) | IN(ATTACHED)));
 }
 
 static void check_request(const struct groups *groups, const struct node_request *request)

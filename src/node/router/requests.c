@@ -84,7 +84,7 @@ void request_submit(struct router *router, struct node_request *request, group_i
     Q_CHECK(request->done != NULL);
     list_init(&request->link);
     list_init(&request->deadline_link);
-    list_init(&request->id_link);
+    request->id_link.table = NULL;
     request->id = ++router->last_request_id;
     request->index = 0;
     request->term = 0;

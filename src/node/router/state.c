@@ -18,10 +18,7 @@ struct router *router_new(struct node_context *ctx, struct links *links, struct 
     list_init(&router->counting);
     list_init(&router->scan_snapshots);
     list_init(&router->inquiries);
-    router->forwarded = heap_alloc(ID_BUCKETS * sizeof *router->forwarded);
-    for (size_t i = 0; i < ID_BUCKETS; i++) {
-        list_init(&router->forwarded[i]);
-    }
+    router->forwarded.buckets_min = REQUEST_BUCKETS_MIN;
     lanes_init(router);
     attached_reads_init(router);
     elsewhere_init(router);
@@ -39,7 +36,7 @@ void router_free(struct router *router)
     fetching_deinit(router);
     scripting_free(router->scripting);
     buf_deinit(&router->spare_reply);
-    heap_free(router->forwarded);
+    hash_table_deinit(&router->forwarded);
     heap_free(router);
 }
 

@@ -14,9 +14,9 @@
 enum past_stage { PAST_UNASKED, PAST_ASKING, PAST_KNOWN };
 
 struct round {
-    struct list link;      /* In rounds->open. */
-    struct list id_link;   /* In rounds->by_number. */
-    struct list time_link; /* In rounds->by_time: the stream asks for receipts of its write. */
+    struct list link;           /* In rounds->open. */
+    struct hash_link id_link;   /* In rounds->by_number. */
+    struct hash_link time_link; /* In rounds->by_time: the stream asks for receipts of its write. */
     struct copies *copies;
     struct node_request *request; /* Borrowed. */
     uint64_t number;              /* Its name in messages. */

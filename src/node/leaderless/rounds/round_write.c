@@ -166,7 +166,7 @@ static void ask_to_confirm(const struct round *round, const struct holder *holde
  * stream or a receipt may have been lost, so every replica that is missing is asked. */
 static void call_on_peers(struct round *round, struct copy *copy, const struct holders *holders)
 {
-    const bool expects_receipts = !round->is_streamed && !list_is_empty(&round->time_link);
+    const bool expects_receipts = !round->is_streamed && round->time_link.table != NULL;
     for (size_t i = 0; i < holders->count; i++) {
         const struct holder *holder = &holders->members[i];
         if (!(expects_receipts && holder->is_now) && holder->node != round->copies->ctx->self &&

@@ -16,16 +16,15 @@
 #include <stdarg.h>
 #include <stdio.h>
 
-#define BUCKET_BITS 10
-#define BUCKETS     (1 << BUCKET_BITS)
+#define BUCKETS_MIN 1024
 /* Rounds that nothing happens to are looked at so often: half of the time after which a question is
  * asked again. */
 #define LOOK_MS (READ_ROUND_RETRY_MS / 2)
 
 struct rounds {
     struct list open;
-    struct list by_number[BUCKETS];
-    struct list by_time[BUCKETS]; /* Of their stamps, which a node never repeats. */
+    struct hash_table by_number;
+    struct hash_table by_time; /* Of their stamps, which a node never repeats. */
     uint64_t last_number;
     uint64_t look_at_ms;
 };
@@ -34,16 +33,16 @@ void rounds_init(struct copies *copies)
 {
     struct rounds *rounds = heap_alloc(sizeof *rounds);
     list_init(&rounds->open);
-    for (size_t i = 0; i < BUCKETS; i++) {
-        list_init(&rounds->by_number[i]);
-        list_init(&rounds->by_time[i]);
-    }
+    rounds->by_number.buckets_min = BUCKETS_MIN;
+    rounds->by_time.buckets_min = BUCKETS_MIN;
     rounds->look_at_ms = UINT64_MAX;
     copies->rounds = rounds;
 }
 
 void rounds_deinit(struct copies *copies)
 {
+    hash_table_deinit(&copies->rounds->by_number);
+    hash_table_deinit(&copies->rounds->by_time);
     heap_free(copies->rounds);
     copies->rounds = NULL;
 }
@@ -59,8 +58,8 @@ void round_drop(struct node_request *request)
     request->round = NULL;
     round_scan_free(round);
     list_remove(&round->link);
-    list_remove(&round->id_link);
-    list_remove(&round->time_link);
+    hash_link_remove(&round->id_link);
+    hash_link_remove(&round->time_link);
     payload_unref(round->record);
     for (size_t i = 0; i < REPLICAS_MAX; i++) {
         payload_unref(round->answers[i]);
@@ -176,8 +175,7 @@ static void take_number(struct round *round)
     struct rounds *rounds = round->copies->rounds;
     round->number = ++rounds->last_number;
     round->epoch = epoch_of(round);
-    list_remove(&round->id_link);
-    list_append(&rounds->by_number[round->number % BUCKETS], &round->id_link);
+    hash_link_add(&rounds->by_number, &round->id_link, round->number);
 }
 
 static struct round *round_new(struct copies *copies, struct node_request *request)
@@ -189,8 +187,6 @@ static struct round *round_new(struct copies *copies, struct node_request *reque
     const size_t write_size = offsetof(struct round, past) + sizeof(struct past_round);
     struct round *round = heap_alloc_raw(op_writes(asked->op) ? write_size : sizeof *round);
     memset(round, 0, offsetof(struct round, read));
-    list_init(&round->id_link);
-    list_init(&round->time_link);
     round->copies = copies;
     round->request = request;
     take_number(round);
@@ -425,8 +421,8 @@ void round_expire(struct copies *copies, struct node_request *request)
 
 static struct round *find(const struct copies *copies, uint64_t number)
 {
-    struct list *bucket = &copies->rounds->by_number[number % BUCKETS];
-    for (struct list *link = bucket->next; link != bucket; link = link->next) {
+    for (struct hash_entry *link = hash_table_chain(&copies->rounds->by_number, number);
+         link != NULL; link = link->next) {
         struct round *round = LIST_ITEM(link, struct round, id_link);
         if (round->number == number) {
             return round;
@@ -463,22 +459,22 @@ void rounds_confirmed(struct copies *copies, node_id from, const struct leaderle
     confirmed(copies, message->request, &confirm);
 }
 
-static struct list *bucket_of_time(const struct copies *copies, hlc_time time)
+/* Fibonacci hashing: stamps differ in their milliseconds or in their counter. */
+static uint64_t hash_of_time(hlc_time time)
 {
-    /* Fibonacci hashing: stamps differ in their milliseconds or in their counter. */
-    return &copies->rounds->by_time[time * UINT64_C(0x9e3779b97f4a7c15) >> (64 - BUCKET_BITS)];
+    return time * UINT64_C(0x9e3779b97f4a7c15) >> 32;
 }
 
 void round_await_receipts(struct round *round)
 {
-    list_remove(&round->time_link);
-    list_append(bucket_of_time(round->copies, round->write.dot.hlc), &round->time_link);
+    hash_link_add(&round->copies->rounds->by_time, &round->time_link,
+                  hash_of_time(round->write.dot.hlc));
 }
 
 static struct round *find_by_time(const struct copies *copies, hlc_time time)
 {
-    struct list *bucket = bucket_of_time(copies, time);
-    for (struct list *link = bucket->next; link != bucket; link = link->next) {
+    for (struct hash_entry *link = hash_table_chain(&copies->rounds->by_time, hash_of_time(time));
+         link != NULL; link = link->next) {
         struct round *round = LIST_ITEM(link, struct round, time_link);
         if (round->write.dot.hlc == time) {
             return round;

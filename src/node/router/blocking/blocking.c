@@ -20,15 +20,6 @@ struct waits *waits_of(struct router *router)
         return waits;
     }
     waits = heap_alloc(sizeof *waits);
-    for (size_t i = 0; i < WAIT_BUCKETS; i++) {
-        list_init(&waits->waiters[i]);
-        list_init(&waits->entries[i]);
-        list_init(&waits->queues[i]);
-    }
-    for (size_t i = 0; i < SHARD_BUCKETS; i++) {
-        list_init(&waits->channels[i]);
-        list_init(&waits->sessions[i]);
-    }
     list_init(&waits->all_channels);
     list_init(&waits->all_sessions);
     list_init(&waits->unplaced);

@@ -29,8 +29,8 @@ static struct waiter *waiter_at(struct list *link)
 
 static struct wait_channel *find_channel(struct router *router, group_id group)
 {
-    struct list *bucket = &waits_of(router)->channels[group % SHARD_BUCKETS];
-    for (struct list *link = bucket->next; link != bucket; link = link->next) {
+    for (struct hash_entry *link = hash_table_chain(&waits_of(router)->channels, group);
+         link != NULL; link = link->next) {
         struct wait_channel *channel = LIST_ITEM(link, struct wait_channel, bucket_link);
         if (channel->group == group) {
             return channel;
@@ -51,7 +51,7 @@ static void channel_free(struct wait_channel *channel)
 {
     Q_CHECK(list_is_empty(&channel->waiters));
     stop_searching(channel);
-    list_remove(&channel->bucket_link);
+    hash_link_remove(&channel->bucket_link);
     list_remove(&channel->link);
     heap_free(channel);
 }
@@ -205,7 +205,7 @@ void channel_join(struct waiter *waiter, group_id group, node_id leader)
         channel->group = group;
         channel->heard_ms = router->ctx->now_ms;
         list_init(&channel->waiters);
-        list_append(&waits_of(router)->channels[group % SHARD_BUCKETS], &channel->bucket_link);
+        hash_link_add(&waits_of(router)->channels, &channel->bucket_link, group);
         list_append(&waits_of(router)->all_channels, &channel->link);
     }
     if (channel->leader == NODE_NONE && leader != NODE_NONE) {

@@ -11,7 +11,7 @@
 #include "node/router/private.h"
 
 struct wait_queue {
-    struct list bucket_link;
+    struct hash_link bucket_link;
     struct list changed_link;
     struct list uncaptured_link;
     struct list places;
@@ -36,7 +36,7 @@ struct wait_place {
 };
 
 struct wait_entry {
-    struct list bucket_link;
+    struct hash_link bucket_link;
     struct list session_link;
     struct wait_session *session;
     struct wait_queue *granted; /* NULL = it waits. */
@@ -61,11 +61,6 @@ static struct wait_place *place_at(struct list *link)
 
 /* ---- queues ---- */
 
-static struct list *queue_bucket(struct waits *waits, struct bytes key)
-{
-    return &waits->queues[hash_bytes(key) % WAIT_BUCKETS];
-}
-
 static void mark_changed(struct waits *waits, struct wait_queue *queue)
 {
     if (list_is_empty(&queue->changed_link)) {
@@ -80,8 +75,8 @@ static struct wait_queue *queue_for(struct waits *waits,
 {
     const struct bytes key = pair[0];
     const struct bytes detail = pair[1];
-    struct list *bucket = queue_bucket(waits, key);
-    for (struct list *link = bucket->next; link != bucket; link = link->next) {
+    for (struct hash_entry *link = hash_table_chain(&waits->queues, hash_bytes(key)); link != NULL;
+         link = link->next) {
         struct wait_queue *queue = LIST_ITEM(link, struct wait_queue, bucket_link);
         if (queue->group == group && queue->kind == kind && bytes_equal(queue->key, key) &&
             bytes_equal(queue->detail, detail)) {
@@ -100,7 +95,7 @@ static struct wait_queue *queue_for(struct waits *waits,
     list_init(&queue->uncaptured_link);
     list_init(&queue->places);
     queue->last_added = &queue->places;
-    list_append(bucket, &queue->bucket_link);
+    hash_link_add(&waits->queues, &queue->bucket_link, hash_bytes(key));
     return queue;
 }
 
@@ -136,7 +131,7 @@ static void dequeue(struct wait_place *place)
     list_remove(&place->link);
     if (list_is_empty(&queue->places)) {
         Q_CHECK(queue->demand == 0 && queue->promised == 0 && queue->awaited_count == 0);
-        list_remove(&queue->bucket_link);
+        hash_link_remove(&queue->bucket_link);
         list_remove(&queue->changed_link);
         list_remove(&queue->uncaptured_link);
         heap_free(queue);
@@ -145,8 +140,8 @@ static void dequeue(struct wait_place *place)
 
 void queues_key_changed(struct waits *waits, group_id group, struct bytes key)
 {
-    struct list *bucket = queue_bucket(waits, key);
-    for (struct list *link = bucket->next; link != bucket; link = link->next) {
+    for (struct hash_entry *link = hash_table_chain(&waits->queues, hash_bytes(key)); link != NULL;
+         link = link->next) {
         struct wait_queue *queue = LIST_ITEM(link, struct wait_queue, bucket_link);
         if (queue->group != group || !bytes_equal(queue->key, key)) {
             continue;
@@ -160,8 +155,9 @@ void queues_key_changed(struct waits *waits, group_id group, struct bytes key)
 
 void queues_all_changed(struct waits *waits, group_id group)
 {
-    for (struct list *bucket = waits->queues; bucket < waits->queues + WAIT_BUCKETS; bucket++) {
-        for (struct list *link = bucket->next; link != bucket; link = link->next) {
+    for (size_t i = 0; i < waits->queues.bucket_count; i++) {
+        for (struct hash_entry *link = hash_table_next_chain(&waits->queues, &i); link != NULL;
+             link = link->next) {
             struct wait_queue *queue = LIST_ITEM(link, struct wait_queue, bucket_link);
             if (queue->group == group) {
                 mark_changed(waits, queue);
@@ -347,16 +343,11 @@ void queues_capture(struct router *router,
 
 /* ---- waiters ---- */
 
-static struct list *entry_bucket(const struct wait_session *session, uint64_t waiter)
-{
-    return &waits_of(session->router)
-                ->entries[(waiter + (uint64_t)61 * session->origin) % WAIT_BUCKETS];
-}
-
 static struct wait_entry *find_entry(const struct wait_session *session, uint64_t waiter)
 {
-    struct list *bucket = entry_bucket(session, waiter);
-    for (struct list *link = bucket->next; link != bucket; link = link->next) {
+    for (struct hash_entry *link = hash_table_chain(&waits_of(session->router)->entries,
+                                                    wait_hash(session->origin, waiter));
+         link != NULL; link = link->next) {
         struct wait_entry *entry = LIST_ITEM(link, struct wait_entry, bucket_link);
         if (entry->session == session && entry->waiter == waiter) {
             return entry;
@@ -384,7 +375,8 @@ static struct wait_entry *entry_new(struct wait_session *session,
                           &condition->args[2 * i]),
                 &entry->places[i]);
     }
-    list_append(entry_bucket(session, entry->waiter), &entry->bucket_link);
+    hash_link_add(&waits_of(session->router)->entries, &entry->bucket_link,
+                  wait_hash(session->origin, entry->waiter));
     list_append(&session->entries, &entry->session_link);
     return entry;
 }
@@ -396,7 +388,7 @@ static void entry_free(struct wait_entry *entry)
     for (size_t i = 0; i < entry->place_count; i++) {
         dequeue(&entry->places[i]);
     }
-    list_remove(&entry->bucket_link);
+    hash_link_remove(&entry->bucket_link);
     list_remove(&entry->session_link);
     heap_free(entry);
 }

@@ -14,7 +14,7 @@
 /* The waiters that one node has registered for one shard. */
 struct wait_session {
     struct router *router;
-    struct list bucket_link;
+    struct hash_link bucket_link;
     struct list link;
     struct list entries;
     uint64_t epoch;
@@ -25,6 +25,12 @@ struct wait_session {
     node_id origin;
     bool has_unchecked_keys; /* Some may have gone to another shard. */
 };
+
+/* The hash of an id that is unique only together with its node. */
+static inline uint64_t wait_hash(node_id origin, uint64_t id)
+{
+    return id + (uint64_t)61 * origin;
+}
 
 /* wait_sessions.c */
 /* Fills in the group, epoch and number. */

@@ -11,15 +11,11 @@ static struct wait_session *session_at(struct list *link)
     return LIST_ITEM(link, struct wait_session, link);
 }
 
-static struct list *bucket_of(struct router *router, group_id group, node_id origin)
-{
-    return &waits_of(router)->sessions[(group + (uint64_t)61 * origin) % SHARD_BUCKETS];
-}
-
 static struct wait_session *find_session(struct router *router, group_id group, node_id origin)
 {
-    struct list *bucket = bucket_of(router, group, origin);
-    for (struct list *link = bucket->next; link != bucket; link = link->next) {
+    for (struct hash_entry *link =
+             hash_table_chain(&waits_of(router)->sessions, wait_hash(origin, group));
+         link != NULL; link = link->next) {
         struct wait_session *session = LIST_ITEM(link, struct wait_session, bucket_link);
         if (session->group == group && session->origin == origin) {
             return session;
@@ -38,7 +34,8 @@ static struct wait_session *begin_session(struct router *router,
     session->origin = origin;
     session->epoch = first->epoch;
     list_init(&session->entries);
-    list_append(bucket_of(router, first->group, origin), &session->bucket_link);
+    hash_link_add(&waits_of(router)->sessions, &session->bucket_link,
+                  wait_hash(origin, first->group));
     list_append(&waits_of(router)->all_sessions, &session->link);
     waits_tick_within(router, waits_ping_ms(router->ctx));
     return session;
@@ -47,7 +44,7 @@ static struct wait_session *begin_session(struct router *router,
 static void drop_session(struct wait_session *session)
 {
     queues_leave_all(session);
-    list_remove(&session->bucket_link);
+    hash_link_remove(&session->bucket_link);
     list_remove(&session->link);
     heap_free(session);
 }

@@ -39,8 +39,8 @@ static struct waiter *root_of(struct waiter *waiter)
 
 struct waiter *waiter_find(struct router *router, uint64_t id)
 {
-    struct list *bucket = &waits_of(router)->waiters[id % WAIT_BUCKETS];
-    for (struct list *link = bucket->next; link != bucket; link = link->next) {
+    for (struct hash_entry *link = hash_table_chain(&waits_of(router)->waiters, id); link != NULL;
+         link = link->next) {
         struct waiter *waiter = LIST_ITEM(link, struct waiter, id_link);
         if (waiter->id == id) {
             return waiter;
@@ -55,7 +55,7 @@ static void withdraw(struct waiter *waiter)
 {
     router_cancel(waiter->router, &waiter->step);
     channel_leave(waiter);
-    list_remove(&waiter->id_link);
+    hash_link_remove(&waiter->id_link);
 }
 
 /* Afterwards nothing refers to it. */
@@ -274,7 +274,7 @@ static void add_children(struct waiter *parent)
         child->blocking.condition.args += 2 * i;
         child->blocking.condition.arg_count = 2;
         list_init(&child->link);
-        list_append(&waits->waiters[child->id % WAIT_BUCKETS], &child->id_link);
+        hash_link_add(&waits->waiters, &child->id_link, child->id);
     }
     const int64_t kind = parent->blocking.condition.a;
     parent->must_try_all = parent->is_new && (kind == WAIT_LIST || kind == WAIT_SORTED_SET);
@@ -397,7 +397,7 @@ void blocking_submit(struct router *router, struct node_request *request)
     waiter->began_ms = router->ctx->now_ms;
     waiter->is_new = true;
     list_init(&waiter->link);
-    list_append(&waits->waiters[waiter->id % WAIT_BUCKETS], &waiter->id_link);
+    hash_link_add(&waits->waiters, &waiter->id_link, waiter->id);
     waits->memory += memory_of(waiter);
     request->waiter = waiter;
     request_move(request, REQUEST_BLOCKED);
@@ -525,11 +525,15 @@ void waiters_expire(struct router *router)
 
 void waiters_stop(struct router *router)
 {
-    struct waits *waits = waits_of(router);
-    for (size_t i = 0; i < WAIT_BUCKETS; i++) {
-        while (!list_is_empty(&waits->waiters[i])) {
-            refuse(root_of(LIST_ITEM(waits->waiters[i].next, struct waiter, id_link)),
-                   "CLUSTERDOWN", "this node is stopping; nothing was done");
+    struct hash_table *waiters = &waits_of(router)->waiters;
+    size_t place = 0;
+    while (waiters->count > 0) {
+        struct hash_entry *link = hash_table_next_chain(waiters, &place);
+        if (link != NULL) {
+            refuse(root_of(LIST_ITEM(link, struct waiter, id_link)), "CLUSTERDOWN",
+                   "this node is stopping; nothing was done");
+        } else {
+            place = 0; /* The table has shrunk. */
         }
     }
 }

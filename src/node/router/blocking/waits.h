@@ -8,14 +8,12 @@
 #include "node/router/requests.h"
 
 /* Of the tables of waiters and keys, and of those of shards. */
-#define WAIT_BUCKETS  2048
-#define SHARD_BUCKETS 64
 
 /* Made when the first command blocks or the first registration arrives. */
 struct waits {
     /* For this node's clients. */
-    struct list waiters[WAIT_BUCKETS];   /* By id. */
-    struct list channels[SHARD_BUCKETS]; /* By group. */
+    struct hash_table waiters;  /* By id. */
+    struct hash_table channels; /* By group. */
     struct list all_channels;
     struct list unplaced; /* Waiters that have to find their shard again. */
     /* The timeouts of waiters. The sorted list of request deadlines would not do: it relies on
@@ -25,12 +23,12 @@ struct waits {
     uint64_t last_id; /* Of waiters and epochs. */
 
     /* As a leader. */
-    struct list sessions[SHARD_BUCKETS]; /* By group and node. */
+    struct hash_table sessions; /* By group and node. */
     struct list all_sessions;
-    struct list entries[WAIT_BUCKETS]; /* By session and waiter. */
-    struct list queues[WAIT_BUCKETS];  /* By key. */
-    struct list changed;               /* Queues to look at. */
-    struct list uncaptured;            /* Queues of stream readers whose key has just changed. */
+    struct hash_table entries; /* By session and waiter. */
+    struct hash_table queues;  /* By key. */
+    struct list changed;       /* Queues to look at. */
+    struct list uncaptured;    /* Queues of stream readers whose key has just changed. */
 
     struct buf loopback; /* Messages to this node itself: size u32, message. */
     uint64_t tick_at_ms; /* The next look at channels and sessions; UINT64_MAX = there are none. */
@@ -49,7 +47,7 @@ struct waiter {
     struct node_request *request; /* Borrowed: the client's. */
     struct blocking blocking;
     struct node_request step; /* The read or attempt of its state. */
-    struct list id_link;
+    struct hash_link id_link;
     struct list link;             /* In its channel, or in waits->unplaced. */
     struct wait_channel *channel; /* NULL = none. */
     /* A waiter whose keys are in several shards has no channel. It has a child for each key, which
@@ -72,7 +70,7 @@ struct waiter {
 /* This node's waiters of one shard, and their session with its leader. */
 struct wait_channel {
     struct router *router;
-    struct list bucket_link;
+    struct hash_link bucket_link;
     struct list link;
     struct list waiters;        /* In order of arrival. */
     struct node_request search; /* A read that finds the leader. */
