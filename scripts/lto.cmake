@@ -23,6 +23,7 @@ if(QUORATE_LTO AND CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_BUILD_TYPE STREQ
     node/events.c node/context/context.c
     node/context/payload.c node/context/view.c node/links/cluster_clock.c node/links/upgrade.c
     node/raft/applying.c node/raft/changes.c node/raft/groups.c node/raft/outcomes.c
+    node/raft/disk_space.c node/raft/maintenance.c node/router/blocking/blocking.c
     node/raft/replica.c node/raft/shard_clock.c
     node/router/admission.c node/router/answering.c node/router/attached_reads.c
     node/router/causality.c node/router/counting.c node/router/elsewhere.c
@@ -36,6 +37,7 @@ if(QUORATE_LTO AND CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_BUILD_TYPE STREQ
     front/resp/resp_isolation.c front/resp/resp_observe.c front/resp/resp_options.c
     front/resp/resp_prepare.c front/resp/resp_print.c front/resp/resp_publish.c
     front/resp/resp_scripts.c front/resp/resp_session.c front/resp/resp_slots.c
+    front/commands.c front/resp/resp_redirect.c front/resp/resp_select.c
     front/resp/resp_slow.c front/resp/resp_wait.c front/resp/swap_gate.c)
   list(TRANSFORM patterns PREPEND ${CMAKE_SOURCE_DIR}/src/)
   file(GLOB sources CONFIGURE_DEPENDS ${patterns})

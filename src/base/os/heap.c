@@ -31,7 +31,9 @@ void *heap_realloc(void *memory, size_t size)
 
 void heap_free(void *memory)
 {
-    free(memory);
+    if (memory != NULL) { /* jemalloc takes its slow path for NULL. */
+        free(memory);
+    }
 }
 
 void check_failed(const char *file, int line, const char *expr)

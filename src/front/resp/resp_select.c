@@ -180,6 +180,13 @@ static enum access_verdict ask(struct resp_session *resp, const struct cluster_c
     return ACCESS_HELD;
 }
 
+bool resp_select_is_concerned(const struct call *call)
+{
+    const enum command_id id = call->command->id;
+    return id == CMD_SELECT || id == CMD_SWAPDB || id == CMD_MOVE || id == CMD_COPY ||
+           call->resp->is_provisional || call->resp->session->front->swapping.closed_until_ms != 0;
+}
+
 enum access_verdict resp_select_prepare(struct call *call)
 {
     struct resp_session *resp = call->resp;

@@ -23,6 +23,7 @@
 #include "front/resp/resp_select.h"
 #include "front/resp/resp_sentinel.h"
 #include "front/resp/resp_slots.h"
+#include "front/resp/swap_gate.h"
 #include "front/tracking/tracking.h"
 
 /* Expected of the first replies: so many reads and writes may be in flight until one has come. A
@@ -162,7 +163,11 @@ static void begin_request(struct slot *slot, const struct call *call)
         resp_blocking_begin(slot);
     } else {
         slot->bulk = fair_share_begin(&front->share, resp->replies[resp->run].size);
-        slot->began_us = metrics_begin(front->metrics);
+        /* Commands that arrive together and wait together share one reading of the clock. */
+        if (resp->batch_began_us == 0 || resp->in_flight == 1) {
+            resp->batch_began_us = metrics_begin(front->metrics);
+        }
+        slot->began_us = resp->batch_began_us;
     }
 }
 
@@ -414,7 +419,8 @@ static void serve_by_node(struct call *call)
     struct resp_session *resp = call->resp;
     buf_clear(&resp->scratch);
     call->out = &resp->scratch;
-    if (!resp_session_prepare(call) || !resp_scripts_prepare(call) || isolation_refuses(call)) {
+    if (!resp_session_prepare(call) || (resp->script != NULL && !resp_scripts_prepare(call)) ||
+        (failover_is_isolated(resp->session->front) && isolation_refuses(call))) {
         answer_now(resp, call->command, buf_bytes(&resp->scratch));
         return;
     }
@@ -528,7 +534,7 @@ static enum access_verdict admit(struct call *call)
                                 "This instance has cluster support disabled");
         return ACCESS_REFUSED;
     }
-    return resp_select_prepare(call);
+    return resp_select_is_concerned(call) ? resp_select_prepare(call) : ACCESS_GRANTED;
 }
 
 /* For a pause, or for the feed that tracks its keys. */
@@ -704,6 +710,8 @@ static bool has_room(const struct resp_session *resp)
 
 void resp_session_process(struct resp_session *resp)
 {
+    resp->batch_began_us = 0;
+    swap_gate_follow_map(resp->session->front);
     subscriptions_resume(resp);
     resp_errands_resume(resp);
     while (resp->blocking.slot == NULL && has_room(resp)) {

@@ -216,7 +216,6 @@ bool swap_gate_holds(const struct call *call)
 {
     const struct resp_session *resp = call->resp;
     struct front *front = resp->session->front;
-    swap_gate_follow_map(front);
     if (front->swapping.closed_until_ms == 0) {
         return call->command->id == CMD_SWAPDB && front->swapping.own != NULL;
     }

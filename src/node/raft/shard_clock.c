@@ -154,7 +154,10 @@ bool shard_clock_admits(struct replica *replica, const struct request *request)
     if (!node_has_version(replica->ctx, CLUSTER_VERSION_2)) {
         return true;
     }
-    rewind_if_ahead(replica);
+    if (clock->compared_at_ms != replica->ctx->now_ms || clock->ahead_since_ms != 0) {
+        clock->compared_at_ms = replica->ctx->now_ms;
+        rewind_if_ahead(replica);
+    }
     if (request->request_id.size > 0 && !time->is_stored && !clock->has_begun) {
         /* From here on the shard records which ids it evicts. */
         clock->has_begun = shard_clock_propose(replica, &(struct request){.op = OP_CLOCK});

@@ -23,6 +23,7 @@ struct shard_clock {
     raft_index change_index; /* The last entry that may change the offset. */
     raft_index purge_index;  /* The last tick that removes expired keys before a rewind. */
     uint64_t rewind_to_ms;   /* Of the last rewind proposed. */
+    uint64_t compared_at_ms; /* Writes compare shard time with cluster time once per ms. */
     uint64_t ahead_since_ms; /* When the shard was found to be ahead; 0 = it is not. */
     bool has_begun;          /* An OP_CLOCK was proposed. */
 };

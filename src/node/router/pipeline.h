@@ -45,6 +45,10 @@ struct pipeline {
     uint64_t only_lane; /* Of all requests since the lanes were last empty, if they have one. */
     uint32_t window;    /* Held requests to release together; restarts at 1 after a rejection. */
     uint64_t id;        /* 0 = not used yet. */
+    /* The lane of the first request since the lanes were empty, which is usually the only lane, and
+     * its last request or NULL. The tails of other lanes are in the router's table. */
+    uint64_t first_lane;
+    struct node_request *first_lane_tail;
     size_t queued_count;
     uint64_t map_version;      /* Of the cluster map when the lanes were last empty. */
     uint64_t progress_ms;      /* When a success last released a held request. */

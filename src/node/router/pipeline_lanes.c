@@ -84,6 +84,9 @@ static struct node_request *find_tail(const struct router *router,
                                       const struct pipeline *pipeline,
                                       uint64_t lane)
 {
+    if (lane == pipeline->first_lane) {
+        return pipeline->first_lane_tail;
+    }
     for (struct hash_entry *link =
              hash_table_chain(&router->lanes.tails, lane_hash(pipeline, lane));
          link != NULL; link = link->next) {
@@ -95,6 +98,25 @@ static struct node_request *find_tail(const struct router *router,
     return NULL;
 }
 
+/* Makes `tail` the last request of the lane instead of `old`. Either may be NULL. */
+static inline void replace_tail(struct router *router,
+                                struct pipeline *pipeline,
+                                uint64_t lane,
+                                struct node_request *old,
+                                struct node_request *tail)
+{
+    if (lane == pipeline->first_lane) {
+        pipeline->first_lane_tail = tail;
+        return;
+    }
+    if (old != NULL) {
+        hash_link_remove(&old->order.tail_link);
+    }
+    if (tail != NULL) {
+        hash_link_add(&router->lanes.tails, &tail->order.tail_link, lane_hash(pipeline, lane));
+    }
+}
+
 /* Appends it to its lane. False: it has to wait until the lanes are empty. */
 static bool try_queue(struct router *router, struct node_request *request)
 {
@@ -104,6 +126,7 @@ static bool try_queue(struct router *router, struct node_request *request)
     const bool has_script = may_leave_lane(router->ctx, request, keyspace) ||
                             (pipeline->has_script && pipeline->queued_count > 0);
     if (pipeline->queued_count == 0) {
+        pipeline->first_lane = lane;
         pipeline->only_lane = lane;
         pipeline->map_version = router->ctx->view.map->version;
         pipeline->is_exclusive = lane == LANE_SEVERAL;
@@ -114,17 +137,15 @@ static bool try_queue(struct router *router, struct node_request *request)
     }
     pipeline->only_lane = lane == pipeline->only_lane ? lane : LANE_SEVERAL;
     pipeline->has_script = has_script;
-    struct node_request *tail =
-        pipeline->queued_count > 0 ? find_tail(router, pipeline, lane) : NULL;
+    struct node_request *tail = find_tail(router, pipeline, lane);
     if (tail != NULL) {
-        hash_link_remove(&tail->order.tail_link);
         tail->order.next = request;
     }
     if (request->order.is_in_backlog) {
         list_remove(&request->order.link);
     }
     request->order = (struct pipeline_place){.previous = tail, .lane = lane, .is_queued = true};
-    hash_link_add(&router->lanes.tails, &request->order.tail_link, lane_hash(pipeline, lane));
+    replace_tail(router, pipeline, lane, tail, request);
     pipeline->queued_count++;
     return true;
 }
@@ -401,17 +422,14 @@ void lanes_leave(struct router *router, struct node_request *request)
     }
     if (place->is_in_backlog) {
         list_remove(&place->link);
-    } else {
-        hash_link_remove(&place->tail_link);
+    } else if (place->next == NULL) {
+        replace_tail(router, pipeline, place->lane, request, place->previous);
     }
     if (place->previous != NULL) {
         place->previous->order.next = place->next;
     }
     if (place->next != NULL) {
         place->next->order.previous = place->previous;
-    } else if (place->previous != NULL) {
-        hash_link_add(&router->lanes.tails, &place->previous->order.tail_link,
-                      lane_hash(pipeline, place->lane));
     }
     if (place->previous == NULL) {
         wake(router, place->next);

@@ -140,6 +140,14 @@ void request_refuse_unsubmitted(struct node_request *request, const char *prefix
     buf_deinit(&reply);
 }
 
+/* Such a request goes to one shard as it is. */
+static bool names_one_key(const struct request *request)
+{
+    const struct key_spec *keys = &op_infos[request->op].keys;
+    return key_spec_has_keys(keys) && !key_spec_has_many(keys) &&
+           request->a != SORT_READS_ANY_KEY && !op_has(request->op, COMMAND_OF_REPLICA);
+}
+
 void router_submit(struct router *router, struct node_request *request)
 {
     if (request->only_group != CLUSTER_GROUP_ROOT) {
@@ -173,8 +181,9 @@ void router_submit(struct router *router, struct node_request *request)
         blocking_submit(router, request);
         return;
     }
-    const bool spans = cross_shard_is_needed(router, &request->request);
-    if (!spans && (scatter_submit(router, request) || scan_submit(router, request))) {
+    const bool is_simple = names_one_key(&request->request);
+    const bool spans = !is_simple && cross_shard_is_needed(router, &request->request);
+    if (!is_simple && !spans && (scatter_submit(router, request) || scan_submit(router, request))) {
         return;
     }
     request->is_part = false;

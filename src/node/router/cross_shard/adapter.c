@@ -342,10 +342,7 @@ bool cross_shard_is_only_way(const struct node_context *ctx, const struct reques
 
 bool cross_shard_is_needed(const struct router *router, const struct request *request)
 {
-    const struct key_spec *keys = &op_infos[request->op].keys;
-    const bool has_one_key = key_spec_has_keys(keys) && !key_spec_has_many(keys);
-    if ((has_one_key && request->a != SORT_READS_ANY_KEY) ||
-        !keyspace_has_several_shards(node_keyspace(router->ctx, request->keyspace))) {
+    if (!keyspace_has_several_shards(node_keyspace(router->ctx, request->keyspace))) {
         return false;
     }
     struct spread spread = {router, request->keyspace, 0};
