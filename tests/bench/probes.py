@@ -53,6 +53,12 @@ def thread_seconds(pid, prefix):
     return sum(seconds for name, _, seconds in _threads(pid) if name.startswith(prefix))
 
 
+def main_thread_seconds(pid):
+    """CPU time of the first thread, which runs the event loop of Quorate and of Redis."""
+    fields = _proc(f"{pid}/task/{pid}/stat").rpartition(")")[2].split()
+    return (int(fields[11]) + int(fields[12])) / TICKS
+
+
 def waits_for_disk(pid):
     return any(state == "D" for _, state, _ in _threads(pid))
 

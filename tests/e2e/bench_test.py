@@ -204,16 +204,17 @@ def verdicts():
     busy, quiet = background.busy_intervals(*seen), background.quiet_intervals(*seen)
     work = background.compare(busy, quiet, 1)
     cells = {"set": {"quorate": runs("ops_per_s", 1, 80, 80, 85, 900),
-                     "floor": runs("ops_per_s", *[100] * 5), "redis": runs("ops_per_s", *[81] * 5),
+                     "floor": runs("ops_per_s", *[100] * 5), "redis": runs("ops_per_s", *[90] * 5),
                      "tls": runs("ops_per_s", *[40] * 5)},
              "compaction": {"quorate": {"runs": [work] * 4 + [{**work, "compaction_cpu_s": 1}]}},
              "failover": {"quorate": runs("gap_s", 0.1), "etcd": runs("gap_s", 1)},
-             "memory": {"quorate": runs("resident_bytes", 348 << 20)}}
+             "memory": {"quorate": {"runs": [{"resident_bytes": 348 << 20, "ops_per_s": 36,
+                                              "cached_ops_per_s": 100}]}}}
     judged = targets.judge({name: {"cells": each} for name, each in cells.items()})
     equal([(round(each["value"], 2), each["verdict"]) for each in judged if "value" in each],
-          [(0.8, "not established"), (0.99, "missed"), (0.5, ""),
+          [(0.8, "not established"), (0.89, "missed"), (0.5, ""),
            (90, "missed (a compaction in only 1 of 5 turns)"), (0.1, "met (only 1 of 5 rounds)"),
-           (348, "missed")])
+           (0.36, "met"), (348, "missed")])
 
 
 @case("every main row but the one that waits for a compaction runs, and is not run again",

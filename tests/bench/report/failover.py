@@ -1,13 +1,16 @@
-"""The gap in a client's writes when the leader is killed under load, with default timers.
+"""The gap in a client's writes when the leader is lost under load, with default timers.
 
-It lasts from the last write acknowledged before kill -9 to the first one after it. The client tries
-the survivors in turn and gives each try little time: etcd holds a request that it sent to the dead
-leader for 7 s, and waiting for that would measure a timeout instead of a failover.
+It lasts from the last write acknowledged before the loss to the first one after it. The client
+tries the survivors in turn and gives each try little time: etcd holds a request that it sent to the
+dead leader for 7 s, and waiting for that would measure a timeout instead of a failover.
 """
 import contextlib
+import functools
 import http.client
 import itertools
+import os
 import random
+import signal
 import time
 
 import probes
@@ -33,7 +36,18 @@ def next_write(system, nodes):
         time.sleep(0.002)
 
 
-def kill_leader(system, _options):
+def kill(process):
+    process.child.kill()
+    process.child.wait()  # Without a limit it does not poll.
+
+
+def silence(process):
+    """As when its host vanishes, no connection closes and no message comes."""
+    process.child.send_signal(signal.SIGSTOP)
+    os.waitid(os.P_PID, process.pid, os.WSTOPPED)
+
+
+def lose_leader(lose, system, _options):
     for _ in range(TRIES):
         leader = system.leader()
         survivors = [node for node in system.all_nodes() if node != leader]
@@ -44,9 +58,9 @@ def kill_leader(system, _options):
             if system.leaders() != [leader]:
                 continue
             last = next_write(system, survivors)
-            system.processes[leader].child.kill()
-            system.processes[leader].child.wait()  # Without a limit it does not poll.
+            lose(system.processes[leader])
             gap = next_write(system, survivors) - last
+        kill(system.processes[leader])
         system.restart(leader)
         wait_until(lambda: system.is_ready(leader), GAP_LIMIT_S, "the node is ready again")
         system.settle()
@@ -54,6 +68,12 @@ def kill_leader(system, _options):
     raise AssertionError(f"the leader moved by itself in each of {TRIES} tries")
 
 
-ROW = Row("kill -9 of the leader",
-          [Entry("quorate", "Quorate", QUORATE_3, kill_leader),
-           Entry("etcd", "etcd", ETCD_3, kill_leader)], keys=1000, turns_per_round=KILLS_PER_ROUND)
+def row(title, lose):
+    turn = functools.partial(lose_leader, lose)
+    return Row(title, [Entry("quorate", "Quorate", QUORATE_3, turn),
+                       Entry("etcd", "etcd", ETCD_3, turn)],
+               keys=1000, turns_per_round=KILLS_PER_ROUND)
+
+
+KILLED = row("kill -9 of the leader", kill)
+SILENT = row("the leader goes silent", silence)

@@ -19,6 +19,9 @@ def with_keys(kind, factor, _system, options):
     keys = round(factor * options.keys)
     if kind is REDIS and keys * REDIS_BYTES_PER_KEY > probes.available_bytes():
         raise Skip("too little memory")
+    with kind(options.keys) as system:
+        system.fill()
+        cached = steady_load(system, generator(reads=100), "leader", options.seconds / 4)
     with kind(keys) as system:
         system.fill()
         reads, writes = (steady_load(system, generator(reads=share), "leader", options.seconds / 4)
@@ -27,7 +30,8 @@ def with_keys(kind, factor, _system, options):
         more = {"keys": keys, "SET/s": writes["ops_per_s"],
                 "MiB on disk": probes.disk_bytes(system.data_directory(1)) / 2**20,
                 "seconds to restart": system.restart(1)}
-    return {**reads, "resident_bytes": writes["resident_bytes"], "more": more}
+    return {**reads, "resident_bytes": writes["resident_bytes"], "more": more,
+            "cached_ops_per_s": cached["ops_per_s"]}
 
 
 def row(factor, *stores):

@@ -5,6 +5,7 @@ reason why there are none under "failed" or "absent".
 """
 import contextlib
 import json
+import os
 import re
 import shutil
 import statistics
@@ -13,6 +14,8 @@ import traceback
 
 import probes
 from harness import QUORATE, ROOT, Skip, run
+
+from .systems import peer_program
 
 
 def attempt(measure, *arguments):
@@ -47,7 +50,9 @@ def sizes(options):
 
 def setting(options):
     """Where, when and how this invocation measures."""
-    programs = {"Quorate": QUORATE, "etcd": "etcd", "redis-server": "redis-server"}
+    programs = {"Quorate": QUORATE, "etcd": "etcd"}
+    with contextlib.suppress(Skip):
+        programs[os.path.basename(peer_program())] = peer_program()
     versions = [name + " " + re.search(r"\d+(\.\d+)+", run([program, "--version"])[1]).group()
                 for name, program in programs.items() if shutil.which(program)]
     commit = ""

@@ -79,6 +79,7 @@ SECTIONS = {
         "get": closed_loop("GET", "quorate redis follower", **GET),
         "redis-benchmark": same_turn("redis-benchmark GET, pipeline 16",
                                      under(loads.redis_benchmark_get)),
+        **set_and_get("c1", "1 client", "quorate redis", length=0.5, clients=1),
         "pipelines": Row("1,000 SETs and 1,000 GETs in one pipeline", [
             pipeline("grouped", "grouped", [WRITE] * PAIRS + [READ] * PAIRS),
             pipeline("alternating", "alternating", [WRITE, READ] * PAIRS),
@@ -89,12 +90,12 @@ SECTIONS = {
         "compaction": background.COMPACTION,
         "checksum": background.CHECKSUM,
         "slow-disk": slow_disk.ROW,
-        "failover": failover.ROW,
+        "failover": failover.KILLED,
+        "silent-leader": failover.SILENT,
         "memory": growth.row(50, "quorate"),
         "simulator": simulator.ROW},
     "etcd": set_and_get("etcd", "beside etcd", "quorate etcd"),
     "clients": {
-        **set_and_get("c1", "1 client", "quorate redis etcd", clients=1),
         **set_and_get("c256", "256 clients", "quorate redis etcd", clients=256),
         **set_and_get("zipf", "Zipf", "quorate redis", distribution="zipf"),
         "get-p16": closed_loop("GET, pipeline 16", "quorate redis echo", **GET, pipeline=16),

@@ -7,8 +7,8 @@ import time
 
 import probes
 from generator import TOOLS, run_load
-from harness import (DEFAULT_SHARDS, QUORATE, Error, Process, Resp, Serve, encode, expect, http_get,
-                     need, resp, run, wait_until)
+from harness import (DEFAULT_SHARDS, QUORATE, Error, Process, Resp, Serve, Skip, encode, expect,
+                     http_get, need, resp, run, wait_until)
 from tls_harness import Authority, TlsServe, context
 
 START_LIMIT_S = 300
@@ -22,6 +22,14 @@ DAY_S = 86400
 
 def metric(page, name):
     return float(re.search(rf"^{name} (\S+)$", page, re.M)[1])
+
+
+def peer_program():
+    """Valkey where it is installed, else redis-server."""
+    try:
+        return need("valkey-server")
+    except Skip:
+        return need("redis-server")
 
 
 class System(Serve):
@@ -323,7 +331,7 @@ class Etcd(System):
 class Redis(System):
     def command(self, node):
         self.data_directory(node).mkdir(exist_ok=True)
-        return [need("redis-server"), "--port", self.resp(node), "--bind", "127.0.0.1",
+        return [peer_program(), "--port", self.resp(node), "--bind", "127.0.0.1",
                 "--dir", self.data_directory(node), "--appendonly", "yes",
                 "--appendfsync", "always", "--save", ""]
 

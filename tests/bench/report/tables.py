@@ -67,9 +67,10 @@ def columns(cell):
     def per_operation(amounts, scale=1):
         return number(scale * sum(amounts) / sum(values(cell, "all_operations")))
 
-    first, costs = cell["runs"][0], [""] * 4
+    first, costs = cell["runs"][0], [""] * 5
     if "cpu_s" in first:
         costs = [" + ".join(per_operation(node, 1e6) for node in zip(*values(cell, "cpu_s"))),
+                 per_operation(values(cell, "loop_cpu_s"), 1e6) if "loop_cpu_s" in first else "",
                  per_operation(values(cell, "client_cpu_s"), 1e6),
                  per_operation(values(cell, "syncs")),
                  f"{median(cell, 'resident_bytes') / 2**20:,.0f}"]
@@ -85,5 +86,5 @@ def of_cells(saved):
         lines += [[f"{row['title']} (`{name}`)" if place == 0 else "", cell["title"],
                    *([problem(cell)] if problem(cell) else columns(cell))]
                   for place, cell in enumerate(shown)]
-    return table(["row", "system", "ops/s", "p50", "p99", "CPU of each node", "of the client",
-                  "syncs / op", "MiB", "remarks"], lines)
+    return table(["row", "system", "ops/s", "p50", "p99", "CPU of each node", "of the event loop",
+                  "of the client", "syncs / op", "MiB", "remarks"], lines)

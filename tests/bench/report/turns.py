@@ -62,7 +62,9 @@ def counted_load(system, load, at, seconds):
     counters, helper_cpu = system.counters(), system.helper_cpu_seconds()
     cpu = [probes.cpu_seconds(pid) for pid in pids]
     began, machine_cpu = probes.now(), probes.machine_cpu_seconds()
+    loop_cpu = probes.main_thread_seconds(pids[0])
     run = load(system, ports, seconds)
+    loop_cpu = probes.main_thread_seconds(pids[0]) - loop_cpu
     counted = {name: round(max(0, total - counters[name]), 3)
                for name, total in system.counters().items()}
     system.settle()
@@ -70,6 +72,7 @@ def counted_load(system, load, at, seconds):
     client_cpu = run["client_cpu_s"] + system.helper_cpu_seconds() - helper_cpu
     others = probes.machine_cpu_seconds() - machine_cpu - sum(cpu) - client_cpu
     return {**run, **counted, "cpu_s": cpu, "client_cpu_s": round(client_cpu, 4),
+            "loop_cpu_s": round(loop_cpu, 2),
             "cpu_us": round(1e6 * sum(cpu) / run["all_operations"], 3),
             "other_cpus": round(max(0, others) / (probes.now() - began), 2),
             "resident_bytes": max(map(probes.resident_bytes, pids))}
