@@ -18,19 +18,22 @@ struct script_sha script_sha_of(struct bytes text)
 
 bool script_sha_read(struct bytes text, struct script_sha *out_sha)
 {
-    struct script_sha sha;
     if (text.size != SCRIPT_SHA_SIZE) {
         return false;
     }
-    for (size_t i = 0; i < text.size; i++) {
-        const uint8_t c = text.data[i];
-        sha.digits[i] = c >= 'A' && c <= 'F' ? (uint8_t)(c - 'A' + 'a') : c;
-        if ((uint8_t)(sha.digits[i] - '0') > 9 && (uint8_t)(sha.digits[i] - 'a') > 5) {
-            return false;
-        }
+    struct script_sha sha;
+    memcpy(sha.digits, text.data, SCRIPT_SHA_SIZE);
+    uint8_t invalid = 0;
+    /* Without branches, so that the compiler vectorises the loop. */
+    for (size_t i = 0; i < SCRIPT_SHA_SIZE; i++) {
+        const uint8_t lower = sha.digits[i] | 0x20;
+        invalid |= ((uint8_t)(sha.digits[i] - '0') > 9) & ((uint8_t)(lower - 'a') > 5);
+        sha.digits[i] = lower;
     }
-    *out_sha = sha;
-    return true;
+    if (invalid == 0) {
+        *out_sha = sha;
+    }
+    return invalid == 0;
 }
 
 /* Takes the next nonempty word off `text`; an empty one at the end. */

@@ -80,10 +80,7 @@ size_t copies_count(const struct copies *copies)
 
 /* ---- what the map says ---- */
 
-static void add_holder(const struct copies *copies,
-                       const struct cluster_shard *shard,
-                       node_id id,
-                       struct holders *holders)
+static void add_holder(const struct cluster_shard *shard, node_id id, struct holders *holders)
 {
     if (holders_place(holders, id) < holders->count || holders->count == REPLICAS_MAX) {
         return;
@@ -94,28 +91,41 @@ static void add_holder(const struct copies *copies,
         .origin = id, /* A node's id is that of its data directory, and is never given again. */
         .is_now = cluster_members_have(&shard->replicas, id),
         .is_next = is_changing && cluster_members_have(&shard->target, id),
-        .is_live = peer_is_live(copies->links, id),
     };
 }
 
-struct holders copy_holders(const struct copies *copies, group_id group)
+/* The holders as the map names them, this node first. */
+static struct holders holders_in_map(const struct node_context *ctx, group_id group)
 {
-    const struct cluster_shard *shard = cluster_map_shard(copies->ctx->view.map, group);
-    struct holders holders = {.map_version = copies->ctx->view.map->version,
-                              .stable = copies->stable.time};
+    const struct cluster_shard *shard = cluster_map_shard(ctx->view.map, group);
+    struct holders holders = {.map_version = ctx->view.map->version};
     if (shard == NULL) {
         return holders;
     }
     const struct cluster_members *sets[] = {&shard->replicas, &shard->target, &shard->abandoned};
     for (size_t i = 0; i < 3; i++) {
-        if (cluster_members_have(sets[i], copies->ctx->self)) {
-            add_holder(copies, shard, copies->ctx->self, &holders);
+        if (cluster_members_have(sets[i], ctx->self)) {
+            add_holder(shard, ctx->self, &holders);
         }
     }
     for (size_t i = 0; i < 3; i++) {
         for (size_t k = 0; k < sets[i]->count; k++) {
-            add_holder(copies, shard, sets[i]->nodes[k], &holders);
+            add_holder(shard, sets[i]->nodes[k], &holders);
         }
+    }
+    return holders;
+}
+
+struct holders copy_holders(const struct copies *copies, group_id group)
+{
+    struct copy *copy = groups_copy(copies->groups, group);
+    if (copy != NULL && copy->holders.map_version != copies->ctx->view.map->version) {
+        copy->holders = holders_in_map(copies->ctx, group);
+    }
+    struct holders holders = copy != NULL ? copy->holders : holders_in_map(copies->ctx, group);
+    holders.stable = copies->stable.time;
+    for (size_t i = 0; i < holders.count; i++) {
+        holders.members[i].is_live = peer_is_live(copies->links, holders.members[i].node);
     }
     return holders;
 }

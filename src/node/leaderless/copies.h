@@ -69,6 +69,7 @@ struct transfer_progress {
 struct copy {
     struct copies *copies; /* Borrowed, like the next. */
     struct node_context *ctx;
+    struct holders holders; /* The cache of copy_holders, for one version of the map. */
     group_id group;
     struct leaderless core;
     struct machine machine;
