@@ -367,15 +367,17 @@ bool copy_is_writing(const struct copy *copy, struct bytes key)
 }
 
 /* Each entry reads its key's version first: the cache misses of the next few overlap. */
-static void prefetch_entries(const struct copy *copy, raft_index first)
+static void prefetch_entries(const struct copy *copy,
+                             raft_index first,
+                             struct placed_key keys[PREFETCH_REQUESTS_MAX])
 {
-    struct placed_key keys[PREFETCH_REQUESTS_MAX] = {0};
     size_t count = 0;
     for (; count < PREFETCH_REQUESTS_MAX && is_durable(copy, first + count); count++) {
         const struct copy_entry *entry = copy_entry_at(copy, first + count);
-        keys[count].key = entry->kind == COPY_JUMP
-                              ? bytes_of(NULL, 0)
-                              : leaderless_record_key(payload_bytes(entry->payload));
+        keys[count] = (struct placed_key){0};
+        if (entry->kind != COPY_JUMP) {
+            keys[count].key = leaderless_record_key(payload_bytes(entry->payload));
+        }
     }
     machine_prefetch(&copy->machine, keys, count);
 }
@@ -386,12 +388,15 @@ static int apply_batch(struct copy *copy, raft_index *out_last)
     size_t bytes = 0;
     const raft_index first = copy->machine.meta.applied_index + 1;
     raft_index next = first;
+    struct placed_key keys[PREFETCH_REQUESTS_MAX] = {0};
     machine_borrow(&copy->machine, &copy->ctx->machine_scratch);
     while (is_durable(copy, next) && bytes < APPLY_BYTES_MAX) {
         if ((next - first) % PREFETCH_REQUESTS_MAX == 0) {
-            prefetch_entries(copy, next);
+            prefetch_entries(copy, next, keys);
         }
+        copy->machine.placed = keys[(next - first) % PREFETCH_REQUESTS_MAX];
         const int err = apply_entry(copy, next);
+        copy->machine.placed = (struct placed_key){0};
         if (err != Q_OK) {
             return err;
         }
