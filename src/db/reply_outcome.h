@@ -17,7 +17,8 @@ enum reply_outcome {
     REPLY_OUTCOME_IN_DOUBT,  /* A write may or may not take effect. */
     REPLY_OUTCOME_NO_LEADER, /* Nothing was done: no leader with a majority answered. */
     REPLY_OUTCOME_TRY_AGAIN, /* Nothing was done: the shard is changing or locked. */
-    REPLY_OUTCOME_REFUSED    /* Nothing was done: overload, too few replicas, or a redirection. */
+    REPLY_OUTCOME_BUSY,      /* Nothing was done: overload. */
+    REPLY_OUTCOME_REFUSED    /* Nothing was done: too few replicas, or a redirection. */
 };
 
 enum reply_outcome reply_outcome_of(struct bytes reply);

@@ -1,6 +1,7 @@
 #include "front/resp/resp_transfer.h"
 
 #include "base/os/heap.h"
+#include "db/reply_outcome.h"
 #include "front/acl/resp_access.h"
 #include "front/resp/resp_causal.h"
 #include "front/resp/resp_handlers.h"
@@ -215,11 +216,9 @@ static void after_undo(struct transfer *transfer, struct reader *r, struct buf *
 }
 
 /* Whether giving up could leave the key in both databases, and another try can succeed. */
-static bool must_repeat(const struct transfer *transfer, struct bytes answer)
+static bool must_repeat(const struct transfer *transfer, enum reply_outcome outcome)
 {
-    const bool may_pass = reply_is_error(answer, "OUTCOMEUNKNOWN") ||
-                          reply_is_error(answer, "CLUSTERDOWN") ||
-                          reply_is_error(answer, "TRYAGAIN") || reply_is_error(answer, "BUSY");
+    const bool may_pass = reply_outcome_is_transient(outcome) && outcome != REPLY_OUTCOME_REFUSED;
     return transfer->moves && may_pass && transfer->stage != STAGE_READ &&
            (transfer->stage != STAGE_WRITE || transfer->is_in_doubt);
 }
@@ -228,8 +227,9 @@ static void after_error(struct transfer *transfer, struct bytes answer, struct b
 {
     const struct bytes text = reply_error_text(answer);
     const uint64_t now_ms = transfer->env->monotonic_ms(transfer->env->context);
-    transfer->is_in_doubt |= reply_is_error(answer, "OUTCOMEUNKNOWN");
-    if (must_repeat(transfer, answer) && now_ms < transfer->began_ms + REPEAT_FOR_MS) {
+    const enum reply_outcome outcome = reply_outcome_of(answer);
+    transfer->is_in_doubt |= outcome == REPLY_OUTCOME_IN_DOUBT;
+    if (must_repeat(transfer, outcome) && now_ms < transfer->began_ms + REPEAT_FOR_MS) {
         transfer->repeat_at_ms = now_ms + REPEAT_EVERY_MS;
     } else if (transfer->stage == STAGE_WRITE && reply_is_error(answer, "BUSYKEY")) {
         resp_print_integer(out, 0);

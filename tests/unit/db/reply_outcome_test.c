@@ -14,7 +14,8 @@ static enum reply_outcome outcome_of_item(enum reply_kind kind, const char *text
 TEST(an_error_is_judged_by_its_whole_first_word)
 {
     EXPECT(outcome_of_item(REPLY_ERROR, "OUTCOMEUNKNOWN - text") == REPLY_OUTCOME_IN_DOUBT);
-    EXPECT(outcome_of_item(REPLY_ERROR, "BUSY text") == REPLY_OUTCOME_REFUSED);
+    EXPECT(outcome_of_item(REPLY_ERROR, "BUSY text") == REPLY_OUTCOME_BUSY);
+    EXPECT(outcome_of_item(REPLY_ERROR, "NOREPLICAS text") == REPLY_OUTCOME_REFUSED);
     EXPECT(outcome_of_item(REPLY_ERROR, "BUSYKEY text") == REPLY_OUTCOME_FAILED);
     EXPECT(outcome_of_item(REPLY_ERROR, "ERR TRYAGAIN text") == REPLY_OUTCOME_FAILED);
     EXPECT(outcome_of_item(REPLY_ERROR, "") == REPLY_OUTCOME_FAILED);
