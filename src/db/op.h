@@ -49,12 +49,10 @@ enum command_flag {
 };
 
 /* More flags of operations. An enum has no room for them. */
-#define COMMAND_UNLOCKS (UINT64_C(1) << 32) /* It releases the locks of a transaction. */
-#define COMMAND_REPEATABLE                                                                         \
-    (UINT64_C(1) << 33) /* A write without effect: one in doubt is sent again. */
-#define COMMAND_RUNS_NO_LUA (UINT64_C(1) << 34) /* About scripts, and allowed while they are off.  \
-                                                 */
-#define COMMAND_OF_REPLICA (UINT64_C(1) << 35)  /* Each replica answers for itself alone. */
+#define COMMAND_UNLOCKS     (UINT64_C(1) << 32) /* It releases the locks of a transaction. */
+#define COMMAND_REPEATABLE  (UINT64_C(1) << 33) /* A write without effect: safe to resend. */
+#define COMMAND_RUNS_NO_LUA (UINT64_C(1) << 34) /* Allowed while scripts are off. */
+#define COMMAND_OF_REPLICA  (UINT64_C(1) << 35) /* Each replica answers for itself alone. */
 
 /* The operation of a COMMAND row has no name here, so that a new row rebuilds few files. It is
  * command_rows[CMD_<id>].op. */

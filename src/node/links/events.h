@@ -7,8 +7,6 @@
 
 #include <stdbool.h>
 
-struct peer;
-
 struct links_events {
     /* Higher parts allocate and free their state of a peer. */
     void (*peer_added)(struct peer *peer);

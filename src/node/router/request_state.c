@@ -107,13 +107,12 @@ static void check_request(const struct groups *groups, const struct node_request
 
 void requests_check(const struct router *router)
 {
-    const struct router *requests = router;
     size_t count = 0;
     size_t bytes = 0;
     size_t parked_count = 0;
     size_t poll_count = 0;
     uint64_t deadline_ms = 0;
-    for (struct list *link = requests->deadlines.next; link != &requests->deadlines;
+    for (struct list *link = router->deadlines.next; link != &router->deadlines;
          link = link->next) {
         const struct node_request *request = LIST_ITEM(link, struct node_request, deadline_link);
         check_request(router->groups, request);
@@ -124,6 +123,6 @@ void requests_check(const struct router *router)
         parked_count += request->state == REQUEST_PARKED;
         poll_count += op_has(request->request.op, COMMAND_POLLS);
     }
-    Q_CHECK(count == requests->request_count && bytes == requests->request_bytes);
-    Q_CHECK(parked_count == requests->parked_count && poll_count == requests->poll_count);
+    Q_CHECK(count == router->request_count && bytes == router->request_bytes);
+    Q_CHECK(parked_count == router->parked_count && poll_count == router->poll_count);
 }

@@ -508,8 +508,8 @@ void waiters_place(struct router *router)
 void waiters_expire(struct router *router)
 {
     struct waits *waits = waits_of(router);
-    while (timer_heap_next_ms(&waits->timers) <= router->ctx->now_ms) {
-        struct timer *timer = timer_heap_take(&waits->timers, router->ctx->now_ms);
+    for (struct timer *timer = timer_heap_take(&waits->timers, router->ctx->now_ms); timer != NULL;
+         timer = timer_heap_take(&waits->timers, router->ctx->now_ms)) {
         struct waiter *waiter = LIST_ITEM(timer, struct waiter, timer);
         waiter->is_expired = true;
         if (waiter->state != WAITER_WAITING && waiter->state != WAITER_UNPLACED) {

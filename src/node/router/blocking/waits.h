@@ -7,8 +7,6 @@
 #include "node/router/blocking/wait_message.h"
 #include "node/router/requests.h"
 
-/* Of the tables of waiters and keys, and of those of shards. */
-
 /* Made when the first command blocks or the first registration arrives. */
 struct waits {
     /* For this node's clients. */
