@@ -1,4 +1,4 @@
-/* Messages and connection changes from peers, passed to the subsystem that they are for. */
+/* Passes messages and connection changes from peers to the part that handles them. */
 #include "base/mark.h"
 #include "node/context/context.h"
 #include "node/control/disaster/rescued.h"
@@ -61,7 +61,7 @@ static bool note_incarnation(struct node *node, node_id from, const struct peer_
     return true;
 }
 
-/* As note_incarnation, of a message that is a sign of life. */
+/* Like note_incarnation, and also records that the peer is alive. */
 static bool note_peer(struct node *node, node_id from, const struct peer_header *header)
 {
     struct peer *peer = links_peer(node->links, from);
@@ -206,8 +206,8 @@ static void receive_relayed(struct node *node, node_id relay, struct reader *r)
     }
 }
 
-/* Messages that may come from strangers, whose numbers and incarnations mean nothing to us: what is
- * in them says who they are. False: it is none of them. */
+/* Handles the messages that non-members may send. Their bodies identify the sender, because its id
+ * and incarnation mean nothing here. Returns false for any other message. */
 static bool receive_from_anybody(struct node *node,
                                  node_id from,
                                  uint64_t cluster_id,
@@ -232,7 +232,7 @@ static bool receive_from_anybody(struct node *node,
     } else if (header->type == PEER_WHO) {
         joining_asked_who(node->control, r);
     } else if (header->type == PEER_MAP && is_ours && links_peer(node->links, from) == NULL) {
-        map_answered(node->control, r); /* Of a member that came while this node was away. */
+        map_answered(node->control, r); /* From a member that joined while this node was down. */
     } else {
         return false;
     }
@@ -244,7 +244,7 @@ void node_receive(struct node *node, node_id from, uint64_t cluster_id, struct b
     if (node->ctx->failure != Q_OK) {
         return;
     }
-    /* Leases rest on this being read after the message has arrived. */
+    /* Leases are safe only if the clock is read after the message has arrived. */
     node->ctx->now_ms = node->ctx->env->monotonic_ms(node->ctx->env->context);
     struct reader r = reader_of(body);
     struct peer_header header;
@@ -269,7 +269,7 @@ void node_receive(struct node *node, node_id from, uint64_t cluster_id, struct b
         return;
     }
     if (peer_message_is_sign_of_life(header.type) && !note_peer(node, from, &header)) {
-        return; /* Of an earlier process. */
+        return; /* The message is from an earlier incarnation. */
     }
     if (header.type == PEER_RELAY) {
         receive_relayed(node, from, &r);
@@ -299,7 +299,7 @@ void node_peer_changed(struct node *node, node_id id, bool connected)
         claims_connected(node->control, id);
         copies_met(node->copies, id);
         copies_rejoin(node->copies, id);
-        resume_driver_hurry(node->groups); /* It may not have got the last question. */
+        resume_driver_hurry(node->groups); /* The peer may have missed the last query. */
     } else {
         forward_peer_lost(node->router, id);
     }

@@ -23,14 +23,14 @@ struct fetch {
 /* Reads the disk away from the node's thread (node/router/fetching.h). */
 struct fetcher {
     void *context;
-    /* Whether a try may miss now. */
+    /* Whether the disk is slow enough that reads should be tried without I/O first. */
     bool (*is_slow)(void *context);
     /* Between these two, reads of the engine may fail with Q_EAGAIN instead of waiting for the
      * disk; iterators do not outlive them. True when one has: `out_miss` is borrowed until the next
      * try. */
     void (*begin_try)(void *context);
     bool (*end_try)(void *context, struct engine_miss *out_miss);
-    /* Has it done, and calls router_fetched later. */
+    /* Starts the fetch, and calls router_fetched when it has ended. */
     void (*start)(void *context, struct fetch *fetch);
 };
 

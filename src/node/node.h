@@ -1,11 +1,8 @@
-/* A node: consensus, log and state machine glued together behind struct env.
+/* A node: consensus, log and state machine, joined behind struct env.
  *
- * DESIGN
- *
- * No sockets, no threads, no clock of its own: the server (libuv) and the simulator both drive it
- * by the functions below and call node_turn once after each batch of events. Requests go to its
- * router (node/router/router.h).
- */
+ * A node has no sockets, threads or clock. The server and the simulator both drive it through these
+ * functions, and call node_turn after each batch of events. Requests go to its router
+ * (node/router/router.h). */
 #ifndef Q_NODE_NODE_H
 #define Q_NODE_NODE_H
 
@@ -49,17 +46,18 @@ int node_start(const struct node_options *options,
                struct node **out_node,
                char *error,
                size_t error_size);
-/* Answers what waits with an error and frees the node; no job may be in flight. NULL is fine. */
+/* Fails all pending requests and frees the node, which may be NULL. No log job may be in flight. */
 void node_free(struct node *node);
 
-/* A whole message body from a peer. The caller has checked the frame (checksum, `to` is this node)
- * and stripped it; `cluster_id` is the frame's, judged here because a HELLO may come before ours is
- * known, or from a node of another cluster that must be told so. */
+/* Handles a message from a peer. The caller has verified the frame's checksum and recipient. The
+ * frame's `cluster_id` is checked here, because a HELLO may arrive before this node knows its
+ * cluster, or come from another cluster. */
 void node_receive(struct node *node, node_id from, uint64_t cluster_id, struct bytes body);
 
-/* The connection of that link came up or broke. */
+/* The connection to `id` has opened or closed. */
 void node_peer_changed(struct node *node, node_id id, bool connected);
-/* The log job ended; `result` of wal_job_write, else wal_job_sync. */
+/* The log job has ended. `result` is the error of wal_job_write, or else the result of
+ * wal_job_sync. */
 void node_log_done(struct node *node, int result);
 
 /* Call after every batch of events and at node_next_deadline. */

@@ -54,7 +54,7 @@ void node_load(const struct node *node, struct node_load *out_load)
     }
 }
 
-/* That of the first keyspace's first shard. A rebuilt map may have given it a new one. */
+/* The group of the first shard of keyspace 0. A rebuild of the map may change it. */
 static group_id first_group(const struct node_context *ctx)
 {
     const struct cluster_map *map = ctx->view.map;
@@ -67,7 +67,7 @@ static group_id first_group(const struct node_context *ctx)
     return GROUP_FIRST;
 }
 
-/* `peer` NULL: of this node itself. */
+/* A NULL `peer` means this node. */
 static void peer_status(const struct node *node,
                         const struct peer *peer,
                         struct node_peer_status *out)

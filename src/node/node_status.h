@@ -17,19 +17,19 @@ struct node_peer_status {
     bool connected;
     bool heard;             /* Within the last election timeout. */
     bool is_learner;        /* Has a replica of the first group, without a vote. */
-    raft_index match_index; /* Known to the leader only, ... */
-    raft_index next_index;  /* ... as this. */
+    raft_index match_index; /* Known only at the leader. */
+    raft_index next_index;  /* Known only at the leader. */
 };
 
 /* What the node knows of the time of day (node/links/cluster_clock.h). */
 struct node_clock_status {
     uint64_t now_ms;             /* Cluster time. */
-    uint32_t sample_count;       /* Clocks that it rests on; 0 before cluster version 2. */
-    bool is_settled;             /* It is in use. */
-    bool is_confirmed;           /* A majority of all processes agrees with it. */
-    bool has_leaderless;         /* Leaderless shards here go by ... */
-    int64_t leaderless_ahead_ms; /* ... a time of day that is so far ahead of it, ... */
-    uint64_t leaderless_lead_ms; /* ... and their versions by so much more. */
+    uint32_t sample_count;       /* Clocks sampled; 0 before cluster version 2. */
+    bool is_settled;             /* Cluster time is in use. */
+    bool is_confirmed;           /* A majority of all processes agrees with cluster time. */
+    bool has_leaderless;         /* The next two fields are valid. */
+    int64_t leaderless_ahead_ms; /* Time of the leaderless shards minus cluster time. */
+    uint64_t leaderless_lead_ms; /* How far leaderless versions are ahead of that time. */
 };
 void node_clock_status(const struct node *node, struct node_clock_status *out_status);
 
@@ -49,16 +49,16 @@ struct node_status {
     uint64_t forwarded;    /* Requests sent on to the leader since start. */
     uint64_t elections;    /* Role changes to candidate since start. */
     uint64_t expired_keys; /* Removed by its Raft replicas since start, because they had expired. */
-    uint64_t stored_keys;  /* In those of them that count their keys. */
+    uint64_t stored_keys;  /* In the Raft replicas that keep a key count. */
     uint64_t messages_dropped; /* Of pub/sub: not passed to a peer that did not answer. */
-    /* Reads that it has confirmed as leader since start, either way. */
+    /* Reads confirmed as leader since start, by method. */
     uint64_t lease_reads;
     uint64_t read_index_reads;
-    size_t checksums_pending; /* Steps being hashed, or waiting for it. */
+    size_t checksums_pending; /* Checksum steps that are running or queued. */
     /* Since start, of all groups that it led (docs/internals/checksums.md): */
     uint64_t checksums;   /* Checksum entries proposed. */
     uint64_t divergences; /* Replicas found to differ from a majority. */
-    uint64_t splits;      /* Comparisons in which nobody could tell who is wrong. */
+    uint64_t splits;      /* Checksum mismatches without a majority. */
     uint64_t fences;      /* How often a replica of this node was fenced since start. */
     struct node_clock_status clock;
     struct wal_stats wal;
@@ -68,14 +68,14 @@ struct node_status {
 };
 void node_status(const struct node *node, struct node_status *out_status);
 
-/* What the node holds that has a limit. */
+/* The node's use of its bounded resources. */
 struct node_load {
     size_t requests;
     size_t request_bytes;
     size_t gated_messages; /* Messages of Raft that wait for a save. */
     size_t gated_bytes;
     size_t payloads;    /* Of log entries. */
-    bool is_installing; /* A snapshot takes the place of its state. */
+    bool is_installing; /* A snapshot is being installed. */
     uint64_t id_rows;
     uint64_t id_bytes;
     uint64_t expiring_keys;

@@ -122,8 +122,8 @@ static void start_log(struct node_context *ctx)
     }
 }
 
-/* The next commit waits for disks and network, not for the last one to be applied: they get their
- * work first, and do it during the rest of the turn (decision 0038). */
+/* Starts the log write and sends messages before entries are applied, so that disk and network work
+ * on the next commit during the rest of the turn (decision 0038). */
 static void give_head_start(struct node *node)
 {
     schedule_collect_output(node->groups);
@@ -142,8 +142,8 @@ static uint64_t proposal_deadline(struct router *router, struct replica *replica
     return earlier(expiring_ms, maintenance_ms);
 }
 
-/* Does what the touched replicas want, in the order in which they were touched; when the time is
- * up, the others first in the next turn. */
+/* Carries out the effects of the touched replicas, in the order in which they were touched. Those
+ * left when the time is up go first in the next turn. */
 static void collect(struct node *node)
 {
     bool in_time = true;
@@ -212,7 +212,7 @@ void node_turn(struct node *node)
 uint64_t node_next_deadline(const struct node *node)
 {
     if (node->ctx->failure != Q_OK) {
-        return UINT64_MAX; /* A turn does nothing any more: no time is worth waking for. */
+        return UINT64_MAX; /* A failed node has no work. */
     }
     if (schedule_has_work(node->groups) || lanes_have_work(node->router)) {
         return node->ctx->now_ms;

@@ -22,9 +22,9 @@ struct node_counters {
     uint64_t read_index_reads_total;
     uint64_t checksums_proposed;
     uint64_t fences_total;
-    uint64_t divergences; /* Found as a leader; of any replica. */
+    uint64_t divergences; /* Diverged replicas that this node found as leader. */
     uint64_t log_memory_stalls;
-    uint64_t splits; /* Comparisons in which nobody could tell who is wrong. */
+    uint64_t splits; /* Checksum mismatches without a majority. */
 };
 
 struct node_context {
@@ -35,12 +35,12 @@ struct node_context {
     struct wal *wal;       /* Owned. */
     struct prng prng;
     struct identity identity;
-    uint64_t incarnation_before; /* Of the start before this one. */
-    struct cluster_list list;    /* That boot works on. Sorted; ids are places + 1. */
+    uint64_t incarnation_before; /* The incarnation of the previous start. */
+    struct cluster_list list;    /* The bootstrap list, sorted; an id is its index + 1. */
     node_id self;
-    struct view view;      /* Before it is booted: as the genesis will make it. */
+    struct view view;      /* The cached map; before `booted`, the expected first map. */
     bool booted;           /* The map is stored and the replicas run. */
-    bool has_joined;       /* It has joined its cluster since its start. */
+    bool has_joined;       /* This process has joined an existing cluster. */
     bool has_split_brain;  /* Its cluster refuses writes (node/control/membership/claims.h). */
     bool has_seen_removal; /* This process has had a map in which its node is being removed. */
     int failure;           /* Q_OK, or why the node must stop. */
@@ -53,7 +53,7 @@ struct node_context {
     struct apply_timer apply_timer;
     struct node_counters counters;
 
-    /* Scratch memory, good within one call. */
+    /* Scratch memory, valid within one call. */
     struct bytes *args;           /* Owned: scratch of REQUEST_ARGS_MAX, for decoding requests. */
     struct machine_shared shared; /* `args` above, and tables of reshards. */
     struct machine_scratch machine_scratch;
@@ -65,10 +65,10 @@ void node_context_free(struct node_context *ctx);
 
 void node_fail(struct node_context *ctx, int err, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
-/* As node_fail; `what` failed in db/, and the engine may know more. */
+/* Like node_fail, for the failed storage operation `what`. Adds the engine's error text. */
 void node_fail_storage(struct node_context *ctx, int err, const char *what);
-/* What a read of the engine came to. Damaged data stop the node: another replica has them whole,
- * and this one would answer with errors for ever. Any other failure may pass. */
+/* Checks the result of an engine read. Corruption stops the node, so that intact replicas serve the
+ * data. Other errors may be transient, and are ignored. */
 void node_judge_read(struct node_context *ctx, int err);
 
 #endif

@@ -50,8 +50,8 @@ struct node_options {
     uint64_t background_rate;    /* Bytes a second of each snapshot, and of checksums; 0 = any. */
     uint64_t value_size_max;
     uint64_t log_keep_bytes;
-    uint64_t
-        log_memory_max; /* Hard limit, also in recovery (node/context/log_memory.h); 0 = none. */
+    /* Hard limit, also in recovery (node/context/log_memory.h); 0 = none. */
+    uint64_t log_memory_max;
     uint64_t wal_segment_size;
     size_t append_size_max;   /* Of one AppendEntries message; 0 = APPEND_SIZE_MAX. */
     size_t apply_size_max;    /* Applied in one go; 0 = APPLY_BYTES_MAX. */
@@ -107,7 +107,7 @@ struct node_options {
      * leaderless shards are taken only when it has been back for so long. For clients that rely on
      * a replica that was cut off being behind for a while. Needs watch_ms below that silence. */
     uint32_t resume_delay_ms;
-    /* Of the hints that it keeps for other nodes (leaderless/hints.h); 0 = no hinted handoff. */
+    /* The limit on hints for other nodes (leaderless/hints/hints.h); 0 = no hinted handoff. */
     size_t hint_bytes_max;
     /* No new member is let in while the map has no users: it might serve anybody meanwhile. */
     bool joins_need_users;

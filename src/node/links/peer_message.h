@@ -3,11 +3,15 @@
  *   type u8, sender's incarnation u64, receiver's incarnation as the sender knows it u64 (0 = not
  *   known), version of the sender's cluster map u48 (0 = none), cluster version u16, then by type:
  *     VERSION          the newest cluster version that the sender supports u16
- * (node/links/upgrade.h) HELLO            boot hello (core/cluster/boot) RAFT             group
- * u32, raft message (core/raft/message) RAFT_BATCH       many of: size u32, group u32, raft message
- * without entries FORWARD          request id u64, time left ms u32, group u32, encoded request
- *     FORWARD_ORDERED  as FORWARD; before the request: term u64, id of its predecessor u64, stream
- * u8 FORWARD_REPLY    request id u64, status u8, reply SNAPSHOT_CHUNK   struct snapshot_chunk
+ *                      (node/links/upgrade.h)
+ *     HELLO            boot hello (core/cluster/boot)
+ *     RAFT             group u32, raft message (core/raft/message)
+ *     RAFT_BATCH       many of: size u32, group u32, raft message without entries
+ *     FORWARD          request id u64, time left ms u32, group u32, encoded request
+ *     FORWARD_ORDERED  as FORWARD; before the request: term u64, id of its predecessor u64,
+ *                      stream u8
+ *     FORWARD_REPLY    request id u64, status u8, reply
+ *     SNAPSHOT_CHUNK   struct snapshot_chunk
  *     SNAPSHOT_ACK     struct snapshot_ack
  *     RESUME           rows (struct resume_row), one for each group asked about
  *     RESUME_ANSWER    struct resume_answer, rows
@@ -16,8 +20,10 @@
  *     MAP              what changed, or the whole map (core/cluster/map: cluster_map_delta)
  *     JOIN, INVITE, JOIN_ANSWER, WHO: node/links/join_message
  *     ALIVE            nothing, or a byte: the sender lives, and asks for the same
- * (node/raft/liveness.h) CHECKSUM         struct checksum_report CHECKSUM_VERDICT struct
- * checksum_verdict REBUILD          struct rebuild_request
+ *                      (node/raft/liveness.h)
+ *     CHECKSUM         struct checksum_report
+ *     CHECKSUM_VERDICT struct checksum_verdict
+ *     REBUILD          struct rebuild_request
  *     LEADERLESS       wall clock u64, then many of: size u32, group u32, message
  *                      (core/leaderless/message)
  *

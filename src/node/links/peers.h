@@ -1,8 +1,7 @@
-/* The other nodes of the cluster by id, and the connections that this node wants to have.
+/* The other nodes of the cluster, by id.
  *
- * Peers follow the newest cluster map; before there is one, the static list. An id that is no peer
- * is nobody: what comes from it is not heard, and nothing can be sent to it.
- */
+ * The peers are the members of the newest cluster map, or of the static list before there is a map.
+ * Other nodes are reached only as strangers (node/links/strangers.h). */
 #ifndef Q_NODE_LINKS_PEERS_H
 #define Q_NODE_LINKS_PEERS_H
 
@@ -19,12 +18,12 @@
 struct peer {
     node_id id;
     bool connected;
-    /* Not heard since its connection broke: it may have restarted, and a FORWARD to the incarnation
-     * we know would then be refused without an answer. */
+    /* The peer has been silent since its connection changed. If it has restarted, it would silently
+     * drop a FORWARD addressed to its old incarnation. */
     bool may_have_restarted;
     struct cluster_address listed;  /* In the map or the list. */
-    struct cluster_address address; /* Dialled: `listed`, unless it has named another. */
-    uint64_t redirected_by;         /* The incarnation that has said where it is; 0 = none. */
+    struct cluster_address address; /* To dial: `listed`, unless the peer has announced another. */
+    uint64_t redirected_by;         /* The incarnation that announced `address`; 0 = none. */
     uint64_t incarnation;           /* Largest seen; 0 = not heard from. */
     uint64_t map_version;           /* The newest that its messages have shown. */
     struct peer_clock clock;
@@ -34,7 +33,7 @@ struct peer {
     uint64_t heard_at_ms;   /* Its last sign of life; 0 = none. */
     uint64_t sent_at_ms;    /* This node's last sign of life to it. */
     uint64_t refused_at_ms; /* When a connection to it was last refused; 0 = never. */
-    uint64_t asked_at_ms;   /* First FORWARD since it last answered one; 0 = it owes nothing. */
+    uint64_t asked_at_ms;   /* First FORWARD since its last reply; 0 = none. */
     uint64_t busy_until_ms; /* See node/raft/busy.h. */
     uint64_t stopping;      /* The incarnation that has announced its stop; 0 = none. */
 
@@ -42,7 +41,7 @@ struct peer {
     uint16_t version_max;
     uint64_t version_incarnation; /* The process that announced it. */
     uint64_t version_heard_at_ms;
-    uint64_t version_tell_at_ms; /* While it is refused: when it may be told the version again. */
+    uint64_t version_tell_at_ms; /* When a refused peer may be sent the cluster version again. */
     uint64_t refusal_logged_for; /* The process whose refusal has been logged. */
 
     /* Each higher part's state of this peer, owned by that part and opaque to the others. */
@@ -52,23 +51,23 @@ struct peer {
     struct control_peer *control;
 };
 
-/* NULL when there is no such peer; this node is none. Good until the peers change. O(log n). */
+/* NULL for an unknown id and for this node. Valid until the peers change. O(log n). */
 struct peer *links_peer(const struct links *links, node_id id);
 /* The peer with that address; NODE_NONE when there is none. O(n). */
 node_id peers_id_at(const struct links *links, const struct cluster_address *address);
-/* The peers are those of ctx->list, whose ids are places + 1; ctx->self is not one of them. */
+/* Sets the peers to the other nodes of ctx->list. A node's id is its index + 1. */
 void peers_follow_list(struct links *links);
-/* The peers are the members of ctx->view.map, but for this node. Call it after each newer map. */
+/* Sets the peers to the other members of ctx->view.map. Call it after each new map. */
 void peers_follow_map(struct links *links);
-/* That process of the peer says where it runs. It is dialled there until the map says something
- * new: changing the map takes a majority, which may have moved as well. */
+/* Dials the peer at the address that it has announced, until the map lists a new one. This cannot
+ * wait for the map: a change needs a majority, whose addresses may have changed too. */
 void peers_redirect(struct links *links,
                     struct peer *peer,
                     const struct cluster_address *address,
                     uint64_t incarnation);
 bool peer_is_redirected(const struct peer *peer);
 void peers_deinit(struct links *links);
-/* The peers by place, sorted by id. */
+/* The peers by index, sorted by id. */
 size_t links_peer_count(const struct links *links);
 struct peer *links_peer_at(const struct links *links, size_t place);
 
@@ -80,7 +79,7 @@ void links_free(struct links *links);
  * End with links_send_end. */
 struct buf *links_send_begin(struct links *links, node_id to, enum peer_message_type type);
 void links_send_end(struct links *links, node_id to);
-/* For messages to those who are no peers. */
+/* Writes the header of a message to a non-member. */
 void links_write_header(const struct links *links,
                         struct buf *out,
                         enum peer_message_type type,

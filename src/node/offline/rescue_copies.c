@@ -1,6 +1,5 @@
 /* Leaderless shards in a rescue. There is no log that is the best: whoever has a copy goes on with
- * it, and gives the others what they lack (copies_heard_of_lost). What only lost disks had is gone.
- */
+ * it, and gives the others what they lack. What only lost disks had is gone. */
 #include "node/offline/rescue_copies.h"
 
 #include "base/mark.h"

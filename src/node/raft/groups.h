@@ -13,19 +13,19 @@
 struct groups *groups_new(struct node_context *ctx,
                           struct links *links,
                           struct groups_events events);
-/* Another node that has a replica of the group, a connected one if there is one, and another one
- * for another salt. NODE_NONE = none is known. */
+/* Picks another node with a replica of the group, preferring connected ones. `salt` varies the
+ * choice. NODE_NONE = none is known. */
 node_id groups_guess_leader(const struct groups *groups, group_id group, uint64_t salt);
-/* A route for each shard of the map that has none yet. */
+/* Adds a route for each shard of the map that has none. */
 void groups_add_routes(struct groups *groups);
 void groups_free_route(struct groups *groups, size_t place);
 void groups_free_routes(struct groups *groups);
-/* Routes and replicas by place, sorted by group. */
+/* Routes and replicas by index, sorted by group. */
 size_t groups_route_count(const struct groups *groups);
 struct route *groups_route_at(const struct groups *groups, size_t place);
 size_t groups_replica_count(const struct groups *groups);
 struct replica *groups_replica_at(const struct groups *groups, size_t place);
-/* NULL when there is none here. */
+/* The local replica of a leaderless shard, or NULL. */
 struct copy *groups_copy(const struct groups *groups, group_id group);
 /* The map says that the group's keyspace is leaderless. */
 bool group_is_leaderless(const struct groups *groups, group_id group);
@@ -38,20 +38,21 @@ void groups_peer_added(struct peer *peer);
 void groups_peer_freed(struct peer *peer);
 /* NULL when there is no such group. */
 struct route *groups_route(const struct groups *groups, group_id group);
-/* Where it stands among the routes, which are sorted; the group is there. */
+/* The index of the group's route, which must exist. */
 size_t route_place(const struct groups *groups, group_id group);
-/* NULL when there is none here. */
+/* The local Raft replica, or NULL. */
 struct replica *groups_replica(const struct groups *groups, group_id group);
 void groups_add(struct groups *groups, struct replica *replica);
 /* Takes the replica out of the table, and ends its snapshots and checks. */
 void groups_take_out(struct groups *groups, struct replica *replica);
-/* The map wants a replica of the group here, or will. */
+/* Whether the map assigns a replica of the group to this node, now or as a target. */
 bool groups_wants_replica(const struct node_context *ctx, group_id group);
-/* ... or has not said yet that none is needed here. */
+/* Whether an existing replica must stay: it is wanted, or the map has not released it yet. */
 bool groups_keeps_replica(const struct node_context *ctx, group_id group);
-/* All replicas of this node take part. */
+/* Whether all local replicas have passed the rollback check. */
 bool groups_take_part(const struct groups *groups);
-/* One of them does, or there is none: others know of this start, or may. */
+/* Whether any local replica has passed the rollback check, or there is none. Peers may then know of
+ * this incarnation. */
 bool groups_any_takes_part(const struct groups *groups);
 /* Deletes all rows of a group. */
 int groups_delete_rows(struct node_context *ctx, group_id group);
@@ -62,11 +63,11 @@ void schedule_tick(struct groups *groups);
 uint64_t schedule_deadline(const struct groups *groups);
 /* Some replica was touched. */
 bool schedule_has_work(const struct groups *groups);
-/* The replica that was touched first, which then counts as untouched; NULL = none. */
+/* Dequeues the replica that was touched first; NULL = none. */
 struct replica *schedule_take(struct groups *groups);
 /* replica_collect_output of all touched replicas. */
 void schedule_collect_output(struct groups *groups);
-/* A job of the log has ended well. */
+/* Tells the waiting replicas that a log write is durable. */
 void schedule_log_done(struct groups *groups);
 void schedule_peer_changed(struct groups *groups, node_id id, bool connected);
 void schedule_touch_leaders(struct groups *groups);
@@ -77,7 +78,7 @@ void raft_batches_send(struct groups *groups);
 /* snapshot_send.c */
 void snapshot_send_ack(struct groups *groups, node_id from, const struct snapshot_ack *ack);
 void snapshot_send_tick(struct groups *groups);
-/* All of them. */
+/* Cancels all outgoing snapshots. */
 void snapshot_send_stop(struct groups *groups);
 uint64_t snapshot_send_deadline(const struct groups *groups);
 /* Last entry in the earliest snapshot of the group being sent; UINT64_MAX when none is. */
@@ -94,7 +95,7 @@ bool snapshot_is_installing(const struct replica *replica);
 /* snapshot_is_installing, of any group. */
 bool snapshot_installs_any(const struct groups *groups);
 void snapshot_receive_stop(struct groups *groups);
-/* Makes it durable which staged files there are. */
+/* Syncs the directory of staged snapshots. */
 int snapshot_sync_names(struct node_context *ctx);
 /* At start: finishes an installation that a crash interrupted. */
 int snapshot_recover(struct node_context *ctx, char *error, size_t error_size);

@@ -20,9 +20,9 @@ struct raft_peer {
     struct list batch_link; /* In groups->batches. */
 
     /* The rollback check (resume_driver.h). */
-    struct witness witness;     /* Of its starts; what it promised is with each replica. */
-    struct buf resume_rows;     /* Questions to it that leave together. */
-    uint64_t stale_incarnation; /* One that asked and was found to be an old copy. */
+    struct witness witness;     /* The peer's starts; each replica records its promises. */
+    struct buf resume_rows;     /* Queries that are sent as one message. */
+    uint64_t stale_incarnation; /* An incarnation found to run on an old directory. */
 
     uint64_t stream_after_ms;     /* After a failed snapshot, no other is sent to it before then. */
     uint8_t disk_level;           /* As it has reported (disk_space.h). */
@@ -38,34 +38,34 @@ struct groups {
     struct disk_space *disk_space; /* Owned. */
     struct route **routes;         /* Owned: one for each group of the cluster, sorted. */
     size_t route_count;
-    struct replica **replicas; /* Owned array: those of the routes that are here, sorted. */
+    struct replica **replicas; /* Owned array: the local replicas, sorted by group. */
     size_t replica_count;
-    struct list dirty;   /* Replicas to look at in this turn: a turn costs no more than them. */
-    struct list batches; /* Peers with messages of Raft that have not left yet. */
-    struct list saving;  /* Replicas that wait for the log device. */
+    struct list dirty;        /* Touched replicas. A turn visits only these. */
+    struct list batches;      /* Peers with messages of Raft that have not left yet. */
+    struct list saving;       /* Replicas that wait for the log device. */
     struct timer_heap timers; /* Of the replicas. */
     struct gathering gathering;
-    struct list lives;           /* Peers on whose life quiet replicas rest ... */
-    uint64_t lives_at_ms;        /* ... and the next look at them. */
-    uint64_t was_busy_at_ms;     /* When the event loop last went on after it was held up ... */
-    uint64_t was_busy_before_ms; /* ... and the time before that. */
-    uint64_t log_bytes;          /* Of the logs of all replicas. */
-    struct list streams;         /* Snapshots being sent: struct snapshot_sender, owned. */
-    struct list streams_wanted;  /* Replicas that want to send one, first come first. */
+    struct list lives;                  /* Peers that quiet replicas monitor. */
+    uint64_t lives_at_ms;               /* When `lives` is checked next. */
+    uint64_t was_busy_at_ms;            /* When the event loop last resumed after a stall. */
+    uint64_t was_busy_before_ms;        /* The previous value of `was_busy_at_ms`. */
+    uint64_t log_bytes;                 /* Of the logs of all replicas. */
+    struct list streams;                /* Snapshots being sent: struct snapshot_sender, owned. */
+    struct list streams_wanted;         /* Replicas that wait to send a snapshot, oldest first. */
     struct snapshot_receiver *receiver; /* Owned; NULL = none under way. */
     uint64_t last_stream_id;
-    uint64_t resume_at_ms; /* When a replica's `resume` has something to do. */
+    uint64_t resume_at_ms; /* When the next rollback check has work. */
     uint64_t resume_log_at_ms;
-    struct list checks_due; /* Replicas that have something to check, in order of time. */
+    struct list checks_due; /* Replicas that need a checksum, by due time. */
     struct throttle hashing;
     uint64_t checks_at_ms; /* No checksum entry is proposed before. */
     struct list checksums; /* Being hashed, one after the other. */
     size_t checksum_count;
-    struct list reports; /* Replicas whose result has no answer yet, in order of time. */
+    struct list reports; /* Replicas with an unanswered checksum report, by time. */
     struct list fenced;  /* Replicas whose state is to be replaced. */
     struct buf replies;  /* Replies of the batch being applied. */
     struct change_memory change_memory;
-    size_t outcome_bytes;      /* Of all replicas, and of those that are kept. */
+    size_t outcome_bytes;      /* Memory of all remembered replies. */
     struct list kept_outcomes; /* Of removed shards, the oldest first (outcomes.c). */
 };
 
@@ -81,19 +81,20 @@ void replica_log_entries(struct replica *replica, raft_index first, raft_index l
 void replica_apply(struct replica *replica, raft_index first, raft_index last);
 
 /* raft_batch.c */
-/* A message of Raft without entries, its group in front: leaves with raft_batches_send, together
- * with others to that peer. Copied. */
+/* Queues a copy of a Raft message that has no entries and begins with its group id.
+ * raft_batches_send sends each peer's queue as one message. */
 void raft_batch_add(struct groups *groups, node_id to, struct bytes message);
 
 /* snapshot_send.c */
 void snapshot_send_start(struct replica *replica, node_id to);
-/* As snapshot_send_start, for a replica whose log needs none: to replace its state. */
+/* Sends a snapshot to replace a follower's state, even if its log is up to date. */
 void snapshot_send_rebuild(struct replica *replica, node_id to);
-/* The replica goes: nothing of it is sent, or received, any more. */
+/* Cancels the outgoing snapshots of a replica that is being removed. */
 void snapshot_send_leave(struct replica *replica);
 
 /* snapshot_receive.c */
-/* ... and its log must stand still meanwhile, because it will begin anew behind the snapshot. */
+/* Whether the replica's log must not change, because it will restart after the snapshot that is
+ * being installed. */
 bool snapshot_is_deaf(const struct replica *replica);
 void snapshot_receive_leave(const struct replica *replica);
 

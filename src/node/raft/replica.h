@@ -1,4 +1,4 @@
-/* What a node has of one group: a replica of it, or only the way to those who have one. */
+/* A node's state of one group: its route, and its local Raft replica if there is one. */
 #ifndef Q_NODE_RAFT_REPLICA_H
 #define Q_NODE_RAFT_REPLICA_H
 
@@ -19,7 +19,7 @@
 #include "node/raft/shard_clock.h"
 #include "store/wal.h"
 
-/* A save of raft and the place in the log that makes it durable. */
+/* A SAVE effect of Raft, and the log position at which it is durable. */
 struct save_ticket {
     uint64_t number;
     wal_ticket ticket;
@@ -64,40 +64,40 @@ struct replica {
     enum raft_role role; /* As of the last ROLE effect. */
     raft_term term;
     node_id leader;
-    uint64_t fresh_at_ms;    /* The leader told us then of a commit index that we applied. */
-    raft_index fresh_wanted; /* Commit index told, not applied yet, and when it was told. */
+    uint64_t fresh_at_ms;    /* When the leader sent a commit index that is now applied. */
+    raft_index fresh_wanted; /* A commit index that is not applied yet; its time follows. */
     uint64_t fresh_wanted_at_ms;
-    /* The newest flush asked for makes the state up to here persistent; 0 = none was needed. */
+    /* The latest requested flush persists the state up to this index; 0 = none was needed. */
     raft_index flush_index;
     bool is_stalled;         /* Applying waits for the engine to flush. */
-    bool state_durable;      /* The log on disk has a STATE: a start can tell it from a lost one. */
-    raft_index noted_commit; /* That it says is committed, ... */
-    uint64_t noted_at_ms;    /* ... and when it was written. */
+    bool state_durable;      /* A STATE record is on disk, so recovery can detect a lost log. */
+    raft_index noted_commit; /* The commit index in the last STATE record. */
+    uint64_t noted_at_ms;    /* When that record was written. */
 
-    uint64_t logged_since_noted; /* Memory that the entries since then would take in recovery. */
+    uint64_t logged_since_noted; /* Memory that recovery needs for entries after that record. */
     uint64_t log_memory_noted;   /* Its part of ctx->log_memory. */
 
-    struct resume resume; /* Until it is done the replica neither hears nor says anything. */
-    struct group_witness *witnesses; /* Owned; of those peers that have said something. */
+    struct resume resume; /* The rollback check. Raft messages are blocked until it ends. */
+    struct group_witness *witnesses; /* Owned: one for each peer that has been heard. */
     size_t witness_count;
 
     struct checks checks;
     struct fence fence;
-    bool is_leaving;           /* groups_retire was asked for, ... */
-    uint64_t leaving_since_ms; /* ... then. */
+    bool is_leaving;           /* groups_retire has been called. */
+    uint64_t leaving_since_ms; /* When `is_leaving` was set. */
 
     struct changes changes; /* What its entries have changed lately. */
     struct outcomes outcomes;
     struct role_history role_history;
-    struct watches watches; /* While it is quiet: on whose life it rests. */
+    struct watches watches; /* The peers that a quiet replica monitors (liveness.h). */
 
-    struct list dirty_link;   /* In groups->dirty: raft may have something to ask for. */
+    struct list dirty_link;   /* In groups->dirty: Raft may have effects. */
     struct list saving_link;  /* In groups->saving: saves are in flight. */
     struct timer timer;       /* In groups->timers: see replica_schedule. */
     uint64_t log_bytes_noted; /* Its part of groups->log_bytes. */
     struct list stream_link;  /* In groups->streams_wanted. */
-    uint64_t stream_asked_ms; /* When it asked last ... */
-    node_id stream_to;        /* ... and for whom. */
+    uint64_t stream_asked_ms; /* When the replica last asked to send a snapshot. */
+    node_id stream_to;        /* The recipient of that snapshot. */
 
     /* The state that higher parts keep of this replica; they own it. */
     struct router_replica *requests;
@@ -108,35 +108,36 @@ struct replica {
 /* What the node knows of a group of the cluster, whether it has a replica of it or not. */
 struct route {
     group_id group;
-    struct replica *replica; /* Owned; NULL = none here. */
-    bool is_leaderless;      /* Then it has a copy instead. */
-    bool is_gone;            /* From the map: it waits for answers, and that is all. */
-    struct copy *copy;       /* Owned; NULL = none here. */
-    node_id hint;         /* Leads it, as another node said; of use where no replica here knows. */
-    uint64_t requests;    /* That came to this node for its keys. */
-    uint64_t stored_size; /* Of one replica, if its keyspace has a quota (disk_space.h). */
+    struct replica *replica;     /* Owned; NULL = none here. */
+    bool is_leaderless;          /* The group uses `copy` instead of `replica`. */
+    bool is_gone;                /* Removed from the map; kept only for pending replies. */
+    struct copy *copy;           /* Owned; NULL = none here. */
+    node_id hint;                /* The leader as reported by another node; a fallback. */
+    uint64_t requests;           /* Requests submitted on this node, for metrics. */
+    uint64_t stored_size;        /* Of one replica, if its keyspace has a quota (disk_space.h). */
     struct router_shard *router; /* The router's state of the group, which the router owns. */
 };
 
 /* replica.c */
-/* A replica with nothing in it, which does not run yet. */
+/* Allocates an empty replica that is not running. */
 struct replica *replica_new(struct groups *groups, group_id group);
 void replica_free(struct replica *replica);
 /* Makes room in the ring for `count` more entries and what raft may add by itself. */
 void replica_make_room(struct replica *replica, size_t count);
-/* Gives back most of a ring that is nearly empty. */
+/* Shrinks the ring if it is nearly empty. */
 void replica_shrink_ring(struct replica *replica);
-/* Payloads follow the log: drops those of entries that went, NULL for those raft added. */
+/* Matches the payloads to the log: releases those of removed entries, and sets NULL for entries
+ * that Raft added itself. */
 void replica_sync_payloads(struct replica *replica);
 void replica_set_payload(struct replica *replica, raft_index index, struct payload *payload);
 void replica_receive(struct replica *replica, node_id from, struct bytes body);
-/* Lets raft's time go on. */
+/* Advances Raft's clock. */
 void replica_tick(struct replica *replica);
-/* Something was done to raft: it will be asked in this turn what it wants. */
+/* Schedules replica_collect. Call it after any input to Raft. */
 void replica_touch(struct replica *replica);
-/* Does what raft wants. False when the time of a turn is up. */
+/* Carries out Raft's effects. Returns false when the turn's time is used up. */
 bool replica_collect(struct replica *replica);
-/* Raft may move on: it is not silent, and its state is not being replaced. */
+/* Whether Raft may run: the rollback check is done, and no snapshot is being installed. */
 bool replica_is_running(const struct replica *replica);
 /* Sets its timer to raft's next deadline, or to `tick_at_ms` if that is earlier. */
 void replica_schedule(struct replica *replica, uint64_t tick_at_ms);
@@ -145,7 +146,7 @@ struct bytes replica_batch_replies(const struct replica *replica);
 /* The replica may lack keys that were written before it was created or started, so it must not
  * answer reads by itself. */
 bool replica_is_filling(const struct replica *replica);
-/* The log has changed its size. */
+/* Updates the node's totals after the size of the replica's log has changed. */
 void replica_note_log(struct replica *replica);
 /* Writes term, vote, the log's start and its members as the group's STATE record. */
 wal_ticket replica_save_state(struct replica *replica, struct raft_hard_state hard);
@@ -165,9 +166,9 @@ struct group_state {
     raft_term promised_term; /* raft_recover_promise. */
     raft_index promised_index;
     bool is_retired; /* There is no replica any more: no entry before this record counts. */
-    struct raft_configuration members; /* As of start_index ... */
-    bool knows_members;                /* ... unless the record is older than this field. */
-    raft_index committed;              /* At least so far, when it was written. */
+    struct raft_configuration members; /* The configuration at start_index. */
+    bool knows_members;                /* False in records from before `members` was added. */
+    raft_index committed;              /* A lower bound of the commit index. */
 };
 /* version u8, term, vote u32, start index, start term, fence, promised term, promised index,
  * retired u8, members, committed */
@@ -176,7 +177,7 @@ void group_state_write(struct writer *w, const struct group_state *state);
 bool group_state_read(struct bytes in, struct group_state *out_state);
 
 /* members.c */
-/* Proposes to go over to `target`: see raft_propose_configuration, whose errors it returns. */
+/* Proposes `target` as the configuration. Returns the errors of raft_propose_configuration. */
 int replica_change_members(struct replica *replica,
                            const struct raft_configuration *target,
                            raft_index *out_index);

@@ -1,4 +1,4 @@
-/* On how many other replicas everything is that a leader had committed when it was asked: WAIT. */
+/* WAIT: counts the followers that have everything the leader had committed when it was asked. */
 #include "base/mark.h"
 #include "db/reply.h"
 #include "node/context/context.h"
@@ -36,7 +36,7 @@ void acknowledged_read(struct router *router,
         return;
     }
     Q_MARK(ACKNOWLEDGED_WAITS);
-    request->due_ms = 0; /* It is looked at again whenever somebody acknowledges something. */
+    request->due_ms = 0; /* Checked again after each acknowledgement. */
     request_wait(request, REQUEST_DUE, &replica->requests->due_reads);
 }
 

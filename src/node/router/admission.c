@@ -12,11 +12,11 @@
 
 /* With less in flight a slow write is no sign of overload, and refusing others would not help. */
 #define OVERLOAD_BYTES ((size_t)32 * 1024 * 1024)
-/* Of the oldest requests, so many are looked at. */
+/* How many of the oldest requests the overload check examines. */
 #define OVERLOAD_LOOK_MAX 16
 
-/* With a memory budget, of the share for requests in flight: while it is applied an argument takes
- * many times its size. */
+/* With a memory budget, what one argument counts against the share of requests in flight. An
+ * argument takes many times its size while it is applied. */
 #define BYTES_PER_ARGUMENT 56
 
 static bool has_few_arguments(const struct node_context *ctx, const struct request *request)
@@ -64,7 +64,7 @@ static bool adds_no_data(void *unused, const struct request *command)
     return is_deletion || !op_adds_data(command->op);
 }
 
-/* Logged writes have used a third of their time: one behind them might end in doubt. */
+/* Whether logged writes have used a third of their timeout, so that another might end in doubt. */
 static bool is_overloaded(const struct router *router)
 {
     if (router->request_bytes < OVERLOAD_BYTES) {

@@ -106,7 +106,7 @@ void request_say_unknown(struct router *router, struct node_request *request)
     }
 }
 
-/* After an attempt in doubt it would be a lie. */
+/* After an attempt in doubt, a refusal would wrongly promise that the write had no effect. */
 void request_refuse(struct router *router,
                     struct node_request *request,
                     const char *prefix,

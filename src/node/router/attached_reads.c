@@ -53,7 +53,7 @@ static bool is_settled(const struct replica *replica)
 bool attached_reads_fit(const struct router *router, const struct node_request *write)
 {
     const struct replica *replica = groups_replica(router->groups, write->group);
-    /* It must have exactly one entry: a script may have none, a repeated write several. */
+    /* The write must have exactly one entry: a script may have none, a repeated write several. */
     const bool has_one_entry = !op_has(write->request.op, COMMAND_MAY_HAVE_SCRIPT) &&
                                write->request.request_id.size == 0 && write->turned_away == 0;
     /* A halt must stop the write if the read fails. */
@@ -173,7 +173,7 @@ bool attached_reads_serve(struct router *router,
     struct reply_elsewhere elsewhere;
     const struct bytes all = buf_bytes(replies);
     if (reply_is_elsewhere(bytes_of(all.data + start, all.size - start), &elsewhere)) {
-        buf_chop_to(replies, start); /* Sent on, it would come after its write. */
+        buf_chop_to(replies, start); /* A rerouted read would run after its write. */
         reply_error(replies, "TRYAGAIN", "%s", LOST);
     }
     hash_link_remove(&read->id_link);

@@ -1,17 +1,17 @@
-/* What a request remembers of its attempts: a read those that missed the cache (fetching.h), a
- * write its latest, in case that ends in doubt (resolver.h). */
+/* A request's record of its attempts: a read's cache misses (fetching.h), and a write's latest
+ * attempt, in case that ends in doubt (resolver.h). */
 #ifndef Q_NODE_ROUTER_ATTEMPT_H
 #define Q_NODE_ROUTER_ATTEMPT_H
 
 #include "core/raft/log.h"
 
 struct request_attempt {
-    uint8_t misses;     /* So often a read has had to wait for the disk, ... */
-    bool was_confirmed; /* ... and whether it was ready to be served then. */
+    uint8_t misses;     /* How often the read has waited for the disk. */
+    bool was_confirmed; /* The read was already confirmed when it missed. */
     node_id via;        /* The node that relayed its forward; NODE_NONE = none did. */
     uint64_t sent_ms;
-    hlc_time after;    /* Its entry, if it has one, is stamped later than this, ... */
-    hlc_time resolved; /* ... and earlier than this; 0 = not known yet. */
+    hlc_time after;    /* The write's entry, if any, has a later timestamp. */
+    hlc_time resolved; /* The write's entry, if any, has an earlier timestamp; 0 = unknown. */
 };
 
 #endif

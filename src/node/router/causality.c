@@ -1,12 +1,10 @@
-/* What raft shards have to do with their clients' tokens (docs/decisions/0027).
+/* Causal tokens in Raft shards (docs/decisions/0027).
  *
- * A raft shard's time is the stamp of the last entry that was applied: a replica that has reached
- * the time in a token has all that the token's client has seen of the shard. Whoever cannot say so
- * of itself asks the leader, who has everything.
+ * A shard's time is the timestamp of its last applied entry. A replica that has reached the time in
+ * a token has everything that the client has seen of the shard. Other replicas ask the leader.
  *
- * That holds as long as a key stays where it is. When shards have handed over keys, a replica that
- * slept through it may have old ones of a key that has left and come back. So a replica counts only
- * when a leader has told it the time of its shard since then.
+ * A reshard breaks that rule: a lagging replica may have an old value of a key that has left and
+ * come back. So a replica answers only if a leader has told it the shard's time since the reshard.
  */
 #include "base/mark.h"
 #include "node/context/context.h"
@@ -69,7 +67,7 @@ void causality_show(struct router *router, struct node_request *request)
         token_merge(token, &past);
         Q_MARK(CAUSALITY_PAST_SHOWN);
     }
-    /* Who has not heard of that reshard does not know where the keys are. */
+    /* A node needs a map with this reshard to find the keys. */
     token->map_version = job > token->map_version ? job : token->map_version;
     token_need(token, request->group, (struct dot){machine->meta.shard_time, ORIGIN_RAFT});
 }

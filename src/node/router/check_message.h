@@ -33,7 +33,7 @@ struct check_message {
 };
 
 void check_message_write(struct buf *out, const struct check_message *message);
-/* Takes all that is left. False if it is malformed. */
+/* Consumes the rest of `r`. Returns false if the message is malformed. */
 bool check_message_read(struct reader *r, struct check_message *out_message);
 /* Whether `id` is among the pending ones. O(log n). */
 bool check_message_lists(const struct check_message *message, uint64_t id);

@@ -17,11 +17,11 @@ struct counting {
     struct engine *engine; /* Borrowed. */
     struct engine_iterator *iterator;
     int64_t count;
-    uint64_t now_ms; /* Shard time as of the iterator: what expired by then does not count. */
+    uint64_t now_ms;          /* Shard time when the iterator was created, for expiry. */
     struct handover handover; /* Owned: which keys the shard had then. */
 };
 
-/* False: the keys have to be counted, and the request has no answer. */
+/* Answers from the stored count. Returns false if the keys have to be counted. */
 static bool answer_at_once(struct router *router,
                            struct replica *replica,
                            struct node_request *request)
@@ -74,7 +74,7 @@ void counting_begin(struct router *router, struct machine *machine, struct node_
         storage_key_space(&to, machine->group, SPACE_ELEMENT);
     }
     counting->engine = router->ctx->engine;
-    /* An iterator sees the engine as of its making. */
+    /* An iterator reads a snapshot of the engine. */
     counting->iterator = router->ctx->engine->ops->iterator_new(
         router->ctx->engine, NULL, storage_key_bytes(&from), storage_key_bytes(&to));
     counting->now_ms = machine_expiry_ms(machine);
@@ -134,7 +134,7 @@ void counting_step(struct router *router)
         buf_deinit(&reply);
         return;
     }
-    /* Others take their turn. */
+    /* Round robin. */
     list_remove(link);
     list_append(&router->counting, link);
 }

@@ -1,10 +1,8 @@
-/* Requests whose keys are not where they were sent: handed over to another shard, or on their way
- * (db/machine/handover.h).
+/* Reroutes requests whose keys have moved, or are moving, to another shard (db/machine/handover.h).
  *
- * Nothing was done, so they are sent on their way again, by what the shard has said of itself. Keys
- * that are on their way arrive within milliseconds; who asks for them waits that long and asks
- * again, less and less often: a shard that takes keys may be without its majority for minutes. A
- * request on several keys may have to be parted now.
+ * The shard did nothing, and its reply says where the keys are. Moving keys usually arrive within
+ * milliseconds, but their new shard may lack a majority for minutes, so retries back off. A request
+ * on several keys may have to be split.
  */
 #include "base/check.h"
 #include "base/err.h"
@@ -23,9 +21,9 @@
 #include "node/router/request_body.h"
 #include "node/router/requests.h"
 
-/* Until the next try: 2 ms, and twice as long after each, up to 64. */
+/* The retry delay starts at 2 ms and doubles up to 64 ms. */
 #define DOUBLINGS_MAX 6
-/* Groups asked one right after the other. */
+/* How many groups are tried without a delay. */
 #define HOPS_MAX 3
 /* A smaller write is logged although its key is locked: the release may be in the log before it. */
 #define LARGE_WRITE_SIZE ((size_t)64 * 1024)
@@ -54,7 +52,7 @@ static bool is_there_too(void *context, struct bytes key)
     return agrees;
 }
 
-/* False when they are in several groups. */
+/* Returns false if the keys are in several groups. */
 static bool find_group(struct finder *finder, const struct request *request)
 {
     const struct node_context *ctx = finder->router->ctx;
@@ -92,7 +90,7 @@ static void wait_a_moment(struct router *router, struct node_request *request)
     request_wait(request, REQUEST_UNSETTLED, &router->unsettled);
 }
 
-/* Its keys have been parted: each group gets its own. */
+/* Splits a request whose keys are now in several groups. */
 static void part(struct router *router, struct node_request *request)
 {
     struct request whole = request->request;
@@ -151,7 +149,7 @@ void request_regroup(struct router *router, struct node_request *request)
         finder.has_group = cluster_map_shard(router->ctx->view.map, request->group) != NULL;
     }
     if (is_one && (!finder.has_group || is_scan_without_shard(router->ctx, request))) {
-        /* It was about that group itself, which has handed over its keys and gone. */
+        /* The request named this group, which a reshard has removed. */
         request_refuse(router, request, "TRYAGAIN",
                        "the keyspace was resharded meanwhile; ask once more");
     } else if (!is_one && request->maybe_executed) {
@@ -196,13 +194,13 @@ bool elsewhere_turns_away(struct router *router,
     const bool checks_locks =
         machine->has_locks && request_is_write(request) &&
         (locks_stop_all_writes(machine) || request->body_size >= LARGE_WRITE_SIZE);
-    /* When nothing is on its way, what has gone is rarely asked for. But a write must be known to
-     * be in place before another one may follow it into the log. */
+    /* Outside a handover, requests for moved keys are too rare to check for. But a write's keys
+     * must be known to be here before another write may follow it into the log. */
     if ((machine->handover.tables == NULL && !checks_locks) ||
         (!request_is_write(request) && handover_is_settled(&machine->handover))) {
         return false;
     }
-    /* The log would say the same, with an entry for each try. */
+    /* Applying the request would give the same reply, at the cost of an entry for each try. */
     struct buf reply = {0};
     const bool is_away =
         request_is_well_formed(&request->request, machine->args) &&

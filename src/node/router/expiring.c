@@ -19,7 +19,7 @@
 
 uint64_t expiring_clock_ms(const struct router *router, const struct replica *replica)
 {
-    /* What it stamped, or saw stamped, this clock has passed, whatever cluster time says now. */
+    /* The clock never falls behind a known timestamp, even if cluster time does. */
     const uint64_t now_ms =
         cluster_clock_is_settled(router->links) ? cluster_clock_now(router->links) : 0;
     const uint64_t seen_ms = shard_time_at(&replica->machine.time, replica->clock.last);
@@ -35,8 +35,8 @@ static bool may_tick(const struct replica *replica)
            !snapshot_is_installing(replica);
 }
 
-/* When, by its clock, the next key is due, as far as that is known without asking the engine in
- * vain; UINT64_MAX when an entry under way brings the time. */
+/* When the next key expires, avoiding needless engine reads. UINT64_MAX if a pending entry will
+ * advance shard time far enough. */
 static uint64_t next_due_ms(struct replica *replica, uint64_t clock_ms)
 {
     const struct raft *raft = &replica->raft;
@@ -46,7 +46,7 @@ static uint64_t next_due_ms(struct replica *replica, uint64_t clock_ms)
     }
     if (raft->log.last_index > raft->applied_index &&
         shard_time_at(&replica->machine.time, raft->last_hlc) >= due_ms) {
-        return UINT64_MAX; /* When it is applied the replica is looked at again. */
+        return UINT64_MAX; /* Checked again when that entry is applied. */
     }
     const int err = machine_next_expiry(&replica->machine, &due_ms);
     node_judge_read(replica->ctx, err);
@@ -63,7 +63,7 @@ void expiring_turn(struct router *router, struct replica *replica)
     if (next_due_ms(replica, clock_ms) <= clock_ms) {
         replica->requests->tick_at_ms = router->ctx->now_ms + TICK_EVERY_MS;
         Q_MARK(EXPIRING_TICK);
-        /* If the log takes none, the next look tries again. */
+        /* A failed proposal is repeated at the next check. */
         (void)shard_clock_propose(replica, &(struct request){.op = OP_TICK});
     }
 }
@@ -91,12 +91,12 @@ uint64_t expiring_deadline(struct router *router, struct replica *replica)
 
 bool expiring_wait(struct replica *replica, struct node_request *request, uint64_t due_ms)
 {
-    /* One that leads no more has lost its say about the time. */
+    /* Only a leader can advance shard time. */
     if (due_ms == 0 || replica->raft.role != RAFT_LEADER) {
         return false;
     }
     Q_MARK(EXPIRING_READ_WAITS);
-    /* A wall clock that is set back meanwhile must not make it wait for long. */
+    /* The read must not wait longer if the wall clock is set back. */
     hlc_observe(&replica->clock, shard_time_stamp(&replica->machine.time, due_ms));
     request->due_ms = due_ms;
     request_wait(request, REQUEST_DUE, &replica->requests->due_reads);
@@ -104,8 +104,8 @@ bool expiring_wait(struct replica *replica, struct node_request *request, uint64
     return true;
 }
 
-/* No tick may ever bring the time that it waits for: entries with earlier stamps can have removed
- * the keys that were due. */
+/* Whether a DUE read can go on. Its due time may never be reached, because entries with earlier
+ * timestamps may have removed the keys that were due. */
 static bool has_waited_enough(struct replica *replica, const struct node_request *request)
 {
     if (machine_ms(&replica->machine) >= request->due_ms) {
@@ -122,7 +122,7 @@ void expiring_applied(struct router *router, struct replica *replica)
     if (list_is_empty(&replica->requests->due_reads)) {
         return;
     }
-    /* Moved aside first: one that must wait again goes to the end of the same list. */
+    /* Detach the list first: a read that must wait again is appended to it. */
     struct list moved;
     list_init(&moved);
     struct list *link = list_first(&replica->requests->due_reads);

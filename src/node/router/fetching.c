@@ -12,18 +12,18 @@
 
 /* Bytes of all fetches under way. Beyond it reads wait in the loop, which holds clients back. */
 #define JOBS_SIZE_MAX ((size_t)1024 * 1024)
-/* A read that has missed so often waits in the loop: it may need more than the cache holds. */
+/* After this many misses a read blocks the loop: it may need more than the cache holds. */
 #define MISSES_MAX 32
-/* One that has missed more rows than a search in a collection reads is taken to walk through it. */
+/* A read with more misses than one lookup in a collection needs is treated as a scan. */
 #define SEARCH_MISSES 8
-/* A walk fetches ahead, twice as far each time. */
+/* A scan reads ahead, twice as far each time. */
 #define AHEAD_MIN       ((size_t)8 * 1024)
 #define AHEAD_DOUBLINGS 9
 
 struct job {
     struct fetch fetch; /* First, so that a struct fetch is a struct job. */
     struct list link;   /* In `jobs`. */
-    struct list reads;  /* That wait for it. One that ends meanwhile just leaves. */
+    struct list reads;  /* The reads that wait for this fetch. */
     size_t size;
     uint8_t keys[];
 };
@@ -79,7 +79,7 @@ static void free_job(struct router *router, struct job *job)
 struct warming {
     struct router *router;
     group_id group;
-    struct job *last; /* Started; NULL = none. */
+    struct job *last; /* The last fetch started; NULL = none. */
 };
 
 static bool warm_key(void *context, struct bytes key)
@@ -109,7 +109,7 @@ static bool warm_key(void *context, struct bytes key)
     return true;
 }
 
-/* Starts fetching those that are not in memory. Returns the fetch that was started last. */
+/* Starts fetching the request's keys that are not in memory. Returns the last fetch started. */
 static struct job *warm_keys(struct warming warming, const struct request *request)
 {
     (void)request_all_keys(request, warming.router->ctx->args + request->arg_count,
@@ -251,7 +251,7 @@ void router_fetched(struct router *router, struct fetch *fetch)
     while (!list_is_empty(&job->reads)) {
         struct node_request *request = LIST_ITEM(job->reads.next, struct node_request, link);
         if (fetch->has_failed) {
-            request->attempt.misses = MISSES_MAX; /* It meets the error itself, and reports it. */
+            request->attempt.misses = MISSES_MAX; /* The read will hit the error and report it. */
         }
         if (router->ctx->failure == Q_OK) {
             resume(router, request);

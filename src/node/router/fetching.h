@@ -27,15 +27,14 @@ void fetching_deinit(struct router *router);
 /* In the following, `request` is a read in no list but `deadlines`, and true means that it now
  * waits for the disk. */
 
-/* Before a confirmed read: it waits behind the earlier read of its pipeline, if that waits. */
+/* Makes a confirmed read wait if the preceding read of its pipeline waits for the disk. */
 bool fetching_follows(struct router *router, struct replica *replica, struct node_request *request);
-/* Around a read of the replica's state. If it has to wait, its reply and its error are void. */
+/* Call these around a read of the replica. If the read has to wait, discard its reply and error. */
 void fetching_begin_read(struct router *router, const struct node_request *request);
 bool fetching_end_read(struct router *router,
                        struct replica *replica,
                        struct node_request *request);
-/* Before a request to a leaderless shard: a read waits until the copy here has its key in memory.
- */
+/* Makes a leaderless read wait until the local replica has its key in memory. */
 bool fetching_awaits_key(struct router *router, struct node_request *request);
 
 /* Starts fetching the keys of the entries [first, last], so that applying them waits less. */

@@ -15,7 +15,7 @@
 /* Nodes that are tried as relays at a time. */
 #define RELAYS_TRIED_MAX 3
 
-/* Between two looks, and the age at which a forward is asked about. */
+/* The time between checks, and the age at which a forward is queried. */
 static uint64_t interval_ms(const struct node_context *ctx)
 {
     return ctx->options.election_max_ms / 4 + 1;
@@ -229,7 +229,7 @@ void router_announce_stop(struct router *router)
 
 /* ---- the asking side ---- */
 
-/* Giving it up costs its client no error, even if its answer is only late. */
+/* Whether the forward can be abandoned without an error, even if its reply is only late. */
 static bool is_repeatable(const struct node_request *request)
 {
     return request->only_to == NODE_NONE &&
@@ -240,7 +240,7 @@ struct pending_report {
     const struct check_message *message;
     node_id peer;
     node_id via;
-    bool is_chosen; /* Requests take this path now, so nobody asks about the others. */
+    bool is_chosen; /* Requests now take this path, and the others are no longer queried. */
 };
 
 static bool is_lost(const struct router *router,

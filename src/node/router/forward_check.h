@@ -17,7 +17,7 @@
 
 #include "node/router/requests.h"
 
-/* A request has begun to wait for a leader, or for its answer: forward_check_tick will look. */
+/* Schedules forward_check_tick, because a request now waits for a leader or a reply. */
 void forward_check_arm(struct router *router);
 /* A request needs another path to the peer than the direct one, or uses one. */
 void forward_check_path(struct router *router, struct peer *peer);

@@ -35,16 +35,16 @@
 
 /* The leader gives up a little earlier, so that its answer arrives before the asker's deadline. */
 #define FORWARD_MARGIN_PERCENT 90
-/* Nodes asked one after the other, each named by the one before. */
+/* How many leader hints a request follows in a row. */
 #define HOPS_MAX 2
 
-/* What stands before the request in a FORWARD_ORDERED. */
+/* The size of the fields before the request in a FORWARD_ORDERED. */
 #define FORWARD_HEAD_MAX 33
 
-/* In its stream number: reads are attached to this write. */
+/* A flag in the stream number: reads are attached to this write. */
 #define STREAM_HAS_READS 0x80U
 
-/* What a frame carries of a reply, with plenty for its headers. */
+/* The largest reply that fits into a frame, with room for headers. */
 #define FORWARD_REPLY_MAX (FRAME_SIZE_MAX - 128)
 
 static enum forward_status done_status(const struct remote_request *remote)
@@ -87,7 +87,7 @@ raft_term forward_term(const struct router *router, group_id group)
     return here > route->router->leader_term ? here : route->router->leader_term;
 }
 
-/* What the replica here would answer to a heartbeat of that leader; 0 = nothing. */
+/* The term with which the local replica would answer that leader's heartbeat; 0 = none. */
 static raft_term term_as_follower(const struct groups *groups, group_id group, node_id leader)
 {
     const struct replica *replica = groups_replica(groups, group);
@@ -103,7 +103,7 @@ static void write_order(struct router *router,
 {
     const struct node_request *previous = lanes_predecessor(request);
     const bool is_write = request_is_write(request);
-    /* Without a term it is turned back, with the term and the shard's time. */
+    /* The leader rejects a write without a term, and replies with its term and shard time. */
     const bool asks_first =
         resolver_covers(request) && resolver_lacks_recent_commit(router, request->group);
     request->order.term = is_write && !asks_first ? forward_term(router, request->group) : 0;
@@ -190,8 +190,8 @@ static struct node_request *find_forwarded(struct router *router, uint64_t id)
     return NULL;
 }
 
-/* Certainly not done there. Whoever was asked may know the leader; else it is not routed at once:
- * who leads may be news to us as well. */
+/* Handles a RETRY: the request had no effect there. Follows the peer's leader hint if it is useful.
+ * Otherwise the request waits, because this node may not know the new leader yet. */
 static void forward_retried(struct router *router, struct node_request *request, node_id hint)
 {
     Q_MARK(FORWARD_RETRIED);
@@ -206,7 +206,7 @@ static void forward_retried(struct router *router, struct node_request *request,
         request_regroup(router, request); /* Its keyspace has other shards now. */
         return;
     }
-    /* Two nodes that take each other for the leader must not play ball with it. */
+    /* The limit stops a loop between two nodes that name each other as leader. */
     if (is_useful && request->hops < HOPS_MAX) {
         request->hops++;
         if (forward_send(router, request, hint)) {
@@ -218,7 +218,8 @@ static void forward_retried(struct router *router, struct node_request *request,
     request_park(router, request);
 }
 
-/* The leader did not take it, and told its term. It is asked again at once unless it is deposed. */
+/* The leader has rejected the request and sent its term. Retries at once unless that leader is
+ * deposed. */
 static void take_term(struct router *router, struct node_request *request, struct reader *r)
 {
     const raft_term term = read_u64(r);
@@ -233,7 +234,7 @@ static void take_term(struct router *router, struct node_request *request, struc
     forward_retried(router, request, is_current ? request->forwarded_to : NODE_NONE);
 }
 
-/* What the client depends on from now on stands before the answer. False: it is malformed. */
+/* Reads the causal token that precedes the reply. Returns false if it is malformed. */
 static bool take_token(struct router *router,
                        struct node_request *request,
                        enum forward_status status,
@@ -275,7 +276,7 @@ static void take_answer(struct router *router,
     }
     struct route *route = groups_route(router->groups, request->group);
     if (!route_knows_leader(route) && !route->is_leaderless && request->only_to == NODE_NONE) {
-        /* One here knows earlier when that leader is none any more. */
+        /* A local replica needs no hint: it learns of a new leader sooner. */
         route->hint = request->forwarded_to;
     }
     const struct bytes answer = read_bytes(&r, reader_left(&r));
@@ -299,7 +300,7 @@ void forward_reply_receive(struct router *router, node_id from, struct reader *r
     struct node_request *request = find_forwarded(router, id);
     if (r->failed || request == NULL || status > FORWARD_HINTED) {
         Q_MARK_IF(FORWARD_REPLY_LATE, !r->failed && request == NULL);
-        return; /* Malformed, a copy, or given up meanwhile. */
+        return; /* The reply is malformed, a duplicate, or too late. */
     }
     if (status == FORWARD_DONE || status == FORWARD_DONE_TOKEN || status == FORWARD_DONE_TIME) {
         take_answer(router, request, (enum forward_status)status, reply);
@@ -373,7 +374,7 @@ static bool went_over(const struct router *router,
     return request->forwarded_to == id || request->attempt.via == id;
 }
 
-/* A node that was asked for its own data is asked whoever leads. */
+/* A request for one node's own data is not affected by a change of leader. */
 static bool went_to_another(const struct router *router,
                             const struct node_request *request,
                             const void *leader)
@@ -432,7 +433,7 @@ void forward_leader_changed(struct router *router, struct route *route, node_id 
 
 /* ---- the asked side ---- */
 
-/* What a leaderless shard answers may exceed a frame, as its values may. */
+/* A leaderless value, and so its reply, may exceed a frame. */
 static bool goes_in_pieces(const struct router *router,
                            const struct remote_request *remote,
                            size_t size)
@@ -507,7 +508,7 @@ static void remote_done(struct node_request *request, struct bytes reply)
     heap_free(remote);
 }
 
-/* Says with it who leads the group, as far as is known here. */
+/* Sends RETRY, with the group's leader if this node knows it. */
 static void send_retry(struct router *router, const struct remote_request *remote)
 {
     const struct replica *replica = groups_replica(router->groups, remote->base.group);
@@ -586,7 +587,7 @@ void forward_note_chainable(struct router *router, const struct node_request *re
     }
 }
 
-/* What FORWARD_ORDERED says of its place. */
+/* The ordering fields of a FORWARD_ORDERED. */
 struct forward_order {
     raft_term term;
     uint64_t predecessor; /* Id of the write that must be in the log before it; 0 = none. */
@@ -620,7 +621,7 @@ static bool is_in_order(const struct router *router,
     return order->term == replica->raft.hard.term && has_predecessor && !predates_reshard;
 }
 
-/* False after answering: it cannot be taken now, or not here. */
+/* Returns false, after replying, if this node cannot take the ordered forward now. */
 static bool admit_ordered(struct router *router,
                           const struct remote_request *remote,
                           const struct forward_order *order,
@@ -696,7 +697,7 @@ void forward_receive(struct router *router,
     }
     if (remote->base.request.token.size > 0) {
         struct reader token = reader_of(remote->base.request.token);
-        token_decode(&token, &remote->token); /* What was malformed counts as nothing. */
+        token_decode(&token, &remote->token); /* A malformed token counts as empty. */
     }
     if (remote->base.request.token.size > 0 || !group_is_leaderless(router->groups, group)) {
         remote->base.token = &remote->token;

@@ -145,7 +145,7 @@ static void watch_for_cross_slot(struct router *router,
     }
 }
 
-/* A probe where there is no keyspace to be asked for. */
+/* Answers OP_NOTHING in a cluster without shards. */
 static bool answer_nothing(const struct node_context *ctx, struct node_request *request)
 {
     if (!ctx->booted) {
@@ -182,7 +182,7 @@ static bool writes_empty_key(const struct request *request)
     return false;
 }
 
-/* NULL: the keyspace has that command. */
+/* Why the keyspace does not support the command; NULL if it does. */
 static const char *why_not(const struct node_context *ctx, const struct request *request)
 {
     const struct cluster_keyspace *keyspace = node_keyspace(ctx, request->keyspace);

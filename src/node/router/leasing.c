@@ -8,14 +8,15 @@
 #include "node/router/private.h"
 #include "node/router/requests.h"
 
-/* Only reads of named keys. What moves and backups rest on asks a majority, so that a wrong clock
- * costs no more than a stale read; and who walks or polls counts on a pause between two answers. */
+/* Only reads of named keys use a lease. Moves and backups ask a majority, so that a wrong clock
+ * causes no more than a stale read. Scans and polls rely on the delay of a round. */
 static bool may_use_lease(const struct node_request *request)
 {
     return !op_has(request->request.op, COMMAND_OF_SHARD);
 }
 
-/* A renewal is a write to every disk: in vain when reads are further apart than it lasts. */
+/* Renews the lease only if reads come more often than it expires: a renewal writes to every
+ * disk. */
 static void keep_lease(struct replica *replica, uint64_t now_ms)
 {
     struct raft *raft = &replica->raft;
@@ -38,8 +39,8 @@ static void confirm(struct replica *replica, struct node_request *request, raft_
     request_make_ready(replica, request, index);
 }
 
-/* The lease is as good for reads that wait for a round. Were they overtaken, the first of two in a
- * pipeline could show the newer value. */
+/* Confirms the reads that wait for a ReadIndex round too. If a lease read overtook them, the first
+ * of two pipelined reads could return the newer value. */
 static void confirm_earlier(struct replica *replica, raft_index index)
 {
     struct list *link = replica->requests->reading.next;
@@ -58,7 +59,7 @@ bool leasing_read(struct router *router, struct replica *replica, struct node_re
     if (replica->raft.config.lease_ms == 0 || !may_use_lease(request)) {
         return false;
     }
-    /* Never the time of the turn: the process may have stood still since. */
+    /* Read the clock again: the process may have been paused since the turn began. */
     const uint64_t now_ms = router->ctx->env->monotonic_ms(router->ctx->env->context);
     keep_lease(replica, now_ms);
     raft_index index = 0;

@@ -11,14 +11,14 @@
 
 #include <stdio.h>
 
-/* Between two tries: about what an election takes. */
+/* The delay between attempts, about the length of an election. */
 #define AGAIN_MS 100
 
 static void request_done(struct node_request *request, struct bytes reply);
 
 /* ---- the end ---- */
 
-/* The text is there. */
+/* The caller has set change->text. */
 static void finish(struct map_change *change, int result)
 {
     change->result = result;
@@ -66,7 +66,7 @@ static void give_up(struct map_change *change)
 
 static void refuse(struct map_change *change, int result, struct bytes text)
 {
-    /* After one in doubt the refused one is the second try: the first may be why. */
+    /* A retry may be refused because the attempt in doubt has taken effect. */
     static const char DOUBT[] = "an earlier try of this change may or may not have taken effect; "
                                 "look at the cluster map (the last try was answered: ";
     (void)snprintf(change->text, sizeof change->text, "%s%.*s%s", change->in_doubt ? DOUBT : "",
@@ -212,7 +212,7 @@ void map_change_turn(struct router *router)
     if (list_is_empty(&router->map_retries) || router->ctx->now_ms < router->map_retry_at_ms) {
         return;
     }
-    /* Those that come to wait again meanwhile have their turn later. */
+    /* Detach the list first: changes that fail again wait for a later turn. */
     struct list due;
     list_init(&due);
     struct list *link = list_first(&router->map_retries);

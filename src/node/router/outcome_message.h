@@ -22,8 +22,8 @@ struct outcome_message {
 };
 
 void outcome_message_write(struct buf *out, const struct outcome_message *message);
-/* Takes all that is left. `rows` has room for OUTCOME_ROWS_MAX; replies borrow from the input.
- * False if it is malformed. */
+/* Consumes the rest of `r`. `rows` has room for OUTCOME_ROWS_MAX; replies borrow from the input.
+ * Returns false if the message is malformed. */
 bool outcome_message_read(struct reader *r,
                           struct outcome_lookup *rows,
                           struct outcome_message *out_message);

@@ -117,7 +117,7 @@ static inline void replace_tail(struct router *router,
     }
 }
 
-/* Appends it to its lane. False: it has to wait until the lanes are empty. */
+/* Appends the request to its lane. Returns false if it has to wait until the lanes are empty. */
 static bool try_queue(struct router *router, struct node_request *request)
 {
     struct pipeline *pipeline = request->pipeline;
@@ -250,7 +250,7 @@ static bool is_leaderless(const struct node_context *ctx, const struct node_requ
             keyspace_is_leaderless(ctx, request->request.keyspace));
 }
 
-/* Whether it is worth trying: lanes_may_send has the last word. */
+/* Whether the request might follow its predecessor now. lanes_may_send decides. */
 static bool may_follow(const struct router *router, const struct node_request *request)
 {
     const struct node_request *previous = lanes_predecessor(request);
@@ -264,7 +264,7 @@ static bool may_follow(const struct router *router, const struct node_request *r
            (!passes_reads || attached_reads_fit(router, request));
 }
 
-/* False: it is held, or was refused. */
+/* Returns false after holding or refusing the request. */
 static bool may_start(struct router *router, struct node_request *request, bool can_follow)
 {
     const bool is_head = request->order.previous == NULL;

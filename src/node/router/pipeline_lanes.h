@@ -21,24 +21,26 @@ bool lanes_have_work(const struct router *router);
 /* Queues a request that was just submitted. True: the caller starts it now. False: it is held, or
  * was refused. */
 bool lanes_enter(struct router *router, struct node_request *request);
-/* Takes it out of its lane. */
+/* Removes the request from its lane or the backlog. */
 void lanes_leave(struct router *router, struct node_request *request);
-/* Its attempt is over, and it is in no list but `deadlines`. False: it is the head of its lane, and
- * the caller may try again. True: it is held, or was refused. */
+/* Call it after a failed attempt, with the request in no state's list. False: the request heads its
+ * lane, and the caller may retry. True: it is now held, or was refused. */
 bool lanes_take_back(struct router *router, struct node_request *request);
-/* The request that it has to follow: not the reads that are, or will be, attached to a write. NULL
- * = none. */
+/* The request that this one must follow, or NULL. Skips reads that are or will be attached to a
+ * write. */
 const struct node_request *lanes_predecessor(const struct node_request *request);
 /* This attempt of a write will never take effect: the reads that were attached to it go on. */
 void lanes_release_reads(struct router *router, const struct node_request *write);
-/* May it go to the leader on node `to` (NODE_NONE: this node) now, a write in `term`? */
+/* Whether the request may go to the leader on node `to` (NODE_NONE = this node) now. A write would
+ * be bound to `term`. */
 bool lanes_may_send(const struct node_request *request, node_id to, raft_term term);
-/* It is about to end with a reply of this outcome. False: the reply is out of order and must be
- * dropped; the request was taken back. */
+/* Call it before a request ends with `outcome`. False: the reply is out of order and must be
+ * dropped; the lane has taken the request back. */
 bool lanes_accept_reply(struct router *router,
                         struct node_request *request,
                         enum reply_outcome outcome);
-/* The same and lanes_leave, for a request that ran as a transaction. Its reply always stands. */
+/* lanes_accept_reply and lanes_leave for a cross-shard transaction, whose reply is never
+ * dropped. */
 void lanes_end_transaction(struct router *router,
                            struct node_request *request,
                            enum reply_outcome outcome);

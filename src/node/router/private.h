@@ -1,4 +1,5 @@
-/* The state of the router, and what only its files call. */
+/* The router's state and internal functions. An "unlisted" request is in `deadlines`, but in no
+ * state's list. */
 #ifndef Q_NODE_ROUTER_PRIVATE_H
 #define Q_NODE_ROUTER_PRIVATE_H
 
@@ -10,7 +11,7 @@
 #include "node/router/shard_engine.h"
 #include "node/router/state.h"
 
-/* Of the hash tables that every request passes. */
+/* The minimum size of the hash tables on the request path. */
 #define REQUEST_BUCKETS_MIN 4096
 
 struct reply_elsewhere;
@@ -38,18 +39,18 @@ struct router {
     struct lanes lanes;
     struct attached_reads attached;
     struct hash_table forwarded; /* By id. */
-    size_t read_bytes;           /* Replies of reads in this turn. */
-    uint64_t read_ms;            /* The time that they took. */
-    struct buf spare_reply;      /* Empty; the room of the last read's reply, for the next. */
+    size_t read_bytes;           /* Size of the read replies of this turn. */
+    uint64_t read_ms;            /* Time spent on reads in this turn. */
+    struct buf spare_reply;      /* An empty buffer that reads reuse. */
     size_t parked_count;
     uint64_t parked_retry_at_ms;
-    struct list unsettled;      /* Requests whose keys are on their way to another group ... */
-    uint64_t unsettled_at_ms;   /* ... and the next try. */
+    struct list unsettled;      /* Requests whose keys are moving to another group. */
+    uint64_t unsettled_at_ms;   /* When `unsettled` is retried next. */
     struct list scan_snapshots; /* Held, or about to be taken. */
     size_t scan_snapshot_count;
     struct waits *waits;             /* Owned; NULL until a command blocks. */
     struct list inquiries;           /* Shards with writes in doubt (resolver.c). */
-    uint64_t check_at_ms;            /* The next look of forward_check.c; 0 = none. */
+    uint64_t check_at_ms;            /* When forward_check_tick is due; 0 = never. */
     struct cross_shard *cross_shard; /* Owned. */
     struct scripting *scripting;     /* Owned; NULL until it is needed. */
 };
@@ -61,9 +62,9 @@ static inline struct node_request *request_at(struct list *link)
 }
 
 /* requests.c */
-/* Answers one that was not submitted and was asked for in vain; nothing was done. */
+/* Refuses a request before request_submit. */
 void request_refuse_unsubmitted(struct node_request *request, const char *prefix, const char *text);
-/* Encodes it anew, with its token as that is now. */
+/* Encodes the request again with its current token. */
 void request_encode_token(struct router *router, struct node_request *request);
 /* Also moves the request to its place in `deadlines`. */
 void request_set_deadline(struct router *router,
@@ -72,7 +73,7 @@ void request_set_deadline(struct router *router,
 bool request_is_write(const struct node_request *request);
 
 /* routing.c */
-/* Ends it: nothing was done, unless an earlier attempt is in doubt; the keyspace is gone. */
+/* request_refuse with the error for a dropped keyspace. */
 void request_refuse_gone(struct router *router, struct node_request *request);
 /* The first attempt of a request that was submitted. */
 void request_first_try(struct router *router, struct node_request *request);
@@ -86,9 +87,9 @@ void requests_route_all(struct router *router, struct list *from);
 bool request_keys_stay(const struct replica *replica);
 
 /* request_timeouts.c */
-/* Its shard has answered that it is locked as a whole. If the lock's coordinator has died, that can
- * outlast a request timeout, so the request gets up to another one. A caller's own timeout stays.
- */
+/* Extends the deadline of a request whose whole shard is locked, by up to one request timeout,
+ * because the lock of a dead coordinator can outlast the first. An explicit timeout is not
+ * extended. */
 void request_wait_for_pause(struct router *router, struct node_request *request);
 
 /* reading.c */
@@ -98,7 +99,7 @@ void request_start_read(struct router *router,
                         struct node_request *request);
 /* Queues a read that may be served once `index` is applied. */
 void request_make_ready(struct replica *replica, struct node_request *request, raft_index index);
-/* True when the state must not be read, and the request has been sent elsewhere. */
+/* Returns true, after rerouting or refusing the read, if the replica's state must not be read. */
 bool request_is_turned_away(struct router *router,
                             struct replica *replica,
                             struct node_request *request);
@@ -106,66 +107,64 @@ bool request_is_turned_away(struct router *router,
 void request_read_local(struct router *router,
                         struct replica *replica,
                         struct node_request *request);
-/* Reads for one that is confirmed, and in no list but `deadlines`: it has waited for shard time,
- * or has nothing to wait for. */
+/* Executes an unlisted read that is confirmed or needs no confirmation. */
 void request_read_again(struct router *router,
                         struct replica *replica,
                         struct node_request *request);
 
 /* leasing.c */
-/* Leader: serves a read by its lease, now or when the state has caught up. False: it takes a round.
- */
+/* Serves a read under the leader's lease, once the state has caught up. Returns false if the read
+ * needs a ReadIndex round. */
 bool leasing_read(struct router *router, struct replica *replica, struct node_request *request);
 
 /* answering.c */
 /* Takes the request out of all lists and releases its body. */
 void request_unlink(struct router *router, struct node_request *request);
-/* Another node refused it without doing anything: passed on, unless an earlier attempt is in doubt.
- */
+/* Ends the request with another node's refusal, unless an earlier attempt is in doubt. */
 void request_refused_elsewhere(struct router *router,
                                struct node_request *request,
                                struct bytes reply);
-/* It is a write that request_unknown goes on with, instead of ending it. */
+/* Whether request_unknown would retry or resolve this write instead of ending it. */
 bool request_survives_doubt(const struct node_request *request);
-/* The write may or may not happen: it is resolved, tried again when its id makes that safe, or else
- * answered so. */
+/* Handles a write in doubt: retries it if that is safe, or resolves it, or else answers
+ * OUTCOMEUNKNOWN. */
 void request_unknown(struct router *router, struct node_request *request);
-/* It certainly did not happen here: tried again elsewhere. */
+/* Routes the request again after an attempt that certainly had no effect. */
 void request_retry(struct router *router, struct node_request *request);
 
 /* causality.c */
-/* What the request carries of its client's token, in `memory` or borrowed from the request; empty =
- * nothing. Its group is known. */
+/* The encoded part of the client's token that travels with the request; may be empty. It is in
+ * `memory`, or borrowed from the request. request->group must be set. */
 struct bytes causality_to_send(const struct router *router,
                                const struct node_request *request,
                                uint8_t memory[TOKEN_SIZE_MAX]);
-/* The client sees what the replica here has of a raft shard: its token, which is there, says so. */
+/* Adds the state of the local Raft replica to request->token, which must not be NULL. */
 void causality_show(struct router *router, struct node_request *request);
-/* It is a causal read, and this replica has all that its client has seen of the shard. */
+/* Whether the request is a causal read, and the replica has reached its token. */
 bool causality_is_here(const struct replica *replica, const struct node_request *request);
-/* It is about to go to a leader, here or elsewhere, ... */
+/* Records the keyspace's version before the request goes to a local or remote leader. */
 void causality_ask_leader(const struct node_context *ctx, struct node_request *request);
-/* ... which has answered it, its shard being at that time. */
+/* Records that the leader has answered the request at shard time `time`. */
 void causality_confirmed(struct router *router, const struct node_request *request, hlc_time time);
 
 /* keyspaces.c */
 bool keyspace_is_leaderless(const struct node_context *ctx, keyspace_id id);
-/* The group of a request that concerns one alone, and was admitted. */
+/* The group of an admitted request that concerns only one. */
 group_id keyspace_group_of(const struct node_context *ctx, const struct request *request);
 
 /* elsewhere.c */
 void elsewhere_init(struct router *router);
-/* The group it was sent to does not have its keys, and said so; nothing was done. */
+/* Handles an ELSEWHERE reply: the shard did nothing, because the keys have moved or are locked. */
 void request_elsewhere(struct router *router,
                        struct node_request *request,
                        const struct reply_elsewhere *elsewhere);
-/* True when the replica, which leads, has handed the keys over or is about to: then the request has
- * been sent on its way. */
+/* Returns true, after rerouting the request, if this leader has handed its keys over or is about
+ * to. */
 bool elsewhere_turns_away(struct router *router,
                           struct replica *replica,
                           struct node_request *request);
-/* True for a SCAN whose node may not know all shards that have keys of this replica's by now: then
- * it has been told to ask again. */
+/* Returns true, after telling it to retry, for a SCAN whose node may not know all shards that have
+ * taken keys from this one. */
 bool elsewhere_delays_scan(struct router *router,
                            struct replica *replica,
                            struct node_request *request);
@@ -173,9 +172,11 @@ bool elsewhere_delays_scan(struct router *router,
 /* forwarding.c */
 /* The term that a write forwarded now would be bound to; 0 = none is known. */
 raft_term forward_term(const struct router *router, group_id group);
-/* A remote write that cannot be proposed now must not wait here. */
+/* Whether the request arrived as PEER_FORWARD_ORDERED. Such a write must be proposed at once or
+ * sent back. */
 bool forward_is_ordered(const struct node_request *request);
-/* Whether it is a remote read that its origin and this leader confirm alone, at *out_index. */
+/* Whether the request is a forwarded read that needs no ReadIndex round, because its origin and
+ * this leader are a majority. Sets its read index. */
 bool forward_confirms_read(const struct replica *replica,
                            const struct node_request *request,
                            raft_index *out_index);
@@ -190,15 +191,14 @@ size_t forward_give_up(struct router *router,
                        struct route *route,
                        forward_filter_fn is_lost,
                        const void *context);
-/* A replica of the group is here and knows its leader. Otherwise route->hint says who leads. */
+/* Whether a local replica knows the leader. Otherwise route->hint is used. */
 bool route_knows_leader(const struct route *route);
-/* `leader` is known to lead the group: what was forwarded to others will hardly be answered by
- * them. */
+/* The group has a new leader: stops waiting the full timeout for forwards to other nodes. */
 void forward_leader_changed(struct router *router, struct route *route, node_id leader);
 
 /* acknowledged.c */
-/* Answers OP_ACKNOWLEDGED, at once or when enough replicas have everything up to
- * request->index; then, with what there is, when its time is up. */
+/* Answers OP_ACKNOWLEDGED once enough replicas have reached request->index, or at its deadline with
+ * the current count. */
 void acknowledged_read(struct router *router,
                        struct replica *replica,
                        struct node_request *request,
@@ -206,44 +206,44 @@ void acknowledged_read(struct router *router,
 void acknowledged_time_is_up(struct router *router, struct node_request *request);
 
 /* watching.c */
-/* Answers OP_CHANGES, at once or when there is something. The request is in no list but
- * `deadlines`. */
+/* Answers an unlisted OP_CHANGES as soon as there are changes. */
 void changes_read(struct router *router,
                   struct replica *replica,
                   struct node_request *request,
                   const struct request *asked);
-/* It waits for changes, and the replica here would not hear of any: the leader has to answer. */
+/* Whether the request polls for changes that this replica would not receive, so that the leader
+ * must answer. */
 bool changes_need_leader(const struct replica *replica, const struct node_request *request);
-/* It has waited for as long as it may: its answer has the entry 0. */
+/* Ends a poll for changes that has timed out. The reply has entry index 0. */
 void changes_answer_nothing(struct router *router, struct node_request *request);
 
 /* scatter.c */
-/* Takes a request that concerns several groups; false when one group can do it. It may be answered
- * at once. */
+/* Splits a request over several groups, and may answer it at once. Returns false if one group can
+ * serve it. */
 bool scatter_submit(struct router *router, struct node_request *whole);
 
 /* scan.c */
-/* What a cursor stands for. */
+/* A decoded SCAN cursor. */
 struct scan_stop {
-    group_id group;     /* Asked next, ... */
-    uint64_t place;     /* ... from this place of its keys on. */
-    uint64_t place_end; /* What it has behind is somebody else's turn: slots. */
-    uint64_t next;      /* The cursor of the group behind it; 0 = none. */
-    uint64_t base;      /* Its own cursor for a place: base + (place >> shift). */
+    group_id group;     /* The group to ask next. */
+    uint64_t place;     /* The key place at which it starts. */
+    uint64_t place_end; /* With hash slots: the end of the group's run of slots. */
+    uint64_t next;      /* The cursor of the following group; 0 = none. */
+    uint64_t base;      /* The cursor of a place is base + (place >> shift). */
     unsigned shift;
 };
-/* Of the orders by place and by shard. False: no call of SCAN made that cursor. The keyspace is
- * there. */
+/* Decodes a cursor of SCAN_BY_PLACE or SCAN_BY_SHARD. Returns false if it is invalid. The keyspace
+ * must exist. */
 bool scan_stop_at(const struct node_context *ctx,
                   keyspace_id keyspace,
                   uint64_t cursor,
                   struct scan_stop *out_stop);
-/* Appends what a group has replied at `stop`, with a cursor of the keyspace for its own. */
+/* Appends a group's reply, with its cursor translated into one of the keyspace. */
 void scan_reply_at(const struct scan_stop *stop,
                    const struct request *request,
                    struct bytes of_group,
                    struct buf *out);
-/* Takes a SCAN where there are, or may come to be, several groups; else false. */
+/* Runs a SCAN that may involve several groups. Returns false for any other request. */
 bool scan_submit(struct router *router, struct node_request *whole);
 
 /* counting.c */
@@ -251,8 +251,8 @@ void counting_start(struct router *router, struct replica *replica, struct node_
 void counting_stop(struct node_request *request);
 
 /* expiring.c */
-/* True when the read, in no list, was put off until shard time is `due_ms`; false when there is
- * nothing to wait for (0). */
+/* Defers an unlisted read until shard time reaches `due_ms`. Returns false if that is 0, or the
+ * replica does not lead. */
 bool expiring_wait(struct replica *replica, struct node_request *request, uint64_t due_ms);
 
 /* cross_slot.c */

@@ -52,7 +52,7 @@ static void note_proposed(struct router *router,
 
 static void propose(struct router *router, struct replica *replica, struct node_request *request)
 {
-    /* Once committed, it would stop every replica. A forwarded request was checked on arrival. */
+    /* A malformed entry would stop every replica. A forwarded request was checked on arrival. */
     if (!request_is_remote(request) &&
         !request_is_well_formed(&request->request, router->ctx->args)) {
         request_refuse(router, request, "ERR", "this request is malformed; nothing was done");
@@ -100,8 +100,8 @@ static void propose(struct router *router, struct replica *replica, struct node_
 
 /* ---- choosing the node ---- */
 
-/* The map wants a replica of the group here. One that has been taken out of its group, and is not
- * gone yet, hears nothing of it any more: what it knows of its leader is of no use. */
+/* Whether the map assigns the replica to this node. A replica that was removed from its group gets
+ * no more messages, so the leader that it knows may be stale. */
 static bool is_member(const struct node_context *ctx, const struct replica *replica)
 {
     const struct cluster_shard *shard =
@@ -110,7 +110,7 @@ static bool is_member(const struct node_context *ctx, const struct replica *repl
                              cluster_members_have(&shard->target, ctx->self));
 }
 
-/* Who led the group when it was last asked; not one that leaves questions unanswered since. */
+/* The last known leader, unless it has stopped answering. */
 static node_id hint_of(const struct router *router, const struct route *route)
 {
     const struct peer *peer = links_peer(router->links, route->hint);
@@ -151,7 +151,7 @@ static void forward_to_leader(struct router *router,
     const node_id known = knows ? replica->raft.leader : NODE_NONE;
     node_id leader = known != NODE_NONE ? known : hint_of(router, route);
     if (!knows && leader == NODE_NONE && router->ctx->booted) {
-        /* Whoever has a replica may know more; each attempt asks another one. */
+        /* Any node with a replica may know the leader. Each attempt asks a different one. */
         leader =
             groups_guess_leader(router->groups, request->group, request->id + request->attempts++);
     }
@@ -164,8 +164,7 @@ static void forward_to_leader(struct router *router,
         return;
     }
     if (!knows) {
-        /* A hint that leads nowhere (its node is down) is not followed for ever: who is asked next
-         * may know better by now. */
+        /* The hinted node is unreachable, so the next attempt asks another replica. */
         route->hint = NODE_NONE;
     }
     Q_MARK_IF(REQUEST_PARKED, router->ctx->booted && leader == NODE_NONE);

@@ -16,7 +16,7 @@ void requests_applied(struct replica *replica, raft_index index, raft_term term,
         struct node_request *request = request_at(link);
         request_wait(request, REQUEST_COMPLETING, &replica->requests->completing);
         request->reply_start = reply_start;
-        /* Where another entry was committed in its place it never takes effect. */
+        /* A write whose entry was overwritten never takes effect. */
         const bool mine = request->index == index && request->term == term;
         request->reply_size = mine ? replica_batch_replies(replica).size - reply_start : SIZE_MAX;
         request->version = (struct dot){replica->machine.entry_hlc, ORIGIN_RAFT};

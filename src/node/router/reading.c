@@ -11,7 +11,7 @@
 #include "node/router/scripting.h"
 
 #define SPARE_REPLY_MAX ((size_t)16 * 1024)
-/* As READ_REPLIES_MAX, for reads that take long whatever the size of their replies. */
+/* The time that reads may take in one turn. READ_REPLIES_MAX limits their size. */
 #define READ_MS_MAX 4
 
 bool request_is_turned_away(struct router *router,
@@ -32,7 +32,7 @@ bool request_is_turned_away(struct router *router,
     return true;
 }
 
-/* The replica answers for itself, whoever leads. */
+/* Whether the replica answers without a leader's confirmation. */
 static bool is_own_answer(const struct node_request *request)
 {
     return request->request.level == LEVEL_LOCAL ||
@@ -51,8 +51,8 @@ void request_read_again(struct router *router,
     if (!is_own_answer(request)) {
         causality_confirmed(router, request, replica->machine.meta.shard_time);
     }
-    /* What no leader has confirmed goes by shard time alone. The clock is read once: keys that come
-     * due while the read waits for others need not be waited for. */
+    /* An unconfirmed read expires keys by shard time alone. A confirmed one reads the clock once,
+     * so that it need not wait for keys that expire while it waits. */
     if (!is_own_answer(request) && request->read_now_ms == 0) {
         request->read_now_ms = expiring_clock_ms(router, replica);
     }
@@ -66,7 +66,7 @@ void request_read_again(struct router *router,
         scripting_read(router, replica, request, asked);
         return;
     }
-    /* Taken away, not shared: whoever is answered may read again at once. */
+    /* Take the buffer: the reply's callback may start another read. */
     struct buf reply = buf_take_spare(&router->spare_reply);
     if (op_has(asked->op, COMMAND_COUNTS)) {
         if (machine_admits(&replica->machine, asked, &reply)) {
@@ -106,8 +106,8 @@ void request_read_local(struct router *router,
         Q_MARK(REQUEST_LOCAL_INSTALLING);
         request_fail(router, request, "TRYAGAIN", "this replica is installing a snapshot");
     } else if (limit > 0 && age > limit && replica->raft.quiet) {
-        /* Nobody has said lately how old it is, because nothing happens. The leader knows, or finds
-         * out; and for a while after that all of them know again. */
+        /* A quiet group sends no heartbeats, so the replica does not know its age. A read through
+         * the leader refreshes that on all replicas. */
         Q_MARK(REQUEST_LOCAL_IN_QUIET);
         request_route(router, request);
     } else if (limit > 0 && age > limit) {
@@ -193,7 +193,7 @@ bool router_has_read_enough(const struct router *router)
     return router->read_bytes > READ_REPLIES_MAX || router->read_ms > READ_MS_MAX;
 }
 
-/* Does once for the next reads what each would do for itself. Returns how many they are. */
+/* Prefetches the keys of the next ready reads, and returns their number. */
 static size_t prepare_reads(struct router *router, struct replica *replica)
 {
     const uint64_t now_ms = expiring_clock_ms(router, replica);
@@ -241,7 +241,7 @@ void requests_serve_ready(struct router *router, struct replica *replica)
 
 void requests_go_on_reading(struct router *router, struct replica *replica)
 {
-    /* While a snapshot replaces the state there is nothing to be read: requests_jumped goes on. */
+    /* No reads while a snapshot is installed; requests_jumped resumes them. */
     if (!list_is_empty(&replica->requests->ready) && !snapshot_is_installing(replica)) {
         requests_serve_ready(router, replica);
     }

@@ -11,7 +11,7 @@
 
 /* Copies what request->request borrows from the caller. The request must not have a body. */
 void request_body_take(struct node_request *request);
-/* Its encoding, borrowed until its body changes. */
+/* The request's encoding, valid until its body changes. */
 struct payload *request_body_payload(struct node_request *request);
 /* Encodes request->request. An earlier body, from which that may borrow, is released. */
 void request_body_encode(struct node_request *request);

@@ -6,22 +6,23 @@
  * to SUBMITTED (request_unlink_state), from where the request is routed again or ends.
  * docs/internals/request-path.md has the diagram.
  *
- * state        waits for                                entered by               its list
- * HELD         earlier requests of its pipeline         may_start, lanes_enter   lanes.ready, or
- * none ATTACHED     the write that follows it to be applied  attached_reads_add       attached.all
- * PARKED       a leader; nothing was done               request_park             route.parked
- * UNSETTLED    its keys to arrive in another shard      request_regroup          unsettled
- * FORWARDED    the answer of `forwarded_to`             forward_send             route.forwarded
- * PROPOSED     its entry (`term`, `index`) to apply     propose                  replica.proposed
- * RESOLVING    the outcome of a write in doubt          resolver_begin           an inquiry's
- * COMPLETING   the end of the batch that has its reply  requests_applied         replica.completing
- * READING      a ReadIndex round                        request_start_read       replica.reading
- * READY        `index` to be applied                    request_make_ready       replica.ready
- * DUE          shard time, a change or acknowledgements expiring_wait and others replica.due_reads
- * FETCHING     the disk                                 fetching_end_read        a fetch's
- * COUNTING     its count of keys to end                 counting_begin           counting
- * COORDINATED  the replicas of a leaderless shard       round_new                none; it has a
- * round
+ * state        waits for                          entered by            list
+ * HELD         earlier requests of its pipeline   pipeline_lanes.c      lanes.ready, if due
+ * ATTACHED     the next write to be applied       attached_reads_add    attached.all
+ * PARKED       a leader; nothing was done         request_park          shard.parked
+ * UNSETTLED    its keys to reach another shard    request_regroup       unsettled
+ * FORWARDED    the reply of `forwarded_to`        forward_send          shard.forwarded
+ * PROPOSED     its entry to be applied            propose               replica.proposed
+ * RESOLVING    the outcome of a write in doubt    resolver_begin        an inquiry's
+ * COMPLETING   the end of its apply batch         requests_applied      replica.completing
+ * READING      a ReadIndex round                  request_start_read    replica.reading
+ * READY        `index` to be applied              request_make_ready    replica.ready
+ * DUE          shard time, a change or followers  expiring_wait, polls  replica.due_reads
+ * FETCHING     the disk                           fetching_end_read     a fetch's
+ * COUNTING     its count of keys to end           counting_begin        counting
+ * COORDINATED  leaderless replicas                round_new             none
+ *
+ * "shard" and "replica" are struct router_shard and struct router_replica (state.h).
  *
  * A read is served in the state that it had: READY and DUE mean that a leader has confirmed it,
  * SUBMITTED that the replica answers for itself.
@@ -59,14 +60,13 @@ enum request_state {
 bool request_move_is_legal(enum request_state from, enum request_state to);
 /* The move must be legal. */
 void request_move(struct node_request *request, enum request_state to);
-/* Also moves it from the list that it is in, if any, to the place before `place`. With a list's
- * head that is the end of the list. */
+/* request_move that also relinks the request before `place`. Pass a list's head to append. */
 void request_wait(struct node_request *request, enum request_state to, struct list *place);
 /* Stops the requests that serve `whole`, which gets no reply. */
 typedef void (*request_cancel_fn)(void *parts, struct node_request *whole);
 /* Moves it to SCATTERED. */
 void request_scatter(struct node_request *whole, void *parts, request_cancel_fn cancel_parts);
-/* Whether it is a write that may be in a log, so that no refusal is true any more. */
+/* Whether the request is a write that may be in a log, and so must not be refused. */
 bool request_may_be_logged(const struct node_request *request);
 /* Asserts the invariants of all requests in flight. They hold between two turns. */
 void requests_check(const struct router *router);

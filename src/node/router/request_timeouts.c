@@ -19,8 +19,8 @@
 #define PARKED_RETRY_MS 50
 #define EXTENSION_MS    1000
 
-/* A node without a replica of the group hears of its leader from those it asks only: one that does
- * not answer may be paused, and must not be asked for ever. */
+/* Drops the hint to a leader that has not answered and may be paused. A node without a replica
+ * would not learn of a new leader otherwise. */
 static void doubt_hint(struct groups *groups, const struct node_request *request)
 {
     struct route *route = groups_route(groups, request->group);

@@ -1,5 +1,4 @@
-/* Admits a request: copies its bytes, and gives it an id, a deadline and a place in its pipeline.
- */
+/* Admits a request: copies its bytes, and gives it an id, a deadline and a place in its lane. */
 #include "node/router/requests.h"
 
 #include "base/check.h"
@@ -140,7 +139,7 @@ void request_refuse_unsubmitted(struct node_request *request, const char *prefix
     buf_deinit(&reply);
 }
 
-/* Such a request goes to one shard as it is. */
+/* Whether the request has exactly one key, and so goes to one shard unchanged. */
 static bool names_one_key(const struct request *request)
 {
     const struct key_spec *keys = &op_infos[request->op].keys;
@@ -157,7 +156,7 @@ void router_submit(struct router *router, struct node_request *request)
             return;
         }
         if (cluster_map_shard(router->ctx->view.map, request->only_group) == NULL) {
-            /* Its route may be there still, and is about to go. */
+            /* The shard's route may still exist, but is about to be freed. */
             request_refuse_unsubmitted(request, "TRYAGAIN",
                                        "the shard has gone: its keyspace was resharded");
             return;

@@ -1,4 +1,5 @@
-/* A request from its submission to its one reply: what the node's other subsystems use of it. */
+/* The router's interface to the other parts of the node. An "unlisted" request is in the list of
+ * deadlines, but in no state's list. */
 #ifndef Q_NODE_ROUTER_REQUESTS_H
 #define Q_NODE_ROUTER_REQUESTS_H
 
@@ -25,22 +26,22 @@ void router_replica_added(struct replica *replica);
 void router_replica_freed(struct replica *replica);
 
 /* requests.c */
-/* First in a turn: sends on what pipelines have released. */
+/* Resets the turn's read budget, and starts the requests that pipelines have released. */
 void requests_begin_turn(struct router *router);
-/* What is in flight. */
+/* The requests in flight. */
 struct request_load {
     size_t count;
     size_t poll_count; /* Long polls among them. */
     size_t bytes;
 };
 struct request_load requests_load(const struct router *router);
-/* router_submit of a request that concerns one group, which is there. */
+/* Submits a request to one existing group, without the checks of router_submit. */
 void request_submit(struct router *router, struct node_request *request, group_id group);
 
 /* routing.c */
-/* Sends a request on its way again; it must be in no list but `deadlines`. */
+/* Routes an unlisted request again. */
 void request_route(struct router *router, struct node_request *request);
-/* Leaves it waiting for a leader; it must be in no list but `deadlines`. */
+/* Makes an unlisted request wait for a leader. */
 void request_park(struct router *router, struct node_request *request);
 /* The group has left the map, by a reshard or with its keyspace; its replica is gone already. Its
  * requests go to their new groups. False while writes wait for their outcome: the route must stay.
@@ -48,20 +49,21 @@ void request_park(struct router *router, struct node_request *request);
 bool requests_group_gone(struct router *router, group_id group);
 
 /* raft_events.c */
-/* Entry `index` of `term` was applied with the reply that starts there in replica_batch_replies. */
+/* Matches an applied entry with its request. The reply is at `reply_start` in
+ * replica_batch_replies. */
 void requests_applied(struct replica *replica,
                       raft_index index,
                       raft_term term,
                       size_t reply_start);
-/* The batch is committed: deliver. */
+/* Delivers the replies of a batch that has been written to the storage engine. */
 void requests_deliver(struct router *router, struct replica *replica);
-/* Leadership changed: queued reads are void, parked requests may go. */
+/* Reroutes unconfirmed reads and parked requests after a change of leadership. */
 void requests_role_changed(struct router *router, struct replica *replica);
-/* The replica is fenced: whoever waits to read goes elsewhere, or is refused. */
+/* Reroutes or refuses the reads of a replica that has been fenced. */
 void requests_fenced(struct router *router, struct replica *replica);
-/* The state jumped to `index` by snapshot. */
+/* A snapshot at `index` has been installed: the proposals up to there are in doubt. */
 void requests_jumped(struct router *router, struct replica *replica, raft_index index);
-/* The replica goes: what waits in it is answered, or goes elsewhere. */
+/* Answers or reroutes all requests of a replica that is being removed. */
 void requests_leave(struct router *router, struct replica *replica);
 
 /* reading.c */
@@ -69,7 +71,7 @@ void requests_reads_confirmed(struct router *router,
                               struct replica *replica,
                               uint64_t context,
                               raft_index index);
-/* The reads of this turn have taken their share of it. */
+/* Whether reads have used up this turn's budget. */
 bool router_has_read_enough(const struct router *router);
 void requests_serve_ready(struct router *router, struct replica *replica);
 /* Serves the reads that an earlier turn had no time for. */
@@ -78,7 +80,7 @@ void requests_go_on_reading(struct router *router, struct replica *replica);
 /* request_timeouts.c */
 /* Answers everything that is in flight. */
 void requests_stop(struct router *router);
-/* All that wait are told so; nothing may be in flight but what is parked. */
+/* Refuses all requests with `text`. Only parked ones may be in flight. */
 void requests_turn_away(struct router *router, const char *text);
 void requests_tick(struct router *router);
 uint64_t requests_deadline(const struct router *router);
@@ -86,19 +88,21 @@ uint64_t requests_deadline(const struct router *router);
 void requests_retry_parked(struct router *router);
 
 /* leasing.c */
-/* A new leader tells its group how long its leases are, if that is news. */
+/* Lets a new leader announce its lease duration to the group, if that has changed. */
 void leasing_turn(struct replica *replica);
 
 /* answering.c */
-/* Takes it out of the list of its state. */
+/* Moves the request back to SUBMITTED, which leaves it unlisted. */
 void request_unlink_state(struct router *router, struct node_request *request);
-/* Ends it: the write may or may not take effect. */
+/* Ends a write with OUTCOMEUNKNOWN. */
 void request_say_unknown(struct router *router, struct node_request *request);
-/* Ends it: nothing was done, unless an earlier attempt is in doubt. */
+/* Ends the request with an error that promises no effect, or with OUTCOMEUNKNOWN if an earlier
+ * attempt is in doubt. */
 void request_refuse(struct router *router,
                     struct node_request *request,
                     const char *prefix,
                     const char *text);
+/* Ends the request and calls `done`, unless the reply is ELSEWHERE or out of pipeline order. */
 void request_finish(struct router *router, struct node_request *request, struct bytes reply);
 void request_fail(struct router *router,
                   struct node_request *request,
@@ -107,17 +111,17 @@ void request_fail(struct router *router,
                   ...) __attribute__((cold, format(printf, 4, 5)));
 
 /* keyspaces.c */
-/* False after answering: the keyspace is not there, or cannot do that. */
+/* Returns false, after refusing the request, if its keyspace is missing or does not support it. */
 bool keyspace_admits(struct router *router, struct node_request *request);
 
 /* elsewhere.c */
-/* Looks anew for the group of its keys; it must be in no list but `deadlines`. */
+/* Routes an unlisted request to the group that has its keys now. */
 void request_regroup(struct router *router, struct node_request *request);
 void elsewhere_turn(struct router *router);
 uint64_t elsewhere_deadline(const struct router *router);
 
 /* forwarding.c */
-/* A request taken from another node. */
+/* A request that another node has forwarded to this one. */
 struct remote_request {
     struct node_request base;
     node_id origin;
@@ -126,12 +130,13 @@ struct remote_request {
     uint64_t origin_id;
     bool is_ordered; /* It may be proposed when it arrives, and never later. */
     bool has_reads;  /* Its origin has reads that wait for this write to be applied there. */
-    raft_term
-        origin_term;    /* A read: the term of its origin's replica when it was sent; 0 = none. */
+    /* A read: the term of the origin's replica when it was sent; 0 = none. */
+    raft_term origin_term;
     struct token token; /* base.token, where the request brought one. */
     struct buf hint;    /* Owned: encoded, to go with the reply; empty = none. */
 };
 bool request_is_remote(const struct node_request *request);
+/* Moves an unlisted request to FORWARDED. Returns false if it cannot be sent now. */
 bool forward_send(struct router *router, struct node_request *request, node_id to);
 void forward_receive(struct router *router,
                      node_id from,
@@ -144,8 +149,8 @@ void forward_reply_retry(struct router *router, struct node_request *request);
 void forward_peer_lost(struct router *router, node_id peer);
 
 /* watching.c */
-/* Answers at once, with what there is. The request's token gets the writes to a leaderless shard
- * that it is told of. */
+/* Answers OP_CHANGES at once. For a leaderless shard, adds the reported writes to the request's
+ * token. */
 void changes_answer(struct router *router,
                     const struct changes *changes,
                     struct node_request *request,
@@ -157,19 +162,20 @@ uint64_t scan_snapshots_deadline(const struct router *router);
 void scan_snapshots_stop(struct router *router);
 
 /* counting.c */
-/* Counts what is there by now, and has not expired by the machine's time. */
+/* Starts counting the keys that exist now and have not expired by shard time. */
 void counting_begin(struct router *router, struct machine *machine, struct node_request *request);
 void counting_step(struct router *router);
 uint64_t counting_deadline(const struct router *router);
 
 /* expiring.c */
-/* A leader's clock: the wall's, and never behind a stamp that it gave or saw. */
+/* A leader's clock for expiry. It is never behind a timestamp that the replica has issued or
+ * seen. */
 uint64_t expiring_clock_ms(const struct router *router, const struct replica *replica);
-/* Proposes a tick when it is time. */
+/* Proposes an OP_TICK when keys are due to expire. */
 void expiring_turn(struct router *router, struct replica *replica);
 /* When expiring_turn will have something to do; UINT64_MAX when nothing is known to be due. */
 uint64_t expiring_deadline(struct router *router, struct replica *replica);
-/* Shard time may have moved. */
+/* Resumes the DUE reads whose wait may be over. */
 void expiring_applied(struct router *router, struct replica *replica);
 
 #endif

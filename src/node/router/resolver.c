@@ -14,9 +14,9 @@
 #include <stdlib.h>
 
 #define QUESTION_SIZE 16
-/* After an OP_RESOLVE that did not resolve everything. */
+/* The delay after an OP_RESOLVE that left writes unresolved. */
 #define PAUSE_MS 20
-/* Between two rounds of questions to the replicas. */
+/* The interval between queries to the replicas. */
 #define RECALL_EVERY_MS 50
 /* An OP_RESOLVE gets one election time, and twice as long after each failure: the node that it
  * went to may be dead, or slow. */

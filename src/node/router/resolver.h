@@ -18,12 +18,12 @@
 
 #include "node/router/requests.h"
 
-/* What a request that is being submitted gets as its origin; zero if it cannot be resolved. */
+/* The origin to record in a new request; zero if the request cannot be resolved. */
 struct request_origin resolver_origin(const struct router *router,
                                       const struct node_request *request);
-/* It is a write of a client of this node, and has an origin. */
+/* Whether the request is a local client's write that has an origin. */
 bool resolver_covers(const struct node_request *request);
-/* How origins name this node's process. */
+/* This process's id in origins. */
 uint64_t resolver_process(const struct node_context *ctx);
 /* An attempt is about to be proposed or forwarded. */
 void resolver_note_attempt(struct router *router, struct node_request *request);

@@ -12,7 +12,7 @@
 #include "node/router/node_request.h"
 
 void router_submit(struct router *router, struct node_request *request);
-/* The caller lost interest: `done` will not be called. The write may still happen. */
+/* Abandons the request: `done` will not be called. A write may still take effect. */
 void router_cancel(struct router *router, struct node_request *request);
 /* Tells the peers to choose other coordinators for leaderless requests. The node should stay a
  * moment, to answer the forwards that are on their way. */

@@ -1,4 +1,4 @@
-/* Hands a request to the engine of its shard, at first and after every setback. */
+/* Hands a request to the engine of its shard, on the first attempt and on each retry. */
 #include "base/check.h"
 #include "base/mark.h"
 #include "node/context/context.h"

@@ -24,10 +24,10 @@
 #include "node/router/scan_cursor.h"
 #include "node/router/scan_page.h"
 
-/* Groups without a key that fits that one call walks through, ... */
+/* How many groups without a matching key one call may pass. */
 #define GROUPS_MAX 64
-/* ... and the keys it may look at in them: all may be here, and answer within one turn. A keyspace
- * of as many shards as the first one can be gone through in one call, as people at a prompt do. */
+/* How many keys one call may examine in such groups, which may all be local and answer in one turn.
+ * It is enough for one call to cover as many shards as the first keyspace has. */
 #define KEYS_MAX 160000
 
 /* Groups that a merged page asks at a time. */
@@ -52,18 +52,18 @@ struct scan {
     struct scan_stop stop; /* What the cursor means; of a merged page, only the place. */
     group_id *groups;      /* Owned: those to be asked for the page. */
     size_t group_count;
-    size_t ask_count;    /* So far, for the page, ... */
-    size_t ask_total;    /* ... and in all: twice the groups during a reshard. */
+    size_t ask_count;    /* Requests sent for this page. */
+    size_t ask_total;    /* Requests needed: one for each group, two during a reshard. */
     size_t open_count;   /* Parts without an answer. */
-    size_t walked_count; /* Groups without a key that fits. */
-    bool is_going_on;    /* An answer that comes meanwhile is looked at afterwards. */
+    size_t walked_count; /* Groups passed without a matching key. */
+    bool is_going_on;    /* Guards go_on against reentry from a reply. */
     struct scan_page page;
     struct buf reply; /* An error, or what the one group has said. */
     size_t part_count;
     struct part parts[];
 };
 
-/* Forgets what was asked for the page, and what has come. */
+/* Discards the page's requests and replies. */
 static void drop_page(struct scan *scan)
 {
     for (size_t i = 0; i < scan->part_count; i++) {
@@ -149,7 +149,8 @@ bool scan_stop_at(const struct node_context *ctx,
         stop_in_slots(placement, cursor, out_stop);
         return true;
     }
-    if (placement->shard_count == 1) { /* Its cursors are the machine's own. */
+    /* With one shard, the state machine's cursors are used unchanged. */
+    if (placement->shard_count == 1) {
         *out_stop = (struct scan_stop){
             .group = placement->points[0].group, .place = cursor, .place_end = KEY_PLACE_END};
         return cursor < KEY_PLACE_END;
@@ -182,7 +183,7 @@ int64_t node_random_cursor(const struct node_context *ctx, keyspace_id keyspace,
     return (int64_t)scan_cursor_at(order, 0, random % KEY_PLACE_END);
 }
 
-/* The cursor that goes on from where a group stopped, 0 = it is at its end. */
+/* The cursor that continues at `place`. A `place` of 0 means the end of the group. */
 static uint64_t cursor_behind(const struct scan_stop *stop, uint64_t place)
 {
     const bool is_inside = place != 0 && place < stop->place_end;
@@ -320,7 +321,7 @@ static bool is_outdated(const struct scan *scan)
 
 /* ---- the walk ---- */
 
-/* The groups asked so far had as many keys as the client wants to have looked at, at most. */
+/* Whether the groups asked so far have left room in the call's budget of keys. */
 static bool may_walk_on(const struct scan *scan)
 {
     const uint64_t each = scan->request.b > 0 ? (uint64_t)scan->request.b : 1;

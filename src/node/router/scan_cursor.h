@@ -46,15 +46,15 @@ uint64_t scan_cursor_at(enum scan_order order, uint64_t shard, uint64_t place);
  * returns that cursor. */
 bool scan_merged_place(uint64_t cursor, uint64_t *out_place);
 
-/* The cursor that a client's stands for. At cluster version 1 none is short, and any number may be
- * one of SCAN_BY_SHARD. */
+/* Converts a client's cursor to the long form. At cluster version 1 there are no short cursors, and
+ * any number may be one of SCAN_BY_SHARD. */
 uint64_t scan_cursor_from_client(uint16_t cluster_version, uint64_t cursor);
 /* The cursor as a client gets it; one of SCAN_BY_SHARD has no short form. */
 uint64_t scan_cursor_for_client(uint16_t cluster_version, enum scan_order order, uint64_t cursor);
 
-/* The place of a key as far as cursors tell places apart. */
+/* The key's place, rounded to the precision of a cursor. */
 uint64_t scan_place_of(struct bytes key);
-/* Of two keys of one shard: whether SCAN comes to this one later than to `before`. */
+/* Whether SCAN lists `key` after `before`. Both must be in one shard. */
 bool scan_is_behind(struct bytes key, struct bytes before);
 
 #endif

@@ -9,7 +9,7 @@
 #include "base/os/buf.h"
 #include "db/request.h"
 
-/* Of keys and values in a page. Each shard adds about SCAN_BYTES at most. */
+/* The limit on a page's keys and values. Each shard adds at most about SCAN_BYTES. */
 #define SCAN_PAGE_BYTES ((size_t)8 * 1024 * 1024)
 
 struct scan_item {

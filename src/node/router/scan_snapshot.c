@@ -12,31 +12,31 @@
 #include "node/router/scan_cursor.h"
 #include "node/router/scan_page.h"
 
-/* Between two looks at whether the replicas have caught up. */
+/* The interval between checks whether the replicas have caught up. */
 #define WAIT_MS 5
-/* No replica gets there. */
+/* An index that no replica reaches. */
 #define INDEX_UNKNOWN UINT64_MAX
 
 struct part {
     group_id group;
     struct node_request barrier;
-    raft_index index; /* Its answer. */
-    hlc_time time;    /* Of the shard in the snapshot, ... */
-    uint64_t job;     /* ... and its last reshard. */
+    raft_index index; /* The result of the barrier read. */
+    hlc_time time;    /* The shard's time in the snapshot. */
+    uint64_t job;     /* The shard's last reshard in the snapshot. */
 };
 
 struct scan_snapshot {
     struct router *router; /* Borrowed; NULL = released. */
-    struct list link;      /* In node->requests->scan_snapshots until then. */
+    struct list link;      /* In router->scan_snapshots until released. */
     keyspace_id keyspace;
-    uint64_t changed;   /* Of the keyspace, at the start. */
+    uint64_t changed;   /* The keyspace's version at the start. */
     struct part *parts; /* Owned: one for each shard. */
     size_t part_count;
     struct engine_snapshot *state; /* Owned; NULL = not taken yet, or released. */
-    uint64_t until_ms;             /* For taking it, and then for holding it. */
-    struct buf error;              /* Owned: the reply to all reads, once there is one. */
-    struct node_request *page;     /* Borrowed: waits for its reply; NULL = none. */
-    struct buf pattern;            /* Owned: of that page. */
+    uint64_t until_ms;         /* The deadline for taking the snapshot, then for releasing it. */
+    struct buf error;          /* Owned: the reply to all reads, once there is one. */
+    struct node_request *page; /* Borrowed: waits for its reply; NULL = none. */
+    struct buf pattern;        /* Owned: of that page. */
 };
 
 static bool has_failed(const struct scan_snapshot *snapshot)
@@ -44,7 +44,7 @@ static bool has_failed(const struct scan_snapshot *snapshot)
     return buf_size(&snapshot->error) > 0;
 }
 
-/* The first reason stays. */
+/* Only the first failure is recorded. */
 static void fail(struct scan_snapshot *snapshot, const char *why)
 {
     if (!has_failed(snapshot)) {
@@ -277,7 +277,7 @@ static void read_page(const struct scan_snapshot *snapshot, struct buf *reply)
     buf_deinit(&found);
 }
 
-/* Answers the page that waits, if that can be done by now. Who is answered may free it all. */
+/* Answers the waiting page if possible. Its callback may free the snapshot. */
 static void serve(struct scan_snapshot *snapshot)
 {
     struct node_request *page = snapshot->page;

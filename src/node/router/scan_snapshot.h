@@ -15,19 +15,18 @@
 
 #include "node/router/router.h"
 
-/* At a node: each may keep as much memory alive as store/table has in all. */
+/* Per node. Each snapshot may pin as much memory as the whole write-back cache. */
 #define SCAN_SNAPSHOTS_MAX 4
-/* From when it is taken. */
+/* The lifetime of a snapshot. */
 #define SCAN_SNAPSHOT_MS 300000
 
 struct scan_snapshot;
 
-/* Begins to take one with the keyspace, level, token and time-out of `like`. What goes wrong is
- * told by the reads. The caller frees it, before or after the node. */
+/* Starts a snapshot with the keyspace, level, token and timeout of `like`. scan_snapshot_read
+ * reports any failure. The caller frees the result, before or after the node. */
 struct scan_snapshot *scan_snapshot_new(struct router *router, const struct node_request *like);
-/* As router_submit of an OP_SCAN with a pattern, one at a time. Errors of its own: BUSY,
- * NOSNAPSHOT.
- */
+/* Like router_submit for an OP_SCAN with a pattern, one page at a time. May also fail with BUSY or
+ * NOSNAPSHOT. */
 void scan_snapshot_read(struct scan_snapshot *snapshot, struct node_request *page);
 /* A page that waits is not answered. */
 void scan_snapshot_free(struct scan_snapshot *snapshot);

@@ -31,9 +31,9 @@
 
 #include <stdio.h>
 
-/* Of the requests that may be in flight, what a request to all groups takes. */
+/* A request to all groups may use 1 / ASK_SHARE of the limit on requests in flight. */
 #define ASK_SHARE     4
-#define KEY_TEXT_MAX  24 /* What an error shows of a key. */
+#define KEY_TEXT_MAX  24 /* How many bytes of a key an error shows. */
 #define KEYS_TEXT_MAX 256
 
 enum outcome { OUTCOME_DONE, OUTCOME_REFUSED, OUTCOME_UNKNOWN };
@@ -59,11 +59,11 @@ struct scatter {
     struct part *parts; /* Owned. */
     size_t part_count;
     size_t next;       /* First part not submitted yet. */
-    size_t open_count; /* Parts submitted and without an answer ... */
-    size_t window;     /* ... at most so many. */
+    size_t open_count; /* Parts in flight. */
+    size_t window;     /* The limit on `open_count`. */
     bool is_submitting;
     uint64_t deadline_ms;
-    uint32_t *part_of; /* Owned: of each key, the place of its part. */
+    uint32_t *part_of; /* Owned: for each key, the index of its part. */
     size_t key_count;
 };
 
@@ -147,7 +147,7 @@ static void gather_sum(const struct scatter *scatter, struct buf *out)
     reply_integer(out, sum);
 }
 
-/* Of DBSIZE_AT_ONCE. */
+/* Adds up the replies to DBSIZE_AT_ONCE. */
 static void gather_two_sums(const struct scatter *scatter, struct buf *out)
 {
     int64_t sums[3] = {0};
@@ -206,7 +206,7 @@ static void gather_done(const struct scatter *scatter, struct buf *out)
     }
 }
 
-/* A write of which parts are not done, or may not be. */
+/* The reply to a write that may have been done only in part. */
 static void gather_doubt(const struct scatter *scatter, struct buf *out)
 {
     if (scatter->spread == SPREAD_SHARDS) {
@@ -230,7 +230,7 @@ static void gather_doubt(const struct scatter *scatter, struct buf *out)
         find_outcome(scatter, OUTCOME_DONE) != NULL ? "; it was done for the others" : "");
 }
 
-/* What one part said, and for which keys. */
+/* Repeats one part's error, and names the affected keys. */
 static void gather_refusal(const struct scatter *scatter, const struct part *part, struct buf *out)
 {
     const struct bytes said = first_item(part).bytes;
@@ -246,7 +246,7 @@ static void gather_refusal(const struct scatter *scatter, const struct part *par
                 keys[0] != '\0' ? ")" : "");
 }
 
-/* What each replica said, behind the number of its node. */
+/* Lists each replica's node id and reply. */
 static void gather_replicas(const struct scatter *scatter, struct buf *out)
 {
     Q_CHECK(scatter->parts != NULL);
@@ -406,7 +406,7 @@ static void plan_keys(struct scatter *scatter, const struct request *request)
     }
     for (size_t i = 0; i < groups_route_count(router->groups); i++) {
         scatter->part_count += of_route[i];
-        of_route[i] = (uint32_t)scatter->part_count; /* From 1, where it is used. */
+        of_route[i] = (uint32_t)scatter->part_count; /* The route's part + 1, if it has one. */
     }
     scatter->parts = heap_alloc(scatter->part_count * sizeof *scatter->parts);
     for (size_t i = 0; i < scatter->key_count; i++) {
@@ -436,7 +436,7 @@ static void plan_all(struct scatter *scatter, const struct request *request)
     }
 }
 
-/* In the order of their nodes, each once. */
+/* Adds a part for each node, in order of id and without duplicates. */
 static void add_replicas(struct scatter *scatter,
                          group_id group,
                          const struct cluster_members *members)
@@ -495,8 +495,7 @@ static struct bytes *deal_args(const struct scatter *scatter, const struct reque
     return args;
 }
 
-/* Many at once; requests to all groups only so many that they leave room for others here and where
- * they go. */
+/* How many parts may be in flight. A request to all groups leaves room for other requests. */
 static size_t window_of(const struct scatter *scatter)
 {
     const size_t share = scatter->router->ctx->options.parked_max / ASK_SHARE;
@@ -504,7 +503,7 @@ static size_t window_of(const struct scatter *scatter)
     return is_bounded ? scatter->part_count : share > 0 ? share : 1;
 }
 
-/* Better nothing at all than a part of it. A lone request is never too large. */
+/* A request is admitted with all its parts or not at all. A lone request is never too large. */
 static bool has_room(const struct scatter *scatter)
 {
     const size_t wanted =
@@ -513,7 +512,7 @@ static bool has_room(const struct scatter *scatter)
     return count == 0 || count + wanted <= scatter->router->ctx->options.parked_max;
 }
 
-/* All keys that it may be about. */
+/* Whether all keys that the request may touch are in one group. */
 static bool is_in_one_group(const struct node_context *ctx, const struct request *request)
 {
     return !view_is_resharded(&ctx->view, request->keyspace) &&

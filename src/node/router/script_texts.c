@@ -12,22 +12,22 @@
 #include "node/router/requests.h"
 
 #define LOOKUPS_MAX 256
-/* For so long "not in the registry" waits for the request that asked. */
+/* How long the result "not in the registry" is kept for the request that asked. */
 #define MISSING_MS 1000
 
 enum lookup_state {
     LOOKUP_FREE,
-    LOOKUP_NEAREST, /* That replica is to be asked, ... */
-    LOOKUP_LEADER,  /* ... or the leader. */
+    LOOKUP_NEAREST, /* The nearest replica is asked next. */
+    LOOKUP_LEADER,  /* The leader is asked next. */
     LOOKUP_ASKED,
-    LOOKUP_DROPPED, /* The registry has had no room for it. That answers one request. */
-    LOOKUP_FLUSHED  /* That answers all requests of the lookup's generation. */
+    LOOKUP_DROPPED, /* The registry had no room for the script. Valid for one request. */
+    LOOKUP_FLUSHED  /* Valid for all requests of the lookup's generation. */
 };
 
 struct lookup {
     struct node_request fetch;
     struct script_sha sha;
-    uint64_t generation; /* In which a front has seen the script. */
+    uint64_t generation; /* The registry generation in which a front end saw the script. */
     uint64_t until_ms;   /* Of a script that is not in the registry. */
     enum lookup_state state;
     bool is_library;

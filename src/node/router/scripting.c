@@ -19,8 +19,8 @@
 #include "node/router/script_texts.h"
 
 #define LOG_TEXT_MAX ((size_t)512)
-/* No script starts once others have taken this part of the time limit, or so long, since the last
- * turn. */
+/* No script starts once scripts have used 1 / TURN_SHARE of the time limit, or TURN_MS, since the
+ * last turn. */
 #define TURN_SHARE 4
 #define TURN_MS    50
 /* For applying pending entries to a speculation. */
@@ -35,7 +35,7 @@ struct scripting {
     struct script_texts *texts; /* Owned. */
     struct list speculations;
     struct script_usage used; /* Since the node last had time for its heartbeats. */
-    bool was_spent;           /* When this turn began. */
+    bool was_spent;           /* The budget was already spent when this turn began. */
 };
 
 /* The context of an evaluation's host. */
@@ -237,7 +237,7 @@ static void log_line(void *context, int level, struct bytes text)
     }
 }
 
-/* What does not depend on a shard. `keyspace` may be NULL. */
+/* The parts of a host that do not depend on a shard. `keyspace` may be NULL. */
 static struct evaluation_host host_in(struct asking *asking,
                                       const struct cluster_keyspace *keyspace)
 {
@@ -285,7 +285,7 @@ static struct evaluation_host host_of(struct asking *asking, const struct reques
 
 /* ---- requests ---- */
 
-/* False after refusing it. */
+/* Returns false after refusing a script that does not compile. */
 static bool compiles(struct router *router, struct node_request *request)
 {
     struct script_usage usage = {0};
@@ -461,7 +461,7 @@ static int speculate(struct router *router,
     return err;
 }
 
-/* NULL when a replica could not decode it. */
+/* Returns NULL if a replica could not decode the entry. */
 static struct payload *encode_entry(struct node_context *ctx, const struct request *entry)
 {
     if (!request_is_well_formed(entry, ctx->args)) {

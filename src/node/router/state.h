@@ -26,7 +26,7 @@ struct peer_path {
     node_id via;             /* The node that relays them; NODE_NONE = they go directly. */
     node_id waits_via;       /* The path of the peer's last PEER_WAIT, which the answers take. */
     uint32_t next_relay;     /* Place among the peers of the next node to be tried. */
-    bool is_wanted;          /* It is probed at the next look. */
+    bool is_wanted;          /* The next forward_check_tick probes the path. */
     uint64_t asked_at_ms;    /* First probe since the last answer; 0 = none is unanswered. */
     uint64_t works_until_ms; /* The last answer counts until then. */
 };
@@ -36,7 +36,7 @@ struct router_peer {
     struct peer_path path;
 };
 
-/* Of a shard, with or without a replica here. */
+/* The router's state of a shard, with or without a local replica. */
 struct router_shard {
     struct list parked;       /* Requests that wait for a leader. */
     struct list forwarded;    /* Requests sent to another node. */
@@ -56,9 +56,9 @@ struct router_replica {
     raft_index handover_index; /* Of the last entry proposed here that moves keys. */
     uint64_t tick_at_ms;       /* No entry that only advances shard time is proposed before. */
     uint64_t read_at_ms;       /* Of the last read that could use a lease. */
-    bool missed_lease;         /* Reads may be waiting for a round that a lease would do for. */
-    /* The leader was at `confirmed_time` when the keyspace had last been changed in the map version
-     * `confirmed_for`: keys that came from other shards until then are there (causality.c). */
+    bool missed_lease;         /* Reads that a lease could serve may be in `reading`. */
+    /* The leader reported `confirmed_time` under keyspace version `confirmed_for`. A replica at
+     * that time has all keys that moved here up to that version (causality.c). */
     uint64_t confirmed_for;
     hlc_time confirmed_time;
 };

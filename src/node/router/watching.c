@@ -1,4 +1,4 @@
-/* Answers those who watch keys, from the changes that replicas and copies remember. */
+/* Serves change feeds from the recent changes that replicas of either engine remember. */
 #include "node/router/watching.h"
 
 #include "node/context/change_page.h"
@@ -67,7 +67,7 @@ static void answer(struct router *router,
     buf_deinit(&reply);
 }
 
-/* Who hears of a write and then reads the key must find it, whichever copy answers. */
+/* A client that is told of a write must find it in a later read, whichever replica answers. */
 static void depend_on(const struct router *router,
                       struct node_request *request,
                       struct bytes events)
@@ -91,7 +91,7 @@ void changes_read(struct router *router,
     const raft_index applied = replica->machine.meta.applied_index;
     changes_skip_to(replica->groups, changes, applied);
     if ((raft_index)asked->a > applied && asked->b == CHANGES_WAIT) {
-        /* Also when another replica was further: this one will get there. */
+        /* Also waits if the cursor is from a replica that is ahead. */
         request->due_ms = 0;
         request_wait(request, REQUEST_DUE, &replica->requests->due_reads);
         return;

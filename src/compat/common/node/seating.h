@@ -33,8 +33,8 @@
 /* One wish under way. The caller owns it, zeroed, and keeps it until `done` or node_seat_cancel. */
 struct seating {
     struct cluster_name keyspace;
-    uint16_t
-        shard_count; /* Up to SEATING_SHARDS_MAX; 0 = only wait until the others have the map. */
+    /* Up to SEATING_SHARDS_MAX; 0 = only wait until the others have the map. */
+    uint16_t shard_count;
     /* By index: at least one node each, none twice in a shard. */
     struct cluster_members shards[SEATING_SHARDS_MAX];
     uint8_t labels[SEATING_SHARDS_MAX]; /* By index, if the placement is rendezvous. */

@@ -1,4 +1,4 @@
-/* The state of the health subsystem. */
+/* The state of control/health. */
 #ifndef Q_NODE_CONTROL_HEALTH_PRIVATE_H
 #define Q_NODE_CONTROL_HEALTH_PRIVATE_H
 

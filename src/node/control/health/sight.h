@@ -47,7 +47,7 @@ bool node_shard_requests(const struct control *control,
                          uint64_t *out_count);
 /* The peer was out of reach, as far as this node can tell: it has not been asleep itself. */
 bool sight_was_away(const struct control *control, const struct peer *peer);
-/* The state of this subsystem. */
+/* Allocate and free control->health. */
 void health_init(struct control *control);
 void health_deinit(struct control *control);
 

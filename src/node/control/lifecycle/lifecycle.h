@@ -17,7 +17,7 @@ void groups_follow_map(struct control *control);
 void groups_forget_guess(struct control *control);
 /* Peers and routes of the first map this node has; groups_start has yet to come. */
 void groups_take_map(struct control *control);
-/* The state of this subsystem. lifecycle_deinit stops the replicas. */
+/* Allocate and free control->lifecycle. lifecycle_deinit stops the replicas. */
 void lifecycle_init(struct control *control);
 void lifecycle_deinit(struct control *control);
 /* Starts the replicas, and copies, that this node should have, from what was recovered. */

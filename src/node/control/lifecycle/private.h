@@ -1,4 +1,4 @@
-/* The state of the lifecycle subsystem, and what only its files call. */
+/* The state of control/lifecycle, and what only its files call. */
 #ifndef Q_NODE_CONTROL_LIFECYCLE_PRIVATE_H
 #define Q_NODE_CONTROL_LIFECYCLE_PRIVATE_H
 

@@ -1,4 +1,4 @@
-/* The state of the map subsystem, and what only its files call. */
+/* The state of control/map, and what only its files call. */
 #ifndef Q_NODE_CONTROL_MAP_PRIVATE_H
 #define Q_NODE_CONTROL_MAP_PRIVATE_H
 

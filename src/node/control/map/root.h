@@ -14,7 +14,7 @@
 void root_turn(struct control *control);
 /* The view has become newer: it is stored, and lived by. */
 void root_map_is_newer(struct control *control);
-/* The state of this subsystem. */
+/* Allocate and free control->metadata. */
 void metadata_init(struct control *control);
 void metadata_deinit(struct control *control);
 

@@ -1,4 +1,4 @@
-/* The life cycle of the membership subsystem. */
+/* Allocates and frees control->membership, and reports its status. */
 #include "node/control/membership/membership.h"
 
 #include "base/os/heap.h"

@@ -1,4 +1,4 @@
-/* The state of the membership subsystem. */
+/* The state of control/membership. */
 #ifndef Q_NODE_CONTROL_MEMBERSHIP_PRIVATE_H
 #define Q_NODE_CONTROL_MEMBERSHIP_PRIVATE_H
 

@@ -18,7 +18,7 @@ struct planning;
 void planning_turn(struct control *control);
 uint64_t planning_deadline(const struct control *control);
 void planning_stop(struct control *control);
-/* The state of this subsystem. */
+/* Allocate and free control->rebalance. */
 void rebalance_init(struct control *control);
 void rebalance_deinit(struct control *control);
 
@@ -26,8 +26,8 @@ void rebalance_deinit(struct control *control);
 struct node_move_status {
     size_t moving;    /* Groups that have a target they have not reached. */
     size_t misplaced; /* Replicas on nodes that are to be empty, and those that are missing. */
-    size_t
-        planned; /* Targets that would be set next: 0 and 0 moving = all is where it should be. */
+    /* Targets that would be set next: 0 and 0 moving = all is where it should be. */
+    size_t planned;
 };
 
 /* As this node knows it. Takes some milliseconds in a very large cluster. */

@@ -1,4 +1,4 @@
-/* The state of the rebalance subsystem. */
+/* The state of control/rebalance. */
 #ifndef Q_NODE_CONTROL_REBALANCE_PRIVATE_H
 #define Q_NODE_CONTROL_REBALANCE_PRIVATE_H
 
