@@ -100,16 +100,6 @@ static void propose(struct router *router, struct replica *replica, struct node_
 
 /* ---- choosing the node ---- */
 
-/* Whether the map assigns the replica to this node. A replica that was removed from its group gets
- * no more messages, so the leader that it knows may be stale. */
-static bool is_member(const struct node_context *ctx, const struct replica *replica)
-{
-    const struct cluster_shard *shard =
-        replica != NULL ? cluster_map_shard(ctx->view.map, replica->group) : NULL;
-    return shard != NULL && (cluster_members_have(&shard->replicas, ctx->self) ||
-                             cluster_members_have(&shard->target, ctx->self));
-}
-
 /* The last known leader, unless it has stopped answering. */
 static node_id hint_of(const struct router *router, const struct route *route)
 {
@@ -147,7 +137,8 @@ static void forward_to_leader(struct router *router,
                               struct node_request *request)
 {
     const struct replica *replica = route->replica;
-    const bool knows = replica != NULL && is_member(router->ctx, replica);
+    /* A replica that was removed from its group gets no messages, so its leader may be stale. */
+    const bool knows = replica != NULL && groups_wants_replica(router->ctx, route->group);
     const node_id known = knows ? replica->raft.leader : NODE_NONE;
     node_id leader = known != NODE_NONE ? known : hint_of(router, route);
     if (!knows && leader == NODE_NONE && router->ctx->booted) {
