@@ -8,8 +8,8 @@
  *                which is that node from now on
  *   JOIN_ANSWER  nonce u64, text u16 size + bytes: why it is not let in, and what to do
  *   WHO          address u16 size + bytes: of a member; whoever waits to be invited asks it to
- * join. From cluster version 2 on an alias may follow: the address that the member has dialled,
- * which JOIN gives back
+ *                join. From cluster version 2 on an alias may follow: the address that the member
+ *                has dialled, which JOIN gives back
  */
 #ifndef Q_NODE_LINKS_JOIN_MESSAGE_H
 #define Q_NODE_LINKS_JOIN_MESSAGE_H
