@@ -125,7 +125,7 @@ int cross_shard_lock(struct machine *machine, const struct request *request, str
         }
     }
     if (owner->state != LOCK_HELD || head.round < owner->head.round) {
-        return answer_wait(reply, ahead, lock_owner_waits_for_shard(machine, owner));
+        return answer_queued(reply, ahead, lock_owner_waits_for_shard(machine, owner));
     }
     return answer_rows(machine, request, owner->stamp, reply);
 }

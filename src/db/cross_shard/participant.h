@@ -14,7 +14,7 @@ void answer_end(struct buf *reply, size_t start);
 /* An answer with one number of that width; 0 = with none. Returns Q_OK. */
 int answer_with(struct buf *reply, enum shard_answer answer, uint64_t number, size_t width);
 /* Answers ANSWER_WAIT. Returns Q_OK. */
-int answer_wait(struct buf *reply, uint32_t ahead, bool is_shard_locked);
+int answer_queued(struct buf *reply, uint32_t ahead, bool is_shard_locked);
 /* Answers ANSWER_MOVED. Returns Q_OK. */
 int answer_moved(const struct machine *machine, struct buf *reply);
 /* Whether all keys of a sound list are here, and none is frozen. */

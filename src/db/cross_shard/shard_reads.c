@@ -60,7 +60,7 @@ int answer_with(struct buf *reply, enum shard_answer answer, uint64_t number, si
     return Q_OK;
 }
 
-int answer_wait(struct buf *reply, uint32_t ahead, bool is_shard_locked)
+int answer_queued(struct buf *reply, uint32_t ahead, bool is_shard_locked)
 {
     const size_t start = answer_begin(reply, ANSWER_WAIT);
     buf_append_uint(reply, ahead, 4);
@@ -321,7 +321,7 @@ int cross_shard_read_keys(struct machine *machine, const struct request *request
     }
     for (struct reader r = reader_of(keys); machine->has_locks && reader_left(&r) > 0;) {
         if (locks_hold_key(machine, read_sized(&r))) {
-            return answer_wait(reply, 0, locks_hold_shard(machine));
+            return answer_queued(reply, 0, locks_hold_shard(machine));
         }
     }
     return answer_rows(machine, request, 0, reply);
