@@ -404,6 +404,13 @@ static bool names_a_file(const char *error)
     return false;
 }
 
+/* VERSION is a number without a checksum, so a flipped bit can make it that of a later release. */
+static bool is_version_flipped(const struct host *host, int err, const char *error)
+{
+    return host->damage.done == DAMAGE_ROT && err == Q_EINVAL &&
+           strstr(error, "data directory has format version") != NULL;
+}
+
 bool damage_start_failed(struct host *host, int err, const char *error)
 {
     switch (host->damage.done) {
@@ -419,7 +426,7 @@ bool damage_start_failed(struct host *host, int err, const char *error)
     case DAMAGE_MISDIRECT:
     case DAMAGE_FILES:
     case DAMAGE_ENGINE:
-        if (err != Q_ECORRUPT || !names_a_file(error)) {
+        if ((err != Q_ECORRUPT || !names_a_file(error)) && !is_version_flipped(host, err, error)) {
             return false;
         }
         condemn(host);
