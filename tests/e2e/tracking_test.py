@@ -111,6 +111,26 @@ def beside_redis():
     redis.kill()
 
 
+@case("NOLOOP leaves out a client's own writes across shards, and no write of another client")
+def own_across_shards():
+    own = ["MSET a 1 b 1 c 1", "RENAME a b", "MULTI", "DEL b", "RPUSH a 1", "INCR c", "EXEC",
+           "BLMOVE a b LEFT LEFT 1", "DEL a b c"]
+    with Dev(3, options=["--", "--shards", 4]) as sharded:
+        for node, mode in ((1, []), (2, []), (3, ["BCAST"])):
+            with Client(sharded.standalone(node)) as client, Client(sharded.standalone(1)) as other:
+                client.ok("CLIENT", "TRACKING", "on", "NOLOOP", *mode)
+                client.ok("MGET", "a", "b", "c")
+                client.pushes.clear()
+                for line in own:
+                    client.ok(*line.split())
+                client.ok("PING")
+                equal(client.pushes, [], f"at node {node}")
+                other.ok("MSET", "a", 2, "b", 2)
+                keys = client.invalidated()
+                keys += client.invalidated() if len(keys) == 1 else []
+                equal(sorted(keys), [b"a", b"b"])
+
+
 @case("every node reports writes through any other, expiry and FLUSHDB, and its own writes at once")
 def across_nodes():
     for node in cluster.all_nodes():

@@ -50,8 +50,9 @@ struct registration;
 /* Of a slot. */
 struct tracked_request {
     struct slot *slot;
-    struct list link; /* In followed->writes while the reply is held; else empty. */
-    uint64_t pass;    /* That it is held for. */
+    struct list link;  /* In followed->writes while the reply is held; else empty. */
+    uint64_t pass;     /* That it is held for. */
+    struct buf stamps; /* Owned; of a write across shards: pairs of shard u32 and version u64. */
     bool writes;
     bool is_error;
     bool is_cacheable;
@@ -127,7 +128,8 @@ struct followed *followed_find(const struct tracking *tracking, keyspace_id keys
 bool followed_need_all(struct tracking *tracking);
 void followed_turn(struct tracking *tracking, uint64_t now_ms);
 void followed_free_all(struct tracking *tracking);
-/* Whether the change is of one of the tracker's own writes. False if its reply has not come yet. */
+/* Whether the change is of one of the tracker's own writes. A write within one shard is
+ * recognised only once its reply has come. */
 bool followed_is_own(const struct followed *followed,
                      const struct tracker *tracker,
                      const struct change_event *change);

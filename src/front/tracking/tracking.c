@@ -91,6 +91,15 @@ void tracking_begin_command(const struct call *call)
 
 /* ---- requests ---- */
 
+static void on_stamped(struct node_request *request, group_id shard, hlc_time version)
+{
+    const struct slot *slot = request->owner;
+    if (slot->tracked != NULL) {
+        buf_append_uint(&slot->tracked->stamps, shard, 4);
+        buf_append_uint(&slot->tracked->stamps, version, 8);
+    }
+}
+
 void tracking_submit(struct slot *slot, const struct call *call)
 {
     struct tracker *tracker = slot->resp->tracker;
@@ -116,6 +125,7 @@ void tracking_submit(struct slot *slot, const struct call *call)
     }
     key_list_clear(&tracker->read_keys);
     slot->tracked = request;
+    slot->node_request.stamped = writes && tracker->skips_own ? on_stamped : NULL;
 }
 
 void tracking_answered(struct slot *slot, bool is_error)
@@ -167,6 +177,7 @@ static void end_request(struct slot *slot, uint64_t version)
     for (size_t i = 0; i < request->count; i++) {
         registration_end_read(request->registrations[i], version, request->is_cacheable);
     }
+    buf_deinit(&request->stamps);
     heap_free(request);
     slot->tracked = NULL;
 }

@@ -23,20 +23,35 @@ static uint64_t now_of(const struct front *front)
 
 /* ---- changes ---- */
 
+/* Shards have clocks of their own, so a version names a write only together with its shard. */
+static bool has_written(const struct slot *slot, group_id shard, struct dot version)
+{
+    for (struct reader r = reader_of(buf_bytes(&slot->tracked->stamps)); reader_left(&r) > 0;) {
+        const group_id stamped = read_u32(&r);
+        if (read_u64(&r) == version.hlc && stamped == shard) {
+            return true;
+        }
+    }
+    const struct node_request *request = &slot->node_request;
+    return slot->is_done && request->group == shard && dot_compare(request->version, version) == 0;
+}
+
 bool followed_is_own(const struct followed *followed,
                      const struct tracker *tracker,
                      const struct change_event *change)
 {
     const struct resp_session *resp = tracker->resp;
-    for (size_t i = 0; tracker->last_write != NULL && i < resp->slot_count; i++) {
+    /* What a transaction finds expired is removed under its version. */
+    if (resp->slot_count == 0 || bytes_equal_word(change->name, "EXPIRED") ||
+        bytes_equal_word(change->name, "HEXPIRED")) {
+        return false;
+    }
+    const group_id shard =
+        node_group_of_key(followed->feed.front->node->ctx, followed->feed.keyspace, change->key);
+    for (size_t i = 0; i < resp->slot_count; i++) {
         const struct slot *slot = slot_at(resp, i);
-        const struct node_request *request = &slot->node_request;
-        /* Shards have clocks of their own, whose times may be equal. */
-        if (slot->is_done && slot->tracked != NULL && slot->tracked->writes &&
-            request->version.hlc == change->version.hlc &&
-            request->version.origin == change->version.origin &&
-            request->group == node_group_of_key(followed->feed.front->node->ctx,
-                                                followed->feed.keyspace, change->key)) {
+        if (slot->tracked != NULL && slot->tracked->writes &&
+            has_written(slot, shard, change->version)) {
             return true;
         }
     }

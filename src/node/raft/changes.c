@@ -173,7 +173,8 @@ void changes_note(struct replica *replica, raft_index index)
 static const char *change_name(enum op op, bool is_gone)
 {
     if (is_gone) {
-        return op == OP_TICK ? "expired" : op == OP_RENAME ? "rename_from" : "del";
+        const bool has_expired = op == OP_TICK || op_has(op, COMMAND_LOCKS);
+        return has_expired ? "expired" : op == OP_RENAME ? "rename_from" : "del";
     }
     return op_infos[op].event != NULL ? op_infos[op].event : "changed";
 }

@@ -37,6 +37,9 @@ struct node_request {
     /* In: called at most once, when a blocking command starts to wait; it may call router_unblock.
      * NULL = the command never waits, as in a transaction. */
     void (*blocked)(struct node_request *request);
+    /* In, may be NULL: a transaction across shards names the version of its writes in each shard,
+     * before they can appear in a change feed. Another attempt names new ones. */
+    void (*stamped)(struct node_request *request, group_id shard, hlc_time version);
 
     /* Private to the node from here. */
     struct list link;          /* In the list of its state. */

@@ -129,6 +129,12 @@ bool router_unblock(struct router *router, struct node_request *request, struct 
 
 static void on_step(struct node_request *step, struct bytes reply);
 
+static void on_stamped(struct node_request *step, group_id shard, hlc_time version)
+{
+    const struct waiter *waiter = step->owner;
+    waiter->request->stamped(waiter->request, shard, version);
+}
+
 static void send_step(struct waiter *waiter, enum waiter_state state, struct request request)
 {
     router_cancel(waiter->router, &waiter->step);
@@ -136,6 +142,7 @@ static void send_step(struct waiter *waiter, enum waiter_state state, struct req
     waiter->step = (struct node_request){
         .request = request, .done = on_step, .owner = waiter, .token = waiter->request->token};
     waiter->step.pipeline = waiter->parent == NULL ? waiter->request->pipeline : NULL;
+    waiter->step.stamped = waiter->request->stamped != NULL ? on_stamped : NULL;
     router_submit(waiter->router, &waiter->step);
 }
 

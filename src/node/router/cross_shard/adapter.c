@@ -405,6 +405,12 @@ static uint32_t transaction_paused(void *router, void *owner)
     return request->extended_ms - before_ms;
 }
 
+static void transaction_stamped(void *owner, group_id shard, hlc_time version)
+{
+    struct node_request *request = owner;
+    request->stamped(request, shard, version);
+}
+
 static void cancel_transaction(void *coordinator, struct node_request *request)
 {
     coordinator_cancel(coordinator, request);
@@ -435,6 +441,7 @@ void cross_shard_take(struct cross_shard *cross_shard, struct node_request *requ
                           .token = request->token,
                           .done = transaction_done,
                           .paused = transaction_paused,
+                          .stamped = request->stamped != NULL ? transaction_stamped : NULL,
                           .owner = request});
     request_unlink(router, request);
     request_scatter(request, cross_shard->coordinator, cancel_transaction);

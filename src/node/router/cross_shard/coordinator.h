@@ -42,6 +42,8 @@ struct transaction_order {
     /* It waits behind a lock on a whole shard. Returns the ms to add to its deadline. May be NULL.
      */
     uint32_t (*paused)(void *context, void *owner);
+    /* Called for each shard before DECIDE, with the version of the writes there. May be NULL. */
+    void (*stamped)(void *owner, group_id shard, hlc_time version);
     void *owner;
 };
 

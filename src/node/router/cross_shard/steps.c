@@ -206,6 +206,16 @@ static void decide(struct coordination *transaction)
     coordination_wait(transaction, PHASE_DECIDING, 0);
 }
 
+static void announce_stamps(const struct coordination *transaction)
+{
+    const struct transaction_order *order = &transaction->order;
+    const bool is_wanted = order->done != NULL && order->stamped != NULL;
+    for (size_t i = 0; is_wanted && i < transaction->workspace.shard_count; i++) {
+        const struct workspace_shard *shard = transaction->workspace.shards[i];
+        order->stamped(order->owner, shard->group, shard->state.stamp);
+    }
+}
+
 static void call_each(struct coordination *transaction,
                       void (*call)(struct coordination *, struct workspace_shard *),
                       enum phase phase)
@@ -221,6 +231,7 @@ static void act_on(struct coordination *transaction, enum run_result result)
     switch (result) {
     case RUN_COMPLETE:
         if (transaction->takes_locks) {
+            announce_stamps(transaction);
             decide(transaction);
         } else {
             call_each(transaction, call_to_validate, PHASE_VALIDATING);
