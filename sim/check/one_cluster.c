@@ -77,6 +77,18 @@ static bool is_heard(const struct ward *ward, node_id from, node_id to)
            place->delayed_until_ms[to] <= ward->now_ms;
 }
 
+static bool lists_address(const struct node *node, const char *address, bool counts_removing)
+{
+    const struct cluster_map *map = node_map(node->ctx);
+    for (size_t i = 0; i < map->node_count; i++) {
+        if ((counts_removing || map->nodes[i].state != CLUSTER_NODE_REMOVING) &&
+            strcmp(map->nodes[i].peer.text, address) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool claims(const struct ward *ward, node_id from, node_id to, uint64_t cluster_id)
 {
     const struct node *claimant = ward_node(ward, from);
@@ -86,13 +98,9 @@ static bool claims(const struct ward *ward, node_id from, node_id to, uint64_t c
         return false;
     }
     const struct node *node = ward_node(ward, to);
-    const struct cluster_map *map = node_map(claimant->ctx);
-    bool is_member = false;
-    for (size_t i = 0; i < map->node_count; i++) {
-        is_member = is_member || (map->nodes[i].state != CLUSTER_NODE_REMOVING &&
-                                  strcmp(map->nodes[i].peer.text, ward->places[to].address) == 0);
-    }
-    return is_member && cluster_map_node_by_nonce(map, node_origin(node->control).nonce) == NULL;
+    const struct cluster_map *map = node_map(claimant);
+    return lists_address(claimant, ward->places[to].address, true) &&
+           cluster_map_node_by_nonce(map, node_origin(node->control).nonce) == NULL;
 }
 
 static bool reports(const struct node *node, uint64_t cluster_id)
@@ -132,7 +140,8 @@ static void check_claim(struct one_cluster *checker,
                          "the node at %u has founded a second cluster, although the node at %u "
                          "could reach it and counts it as a member",
                          to, from);
-    } else if (ward->now_ms >= since_ms + NOTICE_MS &&
+    } else if (lists_address(claimant, ward->places[to].address, false) &&
+               ward->now_ms >= since_ms + NOTICE_MS &&
                ward->now_ms >= process->member_since_ms + NOTICE_MS &&
                (!node_refuses_writes(node->ctx) || !reports(node, other->id) ||
                 !reports(claimant, own->id))) {

@@ -175,7 +175,7 @@ def late_member():
         equal(settled(cluster.resp(1), "GET", "k"), b"newer")
 
 
-@case("doctor reports a cluster that dials the address of a member that it is removing",
+@case("an emptied founder that is being removed founds nothing in reach of its cluster",
       long_only=True)
 def removing_member():
     with Grown() as cluster:
@@ -189,8 +189,14 @@ def removing_member():
                                 "--no-wait")[0] == 0, SETTLE_S, "the removal begins")
         wait_until(lambda: all(b"removing" in http_get(cluster.http(node), "/v1/cluster")[2]
                                for node in (2, 3)), SETTLE_S, "both members know of it")
-        cluster.start(1)
+        process = cluster.start(1)
+        wait_until(lambda: "no new one is founded" in process.stderr(),
+                   SETTLE_S, "node 1 says why it waits")
+        expect("cluster_formed" not in process.stderr(), process.stderr)
+        # Out of their reach it does. That is reported, and stops no writes.
+        cluster.signal_joiners(signal.SIGSTOP)
         cluster.wait_ready([1])
+        cluster.signal_joiners(signal.SIGCONT)
         wait_until(lambda: cluster.status(1)["foreign_clusters"], SETTLE_S, "node 1 reports it")
         expect_wrong(cluster, 1, f"cluster {old}")
         equal(settled(cluster.resp(1), "SET", "k", "new"), "OK")

@@ -141,7 +141,7 @@ static void send_to_peer(struct control *control, node_id to, bool is_answer)
     if (out == NULL) {
         return;
     }
-    /* The address of a member that is being removed is free for other uses. */
+    /* A member that is being removed must not rejoin, or stop another cluster's writes. */
     const uint64_t nonce = member->state == CLUSTER_NODE_REMOVING ? 0 : member->nonce;
     buf_added(out, write_claim(control, nonce, is_answer, buf_reserve(out, CLAIM_SIZE_MAX)));
     links_send_end(control->links, to);
@@ -327,6 +327,9 @@ void claims_receive(struct control *control, node_id from, uint64_t cluster_id, 
     if (!control->ctx->booted) {
         if (claim.member_nonce != 0) {
             claims_note_claimed(control);
+        } else if (!claim.is_answer && control->membership->has_boot) {
+            /* That cluster is removing its member here. Rejoining would undo the removal. */
+            boot_hold(&control->membership->boot, control->ctx->now_ms);
         }
         /* With its own nonce it is that member, and has only not got the map yet. */
         if (claim.member_nonce != 0 && claim.member_nonce != control->ctx->identity.nonce) {
