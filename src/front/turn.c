@@ -20,13 +20,17 @@ void front_turn(struct front *front)
     swap_turn(front, now_ms);
     transfers_turn(front, now_ms);
     audience_turn(front, now_ms);
-    directory_turn(front->directory);
+    if (front->directory != NULL) {
+        directory_turn(front->directory);
+    }
     notifiers_turn(front);
     failover_turn(front, now_ms);
     pause_turn(front, now_ms);
     resp_functions_turn(front, now_ms);
     tracking_turn(front, now_ms);
-    command_rate_sample(&front->metrics->commands.rate, front->commands_processed, now_ms);
+    if (front->metrics != NULL) {
+        command_rate_sample(&front->metrics->commands.rate, front->commands_processed, now_ms);
+    }
 }
 
 uint64_t front_deadline(const struct front *front)
