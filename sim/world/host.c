@@ -2,12 +2,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/hash.h"
-#include "front/receiver.h"
-#include "front/resp/resp_functions.h"
-#include "front/resp/resp_swap.h"
-#include "front/resp/resp_transfer.h"
-#include "front/resp/swap_gate.h"
-#include "front/tracking/tracking.h"
+#include "front/turn.h"
 #include "node/links/peer_message.h"
 #include "node/raft/groups.h"
 #include "sim/world/draw.h"
@@ -225,18 +220,17 @@ static void start_log_job(struct host *host)
                                                .a = (uint64_t)-err});
 }
 
+static uint64_t next_deadline_us(const struct host *host)
+{
+    const uint64_t node_ms = node_next_deadline(host->node);
+    const uint64_t front_ms = front_deadline(&host->front);
+    return sim_clock_world_us(&host->clock, node_ms < front_ms ? node_ms : front_ms);
+}
+
 static void arm_timer(struct host *host)
 {
     struct world *world = host->world;
-    const uint64_t node_ms = node_next_deadline(host->node);
-    const uint64_t parts_ms[] = {resp_functions_deadline(&host->front),
-                                 tracking_deadline(&host->front), transfers_deadline(&host->front),
-                                 swap_deadline(&host->front)};
-    uint64_t deadline_ms = node_ms;
-    for (size_t i = 0; i < sizeof parts_ms / sizeof parts_ms[0]; i++) {
-        deadline_ms = parts_ms[i] < deadline_ms ? parts_ms[i] : deadline_ms;
-    }
-    uint64_t at_us = sim_clock_world_us(&host->clock, deadline_ms);
+    uint64_t at_us = next_deadline_us(host);
     if (at_us == UINT64_MAX || at_us >= host->timer_at_us) {
         return;
     }
@@ -313,13 +307,7 @@ void host_turn(struct host *host)
                                       : prng_between(&world->prng, 10, 2000) * MILLISECOND);
         return;
     }
-    const uint64_t now_ms = host->front.env->monotonic_ms(host->front.env->context);
-    front_receive_broadcasts(&host->front);
-    swap_gate_turn(&host->front, now_ms);
-    swap_turn(&host->front, now_ms);
-    resp_functions_turn(&host->front, now_ms);
-    transfers_turn(&host->front, now_ms);
-    tracking_turn(&host->front, now_ms);
+    front_turn(&host->front);
     host_follow_links(host);
     damage_look(host);
     if (host->log_wanted) {
@@ -444,8 +432,7 @@ void host_timer(struct host *host, const struct event *event)
         }
     }
     host->timer_at_us = UINT64_MAX;
-    const uint64_t deadline_us = sim_clock_world_us(&host->clock, node_next_deadline(host->node));
-    if (deadline_us > host->world->now_us) {
+    if (next_deadline_us(host) > host->world->now_us) {
         arm_timer(host); /* The deadline has moved since; no turn is due. */
         return;
     }

@@ -1,8 +1,7 @@
 /* How a simulated machine and its process begin, stand still, die and end. */
 #include "base/check.h"
 #include "base/err.h"
-#include "front/resp/resp_swap.h"
-#include "front/resp/resp_transfer.h"
+#include "front/turn.h"
 #include "node/leaderless/pieces.h"
 #include "sim/audit/health.h"
 #include "sim/world/cold_engine.h"
@@ -386,8 +385,7 @@ static void disconnect_clients(struct host *host)
     consumers_disconnect(world, host->id);
     actors_disconnect(world, host->id);
     disconnect_idle(host);
-    swap_stop(&host->front);
-    transfers_stop(&host->front);
+    front_stop(&host->front);
     if (host->front.session_count != 0) {
         violation_report(&world->violation, "bounds", "node %u has %zu sessions without a client",
                          host->id, host->front.session_count);
@@ -468,6 +466,7 @@ void host_deinit(struct host *host)
 {
     disconnect_idle(host);
     if (host->node != NULL) {
+        front_stop(&host->front);
         disk_kill(host->disk);
         sim_engine_power_off(host->engine);
         tear_down(host);
