@@ -147,6 +147,10 @@ void changes_note(struct replica *replica, raft_index index)
     while (machine_next_change(&replica->machine, &at, &written)) {
         /* As a rule a change and its events share a record. */
         const bool is_same_key = has_next && bytes_equal(next.key, written.key);
+        /* A transaction's writes have the stamp of its lock; what its entry purges does not. */
+        const bool is_purged = written.op == OP_TICK || written.op == OP_EXPIRE_FIELDS;
+        change.version.hlc =
+            is_purged ? replica->machine.meta.shard_time : replica->machine.entry_hlc;
         change.op = written.op;
         change.is_gone = written.is_gone;
         change.key = written.key;
