@@ -78,7 +78,8 @@ fi
 # Debian 12 has no Valkey, the peer of the tests for commands that Redis 7.0 lacks. Without it they
 # are skipped.
 valkey=$(dirname "$0")/../build/valkey
-if [[ ($1 == test* || $1 == bench) && ! -x $valkey/bin/valkey-server ]] && command -v micromamba >/dev/null; then
+if [[ ($1 == test* || $1 == bench) && ! -x $valkey/bin/valkey-server ]] &&
+    command -v micromamba >/dev/null; then
     micromamba create -q -y -p "$valkey" -c conda-forge valkey-server=9.1 </dev/null >&2 ||
         printf 'quorate: Valkey could not be installed; tests that need it are skipped\n' >&2
 fi

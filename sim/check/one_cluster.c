@@ -98,7 +98,7 @@ static bool claims(const struct ward *ward, node_id from, node_id to, uint64_t c
         return false;
     }
     const struct node *node = ward_node(ward, to);
-    const struct cluster_map *map = node_map(claimant);
+    const struct cluster_map *map = node_map(claimant->ctx);
     return lists_address(claimant, ward->places[to].address, true) &&
            cluster_map_node_by_nonce(map, node_origin(node->control).nonce) == NULL;
 }
