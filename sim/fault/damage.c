@@ -165,10 +165,12 @@ static bool link_is_whole(const struct world *world, node_id from, node_id to)
 
 static bool is_ready(const struct host *other)
 {
+    /* A write that has failed stops its node when the log job ends. */
+    const bool may_stop = other->log_is_busy && disk_has_failed(other->disk);
     return other->is_condemned ||
-           (other->node != NULL && !host_is_paused(other) && node_takes_part(other->node->groups) &&
-            other->stop.stage == STOP_NONE && other->crashes_left == 0 &&
-            other->starved_until_us <= other->world->now_us &&
+           (other->node != NULL && !may_stop && !host_is_paused(other) &&
+            node_takes_part(other->node->groups) && other->stop.stage == STOP_NONE &&
+            other->crashes_left == 0 && other->starved_until_us <= other->world->now_us &&
             other->hung_until_us <= other->world->now_us && other->damage.watch == WATCH_NOTHING);
 }
 
