@@ -30,7 +30,9 @@ static bool has_room(const struct world *world, const struct cluster_map *map, s
 {
     const size_t databases =
         (world->options.database != 0 ? 1u : 0) + (world->options.swapper ? 2u : 0);
-    return map->next_group + groups + databases <= SIM_GROUPS_MAX;
+    /* The node that is asked may have an old map. */
+    const group_id next = map->next_group > world->group_end ? map->next_group : world->group_end;
+    return next + groups + databases <= SIM_GROUPS_MAX;
 }
 
 static node_id pick_member(struct world *world, const struct cluster_map *map)
