@@ -54,7 +54,7 @@ static void push(struct resp_session *resp, size_t count, struct bytes keys)
     }
     resp_print_text(out, resp->protocol == RESP2 ? CHANNEL : "invalidate");
     print_keys(out, resp->protocol, count, keys);
-    resp->waiting_bytes += write != NULL ? buf_size(out) - before : 0;
+    resp->waiting_bytes += write != NULL && write->is_done ? buf_size(out) - before : 0;
     session_wake(resp->session);
 }
 

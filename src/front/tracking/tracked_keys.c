@@ -157,9 +157,11 @@ void registration_end_read(struct registration *registration, uint64_t version, 
 {
     const bool is_outdated = registration->changed == VERSION_UNKNOWN ||
                              (registration->changed != 0 && registration->changed != version);
-    if (version != 0 && (is_outdated || !is_cacheable)) {
+    /* With BCAST a key is registered only while it is read: a broadcast may overtake the reply. */
+    const bool is_broadcast = registration->tracker->is_broadcast;
+    if (version != 0 && (is_outdated || (!is_cacheable && !is_broadcast))) {
         invalidate_registered(registration);
-    } else if (version != 0) {
+    } else if (version != 0 && !is_broadcast) {
         registration->cached = merge_versions(registration->cached, version);
     }
     if (--registration->read_count == 0) {

@@ -54,9 +54,23 @@ bool tracking_holds_command(const struct call *call)
            !followed_need(front->tracking, keyspace)->is_started;
 }
 
-static bool add_key(void *list, struct bytes key)
+static bool has_prefix_of(const struct tracker *tracker, struct bytes key)
 {
-    key_list_add(list, key);
+    for (struct reader r = reader_of(buf_bytes(&tracker->prefixes.keys)); reader_left(&r) > 0;) {
+        const struct bytes prefix = read_sized(&r);
+        if (key.size >= prefix.size && bytes_equal(bytes_of(key.data, prefix.size), prefix)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool add_key(void *context, struct bytes key)
+{
+    struct tracker *tracker = context;
+    if (!tracker->is_broadcast || has_prefix_of(tracker, key)) {
+        key_list_add(&tracker->read_keys, key);
+    }
     return true;
 }
 
@@ -66,8 +80,7 @@ static bool is_tracked_read(const struct tracker *tracker, const struct call *ca
     const bool reads =
         (command->flags & COMMAND_READONLY) != 0 || strcmp(command->group, "scripting") == 0;
     const bool is_wanted = tracker->is_opt_in ? tracker->has_caching : !tracker->has_caching;
-    return is_wanted && !tracker->is_broadcast && command_takes_options(command) && reads &&
-           command->op != OP_VERSIONS &&
+    return is_wanted && command_takes_options(command) && reads && command->op != OP_VERSIONS &&
            call->arg_count >= (size_t)(command->arity < 0 ? -command->arity : command->arity) &&
            !call_may_wait(call);
 }
@@ -81,8 +94,7 @@ void tracking_begin_command(const struct call *call)
         key_list_clear(&tracker->read_keys);
     }
     if (is_tracked_read(tracker, call)) {
-        (void)command_each_key(call->command, call->args, call->arg_count, add_key,
-                               &tracker->read_keys);
+        (void)command_each_key(call->command, call->args, call->arg_count, add_key, tracker);
     }
     const bool goes_on = transaction->is_open ? id != CMD_EXEC && id != CMD_DISCARD
                                               : id == CMD_MULTI || id == CMD_CLIENT;
@@ -128,6 +140,14 @@ void tracking_submit(struct slot *slot, const struct call *call)
     slot->node_request.stamped = writes && tracker->skips_own ? on_stamped : NULL;
 }
 
+static void end_reads(struct tracked_request *request, uint64_t version)
+{
+    for (size_t i = 0; i < request->count; i++) {
+        registration_end_read(request->registrations[i], version, request->is_cacheable);
+    }
+    request->count = 0;
+}
+
 void tracking_answered(struct slot *slot, bool is_error)
 {
     struct resp_session *resp = slot->resp;
@@ -142,6 +162,9 @@ void tracking_answered(struct slot *slot, bool is_error)
     list_append(&followed->writes, &request->link);
     token_merge(&followed->writes_past, slot->node_request.token);
     resp->tracker->last_write = slot;
+    if (resp->tracker->is_broadcast && slot == slot_at(resp, 0)) {
+        end_reads(request, VERSION_UNKNOWN); /* Broadcasts follow this reply from now on. */
+    }
     resp->in_flight++;
     tracking->has_work = true;
 }
@@ -174,9 +197,7 @@ static void end_request(struct slot *slot, uint64_t version)
     struct tracker *tracker = slot->resp->tracker;
     tracker->last_write = tracker->last_write != slot ? tracker->last_write : NULL;
     stop_holding(request);
-    for (size_t i = 0; i < request->count; i++) {
-        registration_end_read(request->registrations[i], version, request->is_cacheable);
-    }
+    end_reads(request, version);
     buf_deinit(&request->stamps);
     heap_free(request);
     slot->tracked = NULL;

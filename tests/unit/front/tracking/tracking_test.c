@@ -1,0 +1,100 @@
+/* The order of replies and invalidations, for a client of a follower. */
+#include "front/session.h"
+#include "front/turn.h"
+#include "unit/node/router/caller.h"
+
+#define INVALIDATION ">2\r\n$10\r\ninvalidate\r\n*1\r\n$1\r\nk\r\n"
+#define OLD_VALUE    "$3\r\nold\r\n"
+
+static struct world world;
+static struct front front;
+static struct session *client;
+
+static void ignore_wake(void *context, struct session *session)
+{
+    (void)context;
+    (void)session;
+}
+
+static void run_for(int ms)
+{
+    for (int i = 0; i < ms; i++) {
+        world_step(&world);
+        front_turn(&front);
+        session_resume(client);
+    }
+}
+
+/* Discards the output so far. */
+static void send_text(const char *text)
+{
+    const struct bytes input = bytes_of_text(text);
+    buf_clear(session_output(client));
+    memcpy(session_input_reserve(client, input.size), input.data, input.size);
+    session_input_added(client, input.size);
+}
+
+static bool has_output(const char *text)
+{
+    return bytes_equal(buf_bytes(session_output(client)), bytes_of_text(text));
+}
+
+static enum world_verdict delay_replies(struct world *of, const struct world_message *message)
+{
+    if (world_message_type(message) == PEER_FORWARD_REPLY) {
+        world_post(of, message, of->now_ms + 200);
+        return WORLD_DROP;
+    }
+    return world_message_finds_losses(message) ? WORLD_DROP : WORLD_PASS;
+}
+
+/* The key "k" is overwritten while the reply to the client's read of it is on its way. */
+static bool overtaken_read_gives(const char *tracking, const char *wanted)
+{
+    const node_id leader = open_one_shard(&world, 3);
+    REQUIRE(node_says(&world, leader, "SET k old", "OK"));
+    world_run_for(&world, 200);
+    struct world_place *place = &world.places[node_beside(&world, leader, true)];
+    front = (struct front){.node = place->node,
+                           .env = &place->env,
+                           .value_size_max = VALUE_SIZE_DEFAULT,
+                           .next_session_id = 1};
+    client = session_new(&front, SESSION_RESP, "127.0.0.1:1", ignore_wake, NULL);
+    send_text("HELLO 3\r\n");
+    send_text(tracking);
+    run_for(100);
+    send_text("GET k\r\n");
+    run_for(100);
+    REQUIRE(has_output(OLD_VALUE));
+
+    world.judge = delay_replies;
+    send_text("GET k\r\n");
+    run_for(10);
+    REQUIRE(node_says(&world, leader, "SET k new", "OK"));
+    run_for(400);
+    const bool is_wanted = has_output(wanted);
+    session_free(client);
+    front_stop(&front);
+    world_close(&world);
+    return is_wanted;
+}
+
+TEST(a_reply_that_its_invalidation_overtook_is_invalidated_again)
+{
+    EXPECT(overtaken_read_gives("CLIENT TRACKING ON\r\n", INVALIDATION OLD_VALUE INVALIDATION));
+}
+
+TEST(a_reply_that_a_broadcast_overtook_is_invalidated_again)
+{
+    EXPECT(
+        overtaken_read_gives("CLIENT TRACKING ON BCAST\r\n", INVALIDATION OLD_VALUE INVALIDATION));
+}
+
+TEST(a_key_outside_the_prefixes_is_not_invalidated)
+{
+    EXPECT(overtaken_read_gives("CLIENT TRACKING ON BCAST PREFIX other\r\n", OLD_VALUE));
+}
+
+TEST_MAIN(CASE(a_reply_that_its_invalidation_overtook_is_invalidated_again),
+          CASE(a_reply_that_a_broadcast_overtook_is_invalidated_again),
+          CASE(a_key_outside_the_prefixes_is_not_invalidated))
