@@ -4,6 +4,8 @@
 
 #define CHANGES 12
 #define CALLS   24
+/* Longer than a lease on the catalog lasts with the slowest clock. */
+#define LEASE_US (250 * MILLISECOND)
 
 /* ---- changes ---- */
 
@@ -66,7 +68,12 @@ static bool may_be_seen(const struct functions *functions, uint32_t number)
 static void hear_call(struct actor *actor, uint32_t at, const struct resp_reply *reply)
 {
     (void)at;
-    const struct functions *functions = &actor->world->functions;
+    struct functions *functions = &actor->world->functions;
+    /* The lease assumes that no monotonic clock stops (docs/decisions/0101). */
+    const uint64_t resumed_us = actor->world->hosts[actor->connection.host].clock.resumed_us;
+    if (resumed_us != 0 && actor->sent_us < resumed_us + LEASE_US) {
+        functions->expected = 0;
+    }
     const bool is_missing = resp_is_error(reply, "ERR Function not found");
     if (!is_missing && reply->kind != RESP_INTEGER) {
         if (!resp_is_refusal(reply) && !resp_is_error(reply, "OUTCOMEUNKNOWN ")) {

@@ -39,6 +39,7 @@ void sim_clock_suspend(struct sim_clock *clock, uint64_t now_us, uint64_t until_
     Q_CHECK(until_us >= now_us);
     clock->boot_us = monotonic_us(clock, now_us);
     clock->origin_us = until_us;
+    clock->resumed_us = until_us;
 }
 
 uint64_t sim_clock_wall_ms(const struct sim_clock *clock, struct prng *prng, uint64_t now_us)

@@ -11,8 +11,9 @@
 #include "base/prng.h"
 
 struct sim_clock {
-    uint64_t boot_us;   /* Monotonic reading at `origin_us` and before. */
-    uint64_t origin_us; /* World time of boot, or of what last changed the clock. */
+    uint64_t boot_us;    /* Monotonic reading at `origin_us` and before. */
+    uint64_t origin_us;  /* World time of boot, or of what last changed the clock. */
+    uint64_t resumed_us; /* World time at which its last suspension ends; 0 = there was none. */
     int32_t drift_ppm;
     int64_t wall_offset_ms;
     int64_t wall_hour_ms;    /* An hour on or off, for a while. */
