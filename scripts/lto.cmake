@@ -8,7 +8,8 @@ option(QUORATE_LTO "optimise the request path of quorate at link time (gcc, rele
 if(QUORATE_LTO AND CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_BUILD_TYPE STREQUAL "Release"
     AND NOT QUORATE_PLANTS)
   set(patterns
-    base/budget.c base/bytes.c base/histogram.c base/os/buf.c base/os/clock.c base/os/heap.c
+    base/budget.c base/bytes.c base/hash.c base/histogram.c
+    base/os/buf.c base/os/clock.c base/os/heap.c
     core/cluster/map.c core/cluster/placement.c core/cluster/slot.c core/hlc/hlc.c
     core/leaderless/token.c core/raft/log.c core/raft/raft.c core/raft/read_index.c
     wire/resp.c

@@ -1,6 +1,7 @@
 #include "base/os/buf.h"
 
 #include "base/check.h"
+#include "base/inline.h"
 #include "base/os/heap.h"
 
 #include <stdarg.h>
@@ -21,7 +22,7 @@ void buf_clear(struct buf *buf)
 }
 
 /* Apart, so that what nearly always happens instead is a few instructions. */
-__attribute__((noinline)) static void make_room(struct buf *buf, size_t size)
+Q_NOINLINE static void make_room(struct buf *buf, size_t size)
 {
     const size_t used = buf_size(buf);
     /* Sliding down is cheaper than growing once at least half of the memory was taken. */

@@ -1,6 +1,7 @@
 #include "base/os/heap.h"
 
 #include "base/check.h"
+#include "base/inline.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -31,10 +32,13 @@ void *heap_realloc(void *memory, size_t size)
 
 void heap_free(void *memory)
 {
-    free(memory);
+    /* jemalloc takes its slow path for NULL. */
+    if (memory != NULL) {
+        free(memory);
+    }
 }
 
-void check_failed(const char *file, int line, const char *expr)
+Q_NOINLINE void check_failed(const char *file, int line, const char *expr)
 {
     (void)fprintf(stderr, "quorate: check failed at %s:%d: %s\n", file, line, expr);
     abort();

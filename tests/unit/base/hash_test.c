@@ -33,6 +33,27 @@ TEST(every_flipped_bit_changes_the_hash)
     }
 }
 
-TEST_MAIN(CASE(hashes_are_xxh3_for_ever),
+static struct bytes take_all(void *context)
+{
+    struct bytes *left = context;
+    const struct bytes all = *left;
+    left->size = 0;
+    return all;
+}
+
+TEST(the_hash_of_every_size_is_that_of_the_streaming_code)
+{
+    uint8_t memory[300];
+    for (size_t size = 0; size < sizeof memory; size++) {
+        memory[size] = (uint8_t)(size * 37);
+        const struct bytes bytes = bytes_of(memory, size);
+        struct bytes parts[] = {bytes, bytes};
+        EXPECT(hash_bytes(bytes) == hash_parts_seeded(take_all, &parts[0], 0));
+        EXPECT(hash_bytes_seeded(bytes, 7) == hash_parts_seeded(take_all, &parts[1], 7));
+    }
+}
+
+TEST_MAIN(CASE(the_hash_of_every_size_is_that_of_the_streaming_code),
+          CASE(hashes_are_xxh3_for_ever),
           CASE(a_seed_changes_the_hash_and_seed_zero_does_not),
           CASE(every_flipped_bit_changes_the_hash))
