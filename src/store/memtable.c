@@ -1,6 +1,7 @@
 #include "store/memtable.h"
 
 #include "base/check.h"
+#include "base/inline.h"
 #include "base/os/heap.h"
 
 /* Rows of a range whose sizes are looked at. */
@@ -35,10 +36,10 @@ void memtable_retire(struct memtable *memtable, struct row *row)
 }
 
 /* Puts a new row in the place of the old one, which stays with its `owner` if it is needed. */
-static void replace(struct memtable *memtable,
-                    struct row *row,
-                    struct row *old,
-                    struct memtable *owner)
+Q_NOINLINE static void replace(struct memtable *memtable,
+                               struct row *row,
+                               struct row *old,
+                               struct memtable *owner)
 {
     const bool is_needed = owner != NULL && (owner != memtable || may_be_read(memtable, old));
     if (owner == memtable) {
@@ -159,9 +160,10 @@ void memtable_put(struct memtable *memtable,
     memtable->written_size += key.size + value.size;
     memtable->written_size -= is_again ? old->key_size + old->value_size : 0;
     memtable->rewritten_count += is_again && !old->is_rewritten;
-    const bool fits = old != NULL && old->pin_count == 0 &&
-                      (owner == NULL || (is_again && !may_be_read(memtable, old))) &&
-                      row_size(old) == row_size_for(key.size, value.size);
+    const bool fits =
+        old != NULL && old->pin_count == 0 &&
+        (owner == NULL || (is_again && !may_be_read(memtable, old))) &&
+        (old->value_size == value.size || slot->size == row_size_for(key.size, value.size));
     struct row *row = fits ? old : row_cache_new_row(memtable->cache, key, value.size);
     row_set(row, is_put ? ROW_VALUE : ROW_TOMBSTONE, value, memtable->epoch);
     row->is_rewritten = is_again;
@@ -176,7 +178,7 @@ void memtable_put(struct memtable *memtable,
 }
 
 /* Its own rows become tombstones: ranges hide only what is older. */
-void memtable_delete_range(struct memtable *memtable, struct bytes from, struct bytes to)
+Q_NOINLINE void memtable_delete_range(struct memtable *memtable, struct bytes from, struct bytes to)
 {
     const struct row_order *order = &memtable->written;
     for (struct order_position at = row_order_seek(order, from);; at = row_order_next(order, at)) {

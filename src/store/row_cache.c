@@ -2,8 +2,10 @@
 
 #include "base/check.h"
 #include "base/hash.h"
+#include "base/inline.h"
 #include "base/os/heap.h"
 #include "base/prefetch.h"
+#include "base/short_bytes.h"
 
 #define SLOTS_MIN 16
 /* The hand jumps between groups of slots. In sequence it would leave all free slots behind itself,
@@ -19,6 +21,7 @@
 #define SWEEP_SLOTS      1024
 #define DEAD_ROWS        128
 
+#define ROW_PREFETCH_MIN 256  /* For a read that follows at once. */
 #define ROW_PREFETCH_MAX 1280 /* A page of a collection. */
 
 static struct row_slot *slot_at(const struct row_cache *cache, uint64_t at)
@@ -96,9 +99,7 @@ struct row *row_cache_new_row(struct row_cache *cache, struct bytes key, size_t 
     const size_t size = row_size_for(key.size, value_size);
     struct row *row = heap_alloc_raw(size);
     *row = (struct row){.key_size = (uint32_t)key.size, .value_size = (uint32_t)value_size};
-    if (key.size > 0) {
-        memcpy(row->data, key.data, key.size);
-    }
+    (void)short_bytes_copy(row->data, key);
     cache->rows_size += size;
     return row;
 }
@@ -171,7 +172,7 @@ struct row_slot *row_cache_find(const struct row_cache *cache, uint64_t hash, st
     for (uint64_t at = hash;; at++) {
         struct row_slot *slot = slot_at(cache, at);
         if (slot->row == NULL ||
-            (slot->hash == (uint32_t)hash && bytes_equal(row_key(slot->row), key))) {
+            (slot->hash == (uint32_t)hash && short_bytes_equal(row_key(slot->row), key))) {
             return slot;
         }
     }
@@ -184,8 +185,10 @@ struct row *row_cache_find_to_read(const struct row_cache *cache, uint64_t hash,
         if (slot->hash != (uint32_t)hash) {
             continue;
         }
-        prefetch_row(slot);
-        if (bytes_equal(row_key(slot->row), key)) {
+        if (slot->size > ROW_PREFETCH_MIN) {
+            prefetch_row(slot);
+        }
+        if (short_bytes_equal(row_key(slot->row), key)) {
             return slot->row;
         }
     }
@@ -197,7 +200,7 @@ bool row_cache_is_crowded(const struct row_cache *cache, size_t more)
     return cache->key_count + more > cache->slot_count / 4 * 3;
 }
 
-void row_cache_reserve(struct row_cache *cache, size_t more)
+Q_NOINLINE void row_cache_reserve(struct row_cache *cache, size_t more)
 {
     while (row_cache_is_crowded(cache, more)) {
         struct row_slot *old = cache->slots;

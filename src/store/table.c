@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/err.h"
+#include "base/inline.h"
 #include "base/os/heap.h"
 #include "store/table_view.h"
 
@@ -42,6 +43,7 @@ struct table {
     struct memtable *sweeping;
     bool wants_flush; /* Of the active one, as soon as the flusher is free. */
     bool is_stalled;
+    bool has_ranges;     /* False only if no layer, nor `sweeping`, has a deleted range. */
     bool has_read_large; /* Since the last write. */
     int failure;
     struct table_stats stats;
@@ -122,6 +124,15 @@ static bool sweep_row(void *context, struct row *row)
     return true;
 }
 
+static bool layers_have_ranges(const struct table *table)
+{
+    bool has_ranges = false;
+    for (size_t i = 0; i <= table->sealed_count; i++) {
+        has_ranges |= memtable_has_ranges(table->layers[i]);
+    }
+    return has_ranges;
+}
+
 /* Goes on removing the rows that flushed ranges have deleted. */
 static void sweep(struct table *table, bool to_the_end)
 {
@@ -129,6 +140,7 @@ static void sweep(struct table *table, bool to_the_end)
         if (row_cache_sweep(&table->cache, sweep_row, table)) {
             memtable_release(table->sweeping);
             table->sweeping = NULL;
+            table->has_ranges = layers_have_ranges(table);
         } else if (!to_the_end) {
             return;
         }
@@ -183,7 +195,7 @@ static struct layer_sizes layer_sizes_of(const struct table *table)
 
 /* Frees rows that no layer has until the memory is within its bound, and the hash takes `more` keys
  * without growing beyond its part. */
-static void evict(struct table *table, size_t more)
+Q_NOINLINE static void evict(struct table *table, size_t more)
 {
     struct row_cache *cache = &table->cache;
     const size_t max = table->options.memory_max;
@@ -291,8 +303,9 @@ static int table_flush(struct engine *engine, bool wait)
     return err;
 }
 
-/* Whether a deleted range hides the key, whose newest row this is (NULL = it has none). */
-static bool is_hidden(const struct table *table, struct bytes key, const struct row *row)
+Q_NOINLINE static bool ranges_hide(const struct table *table,
+                                   struct bytes key,
+                                   const struct row *row)
 {
     for (size_t i = 0; i <= table->sealed_count; i++) {
         const struct memtable *layer = table->layers[i];
@@ -303,6 +316,12 @@ static bool is_hidden(const struct table *table, struct bytes key, const struct 
         }
     }
     return row != NULL && table->sweeping != NULL && memtable_hides(table->sweeping, row);
+}
+
+/* Whether a deleted range hides the key, whose newest row this is (NULL = it has none). */
+static bool is_hidden(const struct table *table, struct bytes key, const struct row *row)
+{
+    return table->has_ranges && ranges_hide(table, key, row);
 }
 
 static bool has_value(const struct table *table, const struct row *row)
@@ -329,7 +348,9 @@ static size_t freed_by(const struct table *table,
                : 0;
 }
 
-static void write_few(struct table *table, const struct engine_operation *operations, size_t count)
+Q_FLATTEN static void write_few(struct table *table,
+                                const struct engine_operation *operations,
+                                size_t count)
 {
     evict(table, count);
     row_cache_reserve(&table->cache, count);
@@ -343,6 +364,7 @@ static void write_few(struct table *table, const struct engine_operation *operat
         table->stats.written += o->key.size + o->value.size;
         if (o->kind == ENGINE_DELETE_RANGE) {
             table->stats.freed += UNKNOWN_RANGE_SIZE;
+            table->has_ranges = true;
             memtable_delete_range(table->layers[0], o->key, o->value);
             continue;
         }
@@ -386,7 +408,7 @@ static struct engine_value pin(struct row *row)
 }
 
 /* A value that is in no cache, and goes when it is released. */
-static struct engine_value copy_of(struct table *table, struct bytes value)
+Q_NOINLINE static struct engine_value copy_of(struct table *table, struct bytes value)
 {
     struct row *row = row_cache_new_row(&table->cache, (struct bytes){0}, value.size);
     row_set(row, ROW_CACHED, value, 0);
@@ -408,10 +430,10 @@ static struct row *remember(
     return row;
 }
 
-static int get_from_below(struct table *table,
-                          uint64_t hash,
-                          struct bytes key,
-                          struct engine_value *out_value)
+Q_NOINLINE static int get_from_below(struct table *table,
+                                     uint64_t hash,
+                                     struct bytes key,
+                                     struct engine_value *out_value)
 {
     table->stats.misses++;
     struct engine_value value;
@@ -431,7 +453,9 @@ static int get_from_below(struct table *table,
     return Q_OK;
 }
 
-static int table_get(struct engine *engine, struct bytes key, struct engine_value *out_value)
+Q_FLATTEN static int table_get(struct engine *engine,
+                               struct bytes key,
+                               struct engine_value *out_value)
 {
     struct table *table = table_of(engine);
     const uint64_t hash = row_cache_hash(&table->cache, key);
@@ -452,7 +476,7 @@ static int table_get(struct engine *engine, struct bytes key, struct engine_valu
     return Q_OK;
 }
 
-static void table_prefetch(struct engine *engine, const struct bytes *keys, size_t count)
+Q_FLATTEN static void table_prefetch(struct engine *engine, const struct bytes *keys, size_t count)
 {
     const struct table *table = table_of(engine);
     Q_CHECK(count <= ENGINE_PREFETCH_MAX);

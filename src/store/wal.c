@@ -3,6 +3,7 @@
 
 #include "base/check.h"
 #include "base/err.h"
+#include "base/inline.h"
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "store/wal_internal.h"
@@ -99,7 +100,7 @@ static size_t slot_of(struct wal *wal, group_id stream)
     return slot;
 }
 
-wal_ticket wal_append_entry(struct wal *wal, const struct wal_entry *entry)
+Q_FLATTEN wal_ticket wal_append_entry(struct wal *wal, const struct wal_entry *entry)
 {
     Q_CHECK(entry->index > 0);
     const struct wal_record record = {.kind = WAL_RECORD_ENTRY, .entry = *entry};

@@ -2,11 +2,12 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/hash.h"
+#include "base/inline.h"
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "store/wal_internal.h"
 
-static size_t table_place(const struct wal *wal, group_id stream)
+Q_NOINLINE static size_t table_place(const struct wal *wal, group_id stream)
 {
     size_t place = (size_t)(hash_bytes(bytes_of(&stream, sizeof stream)) % WAL_STREAM_SLOTS);
     while (wal->stream_table[place] != 0 &&
@@ -51,12 +52,8 @@ static size_t slot_take_over(struct wal *wal, group_id stream)
     return slot;
 }
 
-size_t wal_slot_get(struct wal *wal, group_id stream)
+Q_NOINLINE static size_t slot_add(struct wal *wal, group_id stream)
 {
-    const size_t found = wal_slot_find(wal, stream);
-    if (found != WAL_SLOT_NONE) {
-        return found;
-    }
     if (wal->stream_count == WAL_STREAMS_MAX) {
         return slot_take_over(wal, stream);
     }
@@ -72,8 +69,14 @@ size_t wal_slot_get(struct wal *wal, group_id stream)
     return slot;
 }
 
+size_t wal_slot_get(struct wal *wal, group_id stream)
+{
+    const size_t found = wal_slot_find(wal, stream);
+    return found != WAL_SLOT_NONE ? found : slot_add(wal, stream);
+}
+
 /* Entries of the stream above `index` are void wherever they are. */
-static void clamp_segments(struct wal *wal, size_t slot, uint64_t index)
+Q_NOINLINE static void clamp_segments(struct wal *wal, size_t slot, uint64_t index)
 {
     for (size_t i = 0; i < wal->segment_count; i++) {
         struct wal_segment *segment = &wal->segments[i];
