@@ -24,8 +24,13 @@ static void put_counted(struct buf *out, enum reply_kind kind, uint64_t count)
 
 static void put_sized(struct buf *out, enum reply_kind kind, struct bytes bytes)
 {
-    put_counted(out, kind, bytes.size);
-    buf_append(out, bytes);
+    Q_CHECK(bytes.size <= UINT32_MAX);
+    const size_t size = HEAD_SIZE + bytes.size;
+    struct writer w = writer_of(buf_reserve(out, size), size);
+    write_u8(&w, (uint8_t)kind);
+    write_u32(&w, (uint32_t)bytes.size);
+    write_bytes(&w, bytes);
+    buf_added(out, size);
 }
 
 void reply_nil(struct buf *out)

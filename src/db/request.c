@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/err.h"
+#include "base/inline.h"
 #include "core/cluster/slot.h"
 #include "db/blocking.h"
 #include "db/effects.h"
@@ -56,6 +57,14 @@ static uint8_t high_flags(const struct request *request)
     return (uint8_t)(request->flags >> 16);
 }
 
+/* Whether any field of enum present is; most requests have none. */
+static bool has_optional_fields(const struct request *request)
+{
+    return (request->max_stale_ms | (uint64_t)request->a | (uint64_t)request->b |
+            request->request_id.size | request->flags >> 8 | request->token.size |
+            request->fingerprint) != 0;
+}
+
 static uint8_t present_of(const struct request *request)
 {
     uint8_t present = 0;
@@ -70,10 +79,9 @@ static uint8_t present_of(const struct request *request)
     return present;
 }
 
-size_t request_encoded_size(const struct request *request)
+static size_t optional_size(const struct request *request)
 {
-    size_t size = HEAD_SIZE + (request->op >= OP_WIDE ? 1 : 0);
-    size += request->max_stale_ms != 0 ? 8 : 0;
+    size_t size = request->max_stale_ms != 0 ? 8 : 0;
     size += request->a != 0 ? 8 : 0;
     size += request->b != 0 ? 8 : 0;
     size += request->request_id.size != 0 ? 1 + request->request_id.size : 0;
@@ -81,6 +89,13 @@ size_t request_encoded_size(const struct request *request)
     size += request->token.size != 0 ? 2 + request->token.size : 0;
     size += high_flags(request) != 0 ? 1 : 0;
     size += request->fingerprint != 0 ? 8 : 0;
+    return size;
+}
+
+size_t request_encoded_size(const struct request *request)
+{
+    size_t size = HEAD_SIZE + (request->op >= OP_WIDE ? 1 : 0);
+    size += has_optional_fields(request) ? optional_size(request) : 0;
     size += request->origin.process != 0 ? 16 : 0;
     for (size_t i = 0; i < request->arg_count; i++) {
         size += 4 + request->args[i].size;
@@ -88,26 +103,9 @@ size_t request_encoded_size(const struct request *request)
     return size;
 }
 
-void request_encode(const struct request *request, struct writer *out)
+static void write_optional(const struct request *request, struct writer *w)
 {
-    /* A copy stays in registers: any byte that is written might be part of `*out`. */
-    struct writer cursor = *out;
-    struct writer *w = &cursor;
-    Q_CHECK(op_is_known(request->op));
-    Q_CHECK((request->flags & ~FLAGS_ALL) == 0 && request->arg_count <= REQUEST_ARGS_MAX);
     Q_CHECK(request->request_id.size <= REQUEST_ID_SIZE_MAX);
-    if (request->op >= OP_WIDE) {
-        write_u8(w, (uint8_t)(OP_WIDE | request->op >> 8));
-    }
-    write_u8(w, (uint8_t)request->op);
-    write_u8(w, (uint8_t)(request->level | (request->origin.process != 0 ? HAS_ORIGIN : 0) |
-                          (request->follows_version_3 ? FOLLOWS_VERSION_3 : 0)));
-    write_u8(w, (uint8_t)request->flags);
-    write_u8(w, present_of(request));
-    if (request->origin.process != 0) {
-        write_u64(w, request->origin.process);
-        write_u64(w, request->origin.sequence);
-    }
     if (request->max_stale_ms != 0) {
         write_u64(w, request->max_stale_ms);
     }
@@ -133,6 +131,31 @@ void request_encode(const struct request *request, struct writer *out)
     }
     if (request->fingerprint != 0) {
         write_u64(w, request->fingerprint);
+    }
+}
+
+Q_FLATTEN void request_encode(const struct request *request, struct writer *out)
+{
+    /* A copy stays in registers: any byte that is written might be part of `*out`. */
+    struct writer cursor = *out;
+    struct writer *w = &cursor;
+    Q_CHECK(op_is_known(request->op) && request->arg_count <= REQUEST_ARGS_MAX);
+    Q_CHECK((request->flags & ~FLAGS_ALL) == 0);
+    const uint32_t present = has_optional_fields(request) ? present_of(request) : 0;
+    const uint32_t level = (uint8_t)request->level |
+                           (request->origin.process != 0 ? HAS_ORIGIN : 0) |
+                           (request->follows_version_3 ? FOLLOWS_VERSION_3 : 0);
+    if (request->op >= OP_WIDE) {
+        write_u8(w, (uint8_t)(OP_WIDE | request->op >> 8));
+    }
+    write_u32(w,
+              (request->op & 0xffU) | level << 8 | (request->flags & 0xffU) << 16 | present << 24);
+    if (request->origin.process != 0) {
+        write_u64(w, request->origin.process);
+        write_u64(w, request->origin.sequence);
+    }
+    if (present != 0) {
+        write_optional(request, w);
     }
     write_u32(w, (uint32_t)request->arg_count);
     for (size_t i = 0; i < request->arg_count; i++) {
@@ -271,14 +294,17 @@ static void read_present(struct reader *r, struct request *request, bool has_ori
     }
 }
 
-static int decode(struct bytes in, struct request *out_request, struct bytes *args, size_t args_max)
+Q_FLATTEN Q_NOINLINE static int decode(struct bytes in,
+                                       struct request *out_request,
+                                       struct bytes *args,
+                                       size_t args_max)
 {
     struct reader r = reader_of(in);
     const size_t op = read_op(&r);
     const uint8_t second = read_u8(&r);
     const uint8_t level = second & (uint8_t) ~(HAS_ORIGIN | FOLLOWS_VERSION_3);
     const uint8_t flags = read_u8(&r);
-    if (!op_is_known(op) || level > LEVEL_ALL) {
+    if (op == OP_LIMIT || level > LEVEL_ALL) {
         return Q_EPROTO;
     }
     struct request request = {.op = (enum op)op,
@@ -321,7 +347,7 @@ int request_decode(struct bytes in, struct request *out_request, struct bytes *a
     return err != Q_OK || contents_fit(out_request, args + out_request->arg_count) ? err : Q_EPROTO;
 }
 
-bool request_is_well_formed(const struct request *request, struct bytes *scratch)
+Q_FLATTEN bool request_is_well_formed(const struct request *request, struct bytes *scratch)
 {
     return request->level <= LEVEL_ALL &&
            (request->fingerprint == 0 || request->request_id.size > 0) && args_fit_op(request) &&
@@ -356,7 +382,7 @@ struct request_origin request_origin_of(struct bytes in)
     return r.failed ? (struct request_origin){0} : origin;
 }
 
-struct bytes request_peek_key(struct bytes in)
+Q_FLATTEN struct bytes request_peek_key(struct bytes in)
 {
     struct reader r = reader_of(in);
     const size_t op = read_op(&r);
@@ -369,7 +395,7 @@ struct bytes request_peek_key(struct bytes in)
     return has_key ? first : bytes_of(NULL, 0);
 }
 
-bool request_is_void_transaction(struct bytes in, struct bytes *args)
+Q_NOINLINE bool request_is_void_transaction(struct bytes in, struct bytes *args)
 {
     struct request exec;
     if (decode(in, &exec, args, REQUEST_ARGS_MAX) != Q_OK || exec.op != OP_EXEC) {

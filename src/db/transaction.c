@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/err.h"
+#include "base/inline.h"
 
 /* Bits 10, then the low 14 bits of the group, then the index. No stamp has the highest bit. */
 #define ABSENT_MARK       (UINT64_C(2) << 62)
@@ -30,7 +31,7 @@ bool transaction_takes(enum op op)
                                                  : (flags & COMMAND_IN_MULTI) != 0;
 }
 
-bool transaction_fits(const struct request *exec)
+Q_NOINLINE bool transaction_fits(const struct request *exec)
 {
     if (exec->arg_count < 1 || exec->a < 0 || (uint64_t)exec->a > (exec->arg_count - 1) / 2) {
         return false;
@@ -43,7 +44,9 @@ bool transaction_fits(const struct request *exec)
     return true;
 }
 
-bool transaction_is_sound(const struct request *exec, struct bytes *spare, size_t spare_count)
+Q_NOINLINE bool transaction_is_sound(const struct request *exec,
+                                     struct bytes *spare,
+                                     size_t spare_count)
 {
     const size_t count = transaction_command_count(exec);
     for (size_t i = 0; i < count; i++) {
