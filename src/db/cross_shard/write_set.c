@@ -19,17 +19,14 @@ static void put_key(struct machine *machine,
                     const struct value_header *header,
                     struct bytes contents)
 {
-    struct buf *row = &machine->value;
-    buf_clear(row);
-    value_header_append(row, header);
     uint64_t id = value_is_tree(header->type) ? collection_id(contents) : 0;
     if (change->needs_id) {
         id = ++machine->meta.layout.last_id;
-        collection_change_id(contents, id, row);
-    } else {
-        buf_append(row, contents);
+        buf_clear(&machine->value);
+        collection_change_id(contents, id, &machine->value);
+        contents = buf_bytes(&machine->value);
     }
-    (void)key_row_put(machine, change->key, buf_bytes(row)); /* Its events came with the set. */
+    (void)key_row_put(machine, change->key, header, contents); /* Its events came with the set. */
     put_pages(machine, id, change->pages);
     garbage_add(machine, id, change->garbage);
 }

@@ -11,6 +11,7 @@
  */
 #include "base/check.h"
 #include "base/err.h"
+#include "base/inline.h"
 #include "base/mark.h"
 #include "db/cross_shard/locks.h"
 #include "db/machine/machine_private.h"
@@ -64,8 +65,7 @@ int expiry_resume(struct machine *machine, const struct request *request, struct
 
 bool expiry_is_over(struct machine *machine, uint64_t expires_ms)
 {
-    const uint64_t now_ms = machine_expiry_ms(machine);
-    if (expires_ms == 0 || expires_ms <= now_ms) {
+    if (expires_ms == 0 || expires_ms <= machine_expiry_ms(machine)) {
         return expires_ms != 0;
     }
     if (expires_ms > limit_by_hold(machine, machine->read_now_ms)) {
@@ -92,12 +92,9 @@ int64_t expiry_of_request(const struct machine *machine, const struct request *r
 
 typedef void (*row_key_fn)(struct storage_key *, group_id, uint64_t, struct bytes);
 
-static void move_row(
+Q_NOINLINE static void move_row(
     struct machine *machine, row_key_fn row_key, struct bytes key, uint64_t from_ms, uint64_t to_ms)
 {
-    if (from_ms == to_ms) {
-        return;
-    }
     struct shard_meta *meta = &machine->meta;
     struct storage_key row;
     if (from_ms != 0) {
@@ -121,14 +118,18 @@ static void move_row(
 
 void expiry_move(struct machine *machine, struct bytes key, uint64_t from_ms, uint64_t to_ms)
 {
-    move_row(machine, storage_key_expiry, key, from_ms, to_ms);
+    if (from_ms != to_ms) {
+        move_row(machine, storage_key_expiry, key, from_ms, to_ms);
+    }
 }
 
 void field_expiry_move(struct machine *machine, struct bytes key, uint64_t from_ms, uint64_t to_ms)
 {
     machine->meta.layout.field_expiry_rows += to_ms != 0;
     machine->meta.layout.field_expiry_rows -= from_ms != 0;
-    move_row(machine, storage_key_field_expiry, key, from_ms, to_ms);
+    if (from_ms != to_ms) {
+        move_row(machine, storage_key_field_expiry, key, from_ms, to_ms);
+    }
 }
 
 bool expiry_is_due(const struct machine *machine, hlc_time shard_time)
@@ -222,7 +223,7 @@ static bool has_moved(const struct machine *machine, struct bytes row)
     return overlay_get(&machine->overlay, row, &value) != OVERLAY_UNKNOWN;
 }
 
-int expiry_purge(struct machine *machine, size_t limit)
+Q_NOINLINE int expiry_purge(struct machine *machine, size_t limit)
 {
     const struct engine_ops *ops = machine->engine->ops;
     const uint64_t now_ms = machine_expiry_ms(machine);

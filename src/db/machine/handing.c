@@ -131,12 +131,6 @@ bool machine_has_keys(const struct machine *machine,
     return false;
 }
 
-bool machine_admits(const struct machine *machine, const struct request *request, struct buf *reply)
-{
-    return machine_has_keys(machine, request, reply) &&
-           (!machine->has_locks || locks_admit(machine, request, reply));
-}
-
 /* ---- entries ---- */
 
 /* The shard takes part in the reshard of that plan from now on. False, and replied, when it cannot:
@@ -256,7 +250,7 @@ int handover_pass(struct machine *machine, const struct request *request, struct
 /* Ids are local to a shard, so a collection gets a new one, or that of an earlier try. */
 static void take_tree(struct machine *machine,
                       struct bytes key,
-                      struct bytes value,
+                      const struct value_header *header,
                       struct bytes contents,
                       const struct value *old)
 {
@@ -267,9 +261,8 @@ static void take_tree(struct machine *machine,
     }
     struct buf *row = &machine->value;
     buf_clear(row);
-    buf_append(row, bytes_of(value.data, value.size - contents.size));
     collection_change_id(contents, id, row);
-    (void)key_row_put(machine, key, buf_bytes(row));
+    (void)key_row_put(machine, key, header, buf_bytes(row));
 }
 
 /* A row of a key: counted as if it had been written here. */
@@ -286,6 +279,7 @@ static int take_key(struct machine *machine, struct bytes storage_key, struct by
     struct value old;
     int err = value_read_stored(machine, key, &old);
     const bool is_tree = value_is_tree(header.type);
+    const struct bytes contents = read_bytes(&r, reader_left(&r));
     if (old.exists && (is_tree || value_is_tree(old.type)) &&
         (old.type != header.type || old.hlc != header.hlc)) {
         err = key_remove(machine, key, &old);
@@ -301,9 +295,9 @@ static int take_key(struct machine *machine, struct bytes storage_key, struct by
     expiry_move(machine, key, old.expires_ms, header.expires_ms);
     field_expiry_move(machine, key, old.field_times.due_ms, header.field_times.due_ms);
     if (is_tree) {
-        take_tree(machine, key, value, read_bytes(&r, reader_left(&r)), &old);
+        take_tree(machine, key, &header, contents, &old);
     } else {
-        (void)key_row_put(machine, key, value);
+        (void)key_row_put(machine, key, &header, contents);
     }
     value_release(machine, &old);
     return Q_OK;

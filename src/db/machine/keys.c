@@ -2,6 +2,8 @@
 
 #include "base/check.h"
 #include "base/hash.h"
+#include "base/inline.h"
+#include "base/short_bytes.h"
 #include "core/cluster/slot.h"
 
 #include <endian.h>
@@ -22,7 +24,20 @@ static inline void add_uint(struct storage_key *out, uint64_t value, size_t widt
     add(out, bytes_of(&swapped, width));
 }
 
-uint64_t key_place(struct bytes key)
+/* Writes the group, the space and a number: STORAGE_KEY_PREFIX_SIZE bytes. Returns their end. */
+static uint8_t *write_prefix(uint8_t *room, group_id group, enum space space, uint64_t number)
+{
+    struct __attribute__((packed, may_alias)) prefix {
+        uint32_t group;
+        uint8_t space;
+        uint64_t number;
+    };
+    _Static_assert(sizeof(struct prefix) == STORAGE_KEY_PREFIX_SIZE, "no padding");
+    *(struct prefix *)room = (struct prefix){htobe32(group), (uint8_t)space, htobe64(number)};
+    return room + STORAGE_KEY_PREFIX_SIZE;
+}
+
+Q_FLATTEN Q_NOINLINE uint64_t key_place(struct bytes key)
 {
     const uint64_t hash = hash_bytes(key) >> (64 - KEY_PLACE_HASH_BITS);
     return (uint64_t)slot_of_key(key) << KEY_PLACE_HASH_BITS | hash;
@@ -82,32 +97,20 @@ void storage_key_slot(struct storage_key *out, group_id group, enum space space,
 
 void storage_key_at_place(struct storage_key *out, group_id group, uint64_t place)
 {
-    storage_key_placed(out, group, place, bytes_of(NULL, 0));
+    out->size = storage_key_into(out->data, group, place, bytes_of(NULL, 0)).size;
 }
 
 struct bytes storage_key_into(uint8_t *room, group_id group, uint64_t place, struct bytes key)
 {
     Q_CHECK(place < KEY_PLACE_END);
-    const uint32_t ordered_group = htobe32(group);
-    const uint64_t ordered_place = htobe64(place);
-    memcpy(room, &ordered_group, sizeof ordered_group);
-    room[sizeof ordered_group] = SPACE_KEY;
-    memcpy(room + sizeof ordered_group + 1, &ordered_place, sizeof ordered_place);
-    if (key.size > 0) {
-        memcpy(room + STORAGE_KEY_PREFIX_SIZE, key.data, key.size);
-    }
+    (void)short_bytes_copy(write_prefix(room, group, SPACE_KEY, place), key);
     return bytes_of(room, STORAGE_KEY_PREFIX_SIZE + key.size);
-}
-
-void storage_key_placed(struct storage_key *out, group_id group, uint64_t place, struct bytes key)
-{
-    Q_CHECK(key.size <= sizeof out->data - STORAGE_KEY_PREFIX_SIZE);
-    out->size = storage_key_into(out->data, group, place, key).size;
 }
 
 void storage_key_of(struct storage_key *out, group_id group, struct bytes key)
 {
-    storage_key_placed(out, group, key_place(key), key);
+    Q_CHECK(key.size <= sizeof out->data - STORAGE_KEY_PREFIX_SIZE);
+    out->size = storage_key_into(out->data, group, key_place(key), key).size;
 }
 
 struct bytes storage_key_page(uint8_t room[STORAGE_KEY_PAGE_SIZE],
@@ -115,12 +118,8 @@ struct bytes storage_key_page(uint8_t room[STORAGE_KEY_PAGE_SIZE],
                               uint64_t id,
                               uint64_t number)
 {
-    const uint32_t head = htobe32(group);
-    const uint64_t tail[] = {htobe64(id), htobe64(number)};
-    memcpy(room, &head, sizeof head);
-    room[sizeof head] = SPACE_PAGE;
-    memcpy(room + sizeof head + 1, &tail[0], sizeof tail[0]);
-    memcpy(room + sizeof head + 1 + sizeof tail[0], &tail[1], sizeof tail[1]);
+    const uint64_t ordered = htobe64(number);
+    memcpy(write_prefix(room, group, SPACE_PAGE, id), &ordered, sizeof ordered);
     return bytes_of(room, STORAGE_KEY_PAGE_SIZE);
 }
 

@@ -68,10 +68,8 @@ void storage_key_meta(struct storage_key *out, group_id group);
 /* Of the cluster map, in group 0. */
 void storage_key_map(struct storage_key *out, group_id group);
 void storage_key_of(struct storage_key *out, group_id group, struct bytes key);
-/* The same, for a caller that knows the key's place. */
-void storage_key_placed(struct storage_key *out, group_id group, uint64_t place, struct bytes key);
 #define STORAGE_KEY_PREFIX_SIZE ((size_t)4 + 1 + 8) /* Group, space and place. */
-/* As storage_key_placed, in `room`, which has STORAGE_KEY_PREFIX_SIZE + key.size bytes. */
+/* As storage_key_of, in `room`, which has STORAGE_KEY_PREFIX_SIZE + key.size bytes. */
 struct bytes storage_key_into(uint8_t *room, group_id group, uint64_t place, struct bytes key);
 /* The first possible storage key at a place. */
 void storage_key_at_place(struct storage_key *out, group_id group, uint64_t place);

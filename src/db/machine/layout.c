@@ -1,7 +1,10 @@
 #include "db/machine/layout.h"
 
+#include "base/check.h"
 #include "base/err.h"
+#include "base/inline.h"
 #include "base/mark.h"
+#include "base/short_bytes.h"
 #include "db/collection/rows.h"
 #include "db/types/convert.h"
 
@@ -121,7 +124,7 @@ static int count_more(struct machine *machine)
     return key_walk_end(&walk);
 }
 
-int layout_begin(struct machine *machine)
+Q_NOINLINE int layout_begin(struct machine *machine)
 {
     machine->meta.layout.is_on = true;
     return count_more(machine);
@@ -180,14 +183,8 @@ bool machine_count_keys(struct machine *machine, uint64_t *out_keys, uint64_t *o
 
 /* ---- the rows of keys ---- */
 
-/* Commands have read the key before they write it, so this seldom reads. */
-static bool is_stored(struct machine *machine, struct bytes key, uint64_t place, struct bytes row)
+Q_NOINLINE static bool row_exists(struct machine *machine, struct bytes row)
 {
-    const struct met_key *met = &machine->met_key;
-    if (met->is_known && met->place == place && met->key.data == key.data &&
-        met->key.size == key.size) {
-        return met->is_stored;
-    }
     struct value value;
     machine_fail(machine, row_read(machine, row, &value));
     const bool exists = value.exists;
@@ -195,36 +192,60 @@ static bool is_stored(struct machine *machine, struct bytes key, uint64_t place,
     return exists;
 }
 
-bool key_row_put_joined(struct machine *machine,
-                        struct bytes key,
-                        struct bytes header,
-                        struct bytes contents)
+/* Commands have read the key before they write it, so this seldom reads. */
+static bool is_stored(struct machine *machine, struct bytes key, uint64_t place, struct bytes row)
+{
+    const struct met_key *met = &machine->met_key;
+    const bool is_met = met->is_known && met->place == place && met->key.data == key.data &&
+                        met->key.size == key.size;
+    return is_met ? met->is_stored : row_exists(machine, row);
+}
+
+static struct bytes reserve_key(struct machine *machine, uint64_t place, struct bytes key)
+{
+    Q_CHECK(key.size <= STORAGE_KEY_MAX - STORAGE_KEY_PREFIX_SIZE);
+    uint8_t *room = overlay_reserve(&machine->overlay, STORAGE_KEY_PREFIX_SIZE + key.size);
+    return storage_key_into(room, machine->group, place, key);
+}
+
+static struct bytes reserve_value(struct machine *machine,
+                                  const struct value_header *header,
+                                  struct bytes contents)
+{
+    uint8_t head[VALUE_HEADER_SIZE_MAX];
+    struct writer w = writer_of(head, sizeof head);
+    value_header_write(&w, header);
+    const size_t head_size = writer_size(&w);
+    uint8_t *room = overlay_reserve(&machine->overlay, head_size + contents.size);
+    (void)short_bytes_copy(room, bytes_of(head, head_size));
+    (void)short_bytes_copy(room + head_size, contents);
+    return bytes_of(room, head_size + contents.size);
+}
+
+Q_FLATTEN bool key_row_put(struct machine *machine,
+                           struct bytes key,
+                           const struct value_header *header,
+                           struct bytes contents)
 {
     struct layout *layout = &machine->meta.layout;
     const uint64_t place = machine_key_place(machine, key);
-    struct storage_key row;
-    storage_key_placed(&row, machine->group, place, key);
-    const bool is_new = layout->is_on && !is_stored(machine, key, place, storage_key_bytes(&row));
+    const struct bytes row = reserve_key(machine, place, key);
+    const bool is_new = layout->is_on && !is_stored(machine, key, place, row);
     layout->key_count += is_new && place < layout->counted_to;
     machine->met_key.is_known = false;
-    overlay_put_joined(&machine->overlay, storage_key_bytes(&row), header, contents);
+    const struct bytes value = reserve_value(machine, header, contents);
+    overlay_add(&machine->overlay, (struct engine_operation){ENGINE_PUT, row, value});
     return is_new;
-}
-
-bool key_row_put(struct machine *machine, struct bytes key, struct bytes value)
-{
-    return key_row_put_joined(machine, key, value, (struct bytes){0});
 }
 
 void key_row_delete(struct machine *machine, struct bytes key)
 {
     struct layout *layout = &machine->meta.layout;
     const uint64_t place = machine_key_place(machine, key);
-    struct storage_key row;
-    storage_key_placed(&row, machine->group, place, key);
+    const struct bytes row = reserve_key(machine, place, key);
     layout->key_count -= place < layout->counted_to;
     machine->met_key.is_known = false;
-    overlay_delete(&machine->overlay, storage_key_bytes(&row));
+    overlay_add(&machine->overlay, (struct engine_operation){.kind = ENGINE_DELETE, .key = row});
 }
 
 /* ---- entries ---- */

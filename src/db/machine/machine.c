@@ -1,6 +1,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/hash.h"
+#include "base/inline.h"
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "base/os/pages.h"
@@ -11,6 +12,9 @@
 
 /* An SPOP behind more operations has its batch written first. */
 #define POP_OPERATIONS_MAX 500
+
+/* Longer storage keys are built in a struct storage_key, which takes pages of stack. */
+#define SHORT_KEY_SIZE_MAX 256
 
 #define META_SIZE_1   56 /* Of version 1, before keys could expire. */
 #define META_SIZE_2   72 /* Of version 2, before members were in it. */
@@ -199,12 +203,23 @@ uint64_t machine_key_place(const struct machine *machine, struct bytes key)
     return is_known ? placed->place : key_place(key);
 }
 
-int value_read_stored(struct machine *machine, struct bytes key, struct value *out_value)
+Q_NOINLINE static int read_long_key(struct machine *machine,
+                                    struct bytes key,
+                                    struct value *out_value)
 {
     struct storage_key storage_key;
+    storage_key_of(&storage_key, machine->group, key);
+    return row_read(machine, storage_key_bytes(&storage_key), out_value);
+}
+
+int value_read_stored(struct machine *machine, struct bytes key, struct value *out_value)
+{
+    uint8_t room[SHORT_KEY_SIZE_MAX];
     const uint64_t place = machine_key_place(machine, key);
-    storage_key_placed(&storage_key, machine->group, place, key);
-    const int err = row_read(machine, storage_key_bytes(&storage_key), out_value);
+    const int err =
+        key.size <= sizeof room - STORAGE_KEY_PREFIX_SIZE
+            ? row_read(machine, storage_key_into(room, machine->group, place, key), out_value)
+            : read_long_key(machine, key, out_value);
     machine->met_key = (struct met_key){key, place, err == Q_OK, out_value->exists};
     if (err != Q_OK || !out_value->exists) {
         return err;
@@ -224,7 +239,7 @@ int value_read_stored(struct machine *machine, struct bytes key, struct value *o
     return Q_OK;
 }
 
-int value_read(struct machine *machine, struct bytes key, struct value *out_value)
+Q_FLATTEN int value_read(struct machine *machine, struct bytes key, struct value *out_value)
 {
     int err = value_read_stored(machine, key, out_value);
     if (err != Q_OK || !out_value->exists || !expiry_is_over(machine, out_value->expires_ms)) {
@@ -285,7 +300,9 @@ static const operation_fn operations[OP_LIMIT] = {
 #include "db/ops.def"
 };
 
-int machine_operate(struct machine *machine, const struct request *request, struct buf *reply)
+Q_FLATTEN int machine_operate(struct machine *machine,
+                              const struct request *request,
+                              struct buf *reply)
 {
     const operation_fn operation = operations[request->op];
     Q_CHECK(operation != NULL && operation != served_by_node);
@@ -299,6 +316,12 @@ int machine_operate(struct machine *machine, const struct request *request, stru
     machine->met_key.is_known = false;
     notify_end(machine, request, begun);
     return err;
+}
+
+bool machine_admits(const struct machine *machine, const struct request *request, struct buf *reply)
+{
+    return (machine->handover.tables == NULL || machine_has_keys(machine, request, reply)) &&
+           (!machine->has_locks || locks_admit(machine, request, reply));
 }
 
 static int apply_request(struct machine *machine, const struct request *request, struct buf *reply)
@@ -367,14 +390,14 @@ static bool can_apply(struct machine *machine,
     if (entry->kind != RAFT_ENTRY_COMMAND) {
         return true;
     }
-    return request != NULL ? map_can_apply(machine, request)
+    return request != NULL ? machine->map == NULL || map_can_apply(machine, request)
                            : request_is_void_transaction(entry->payload, machine->args);
 }
 
-int machine_apply(struct machine *machine,
-                  raft_index index,
-                  const struct raft_entry *entry,
-                  struct buf *reply)
+Q_FLATTEN int machine_apply(struct machine *machine,
+                            raft_index index,
+                            const struct raft_entry *entry,
+                            struct buf *reply)
 {
     Q_CHECK(index == machine->meta.applied_index + 1);
     Q_CHECK(entry->hlc > machine->meta.shard_time);
@@ -420,15 +443,17 @@ int machine_apply(struct machine *machine,
     machine->is_applying = true;
     machine_fail(machine, apply_request(machine, &request, reply));
     machine->is_applying = false;
-    machine_fail(machine, garbage_sweep(machine, machine_step_limit(machine, SWEEP_PER_ENTRY)));
+    if (machine->meta.layout.garbage_rows > 0) {
+        machine_fail(machine, garbage_sweep(machine, machine_step_limit(machine, SWEEP_PER_ENTRY)));
+    }
     const int err = machine->failure;
     machine->failure = Q_OK;
     return err;
 }
 
-bool machine_next_change(const struct machine *machine,
-                         size_t *at,
-                         struct machine_change *out_change)
+Q_FLATTEN bool machine_next_change(const struct machine *machine,
+                                   size_t *at,
+                                   struct machine_change *out_change)
 {
     const struct overlay *overlay = &machine->overlay;
     for (size_t i = machine->entry_start + *at; i < overlay->operation_count; i++) {
@@ -459,7 +484,7 @@ static int write_overlay(struct machine *machine)
     return err;
 }
 
-int machine_commit(struct machine *machine)
+Q_NOINLINE int machine_commit(struct machine *machine)
 {
     struct storage_key key;
     storage_key_meta(&key, machine->group);
@@ -476,7 +501,7 @@ int machine_commit(struct machine *machine)
     return write_overlay(machine);
 }
 
-static int say_index(struct machine *machine, struct buf *reply)
+Q_NOINLINE static int say_index(struct machine *machine, struct buf *reply)
 {
     const int err = machine->read_now_ms > 0
                         ? machine_last_due(machine, machine->read_now_ms, &machine->read_due_ms)
@@ -516,11 +541,11 @@ int machine_read(struct machine *machine, const struct request *request, struct 
     return err;
 }
 
-int machine_read_at(struct machine *machine,
-                    const struct request *request,
-                    uint64_t now_ms,
-                    struct buf *reply,
-                    uint64_t *out_due_ms)
+Q_FLATTEN int machine_read_at(struct machine *machine,
+                              const struct request *request,
+                              uint64_t now_ms,
+                              struct buf *reply,
+                              uint64_t *out_due_ms)
 {
     machine->read_now_ms = now_ms;
     machine->read_due_ms = 0;

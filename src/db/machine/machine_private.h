@@ -35,14 +35,12 @@ static inline size_t machine_step_limit(const struct machine *machine, size_t us
     return machine->purge_max > 0 ? machine->purge_max : usual;
 }
 
-/* Every write of a key's row goes through these, which count keys (layout.c). `value` begins with
- * the header. True: the key is new; never while the layout is off. */
-bool key_row_put(struct machine *machine, struct bytes key, struct bytes value);
-/* The same, with the header and what follows it in two places. */
-bool key_row_put_joined(struct machine *machine,
-                        struct bytes key,
-                        struct bytes header,
-                        struct bytes contents);
+/* Every write of a key's row goes through these, which count keys (layout.c). True: the key is new;
+ * never while the layout is off. */
+bool key_row_put(struct machine *machine,
+                 struct bytes key,
+                 const struct value_header *header,
+                 struct bytes contents);
 /* As key_place, which it does not compute again for machine->placed. */
 uint64_t machine_key_place(const struct machine *machine, struct bytes key);
 /* The row exists. */
@@ -198,7 +196,7 @@ void ids_reply_withdrawn(struct buf *reply);
 bool ids_is_withdrawn(struct bytes row);
 /* A row of ID that comes from another shard; one that is there is kept. */
 int ids_take(struct machine *machine, struct bytes row_key, struct bytes reply);
-/* False for a first map or a map command that this program cannot decode. */
+/* Of group 0. False for a first map or a map command that this program cannot decode. */
 bool map_can_apply(const struct machine *machine, const struct request *request);
 
 #endif

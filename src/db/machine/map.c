@@ -36,9 +36,6 @@ static void store(struct machine *machine)
 
 bool map_can_apply(const struct machine *machine, const struct request *request)
 {
-    if (machine->map == NULL) {
-        return true;
-    }
     if (request->op == OP_MAP_FOUND && machine->map->version == 0) {
         struct cluster_map *map = map_new();
         const int err = map_merge(map, request->args[0]);

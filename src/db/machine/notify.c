@@ -1,7 +1,9 @@
 #include "db/machine/notify.h"
 
 #include "base/check.h"
+#include "base/inline.h"
 #include "base/os/heap.h"
+#include "base/short_bytes.h"
 #include "db/machine/machine.h"
 
 /* The number of an event is its place in EVENTS, and is logged by transactions across shards: new
@@ -175,10 +177,10 @@ char event_class(struct bytes name)
 static void append_record(struct buf *records, event_list events, struct bytes key)
 {
     const size_t size = RECORD_HEAD_SIZE + key.size;
-    struct writer w = writer_of(buf_reserve(records, size), size);
+    struct writer w = writer_of(buf_reserve(records, size), RECORD_HEAD_SIZE);
     write_u32(&w, events);
     write_u16(&w, (uint16_t)key.size);
-    write_bytes(&w, key);
+    (void)short_bytes_copy(w.at, key);
     buf_added(records, size);
 }
 
@@ -310,7 +312,7 @@ static bool is_overwritten(const struct machine *machine, struct bytes key)
     return false;
 }
 
-void notify_created(struct machine *machine, struct bytes key)
+Q_FLATTEN Q_NOINLINE void notify_created(struct machine *machine, struct bytes key)
 {
     struct notifications *all = machine->notifications;
     if (all == NULL) {
@@ -325,7 +327,7 @@ void notify_created(struct machine *machine, struct bytes key)
 }
 
 /* Returns whether any other key was written. */
-static bool add_expired(const struct machine *machine)
+Q_FLATTEN Q_NOINLINE static bool add_expired(const struct machine *machine)
 {
     bool has_others = false;
     for (size_t i = first_uncovered(machine); i < machine->overlay.operation_count; i++) {
@@ -388,6 +390,42 @@ static void add_written(const struct machine *machine, const struct request *req
     }
 }
 
+Q_NOINLINE static void add_all_writes(const struct machine *machine, const struct request *request)
+{
+    struct notifications *all = machine->notifications;
+    const bool has_keys = add_expired(machine);
+    if (has_keys && request->op == OP_MSET) {
+        add_pairs(all, request);
+        return;
+    }
+    add_records(all, &all->created);
+    add_records(all, &all->named);
+    if (has_keys) {
+        add_written(machine, request);
+    }
+}
+
+/* As add_all_writes, for the usual command: it has changed one key's row, and has only its default
+ * events. False for any other. */
+static bool add_only_write(const struct machine *machine, const struct request *request)
+{
+    struct notifications *all = machine->notifications;
+    const size_t first = first_uncovered(machine);
+    struct key_write write;
+    if (first + 1 != machine->overlay.operation_count || all->last != SIZE_MAX ||
+        buf_size(&all->created) + buf_size(&all->named) > 0 ||
+        !key_write_at(&machine->overlay, first, &write) || write.is_gone || write.has_lost_fields) {
+        return false;
+    }
+    const event_list events = default_events(all, request, false);
+    if (events == EVENT_NONE || events == EVENT_RENAME_TO || request->op == OP_MSET) {
+        return false;
+    }
+    all->last = buf_size(&all->records);
+    append_record(&all->records, events, write.key);
+    return true;
+}
+
 size_t notify_begin(struct machine *machine)
 {
     struct notifications *all = machine->notifications;
@@ -415,17 +453,8 @@ void notify_end(struct machine *machine, const struct request *request, size_t b
     if (written < all->covered) {
         buf_chop_to(&all->records, begun); /* The commands inside it were undone. */
         all->last = SIZE_MAX;
-    } else if (written > all->covered) {
-        const bool has_keys = add_expired(machine);
-        if (has_keys && request->op == OP_MSET) {
-            add_pairs(all, request);
-        } else {
-            add_records(all, &all->created);
-            add_records(all, &all->named);
-        }
-        if (has_keys && request->op != OP_MSET) {
-            add_written(machine, request);
-        }
+    } else if (written > all->covered && !add_only_write(machine, request)) {
+        add_all_writes(machine, request);
     }
     all->covered = written;
     all->has_default = true;

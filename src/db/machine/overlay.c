@@ -2,7 +2,9 @@
 
 #include "base/check.h"
 #include "base/hash.h"
+#include "base/inline.h"
 #include "base/os/heap.h"
+#include "base/short_bytes.h"
 
 #include <stdlib.h>
 
@@ -26,17 +28,20 @@ struct overlay_block {
     uint8_t data[];
 };
 
+Q_NOINLINE static void add_block(struct overlay *overlay, size_t wanted)
+{
+    const size_t size = wanted > BLOCK_SIZE ? wanted : BLOCK_SIZE;
+    struct overlay_block *block = heap_alloc_raw(sizeof *block + size);
+    *block = (struct overlay_block){.next = overlay->blocks, .size = size};
+    overlay->blocks = block;
+}
+
 static uint8_t *allocate(struct overlay *overlay, size_t wanted)
 {
-    struct overlay_block *block = overlay->blocks;
-    if (block == NULL || block->size - block->used < wanted) {
-        const size_t size = wanted > BLOCK_SIZE ? wanted : BLOCK_SIZE;
-        block = heap_alloc_raw(sizeof *block + size);
-        block->next = overlay->blocks;
-        block->used = 0;
-        block->size = size;
-        overlay->blocks = block;
+    if (overlay->blocks == NULL || overlay->blocks->size - overlay->blocks->used < wanted) {
+        add_block(overlay, wanted);
     }
+    struct overlay_block *block = overlay->blocks;
     block->used += wanted;
     return block->data + block->used - wanted;
 }
@@ -48,36 +53,45 @@ static size_t units_of(size_t size)
     return size >= OVERLAY_UNIT / 2 && units <= OVERLAY_UNITS_MAX ? units : 0;
 }
 
-/* Copies `head` and then `tail` into the overlay's memory. */
-static struct bytes keep(struct overlay *overlay, struct bytes head, struct bytes tail)
+uint8_t *overlay_reserve(struct overlay *overlay, size_t size)
 {
-    const size_t size = head.size + tail.size;
     const size_t units = units_of(size);
-    uint8_t *at = units > 0 ? overlay->spares[units - 1] : NULL;
-    if (at != NULL) {
-        memcpy((void *)&overlay->spares[units - 1], at, sizeof(void *));
-    } else {
-        at = allocate(overlay, units > 0 ? units * OVERLAY_UNIT : size);
-    }
-    if (head.size > 0) {
-        memcpy(at, head.data, head.size);
-    }
-    if (tail.size > 0) {
-        memcpy(at + head.size, tail.data, tail.size);
-    }
+    uint8_t *spare = units > 0 ? overlay->spares[units - 1] : NULL;
     overlay->bytes += size;
-    return bytes_of(at, size);
+    if (spare == NULL) {
+        return allocate(overlay, units > 0 ? units * OVERLAY_UNIT : size);
+    }
+    memcpy((void *)&overlay->spares[units - 1], spare, sizeof(void *));
+    return spare;
 }
 
-static size_t slot_of(const struct overlay *overlay, struct bytes key)
+static uint32_t mask_of(const struct overlay *overlay)
 {
-    const size_t mask = overlay->table_size - 1;
-    size_t slot = (size_t)hash_bytes(key) & mask;
-    while (overlay->table[slot] != 0 &&
-           !bytes_equal(overlay->operations[overlay->table[slot] - 1].key, key)) {
-        slot = (slot + 1) & mask;
+    return (uint32_t)overlay->table_size - 1;
+}
+
+/* The key's slot, or the free one where it would be. */
+static uint32_t *slot_of(const struct overlay *overlay, uint32_t hash, struct bytes key)
+{
+    const uint32_t mask = mask_of(overlay);
+    for (uint32_t at = hash;; at++) {
+        uint32_t *slot = &overlay->table[at & mask];
+        if (*slot == 0 || ((*slot ^ hash) <= mask &&
+                           short_bytes_equal(overlay->operations[(*slot & mask) - 1].key, key))) {
+            return slot;
+        }
     }
-    return slot;
+}
+
+/* The index + 1 of the newest operation on the key; 0 = none. */
+static uint32_t find(const struct overlay *overlay, struct bytes key)
+{
+    return *slot_of(overlay, (uint32_t)hash_bytes(key), key) & mask_of(overlay);
+}
+
+static uint32_t slot_value(const struct overlay *overlay, uint32_t hash, size_t i)
+{
+    return (hash & ~mask_of(overlay)) | (uint32_t)(i + 1);
 }
 
 static struct bytes family_of(struct bytes key)
@@ -121,8 +135,9 @@ static void link_member(struct overlay *overlay, size_t i)
 static void fill_tables(struct overlay *overlay)
 {
     for (size_t i = 0; i < overlay->operation_count; i++) {
-        if (overlay->operations[i].kind != ENGINE_DELETE_RANGE) {
-            overlay->table[slot_of(overlay, overlay->operations[i].key)] = (uint32_t)(i + 1);
+        if (overlay->operations[i].kind != ENGINE_DELETE_RANGE && !overlay->notes[i].is_replaced) {
+            const uint32_t hash = overlay->notes[i].hash;
+            *slot_of(overlay, hash, overlay->operations[i].key) = slot_value(overlay, hash, i);
         }
         if (overlay->notes[i].older != NO_FAMILY) {
             link_member(overlay, i);
@@ -152,7 +167,7 @@ static void resize(struct overlay *overlay, size_t table_size)
     fill_tables(overlay);
 }
 
-static void grow(struct overlay *overlay)
+Q_NOINLINE static void grow(struct overlay *overlay)
 {
     if (overlay->operation_count == overlay->operation_capacity) {
         const size_t capacity =
@@ -167,34 +182,35 @@ static void grow(struct overlay *overlay)
     }
 }
 
-/* Adds an operation whose value is in the overlay's memory already. */
-static void add_kept(struct overlay *overlay,
-                     enum engine_operation_kind kind,
-                     struct bytes key,
-                     struct bytes value)
+void overlay_add(struct overlay *overlay, struct engine_operation operation)
 {
-    grow(overlay);
-    const struct engine_operation operation = {
-        .kind = kind, .key = keep(overlay, key, (struct bytes){0}), .value = value};
-    overlay->notes[overlay->operation_count] =
-        (struct overlay_note){.older = NO_FAMILY, .tag = overlay->tag};
-    overlay->operations[overlay->operation_count++] = operation;
-    if (kind != ENGINE_DELETE_RANGE) {
-        uint32_t *slot = &overlay->table[slot_of(overlay, key)];
-        overlay->notes[overlay->operation_count - 1].replaces = *slot;
-        if (*slot > 0) {
-            overlay->notes[*slot - 1].is_replaced = true;
-        }
-        *slot = (uint32_t)overlay->operation_count;
+    const size_t i = overlay->operation_count;
+    if (i == overlay->operation_capacity || (i + 1) * 2 > overlay->table_size) {
+        grow(overlay);
     }
+    struct overlay_note note = {.older = NO_FAMILY, .tag = overlay->tag};
+    if (operation.kind != ENGINE_DELETE_RANGE) {
+        note.hash = (uint32_t)hash_bytes(operation.key);
+        uint32_t *slot = slot_of(overlay, note.hash, operation.key);
+        note.replaces = *slot & mask_of(overlay);
+        *slot = slot_value(overlay, note.hash, i);
+    }
+    if (note.replaces > 0) {
+        overlay->notes[note.replaces - 1].is_replaced = true;
+    }
+    overlay->notes[i] = note;
+    overlay->operations[i] = operation;
+    overlay->operation_count++;
 }
 
-static void add(struct overlay *overlay,
-                enum engine_operation_kind kind,
-                struct bytes key,
-                struct bytes value)
+Q_FLATTEN Q_NOINLINE static void add(struct overlay *overlay,
+                                     enum engine_operation_kind kind,
+                                     struct bytes key,
+                                     struct bytes value)
 {
-    add_kept(overlay, kind, key, keep(overlay, value, (struct bytes){0}));
+    key = short_bytes_copy(overlay_reserve(overlay, key.size), key);
+    value = short_bytes_copy(overlay_reserve(overlay, value.size), value);
+    overlay_add(overlay, (struct engine_operation){kind, key, value});
 }
 
 void overlay_clear(struct overlay *overlay)
@@ -290,14 +306,6 @@ void overlay_put(struct overlay *overlay, struct bytes key, struct bytes value)
     add(overlay, ENGINE_PUT, key, value);
 }
 
-void overlay_put_joined(struct overlay *overlay,
-                        struct bytes key,
-                        struct bytes head,
-                        struct bytes tail)
-{
-    add_kept(overlay, ENGINE_PUT, key, keep(overlay, head, tail));
-}
-
 void overlay_delete(struct overlay *overlay, struct bytes key)
 {
     add(overlay, ENGINE_DELETE, key, (struct bytes){0});
@@ -357,6 +365,21 @@ static enum overlay_found say(const struct overlay *overlay,
     return OVERLAY_VALUE;
 }
 
+/* Whether a range that is newer than the operation `found` covers the key. */
+Q_NOINLINE static bool is_hidden(const struct overlay *overlay, struct bytes key, uint32_t found)
+{
+    for (size_t i = 0; i < OVERLAY_HIDDEN_MAX; i++) {
+        if (overlay->hidden[i] <= found) {
+            continue;
+        }
+        const struct engine_operation *range = &overlay->operations[overlay->hidden[i] - 1];
+        if (bytes_compare(range->key, key) <= 0 && bytes_compare(key, range->value) < 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 enum overlay_found overlay_get(const struct overlay *overlay,
                                struct bytes key,
                                struct bytes *out_value)
@@ -364,15 +387,9 @@ enum overlay_found overlay_get(const struct overlay *overlay,
     if (overlay->operation_count == 0) {
         return OVERLAY_UNKNOWN;
     }
-    const uint32_t found = overlay->table[slot_of(overlay, key)];
-    for (size_t i = 0; i < OVERLAY_HIDDEN_MAX; i++) {
-        if (overlay->hidden[i] <= found) {
-            continue;
-        }
-        const struct engine_operation *range = &overlay->operations[overlay->hidden[i] - 1];
-        if (bytes_compare(range->key, key) <= 0 && bytes_compare(key, range->value) < 0) {
-            return OVERLAY_DELETED;
-        }
+    const uint32_t found = find(overlay, key);
+    if (overlay->hidden[0] > 0 && is_hidden(overlay, key, found)) {
+        return OVERLAY_DELETED;
     }
     return say(overlay, found, out_value);
 }
@@ -384,7 +401,7 @@ enum overlay_found overlay_get_member(const struct overlay *overlay,
     if (overlay->family_count == 0) {
         return OVERLAY_UNKNOWN;
     }
-    const uint32_t found = overlay->table[slot_of(overlay, key)];
+    const uint32_t found = find(overlay, key);
     const uint32_t deleted = find_family(overlay, key)->deleted;
     return deleted > found ? OVERLAY_DELETED : say(overlay, found, out_value);
 }
@@ -396,7 +413,7 @@ bool overlay_has_changed(const struct overlay *overlay, struct bytes key, struct
         has_changed = has_changed || overlay->hidden[i] > mark.operation_count;
     }
     return has_changed || (overlay->operation_count > mark.operation_count &&
-                           overlay->table[slot_of(overlay, key)] > mark.operation_count);
+                           find(overlay, key) > mark.operation_count);
 }
 
 bool overlay_tag(const struct overlay *overlay, size_t i, uint16_t *out_tag)

@@ -20,6 +20,7 @@ struct overlay_family; /* What was written of one. */
 struct overlay_note {
     uint32_t older;    /* The operation before in its family. */
     uint32_t replaces; /* The operation before on its key, + 1; 0 = none. */
+    uint32_t hash;     /* Of its key. */
     uint16_t tag;
     uint8_t hides;    /* Its place in `hidden`, + 1; 0 = it has none. */
     bool is_replaced; /* By a later operation on its key. */
@@ -34,7 +35,9 @@ struct overlay {
     struct engine_operation *operations; /* Owned; keys and values point into blocks. */
     size_t operation_count;
     size_t operation_capacity;
-    uint32_t *table; /* Owned: open addressing, operation index + 1; 0 = free. */
+    /* Owned: open addressing. The bits of a slot below table_size hold an operation's index + 1,
+     * and the others are those of its hash. 0 = free. */
+    uint32_t *table;
     size_t table_size;
     struct overlay_note *notes;      /* Owned: one for each operation. */
     struct overlay_family *families; /* Owned: open addressing, as large as the table, or NULL. */
@@ -65,12 +68,13 @@ void overlay_recycle(struct overlay *overlay, size_t first);
  * overlay_clear may follow. */
 void overlay_compact(struct overlay *overlay);
 
+/* Memory in which the caller builds one key or one value for overlay_add. */
+uint8_t *overlay_reserve(struct overlay *overlay, size_t size);
+/* Its key and its value, if it has one, are from overlay_reserve. */
+void overlay_add(struct overlay *overlay, struct engine_operation operation);
+
+/* These copy their arguments. */
 void overlay_put(struct overlay *overlay, struct bytes key, struct bytes value);
-/* As overlay_put, of a value in two parts. */
-void overlay_put_joined(struct overlay *overlay,
-                        struct bytes key,
-                        struct bytes head,
-                        struct bytes tail);
 void overlay_delete(struct overlay *overlay, struct bytes key);
 /* [from, to): reads do not see it. For what is not read any more before it is put anew. */
 void overlay_delete_range(struct overlay *overlay, struct bytes from, struct bytes to);

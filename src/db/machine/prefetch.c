@@ -1,6 +1,7 @@
 #include "db/machine/prefetch.h"
 
 #include "base/check.h"
+#include "base/inline.h"
 #include "db/machine/keys.h"
 
 /* Longer storage keys are left out. */
@@ -8,7 +9,9 @@
 
 _Static_assert(PREFETCH_REQUESTS_MAX <= ENGINE_PREFETCH_MAX, "one call of the engine");
 
-void machine_prefetch(const struct machine *machine, struct placed_key *keys, size_t count)
+Q_FLATTEN void machine_prefetch(const struct machine *machine,
+                                struct placed_key *keys,
+                                size_t count)
 {
     Q_CHECK(count <= PREFETCH_REQUESTS_MAX);
     if (count < 2 || machine->engine->ops->prefetch == NULL) {

@@ -173,9 +173,8 @@ static int finish(struct conversion *conversion, struct machine *machine, const 
     const struct value_header header = {
         .type = type_of(old->type)->tree_tag, .hlc = old->hlc, .expires_ms = old->expires_ms};
     struct buf row = {0};
-    value_header_append(&row, &header);
     collection_write_pages(&conversion->copy, &row);
-    (void)key_row_put(machine, conversion->key, buf_bytes(&row));
+    (void)key_row_put(machine, conversion->key, &header, buf_bytes(&row));
     buf_deinit(&row);
     conversion_delete(machine);
     machine->meta.list_count--;

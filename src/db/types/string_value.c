@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/err.h"
+#include "base/inline.h"
 #include "base/os/heap.h"
 #include "db/collection/rows.h"
 #include "db/types/chunks.h"
@@ -142,7 +143,7 @@ int string_save(struct string *string)
     return string->chunks->collection.err;
 }
 
-int string_replace(struct string *string, struct bytes contents)
+Q_NOINLINE int string_replace(struct string *string, struct bytes contents)
 {
     const struct value *old = &string->value;
     if (old->exists && old->type == VALUE_STRING_TREE) {

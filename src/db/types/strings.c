@@ -1,6 +1,6 @@
 /* Operations on strings: reading them, and putting them there. string_edit.c changes them. */
-#include "base/check.h"
 #include "base/err.h"
+#include "base/inline.h"
 #include "base/mark.h"
 #include "db/machine/machine_private.h"
 #include "db/machine/notify.h"
@@ -22,11 +22,7 @@ static void write_value(struct machine *machine,
                         const struct value_header *header,
                         struct bytes contents)
 {
-    uint8_t head[VALUE_HEADER_SIZE_MAX];
-    struct writer w = writer_of(head, sizeof head);
-    value_header_write(&w, header);
-    Q_CHECK(!w.failed);
-    if (key_row_put_joined(machine, key, bytes_of(head, writer_size(&w)), contents)) {
+    if (key_row_put(machine, key, header, contents)) {
         notify_created(machine, key);
     }
 }
@@ -75,7 +71,7 @@ static int get(struct string *string, const void *parsed, struct buf *reply)
     return reply_string(string, reply);
 }
 
-int string_get(struct machine *machine, const struct request *request, struct buf *reply)
+Q_FLATTEN int string_get(struct machine *machine, const struct request *request, struct buf *reply)
 {
     return string_run(machine, request->args[0], get, NULL, reply);
 }
@@ -95,14 +91,6 @@ static bool may_write_blindly(const struct machine *machine)
 {
     return !machine_has_trees(machine) && machine->meta.list_count == 0 &&
            machine->meta.expiring_count == 0;
-}
-
-static bool set_is_plain(struct machine *machine, const struct request *request)
-{
-    const uint32_t looks =
-        REQUEST_NX | REQUEST_XX | REQUEST_RETURN_OLD | REQUEST_IFEQ | REQUEST_KEEP_TTL;
-    return (request->flags & looks) == 0 && may_write_blindly(machine) &&
-           !set_is_over(machine, request);
 }
 
 /* Whether the conditions of a SET hold for the value there now. */
@@ -167,16 +155,33 @@ static int set_over(struct string *old, const struct request *request, struct bu
     return err == Q_OK && writes ? set_write(old->machine, request, &old->value) : err;
 }
 
-int string_set(struct machine *machine, const struct request *request, struct buf *reply)
+/* A SET whose options refer to the old value. */
+Q_NOINLINE static int set_with_old(struct machine *machine,
+                                   const struct request *request,
+                                   struct buf *reply)
 {
-    if (set_is_plain(machine, request)) {
-        reply_status(reply, "OK");
-        return set_write(machine, request, &(struct value){0});
-    }
     struct string old;
     int err = string_open(machine, request->args[0], &old);
     err = err == Q_OK ? set_over(&old, request, reply) : err;
     string_close(&old);
+    return err;
+}
+
+Q_FLATTEN int string_set(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    const uint32_t needs_old =
+        REQUEST_NX | REQUEST_XX | REQUEST_RETURN_OLD | REQUEST_IFEQ | REQUEST_KEEP_TTL;
+    if ((request->flags & needs_old) != 0) {
+        return set_with_old(machine, request, reply);
+    }
+    struct value old = {0};
+    const bool is_blind = may_write_blindly(machine) && !set_is_over(machine, request);
+    int err = is_blind ? Q_OK : value_read(machine, request->args[0], &old);
+    if (err == Q_OK) {
+        reply_status(reply, "OK");
+        err = set_write(machine, request, &old);
+    }
+    value_release(machine, &old);
     return err;
 }
 

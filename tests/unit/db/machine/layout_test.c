@@ -161,7 +161,26 @@ TEST(a_flush_empties_the_shard_at_once_and_can_be_undone)
     bench_close(&b);
 }
 
-TEST_MAIN(CASE(removing_a_large_collection_leaves_its_pages_to_bounded_entries),
+TEST(keys_of_any_size_are_found_and_counted_once)
+{
+    static const uint8_t name[KEY_SIZE_MAX] = {'k'};
+    struct bench b;
+    bench_open(&b);
+    bench_use_trees(&b);
+    for (size_t size = 0; size <= KEY_SIZE_MAX; size += size < 512 ? 1 : size) {
+        const struct bytes key = bytes_of(name, size);
+        for (size_t i = 0; i < 2; i++) {
+            EXPECT(rows_touched(&b, (struct request){.op = OP_SET, ARGS(key, T("v"))}) == 2);
+            EXPECT(counts(&b, 1, 0));
+        }
+        EXPECT(rows_touched(&b, (struct request){.op = OP_DEL, ARGS(key)}) == 2);
+        EXPECT(counts(&b, 0, 0) && rows_of_space(&b, SPACE_KEY) == 0);
+    }
+    bench_close(&b);
+}
+
+TEST_MAIN(CASE(keys_of_any_size_are_found_and_counted_once),
+          CASE(removing_a_large_collection_leaves_its_pages_to_bounded_entries),
           CASE(rename_moves_only_the_row_of_the_key),
           CASE(old_collections_that_expire_together_cost_one_entry_few_rows),
           CASE(keys_of_an_upgraded_shard_are_counted_while_they_change),

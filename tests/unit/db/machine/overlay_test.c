@@ -1,3 +1,4 @@
+#include "base/short_bytes.h"
 #include "db/machine/overlay.h"
 #include "harness/test.h"
 
@@ -26,17 +27,42 @@ TEST(an_operation_is_the_newest_again_when_its_successors_are_undone)
     overlay_deinit(&overlay);
 }
 
-TEST(a_value_that_is_put_in_two_parts_is_read_as_one)
+TEST(a_row_that_is_built_in_place_is_read_and_counted)
 {
     const struct bytes key = bytes_of_text("key");
     struct overlay overlay = {0};
-    overlay_put_joined(&overlay, key, bytes_of_text("head"), bytes_of_text(" and tail"));
+    const struct bytes text = bytes_of_text("value");
+    const struct engine_operation put = {
+        ENGINE_PUT, short_bytes_copy(overlay_reserve(&overlay, key.size), key),
+        short_bytes_copy(overlay_reserve(&overlay, text.size), text)};
+    overlay_add(&overlay, put);
     struct bytes value = {0};
     EXPECT(overlay_get(&overlay, key, &value) == OVERLAY_VALUE);
-    EXPECT(bytes_equal(value, bytes_of_text("head and tail")));
+    EXPECT(bytes_equal(value, text));
     EXPECT(overlay.bytes == key.size + value.size);
     overlay_deinit(&overlay);
 }
 
-TEST_MAIN(CASE(an_operation_is_the_newest_again_when_its_successors_are_undone),
-          CASE(a_value_that_is_put_in_two_parts_is_read_as_one))
+TEST(each_key_has_its_newest_value_after_the_table_has_grown_and_after_a_rewind)
+{
+    const uint64_t keys = 20000;
+    struct overlay overlay = {0};
+    for (uint64_t i = 0; i < 3 * keys; i++) {
+        const uint64_t key = i % keys;
+        overlay_put(&overlay, bytes_of(&key, sizeof key), bytes_of(&i, sizeof i));
+    }
+    for (uint64_t round = 3; round-- > 0; overlay_rewind(&overlay, round * keys)) {
+        for (uint64_t key = 0; key < 2 * keys; key++) {
+            const uint64_t newest = round * keys + key;
+            struct bytes value = {0};
+            REQUIRE(overlay_get(&overlay, bytes_of(&key, sizeof key), &value) ==
+                    (key < keys ? OVERLAY_VALUE : OVERLAY_UNKNOWN));
+            EXPECT(key >= keys || bytes_equal(value, bytes_of(&newest, sizeof newest)));
+        }
+    }
+    overlay_deinit(&overlay);
+}
+
+TEST_MAIN(CASE(each_key_has_its_newest_value_after_the_table_has_grown_and_after_a_rewind),
+          CASE(an_operation_is_the_newest_again_when_its_successors_are_undone),
+          CASE(a_row_that_is_built_in_place_is_read_and_counted))
