@@ -75,6 +75,8 @@ struct engine_ops {
     void (*close)(struct engine *engine);
     /* May be NULL: use engine_prefetch. */
     void (*prefetch)(struct engine *engine, const struct bytes *keys, size_t count);
+    /* May be NULL: use engine_may_have. */
+    bool (*may_have)(struct engine *engine, struct bytes key);
 };
 
 /* Every implementation begins with this. */
@@ -129,6 +131,12 @@ static inline void engine_prefetch(struct engine *engine, const struct bytes *ke
     if (engine->ops->prefetch != NULL) {
         engine->ops->prefetch(engine, keys, count);
     }
+}
+
+/* False only if a get would not find the key. Much cheaper than a get, and does no I/O. */
+static inline bool engine_may_have(struct engine *engine, struct bytes key)
+{
+    return engine->ops->may_have == NULL || engine->ops->may_have(engine, key);
 }
 
 static inline void engine_value_release(struct engine *engine, struct engine_value *value)

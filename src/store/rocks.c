@@ -9,6 +9,7 @@
 #include "store/disk_speed.h"
 #include "store/engine.h"
 #include "store/rocks_fetch.h"
+#include "store/rocks_filter.h"
 #include "store/rocks_load.h"
 #include "store/rocks_reclaim.h"
 
@@ -36,6 +37,8 @@
 
 /* A fetch reads ahead by at most this part of the cache. */
 #define AHEAD_PART 16
+/* Below the table, this part of the cache's memory goes to the filter of all keys. */
+#define FILTER_PART 4
 
 /* Between rocks_begin_try and rocks_end_try. */
 struct attempt {
@@ -58,6 +61,7 @@ struct rocks {
     rocksdb_writeoptions_t *write;
     struct rocks_loader *loader; /* Below the table, or NULL. */
     struct reclaimer *reclaimer; /* Likewise. */
+    struct rocks_filter *filter; /* Likewise. */
     size_t cache_size;
     struct disk_speed speed;
     struct read_timer timer;
@@ -174,7 +178,7 @@ static void note_miss(struct attempt *attempt, struct engine_miss miss)
     }
 }
 
-static int rocks_get(struct engine *engine, struct bytes key, struct engine_value *out_value)
+static int get_newest(struct engine *engine, struct bytes key, struct engine_value *out_value)
 {
     struct rocks *rocks = rocks_of(engine);
     if (rocks->attempt.may_miss) {
@@ -192,6 +196,21 @@ static int rocks_get(struct engine *engine, struct bytes key, struct engine_valu
     const int err = get_with(engine, rocks->read, key, out_value);
     read_timer_end(&rocks->timer, &rocks->speed);
     return err;
+}
+
+static int rocks_get(struct engine *engine, struct bytes key, struct engine_value *out_value)
+{
+    const int err = get_newest(engine, key, out_value);
+    if (err == Q_ENOTFOUND && rocks_of(engine)->filter != NULL) {
+        rocks_filter_note_absent(rocks_of(engine)->filter);
+    }
+    return err;
+}
+
+static bool rocks_may_have(struct engine *engine, struct bytes key)
+{
+    const struct rocks_filter *filter = rocks_of(engine)->filter;
+    return filter == NULL || rocks_filter_may_have(filter, key);
 }
 
 /* RocksDB refuses even an empty write with the error that has stopped it. */
@@ -238,6 +257,7 @@ static int rocks_write(struct engine *engine,
         reclaimer_sample(rocks->reclaimer, operations, count);
         const int err =
             take_write_error(rocks, rocks_load(rocks->loader, rocks->db, operations, count));
+        rocks_filter_add(rocks->filter, operations, count);
         if (err == Q_OK) {
             reclaimer_loaded(rocks->reclaimer);
         }
@@ -409,6 +429,7 @@ static void rocks_close(struct engine *engine)
         return;
     }
     struct rocks *rocks = rocks_of(engine);
+    rocks_filter_free(rocks->filter);
     reclaimer_free(rocks->reclaimer);
     if (rocks->db != NULL) {
         rocksdb_cancel_all_background_work(rocks->db, 1);
@@ -466,6 +487,7 @@ static rocksdb_options_t *make_options(size_t cache_size)
 
 struct open_mode {
     size_t cache_size;
+    size_t filter_size;
     bool to_read;
     const atomic_bool *is_urgent; /* Not NULL: below the table. */
 };
@@ -492,6 +514,7 @@ static int open_in(const char *directory,
         .iterator_free = rocks_iterator_free,
         .error_text = rocks_error_text,
         .close = rocks_close,
+        .may_have = rocks_may_have,
     };
     struct rocks *rocks = heap_alloc(sizeof *rocks);
     rocks->engine.ops = &ops;
@@ -523,6 +546,7 @@ static int open_in(const char *directory,
     }
     if (rocks->loader != NULL) {
         rocks->reclaimer = reclaimer_new(directory, rocks->db, rocks_loader_hurry(rocks->loader));
+        rocks->filter = rocks_filter_new(rocks->db, rocks->loader, mode.filter_size);
     }
     *out_engine = &rocks->engine;
     return Q_OK;
@@ -550,7 +574,9 @@ int rocks_open_below_table(const char *directory,
                            char *error,
                            size_t error_size)
 {
-    const struct open_mode mode = {.cache_size = cache_size, .is_urgent = is_urgent};
+    const size_t filter_size = cache_size / FILTER_PART;
+    const struct open_mode mode = {
+        .cache_size = cache_size - filter_size, .filter_size = filter_size, .is_urgent = is_urgent};
     return open_in(directory, mode, out_engine, error, error_size);
 }
 

@@ -51,6 +51,7 @@ struct rocks_loader {
     rocksdb_compactionfilter_t *filter; /* Owned. */
     const atomic_bool *is_urgent;       /* Of a flush. */
     struct pacer loading;
+    struct pacer scanning;
     struct pacer compacting; /* One compaction runs at a time. */
     _Atomic uint64_t reads;  /* Of the owner. */
     _Atomic uint64_t written;
@@ -268,6 +269,13 @@ void rocks_loader_free(struct rocks_loader *loader)
 atomic_bool *rocks_loader_hurry(struct rocks_loader *loader)
 {
     return &loader->is_hurried;
+}
+
+void rocks_loader_pace_scan(struct rocks_loader *loader, size_t size)
+{
+    if (must_pause(&loader->scanning, &loader->is_hurried, size)) {
+        pause_work(loader, &loader->scanning, false);
+    }
 }
 
 void rocks_loader_note_work(struct rocks_loader *loader, uint64_t reads, uint64_t written)

@@ -23,6 +23,9 @@ void rocks_loader_free(struct rocks_loader *loader);
 /* While it is set, compactions are not paced. */
 atomic_bool *rocks_loader_hurry(struct rocks_loader *loader);
 
+/* Counts bytes that a background scan has read, and pauses it between slices. For one thread. */
+void rocks_loader_pace_scan(struct rocks_loader *loader, size_t size);
+
 /* See rocks_note_work. */
 void rocks_loader_note_work(struct rocks_loader *loader, uint64_t reads, uint64_t written);
 

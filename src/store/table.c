@@ -460,7 +460,7 @@ Q_FLATTEN static int table_get(struct engine *engine,
     struct table *table = table_of(engine);
     const uint64_t hash = row_cache_hash(&table->cache, key);
     struct row *row = row_cache_find_to_read(&table->cache, hash, key);
-    if (row == NULL && !is_hidden(table, key, NULL)) {
+    if (row == NULL && engine_may_have(table->below, key) && !is_hidden(table, key, NULL)) {
         return get_from_below(table, hash, key, out_value);
     }
     table->stats.hits++;
