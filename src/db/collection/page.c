@@ -1,6 +1,7 @@
 #include "db/collection/page.h"
 
 #include "base/check.h"
+#include "base/inline.h"
 #include "base/os/heap.h"
 
 #include <endian.h>
@@ -317,24 +318,33 @@ static inline uint64_t prefix_of(struct bytes key, size_t readable)
     return __builtin_bswap64(word) & ~(UINT64_MAX >> half >> half);
 }
 
-size_t page_search(const struct page *page, struct bytes key)
+/* Whether the search for a key, whose prefix is `wanted`, goes on behind the cell. */
+static bool is_before(const struct page *page, size_t index, struct bytes key, uint64_t wanted)
+{
+    const struct bytes other = key_at(page, index);
+    const uint64_t prefix =
+        prefix_of(other, (size_t)(page->bytes.data + page->bytes.size - other.data));
+    return prefix == wanted ? bytes_compare(other, key) < (page->level == 0 ? 0 : 1)
+                            : prefix < wanted;
+}
+
+Q_FLATTEN size_t page_search(struct page *page, struct bytes key)
 {
     const bool is_leaf = page->level == 0;
-    const uint8_t *end = page->bytes.data + page->bytes.size;
     const uint64_t wanted = prefix_of(key, key.size);
     size_t low = is_leaf ? 0 : 1;
-    for (size_t left = page->count - low; left > 0;) {
+    size_t left = page->count - low;
+    /* Keys that come in order take one comparison, with the last cell. */
+    if (page->is_ascending && left > 0 && is_before(page, page->count - 1, key, wanted)) {
+        return is_leaf ? page->count : page->count - 1;
+    }
+    while (left > 0) {
         const size_t half = left / 2;
-        const struct bytes middle = key_at(page, low + half);
-        const uint64_t prefix = prefix_of(middle, (size_t)(end - middle.data));
-        size_t is_before = prefix < wanted;
-        if (prefix == wanted) {
-            is_before = bytes_compare(middle, key) < (is_leaf ? 0 : 1);
-        }
         /* Without a branch, which would be mispredicted every other time. */
-        low += (left - half) & -is_before;
+        low += (left - half) & -(size_t)is_before(page, low + half, key, wanted);
         left = half;
     }
+    page->is_ascending = low == page->count;
     return is_leaf ? low : low - 1;
 }
 

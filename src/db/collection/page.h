@@ -48,6 +48,7 @@ struct page {
     bool is_pinned;           /* `row` is to be released. */
     bool is_dirty;
     bool is_lent;
+    bool is_ascending;                    /* The last search ended behind all of its keys. */
     uint32_t starts[PAGE_CELLS_ROOM + 1]; /* Of each cell in `bytes`, and then their size. */
     struct child children[];              /* Of an inner page. */
 };
@@ -77,7 +78,7 @@ struct tree_entry page_lend(struct page *page, size_t index);
 /* 0 = the child has no row yet. */
 uint64_t page_child_number(const struct page *page, size_t index);
 /* In a leaf, the first cell that is not below the key; else the last one that is not above it. */
-size_t page_search(const struct page *page, struct bytes key);
+size_t page_search(struct page *page, struct bytes key);
 
 /* Changes copy their arguments, which are not in the same page unless it has lent them. */
 
