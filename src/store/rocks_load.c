@@ -229,16 +229,39 @@ static bool sync_directory(const char *directory)
     return is_synced;
 }
 
-static char *ingest_file(const char *path, rocksdb_t *db)
+/* True only if the database has a key of the batch. As a rule the first one is a shard's applied
+ * index, which every flush writes. */
+static bool overlaps(rocksdb_t *db, const struct engine_operation *operations, size_t count)
+{
+    size_t first = 0;
+    while (first + 1 < count && operations[first].kind == ENGINE_DELETE_RANGE) {
+        first++;
+    }
+    const struct bytes key = operations[first].key;
+    rocksdb_readoptions_t *read = rocksdb_readoptions_create();
+    char *error = NULL;
+    rocksdb_pinnableslice_t *value =
+        rocksdb_get_pinned(db, read, (const char *)key.data, key.size, &error);
+    const bool exists = value != NULL;
+    rocksdb_pinnableslice_destroy(value);
+    rocksdb_free(error); /* False is always safe. */
+    rocksdb_readoptions_destroy(read);
+    return exists;
+}
+
+static char *ingest_file(const char *path, rocksdb_t *db, bool does_overlap)
 {
     rocksdb_ingestexternalfileoptions_t *options = rocksdb_ingestexternalfileoptions_create();
     rocksdb_ingestexternalfileoptions_set_move_files(options, 1);
-    /* While there is a snapshot each file gets a sequence number of its own, never 0: level 0 is
-     * ordered by them. */
-    const rocksdb_snapshot_t *snapshot = rocksdb_create_snapshot(db);
+    /* Level 0 is ordered by sequence numbers, and a file gets one if it overlaps the database or
+     * there is a snapshot. The snapshot is the last resort: the compaction that the file triggers
+     * would keep the old versions for it, and a second one would have to remove them. */
+    const rocksdb_snapshot_t *snapshot = does_overlap ? NULL : rocksdb_create_snapshot(db);
     char *error = NULL;
     rocksdb_ingest_external_file(db, &path, 1, options, &error);
-    rocksdb_release_snapshot(db, snapshot);
+    if (snapshot != NULL) {
+        rocksdb_release_snapshot(db, snapshot);
+    }
     rocksdb_ingestexternalfileoptions_destroy(options);
     return error;
 }
@@ -302,7 +325,8 @@ char *rocks_load(struct rocks_loader *loader,
         return error;
     }
     read_into_cache(loader);
-    return ingest_file(loader->path, db); /* A failure leaves the file, for the next open. */
+    /* A failure leaves the file, for the next open. */
+    return ingest_file(loader->path, db, overlaps(db, operations, count));
 }
 
 rocksdb_t *rocks_open_after_failed_load(const char *directory,
