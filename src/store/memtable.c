@@ -44,8 +44,10 @@ Q_NOINLINE static void replace(struct memtable *memtable,
     const bool is_needed = owner != NULL && (owner != memtable || may_be_read(memtable, old));
     if (owner == memtable) {
         row->older = is_needed ? old : old->older;
+        row_order_replace(&memtable->written, old, row);
+    } else {
+        row_order_add(&memtable->written, row);
     }
-    row_order_put(&memtable->written, row);
     memtable->rows_size += row_size(row);
     if (is_needed) {
         memtable_retire(owner, old);
@@ -76,7 +78,8 @@ static void hide_range(struct memtable *memtable, struct bytes from, struct byte
         if (bytes_compare(from, gap_end) < 0) {
             struct row *range = row_cache_new_row(memtable->cache, gap_end, from.size);
             row_set(range, ROW_TOMBSTONE, from, memtable->epoch);
-            row_order_put(&memtable->ranges, range);
+            row_order_add(&memtable->ranges, range);
+            row_order_merge(&memtable->ranges);
             memtable->rows_size += row_size(range);
             memtable_retire(memtable, range);
         }
@@ -109,6 +112,7 @@ struct memtable *memtable_new(struct row_cache *cache, struct memtable *previous
     memtable->cache = cache;
     memtable->hold_count = 1;
     if (previous != NULL) {
+        row_order_merge(&previous->written);
         previous->is_sealed = true;
         memtable->first_epoch = previous->epoch + 1;
     }
@@ -118,6 +122,7 @@ struct memtable *memtable_new(struct row_cache *cache, struct memtable *previous
 
 uint64_t memtable_hold(struct memtable *memtable)
 {
+    row_order_merge(&memtable->written);
     memtable->hold_count++;
     return memtable->is_sealed ? memtable->epoch : memtable->epoch++;
 }
@@ -180,7 +185,8 @@ void memtable_put(struct memtable *memtable,
 /* Its own rows become tombstones: ranges hide only what is older. */
 Q_NOINLINE void memtable_delete_range(struct memtable *memtable, struct bytes from, struct bytes to)
 {
-    const struct row_order *order = &memtable->written;
+    struct row_order *order = &memtable->written;
+    row_order_merge(order);
     for (struct order_position at = row_order_seek(order, from);; at = row_order_next(order, at)) {
         const struct row *row = row_order_at(order, at);
         if (row == NULL || bytes_compare(row_key(row), to) >= 0) {
@@ -274,12 +280,12 @@ bool memtable_is_shared(const struct memtable *memtable)
 
 bool memtable_is_dirty(const struct memtable *memtable)
 {
-    return memtable->written.count + memtable->ranges.count > 0;
+    return memtable_key_count(memtable) + memtable->ranges.count > 0;
 }
 
 size_t memtable_key_count(const struct memtable *memtable)
 {
-    return memtable->written.count;
+    return memtable->written.count + memtable->written.queue_count;
 }
 
 size_t memtable_rewritten_count(const struct memtable *memtable)
@@ -292,9 +298,10 @@ size_t memtable_written_size(const struct memtable *memtable)
     return memtable->written_size;
 }
 
-size_t memtable_size_of(const struct memtable *memtable, struct bytes from, struct bytes to)
+size_t memtable_size_of(struct memtable *memtable, struct bytes from, struct bytes to)
 {
-    const struct row_order *order = &memtable->written;
+    struct row_order *order = &memtable->written;
+    row_order_merge(order);
     const struct order_position end = row_order_seek(order, to);
     struct order_position at = row_order_seek(order, from);
     const size_t stride = (end.leaf - at.leaf) * 64 / SAMPLES_MAX + 1; /* A leaf has fewer rows. */

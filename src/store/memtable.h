@@ -81,7 +81,7 @@ size_t memtable_rewritten_count(const struct memtable *memtable);
 /* Bytes of the keys and values that were written, as memtable_copy_to would write them. */
 size_t memtable_written_size(const struct memtable *memtable);
 /* As memtable_written_size, of the keys [from, to), estimated from a sample when there are many. */
-size_t memtable_size_of(const struct memtable *memtable, struct bytes from, struct bytes to);
+size_t memtable_size_of(struct memtable *memtable, struct bytes from, struct bytes to);
 /* Bytes of its rows, ... */
 size_t memtable_rows_size(const struct memtable *memtable);
 /* ... and of all its memory. */

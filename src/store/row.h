@@ -16,7 +16,8 @@ enum row_kind {
  */
 struct row {
     const struct row *older; /* The version before in its layer, if a reader may want it. */
-    uint32_t key_size;
+    uint16_t key_size;
+    uint16_t queued_at; /* Its index in the queue of store/row_order.h, if it is there. */
     uint32_t value_size;
     uint32_t epoch_low; /* When it was written or cached: 48 bits. */
     uint16_t epoch_high;
@@ -28,7 +29,8 @@ struct row {
     uint8_t data[]; /* Key, then value. */
 };
 
-#define ROW_PINS_MAX 31
+#define ROW_PINS_MAX     31
+#define ROW_KEY_SIZE_MAX UINT16_MAX
 
 static inline struct bytes row_key(const struct row *row)
 {

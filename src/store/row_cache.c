@@ -95,10 +95,10 @@ void row_cache_deinit(struct row_cache *cache)
 
 struct row *row_cache_new_row(struct row_cache *cache, struct bytes key, size_t value_size)
 {
-    Q_CHECK(key.size + value_size <= INT32_MAX);
+    Q_CHECK(key.size <= ROW_KEY_SIZE_MAX && key.size + value_size <= INT32_MAX);
     const size_t size = row_size_for(key.size, value_size);
     struct row *row = heap_alloc_raw(size);
-    *row = (struct row){.key_size = (uint32_t)key.size, .value_size = (uint32_t)value_size};
+    *row = (struct row){.key_size = (uint16_t)key.size, .value_size = (uint32_t)value_size};
     (void)short_bytes_copy(row->data, key);
     cache->rows_size += size;
     return row;

@@ -56,7 +56,7 @@ struct table_stats {
 };
 
 /* `below` is borrowed; the flusher calls its write and flush while the owner reads. Closing the
- * table waits for the job under way and drops what is not flushed. */
+ * table waits for the job under way and drops what is not flushed. Keys are below 64 KiB. */
 struct engine *table_new(struct engine *below, const struct table_options *options);
 struct table_stats table_stats(const struct engine *engine);
 /* Takes note of a flush that has ended and starts the next, as a write would. */

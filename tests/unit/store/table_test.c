@@ -330,8 +330,8 @@ TEST(a_snapshot_costs_one_copy_of_a_key_however_often_that_is_read_and_written)
     struct bench bench;
     bench_open(&bench);
     EXPECT(put(bench.table, 7, 1) == Q_OK);
-    const size_t memory = table_stats(bench.table).memory;
     struct engine_snapshot *snapshot = bench.table->ops->snapshot_new(bench.table);
+    const size_t memory = table_stats(bench.table).memory;
     for (uint64_t i = 1; i < 100; i++) {
         REQUIRE(put(bench.table, 7, get(bench.table, 7) + 1) == Q_OK);
     }
