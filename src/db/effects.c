@@ -6,8 +6,11 @@
 #include "core/hlc/hlc.h"
 #include "db/computed.h"
 #include "db/machine/machine_private.h"
+#include "db/machine/prefetch.h"
 
 #define DIGEST_SIZE 8
+/* Fewer bytes of writes are not prefetched: a short script uses a few keys again and again. */
+#define PREFETCH_SIZE_MIN 4096
 
 void effects_clear(struct buf *writes)
 {
@@ -41,6 +44,17 @@ bool effects_are_sound(const struct request *effects, struct bytes *spare, size_
     return !r.failed;
 }
 
+static void prefetch_writes(const struct machine *machine,
+                            struct reader r,
+                            struct placed_key keys[PREFETCH_REQUESTS_MAX])
+{
+    size_t count = 0;
+    for (; count < PREFETCH_REQUESTS_MAX && reader_left(&r) > 0; count++) {
+        keys[count] = (struct placed_key){.key = request_peek_key(read_sized(&r))};
+    }
+    machine_prefetch(machine, keys, count);
+}
+
 /* *out_agrees: the writes had the replies that the leader saw. */
 static int repeat_writes(struct machine *machine,
                          struct bytes writes,
@@ -52,12 +66,16 @@ static int repeat_writes(struct machine *machine,
     struct reader r = reader_of(writes);
     const uint64_t expected = read_u64(&r);
     uint64_t digest = 0;
-    while (reader_left(&r) > 0) {
+    struct placed_key keys[PREFETCH_REQUESTS_MAX] = {0};
+    for (size_t at = 0; reader_left(&r) > 0; at = (at + 1) % PREFETCH_REQUESTS_MAX) {
+        if (at == 0 && writes.size >= PREFETCH_SIZE_MIN) {
+            prefetch_writes(machine, r, keys);
+        }
         struct request write;
         int err = request_decode_inner(read_sized(&r), &write, machine->args + EFFECTS_ARG_COUNT,
                                        REQUEST_ARGS_MAX - EFFECTS_ARG_COUNT);
         Q_CHECK(err == Q_OK); /* request_decode has looked. */
-        err = machine_operate(machine, &write, reply);
+        err = machine_operate_placed(machine, &write, keys[at], reply);
         if (err != Q_OK) {
             return err;
         }

@@ -207,6 +207,14 @@ static int rocks_get(struct engine *engine, struct bytes key, struct engine_valu
     return err;
 }
 
+static void rocks_prefetch(struct engine *engine, const struct bytes *keys, size_t count)
+{
+    const struct rocks_filter *filter = rocks_of(engine)->filter;
+    for (size_t i = 0; filter != NULL && i < count; i++) {
+        rocks_filter_prefetch(filter, keys[i]);
+    }
+}
+
 static bool rocks_may_have(struct engine *engine, struct bytes key)
 {
     const struct rocks_filter *filter = rocks_of(engine)->filter;
@@ -514,6 +522,7 @@ static int open_in(const char *directory,
         .iterator_free = rocks_iterator_free,
         .error_text = rocks_error_text,
         .close = rocks_close,
+        .prefetch = rocks_prefetch,
         .may_have = rocks_may_have,
     };
     struct rocks *rocks = heap_alloc(sizeof *rocks);

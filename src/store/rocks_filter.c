@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "base/os/buf.h"
 #include "base/os/heap.h"
+#include "base/prefetch.h"
 
 #include <pthread.h>
 
@@ -209,6 +210,11 @@ bool rocks_filter_may_have(const struct rocks_filter *filter, struct bytes key)
     const uint64_t hash = hash_bytes(key);
     return (~atomic_load_explicit(word_of(filter, hash), memory_order_relaxed) & bits_of(hash)) ==
            0;
+}
+
+void rocks_filter_prefetch(const struct rocks_filter *filter, struct bytes key)
+{
+    prefetch_memory(word_of(filter, hash_bytes(key)), 1);
 }
 
 void rocks_filter_note_absent(struct rocks_filter *filter)

@@ -26,6 +26,7 @@ void rocks_filter_add(struct rocks_filter *filter,
 
 /* The others are for the owner's thread. False only if the database lacks the key. */
 bool rocks_filter_may_have(const struct rocks_filter *filter, struct bytes key);
+void rocks_filter_prefetch(const struct rocks_filter *filter, struct bytes key);
 /* The database was asked for a key that it lacks. May start a rebuild. */
 void rocks_filter_note_absent(struct rocks_filter *filter);
 

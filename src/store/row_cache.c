@@ -229,11 +229,12 @@ void row_cache_put(struct row_cache *cache, struct row_slot *slot, uint64_t hash
     cache->large_size += large_size_of(slot);
 }
 
-void row_cache_prefetch(const struct row_cache *cache, const uint64_t *hashes, size_t count)
+uint32_t row_cache_prefetch(const struct row_cache *cache, const uint64_t *hashes, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
         __builtin_prefetch(slot_at(cache, hashes[i]));
     }
+    uint32_t missing = 0;
     for (size_t i = 0; i < count; i++) {
         uint64_t at = hashes[i];
         while (slot_at(cache, at)->row != NULL && slot_at(cache, at)->hash != (uint32_t)hashes[i]) {
@@ -241,8 +242,11 @@ void row_cache_prefetch(const struct row_cache *cache, const uint64_t *hashes, s
         }
         if (slot_at(cache, at)->row != NULL) {
             prefetch_row(slot_at(cache, at));
+        } else {
+            missing |= UINT32_C(1) << i;
         }
     }
+    return missing;
 }
 
 size_t row_cache_hash_size(const struct row_cache *cache)

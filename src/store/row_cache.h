@@ -63,8 +63,9 @@ bool row_cache_is_crowded(const struct row_cache *cache, size_t more);
 void row_cache_reserve(struct row_cache *cache, size_t more);
 /* Puts the row into the slot of its key, for which there is room. The caller has the old row. */
 void row_cache_put(struct row_cache *cache, struct row_slot *slot, uint64_t hash, struct row *row);
-/* Starts fetching the slots of these hashes from memory, and then their rows. */
-void row_cache_prefetch(const struct row_cache *cache, const uint64_t *hashes, size_t count);
+/* Starts fetching the slots of these hashes from memory, and then their rows. Returns a bit for
+ * each of the hashes, at most 32, that has no row. */
+uint32_t row_cache_prefetch(const struct row_cache *cache, const uint64_t *hashes, size_t count);
 size_t row_cache_hash_size(const struct row_cache *cache);
 
 /* Moves the hand over a few slots. Rows for which `must_stay` is true are passed over. */

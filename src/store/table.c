@@ -358,7 +358,7 @@ Q_FLATTEN static void write_few(struct table *table,
     for (size_t i = 0; i < count; i++) {
         hashes[i] = row_cache_hash(&table->cache, operations[i].key);
     }
-    row_cache_prefetch(&table->cache, hashes, count);
+    (void)row_cache_prefetch(&table->cache, hashes, count);
     for (size_t i = 0; i < count; i++) {
         const struct engine_operation *o = &operations[i];
         table->stats.written += o->key.size + o->value.size;
@@ -484,7 +484,10 @@ Q_FLATTEN static void table_prefetch(struct engine *engine, const struct bytes *
     for (size_t i = 0; i < count; i++) {
         hashes[i] = row_cache_hash(&table->cache, keys[i]);
     }
-    row_cache_prefetch(&table->cache, hashes, count);
+    for (uint32_t missing = row_cache_prefetch(&table->cache, hashes, count); missing != 0;
+         missing &= missing - 1) {
+        engine_prefetch(table->below, &keys[__builtin_ctz(missing)], 1);
+    }
 }
 
 static int table_get_persisted(struct engine *engine,

@@ -9,6 +9,7 @@
 #include "base/err.h"
 #include "base/mark.h"
 #include "db/machine/machine_private.h"
+#include "db/machine/prefetch.h"
 #include "db/transaction.h"
 #include "db/types/work.h"
 
@@ -78,6 +79,22 @@ static struct bytes error_at(const struct buf *reply, size_t at)
                                                : bytes_of(NULL, 0);
 }
 
+/* Does nothing if only a few are left; keys of earlier commands match no later one. */
+static void prefetch_commands(const struct machine *machine,
+                              const struct request *exec,
+                              size_t first,
+                              struct placed_key keys[PREFETCH_REQUESTS_MAX])
+{
+    if (first + PREFETCH_REQUESTS_MAX > transaction_command_count(exec)) {
+        return;
+    }
+    for (size_t i = 0; i < PREFETCH_REQUESTS_MAX; i++) {
+        keys[i] =
+            (struct placed_key){.key = request_peek_key(transaction_command(exec, first + i))};
+    }
+    machine_prefetch(machine, keys, PREFETCH_REQUESTS_MAX);
+}
+
 /* Applies the commands until all are done or one stops them. */
 static int run(struct machine *machine,
                const struct request *exec,
@@ -91,15 +108,20 @@ static int run(struct machine *machine,
     const size_t first = machine->overlay.operation_count;
     const uint64_t steps = machine->work_steps;
     size_t pops = 0;
+    struct placed_key keys[PREFETCH_REQUESTS_MAX] = {0};
     *progress = (struct progress){0};
     reply_array(reply, count);
     while (progress->done < count && progress->too_big == NULL) {
+        const size_t at = progress->done % PREFETCH_REQUESTS_MAX;
+        if (at == 0) {
+            prefetch_commands(machine, exec, progress->done, keys);
+        }
         struct request command;
         int err = request_decode_inner(transaction_command(exec, progress->done), &command, spare,
                                        REQUEST_ARGS_MAX - exec->arg_count);
         Q_CHECK(err == Q_OK); /* request_decode has looked. */
         const size_t begin = buf_size(reply);
-        err = machine_operate(machine, &command, reply);
+        err = machine_operate_placed(machine, &command, keys[at], reply);
         if (err != Q_OK) {
             return err;
         }

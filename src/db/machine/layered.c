@@ -224,6 +224,11 @@ static void value_release(struct engine_value *value)
     }
 }
 
+static void prefetch(struct engine *engine, const struct bytes *keys, size_t count)
+{
+    engine_prefetch(((struct layered *)engine)->below, keys, count);
+}
+
 /* ---- iterators ---- */
 
 static const struct engine_ops *ops_below(const struct layered_iterator *iterator)
@@ -355,7 +360,8 @@ struct engine *layered_new(struct engine *below)
                                           .iterator_value = iterator_value,
                                           .iterator_error = iterator_error,
                                           .iterator_free = iterator_free,
-                                          .close = close_layered};
+                                          .close = close_layered,
+                                          .prefetch = prefetch};
     struct layered *layered = heap_alloc(sizeof *layered);
     layered->engine.ops = &OPS;
     layered->below = below;

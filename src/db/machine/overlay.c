@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "base/inline.h"
 #include "base/os/heap.h"
+#include "base/prefetch.h"
 #include "base/short_bytes.h"
 
 #include <stdlib.h>
@@ -11,7 +12,8 @@
 #define BLOCK_SIZE       ((size_t)64 * 1024)
 #define OPERATIONS_FIRST 256
 #define TABLE_FIRST      1024
-#define TABLE_SPARSE     128 /* Slots for each operation. */
+#define TABLE_SPARSE     128   /* Slots for each operation. */
+#define TABLE_CACHED     16384 /* So many slots stay in the processor's cache. */
 
 #define NO_FAMILY UINT32_MAX /* In `older`. */
 
@@ -404,6 +406,13 @@ enum overlay_found overlay_get_member(const struct overlay *overlay,
     const uint32_t found = find(overlay, key);
     const uint32_t deleted = find_family(overlay, key)->deleted;
     return deleted > found ? OVERLAY_DELETED : say(overlay, found, out_value);
+}
+
+void overlay_prefetch(const struct overlay *overlay, const struct bytes *keys, size_t count)
+{
+    for (size_t i = 0; overlay->table_size > TABLE_CACHED && i < count; i++) {
+        prefetch_memory(&overlay->table[hash_bytes(keys[i]) & mask_of(overlay)], 1);
+    }
 }
 
 bool overlay_has_changed(const struct overlay *overlay, struct bytes key, struct overlay_mark mark)

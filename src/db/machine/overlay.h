@@ -104,6 +104,8 @@ enum overlay_found overlay_get(const struct overlay *overlay,
 enum overlay_found overlay_get_member(const struct overlay *overlay,
                                       struct bytes key,
                                       struct bytes *out_value);
+/* As engine_prefetch. */
+void overlay_prefetch(const struct overlay *overlay, const struct bytes *keys, size_t count);
 
 /* A point in the overlay's history. */
 struct overlay_mark {

@@ -2,7 +2,7 @@
 
 #include "base/check.h"
 #include "base/inline.h"
-#include "db/machine/keys.h"
+#include "db/machine/machine_private.h"
 
 /* Longer storage keys are left out. */
 #define ROW_KEY_SIZE_MAX 128
@@ -29,5 +29,18 @@ Q_FLATTEN void machine_prefetch(const struct machine *machine,
         rows[found] = storage_key_into(memory[found], machine->group, keys[i].place, key);
         found++;
     }
+    overlay_prefetch(&machine->overlay, rows, found);
     engine_prefetch(machine->engine, rows, found);
+}
+
+int machine_operate_placed(struct machine *machine,
+                           const struct request *request,
+                           struct placed_key key,
+                           struct buf *reply)
+{
+    const struct placed_key outer = machine->placed;
+    machine->placed = key.place != 0 ? key : outer;
+    const int err = machine_operate(machine, request, reply);
+    machine->placed = outer;
+    return err;
 }

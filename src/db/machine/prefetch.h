@@ -9,5 +9,10 @@
 /* One key of each request, or an empty one; at most PREFETCH_REQUESTS_MAX. Fills in the places that
  * it computes, for machine->placed. */
 void machine_prefetch(const struct machine *machine, struct placed_key *keys, size_t count);
+/* Runs a command of a transaction or script, with its key from machine_prefetch or a zeroed one. */
+int machine_operate_placed(struct machine *machine,
+                           const struct request *request,
+                           struct placed_key key,
+                           struct buf *reply);
 
 #endif

@@ -5,6 +5,7 @@
 #include "db/access_rules.h"
 #include "db/cross_shard/workspace.h"
 #include "db/machine/machine_private.h"
+#include "db/machine/prefetch.h"
 #include "db/parse.h"
 #include "db/publication.h"
 #include "db/transaction.h"
@@ -173,7 +174,10 @@ static bool arguments_fit(struct calls *calls,
 
 /* ---- execution ---- */
 
-static bool operate(struct calls *calls, const struct request *request, struct buf *reply)
+static bool operate(struct calls *calls,
+                    const struct request *request,
+                    struct placed_key key,
+                    struct buf *reply)
 {
     struct evaluation *evaluation = calls->evaluation;
     struct machine *machine = evaluation->machine;
@@ -182,7 +186,7 @@ static bool operate(struct calls *calls, const struct request *request, struct b
     const uint64_t held_ms = machine->meta.layout.expiry_held_ms;
     /* A read is not repeated by the entry, so it must not remove the expired keys that it meets. */
     machine->is_applying = op_writes(request->op);
-    calls->err = machine_operate(machine, request, reply);
+    calls->err = machine_operate_placed(machine, request, key, reply);
     calls->err = calls->err == Q_OK ? machine->failure : calls->err;
     machine->is_applying = false;
     if (calls->err != Q_OK) {
@@ -207,6 +211,18 @@ static bool operate(struct calls *calls, const struct request *request, struct b
     return true;
 }
 
+static void prefetch_keys(const struct machine *machine,
+                          const struct bytes *names,
+                          size_t left,
+                          struct placed_key keys[PREFETCH_REQUESTS_MAX])
+{
+    const size_t count = left < PREFETCH_REQUESTS_MAX ? left : PREFETCH_REQUESTS_MAX;
+    for (size_t i = 0; i < count; i++) {
+        keys[i] = (struct placed_key){.key = names[i]};
+    }
+    machine_prefetch(machine, keys, count);
+}
+
 /* Queue libraries delete several keys for each job, most of which do not exist. Only those that do
  * are logged. */
 static bool delete_each(struct calls *calls, const struct request *request, struct buf *reply)
@@ -215,9 +231,13 @@ static bool delete_each(struct calls *calls, const struct request *request, stru
     struct request one = *request;
     int64_t removed = 0;
     one.arg_count = 1;
+    struct placed_key keys[PREFETCH_REQUESTS_MAX];
     for (size_t i = 0; i < request->arg_count; i++) {
         one.args = &request->args[i];
-        if (!operate(calls, &one, reply)) {
+        if (i % PREFETCH_REQUESTS_MAX == 0) {
+            prefetch_keys(calls->evaluation->machine, one.args, request->arg_count - i, keys);
+        }
+        if (!operate(calls, &one, keys[i % PREFETCH_REQUESTS_MAX], reply)) {
             return false;
         }
         struct reader r = reader_of(buf_bytes(reply));
@@ -233,7 +253,8 @@ static bool delete_each(struct calls *calls, const struct request *request, stru
 bool calls_operate(struct calls *calls, const struct request *request, struct buf *reply)
 {
     const bool deletes_many = request->op == OP_DEL && request->arg_count > 1;
-    return (deletes_many ? delete_each : operate)(calls, request, reply);
+    return deletes_many ? delete_each(calls, request, reply)
+                        : operate(calls, request, (struct placed_key){0}, reply);
 }
 
 /* The fields that scripts ask for, and that are the same on every node. */
