@@ -1,19 +1,24 @@
 #!/usr/bin/python3
 """`make bench-scaling`: ten times the size of a large operation costs at most twelve times the CPU.
 
-usage: tests/bench/scaling.py [--size N] [--rounds N] [--only WORD]
+usage: tests/bench/scaling.py [--size N] [--rounds N] [--only WORD ...] [--instructions]
 
 Each operation runs at a tenth of the size and at the size: at a follower of three nodes with
 default settings, and on one Redis. The CPU time is that of all nodes' event loops, and the least of
 the rounds. Prints Markdown. Fails if a ratio of Quorate is above twelve, or after an election.
+
+--instructions counts those of one node's event loop instead, with callgrind and in one round. That
+shows the growth of the algorithms, without cache misses and page faults.
 """
 import argparse
 import pathlib
+import re
 import sys
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 sys.path[:0] = [str(ROOT / "tests" / "e2e")]
 import node_packages  # noqa: E402
+from cost import under_callgrind  # noqa: E402
 from harness import Error, Resp, encode, equal, expect, need, run, wait_until  # noqa: E402
 from probes import machine  # noqa: E402
 from report import loads  # noqa: E402
@@ -126,6 +131,31 @@ OPERATIONS = {
 }
 
 
+class CountedQuorate(Quorate):
+    def __init__(self):
+        super().__init__(1, 0, options=["--request-timeout-ms", LIMIT_S * 1000, "--script-time-ms",
+                                        LIMIT_S * 1000, "--checksum-every-ms", 0])
+
+    def command(self, node):
+        return under_callgrind(["--separate-threads=yes", *super().command(node)], self.directory)
+
+    def control(self, word):
+        code, out, err = run([need("callgrind_control"), word, self.pids()[1]], limit_s=LIMIT_S)
+        equal(code, 0, out + err)
+
+
+def instructions(prepare, size):
+    with CountedQuorate() as node, Resp(node.resp(1), LIMIT_S) as client:
+        operate = prepare(client, size)
+        node.settle(window_s=0.2)
+        node.control("--instr=on")
+        operate()
+        node.settle(window_s=0.2)
+        node.control("--dump")
+        dump = node.directory / f"callgrind.{node.pids()[1]}.1-01"
+        return int(re.search(rb"^totals: (\d+)", dump.read_bytes(), re.M)[1])
+
+
 def loop_seconds(system):
     paths = [pathlib.Path(f"/proc/{pid}/task/{pid}/schedstat") for pid in system.pids().values()]
     return sum(int(path.read_text().split()[0]) for path in paths) / 1e9
@@ -156,32 +186,47 @@ def term(quorate):
     return quorate.status(1)["shards"][0]["term"]
 
 
-def main():
-    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
-    parser.add_argument("--size", type=int, default=200_000)
-    parser.add_argument("--rounds", type=int, default=3)
-    parser.add_argument("--only", default="")
-    arguments = parser.parse_args()
+def count_rows(operations, arguments):
+    size = arguments.size
+    print(f"Millions of instructions\n\n| operation | {size // 10:,} | {size:,} | ratio |\n"
+          "|---|---|---|---|")
+    for name, prepare in operations.items():
+        small, large = (instructions(prepare, each) / 1e6 for each in (size // 10, size))
+        print(f"| {name} | {cells(small, large)} |", flush=True)
+        yield name, large / small
+
+
+def time_rows(operations, arguments):
     size = arguments.size
     print(f"{machine()}; CPU seconds, least of {arguments.rounds}\n\n"
           f"| operation | {size // 10:,} | {size:,} | ratio | Redis, {size // 10:,} | {size:,} "
           "| ratio |\n|---|---|---|---|---|---|---|")
-    missed = []
     with Quorate(3, 0) as quorate, Redis(1, 0) as redis:
         wait_until(quorate.has_preferred_leaders, 120, "the preferred node leads")
         first_term = term(quorate)
         ours, theirs = quorate.ports("follower")[0], redis.ports("leader")[0]
-        for name, prepare in OPERATIONS.items():
-            if arguments.only not in name:
-                continue
+        for name, prepare in operations.items():
             small, large = costs(quorate, ours, prepare, arguments)
             # Redis looks for each watched key among the others, which would take minutes.
             peer = ("- | - | -" if prepare is watch
                     else cells(*costs(redis, theirs, prepare, arguments)))
             print(f"| {name} | {cells(small, large)} | {peer} |", flush=True)
-            missed += [name] if large > RATIO_MAX * small else []
+            yield name, large / small
         equal(term(quorate), first_term, "the term of the shard")
-    expect(not missed, f"above {RATIO_MAX} times the CPU: {missed}")
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
+    parser.add_argument("--size", type=int, default=200_000)
+    parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--only", nargs="+", default=[""])
+    parser.add_argument("--instructions", action="store_true")
+    arguments = parser.parse_args()
+    operations = {name: prepare for name, prepare in OPERATIONS.items()
+                  if any(word in name for word in arguments.only)}
+    rows = (count_rows if arguments.instructions else time_rows)(operations, arguments)
+    missed = [name for name, ratio in rows if ratio > RATIO_MAX]
+    expect(not missed, f"above {RATIO_MAX} times the cost: {missed}")
 
 
 if __name__ == "__main__":
