@@ -3,6 +3,7 @@
 #include "base/os/heap.h"
 
 #include <jemalloc/jemalloc.h>
+#include <limits.h>
 #include <stdio.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
@@ -14,10 +15,14 @@
 /* Free pages go back to the kernel within this time; jemalloc's default is 10 s. */
 #define DECAY_MS      1000
 #define LOOK_EVERY_MS 50
+/* From this size on, allocations have an arena of their own. */
+#define LARGE_SIZE     ((size_t)8 * 1024 * 1024)
+#define LARGE_DECAY_MS 10000
 
 struct allocator_trimmer {
-    uv_check_t check; /* Runs in every turn, and wakes no idle loop. */
-    uint64_t trim_above;
+    uv_check_t check;    /* Runs in every turn, and wakes no idle loop. */
+    uint64_t trim_above; /* 0 = there is no budget. */
+    unsigned large_arena;
     uint64_t look_at_ms;
 };
 
@@ -29,6 +34,34 @@ static void control(const char *name, ssize_t *value)
     }
 }
 
+static void control_arena(unsigned arena, const char *setting, ssize_t *value)
+{
+    char name[64];
+    (void)snprintf(name, sizeof name, "arena.%u.%s", arena, setting);
+    control(name, value);
+}
+
+static unsigned find_large_arena(void)
+{
+    unsigned arena = 0;
+    if (mallctl != NULL) {
+        void *memory = heap_alloc_raw(LARGE_SIZE);
+        size_t size = sizeof arena;
+        (void)mallctl("arenas.lookup", &arena, &size, (void *)&memory, sizeof memory);
+        heap_free(memory);
+    }
+    return arena;
+}
+
+static void keep_large_allocations(void)
+{
+    const unsigned arena = find_large_arena();
+    ssize_t decay_ms = LARGE_DECAY_MS;
+    ssize_t never = SSIZE_MAX;
+    control_arena(arena, "dirty_decay_ms", &decay_ms);
+    control_arena(arena, "oversize_threshold", &never);
+}
+
 static void look(uv_check_t *check)
 {
     struct allocator_trimmer *trimmer = check->data;
@@ -37,10 +70,10 @@ static void look(uv_check_t *check)
         return;
     }
     trimmer->look_at_ms = now_ms + LOOK_EVERY_MS;
-    if (allocator_resident_size() > trimmer->trim_above) {
-        char name[32];
-        (void)snprintf(name, sizeof name, "arena.%d.purge", MALLCTL_ARENAS_ALL);
-        control(name, NULL);
+    if (trimmer->trim_above == 0) {
+        control_arena(trimmer->large_arena, "decay", NULL); /* An unused arena would keep them. */
+    } else if (allocator_resident_size() > trimmer->trim_above) {
+        control_arena(MALLCTL_ARENAS_ALL, "purge", NULL);
     }
 }
 
@@ -52,6 +85,7 @@ static void closed(uv_handle_t *handle)
 void allocator_configure(uint64_t budget)
 {
     if (budget == 0) {
+        keep_large_allocations();
         return;
     }
     ssize_t decay_ms = DECAY_MS;
@@ -63,11 +97,9 @@ void allocator_configure(uint64_t budget)
 
 struct allocator_trimmer *allocator_trimmer_new(struct loop *loop, uint64_t budget)
 {
-    if (budget == 0) {
-        return NULL;
-    }
     struct allocator_trimmer *trimmer = heap_alloc(sizeof *trimmer);
     trimmer->trim_above = budget / 4 * 3;
+    trimmer->large_arena = find_large_arena();
     (void)uv_check_init(loop_uv(loop), &trimmer->check); /* Neither can fail. */
     trimmer->check.data = trimmer;
     (void)uv_check_start(&trimmer->check, look);
