@@ -1,14 +1,17 @@
 #include "db/machine/prefetch.h"
 
 #include "base/check.h"
-#include "db/machine/keys.h"
+#include "base/inline.h"
+#include "db/machine/machine_private.h"
 
 /* Longer storage keys are left out. */
 #define ROW_KEY_SIZE_MAX 128
 
 _Static_assert(PREFETCH_REQUESTS_MAX <= ENGINE_PREFETCH_MAX, "one call of the engine");
 
-void machine_prefetch(const struct machine *machine, struct placed_key *keys, size_t count)
+Q_FLATTEN void machine_prefetch(const struct machine *machine,
+                                struct placed_key *keys,
+                                size_t count)
 {
     Q_CHECK(count <= PREFETCH_REQUESTS_MAX);
     if (count < 2 || machine->engine->ops->prefetch == NULL) {
@@ -26,5 +29,18 @@ void machine_prefetch(const struct machine *machine, struct placed_key *keys, si
         rows[found] = storage_key_into(memory[found], machine->group, keys[i].place, key);
         found++;
     }
+    overlay_prefetch(&machine->overlay, rows, found);
     engine_prefetch(machine->engine, rows, found);
+}
+
+int machine_operate_placed(struct machine *machine,
+                           const struct request *request,
+                           struct placed_key key,
+                           struct buf *reply)
+{
+    const struct placed_key outer = machine->placed;
+    machine->placed = key.place != 0 ? key : outer;
+    const int err = machine_operate(machine, request, reply);
+    machine->placed = outer;
+    return err;
 }
