@@ -9,6 +9,8 @@
 #define OBJECTION_SIZE 1024
 #define PATH_SIZE      64
 #define SECOND_LOOK_MS 300
+/* A new member may need this long before the asked node counts it as alive. */
+#define FIRST_CONTACT_MS 5000
 
 /* --- The list --------------------------------------------------------------------------------- */
 
@@ -131,6 +133,35 @@ static bool check_node(const struct member_request *request, const json_t *clust
     return true;
 }
 
+/* The member that is replacing node `number`, or NULL. */
+static const json_t *replacement_of(const json_t *cluster, int64_t number)
+{
+    const json_t *nodes = json_object_get(cluster, "nodes");
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        if (cluster_number(json_array_get(nodes, i), "replaces") == number) {
+            return json_array_get(nodes, i);
+        }
+    }
+    return NULL;
+}
+
+/* Refuses a second replacement of one node. The cluster refuses it too, but only after it has
+ * invited the new node, which then joins as an ordinary member and can no longer replace any. */
+static bool check_no_other_replacement(const struct member_request *request, const json_t *cluster)
+{
+    const json_t *other = replacement_of(cluster, request->node);
+    const char *address = json_string_value(json_object_get(other, "address"));
+    if (address == NULL || strcmp(address, request->address) == 0) {
+        return true;
+    }
+    const long long number = cluster_number(other, "number");
+    cluster_complain(&request->client,
+                     "node %lld is being replaced by node %lld already, at %s. To supersede that "
+                     "node, run quorate member replace %lld %s",
+                     (long long)request->node, number, address, number, request->address);
+    return false;
+}
+
 /* --- Waiting ---------------------------------------------------------------------------------- */
 
 enum wait_for {
@@ -169,6 +200,23 @@ static void print_progress(const struct cluster_client *client,
                   (long long)cluster_number(node, "load"), (double)took_ms / 1000);
 }
 
+/* Warns, and returns true, if the replacement of node `old` does not answer. */
+static bool warn_of_dead_replacement(const struct cluster_client *client,
+                                     const json_t *cluster,
+                                     int64_t old)
+{
+    const json_t *replacement = replacement_of(cluster, old);
+    if (replacement == NULL || cluster_truth(replacement, "alive")) {
+        return false;
+    }
+    const long long number = cluster_number(replacement, "number");
+    cluster_complain(client,
+                     "the replacement, node %lld, does not answer: start it again, or supersede it "
+                     "with quorate member replace %lld HOST:PORT",
+                     number, number);
+    return true;
+}
+
 /* False when it takes too long: said so. */
 static bool wait_for(const struct member_request *request, int64_t number, enum wait_for what)
 {
@@ -176,6 +224,7 @@ static bool wait_for(const struct member_request *request, int64_t number, enum 
     const uint64_t began_ms = clock_monotonic_ms();
     int64_t load_seen = -1;
     char state_seen = '\0';
+    bool has_warned = false;
     for (;;) {
         json_t *cluster = cluster_fetch(client, NULL);
         const uint64_t took_ms = clock_monotonic_ms() - began_ms;
@@ -192,6 +241,10 @@ static bool wait_for(const struct member_request *request, int64_t number, enum 
             load_seen = load;
             state_seen = state;
             is_done = is_reached(node, what);
+        }
+        if (!is_done && !has_warned &&
+            (took_ms >= FIRST_CONTACT_MS || took_ms >= request->wait_ms)) {
+            has_warned = warn_of_dead_replacement(client, cluster, number);
         }
         json_decref(cluster);
         if (is_done) {
@@ -329,6 +382,7 @@ static enum cli_exit change_members(const struct member_request *request, const 
         cluster_complain(&request->client, "%s is a member already", request->address);
     }
     if ((!names_node || check_node(request, cluster, step->wait == WAIT_GONE)) &&
+        (step->change != QUORUM_REPLACED || check_no_other_replacement(request, cluster)) &&
         (is_repeat || check_quorum(request, cluster, step->change, &quorum))) {
         result = carry_out(request, step, &quorum);
     }

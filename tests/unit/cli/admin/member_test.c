@@ -288,6 +288,48 @@ TEST(refusals_and_answers_without_sense_are_errors)
     stop(&canned);
 }
 
+/* Node 5 has died while it was replacing node 2. */
+#define STALLED                                                                                    \
+    MAP("5", TWO("removing", "2") "{\"number\":5,\"state\":\"joining\",\"alive\":false,"           \
+                                  "\"address\":\"n5:1\",\"replaces\":2},")
+
+TEST(no_node_is_invited_to_replace_one_that_has_a_replacement)
+{
+    const char *const answers[] = {STALLED, NULL};
+    struct canned canned;
+    struct outcome outcome;
+    start(&canned, answers);
+    begin(&outcome, &canned, CLI_TABLE);
+    outcome.request.address = "n6:1";
+    outcome.request.is_forced = true;
+    end(&outcome, member_replace(&outcome.request));
+    stop(&canned);
+    EXPECT(outcome.code == CLI_ERROR && strlen(outcome.out) == 0);
+    EXPECT(strstr(outcome.errors, "quorate member replace 5 n6:1") != NULL);
+    for (size_t i = 0; i < ANSWERS_MAX; i++) {
+        EXPECT(strstr(canned.requests[i], "POST") == NULL);
+    }
+    forget(&outcome);
+}
+
+TEST(a_repeated_replace_is_sent_and_its_wait_names_a_dead_replacement)
+{
+    const char *const answers[] = {STALLED, STALLED, OK_HEAD "{\"id\":5,\"version\":5}", STALLED,
+                                   NULL};
+    struct canned canned;
+    struct outcome outcome;
+    start(&canned, answers);
+    begin(&outcome, &canned, CLI_TABLE);
+    outcome.request.address = "n5:1";
+    outcome.request.is_forced = true;
+    outcome.request.wait_ms = 0;
+    end(&outcome, member_replace(&outcome.request));
+    stop(&canned);
+    EXPECT(outcome.code == CLI_ERROR && strstr(outcome.out, "node 5 takes over") != NULL);
+    EXPECT(strstr(outcome.errors, "quorate member replace 5 HOST:PORT") != NULL);
+    forget(&outcome);
+}
+
 TEST(lists_have_one_line_for_each)
 {
     const char *const answers[] = {MAP("4", TWO("draining", "2")), NULL};
@@ -348,5 +390,7 @@ TEST_MAIN(CASE(a_drain_tells_its_quorums_asks_and_waits_until_nothing_is_held),
           CASE(nobody_is_asked_to_see_its_own_end),
           CASE(an_outcome_that_nobody_knows_has_its_own_exit_code),
           CASE(refusals_and_answers_without_sense_are_errors),
+          CASE(no_node_is_invited_to_replace_one_that_has_a_replacement),
+          CASE(a_repeated_replace_is_sent_and_its_wait_names_a_dead_replacement),
           CASE(lists_have_one_line_for_each),
           CASE(a_keyspace_is_asked_for_as_it_was_described_and_shown_as_it_became))
