@@ -614,11 +614,23 @@ static void check_keyspaces(struct doctor *doctor, const json_t *status)
     }
 }
 
+static int64_t count_staying_nodes(const json_t *status)
+{
+    const json_t *nodes = json_object_get(status, "nodes");
+    int64_t count = 0;
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        char scratch[24];
+        const char *state = cluster_field(json_array_get(nodes, i), "member", scratch);
+        count += strcmp(state, "draining") != 0 && strcmp(state, "removing") != 0;
+    }
+    return count;
+}
+
 /* A Raft keyspace with one shard uses as many nodes as it has replicas, and one leader. */
 static void check_sharding(struct doctor *doctor, const json_t *status)
 {
     const json_t *keyspaces = json_object_get(status, "keyspaces");
-    const int64_t nodes = (int64_t)json_array_size(json_object_get(status, "nodes"));
+    const int64_t nodes = count_staying_nodes(status);
     const json_t *first = json_array_get(keyspaces, 0);
     const int64_t replicas = cluster_number(first, "rf");
     char scratch[24];
