@@ -150,7 +150,7 @@ def second_pass():
 def check():
     port = start_redis("--databases", "32", "--repl-backlog-size", "64mb",
                        "--enable-debug-command", "yes")
-    nowhere = ["--port", free_base_port(1), "--check", "--all"]
+    nowhere = ["--url", f"http://127.0.0.1:{free_base_port(1)}", "--check", "--all"]
     with Resp(port) as source:
         source.ok("SET", "fine", 1)
         equal(from_redis(port, *nowhere)[0], "checked 1 keys, 0.0 MiB: 0 blockers, 0 warnings\n")

@@ -225,6 +225,9 @@ static enum cli_exit run_mode(const struct options *options,
     if (options_switch(options, "check")) {
         return run_check(client, source, is_all);
     }
+    if (!cluster_options_locate(options, client->locator)) {
+        return CLI_ERROR;
+    }
     if (options_switch(options, "follow") || options_switch(options, "cut-over")) {
         const struct follow_request request = {.client = client,
                                                .source = source,
@@ -271,6 +274,9 @@ static enum cli_exit run_etcd(const struct options *options, const struct cluste
     if (!is_sound(options, client)) {
         return CLI_USAGE;
     }
+    if (!cluster_options_locate(options, client->locator)) {
+        return CLI_ERROR;
+    }
     const struct import_request request = request_of(options, client);
     const bool allows_empty_values = options_switch(options, "allow-empty-values");
     return run(&request, import_etcd_open(options->operands[0], allows_empty_values, error), error);
@@ -288,6 +294,7 @@ const struct subcommands import_command = {
     .purpose = "Brings keys of another store into a keyspace, and compares the two.",
     .subcommands = subcommands,
     .count = sizeof subcommands / sizeof subcommands[0],
+    .is_unlocated = true, /* `redis --check` needs no cluster. */
 };
 
 int import_main(int argc, char *const *argv, char *const *environment)

@@ -57,6 +57,9 @@ static bool parse_slots(struct bytes text, bool out[SLOT_COUNT])
 
 enum cli_exit import_rdb_command(const struct options *options, const struct cluster_client *client)
 {
+    if (!cluster_options_locate(options, client->locator)) {
+        return CLI_ERROR;
+    }
     bool slots[SLOT_COUNT] = {0};
     const struct rdb_import_request request = {
         .client = *client,

@@ -25,6 +25,9 @@ const struct option_table import_users_options = {
 enum cli_exit import_users_command(const struct options *options,
                                    const struct cluster_client *client)
 {
+    if (!cluster_options_locate(options, client->locator)) {
+        return CLI_ERROR;
+    }
     const bool replaces = options_switch(options, "replace");
     if (strstr(options->operands[0], "://") == NULL) {
         return import_users_of_file(client, options->operands[0], replaces);
