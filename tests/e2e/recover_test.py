@@ -3,6 +3,7 @@
 # time limit: 300 s
 import hashlib
 import json
+import os
 import shutil
 import socket
 
@@ -122,6 +123,12 @@ def applied():
     contains(out, "its old identity and map are in")
     code, _, error = apply(1)
     equal(code, 0, f"a second time: {error}")
+    expect("chown" not in error, error)
+    if os.geteuid() == 0:  # Only root can write into the directory of another user.
+        os.chown(cluster.data_directory(1), 7480, 7481)
+        error = apply(1)[2]
+        os.chown(cluster.data_directory(1), 0, 0)
+        contains(error, "chown -R 7480:7481 ")
     cluster.start(1, cluster=founders)
     cluster.wait_ready([1])
     for i in range(KEYS):

@@ -11,6 +11,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #define REPORT_SIZE_MAX ((size_t)1 << 30)
@@ -139,6 +140,19 @@ enum cli_exit recover_add_directory(struct recover_case *all, const char *path)
     return result;
 }
 
+/* New files have mode 0600, so a service that runs as the directory's owner cannot open those that
+ * root has written. */
+static void warn_of_other_owner(const struct cluster_client *client, const char *directory)
+{
+    struct stat status;
+    if (stat(directory, &status) == 0 && status.st_uid != 0 && geteuid() == 0) {
+        cluster_complain(client,
+                         "warning: the new files belong to root. Before you start the node, run "
+                         "chown -R %u:%u %s",
+                         status.st_uid, status.st_gid, directory);
+    }
+}
+
 enum cli_exit recover_apply_to(const struct recover_case *all, const char *path)
 {
     struct open_directory directory;
@@ -159,6 +173,7 @@ enum cli_exit recover_apply_to(const struct recover_case *all, const char *path)
                       directory.path, (unsigned long long)all->plan.map->cluster_id, directory.path,
                       kept);
     }
+    warn_of_other_owner(all->client, directory.path);
     close_directory(&directory);
     return err == Q_OK ? CLI_OK : CLI_ERROR;
 }
