@@ -59,6 +59,7 @@ def series():
         contains(quorate(cluster, "backup", directory, "--keep", 1), "a full backup instead")
         contains(quorate(cluster, "backup", directory, "--keep", 1, "--no-users", code=2), "whole")
         contains(quorate(cluster, "backup", directory / "latest", "--verify"), "backup of 3 keys")
+        contains(quorate(cluster, "restore", directory, code=1), f"such as {directory}/latest")
 
         kept = dated(directory)
         equal(len(kept), 2)

@@ -18,7 +18,6 @@
 
 #define NAME_PATTERN "[0-9][0-9][0-9][0-9][0-9][0-9][0-9][0-9]T[0-9][0-9][0-9][0-9][0-9][0-9]Z"
 #define NAME_SIZE    20
-#define LATEST       "latest"
 /* Of a backup that is being written or deleted. */
 #define PARTIAL    ".partial"
 #define ERROR_SIZE 600
@@ -153,12 +152,13 @@ static bool take_verified(const struct backup_request *request,
 
 static bool link_latest(const struct backup_request *request, int fd, const char *name)
 {
-    (void)unlinkat(fd, LATEST PARTIAL, 0);
-    if (symlinkat(name, fd, LATEST PARTIAL) != 0 || renameat(fd, LATEST PARTIAL, fd, LATEST) != 0) {
+    (void)unlinkat(fd, SERIES_LATEST PARTIAL, 0);
+    if (symlinkat(name, fd, SERIES_LATEST PARTIAL) != 0 ||
+        renameat(fd, SERIES_LATEST PARTIAL, fd, SERIES_LATEST) != 0) {
         /* Some network file systems have no links. */
-        cluster_complain(&request->client, "warning: %s/" LATEST " cannot be made: %s",
+        cluster_complain(&request->client, "warning: %s/" SERIES_LATEST " cannot be made: %s",
                          request->directory, strerror(errno));
-        (void)unlinkat(fd, LATEST, 0);
+        (void)unlinkat(fd, SERIES_LATEST, 0);
     }
     return fsync(fd) == 0;
 }

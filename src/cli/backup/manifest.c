@@ -205,6 +205,20 @@ static json_t *parse(
     return NULL;
 }
 
+static void explain_missing(const char *directory, int directory_fd, char *error, size_t size)
+{
+    if (faccessat(directory_fd, SERIES_LATEST "/" MANIFEST_NAME, F_OK, 0) == 0) {
+        (void)snprintf(error, size,
+                       "%s is a series of backups: name one, such as %s/" SERIES_LATEST, directory,
+                       directory);
+    } else {
+        (void)snprintf(error, size,
+                       "%s holds no complete backup: there is no " MANIFEST_NAME
+                       ", which is written last",
+                       directory);
+    }
+}
+
 json_t *manifest_load(
     const char *directory, int *out_directory_fd, uint64_t *out_id, char *error, size_t error_size)
 {
@@ -217,10 +231,7 @@ json_t *manifest_load(
     struct buf text = {0};
     const int fd = openat(directory_fd, MANIFEST_NAME, O_RDONLY | O_CLOEXEC);
     if (fd < 0 && errno == ENOENT) {
-        (void)snprintf(error, error_size,
-                       "%s holds no complete backup: there is no " MANIFEST_NAME
-                       ", which is written last",
-                       directory);
+        explain_missing(directory, directory_fd, error, error_size);
     } else if (fd < 0 || read_all(fd, &text) != Q_OK) {
         (void)snprintf(error, error_size, "%s/" MANIFEST_NAME " cannot be read: %s", directory,
                        strerror(errno));

@@ -10,6 +10,9 @@
 
 #include <jansson.h>
 
+/* In the directory of a series: the link to its newest backup. */
+#define SERIES_LATEST "latest"
+
 #define MANIFEST_NAME   "manifest.json"
 #define MANIFEST_FORMAT 3 /* The latest; a backup has that of its latest data file. */
 
