@@ -10,7 +10,9 @@
 #include "client/transport.h"
 
 /* Ends a sentence about a server that requires TLS. */
-#define CLI_TLS_HINT " (give --tls-ca or QUORATE_TLS_CA, or a rediss:// or https:// URL)"
+#define CLI_TLS_HINT                                                                               \
+    " (give --tls-ca or QUORATE_TLS_CA; a URL needs rediss:// or https://, not redis:// or "       \
+    "http://)"
 
 enum cli_tls_use {
     CLI_TLS_AUTO, /* On if a file is given, or QUORATE_TLS is true. */

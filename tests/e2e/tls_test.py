@@ -144,6 +144,7 @@ def subcommand_errors():
     for words, cause in (
             (["get", "k", "--port", resp_port], "requires TLS"),
             (["status", "--http", f"127.0.0.1:{http_port}"], "requires TLS"),
+            (["get", "k", "--url", f"redis://127.0.0.1:{resp_port}"], "not redis://"),
             (["get", "k", "--port", resp_port, "--tls-ca", other.ca], "certificate"),
             (["status", "--url", f"https://127.0.0.1:{http_port}", "--tls-ca", other.ca],
              "certificate"),
