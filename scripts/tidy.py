@@ -30,7 +30,7 @@ ROOMS = {
     "tls": ["base/", "tls/"],
     "net": ["base/", "net/", "tls/", "wire/frame.h"],
     "cli": ["base/", "cli/", "client/transport.h", "core/cluster/slot.h", "db/command.h",
-            "db/types/type.h", "tls/", "wire/"],
+            "db/reply_outcome.h", "db/types/type.h", "tls/", "wire/"],
     "client": ["base/", "client/", "core/cluster/slot.h", "db/command.h", "tls/", "wire/"],
     "server": ["base/", "core/", "wire/", "store/", "db/", "node/", "front/", "net/", "cli/",
                "server/", "tls/"],

@@ -256,19 +256,6 @@ static int connect_again(struct resp_target *target, uint64_t until_ms, char err
 
 /* ---- running ---- */
 
-/* Errors after which the same command may be done. */
-static bool may_pass(const char *reply)
-{
-    static const char *const prefixes[] = {"-OUTCOMEUNKNOWN ", "-CLUSTERDOWN ", "-BUSY ",
-                                           "-TRYAGAIN ", "-NOREPLICAS "};
-    for (size_t i = 0; i < sizeof prefixes / sizeof prefixes[0]; i++) {
-        if (strncmp(reply, prefixes[i], strlen(prefixes[i])) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* Sends all and reads what comes back; commands that are not done are moved to `again`. Q_OK, or
  * Q_EINVAL with the reply that is final. */
 static int exchange(struct resp_batch *batch,
@@ -285,7 +272,7 @@ static int exchange(struct resp_batch *batch,
             continue;
         }
         (void)snprintf(error, REPLY_SIZE, "%s", is_up ? reply + 1 : "the connection broke");
-        if (is_up && !may_pass(reply)) {
+        if (is_up && !resp_connection_may_retry(target->connection)) {
             if (target->refused == NULL ||
                 !target->refused(target->refused_context, resp_batch_at(batch, i), reply + 1)) {
                 return Q_EINVAL;

@@ -131,6 +131,20 @@ bool resp_connection_failed(const struct resp_connection *connection, const char
            memcmp(first->bytes.data, wanted.data, wanted.size) == 0;
 }
 
+enum reply_outcome resp_connection_outcome(const struct resp_connection *connection)
+{
+    const bool is_error =
+        connection->item_count > 0 && connection->items[0].type == RESP_TYPE_ERROR;
+    return is_error ? reply_outcome_of_error(connection->items[0].bytes) : REPLY_OUTCOME_DONE;
+}
+
+bool resp_connection_may_retry(const struct resp_connection *connection)
+{
+    /* A redirection is transient only for a client that follows it. */
+    return reply_outcome_is_transient(resp_connection_outcome(connection)) &&
+           !resp_connection_failed(connection, "MOVED");
+}
+
 /* A command that is to be answered with a status. Q_OK; Q_EINVAL: it was not; Q_EUNKNOWN. */
 static int expect_status(struct resp_connection *connection,
                          const struct bytes *words,

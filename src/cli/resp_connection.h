@@ -9,6 +9,7 @@
 
 #include "base/os/buf.h"
 #include "client/transport.h"
+#include "db/reply_outcome.h"
 #include "wire/resp_reply.h"
 
 #include <stdbool.h>
@@ -84,5 +85,10 @@ void resp_command_with_options(struct buf *out,
 
 /* Whether the last reply is an error that begins with `prefix`. */
 bool resp_connection_failed(const struct resp_connection *connection, const char *prefix);
+/* What a node's last reply says about its request. */
+enum reply_outcome resp_connection_outcome(const struct resp_connection *connection);
+/* Whether the last reply is an error after which the same node may accept the request. The request
+ * may have taken effect, so it must be safe to repeat. */
+bool resp_connection_may_retry(const struct resp_connection *connection);
 
 #endif

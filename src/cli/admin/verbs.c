@@ -140,17 +140,13 @@ enum outcome {
 
 static enum outcome outcome_of(const struct request *request, int result)
 {
-    static const char *const NOTHING_DONE[] = {"CLUSTERDOWN", "TRYAGAIN", "BUSY", "NOREPLICAS"};
     if (result != Q_OK) {
         return result == Q_EUNKNOWN ? OUTCOME_LOST : OUTCOME_UNREACHABLE;
     }
-    for (size_t i = 0; i < sizeof NOTHING_DONE / sizeof NOTHING_DONE[0]; i++) {
-        if (resp_connection_failed(request->connection, NOTHING_DONE[i])) {
-            return OUTCOME_NOTHING_DONE;
-        }
+    if (resp_connection_outcome(request->connection) == REPLY_OUTCOME_IN_DOUBT) {
+        return OUTCOME_LOST;
     }
-    return resp_connection_failed(request->connection, "OUTCOMEUNKNOWN") ? OUTCOME_LOST
-                                                                         : OUTCOME_ANSWERED;
+    return resp_connection_may_retry(request->connection) ? OUTCOME_NOTHING_DONE : OUTCOME_ANSWERED;
 }
 
 static void make_id(struct request *request)

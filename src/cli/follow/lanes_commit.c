@@ -203,7 +203,8 @@ static int judge_error(struct attempt *attempt, size_t index)
     const struct resp_connection *reply = attempt->reader->connection;
     char problem[IMPORT_ERROR_SIZE];
     describe(&reply->items[0], problem);
-    const bool may_pass = import_reply_may_pass(reply) || resp_connection_failed(reply, "NOSPACE");
+    const bool may_pass =
+        resp_connection_may_retry(reply) || resp_connection_failed(reply, "NOSPACE");
     const bool is_too_big = resp_connection_failed(reply, "TOOBIG");
     const bool was_resharded =
         !lane->space->is_sharded &&

@@ -53,18 +53,6 @@ int import_reader_open(struct import_reader *reader)
     return result == Q_OK ? Q_EINVAL : result;
 }
 
-bool import_reply_may_pass(const struct resp_connection *connection)
-{
-    static const char *const prefixes[] = {"CLUSTERDOWN", "BUSY", "TRYAGAIN", "NOREPLICAS",
-                                           "OUTCOMEUNKNOWN"};
-    for (size_t i = 0; i < sizeof prefixes / sizeof prefixes[0]; i++) {
-        if (resp_connection_failed(connection, prefixes[i])) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* All answers are taken from the connection, also behind one that is none. */
 static int ask_once(struct import_reader *reader,
                     struct bytes commands,
@@ -80,7 +68,7 @@ static int ask_once(struct import_reader *reader,
         if (result != Q_OK || is_refused) {
             continue;
         }
-        if (import_reply_may_pass(connection) || !take(context, i, connection)) {
+        if (resp_connection_may_retry(connection) || !take(context, i, connection)) {
             const struct bytes text = connection->items[0].bytes;
             (void)snprintf(reader->error, sizeof reader->error, "%.*s",
                            (int)(text.size < 300 ? text.size : 300), (const char *)text.data);

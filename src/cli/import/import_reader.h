@@ -33,8 +33,6 @@ typedef bool (*import_answer_fn)(void *context,
 /* Once: to see whether it can be at all. Q_OK, or another result with `error`. */
 int import_reader_open(struct import_reader *reader);
 void import_reader_deinit(struct import_reader *reader);
-/* Whether the last reply is an error that may pass, whatever was asked. */
-bool import_reply_may_pass(const struct resp_connection *connection);
 /* Asks `count` questions, written by resp_command, together. Q_OK, or another result with `error`:
  * what the node said last. */
 int import_reader_ask(struct import_reader *reader,

@@ -151,6 +151,18 @@ TEST(a_refusal_that_stays_one_ends_the_batch_with_its_words)
     stop(&canned);
 }
 
+TEST(a_redirected_command_is_not_sent_to_the_same_node_again)
+{
+    static const struct turn turns[] = {
+        {"SELECT 7\r\n", "+OK\r\n"},
+        {DEL("a") DEL("b") DEL("c"), ":1\r\n-MOVED 3300 127.0.0.1:1\r\n:1\r\n"}};
+    struct canned canned;
+    char error[200] = "";
+    start(&canned, turns, 2);
+    EXPECT(run(&canned, 5000, error, sizeof error) == Q_EINVAL);
+    stop(&canned);
+}
+
 static bool note_refusal(void *context, struct bytes command, const char *reply)
 {
     char *noted = context;
@@ -300,6 +312,7 @@ TEST(half_an_http_answer_is_no_answer)
 
 TEST_MAIN(CASE(what_is_in_doubt_is_sent_again_and_nothing_else),
           CASE(a_refusal_that_stays_one_ends_the_batch_with_its_words),
+          CASE(a_redirected_command_is_not_sent_to_the_same_node_again),
           CASE(where_refusals_are_heard_the_batch_goes_on),
           CASE(without_any_progress_it_is_given_up),
           CASE(a_reply_is_a_flat_list_of_its_items),
