@@ -135,6 +135,10 @@ def server_commands():
     equal([type(reply) for reply in replies], [str, list, str, str, type(None), list, type(None)])
     equal(commands(["PING"], path=f"{SERVER_COMMANDS}&level=local"), ["PONG"])
     equal(post(f"{COMMANDS}?allow=all", [])[0], 400)
+    # The console asks before a flush only if that is the first word of its line.
+    for flush in ("FLUSHDB", "FLUSHALL"):
+        (reply,) = commands(["Q.WITH", flush], path=SERVER_COMMANDS)
+        expect("takes no options" in reply["error"], str(reply))
 
     def hidden(word):
         return {"base64": base64.b64encode(word.encode()).decode()}
