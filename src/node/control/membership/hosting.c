@@ -354,6 +354,17 @@ static bool displace(struct wish *wish,
     return true;
 }
 
+/* The node answers an invitation that has failed or ended. That may have been for a replacement, so
+ * the node must not join as one more member. A new invitation takes effect at once. */
+static void turn_away_late_guest(struct wish *wish)
+{
+    wish->answer.nonce = wish->nonce;
+    (void)snprintf(wish->answer.text, sizeof wish->answer.text,
+                   "its invitation has ended; repeat quorate member add or quorate member replace");
+    tell_answer(wish);
+    wish->nonce = 0;
+}
+
 /* A node that is no member wants to be one. */
 static void let_in(struct control *control, const struct join_wish *asked)
 {
@@ -384,6 +395,11 @@ static void let_in(struct control *control, const struct join_wish *asked)
         command.kind = CLUSTER_COMMAND_REPLACE;
         command.old = old->id;
         command.made_for = old->changed;
+    }
+    if (old == NULL && invitation == NULL && asked->alias.text[0] != '\0' &&
+        !control->ctx->options.joins_formed) {
+        turn_away_late_guest(wish);
+        return;
     }
     const bool is_early = control->ctx->options.joins_need_users && map->user_count == 0;
     if (old == NULL && (is_early || (invitation == NULL && control->ctx->options.invited_only))) {
