@@ -247,6 +247,7 @@ int memtable_copy_to(const struct memtable *memtable, struct engine *engine)
 {
     const struct row_order *ranges = &memtable->ranges;
     const struct row_order *written = &memtable->written;
+    Q_CHECK(written->queue_count == 0); /* Queued rows would be left out. */
     struct engine_operation *operations =
         heap_alloc_raw((ranges->count + written->count + 1) * sizeof *operations);
     size_t count = 0;

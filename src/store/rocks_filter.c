@@ -37,6 +37,9 @@ struct rocks_filter {
     atomic_bool is_stale;  /* Keys were deleted since the last rebuild. */
     atomic_bool is_building;
     atomic_bool is_closing;
+    /* A rebuild increments it after clearing, and a writer before setting bits. So either the scan
+     * sees the write, or the bits are set after they were cleared. */
+    atomic_uint barrier;
 };
 
 static _Atomic uint64_t *word_of(const struct rocks_filter *filter, uint64_t hash)
@@ -107,6 +110,7 @@ static void *rebuild(void *context)
     for (size_t i = 0; i < filter->word_count; i++) {
         atomic_store_explicit(&filter->words[i], 0, memory_order_relaxed);
     }
+    (void)atomic_fetch_add(&filter->barrier, 1);
     struct buf from = {0};
     enum scan_state state = SCAN_MORE;
     while (state == SCAN_MORE && !atomic_load(&filter->is_closing)) {
@@ -182,6 +186,7 @@ void rocks_filter_add(struct rocks_filter *filter,
                       const struct engine_operation *operations,
                       size_t count)
 {
+    (void)atomic_fetch_add(&filter->barrier, 1);
     for (size_t next = 0; next < count;) {
         uint64_t hashes[ADD_COUNT];
         size_t found = 0;

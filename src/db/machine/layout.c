@@ -215,6 +215,7 @@ static struct bytes reserve_value(struct machine *machine,
     uint8_t head[VALUE_HEADER_SIZE_MAX];
     struct writer w = writer_of(head, sizeof head);
     value_header_write(&w, header);
+    Q_CHECK(!w.failed);
     const size_t head_size = writer_size(&w);
     uint8_t *room = overlay_reserve(&machine->overlay, head_size + contents.size);
     (void)short_bytes_copy(room, bytes_of(head, head_size));
