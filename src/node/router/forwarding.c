@@ -200,7 +200,7 @@ static void forward_retried(struct router *router, struct node_request *request,
     route->hint = is_useful ? hint : NODE_NONE;
     if (hint != request->forwarded_to) {
         /* A new leader's outcomes may begin after the last commit that is known here. */
-        route->committed_at_ms = 0;
+        route->router->committed_at_ms = 0;
     }
     request_unlink_state(router, request);
     if (lanes_take_back(router, request)) {
