@@ -43,6 +43,15 @@ def slots():
     equal(ask(2, "EVAL", "return 1", "2", "a", "b"), 1)
 
 
+@case("BLMPOP and BZMPOP run in a script without waiting, as in Redis")
+def multi_pops():
+    equal(ask(2, "EVAL", CALL, "1", "jobs", "blmpop", "0", "1", "jobs", "left"), None)
+    equal(ask(2, "EVAL", CALL, "1", "jobs", "bzmpop", "0", "1", "jobs", "min"), None)
+    equal(ask(2, "RPUSH", "jobs", "x"), 1)
+    equal(ask(2, "EVAL", CALL, "1", "jobs", "blmpop", "0", "1", "jobs", "left"), [b"jobs", [b"x"]])
+    equal(ask(2, "EXISTS", "jobs"), 0)
+
+
 @case("a script past a limit writes nothing, and takes its transaction with it")
 def limits():
     write = "redis.call('set', KEYS[1], 1) "

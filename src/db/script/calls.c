@@ -53,9 +53,9 @@ static bool is_served_here(const struct command *command)
 static bool is_callable(struct calls *calls, const struct command *command, size_t arg_count)
 {
     const unsigned flags = command != NULL ? command->flags : 0;
-    /* XREAD and XREADGROUP wait only when asked to. */
+    /* Redis lets scripts call XREAD, XREADGROUP, BLMPOP and BZMPOP, which then do not wait. */
     const bool always_blocks =
-        (flags & COMMAND_BLOCKING) != 0 && command->keys.search != KEY_SEARCH_STREAMS;
+        (flags & COMMAND_BLOCKING) != 0 && command->keys.search == KEY_SEARCH_NONE;
     if (command == NULL) {
         return refuse(calls, "Unknown Redis command called from script");
     }
