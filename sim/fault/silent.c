@@ -73,11 +73,13 @@ static bool has_majority_without(const struct host *host, group_id group)
 }
 
 /* Transactions and pipeliners compare the versions of keys in braces, SET IFVERSION those of
- * registers ("r0"), and rovers those of theirs ("rover6"). A wrong version there changes what an
- * entry does on one replica, and the damage spreads to rows that this fault does not track. */
+ * registers ("r0"), rovers those of theirs ("rover6"), and crossers those of accounts ("xa0"). A
+ * wrong version there changes what an entry does on one replica, and the damage spreads to rows
+ * that this fault does not track. */
 static bool has_versions_compared(struct bytes key)
 {
-    return key.data[0] == '{' || key.data[0] == 'r';
+    return key.data[0] == '{' || key.data[0] == 'r' ||
+           (key.size > 1 && memcmp(key.data, "xa", 2) == 0);
 }
 
 static bool is_for_it(const struct host *host, struct bytes row, bool of_copy)
