@@ -314,7 +314,8 @@ static bool follow_sender(struct raft *raft, const struct raft_message *message)
 
 static void dispatch(struct raft *raft,
                      const struct raft_message *message,
-                     const struct raft_entry *entries)
+                     const struct raft_entry *entries,
+                     bool was_quiet)
 {
     switch (message->kind) {
     case RAFT_MSG_PRE_VOTE:
@@ -328,7 +329,7 @@ static void dispatch(struct raft *raft,
         break;
     case RAFT_MSG_HEARTBEAT:
         if (follow_sender(raft, message)) {
-            raft_on_heartbeat(raft, message);
+            raft_on_heartbeat(raft, message, was_quiet);
         }
         break;
     case RAFT_MSG_APPEND_REPLY:
@@ -359,6 +360,7 @@ void raft_receive(struct raft *raft,
     if (progress != NULL) {
         progress->heard_at_ms = raft->now_ms;
     }
+    const bool was_quiet = raft->quiet;
     raft_stir_by(raft, message);
     if (message->term > raft->hard.term && !enter_higher_term(raft, message)) {
         return;
@@ -367,7 +369,7 @@ void raft_receive(struct raft *raft,
         answer_lower_term(raft, message);
         return;
     }
-    dispatch(raft, message, entries);
+    dispatch(raft, message, entries, was_quiet);
 }
 
 /* ---- the rest of the interface that is one step ---- */

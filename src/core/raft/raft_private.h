@@ -63,7 +63,7 @@ void raft_on_append(struct raft *raft,
                     const struct raft_message *message,
                     const struct raft_entry *entries);
 void raft_on_append_reply(struct raft *raft, const struct raft_message *message);
-void raft_on_heartbeat(struct raft *raft, const struct raft_message *message);
+void raft_on_heartbeat(struct raft *raft, const struct raft_message *message, bool was_quiet);
 void raft_on_heartbeat_reply(struct raft *raft, const struct raft_message *message);
 /* Every follower gets a heartbeat at the next collect. */
 void raft_want_heartbeats(struct raft *raft);

@@ -144,7 +144,7 @@ void raft_on_append(struct raft *raft,
     acknowledge(raft, message->from, last_new);
 }
 
-void raft_on_heartbeat(struct raft *raft, const struct raft_message *message)
+void raft_on_heartbeat(struct raft *raft, const struct raft_message *message, bool was_quiet)
 {
     /* The leader sends at most what we acknowledged, so it is the same entry there and here. */
     raft_commit_to(raft,
@@ -156,7 +156,8 @@ void raft_on_heartbeat(struct raft *raft, const struct raft_message *message)
         .kind = RAFT_MSG_HEARTBEAT_REPLY,
         .to = message->from,
         .context = message->context,
-        .quiet = message->quiet,
+        /* "I am awake": the leader may be quiet, and this follower needs its heartbeats. */
+        .quiet = message->quiet || (was_quiet && !raft->quiet),
     };
     raft_send(raft, reply, false);
 }

@@ -241,6 +241,20 @@ TEST(a_late_copy_of_what_its_leader_said_does_not_wake_a_follower)
     EXPECT(!one.raft.quiet);
 }
 
+/* The heartbeat may be a late one of a leader that is quiet by now. */
+TEST(a_follower_that_a_heartbeat_wakes_tells_its_leader)
+{
+    follow();
+    one_receive(&one, last_heartbeat(1));
+    const struct raft_message heartbeat = {
+        .kind = RAFT_MSG_HEARTBEAT, .from = 2, .term = 1, .commit = 1, .index = 1};
+    for (int i = 0; i < 2; i++) {
+        one_receive(&one, heartbeat);
+        one_collect(&one);
+        EXPECT(one_sent(&one, RAFT_MSG_HEARTBEAT_REPLY, 2, 0)->message.quiet == (i == 0));
+    }
+}
+
 TEST(who_wakes_a_follower_starts_its_timer_and_nothing_else)
 {
     follow();
@@ -370,6 +384,7 @@ TEST_MAIN(CASE(an_idle_leader_says_so_once_and_then_nothing),
           CASE(a_follower_that_has_everything_stops_its_timer),
           CASE(a_follower_that_lacks_something_declines),
           CASE(a_late_copy_of_what_its_leader_said_does_not_wake_a_follower),
+          CASE(a_follower_that_a_heartbeat_wakes_tells_its_leader),
           CASE(who_wakes_a_follower_starts_its_timer_and_nothing_else),
           CASE(a_quiet_follower_helps_nobody_against_its_leader_at_once),
           CASE(a_quiet_cluster_costs_nothing_and_works_at_once),
