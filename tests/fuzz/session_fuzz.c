@@ -107,9 +107,9 @@ void router_cancel(struct router *router, struct node_request *request)
     Q_CHECK(false);
 }
 
-void node_status(const struct node *whole, struct node_status *out_status)
+void node_status(const struct node *node, struct node_status *out_status)
 {
-    (void)whole;
+    (void)node;
     *out_status = (struct node_status){.self = 1, .booted = true, .leader = 1, .peer_count = 2};
     out_status->peers[0].id = 1;
     out_status->peers[1].id = 2;
@@ -408,9 +408,9 @@ void node_ask_silent(struct control *control)
     (void)control;
 }
 
-void node_load(const struct node *whole, struct node_load *out_load)
+void node_load(const struct node *node, struct node_load *out_load)
 {
-    (void)whole;
+    (void)node;
     *out_load = (struct node_load){0};
 }
 

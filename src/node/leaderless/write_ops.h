@@ -6,14 +6,14 @@
 #include "db/op.h"
 
 struct write_op {
+    /* It changes a part of a value of this kind, and replies with a number; else CELLS_NOTHING. */
+    enum cells_kind changes;
     uint8_t value_arg; /* The argument that holds the value; 0 = none. */
     bool deletes;      /* Without a value it deletes the key. */
     bool overwrites;   /* It replaces any string without reading it. */
     bool takes_expiry;
     bool has_context; /* Its second argument names the siblings that it replaces. */
     bool merges;      /* It adds to a value that merges. */
-    /* It changes a part of a value of this kind, and replies with a number; else CELLS_NOTHING. */
-    enum cells_kind changes;
     bool removes_elements;
 };
 

@@ -196,6 +196,7 @@ static void gather_array(const struct scatter *scatter, struct buf *out)
 /* All parts have succeeded, with replies of one type. */
 static void gather_done(const struct scatter *scatter, struct buf *out)
 {
+    Q_CHECK(scatter->parts != NULL);
     const enum reply_kind kind = first_item(&scatter->parts[0]).kind;
     if (kind == REPLY_ARRAY) {
         (scatter->spread == SPREAD_KEYS ? gather_array : gather_two_sums)(scatter, out);

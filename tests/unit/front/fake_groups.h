@@ -171,9 +171,9 @@ void node_ask_silent(struct control *control)
     node->asked_silent++;
 }
 
-void node_load(const struct node *whole, struct node_load *out_load)
+void node_load(const struct node *node, struct node_load *out_load)
 {
-    (void)whole;
+    (void)node;
     *out_load = (struct node_load){0};
 }
 

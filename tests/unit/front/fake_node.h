@@ -163,10 +163,10 @@ void router_cancel(struct router *router, struct node_request *request)
     REQUIRE(false);
 }
 
-void node_status(const struct node *whole, struct node_status *out_status)
+void node_status(const struct node *node, struct node_status *out_status)
 {
-    const struct fake_node *node = fake_of(whole);
-    *out_status = node->status;
+    const struct fake_node *fake = fake_of(node);
+    *out_status = fake->status;
 }
 
 uint32_t node_request_timeout_ms(const struct node_context *ctx)

@@ -25,7 +25,7 @@ static bool ends_with_right_replies(struct caller *caller)
     return are_right;
 }
 
-static int state_of(const struct caller *caller, size_t i)
+static enum request_state state_of(const struct caller *caller, size_t i)
 {
     return caller->answers[i].request.state;
 }

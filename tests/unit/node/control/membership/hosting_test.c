@@ -141,7 +141,7 @@ TEST(a_refusal_by_the_map_is_the_answer_to_the_invitation)
     EXPECT(second.result == Q_EINVAL);
     EXPECT(strstr(second.text, "node 3 is being replaced by node 4 already") != NULL);
     /* The refused node does not join as one more member, until it is invited as that. */
-    world_run_for(&world, 3 * HOSTING_REFUSAL_MS);
+    world_run_for(&world, UINT64_C(3) * HOSTING_REFUSAL_MS);
     EXPECT(node_self(node_of(&world, 4)->ctx) == NODE_NONE);
     struct node_invitation third = {.done = count_done, .owner = &count};
     count = 0;
