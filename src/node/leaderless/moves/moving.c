@@ -127,27 +127,15 @@ static const struct report *report_of(const struct moving *moving, node_id node)
     return NULL;
 }
 
-/* A restart forgets beats, and a leaver that has dropped its copy cannot repeat them. An aim that
- * holds such a beat would never be reached. */
-static bool has_forgotten_beats(const struct report *before,
-                                const struct vector *applied,
-                                const struct cluster_members *leavers)
-{
-    for (size_t i = 0; before != NULL && i < leavers->count; i++) {
-        const origin_id leaver = leavers->nodes[i];
-        if (vector_time(applied, leaver) < vector_time(&before->applied, leaver)) {
-            return true;
-        }
-    }
-    return false;
-}
-
 void moving_reported(struct copy *copy, node_id from, const struct leaderless_message *report)
 {
     const struct cluster_shard *shard = shard_of(copy);
     struct moving *moving = step_of(copy, shard);
     if (moving != NULL && report->map_version >= shard->changed) {
-        if (has_forgotten_beats(report_of(moving, from), &report->applied, &shard->abandoned)) {
+        /* A restart forgets beats, and an origin that is lost or has dropped its copy cannot repeat
+         * them. An aim that holds such a beat would never be reached, so it is found anew. */
+        const struct report *before = report_of(moving, from);
+        if (before != NULL && !vector_dominates(&report->applied, &before->applied)) {
             moving->has_aim = false;
         }
         note(moving, from, report->is_done, &report->applied);
