@@ -9,7 +9,7 @@ sys.path.insert(0, str(ROOT / "tests" / "bench"))
 import cost  # noqa: E402
 
 # Ratios to redis-server's instructions. Lower one when a change makes its command cheaper.
-BUDGETS = {"SET": 1.07, "GET": 1.63}
+BUDGETS = {"SET": 0.85, "GET": 1.37}
 TOLERANCE = 1.1
 
 

@@ -48,6 +48,8 @@ class Comparison:
         value, samples = said["ours"] * self.scale, []
         if self.theirs:
             their_figure = self.their_figure or self.figure
+            if their_figure not in cells[1]["runs"][0]:
+                return {**said, "verdict": "not measured: the saved row lacks this figure"}
             if not all(values(cells[1], their_figure)):
                 return {**said, "verdict": "not measured: a turn completed nothing"}
             said["theirs"] = median(cells[1], their_figure)
