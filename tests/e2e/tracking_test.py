@@ -115,20 +115,22 @@ def beside_redis():
 def own_across_shards():
     own = ["MSET a 1 b 1 c 1", "RENAME a b", "MULTI", "DEL b", "RPUSH a 1", "INCR c", "EXEC",
            "BLMOVE a b LEFT LEFT 1", "DEL a b c"]
-    with Dev(3, options=["--", "--shards", 4]) as sharded:
-        for node, mode in ((1, []), (2, []), (3, ["BCAST"])):
+    with Dev(3, options=["--", "--shards", 4, "--prefer-leader-ms", 0]) as sharded:
+        for node, mode in ((1, []), (2, []), (3, ["BCAST", "PREFIX", 3])):
+            # Keys of its own, because the last round's writes may reach this node late.
+            names = {tag: f"{node}{{{tag}}}".encode() for tag in "abc"}
             with Client(sharded.standalone(node)) as client, Client(sharded.standalone(1)) as other:
                 client.ok("CLIENT", "TRACKING", "on", "NOLOOP", *mode)
-                client.ok("MGET", "a", "b", "c")
+                client.ok("MGET", *names.values())
                 client.pushes.clear()
                 for line in own:
-                    client.ok(*line.split())
+                    client.ok(*(names.get(word, word) for word in line.split()))
                 client.ok("PING")
                 equal(client.pushes, [], f"at node {node}")
-                other.ok("MSET", "a", 2, "b", 2)
+                other.ok("MSET", names["a"], 2, names["b"], 2)
                 keys = client.invalidated()
                 keys += client.invalidated() if len(keys) == 1 else []
-                equal(sorted(keys), [b"a", b"b"])
+                equal(sorted(keys), [names["a"], names["b"]])
 
 
 @case("every node reports writes through any other, expiry and FLUSHDB, and its own writes at once")
