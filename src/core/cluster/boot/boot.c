@@ -3,252 +3,9 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/mark.h"
+#include "core/cluster/boot/complaints.h"
 #include "core/cluster/boot/hello.h"
 #include "core/cluster/text.h"
-
-/* --- Texts ------------------------------------------------------------------------------------ */
-
-/* Literals only; sizeof keeps strlen out of core. */
-#define TEXT(text, literal) text_bytes((text), bytes_of((literal), sizeof(literal) - 1))
-
-static void text_address(struct text *text, const struct cluster_address *address)
-{
-    text_bytes(text, cluster_address_bytes(address));
-}
-
-static void text_list(struct text *text, const struct cluster_list *list)
-{
-    for (size_t i = 0; i < list->count; i++) {
-        if (i > 0) {
-            TEXT(text, ",");
-        }
-        text_address(text, &list->addresses[i]);
-    }
-}
-
-/* --- Complaints ------------------------------------------------------------------------------- */
-
-/* Shows `complaint` from now on, and asks for a log line when there was none of late: two peers
- * that complain by turns would otherwise fill the log at the pace of their hellos. */
-static void complain(struct boot *boot,
-                     uint64_t now_ms,
-                     const struct text *complaint,
-                     struct boot_effects *effects)
-{
-    const struct bytes text = bytes_of(complaint->out, complaint->used + 1);
-    Q_CHECK(text.size <= sizeof boot->complaint);
-    const bool complained =
-        boot->complaint[0] != '\0' && now_ms < boot->complaint_at_ms + BOOT_COMPLAINT_KEEP_MS;
-    memcpy(boot->complaint, text.data, text.size);
-    boot->complaint_at_ms = now_ms;
-    if (!complained) {
-        effects->log = true;
-        boot->log_at_ms = now_ms + BOOT_LOG_EVERY_MS;
-    }
-}
-
-/* The list, and what else is to be the same on all nodes where that is what differs. */
-static void text_start(struct text *text, const struct cluster_list *list, bool only_settings)
-{
-    if (!only_settings) {
-        text_list(text, list);
-        return;
-    }
-    text_number(text, list->shard_count > 0 ? list->shard_count : 1);
-    TEXT(text, " shards and replication ");
-    if (list->replication > 0) {
-        text_number(text, list->replication);
-    } else {
-        TEXT(text, "all");
-    }
-}
-
-static void complain_lists_differ(struct boot *boot,
-                                  uint64_t now_ms,
-                                  const struct hello *hello,
-                                  struct boot_effects *effects)
-{
-    char memory[BOOT_TEXT_SIZE_MAX];
-    struct text text = text_of(memory, sizeof memory);
-    const bool same_nodes = cluster_list_same_nodes(&boot->config.list, &hello->map.list);
-    TEXT(&text, "this node (");
-    text_address(&text, &boot->config.self);
-    if (same_nodes) {
-        TEXT(&text, ") was started with ");
-    } else {
-        TEXT(&text, ") was started with the list ");
-    }
-    text_start(&text, &boot->config.list, same_nodes);
-    TEXT(&text, ", but ");
-    text_address(&text, &hello->self);
-    TEXT(&text, " with ");
-    text_start(&text, &hello->map.list, same_nodes);
-    if (same_nodes) {
-        TEXT(&text, ": start all nodes with the same --shards and --replication");
-    } else {
-        TEXT(&text, ": start both with the same list");
-    }
-    complain(boot, now_ms, &text, effects);
-}
-
-static void complain_clusters_differ(struct boot *boot,
-                                     uint64_t now_ms,
-                                     const struct hello *hello,
-                                     struct boot_effects *effects)
-{
-    char memory[BOOT_TEXT_SIZE_MAX];
-    struct text text = text_of(memory, sizeof memory);
-    TEXT(&text, "this node (");
-    text_address(&text, &boot->config.self);
-    TEXT(&text, ") belongs to cluster ");
-    text_hex(&text, boot->map.cluster_id);
-    TEXT(&text, ", but ");
-    text_address(&text, &hello->self);
-    TEXT(&text, " to cluster ");
-    text_hex(&text, hello->map.cluster_id);
-    TEXT(&text, ": one of the two was started on the wrong data directory or address");
-    complain(boot, now_ms, &text, effects);
-}
-
-/* Own disk is new, but the cluster of the sender knows this address by another disk. */
-static void complain_disk_lost(struct boot *boot,
-                               uint64_t now_ms,
-                               const struct hello *hello,
-                               struct boot_effects *effects)
-{
-    char memory[BOOT_TEXT_SIZE_MAX];
-    struct text text = text_of(memory, sizeof memory);
-    if (boot->config.by_majority) {
-        TEXT(&text, "the cluster formed without this node, or ");
-    }
-    TEXT(&text, "this node's disk was lost or replaced: ");
-    text_address(&text, &hello->self);
-    TEXT(&text, " of cluster ");
-    text_hex(&text, hello->map.cluster_id);
-    TEXT(&text, " knows ");
-    text_address(&text, &boot->config.self);
-    TEXT(&text,
-         " by another data directory, and its old identity cannot be resumed by an empty one: "
-         "start it on its old data directory, or all nodes on empty ones for a new cluster");
-    complain(boot, now_ms, &text, effects);
-}
-
-static void complain_not_listed(struct boot *boot,
-                                uint64_t now_ms,
-                                const struct hello *hello,
-                                struct boot_effects *effects)
-{
-    char memory[BOOT_TEXT_SIZE_MAX];
-    struct text text = text_of(memory, sizeof memory);
-    TEXT(&text, "this node (");
-    text_address(&text, &boot->config.self);
-    TEXT(&text, ") is not a member of cluster ");
-    text_hex(&text, hello->map.cluster_id);
-    TEXT(&text, ", whose member ");
-    text_address(&text, &hello->self);
-    TEXT(&text, " lists ");
-    text_list(&text, &hello->map.list);
-    if (hello->map.list.count == 1) {
-        TEXT(&text,
-             ": that node was once started alone, and ignores its list now. Stop all listed "
-             "nodes and empty their data directories; or, to keep its data, correct the list "
-             "of this node or start it with --join to add it");
-    } else {
-        TEXT(&text, ": correct the list of this node, or start it with --join to add it");
-    }
-    complain(boot, now_ms, &text, effects);
-}
-
-/* A member without a genesis has answered. */
-static void complain_noticed(struct boot *boot,
-                             uint64_t now_ms,
-                             const struct cluster_notice *notice,
-                             struct boot_effects *effects)
-{
-    char memory[BOOT_TEXT_SIZE_MAX];
-    struct text text = text_of(memory, sizeof memory);
-    if (notice->standing == NOTICE_LISTED) {
-        TEXT(&text, "this node's disk was lost or replaced: the cluster knows its address by "
-                    "another data directory");
-    } else {
-        TEXT(&text, "this node is not a member of the cluster of ");
-        text_address(&text, &notice->sender);
-        TEXT(&text, ": correct the list of this node, or start it with --join to add it");
-    }
-    complain(boot, now_ms, &text, effects);
-}
-
-/* This node has a map; the sender has an empty disk that the map does not know. */
-static void complain_stranger(struct boot *boot,
-                              uint64_t now_ms,
-                              const struct hello *hello,
-                              struct boot_effects *effects)
-{
-    char memory[BOOT_TEXT_SIZE_MAX];
-    struct text text = text_of(memory, sizeof memory);
-    text_address(&text, &hello->self);
-    if (cluster_list_find(&boot->map.list, cluster_address_bytes(&hello->self)) == NODE_NONE) {
-        TEXT(&text, " wants to boot with this node (");
-        text_address(&text, &boot->config.self);
-        TEXT(&text, ") but is not a member of its cluster ");
-        text_hex(&text, boot->map.cluster_id);
-        TEXT(&text, " of ");
-        text_list(&text, &boot->map.list);
-        TEXT(&text, ": start that node with --join, or empty the data directories of both");
-        boot->refused = hello->self;
-        boot->refused_until_ms = now_ms + BOOT_COMPLAINT_KEEP_MS;
-    } else {
-        TEXT(&text, " came back with an empty data directory, but this node (");
-        text_address(&text, &boot->config.self);
-        TEXT(&text, ") and cluster ");
-        text_hex(&text, boot->map.cluster_id);
-        TEXT(&text,
-             " know it by another one: its disk was lost or replaced and its old identity cannot "
-             "be resumed; start it on its old data directory");
-    }
-    complain(boot, now_ms, &text, effects);
-}
-
-/* One waits for all listed nodes and the other for a majority. */
-static void complain_rules_differ(struct boot *boot,
-                                  uint64_t now_ms,
-                                  const struct hello *hello,
-                                  struct boot_effects *effects)
-{
-    char memory[BOOT_TEXT_SIZE_MAX];
-    struct text text = text_of(memory, sizeof memory);
-    TEXT(&text, "this node (");
-    text_address(&text, &boot->config.self);
-    TEXT(&text, ") and ");
-    text_address(&text, &hello->self);
-    TEXT(&text, " do not agree whether a majority may form the cluster: start all nodes with the "
-                "same --bootstrap");
-    complain(boot, now_ms, &text, effects);
-}
-
-/* Its word may have been counted already, and it does not remember that. */
-static void complain_forgetful(struct boot *boot,
-                               uint64_t now_ms,
-                               const struct hello *hello,
-                               struct boot_effects *effects)
-{
-    char memory[BOOT_TEXT_SIZE_MAX];
-    struct text text = text_of(memory, sizeof memory);
-    text_address(&text, &hello->self);
-    TEXT(&text, " came back with an empty data directory while the cluster forms: the others form "
-                "it, then it is let in as a new node");
-    complain(boot, now_ms, &text, effects);
-}
-
-static void complain_twin(struct boot *boot, uint64_t now_ms, struct boot_effects *effects)
-{
-    char memory[BOOT_TEXT_SIZE_MAX];
-    struct text text = text_of(memory, sizeof memory);
-    TEXT(&text, "another node also calls itself ");
-    text_address(&text, &boot->config.self);
-    TEXT(&text, ": give each node its own address and data directory");
-    complain(boot, now_ms, &text, effects);
-}
 
 /* --- Messages --------------------------------------------------------------------------------- */
 
@@ -363,21 +120,21 @@ int boot_init(struct boot *boot,
     const node_id id = cluster_list_find(list, self);
 
     if (has_map && (id == NODE_NONE || config->map.nonces[id - 1] != config->nonce)) {
-        TEXT(&text, "the data directory belongs to another member of cluster ");
+        text_word(&text, "the data directory belongs to another member of cluster ");
         text_hex(&text, config->map.cluster_id);
-        TEXT(&text, " than ");
+        text_word(&text, " than ");
         text_bytes(&text, self);
-        TEXT(&text, ": members are ");
+        text_word(&text, ": members are ");
         text_list(&text, list);
-        TEXT(&text, "; start each node with the directory and address it had");
+        text_word(&text, "; start each node with the directory and address it had");
         return Q_EINVAL;
     }
     if (id == NODE_NONE) {
-        TEXT(&text, "the node's own address ");
+        text_word(&text, "the node's own address ");
         text_bytes(&text, self);
-        TEXT(&text, " is not in its list ");
+        text_word(&text, " is not in its list ");
         text_list(&text, list);
-        TEXT(&text, ": add it, spelled the same way");
+        text_word(&text, ": add it, spelled the same way");
         return Q_EINVAL;
     }
     memset(boot, 0, sizeof *boot);
@@ -520,13 +277,13 @@ static void hear_waiting(struct boot *boot,
         boot->has_spoken[from - 1] = true;
     }
     if (!cluster_list_equal(&boot->config.list, &hello->map.list)) {
-        complain_lists_differ(boot, now_ms, hello, effects);
+        boot_complain_lists_differ(boot, now_ms, hello, effects);
         return;
     }
     Q_CHECK(from != NODE_NONE);
     if (from == boot->self) {
         if (hello->nonce != boot->config.nonce) {
-            complain_twin(boot, now_ms, effects);
+            boot_complain_twin(boot, now_ms, effects);
         }
         return;
     }
@@ -534,13 +291,13 @@ static void hear_waiting(struct boot *boot,
         return;
     }
     if (hello->has_vote != boot->config.by_majority) {
-        complain_rules_differ(boot, now_ms, hello, effects);
+        boot_complain_rules_differ(boot, now_ms, hello, effects);
         return;
     }
     const size_t i = from - 1;
     const bool has_voted = boot->config.by_majority && founding_own(&boot->founding)->promised != 0;
     if (has_voted && boot->known[i] != 0 && boot->known[i] != hello->nonce) {
-        complain_forgetful(boot, now_ms, hello, effects);
+        boot_complain_forgetful(boot, now_ms, hello, effects);
         return;
     }
     boot->rounds[i] = hello->round;
@@ -578,11 +335,11 @@ static void judge_map(struct boot *boot,
         return;
     }
     if (self == NODE_NONE) {
-        complain_not_listed(boot, now_ms, hello, effects);
+        boot_complain_not_listed(boot, now_ms, hello, effects);
         return;
     }
     if (map->nonces[self - 1] != boot->config.nonce) {
-        complain_disk_lost(boot, now_ms, hello, effects);
+        boot_complain_disk_lost(boot, now_ms, hello, effects);
         effects->lost_disk = true;
         return;
     }
@@ -631,7 +388,7 @@ static void hear_notice(struct boot *boot,
     }
     effects->reply_to = notice->sender;
     effects->lost_disk = notice->standing == NOTICE_LISTED || boot->config.joins_formed;
-    complain_noticed(boot, now_ms, notice, effects);
+    boot_complain_noticed(boot, now_ms, notice, effects);
 }
 
 /* This node has a map. */
@@ -642,17 +399,17 @@ static void hear_done(struct boot *boot,
 {
     const node_id from = cluster_list_find(&boot->map.list, cluster_address_bytes(&hello->self));
     if (hello->has_map && hello->map.cluster_id != boot->map.cluster_id) {
-        complain_clusters_differ(boot, now_ms, hello, effects);
+        boot_complain_clusters_differ(boot, now_ms, hello, effects);
         return;
     }
     if (from == boot->self) {
         if (hello->nonce != boot->config.nonce) {
-            complain_twin(boot, now_ms, effects);
+            boot_complain_twin(boot, now_ms, effects);
         }
         return;
     }
     if (from == NODE_NONE || boot->map.nonces[from - 1] != hello->nonce) {
-        complain_stranger(boot, now_ms, hello, effects);
+        boot_complain_stranger(boot, now_ms, hello, effects);
         return;
     }
     Q_MARK_IF(BOOT_HELLO_BEFORE_MAP, !hello->has_map);
@@ -767,28 +524,29 @@ size_t boot_text(const struct boot *boot, uint64_t now_ms, char *out_text, size_
     }
     const node_id awaited = boot->config.by_majority ? awaited_node(boot, now_ms) : NODE_NONE;
     if (awaited != NODE_NONE) {
-        TEXT(&text, "waiting for ");
+        text_word(&text, "waiting for ");
         text_address(&text, &boot->config.list.addresses[awaited - 1]);
-        TEXT(&text, ": it accepts connections but has not answered, and may belong to an existing "
-                    "cluster; check that it runs and can reach this node, or stop it");
+        text_word(&text,
+                  ": it accepts connections but has not answered, and may belong to an existing "
+                  "cluster; check that it runs and can reach this node, or stop it");
         return text.used;
     }
     const bool missing = !knows_all(boot);
-    TEXT(&text, "waiting for ");
+    text_word(&text, "waiting for ");
     bool first = true;
     for (size_t i = 0; i < boot->config.list.count; i++) {
         if (missing ? boot->known[i] == 0 : i + 1 != boot->self && !boot->agrees[i]) {
             if (!first) {
-                TEXT(&text, ", ");
+                text_word(&text, ", ");
             }
             text_address(&text, &boot->config.list.addresses[i]);
             first = false;
         }
     }
     if (missing) {
-        TEXT(&text, ": not heard from yet");
+        text_word(&text, ": not heard from yet");
     } else {
-        TEXT(&text, ": to confirm the members");
+        text_word(&text, ": to confirm the members");
     }
     return text.used;
 }
