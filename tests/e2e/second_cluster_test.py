@@ -16,10 +16,10 @@ SETTLE_S = 40
 
 
 class Grown(Serve):
-    """Node 1 is started without a list, and the others join it."""
+    """Node 1 is started without a list, and nodes 2 and 3 join it."""
 
-    def __init__(self):
-        super().__init__(3, options=["--dead-after-ms", "1000"])
+    def __init__(self, addresses=3):
+        super().__init__(addresses, options=["--dead-after-ms", "1000"])
 
     def start(self, node, **changes):
         """With the default founding-wait-ms, which Serve.start turns off."""
@@ -35,7 +35,7 @@ class Grown(Serve):
         equal(settled(self.resp(1), "SET", "k", "old"), "OK")
         self.start(2)
         self.start(3)
-        self.wait_ready()
+        self.wait_ready([1, 2, 3])
         equal(tool(self, 1, "keyspace", "alter", "default", "--rf", "3")[0], 0)
         self.wait_whole()
 
@@ -60,6 +60,16 @@ class Grown(Serve):
     def wipe(self, node):
         self.processes[node].kill()
         shutil.rmtree(self.data_directory(node))
+
+    def begin_endless_removal(self):
+        """Of node 1, which is wiped. The removal waits for a shard whose only replica was there."""
+        equal(tool(self, 2, "keyspace", "create", "one", "--rf", "1", "--shards", "3")[0], 0)
+        equal(tool(self, 2, "keyspace", "alter", "default", "--rf", "2")[0], 0)
+        self.wipe(1)
+        wait_until(lambda: tool(self, 2, "member", "remove", "1", "--force", "--no-wait")[0] == 0,
+                   SETTLE_S, "the removal begins")
+        wait_until(lambda: all(b"removing" in http_get(self.http(node), "/v1/cluster")[2]
+                               for node in (2, 3)), SETTLE_S, "both members know of it")
 
     def signal_joiners(self, number):
         for node in (2, 3):
@@ -181,14 +191,7 @@ def removing_member():
     with Grown() as cluster:
         cluster.grow()
         old = cluster.status(1)["cluster_id"]
-        # A shard whose only replica is lost keeps the removal from ending.
-        equal(tool(cluster, 2, "keyspace", "create", "one", "--rf", "1", "--shards", "3")[0], 0)
-        equal(tool(cluster, 2, "keyspace", "alter", "default", "--rf", "2")[0], 0)
-        cluster.wipe(1)
-        wait_until(lambda: tool(cluster, 2, "member", "remove", "1", "--force",
-                                "--no-wait")[0] == 0, SETTLE_S, "the removal begins")
-        wait_until(lambda: all(b"removing" in http_get(cluster.http(node), "/v1/cluster")[2]
-                               for node in (2, 3)), SETTLE_S, "both members know of it")
+        cluster.begin_endless_removal()
         process = cluster.start(1)
         wait_until(lambda: "no new one is founded" in process.stderr(),
                    SETTLE_S, "node 1 says why it waits")
@@ -200,6 +203,26 @@ def removing_member():
         wait_until(lambda: cluster.status(1)["foreign_clusters"], SETTLE_S, "node 1 reports it")
         expect_wrong(cluster, 1, f"cluster {old}")
         equal(settled(cluster.resp(1), "SET", "k", "new"), "OK")
+
+
+@case("an empty majority founds nothing while a cluster is removing another listed node",
+      long_only=True)
+def removing_listed_member():
+    with Grown(5) as cluster:
+        cluster.grow()
+        reason = f"{cluster.status(1)['cluster_id']} sends messages to 127.0.0.1:{cluster.peer(1)}"
+        cluster.begin_endless_removal()
+        founders = (1, 4, 5)
+        listed = ",".join(f"127.0.0.1:{cluster.peer(node)}" for node in founders)
+        for _ in range(RACES):
+            for node in founders:
+                cluster.start(node, cluster=listed, join=None, shards=1, bootstrap="majority")
+            for node in founders:
+                wait_until(lambda: reason in cluster.status(node)["waiting_for"], SETTLE_S,
+                           f"node {node} says why it waits")
+            for node in founders:
+                expect("cluster_formed" not in cluster.processes[node].stderr())
+                cluster.wipe(node)
 
 
 @case("with --bootstrap never an empty founder waits for its cluster")

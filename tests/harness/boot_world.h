@@ -113,7 +113,7 @@ static inline void fly_one(struct world *world, size_t from, size_t to, enum kin
 
 static inline void fly(struct world *world, size_t from, size_t to, bool asks)
 {
-    if (boot_knows_existing(&world->hosts[from].boot)) {
+    if (boot_has_notice(&world->hosts[from].boot, world->now_ms)) {
         fly_one(world, from, to, NOTICE);
     }
     fly_one(world, from, to, asks ? ASK : REPLY);

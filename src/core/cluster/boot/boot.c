@@ -36,7 +36,7 @@ static void listen_on(struct boot *boot, uint64_t now_ms)
 
 static bool may_found_now(const struct boot *boot, uint64_t now_ms)
 {
-    return may_found(boot) && now_ms >= boot->listens_until_ms && now_ms >= boot->held_until_ms;
+    return may_found(boot) && now_ms >= boot->listens_until_ms && now_ms >= boot->hold.until_ms;
 }
 
 void boot_write_hello(const struct boot *boot, bool asks, struct writer *w)
@@ -70,13 +70,21 @@ void boot_write_hello(const struct boot *boot, bool asks, struct writer *w)
     }
 }
 
+bool boot_has_notice(const struct boot *boot, uint64_t now_ms)
+{
+    return boot_knows_existing(boot) ||
+           (boot->state == BOOT_WAITING && now_ms < boot->hold.announced_until_ms);
+}
+
 void boot_write_notice(const struct boot *boot, struct writer *w)
 {
-    Q_CHECK(boot_knows_existing(boot));
-    const struct cluster_notice notice = {.standing = NOTICE_RELAYED,
+    Q_CHECK(boot->state == BOOT_WAITING);
+    const struct known_cluster holder = {boot->hold.cluster_id, boot->config.self};
+    const bool is_barred = boot_knows_existing(boot);
+    const struct cluster_notice notice = {.standing = is_barred ? NOTICE_RELAYED : NOTICE_HELD,
                                           .sender = boot->config.self,
                                           .list_hash = cluster_list_hash(&boot->config.list),
-                                          .cluster = boot->existing};
+                                          .cluster = is_barred ? boot->existing : holder};
     cluster_notice_write(w, &notice);
 }
 
@@ -169,9 +177,21 @@ void boot_set_connected(struct boot *boot, uint64_t now_ms, node_id id, bool con
     }
 }
 
-void boot_hold(struct boot *boot, uint64_t now_ms)
+static void hold(struct boot *boot,
+                 uint64_t now_ms,
+                 uint64_t cluster_id,
+                 const struct cluster_address *dialled)
 {
-    boot->held_until_ms = now_ms + BOOT_HOLD_MS;
+    boot->hold.cluster_id = cluster_id;
+    boot->hold.dialled = *dialled;
+    boot->hold.until_ms = now_ms + BOOT_HOLD_MS;
+}
+
+void boot_hold(struct boot *boot, uint64_t now_ms, uint64_t cluster_id)
+{
+    Q_CHECK(cluster_id != 0);
+    hold(boot, now_ms, cluster_id, &boot->config.self);
+    boot->hold.announced_until_ms = boot->hold.until_ms;
 }
 
 /* A listed node that is reachable and has not said yet whether it has a cluster, or NODE_NONE. */
@@ -377,9 +397,13 @@ static void hear_notice(struct boot *boot,
                         const struct cluster_notice *notice,
                         struct boot_effects *effects)
 {
-    const bool is_relayed = notice->standing == NOTICE_RELAYED;
+    const bool is_relayed = notice->standing == NOTICE_RELAYED || notice->standing == NOTICE_HELD;
     if (boot->state != BOOT_WAITING ||
         (is_relayed && notice->list_hash != cluster_list_hash(&boot->config.list))) {
+        return;
+    }
+    if (notice->standing == NOTICE_HELD) {
+        hold(boot, now_ms, notice->cluster.cluster_id, &notice->sender);
         return;
     }
     note_existing(boot, &notice->cluster, effects);
@@ -488,18 +512,22 @@ uint64_t boot_next_deadline(const struct boot *boot)
     return boot->hello_at_ms < boot->log_at_ms ? boot->hello_at_ms : boot->log_at_ms;
 }
 
-/* Why the node takes no part in a founding now; NULL when it does. */
-static const char *founding_obstacle(const struct boot *boot, uint64_t now_ms)
+/* Appends why the node takes no part in a founding now, or nothing when it does. */
+static void explain_obstacle(const struct boot *boot, uint64_t now_ms, struct text *text)
 {
     if (boot->config.never_founds) {
-        return "waiting for a member of its cluster: --bootstrap never forbids founding a new one";
+        text_word(text, "waiting for a member of its cluster: --bootstrap never forbids founding "
+                        "a new one");
+    } else if (now_ms < boot->hold.until_ms) {
+        text_word(text, "the running cluster ");
+        text_hex(text, boot->hold.cluster_id);
+        text_word(text, " sends messages to ");
+        text_address(text, &boot->hold.dialled);
+        text_word(text, ", so no new one is founded: start this node with --join, or stop that "
+                        "cluster");
+    } else if (is_listening(boot, now_ms)) {
+        text_word(text, "waiting for members of an existing cluster to connect");
     }
-    if (now_ms < boot->held_until_ms) {
-        return "a running cluster sends messages to this address, so no new one is founded: start "
-               "this node with --join, or stop that cluster";
-    }
-    return is_listening(boot, now_ms) ? "waiting for members of an existing cluster to connect"
-                                      : NULL;
 }
 
 size_t boot_text(const struct boot *boot, uint64_t now_ms, char *out_text, size_t size)
@@ -517,9 +545,8 @@ size_t boot_text(const struct boot *boot, uint64_t now_ms, char *out_text, size_
     if (text.used > 0 || boot->state != BOOT_WAITING) {
         return text.used;
     }
-    const char *obstacle = founding_obstacle(boot, now_ms);
-    if (obstacle != NULL) {
-        text_word(&text, obstacle);
+    explain_obstacle(boot, now_ms, &text);
+    if (text.used > 0) {
         return text.used;
     }
     const node_id awaited = boot->config.by_majority ? awaited_node(boot, now_ms) : NODE_NONE;

@@ -105,6 +105,15 @@ struct boot_effects {
     bool log;
 };
 
+/* A running cluster still dials a listed address; see boot_hold. */
+struct boot_hold {
+    uint64_t cluster_id;
+    struct cluster_address dialled;
+    uint64_t until_ms;
+    /* Only the dialled node announces the hold, so two nodes cannot keep each other held. */
+    uint64_t announced_until_ms;
+};
+
 struct boot {
     enum boot_state state;
     struct boot_config config;  /* With a map: config.list is the map's. */
@@ -124,7 +133,7 @@ struct boot {
                                                      coming. */
 
     uint64_t listens_until_ms; /* The end of config.wait_ms; UINT64_MAX before the first tick. */
-    uint64_t held_until_ms;    /* See boot_hold. */
+    struct boot_hold hold;
     /* With a map: the last node outside it that wanted to found a cluster with this one. */
     struct cluster_address refused;
     uint64_t refused_until_ms;
@@ -146,9 +155,10 @@ int boot_init(struct boot *boot,
 /* Whether the listed node `id` accepts a connection from this one now. Cannot fail. */
 void boot_set_connected(struct boot *boot, uint64_t now_ms, node_id id, bool connected);
 
-/* A message of some cluster has arrived that does not say who sent it, or for which directory. No
- * cluster is founded for BOOT_HOLD_MS; a map can still be adopted. Cannot fail. */
-void boot_hold(struct boot *boot, uint64_t now_ms);
+/* That cluster has sent a message that is no reason to join it: the message names no directory, or
+ * the member at this address is being removed. For BOOT_HOLD_MS this node founds no cluster, and
+ * its notices hold the other listed nodes too. A map can still be adopted. Cannot fail. */
+void boot_hold(struct boot *boot, uint64_t now_ms, uint64_t cluster_id);
 
 /* Call at boot_next_deadline, or more often. Overwrites *effects. Cannot fail. */
 void boot_tick(struct boot *boot, uint64_t now_ms, struct boot_effects *effects);
@@ -170,14 +180,17 @@ static inline bool boot_is_done(const struct boot *boot)
 /* At most BOOT_HELLO_SIZE_MAX bytes. `asks`: true for `send`, false for `reply`. */
 void boot_write_hello(const struct boot *boot, bool asks, struct writer *w);
 
-/* True while this node has no map and knows of an existing cluster. Then each hello to a listed
- * node is preceded by a notice. */
+/* True while this node has no map and knows of an existing cluster. */
 static inline bool boot_knows_existing(const struct boot *boot)
 {
     return boot->state == BOOT_WAITING && boot->existing.cluster_id != 0;
 }
 
-/* Only while boot_knows_existing; at most CLUSTER_NOTICE_SIZE_MAX bytes. */
+/* True while this node has no map, and knows of an existing cluster or is held by one. Then each
+ * hello to a listed node is preceded by a notice. */
+bool boot_has_notice(const struct boot *boot, uint64_t now_ms);
+
+/* Only while boot_has_notice; at most CLUSTER_NOTICE_SIZE_MAX bytes. */
 void boot_write_notice(const struct boot *boot, struct writer *w);
 
 /* For members that run no boot: true when `body` is the hello of a node that has no cluster and

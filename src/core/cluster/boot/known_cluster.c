@@ -55,7 +55,7 @@ bool cluster_notice_read(struct bytes body, struct cluster_notice *out_notice)
     struct reader r = reader_of(body);
     const uint8_t flags = read_u8(&r);
     const uint8_t standing = read_u8(&r);
-    if (flags != HELLO_NOTICE || standing > NOTICE_UNLISTED) {
+    if (flags != HELLO_NOTICE || standing > NOTICE_HELD) {
         return false;
     }
     struct cluster_notice notice = {.standing = (enum notice_standing)standing};

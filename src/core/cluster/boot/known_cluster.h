@@ -6,7 +6,7 @@
  *
  * Layout of a notice: u8 HELLO_NOTICE, u8 standing, u16-sized address of the sender, u64 hash of
  * the sender's list (0 from a member), then the evidence: u64 cluster id, u16-sized address of a
- * member. Release 0.1.0 drops it as a malformed hello.
+ * member. Release 0.1.0 drops it as a malformed hello, and 0.2.0 drops NOTICE_HELD.
  *
  * Pure. The caller owns everything.
  */
@@ -28,15 +28,18 @@ struct known_cluster {
 
 /* What the sender of a notice knows about the receiver's place in the cluster. */
 enum notice_standing {
-    NOTICE_RELAYED, /* Nothing: the sender is no member itself. */
-    NOTICE_LISTED,  /* The cluster map has a node at the receiver's address. */
-    NOTICE_UNLISTED /* It has none. */
+    NOTICE_RELAYED,  /* Nothing: the sender is no member itself. */
+    NOTICE_LISTED,   /* The cluster map has a node at the receiver's address. */
+    NOTICE_UNLISTED, /* It has none. */
+    /* Nothing: the cluster dials the sender, which is no member and gives its own address as the
+     * member's. The receiver founds nothing for a while (boot_hold), and stores nothing. */
+    NOTICE_HELD
 };
 
 struct cluster_notice {
     enum notice_standing standing;
     struct cluster_address sender;
-    uint64_t list_hash; /* NOTICE_RELAYED: of the list that the sender was started with. */
+    uint64_t list_hash; /* From a non-member: of the list that the sender was started with. */
     struct known_cluster cluster;
 };
 

@@ -206,7 +206,7 @@ static void send_notice(struct control *control, node_id to)
 
 static void send_hello(struct control *control, node_id to, bool asks)
 {
-    if (boot_knows_existing(&control->membership->boot)) {
+    if (boot_has_notice(&control->membership->boot, control->ctx->now_ms)) {
         send_notice(control, to);
     }
     struct buf *out = links_send_begin(control->links, to, PEER_HELLO);

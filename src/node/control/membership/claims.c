@@ -329,7 +329,7 @@ void claims_receive(struct control *control, node_id from, uint64_t cluster_id, 
             claims_note_claimed(control);
         } else if (!claim.is_answer && control->membership->has_boot) {
             /* That cluster is removing its member here. Rejoining would undo the removal. */
-            boot_hold(&control->membership->boot, control->ctx->now_ms);
+            boot_hold(&control->membership->boot, control->ctx->now_ms, cluster_id);
         }
         /* With its own nonce it is that member, and has only not got the map yet. */
         if (claim.member_nonce != 0 && claim.member_nonce != control->ctx->identity.nonce) {
@@ -353,7 +353,7 @@ void claims_infer(struct control *control, uint64_t cluster_id, const struct pee
         return;
     }
     if (!control->ctx->booted && control->membership->has_boot) {
-        boot_hold(&control->membership->boot, control->ctx->now_ms);
+        boot_hold(&control->membership->boot, control->ctx->now_ms, cluster_id);
     } else if (control->ctx->booted && !is_former(control, cluster_id)) {
         determine_age(control);
         meet(control, &(struct known_cluster){.cluster_id = cluster_id}, CLAIM_AGE_OLDEST);

@@ -4,24 +4,44 @@
 #include "harness/test.h"
 #include "sim/operator/operator.h"
 
+/* Prints the seed's violation, if it has one. Adds its commands to `commands`. */
+static bool is_clean(uint64_t seed, bool is_traced, uint64_t *commands)
+{
+    struct violation violation = {0};
+    log_configure(is_traced ? LOG_INFO : LOG_OFF, false);
+    seeds_announce(seed);
+    *commands += operator_run(seed, is_traced, &violation).commands;
+    if (violation.found) {
+        print_message("seed %llu: %s: %s\n", (unsigned long long)seed, violation.checker,
+                      violation.reason);
+    }
+    return !violation.found;
+}
+
 TEST(random_commands_and_failures_keep_the_invariants)
 {
     const struct seeds seeds = seeds_of("OPERATOR", seeds_count(3, 100));
     uint64_t commands = 0;
     uint64_t failures = 0;
-    log_configure(seeds.count == 1 ? LOG_INFO : LOG_OFF, false);
     for (uint64_t seed = seeds.first; seed < seeds.first + seeds.count; seed++) {
-        struct violation violation = {0};
-        seeds_announce(seed);
-        commands += operator_run(seed, seeds.count == 1, &violation).commands;
-        if (violation.found) {
-            print_message("seed %llu: %s: %s\n", (unsigned long long)seed, violation.checker,
-                          violation.reason);
-            failures++;
-        }
+        failures += is_clean(seed, seeds.count == 1, &commands) ? 0 : 1;
     }
     EXPECT(failures == 0);
     EXPECT(commands >= seeds.count);
 }
 
-TEST_MAIN(CASE(random_commands_and_failures_keep_the_invariants))
+TEST(seeds_that_once_failed_keep_the_invariants)
+{
+    static const uint64_t seeds[] = {
+        /* Emptied founders made a second cluster while the first was removing one of them. */
+        9501107,
+        9501748,
+    };
+    uint64_t commands = 0;
+    for (size_t i = 0; i < sizeof seeds / sizeof seeds[0]; i++) {
+        EXPECT(is_clean(seeds[i], false, &commands));
+    }
+}
+
+TEST_MAIN(CASE(random_commands_and_failures_keep_the_invariants),
+          CASE(seeds_that_once_failed_keep_the_invariants))

@@ -84,7 +84,26 @@ TEST(all_listed_nodes_found_nothing_while_one_knows_of_a_cluster)
     EXPECT(world_run_until_done(&world, 5000));
 }
 
+TEST(a_held_node_holds_the_majority_until_its_hold_ends)
+{
+    for (uint64_t seed = 1; seed <= 20; seed++) {
+        world_init(&world, seed, 3 + 2 * (seed % 2));
+        world.by_majority = true;
+        host_start(&world, 0);
+        for (int second = 0; second < 15; second++) {
+            boot_hold(&world.hosts[0].boot, world.now_ms, 0x77);
+            world_run_for(&world, 1000);
+        }
+        EXPECT(world.cluster_id == 0);
+        EXPECT(strstr(text_of_host(2), "0000000000000077 sends messages to 127.0.0.1:7482") !=
+               NULL);
+        EXPECT(world.hosts[2].existing.cluster_id == 0);
+        EXPECT(world_run_until_done(&world, 20000));
+    }
+}
+
 TEST_MAIN(CASE(an_empty_majority_founds_nothing_beside_a_survivor),
           CASE(a_survivor_that_is_reachable_and_slow_is_waited_for),
           CASE(a_known_cluster_outlasts_its_survivor_and_a_restart_and_is_passed_on),
-          CASE(all_listed_nodes_found_nothing_while_one_knows_of_a_cluster))
+          CASE(all_listed_nodes_found_nothing_while_one_knows_of_a_cluster),
+          CASE(a_held_node_holds_the_majority_until_its_hold_ends))
