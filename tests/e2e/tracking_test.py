@@ -133,6 +133,22 @@ def own_across_shards():
                 equal(sorted(keys), [names["a"], names["b"]])
 
 
+@case("the reply to a client's write across shards comes before its invalidations")
+def reply_first_across_shards():
+    with Dev(3, options=["--", "--shards", 4, "--prefer-leader-ms", 0]) as sharded:
+        for node, mode in ((1, []), (2, []), (3, ["BCAST", "PREFIX", 3])):
+            with Client(sharded.standalone(node)) as client:
+                client.ok("CLIENT", "TRACKING", "on", *mode)
+                for turn in range(10):
+                    keys = [f"{node}:{turn}{{{tag}}}".encode() for tag in "abc"]
+                    client.ok("MGET", *keys)
+                    client.ok("MSET", *(word for key in keys for word in (key, 1)))
+                    equal(client.pushes, [], f"before the reply at node {node}")
+                    client.ok("PING")
+                    equal(sorted(key for push in client.pushes for key in push[1]), keys)
+                    client.pushes.clear()
+
+
 @case("every node reports writes through any other, expiry and FLUSHDB, and its own writes at once")
 def across_nodes():
     for node in cluster.all_nodes():

@@ -39,7 +39,7 @@ static void print_keys(struct buf *out, int protocol, size_t count, struct bytes
 }
 
 /* In RESP2 only a subscriber can take a message that it has not asked for. */
-static void push(struct resp_session *resp, size_t count, struct bytes keys)
+static void push(struct resp_session *resp, size_t count, struct bytes keys, struct slot *cause)
 {
     if ((resp->protocol == RESP2 && !subscriptions_are_there(resp)) || !push_is_possible(resp)) {
         return;
@@ -47,6 +47,10 @@ static void push(struct resp_session *resp, size_t count, struct bytes keys)
     /* As in Redis, the reply to a write comes before the invalidations that it causes. */
     struct slot *write = resp->tracker != NULL ? resp->tracker->last_write : NULL;
     struct buf *out = write != NULL ? &write->text : &resp->session->output;
+    if (cause != NULL && cause->resp == resp && !cause->is_done) {
+        write = cause;
+        out = &cause->tracked->pushes;
+    }
     const size_t before = buf_size(out);
     push_print_head(out, resp->protocol, resp->protocol == RESP2 ? 3 : 2);
     if (resp->protocol == RESP2) {
@@ -85,7 +89,7 @@ static void relay_add(struct tracker *tracker, const struct key_list *list)
     tracking_of(tracker)->has_work = true;
 }
 
-void invalidate(struct tracker *tracker, const struct key_list *list)
+void invalidate(struct tracker *tracker, const struct key_list *list, struct slot *cause)
 {
     const struct front *front = tracker->resp->session->front;
     if (tracker->redirect != 0 && !client_id_is_local(front, tracker->redirect)) {
@@ -97,15 +101,15 @@ void invalidate(struct tracker *tracker, const struct key_list *list)
     if (target == NULL) {
         report_broken_redirect(tracker);
     } else if (tracker->redirect != 0 || target->protocol == RESP3) {
-        push(target, list->is_all ? COUNT_ALL : list->count, buf_bytes(&list->keys));
+        push(target, list->is_all ? COUNT_ALL : list->count, buf_bytes(&list->keys), cause);
     }
 }
 
-void invalidate_key(struct tracker *tracker, struct bytes key)
+void invalidate_key(struct tracker *tracker, struct bytes key, struct slot *cause)
 {
     struct key_list list = {0};
     key_list_add(&list, key);
-    invalidate(tracker, &list);
+    invalidate(tracker, &list, cause);
     key_list_clear(&list);
 }
 
@@ -199,7 +203,7 @@ void tracking_receive(struct front *front, struct bytes message, struct buf *ans
     }
     struct resp_session *target = client_find(front, id);
     if (target != NULL) {
-        push(target, count, read_bytes(&keys, reader_left(&keys)));
+        push(target, count, read_bytes(&keys, reader_left(&keys)), NULL);
     }
     buf_append_uint(answer, target != NULL ? ANSWER_DELIVERED : ANSWER_GONE, 1);
 }

@@ -53,6 +53,7 @@ struct tracked_request {
     struct list link;  /* In followed->writes while the reply is held; else empty. */
     uint64_t pass;     /* That it is held for. */
     struct buf stamps; /* Owned; of a write across shards: pairs of shard u32 and version u64. */
+    struct buf pushes; /* Owned: invalidations by this write that came before its reply. */
     bool writes;
     bool is_error;
     bool is_cacheable;
@@ -128,17 +129,18 @@ struct followed *followed_find(const struct tracking *tracking, keyspace_id keys
 bool followed_need_all(struct tracking *tracking);
 void followed_turn(struct tracking *tracking, uint64_t now_ms);
 void followed_free_all(struct tracking *tracking);
-/* Whether the change is of one of the tracker's own writes. A write within one shard is
- * recognised only once its reply has come. */
-bool followed_is_own(const struct followed *followed,
-                     const struct tracker *tracker,
-                     const struct change_event *change);
+/* The tracker's own write that made the change, or NULL. A write within one shard is recognised
+ * only once its reply has come. */
+struct slot *followed_own_write(const struct followed *followed,
+                                const struct tracker *tracker,
+                                const struct change_event *change);
 
 /* invalidation.c */
 void key_list_add(struct key_list *list, struct bytes key);
 void key_list_clear(struct key_list *list);
-void invalidate(struct tracker *tracker, const struct key_list *list);
-void invalidate_key(struct tracker *tracker, struct bytes key);
+/* `cause`: the tracker's own write that changed the keys, or NULL. Its reply leaves first. */
+void invalidate(struct tracker *tracker, const struct key_list *list, struct slot *cause);
+void invalidate_key(struct tracker *tracker, struct bytes key, struct slot *cause);
 void relay_turn(struct tracker *tracker, uint64_t now_ms);
 void relay_end(struct tracker *tracker);
 

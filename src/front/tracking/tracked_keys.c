@@ -117,9 +117,9 @@ static void drop_if_unused(struct registration *registration)
     }
 }
 
-static void invalidate_registered(struct registration *registration)
+static void invalidate_registered(struct registration *registration, struct slot *cause)
 {
-    invalidate_key(registration->tracker, name_of(registration->key));
+    invalidate_key(registration->tracker, name_of(registration->key), cause);
     registration->cached = 0;
 }
 
@@ -136,7 +136,7 @@ void tracked_keys_trim(struct tracking *tracking)
         if (oldest->read_count > 0) {
             return;
         }
-        invalidate_registered(oldest);
+        invalidate_registered(oldest, NULL);
         drop_if_unused(oldest);
     }
 }
@@ -160,7 +160,7 @@ void registration_end_read(struct registration *registration, uint64_t version, 
     /* With BCAST a key is registered only while it is read: a broadcast may overtake the reply. */
     const bool is_broadcast = registration->tracker->is_broadcast;
     if (version != 0 && (is_outdated || (!is_cacheable && !is_broadcast))) {
-        invalidate_registered(registration);
+        invalidate_registered(registration, NULL);
     } else if (version != 0 && !is_broadcast) {
         registration->cached = merge_versions(registration->cached, version);
     }
@@ -175,11 +175,12 @@ static void note_change(struct registration *registration,
                         const struct change_event *change)
 {
     const struct tracker *tracker = registration->tracker;
-    if (tracker->skips_own && followed_is_own(followed, tracker, change)) {
+    struct slot *own = followed_own_write(followed, tracker, change);
+    if (tracker->skips_own && own != NULL) {
         return;
     }
     if (registration->cached != 0 && registration->cached != change->version.hlc) {
-        invalidate_registered(registration);
+        invalidate_registered(registration, own);
     }
     if (registration->read_count > 0) {
         registration->changed = merge_versions(registration->changed, change->version.hlc);

@@ -137,7 +137,7 @@ void tracking_submit(struct slot *slot, const struct call *call)
     }
     key_list_clear(&tracker->read_keys);
     slot->tracked = request;
-    slot->node_request.stamped = writes && tracker->skips_own ? on_stamped : NULL;
+    slot->node_request.stamped = writes ? on_stamped : NULL;
 }
 
 static void end_reads(struct tracked_request *request, uint64_t version)
@@ -155,6 +155,7 @@ void tracking_answered(struct slot *slot, bool is_error)
     struct tracking *tracking = tracking_of(resp->tracker);
     struct followed *followed = followed_find(tracking, slot->node_request.request.keyspace);
     request->is_error = is_error;
+    buf_append(&slot->text, buf_bytes(&request->pushes));
     if (!request->writes || is_error || followed == NULL || followed->is_lost) {
         return;
     }
@@ -199,6 +200,7 @@ static void end_request(struct slot *slot, uint64_t version)
     stop_holding(request);
     end_reads(request, version);
     buf_deinit(&request->stamps);
+    buf_deinit(&request->pushes);
     heap_free(request);
     slot->tracked = NULL;
 }
@@ -239,7 +241,7 @@ void tracking_end(struct resp_session *resp)
 void tracking_flush_client(struct resp_session *resp)
 {
     if (resp->tracker != NULL) {
-        invalidate(resp->tracker, &(struct key_list){.is_all = true});
+        invalidate(resp->tracker, &(struct key_list){.is_all = true}, NULL);
         tracked_keys_forget(resp->tracker);
     }
 }

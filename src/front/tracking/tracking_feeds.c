@@ -36,30 +36,29 @@ static bool has_written(const struct slot *slot, group_id shard, struct dot vers
     return slot->is_done && request->group == shard && dot_compare(request->version, version) == 0;
 }
 
-bool followed_is_own(const struct followed *followed,
-                     const struct tracker *tracker,
-                     const struct change_event *change)
+struct slot *followed_own_write(const struct followed *followed,
+                                const struct tracker *tracker,
+                                const struct change_event *change)
 {
     const struct resp_session *resp = tracker->resp;
     /* What a transaction finds expired is removed under its version. */
     if (resp->slot_count == 0 || bytes_equal_word(change->name, "EXPIRED") ||
         bytes_equal_word(change->name, "HEXPIRED")) {
-        return false;
+        return NULL;
     }
     const group_id shard =
         node_group_of_key(followed->feed.front->node->ctx, followed->feed.keyspace, change->key);
     for (size_t i = 0; i < resp->slot_count; i++) {
-        const struct slot *slot = slot_at(resp, i);
+        struct slot *slot = slot_at(resp, i);
         if (slot->tracked != NULL && slot->tracked->writes &&
             has_written(slot, shard, change->version)) {
-            return true;
+            return slot;
         }
     }
-    return false;
+    return NULL;
 }
 
 static bool is_for(const struct tracker *tracker,
-                   const struct followed *followed,
                    const struct change_event *change,
                    struct bytes prefix)
 {
@@ -67,8 +66,7 @@ static bool is_for(const struct tracker *tracker,
     return change->key.size >= prefix.size &&
            bytes_equal(bytes_of(change->key.data, prefix.size), prefix) &&
            (!session->front->checks_access ||
-            selectors_allow_key(session_user(session), NULL, change->key, KEY_ACCESS_READ)) &&
-           !(tracker->skips_own && followed_is_own(followed, tracker, change));
+            selectors_allow_key(session_user(session), NULL, change->key, KEY_ACCESS_READ));
 }
 
 /* One message for each prefix and write, which is how Redis groups them while it is not busy. */
@@ -78,21 +76,27 @@ static void tell_prefix(struct tracker *tracker,
 {
     struct key_list list = {0};
     uint64_t version = 0;
+    struct slot *cause = NULL;
     struct reader r = reader_of(buf_bytes(&followed->feed.found));
     struct change_event change;
     while (change_event_read(&r, &change)) {
-        if (!is_for(tracker, followed, &change, prefix)) {
+        if (!is_for(tracker, &change, prefix)) {
             continue;
         }
-        if (list.count > 0 && change.version.hlc != version) {
-            invalidate(tracker, &list);
+        struct slot *own = followed_own_write(followed, tracker, &change);
+        if (tracker->skips_own && own != NULL) {
+            continue;
+        }
+        if (list.count > 0 && (change.version.hlc != version || own != cause)) {
+            invalidate(tracker, &list, cause);
             key_list_clear(&list);
         }
+        cause = own;
         version = change.version.hlc;
         key_list_add(&list, change.key);
     }
     if (list.count > 0) {
-        invalidate(tracker, &list);
+        invalidate(tracker, &list, cause);
     }
     key_list_clear(&list);
 }
