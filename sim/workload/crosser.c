@@ -61,6 +61,8 @@ static void draw(struct actor *actor)
         *crosser = (struct crosser){.kind = CROSSING_PLAIN,
                                     .reads = 1U << world->crossers.closing_list,
                                     .is_closing = true};
+    } else if (world->crossers.step != PAUSE_NONE && prng_chance(prng, 2, 3)) {
+        crosser->kind = CROSSING_TRANSFER; /* The pause checks the accounts. */
     } else if (crosser->kind == CROSSING_PLAIN) {
         *(writes ? &crosser->appends : &crosser->reads) = 1U << prng_below(prng, SERIAL_LISTS);
     } else if (is_on_lists(crosser)) {
@@ -344,6 +346,16 @@ static void pause_done(struct write_pause *pause)
     actor_wake_after(crossers->pauser, 1);
 }
 
+/* A pause proves nothing unless a transaction meets it. The crossers precede the pauser. */
+static void stir_a_crosser(struct actor *pauser)
+{
+    const struct world *world = pauser->world;
+    if (world->phase == PHASE_FIRE) {
+        actor_wake_after(pauser - prng_between(&pauser->prng, 1, world->options.crosser_count),
+                         prng_below(&pauser->prng, STIR_US));
+    }
+}
+
 static bool pauser_has_work(const struct actor *actor)
 {
     (void)actor;
@@ -356,6 +368,9 @@ static void pauser_act(struct actor *actor)
     struct crossers *crossers = &actor->world->crossers;
     struct node *node = actor->world->hosts[actor->connection.host].node;
     if (crossers->step == PAUSE_READING && crossers->read_count < CROSSER_ACCOUNTS) {
+        if (crossers->read_count == 0) {
+            stir_a_crosser(actor);
+        }
         actor_say(actor, "GET xa%u", crossers->read_count);
         return;
     }
@@ -365,6 +380,7 @@ static void pauser_act(struct actor *actor)
     } else if (crossers->step == PAUSE_NONE && actor_has_version_3(actor) &&
                actor->world->now_us >= crossers->pause_at_us) {
         crossers->step = PAUSE_BEGINNING;
+        stir_a_crosser(actor);
         crossers->pause_at_us = actor->world->now_us + actor->gap_mean_us;
         crossers->pause = (struct write_pause){.done = pause_done, .owner = actor->world};
         node_pause_begin(node->router, &crossers->pause,
