@@ -178,6 +178,14 @@ def command_line():
     equal(ask("GET", "typed"), b"a b\xff")
 
 
+@case("the command line asks before a flush behind Q.WITH, but not for data that reads like one")
+def flush_behind_options():
+    browser = start()
+    browser.run_commands(lines=["q.with level linearizable WITHMETA flushdb EXTRA"],
+                         confirms="Delete all keys")
+    equal(browser.run_commands(lines=["Q.WITH LEVEL local GET FLUSHDB"]), [["(nil)"]])
+
+
 @case("a key that contains markup stays text")
 def markup():
     start().markup_stays_text(markup=MARKUP, hash="markup")

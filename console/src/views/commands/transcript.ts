@@ -9,6 +9,14 @@ import { linesOf, parseReplies, type ReplyLine } from "./replies";
 import { splitWords } from "./words";
 
 const EXCHANGES_MAX = 100;
+/** The options of Q.WITH, and how many words each has. */
+const OPTION_WORDS: Record<string, number | undefined> = {
+  LEVEL: 2,
+  MAXSTALE: 2,
+  REQID: 2,
+  AFTER: 2,
+  WITHMETA: 1,
+};
 
 export interface Exchange {
   id: number;
@@ -45,8 +53,16 @@ export function parseInput(input: string): Typed[] {
     .filter(({ words }) => words.length > 0);
 }
 
-export function nameOf({ words: [name] }: Typed): string {
-  return typeof name === "string" ? name.toUpperCase() : "";
+/** In capitals. After Q.WITH it is that of the command behind the options. */
+export function nameOf({ words }: Typed): string {
+  const wordAt = (at: number) => {
+    const word = words[at];
+    return typeof word === "string" ? word.toUpperCase() : "";
+  };
+  if (wordAt(0) !== "Q.WITH") return wordAt(0);
+  let at = 1;
+  while (OPTION_WORDS[wordAt(at)]) at += OPTION_WORDS[wordAt(at)] ?? 0;
+  return wordAt(at) || wordAt(0);
 }
 
 /** A refusal names its command by the index in the request, as "([1])". */
