@@ -105,6 +105,16 @@ export async function editByKeyboard({ key, value }: { key: string; value: strin
   await sees(".value-box", value);
 }
 
+/** From "New key" to "Delete key" of the selected key, past the list of keys. */
+export async function skipsToKey(): Promise<void> {
+  const { keyboard } = current();
+  await current().getByRole("button", { name: "New key" }).focus();
+  await keyboard.press("Tab");
+  await sees(":focus", "Skip to the key");
+  await keyboard.press("Enter");
+  await sees(".detail:focus", "Delete key");
+}
+
 export async function seeFrom(node: number): Promise<void> {
   await choose("Seen from", `Node ${node}`);
 }

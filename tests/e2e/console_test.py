@@ -186,6 +186,16 @@ def flush_behind_options():
     equal(browser.run_commands(lines=["Q.WITH LEVEL local GET FLUSHDB"]), [["(nil)"]])
 
 
+@case("a score is shown and edited in its shortest form, and the keyboard can skip to its key")
+def scores():
+    browser = start()
+    ask("ZADD", "marks", 3.3, "ann", "inf", "bob")
+    browser.look(view="keys?key=marks", where=".elements", text=r"ann\s*3\.3\s*Edit.*bob\s*inf")
+    browser.skips_to_key()
+    browser.change(key="marks", opens="Edit ann", action="Save")
+    equal(float(ask("ZSCORE", "marks", "ann")), 3.3)
+
+
 @case("a key that contains markup stays text")
 def markup():
     start().markup_stays_text(markup=MARKUP, hash="markup")

@@ -49,6 +49,10 @@ function Values({ of }: { of: Bytes[] }) {
   ));
 }
 
+function shownValues(collection: Collection, row: Row): Bytes[] {
+  return row.slice(1).map((value) => collection.show?.(value) ?? value);
+}
+
 /** The key still exists, and the row has the value that was shown. */
 function conditionsOf(key: Bytes, collection: Collection, row: Row): Condition[] {
   return collection.check ? [[collection.check(key, row), row[1] ?? ""]] : [[["EXISTS", key], 1]];
@@ -104,7 +108,7 @@ function ChangeDialog(
         title={`Edit ${unit}`}
         action="Save"
         labels={collection.columns.slice(1)}
-        initial={row[1]}
+        initial={shownValues(collection, row)[0]}
         onClose={onClose}
         onSubmit={async ([value = ""]) => apply([await update(name, row, value, scope.writes)])}
       >
@@ -173,7 +177,7 @@ export function Elements(props: KeyProps & { collection: Collection; length?: nu
                     </td>
                     {row.length > 1 && (
                       <td>
-                        <Values of={row.slice(1)} />
+                        <Values of={shownValues(collection, row)} />
                       </td>
                     )}
                     {scope.mayWrite && (

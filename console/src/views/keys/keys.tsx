@@ -1,6 +1,6 @@
 // The key browser: a search on the left, the selected key on the right.
 
-import { useState } from "preact/hooks";
+import { useRef, useState } from "preact/hooks";
 import { fromPercent, toPercent } from "../../api/bytes";
 import { READ_LEVELS } from "../../api/commands";
 import { navigate } from "../../state/route";
@@ -16,6 +16,7 @@ export function Keys({ session, members, base, params }: Omit<ViewProps, "status
   const [searches, setSearches] = useState(0);
   const [chosenLevel, setLevel] = useState("");
   const [isCreating, setIsCreating] = useState(false);
+  const browser = useRef<HTMLDivElement>(null);
   const keyspace =
     session.keyspaces.find(({ name }) => name === params.keyspace) ?? session.keyspaces[0];
   if (!keyspace) return <Empty title="No keyspaces">User {session.user} can use none.</Empty>;
@@ -34,6 +35,7 @@ export function Keys({ session, members, base, params }: Omit<ViewProps, "status
     scope.refresh();
     setSearches(searches + 1);
   };
+  const focusDetail = () => browser.current?.querySelector<HTMLElement>(".detail")?.focus();
   // A link to a keyspace that is gone must not open the same key of another.
   const selected = (params.keyspace ?? keyspace.name) === keyspace.name ? params.key : undefined;
   const name = selected === undefined ? undefined : fromPercent(selected);
@@ -62,7 +64,12 @@ export function Keys({ session, members, base, params }: Omit<ViewProps, "status
           )}
         </div>
       </div>
-      <div class={name === undefined ? "browser" : "browser has-key"}>
+      <div class={name === undefined ? "browser" : "browser has-key"} ref={browser}>
+        {name !== undefined && (
+          <button type="button" class="skip" onClick={focusDetail}>
+            Skip to the key
+          </button>
+        )}
         <Search
           key={keyspace.name}
           scope={scope}

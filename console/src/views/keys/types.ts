@@ -24,6 +24,8 @@ export interface Collection {
   remove(key: Bytes, row: Row): Command[];
   /** Reads the second column, which is compared before a row is changed. */
   check?(key: Bytes, row: Row): Command;
+  /** The second column as it is shown and edited, if that differs from the reply. */
+  show?(value: Bytes): Bytes;
 }
 
 function pairs(items: Reply[]): Row[] {
@@ -39,6 +41,11 @@ function scanned(reply: Reply[], rowsOf: (items: Reply[]) => Row[]) {
 function ranged(rows: Row[], cursor: string) {
   const next = rows.length > PAGE_SIZE ? String(Number(cursor) + PAGE_SIZE) : undefined;
   return { rows: rows.slice(0, PAGE_SIZE), next };
+}
+
+/** The shortest text of the same double. A reply has 17 digits, as in 3.2999999999999998. */
+function shortestScore(score: Bytes): Bytes {
+  return Number.isFinite(Number(score)) ? String(Number(score)) : score;
 }
 
 /** HSET removes a field's TTL. HSETEX can keep it, but not every cluster or user may run that. */
@@ -108,6 +115,7 @@ export const COLLECTIONS: Record<string, Collection | undefined> = {
     update: (key, [member], score) => ["ZADD", key, score, member],
     remove: (key, [member]) => [["ZREM", key, member]],
     check: (key, [member]) => ["ZSCORE", key, member],
+    show: shortestScore,
   },
   stream: {
     columns: ["ID", "Fields"],
