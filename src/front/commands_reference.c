@@ -23,7 +23,8 @@ static const char *const introduction =
     "|\n"
     "| `REQID id` | writes | makes it safe to repeat: the same id returns the first reply |\n"
     "| `AFTER token` | reads, writes | adds what `Q.TOKEN` returned on another connection |\n"
-    "| `WITHMETA` | GET, SET, DEL | returns value, version, token, level and age in ms |\n"
+    "| `WITHMETA` | GET, SET, DEL; leaderless commands on one key | returns value, version, token, "
+    "level and age in ms |\n"
     "\n"
     "An id is `<unix ms>-<1 to 40 of A-Z a-z 0-9 _ ->`. With another operation or other keys of "
     "the\n"
@@ -36,7 +37,8 @@ static const char *const introduction =
     "|---|---|\n"
     "| read, write | it takes them in a prefix, `Q.WITH LEVEL quorum SADD key a b` |\n"
     "| trailing | they may also follow it: `SADD key a b LEVEL quorum` |\n"
-    "| leaderless | it also works in leaderless keyspaces, but is atomic only for each key |\n"
+    "| leaderless | it also works in leaderless keyspaces, without conditions, and is atomic only "
+    "for each key |\n"
     "\n"
     "A command with any number of arguments reads its last words as an option only if the name is "
     "in\n"
@@ -53,30 +55,21 @@ static const char *const introduction =
     "command inside `Q.WITH`.\n";
 
 static const char *const transactions =
-    "\nA transaction is one entry of the log: every node applies all of its commands, with "
-    "nothing\n"
-    "between them, or none. Reads in it are linearizable, also when it only reads.\n\n"
-    "- Its keys may be in [several shards](../guide/growing.md). It then takes two entries in\n"
-    "  each of them.\n"
-    "- WATCH notes the version of each key, which every write changes, as the leader has it. EXEC\n"
-    "  compares and does nothing when one differs: nil. A key that was created and removed\n"
-    "  counts as changed, and so may an absent key after a restart, a reshard or very many "
-    "writes.\n"
-    "  A WATCH that was answered by an error makes\n"
-    "  the next EXEC answer `EXECABORT`, unless UNWATCH, or the same WATCH with success, comes "
-    "first.\n"
-    "- Commands that name keys, scripts, SCRIPT, PUBLISH, PING, ECHO, TIME and UNWATCH can be\n"
-    "  queued, without LEVEL, MAXSTALE and REQID; SELECT, SCAN and the like are refused.\n"
-    "  What is refused when it is queued (unknown command, wrong\n"
-    "  arguments or syntax, a limit) makes EXEC answer `EXECABORT`.\n"
+    "\nEvery replica applies all commands of a transaction, with nothing between them, or none.\n"
+    "Its reads are linearizable. It is one log entry, or two in each of\n"
+    "[several shards](../guide/growing.md).\n\n"
+    "- WATCH reads each key's version, and EXEC returns nil if one has changed. A key that was\n"
+    "  created and removed counts as changed, and so may an absent key after a restart, a reshard\n"
+    "  or very many writes. After a failed WATCH, EXEC answers `EXECABORT`, unless UNWATCH or a\n"
+    "  successful repeat comes first.\n"
+    "- [Most commands](compatibility.md) can be queued, without LEVEL, MAXSTALE and REQID. One\n"
+    "  that is refused when it is queued makes EXEC answer `EXECABORT`.\n"
     "- A command that fails when it is applied (`WRONGTYPE` ...) does not undo the others, as in\n"
-    "  Redis. Replies of more than 32 MiB in sum undo all: `TOOBIG`, and nothing was done.\n"
-    "- After EXEC nothing is watched or queued, whatever it answered. `OUTCOMEUNKNOWN`: all of it\n"
-    "  happened, or nothing. `EXEC REQID id` makes it safe to send the transaction again (with "
-    "its\n"
-    "  WATCH, if there was one): what happened is answered as the first time. Nil is remembered "
-    "like\n"
-    "  any reply: for another attempt after nil take a new id.\n";
+    "  Redis. Replies of more than 32 MiB in sum undo all, with `TOOBIG`.\n"
+    "- After `OUTCOMEUNKNOWN`, all of it happened or nothing. With `EXEC REQID id` the "
+    "transaction\n"
+    "  and its WATCH can be sent again, and get the first reply. Nil is remembered too, so a new\n"
+    "  attempt needs a new id.\n";
 
 static void write_upper(struct buf *out, const char *text)
 {
@@ -104,10 +97,17 @@ static struct request plain_request(const struct command *command)
     return (struct request){.op = command->op, .flags = command_request_flags(command)};
 }
 
+/* Some operations, such as FLUSHDB, are started by the front, which refuses options. */
+static bool accepts_options(const struct command *command)
+{
+    const struct call bare = {.command = command};
+    return command_takes_options(command) && call_start(&bare) == NULL;
+}
+
 /* The words that the introduction explains. */
 static void write_options(struct buf *out, const struct command *command)
 {
-    if (!command_takes_options(command)) {
+    if (!accepts_options(command)) {
         return;
     }
     const struct request plain = plain_request(command);

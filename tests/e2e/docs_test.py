@@ -8,7 +8,7 @@ import functools
 import json
 import re
 
-from harness import (ROOT, Serve, case, equal, expect, http_get, main, new_directory, run,
+from harness import (ROOT, Resp, Serve, case, equal, expect, http_get, main, new_directory, run,
                      wait_until)
 
 DOCS = ROOT / "docs"
@@ -136,6 +136,23 @@ def commands():
     expect(named and absent, "the README names commands of both kinds")
     equal(named - there, set(), "not in the reference")
     equal(absent & there, set(), "said to be missing")
+
+
+@case("a command takes options exactly if the reference says so")
+def options():
+    text = (DOCS / "reference" / "commands.md").read_text().partition("## Group")[2]
+    row = re.compile(r"^\| `([A-Z][A-Z_.]*)( [^`]*)?` \|.*\| ([a-z, ]*) \|$", re.M)
+    found = [(name, syntax, said) for name, syntax, said in row.findall(text)
+             if not re.match(r" [A-Z]", syntax)]  # Subcommands are left out.
+    expect(len(found) > 200, "the reference lists commands")
+    with Serve(1) as server:
+        server.start_all()
+        for name, syntax, said in found:
+            with Resp(server.resp(1)) as client:
+                arity = abs(client.command("COMMAND", "INFO", name)[0][1])
+                words = ["0.01" if "timeout" in syntax else "1"] * (arity - 1)
+                reply = client.command("Q.WITH", "LEVEL", "linearizable", name, *words)
+            equal("takes no options" in str(reply), not said, f"{name}: {reply}")
 
 
 def shape(value):
