@@ -22,10 +22,7 @@ static uint64_t waiting(const struct sim_options *options,
                                    : operations * flush_us / options->duration_us;
     const uint64_t asked = (uint64_t)options->client_count * options->pipeline_max * batch;
     const uint64_t held = load->uncommitted_bytes + load->uncommitted_count * BATCH_ALIGN;
-    /* A group that is its own majority goes on while another one of the node waits for its, and
-     * keeps all that comes behind what it waits with (seed 6003032). */
-    const uint64_t alone = options->replication == 1 ? operations * batch : 0;
-    return (asked > held ? asked : held) + meanwhile * batch + alone;
+    return (asked > held ? asked : held) + meanwhile * batch;
 }
 
 /* Of a machine's disk and state: what it had before it was damaged, and an old copy for later. */

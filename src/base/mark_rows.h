@@ -128,6 +128,7 @@
     /* node: snapshots */                                                                          \
     X(SNAPSHOT_SEND_BUSY, "a snapshot must wait for another one to the same node")                 \
     X(COMPACT_OLDEST_SEGMENT, "a group is cut off because it holds the oldest segment")            \
+    X(COMPACT_REWRITTEN, "uncommitted entries are written again to free the oldest segment")       \
     X(RAFT_BATCH_SENT, "messages of several groups leave in one frame")                            \
     X(FORWARD_HINTED, "the node asked names another leader, which is asked")                       \
     X(LOCK_QUEUED, "a transaction waits for a lock")                                               \

@@ -73,8 +73,6 @@ struct groups {
 /* Saves and sends, but applies nothing: replica_collect is still to come. */
 void replica_collect_output(struct replica *replica);
 void replica_log_done(struct replica *replica);
-/* Appends entries [first, last] of raft's log to the write-ahead log. */
-void replica_log_entries(struct replica *replica, raft_index first, raft_index last);
 
 /* applying.c */
 /* Applies entries [first, last]; it may stop early, or wait for the engine. */

@@ -124,6 +124,8 @@ struct replica *replica_new(struct groups *groups, group_id group);
 void replica_free(struct replica *replica);
 /* Makes room in the ring for `count` more entries and what raft may add by itself. */
 void replica_make_room(struct replica *replica, size_t count);
+/* Appends entries [first, last] of raft's log to the write-ahead log. */
+void replica_log_entries(struct replica *replica, raft_index first, raft_index last);
 /* Shrinks the ring if it is nearly empty. */
 void replica_shrink_ring(struct replica *replica);
 /* Matches the payloads to the log: releases those of removed entries, and sets NULL for entries

@@ -247,11 +247,26 @@ static raft_index shrinking_bound(const struct control *control, const struct re
     return bound;
 }
 
+/* A group without a majority cannot cut its uncommitted entries, which would keep every later
+ * segment on disk. They are written again at the end of the log instead, in one atomic batch. */
+static void rewrite_uncommitted(struct replica *replica, raft_index held)
+{
+    const struct raft *raft = &replica->raft;
+    if (raft->log.start_index == raft->commit_index && held > raft->commit_index &&
+        raft->stable_index == raft->log.last_index && !snapshot_is_installing(replica)) {
+        Q_MARK(COMPACT_REWRITTEN);
+        replica_log_entries(replica, raft->log.start_index + 1, raft->log.last_index);
+    }
+}
+
 /* Makes those let go that hold the `count` oldest segments. */
 static void free_segments(struct control *control, size_t count, bool is_shrinking)
 {
     struct wal_holder holders[HOLDERS_MAX];
     const size_t found = wal_holders(control->ctx->wal, count, holders, HOLDERS_MAX);
+    /* Otherwise the rewritten entries could fill the segments that they have freed, for ever. */
+    const bool may_rewrite = !is_shrinking && groups_log_bytes(control->groups) <=
+                                                  count * wal_segment_size(control->ctx->wal) / 2;
     for (size_t i = 0; i < found && control->ctx->failure == Q_OK; i++) {
         struct replica *replica = groups_replica(control->groups, holders[i].stream);
         struct copy *copy = groups_copy(control->groups, holders[i].stream);
@@ -265,6 +280,9 @@ static void free_segments(struct control *control, size_t count, bool is_shrinki
             Q_MARK(COMPACT_OLDEST_SEGMENT);
             compact(control, replica, UINT64_MAX / 2, holders[i].index,
                     is_shrinking ? shrinking_bound(control, replica) : compaction_bound(replica));
+        }
+        if (replica != NULL && may_rewrite && control->ctx->failure == Q_OK) {
+            rewrite_uncommitted(replica, holders[i].index);
         }
     }
 }

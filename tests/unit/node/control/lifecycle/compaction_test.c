@@ -2,6 +2,7 @@
 #include "harness/node_inside.h"
 #include "harness/node_world.h"
 #include "harness/test.h"
+#include "node/router/keyspaces.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -94,6 +95,80 @@ TEST(the_disk_is_given_back_as_fast_as_it_is_filled)
     world_close(&world);
 }
 
+/* A key of that group. */
+static void find_key(const struct world *world, group_id group, char out_key[16])
+{
+    const struct node_context *ctx = world->places[1].node->ctx;
+    unsigned number = 0;
+    do {
+        REQUIRE(number < 1000);
+        (void)snprintf(out_key, 16, "key%u", number++);
+    } while (node_group_of_key(ctx, KEYSPACE_NONE, bytes_of_text(out_key)) != group);
+}
+
+/* Three shards have two replicas each. The leader of the first loses its follower, and goes on
+ * writing to the shard that it shares with the third node. */
+TEST(a_shard_without_a_majority_keeps_its_entries_and_not_the_disk)
+{
+    enum { SEGMENT = 16384, SEGMENTS_MAX = 10 };
+    struct world world;
+    world_prepare(&world, 3);
+    world.options.log_keep_bytes = KEEP;
+    world.options.wal_segment_size = SEGMENT;
+    world.options.shard_count = 3;
+    world.options.replication = 2;
+    for (node_id id = 1; id <= 3; id++) {
+        world_start(&world, id);
+    }
+    world_run_for(&world, 3000);
+    const struct cluster_map *map = node_map(world.places[1].node->ctx);
+    const node_id *pair = cluster_map_shard(map, GROUP_FIRST)->replicas.nodes;
+    const node_id leader = node_raft(world.places[pair[0]].node->groups, GROUP_FIRST)->leader;
+    const node_id lost = leader == pair[0] ? pair[1] : pair[0];
+    group_id other = GROUP_FIRST;
+    while (cluster_members_have(&cluster_map_shard(map, other)->replicas, lost)) {
+        other++;
+    }
+    char stuck_key[16];
+    char other_key[16];
+    find_key(&world, GROUP_FIRST, stuck_key);
+    find_key(&world, other, other_key);
+
+    world_crash(&world, lost, 0);
+    struct answer stuck[2] = {0};
+    answer_set(&world, leader, &stuck[0], stuck_key, "first");
+    answer_set(&world, leader, &stuck[1], stuck_key, "last");
+    char value[KEEP];
+    memset(value, 'v', sizeof value - 1);
+    value[sizeof value - 1] = '\0';
+    for (int i = 0; i < 300; i++) {
+        struct answer answer = {0};
+        answer_set(&world, leader, &answer, other_key, value);
+        answer_wait(&world, &answer);
+        REQUIRE(answer.item.kind == REPLY_STATUS);
+        answer_deinit(&answer);
+        world_run_for(&world, 50);
+    }
+    EXPECT(wal_stats(world.places[leader].node->ctx->wal).disk_bytes <=
+           (uint64_t)SEGMENTS_MAX * SEGMENT);
+    for (size_t i = 0; i < 2; i++) {
+        answer_wait(&world, &stuck[i]);
+        answer_deinit(&stuck[i]);
+    }
+
+    /* The longer log wins the election, so its entries are committed after all. */
+    world_crash(&world, leader, 0);
+    world_start(&world, leader);
+    world_start(&world, lost);
+    world_run_for(&world, 5000);
+    struct answer read = {0};
+    answer_get(&world, leader, &read, stuck_key);
+    answer_wait(&world, &read);
+    EXPECT(answer_starts(&read, "last"));
+    answer_deinit(&read);
+    world_close(&world);
+}
+
 /* What holds the log back then is an entry that is not committed, not state that is not flushed: a
  * flush changes nothing. Later ones must not be taken for still under way. */
 TEST(a_large_entry_that_waits_for_its_commit_does_not_stop_compaction_for_good)
@@ -171,5 +246,6 @@ TEST(a_log_held_back_by_a_snapshot_stream_is_no_reason_to_flush)
 
 TEST_MAIN(CASE(the_log_is_cut_off_while_writes_go_on),
           CASE(the_disk_is_given_back_as_fast_as_it_is_filled),
+          CASE(a_shard_without_a_majority_keeps_its_entries_and_not_the_disk),
           CASE(a_large_entry_that_waits_for_its_commit_does_not_stop_compaction_for_good),
           CASE(a_log_held_back_by_a_snapshot_stream_is_no_reason_to_flush))
