@@ -17,6 +17,9 @@ static void set_wrong(struct host *host, int64_t wrong_ms)
  * the keys that it has expired are still being purged. */
 static void step_all(struct world *world, bool is_brief)
 {
+    if (!world_has_version_2(world) && world->options.rover_count > 0) {
+        return; /* Leaderless time follows such a step, and its end, only from version 2 on. */
+    }
     struct prng *prng = &world->prng;
     const int64_t size_ms = (int64_t)draw_log_uniform(prng, 2000, HOUR_MS);
     const int64_t wrong_ms = is_brief || prng_chance(prng, 2, 3) ? size_ms : -size_ms;
