@@ -308,8 +308,9 @@ static void submit_parts(struct scatter *scatter, const struct bytes *args)
         part->base.request.args = args;
         part->base.request.arg_count = part->key_count * stride_of(scatter->op);
         args = args != NULL ? args + part->base.request.arg_count : NULL;
-        /* Parts on keys all begin now; with the default time-out they may wait for each other. */
-        const bool is_default = scatter->whole->timeout_ms == 0 && scatter->key_count > 0;
+        /* With the default timeout, parts that all begin now may wait for each other in a lane. */
+        const bool is_default =
+            scatter->whole->timeout_ms == 0 && scatter->window >= scatter->part_count;
         part->base.timeout_ms = is_default ? 0 : (uint32_t)left_ms;
         part->base.is_part = true;
         part->base.token = scatter->whole->token;

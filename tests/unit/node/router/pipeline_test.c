@@ -1,5 +1,6 @@
 /* One connection's requests take effect in the order in which they were submitted. */
 #include "base/os/heap.h"
+#include "db/command.h"
 #include "harness/node_inside.h"
 #include "harness/node_world.h"
 
@@ -456,7 +457,32 @@ TEST(under_full_order_a_write_in_doubt_does_not_land_after_one_in_another_shard)
     world_close(&world);
 }
 
-TEST_MAIN(CASE(a_causal_read_without_a_token_sees_the_write_before_it),
+/* Each shard's part takes two thirds of the timeout, and the second waits for the first. */
+TEST(under_full_order_each_part_of_a_request_to_all_shards_has_its_own_timeout)
+{
+    struct world world;
+    struct client client;
+    const char *other = NULL;
+    (void)open_fully_ordered(&world, &client, &other);
+    answer_wait(&world, append(&client));
+    answer_wait(&world, set(&client, other));
+    struct tap tap;
+    tap_open(&world, &tap, 1);
+    const struct answer *hold =
+        submit(&client, (struct request){.op = command_rows[CMD_Q_HOLDEXPIRY].op});
+    for (int part = 0; part < 2; part++) {
+        world_run_for(&world, (uint64_t)world.options.request_timeout_ms * 2 / 3);
+        tap.wanted = 2;
+        tap_deliver(&world, &tap);
+    }
+    wait_for_all(&client);
+    EXPECT(hold->item.kind == REPLY_INTEGER && hold->item.integer == 2);
+    client_close(&client);
+    world_close(&world);
+}
+
+TEST_MAIN(CASE(under_full_order_each_part_of_a_request_to_all_shards_has_its_own_timeout),
+          CASE(a_causal_read_without_a_token_sees_the_write_before_it),
           CASE(under_full_order_a_write_waits_for_one_in_another_shard),
           CASE(under_full_order_a_write_in_doubt_does_not_land_after_one_in_another_shard),
           CASE(pipelined_writes_to_one_key_are_forwarded_without_waiting),
