@@ -195,7 +195,9 @@ static void write_request(struct quorate *db,
                           struct request *request)
 {
     const struct encoded_command *command = &request->command;
-    const bool has_options = request->name != NULL && command_takes_options(request->name);
+    const bool has_options =
+        request->name != NULL &&
+        command_line_accepts_options(request->name, &request->destination, db->keyspace.number);
     const int level =
         has_options && !command->has_level ? level_of(db, request) : QUORATE_LEVEL_DEFAULT;
     if (has_options && request->tries.writes && !db->keyspace.is_leaderless && !command->has_id &&

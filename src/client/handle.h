@@ -28,7 +28,7 @@
 #include "client/connection.h"
 #include "client/tokens.h"
 #include "client/verdict.h"
-#include "db/command.h"
+#include "db/command_options.h"
 
 #define ERROR_SIZE 600
 /* In flight on one handle. */
@@ -63,6 +63,7 @@ struct request {
     const struct command *name; /* NULL: not known to the library. */
     int32_t slot;               /* Of all its keys; SLOT_NONE: of several, or it has none. */
     struct key_ranges keys;     /* Among the words after its name. */
+    struct destination destination;
     struct tries tries;
     uint32_t try_count;
     uint32_t moved_count; /* MOVED in a row. */

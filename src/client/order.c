@@ -11,8 +11,10 @@
 #include "base/os/heap_try.h"
 #include "client/handle.h"
 
-#define LANE_NONE (-1) /* It names no key. */
-#define LANE_ALL  (-2) /* It has keys in several slots, or the library does not know its keys. */
+/* It names no key and writes none. */
+#define LANE_NONE (-1)
+/* It has keys in several slots, or keys that the library does not know, as FLUSHDB does. */
+#define LANE_ALL (-2)
 
 /* One key of a write in doubt. */
 struct doubt {
@@ -58,7 +60,7 @@ static int lane_of(const struct quorate *db, const struct request *request)
     /* The subcommands of OBJECT and MEMORY take a key. */
     const bool is_keyless = name != NULL && !key_spec_has_keys(&name->keys) &&
                             (name->subcommands == NULL || name->subcommands[0].keys.first == 0);
-    return is_keyless ? LANE_NONE : LANE_ALL;
+    return is_keyless && (name->flags & COMMAND_WRITE) == 0 ? LANE_NONE : LANE_ALL;
 }
 
 /* ---- writes in doubt ---- */

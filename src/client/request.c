@@ -28,8 +28,8 @@ static struct bytes word_at(const void *list, size_t index)
     return bytes_of(words[index].data, words[index].size);
 }
 
-/* Of the command, also behind a Q.WITH prefix. Subcommands of release 0.1.0 count as their parent.
- */
+/* Of the command, also behind a Q.WITH prefix. A subcommand counts as its parent, unless it writes
+ * or is a command on data that came after release 0.1.0. */
 static const struct command *name_of(const struct quorate_bytes *words, size_t count)
 {
     const size_t at = encode_name_position(words, count);
@@ -37,15 +37,23 @@ static const struct command *name_of(const struct quorate_bytes *words, size_t c
     const struct command *sub = command != NULL && at + 1 < count
                                     ? commands_find_sub(command, word_at(words, at + 1))
                                     : NULL;
-    return sub != NULL && sub->op >= OP_FIRST_COMMAND ? sub : command;
+    const bool is_distinct =
+        sub != NULL && (sub->op >= OP_FIRST_COMMAND || (sub->flags & COMMAND_WRITE) != 0);
+    return is_distinct ? sub : command;
+}
+
+/* The words after the name. */
+static struct key_words arguments_of(const struct quorate_bytes *words, size_t count)
+{
+    const size_t first = encode_name_position(words, count) + 1;
+    return (struct key_words){.list = words + first, .count = count - first, .at = word_at};
 }
 
 /* Among the words after the name. */
 static struct key_ranges keys_of(const struct quorate_bytes *words, size_t count)
 {
     const struct command *name = name_of(words, count);
-    const size_t first = encode_name_position(words, count) + 1;
-    const struct key_words args = {.list = words + first, .count = count - first, .at = word_at};
+    const struct key_words args = arguments_of(words, count);
     return name != NULL ? key_spec_locate(&name->keys, &args) : (struct key_ranges){0};
 }
 
@@ -121,6 +129,14 @@ static void request_free(struct request *request)
     heap_try_free(request);
 }
 
+/* Whether sending the command twice may differ from sending it once. A publication changes no key,
+ * but subscribers would get it twice. */
+static bool has_effect(const struct command *name)
+{
+    return name == NULL || (name->flags & COMMAND_WRITE) != 0 || name->id == CMD_PUBLISH ||
+           name->id == CMD_SPUBLISH;
+}
+
 struct request *request_new(struct quorate *db,
                             const struct quorate_options *given,
                             const struct command *name,
@@ -144,7 +160,7 @@ struct request *request_new(struct quorate *db,
     request->name = name;
     request->slot = SLOT_NONE;
     request->shunned = PLACE_NONE;
-    request->tries.writes = name == NULL || (name->flags & COMMAND_WRITE) != 0;
+    request->tries.writes = has_effect(name);
     request->level = options.level;
     request->handle_level = db->level;
     request->max_stale_ms =
@@ -212,6 +228,10 @@ int request_begin(struct quorate *db,
     }
     request->slot = request_slot(words, count);
     request->keys = keys_of(words, count);
+    if (name != NULL) {
+        const struct key_words args = arguments_of(words, count);
+        request->destination = command_destination(name, &args);
+    }
     encode_prepare(&request->command, line);
     return request_start(db, request, caller);
 }

@@ -1,6 +1,7 @@
 #include "db/command.h"
 
 #include "base/limits.h"
+#include "db/command_options.h"
 
 /* The short names in commands.def and ops.def. */
 #define READ       COMMAND_READONLY
@@ -150,8 +151,7 @@ bool command_takes_trailing_options(const struct command *command)
 {
     /* These had a fixed arity in release 0.2.0, and so took them. */
     const bool was_fixed = command->id == CMD_ZRANK || command->id == CMD_ZREVRANK;
-    return command_takes_options(command) && command->id != CMD_PUBLISH &&
-           command->id != CMD_SPUBLISH &&
+    return command_accepts_options(command) &&
            (command->arity > 0 || (command->flags & COMMAND_TRAILING) != 0 || was_fixed);
 }
 

@@ -1,3 +1,4 @@
+#include "db/command_options.h"
 #include "db/parse.h"
 #include "front/commands.h"
 
@@ -97,17 +98,10 @@ static struct request plain_request(const struct command *command)
     return (struct request){.op = command->op, .flags = command_request_flags(command)};
 }
 
-/* Some operations, such as FLUSHDB, are started by the front, which refuses options. */
-static bool accepts_options(const struct command *command)
-{
-    const struct call bare = {.command = command};
-    return command_takes_options(command) && call_start(&bare) == NULL;
-}
-
 /* The words that the introduction explains. */
 static void write_options(struct buf *out, const struct command *command)
 {
-    if (!accepts_options(command)) {
+    if (!command_accepts_options(command)) {
         return;
     }
     const struct request plain = plain_request(command);

@@ -1,6 +1,7 @@
 #include "front/resp/resp_transfer.h"
 
 #include "base/os/heap.h"
+#include "db/command_options.h"
 #include "db/reply_outcome.h"
 #include "front/acl/resp_access.h"
 #include "front/resp/resp_causal.h"
@@ -375,32 +376,27 @@ void transfers_stop(struct front *front)
 
 /* ---- the command ---- */
 
-/* False when the arguments are malformed, or name no database. */
-static bool read_arguments(const struct call *call, int64_t *out_number, bool *out_replaces)
+static struct bytes word_at(const void *list, size_t index)
 {
-    if (call->command->id == CMD_MOVE) {
-        return call->arg_count == 3 && bytes_to_int64(call->args[2], out_number);
-    }
-    bool has_database = false;
-    for (size_t i = 3; i < call->arg_count; i++) {
-        if (bytes_equal_word(call->args[i], "REPLACE")) {
-            *out_replaces = true;
-        } else if (bytes_equal_word(call->args[i], "DB") && ++i < call->arg_count &&
-                   bytes_to_int64(call->args[i], out_number)) {
-            has_database = true;
-        } else {
-            return false;
-        }
-    }
-    return has_database;
+    const struct bytes *words = list;
+    return words[index];
+}
+
+static struct destination destination_of(const struct call *call)
+{
+    const struct key_words args = {
+        .list = call->args + 1, .count = call->arg_count - 1, .at = word_at};
+    return command_destination(call->command, &args);
 }
 
 bool transfer_names_database(const struct call *call, int64_t *out_number)
 {
-    bool replaces = false;
-    return (call->command->id == CMD_MOVE || call->command->id == CMD_COPY) &&
-           read_arguments(call, out_number, &replaces) &&
-           *out_number != call->resp->keyspace_number;
+    if (call->command->id != CMD_MOVE && call->command->id != CMD_COPY) {
+        return false;
+    }
+    const struct destination destination = destination_of(call);
+    *out_number = destination.database;
+    return destination.is_named && destination.database != call->resp->keyspace_number;
 }
 
 /* NULL after printing an error. */
@@ -438,16 +434,16 @@ struct resp_errand *start_transfer(struct call *call)
     struct front *front = call->resp->session->front;
     const bool moves = call->command->id == CMD_MOVE;
     const struct bytes to = call->args[moves ? 1 : 2];
-    int64_t number = 0;
-    bool replaces = false;
+    struct destination destination = destination_of(call);
     if (!call_has_no_options(call) || (front->checks_access && !resp_access_has_keys(call))) {
         return NULL;
     }
-    if (!read_arguments(call, &number, &replaces)) {
-        (void)call_integer(call, call->args[2], &number); /* It prints the error of MOVE. */
+    if (!destination.is_named) {
+        /* It prints the error of MOVE. */
+        (void)call_integer(call, call->args[2], &destination.database);
         return NULL;
     }
-    const struct cluster_keyspace *target = find_target(call, number, to);
+    const struct cluster_keyspace *target = find_target(call, destination.database, to);
     if (target == NULL) {
         return NULL;
     }
@@ -464,7 +460,7 @@ struct resp_errand *start_transfer(struct call *call)
                                   .target = target->id,
                                   .value_size_max = target->value_size_max,
                                   .moves = moves,
-                                  .replaces = replaces};
+                                  .replaces = destination.replaces};
     buf_append(&transfer->from, call->args[1]);
     buf_append(&transfer->to, to);
     return &transfer->base;

@@ -1,5 +1,6 @@
 /* front/commands: the table is sound, and the reference page says what it says. Set
  * QUORATE_UPDATE_DOCS=1 to rewrite docs/reference/commands.md. */
+#include "db/command_options.h"
 #include "front/commands.h"
 #include "harness/test.h"
 #include "unit/front/fake_node.h"
@@ -66,6 +67,23 @@ TEST(every_row_is_served_in_one_way_and_says_so_in_its_flags)
     }
 }
 
+/* Clients go by command_accepts_options, and the front refuses options wherever it starts an
+ * errand. */
+TEST(a_command_accepts_and_shows_options_only_if_it_is_no_errand)
+{
+    for (size_t id = 0; id < CMD_LIMIT; id++) {
+        struct bytes name = bytes_of_text(command_rows[id].name);
+        const struct call bare = {.command = &command_rows[id], .args = &name, .arg_count = 1};
+        const bool is_request = command_takes_options(bare.command) && call_start(&bare) == NULL;
+        EXPECT(command_accepts_options(bare.command) == is_request);
+        struct buf syntax = {0};
+        command_print_syntax(bare.command, &syntax);
+        EXPECT(is_request ||
+               bytes_equal(buf_bytes(&syntax), bytes_of_text(bare.command->arguments)));
+        buf_deinit(&syntax);
+    }
+}
+
 TEST(the_reference_page_is_made_from_the_table)
 {
     const char *path = TEST_SOURCE_DIR "/../docs/reference/commands.md";
@@ -93,4 +111,5 @@ TEST(the_reference_page_is_made_from_the_table)
 
 TEST_MAIN(CASE(rows_are_sorted_and_found_in_any_case),
           CASE(every_row_is_served_in_one_way_and_says_so_in_its_flags),
+          CASE(a_command_accepts_and_shows_options_only_if_it_is_no_errand),
           CASE(the_reference_page_is_made_from_the_table))

@@ -70,7 +70,7 @@ static struct command_verdict judge(struct call *call, bool allows_server)
     if (!is_on_data && !allows_server) {
         return refuse("only commands on data are possible without ?allow=server");
     }
-    return (struct command_verdict){.takes_level = is_on_data};
+    return (struct command_verdict){.on_data = is_on_data ? command : NULL};
 }
 
 struct command_verdict command_filter_judge(const json_t *line, bool allows_server)

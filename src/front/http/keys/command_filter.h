@@ -9,9 +9,12 @@
 #include <jansson.h>
 #include <stdbool.h>
 
+struct command;
+
 struct command_verdict {
     const char *refusal; /* Static; NULL = it may be sent. */
-    bool takes_level;    /* It is a command on data, and has no Q.WITH of its own. */
+    /* Its row, if it is a command on data and has no Q.WITH of its own; else NULL. */
+    const struct command *on_data;
 };
 
 /* `line` is any JSON value. Without `allows_server` only commands on data pass. */

@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/os/heap.h"
+#include "db/command_options.h"
 #include "front/http/http_answer.h"
 #include "front/http/json_text.h"
 #include "front/http/keys/command_filter.h"
@@ -26,17 +27,24 @@ struct commands {
 
 /* --- JSON to RESP --- */
 
-/* A string, an integer, or {"base64": ...}. */
-static bool print_argument(struct buf *out, const json_t *argument)
+/* What the commands of one request have in common. */
+struct translation {
+    struct bytes level; /* Of ?level=; empty = none. */
+    uint16_t database;
+    bool allows_server;
+    struct buf scratch; /* Owned. */
+};
+
+/* A string, an integer, or {"base64": ...}. The word is borrowed until `scratch` changes. */
+static bool decode_argument(const json_t *argument, struct buf *scratch, struct bytes *out_word)
 {
     if (json_is_string(argument)) {
-        resp_print_bulk(out, bytes_of(json_string_value(argument), json_string_length(argument)));
+        *out_word = bytes_of(json_string_value(argument), json_string_length(argument));
         return true;
     }
     if (json_is_integer(argument)) {
-        uint8_t digits[20];
-        resp_print_bulk(out,
-                        bytes_of(digits, bytes_from_int64(json_integer_value(argument), digits)));
+        uint8_t *digits = buf_reserve(scratch, 20);
+        *out_word = bytes_of(digits, bytes_from_int64(json_integer_value(argument), digits));
         return true;
     }
     const json_t *encoded = json_object_get(argument, "base64");
@@ -44,47 +52,78 @@ static bool print_argument(struct buf *out, const json_t *argument)
         return false;
     }
     const struct bytes text = bytes_of(json_string_value(encoded), json_string_length(encoded));
-    uint8_t *decoded = heap_alloc_raw(text.size + 1);
+    uint8_t *decoded = buf_reserve(scratch, text.size + 1);
     size_t size = 0;
-    const bool is_decoded = base64_decode(text, decoded, &size);
-    resp_print_bulk(out, bytes_of(decoded, is_decoded ? size : 0));
-    heap_free(decoded);
-    return is_decoded;
+    if (!base64_decode(text, decoded, &size)) {
+        return false;
+    }
+    *out_word = bytes_of(decoded, size);
+    return true;
+}
+
+struct arguments {
+    const json_t *line;
+    struct buf *scratch;
+};
+
+static struct bytes argument_at(const void *list, size_t index)
+{
+    const struct arguments *arguments = list;
+    struct bytes word = {0};
+    /* A malformed one is reported when it is printed. */
+    (void)decode_argument(json_array_get(arguments->line, index + 1), arguments->scratch, &word);
+    return word;
+}
+
+static bool accepts_level(struct translation *translation,
+                          const struct command *command,
+                          const json_t *line)
+{
+    const struct arguments arguments = {.line = line, .scratch = &translation->scratch};
+    const struct key_words words = {
+        .list = &arguments, .count = json_array_size(line) - 1, .at = argument_at};
+    const struct destination destination = command_destination(command, &words);
+    return command_line_accepts_options(command, &destination, translation->database);
 }
 
 static const char *print_command(struct buf *out,
                                  const json_t *line,
-                                 struct bytes level,
-                                 bool allows_server)
+                                 struct translation *translation)
 {
-    const struct command_verdict verdict = command_filter_judge(line, allows_server);
+    const struct command_verdict verdict = command_filter_judge(line, translation->allows_server);
     if (verdict.refusal != NULL) {
         return verdict.refusal;
     }
-    const bool has_level = level.size > 0 && verdict.takes_level;
+    const bool has_level = translation->level.size > 0 && verdict.on_data != NULL &&
+                           accepts_level(translation, verdict.on_data, line);
     resp_print_array(out, json_array_size(line) + (has_level ? 3 : 0));
     if (has_level) {
         resp_print_text(out, "Q.WITH");
         resp_print_text(out, "LEVEL");
-        resp_print_bulk(out, level);
+        resp_print_bulk(out, translation->level);
     }
     for (size_t i = 0; i < json_array_size(line); i++) {
-        if (!print_argument(out, json_array_get(line, i))) {
+        struct bytes word;
+        if (!decode_argument(json_array_get(line, i), &translation->scratch, &word)) {
             return "an argument is a string, an integer, or {\"base64\": \"...\"}";
         }
+        resp_print_bulk(out, word);
     }
     return NULL;
 }
 
 /* False: answered. */
-static bool print_commands(struct http_session *http, const json_t *lines, struct buf *out)
+static bool print_commands(struct http_session *http,
+                           const json_t *lines,
+                           struct translation *translation,
+                           struct buf *out)
 {
-    struct bytes level = {0};
-    (void)http_query_find(http->request.query, "level", &level); /* Q.WITH judges it. */
+    (void)http_query_find(http->request.query, "level",
+                          &translation->level); /* Q.WITH judges it. */
     struct bytes allow = bytes_of_text("data");
     (void)http_query_find(http->request.query, "allow", &allow);
-    const bool allows_server = bytes_equal(allow, bytes_of_text("server"));
-    if (!allows_server && !bytes_equal(allow, bytes_of_text("data"))) {
+    translation->allows_server = bytes_equal(allow, bytes_of_text("server"));
+    if (!translation->allows_server && !bytes_equal(allow, bytes_of_text("data"))) {
         http_answer_error(http, 400, "bad_field", "allow must be data or server",
                           bytes_of_text("allow"));
         return false;
@@ -100,7 +139,7 @@ static bool print_commands(struct http_session *http, const json_t *lines, struc
         return false;
     }
     for (size_t i = 0; i < json_array_size(lines); i++) {
-        const char *refusal = print_command(out, json_array_get(lines, i), level, allows_server);
+        const char *refusal = print_command(out, json_array_get(lines, i), translation);
         if (refusal != NULL) {
             char place[32];
             (void)snprintf(place, sizeof place, "[%zu]", i);
@@ -302,7 +341,10 @@ void http_commands_post(struct http_session *http, const struct http_words *word
         return;
     }
     struct buf input = {0};
-    if (print_commands(http, lines, &input)) {
+    struct translation translation = {.database = keyspace->number};
+    const bool is_printed = print_commands(http, lines, &translation, &input);
+    buf_deinit(&translation.scratch);
+    if (is_printed) {
         start(http, keyspace, buf_bytes(&input), json_array_size(lines));
     }
     buf_deinit(&input);
