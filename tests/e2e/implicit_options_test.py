@@ -198,5 +198,17 @@ def lost_publication():
         equal(code, lib.UNKNOWN)
 
 
+@case("MULTI in a leaderless keyspace is refused for the engine, not for options")
+def leaderless_transaction():
+    with Resp(server().resp(1)) as client:
+        client.ok("SELECT", DATABASES["carts"])
+        for line in (["SET", "a", "b"], ["GET", "a"], ["PUBLISH", "a", "b"], ["FLUSHALL"],
+                     ["SET", "a", "b", "LEVEL", "all"]):
+            client.ok("MULTI")
+            equal(str(client.command(*line)),
+                  "ERR a transaction needs a raft keyspace, and 'carts' is leaderless", str(line))
+            contains(str(client.command("EXEC")), "EXECABORT")
+
+
 if __name__ == "__main__":
     main()

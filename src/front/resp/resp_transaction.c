@@ -394,6 +394,18 @@ static bool reply_early(struct call *call, struct buf *out)
     return true;
 }
 
+/* False after printing an error. */
+static bool has_raft_keyspace(struct call *call)
+{
+    if (call->keyspace->engine == CLUSTER_ENGINE_RAFT) {
+        return true;
+    }
+    resp_print_error_format(call->out, "ERR",
+                            "a transaction needs a raft keyspace, and '%s' is leaderless",
+                            call->keyspace->name.text);
+    return false;
+}
+
 /* Of a command without keys that writes: FLUSHDB, or FLUSHALL. */
 static bool reaches_all_keys(struct call *call)
 {
@@ -432,7 +444,7 @@ static bool queue_flushall(struct transaction *transaction, struct call *call)
     struct call selected = *call;
     selected.command = &command_rows[CMD_FLUSHDB];
     transaction->flushes_all = true;
-    return reaches_all_keys(call) && resp_session_prepare(&selected) &&
+    return has_raft_keyspace(call) && reaches_all_keys(call) && resp_session_prepare(&selected) &&
            queue_request(transaction, &selected) && defer(transaction, call);
 }
 
@@ -470,9 +482,9 @@ bool transaction_queue(struct transaction *transaction, struct call *call)
     const struct command *command = call->command;
     const bool is_on_data = command_takes_options(command) &&
                             (key_spec_has_keys(&command->keys) || transaction_takes(command->op));
-    if (is_on_data
-            ? !resp_session_prepare(call) || !resp_scripts_prepare(call) || !reaches_all_keys(call)
-            : !call_arity_fits(call) || !call_find_keyspace(call)) {
+    if (is_on_data ? !resp_session_prepare(call) || !resp_scripts_prepare(call) ||
+                         !has_raft_keyspace(call) || !reaches_all_keys(call)
+                   : !call_arity_fits(call) || !call_find_keyspace(call)) {
         return false;
     }
     struct buf early = {0};
