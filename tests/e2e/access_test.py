@@ -413,6 +413,19 @@ def audit():
             expect(secret not in process.stderr(), f"{secret!r} is in the log of node {node}")
 
 
+@case("commands that change a node or a whole keyspace are logged")
+def audited_commands():
+    lines = ("client pause 1 WRITE", "client unpause", "swapdb 0 0", "q.holdexpiry",
+             "q.resumeexpiry", "acl log reset")
+    with login("root") as root:
+        root.ok("ACL", "LOG", 7)
+        for line in lines:
+            root.ok(*line.split())
+    for line in lines:
+        expect_logged("admin_command", "user=root ", f'command="{line}"')
+    equal([line for line in logged("admin_command") if "acl log 7" in line], [])
+
+
 @case("a flood of failed logins is counted, and hides no change")
 def flood():
     before = len(logged("login_failed"))

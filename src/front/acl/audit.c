@@ -89,14 +89,18 @@ static const struct command *row_of(const struct call *call)
 }
 
 /* What changes a node or all of a keyspace, or watches others. Users have their own event. */
-static bool is_audited(const struct command *row)
+static bool is_audited(const struct call *call)
 {
-    const enum command_id id = row->id;
+    const enum command_id id = row_of(call)->id;
+    if (id == CMD_ACL_LOG) {
+        return call->arg_count == 3 && bytes_equal_word(call->args[2], "RESET");
+    }
     return id == CMD_CONFIG_SET || id == CMD_CONFIG_RESETSTAT || id == CMD_CLIENT_KILL ||
-           id == CMD_CLIENT_UNBLOCK || id == CMD_SLOWLOG_RESET || id == CMD_LATENCY_RESET ||
-           id == CMD_MONITOR || id == CMD_FLUSHDB || id == CMD_FLUSHALL || id == CMD_SCRIPT_FLUSH ||
-           id == CMD_FUNCTION_LOAD || id == CMD_FUNCTION_DELETE || id == CMD_FUNCTION_FLUSH ||
-           id == CMD_FUNCTION_RESTORE;
+           id == CMD_CLIENT_UNBLOCK || id == CMD_CLIENT_PAUSE || id == CMD_CLIENT_UNPAUSE ||
+           id == CMD_SLOWLOG_RESET || id == CMD_LATENCY_RESET || id == CMD_MONITOR ||
+           id == CMD_FLUSHDB || id == CMD_FLUSHALL || id == CMD_SWAPDB || id == CMD_Q_HOLDEXPIRY ||
+           id == CMD_Q_RESUMEEXPIRY || id == CMD_SCRIPT_FLUSH || id == CMD_FUNCTION_LOAD ||
+           id == CMD_FUNCTION_DELETE || id == CMD_FUNCTION_FLUSH || id == CMD_FUNCTION_RESTORE;
 }
 
 static void write_command(const struct call *call, enum audit_event event)
@@ -110,7 +114,7 @@ static void write_command(const struct call *call, enum audit_event event)
     /* Of CONFIG SET only the names: clients of Redis send passwords that way. */
     const size_t step = row->id == CMD_CONFIG_SET ? 2 : 1;
     for (size_t i = is_sub ? 2 : 1;
-         is_audited(row) && i < call->arg_count && buf_size(&text) < AUDIT_TEXT_MAX; i += step) {
+         is_audited(call) && i < call->arg_count && buf_size(&text) < AUDIT_TEXT_MAX; i += step) {
         const struct bytes word = call->args[i];
         buf_append_text(&text, " ");
         buf_append(&text,
@@ -126,7 +130,7 @@ static void write_command(const struct call *call, enum audit_event event)
 
 void audit_command(const struct call *call)
 {
-    if (call->command != NULL && is_audited(row_of(call)) &&
+    if (call->command != NULL && is_audited(call) &&
         call->resp->session->front->directory != NULL) {
         write_command(call, AUDIT_ADMIN_COMMAND);
     }
@@ -135,7 +139,7 @@ void audit_command(const struct call *call)
 void audit_command_denied(const struct call *call)
 {
     const struct command *row = row_of(call);
-    if (is_audited(row) || (row->flags & COMMAND_ADMIN) != 0) {
+    if (is_audited(call) || (row->flags & COMMAND_ADMIN) != 0) {
         write_command(call, AUDIT_ADMIN_DENIED);
     }
 }
