@@ -40,14 +40,39 @@ static bool is_flag_of_serve(const char *word)
     return false;
 }
 
-static int refuse_command(const char *name)
+/* Among the flags that may come first. `flag` is without its dashes and its value. */
+static struct suggestion suggest_flag(const char *flag)
+{
+    struct suggestion suggestion = {.typed = flag, .prefix = "--"};
+    suggestion_offer(&suggestion, "help");
+    suggestion_offer(&suggestion, "version");
+    for (size_t i = 0; i < serve_options.count; i++) {
+        suggestion_offer(&suggestion, serve_options.specs[i].name);
+    }
+    return suggestion;
+}
+
+static struct suggestion suggest_command(const char *name)
 {
     struct suggestion suggestion = {.typed = name};
     for (size_t i = 0; program_command_at(i) != NULL; i++) {
         suggestion_offer(&suggestion, program_command_at(i)->name);
     }
+    suggestion_offer(&suggestion, "help");
+    return suggestion;
+}
+
+static int refuse_command(const char *name)
+{
+    const size_t dash_count = strspn(name, "-");
+    char bare[64];
+    (void)snprintf(bare, sizeof bare, "%.*s", (int)strcspn(name + dash_count, "="),
+                   name + dash_count);
+    const struct suggestion flag = suggest_flag(bare);
+    const struct suggestion command = suggest_command(bare);
+    const bool means_flag = dash_count > 0 && flag.text[0] != '\0';
     (void)fprintf(stderr, "quorate: unknown command '%s'%s; `quorate help` lists them\n", name,
-                  suggestion.text);
+                  means_flag ? flag.text : command.text);
     return EXIT_USAGE;
 }
 

@@ -73,6 +73,40 @@ def create():
           [("default", "slots", "4"), ("carts", "slots", "3"), ("names", "ranges", "3")])
 
 
+@case("alter accepts the flags that it cannot change, but does not offer them")
+def unlisted_flags():
+    help_text = run([QUORATE, "keyspace", "alter", "--help"])[1]
+    (completions,) = [line for line in run([QUORATE, "completion", "bash"])[1].splitlines()
+                      if "'keyspace alter') words=" in line]
+    fish = "\n".join(line for line in run([QUORATE, "completion", "fish"])[1].splitlines()
+                     if "from alter" in line).replace(" -l ", " --")
+    manual = run([QUORATE, "manual"])[1].replace("\\-", "-")
+    section = next(part for part in manual.split(".SS") if "--rename" in part)
+    for text in (help_text, completions, fish, section):
+        contains(text, "--rename")
+        expect("--placement" not in text and "--virtual-nodes" not in text, text)
+    expect("did you mean" not in refused("keyspace", "alter", "carts", "--placemen", code=2))
+    fine("keyspace", "alter", "carts", "--placement", "slots")
+    contains(refused("keyspace", "alter", "carts", "--virtual-nodes", "8"), "create another one")
+
+
+@case("a mistyped command or flag, or another word for it, gets a suggestion")
+def suggestions():
+    meant = {"keyspace delete": "drop", "keyspace add": "create", "keyspace set": "alter",
+             "keyspace ls": "list", "user add": "set", "user create": "set", "user rm": "delete",
+             "member delete": "remove", "member join": "add", "--verison": "--version",
+             "--hlep": "--help", "hlep": "help", "--data-dri=x": "--data-dir", "stauts": "status",
+             "--status": "status", "set": "put", "keyspace --hlep": "--help",
+             "keyspace list --hlep": "--help", "get --db 1": "--keyspace", "fly": None,
+             "user fly": None}
+    said = {}
+    for line in meant:
+        code, _, err = run([QUORATE, *line.split()])
+        equal(code, 2, line)
+        said[line] = err.partition("(did you mean ")[2].partition("?)")[0] or None
+    equal({line: word for line, word in said.items() if word != meant[line]}, {})
+
+
 @case("what cannot be is refused with a sentence, and exit code 1")
 def refusals():
     contains(refused("keyspace", "create", "carts"), "keyspace carts exists already")

@@ -3,6 +3,7 @@
 #include "server/commands/command_table.h"
 #include "server/commands/commands.h"
 #include "server/config/config.h"
+#include "server/config/options_private.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -55,7 +56,9 @@ static void print_flags(void *context, const struct option_table *table)
 {
     (void)fprintf(context, "        '%s') words=\"$words", table->command);
     for (size_t i = 0; i < table->count; i++) {
-        (void)fprintf(context, " --%s", table->specs[i].name);
+        if (option_is_listed(&table->specs[i])) {
+            (void)fprintf(context, " --%s", table->specs[i].name);
+        }
     }
     (void)fputs(" --help\";;\n", context);
 }
@@ -133,6 +136,9 @@ static void print_fish_flags(void *context, const struct option_table *table)
 {
     for (size_t i = 0; i < table->count; i++) {
         const struct option_spec *spec = &table->specs[i];
+        if (!option_is_listed(spec)) {
+            continue;
+        }
         (void)fputs("complete -c quorate -n '", context);
         const char *space = strchr(table->command, ' ');
         const int first =

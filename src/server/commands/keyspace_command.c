@@ -53,14 +53,14 @@ static const struct option_spec create_specs[] = {
     {"split", OPTION_TEXTS, false, "",
      "first key of the next shard of placement ranges, ascending, once for each", 0, 0, NULL},
 };
-/* Those of create that can be changed, or of which the map says why not. */
+/* The flags of create that can be changed. Scripts for earlier releases may also pass --placement
+ * and --virtual-nodes, so these are unlisted; the cluster refuses any value but the present one. */
 static const struct option_spec alter_specs[] = {
     SUBCOMMAND_OPTIONS,
     {"rf", OPTION_TEXT, false, "", "replicas of each shard, 1 to 7, or all", 0, 0, NULL},
     {"shards", OPTION_NUMBER, false, "", "number of shards", 1, 4096, NULL},
-    {"placement", OPTION_CHOICE, false, "", "how keys are dealt out to shards", 0, 0,
-     "slots|ring|mod|ranges|full|rendezvous"},
-    {"virtual-nodes", OPTION_NUMBER, false, "", "tokens of a shard on the ring", 1, 1024, NULL},
+    {"placement", OPTION_CHOICE, false, "", "", 0, 0, "slots|ring|mod|ranges|full|rendezvous"},
+    {"virtual-nodes", OPTION_NUMBER, false, "", "", 1, 1024, NULL},
     {"number", OPTION_TEXT, false, "", "what SELECT uses, 0 to 9999, or none", 0, 0, NULL},
     {"level", OPTION_CHOICE, false, "", "of requests that name none", 0, 0, LEVELS},
     {"floor", OPTION_CHOICE, false, "", "the weakest level that a request may ask for", 0, 0,

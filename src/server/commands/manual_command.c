@@ -2,6 +2,7 @@
 #include "server/commands/command_table.h"
 #include "server/commands/commands.h"
 #include "server/config/config.h"
+#include "server/config/options_private.h"
 
 #include <stdio.h>
 
@@ -45,6 +46,9 @@ static void print_table(void *context, const struct option_table *table)
     (void)fputc('\n', out);
     for (size_t i = 0; i < table->count; i++) {
         const struct option_spec *spec = &table->specs[i];
+        if (!option_is_listed(spec)) {
+            continue;
+        }
         (void)fputs(".TP\n.B \\-\\-", out);
         print_text(spec->name, out);
         (void)fputc('\n', out);

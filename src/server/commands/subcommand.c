@@ -105,6 +105,8 @@ int subcommand_run(const struct subcommands *commands,
                            !commands->is_unlocated);
         }
     }
+    suggestion_offer(&suggestion, "--help");
+    suggestion_offer(&suggestion, "help");
     (void)fprintf(stderr,
                   "quorate %s: unknown command '%.100s'%s; `quorate %s --help` lists them\n",
                   commands->name, name, suggestion.text, commands->name);

@@ -208,8 +208,11 @@ static bool load_flag(
     if (spec == NULL) {
         struct suggestion suggestion = {.typed = name, .prefix = "--"};
         for (size_t i = 0; i < options->table->count; i++) {
-            suggestion_offer(&suggestion, options->table->specs[i].name);
+            if (option_is_listed(&options->table->specs[i])) {
+                suggestion_offer(&suggestion, options->table->specs[i].name);
+            }
         }
+        suggestion_offer(&suggestion, "help");
         (void)snprintf(error.text, error.size, "unknown flag --%.*s%s; see quorate %s --help",
                        (int)length, flag, suggestion.text, options->table->command);
         return false;
@@ -521,6 +524,9 @@ void options_print_help(const struct option_table *table, FILE *out)
                   table->rest != NULL ? " [-- flags of serve]" : "", table->purpose);
     for (size_t i = 0; i < table->count; i++) {
         const struct option_spec *spec = &table->specs[i];
+        if (!option_is_listed(spec)) {
+            continue;
+        }
         char left[64];
         (void)snprintf(left, sizeof left, "--%s%s", spec->name, placeholder(spec));
         (void)fprintf(out, "  %-34s %s", left, spec->help);

@@ -41,7 +41,7 @@ struct option_spec {
     enum option_kind kind;
     bool not_in_file;     /* Makes sense on the command line (or in the environment) only. */
     const char *fallback; /* The default, in the form a user would write it; empty = not set. */
-    const char *help;     /* One sentence without its period. */
+    const char *help;     /* One sentence without its period; empty = accepted, but not listed. */
     uint64_t min;         /* NUMBER and SIZE. */
     uint64_t max;
     const char *choices; /* CHOICE: "a|b|c". */

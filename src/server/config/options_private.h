@@ -10,6 +10,12 @@ struct option_error {
     size_t size;
 };
 
+/* Whether help, the reference, completions and suggestions offer it. */
+static inline bool option_is_listed(const struct option_spec *spec)
+{
+    return spec->help[0] != '\0';
+}
+
 /* NULL: there is no such setting. */
 const struct option_spec *options_find(const struct option_table *table, const char *name);
 

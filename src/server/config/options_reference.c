@@ -4,6 +4,7 @@
 #include "server/commands/command_table.h"
 #include "server/commands/commands.h"
 #include "server/config/config.h"
+#include "server/config/options_private.h"
 
 #include <string.h>
 
@@ -88,6 +89,9 @@ static void write_kind(const struct option_spec *spec, FILE *out)
 
 static void write_row(const struct option_spec *spec, bool is_setting, FILE *out)
 {
+    if (!option_is_listed(spec)) {
+        return;
+    }
     (void)fprintf(out, "- `--%s`", spec->name);
     if (spec->kind != OPTION_SWITCH) {
         (void)fputs(" (", out);

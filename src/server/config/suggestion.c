@@ -5,18 +5,35 @@
 #include <stdio.h>
 #include <string.h>
 
-#define NAME_SIZE 48
+#define NAME_SIZE    48
+#define SYNONYMS_MAX 5
 
-/* What users of Redis type, and its name here. */
-static const char *const SYNONYMS[][2] = {
-    {"set", "put"}, {"del", "delete"}, {"keys", "scan"}, {"ttl", "expires-ms"}, {"db", "keyspace"},
+/* A name here, and what users of Redis and of other tools type for it. */
+static const struct {
+    const char *name;
+    const char *typed[SYNONYMS_MAX];
+} SYNONYMS[] = {
+    {"add", {"create", "join", "new"}},
+    {"alter", {"edit", "modify", "set", "update"}},
+    {"create", {"add", "new"}},
+    {"delete", {"del", "drop", "remove", "rm"}},
+    {"drop", {"del", "delete", "remove", "rm"}},
+    {"expires-ms", {"ttl"}},
+    {"keyspace", {"db"}},
+    {"list", {"ls", "show"}},
+    {"put", {"set"}},
+    {"remove", {"del", "delete", "drop", "rm"}},
+    {"scan", {"keys"}},
+    {"set", {"add", "alter", "create", "new", "update"}},
 };
 
 static bool is_synonym(const char *typed, const char *name)
 {
     for (size_t i = 0; i < sizeof SYNONYMS / sizeof SYNONYMS[0]; i++) {
-        if (strcmp(typed, SYNONYMS[i][0]) == 0 && strcmp(name, SYNONYMS[i][1]) == 0) {
-            return true;
+        for (size_t j = 0; j < SYNONYMS_MAX && SYNONYMS[i].typed[j] != NULL; j++) {
+            if (strcmp(name, SYNONYMS[i].name) == 0 && strcmp(typed, SYNONYMS[i].typed[j]) == 0) {
+                return true;
+            }
         }
     }
     return false;
