@@ -318,26 +318,36 @@ void fleet_step(struct fleet *fleet)
     }
 }
 
-void fleet_init(struct fleet *fleet, uint64_t seed, bool is_verbose, struct violation *violation)
+void fleet_prepare(struct fleet *fleet, uint64_t seed, bool is_verbose, struct violation *violation)
 {
     *fleet = (struct fleet){.violation = violation, .is_verbose = is_verbose, .map = map_new()};
     prng_init(&fleet->prng, seed);
     tolerance_init(&fleet->tolerance, violation);
-    fleet->founder_count = prng_between(&fleet->prng, 1, FOUNDERS_MAX);
-    const char *profile = profiles_draw(&fleet->prng, fleet->founder_count, &fleet->options);
-    /* A cluster that has not been finalized lacks the newest commands, and must be repaired too. */
-    fleet->options.version_max = prng_chance(&fleet->prng, 1, 5) ? CLUSTER_VERSION_2 : 0;
+}
+
+void fleet_found(struct fleet *fleet)
+{
     ward_init(&fleet->ward, &fleet->options, SIM_WALL_BASE_MS);
     fleet->ward.is_event_driven = true;
     fleet->ward.redial_ms = REDIAL_MS;
-    fleet_trace(fleet,
-                "%zu founders, profile %s, dead after %u ms, replaced after %u ms, version %u",
-                fleet->founder_count, profile, fleet->options.dead_after_ms,
-                fleet->options.replace_after_ms, fleet->options.version_max);
     for (node_id place = 1; place <= fleet->founder_count; place++) {
         fleet->machines[place].command = MACHINE_LISTED;
         fleet_start(fleet, place);
     }
+}
+
+void fleet_init(struct fleet *fleet, uint64_t seed, bool is_verbose, struct violation *violation)
+{
+    fleet_prepare(fleet, seed, is_verbose, violation);
+    fleet->founder_count = prng_between(&fleet->prng, 1, FOUNDERS_MAX);
+    const char *profile = profiles_draw(&fleet->prng, fleet->founder_count, &fleet->options);
+    /* A cluster that has not been finalized lacks the newest commands, and must be repaired too. */
+    fleet->options.version_max = prng_chance(&fleet->prng, 1, 5) ? CLUSTER_VERSION_2 : 0;
+    fleet_trace(fleet,
+                "%zu founders, profile %s, dead after %u ms, replaced after %u ms, version %u",
+                fleet->founder_count, profile, fleet->options.dead_after_ms,
+                fleet->options.replace_after_ms, fleet->options.version_max);
+    fleet_found(fleet);
 }
 
 void fleet_deinit(struct fleet *fleet)

@@ -50,6 +50,12 @@ struct fleet {
 
 /* Draws the founders and their profile, and starts them. */
 void fleet_init(struct fleet *fleet, uint64_t seed, bool is_verbose, struct violation *violation);
+/* The same in two steps. Between them the caller sets `founder_count` and `options`. */
+void fleet_prepare(struct fleet *fleet,
+                   uint64_t seed,
+                   bool is_verbose,
+                   struct violation *violation);
+void fleet_found(struct fleet *fleet);
 void fleet_deinit(struct fleet *fleet);
 /* One millisecond. */
 void fleet_step(struct fleet *fleet);
