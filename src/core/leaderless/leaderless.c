@@ -194,8 +194,7 @@ bool leaderless_is_spent(const struct leaderless *leaderless,
     const struct dot entry = leaderless->applied.entries[place];
     const struct leaderless_origin *origin = &leaderless->origins[place];
     return entry.hlc <= leaderless->applied.floor && origin->accepted <= entry.hlc &&
-           origin->stream.count == 0 && entry.origin != leaderless->self &&
-           !holders_has_origin(holders, entry.origin);
+           entry.origin != leaderless->self && !holders_has_origin(holders, entry.origin);
 }
 
 struct origin_operation *leaderless_drop_origin(struct leaderless *leaderless, size_t place)
@@ -211,6 +210,10 @@ struct origin_operation *leaderless_drop_origin(struct leaderless *leaderless, s
 
 void leaderless_applied(struct leaderless *leaderless, struct dot dot)
 {
+    if (dot.hlc <= leaderless->applied.floor &&
+        vector_place(&leaderless->applied, dot.origin) == leaderless->applied.count) {
+        return; /* Its origin was dropped while the operation waited for the disk. */
+    }
     const struct leaderless_origin *origin = origin_of(leaderless, dot.origin);
     Q_CHECK(dot.hlc <= origin->logged);
     /* Behind the last operation there are only beats. */

@@ -75,7 +75,10 @@ bool vector_merge(struct vector *vector, const struct vector *other)
     bool fits = true;
     vector_raise_floor(vector, other->floor);
     for (size_t i = 0; i < other->count; i++) {
-        fits = vector_raise(vector, other->entries[i]) && fits;
+        if (!vector_raise(vector, other->entries[i])) {
+            vector_compact(vector);
+            fits = vector_raise(vector, other->entries[i]) && fits;
+        }
     }
     return fits;
 }

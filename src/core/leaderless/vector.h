@@ -54,7 +54,7 @@ void vector_raise_floor(struct vector *vector, hlc_time floor);
 bool vector_add(struct vector *vector, struct dot dot);
 /* Drops entries that say no more than the floor. */
 void vector_compact(struct vector *vector);
-/* The larger of both, entry by entry. False as vector_raise. */
+/* The larger of both, entry by entry. Compacts when it is full. False as vector_raise. */
 bool vector_merge(struct vector *vector, const struct vector *other);
 /* a has everything that b has. Neither may: then they are concurrent. */
 bool vector_dominates(const struct vector *a, const struct vector *b);

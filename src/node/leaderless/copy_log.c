@@ -304,12 +304,13 @@ static void recover_entry(struct copy *copy, const struct copy_entry *entry)
 {
     if (entry->kind == COPY_JUMP) {
         const struct vector to = vector_of(entry);
+        parting_recover(copy, &to);
         leaderless_jump(&copy->core, &to);
         copy->is_new = false;
     } else if (entry->kind == COPY_WRITE && !vector_covers(&copy->core.applied, entry->dot)) {
         const origin_id origin = entry->dot.origin;
         if (vector_place(&copy->core.applied, origin) == copy->core.applied.count) {
-            parting_recover(copy);
+            parting_recover(copy, &(struct vector){.count = 1, .entries = {entry->dot}});
             (void)leaderless_add_origin(&copy->core, origin, 0);
         }
         copy_make_stream_room(copy, origin, 1);
@@ -356,6 +357,10 @@ static void raise_vector(struct copy *copy, const struct copy_entry *entry)
         const struct vector to = vector_of(entry);
         leaderless_jump(&copy->core, &to);
         copy->is_new = false;
+        /* A new origin must stamp above every replica's floor, which may exceed the stable time. */
+        for (size_t i = 0; i < to.count; i++) {
+            hlc_observe(&copy->copies->clock.hlc, to.entries[i].hlc);
+        }
     }
 }
 

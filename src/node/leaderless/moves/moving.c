@@ -21,6 +21,9 @@
  * one to fetch anything from: the shard begins empty only with node_options.gives_up_lost, or when
  * the map knows that a replica's directory is lost (core/cluster/epoch.h).
  *
+ * The second step turns the leavers into departed origins, so it also waits until every replica has
+ * room for them in V (parting.h).
+ *
  * The first replica of the target that is alive asks for the PLACED. Two that both think so do no
  * harm: the map takes the first one and knows the second.
  */
@@ -34,6 +37,7 @@
 #include "node/context/context.h"
 #include "node/leaderless/copies.h"
 #include "node/leaderless/private.h"
+#include "node/leaderless/repair/transfer.h"
 #include "node/links/links.h"
 #include "node/router/map_change.h"
 
@@ -43,6 +47,7 @@
 struct report {
     node_id node;
     bool is_done; /* It writes nothing here any more, and all it wrote is in V. */
+    uint64_t map_version;
     struct vector applied;
 };
 
@@ -52,6 +57,7 @@ struct moving {
     struct report reports[REPLICAS_MAX];
     struct vector aim;
     bool has_aim;
+    bool is_making_room; /* It has begun to fetch the other replicas' state for make_room. */
     bool is_asking;
     uint64_t wait_until_ms;
     struct map_change change;
@@ -104,17 +110,17 @@ static struct moving *step_of(struct copy *copy, const struct cluster_shard *sha
     return copy->moving;
 }
 
-static void note(struct moving *moving, node_id node, bool is_done, const struct vector *applied)
+static void note(struct moving *moving, const struct report *report)
 {
     size_t at = 0;
-    while (at < moving->count && moving->reports[at].node != node) {
+    while (at < moving->count && moving->reports[at].node != report->node) {
         at++;
     }
     if (at == REPLICAS_MAX) {
         return;
     }
     moving->count += at == moving->count;
-    moving->reports[at] = (struct report){node, is_done, *applied};
+    moving->reports[at] = *report;
 }
 
 static const struct report *report_of(const struct moving *moving, node_id node)
@@ -138,7 +144,7 @@ void moving_reported(struct copy *copy, node_id from, const struct leaderless_me
         if (before != NULL && !vector_dominates(&report->applied, &before->applied)) {
             moving->has_aim = false;
         }
-        note(moving, from, report->is_done, &report->applied);
+        note(moving, &(struct report){from, report->is_done, report->map_version, report->applied});
     }
 }
 
@@ -269,6 +275,74 @@ static void forget_lost_reports(const struct copy *copy)
     }
 }
 
+/* ---- room in V ---- */
+
+/* These run once the second step's aim is reached. Then only lost replicas have no report. */
+
+static bool have_room(const struct copy *copy, const struct cluster_shard *shard)
+{
+    bool have = true;
+    for (size_t i = 0; i < shard->replicas.count && have; i++) {
+        const struct report *report = report_of(copy->moving, shard->replicas.nodes[i]);
+        have = report == NULL || parting_has_room(shard, &report->applied);
+    }
+    return have;
+}
+
+/* The time up to which the replicas have each other's writes; 0 = not known. A report under a newer
+ * map does not count: its sender may have given an older vector to a newcomer. */
+static hlc_time shared_time(const struct copy *copy, const struct cluster_members *replicas)
+{
+    hlc_time shared = UINT64_MAX;
+    for (size_t i = 0; i < replicas->count; i++) {
+        const struct report *report = report_of(copy->moving, replicas->nodes[i]);
+        if (report != NULL && report->map_version > copy->ctx->view.map->version) {
+            return 0;
+        }
+        for (size_t k = 0; k < replicas->count && report != NULL; k++) {
+            const hlc_time time = vector_time(&report->applied, replicas->nodes[k]);
+            if (time < shared && !is_lost(copy->copies, replicas->nodes[k])) {
+                shared = time;
+            }
+        }
+    }
+    return shared;
+}
+
+static bool has_fetched_all(const struct copy *copy, const struct cluster_members *replicas)
+{
+    bool has = true;
+    for (size_t i = 0; i < replicas->count && has; i++) {
+        const node_id id = replicas->nodes[i];
+        has = id == copy->ctx->self || is_lost(copy->copies, id);
+        for (size_t k = 0; k < copy->asked_count; k++) {
+            has = has || copy->asked[k] == id;
+        }
+    }
+    return has;
+}
+
+/* Raises the floor without the stable time. The floor also covers lost origins, whose writes may
+ * have reached a replica outside their streams, so this copy first fetches every replica's state.
+ * The other replicas see the floor in its reports, and get it with a state transfer. */
+static void make_room(struct copy *copy, const struct cluster_shard *shard)
+{
+    if (!copy->moving->is_making_room) {
+        copy->moving->is_making_room = true;
+        transfer_stop(copy);
+        copy_fall_apart(copy);
+    } else if (has_fetched_all(copy, &shard->replicas) && have_drained(copy, shard)) {
+        parting_raise_floor(copy, shared_time(copy, &shard->replicas));
+    }
+}
+
+/* Before cluster version 3, a newcomer may stamp below a floor that exceeds the stable time. */
+static bool needs_room(const struct copy *copy, const struct cluster_shard *shard)
+{
+    return cluster_members_same(&shard->replicas, &shard->target) &&
+           node_has_version(copy->ctx, CLUSTER_VERSION_3) && !have_room(copy, shard);
+}
+
 /* ---- steps ---- */
 
 static void answered(struct map_change *change)
@@ -350,14 +424,20 @@ void moving_turn(struct copy *copy)
     }
     forget_lost_reports(copy);
     if (!copy->is_new) {
-        note(moving, copies->ctx->self, false, &copy->core.applied);
+        note(moving, &(struct report){copies->ctx->self, false, copies->ctx->view.map->version,
+                                      copy->core.applied});
     }
     if (moving->is_asking || copies->ctx->now_ms < moving->wait_until_ms ||
         !is_first_alive(copies, &shard->target)) {
         return;
     }
     moving->has_aim = moving->has_aim || find_aim(copy, shard);
-    if (moving->has_aim && is_reached(copy, shard)) {
+    if (!moving->has_aim || !is_reached(copy, shard)) {
+        return;
+    }
+    if (needs_room(copy, shard)) {
+        make_room(copy, shard);
+    } else {
         ask_for_placed(copy, shard);
     }
 }

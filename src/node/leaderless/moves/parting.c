@@ -1,4 +1,3 @@
-/* Forgets origins that have left: see copies.h. */
 #include "node/leaderless/moves/parting.h"
 
 #include "base/mark.h"
@@ -9,6 +8,11 @@
 #include "node/context/context.h"
 #include "node/leaderless/copies.h"
 #include "node/leaderless/private.h"
+
+/* The other entries of V are reserved for the holders. */
+#define DEPARTED_MAX (VECTOR_MAX - REPLICAS_MAX)
+
+_Static_assert(2 * CLUSTER_REPLICAS_MAX <= REPLICAS_MAX, "a target and its leavers are holders");
 
 /* Of those that have left, what the newest wrote last; 0 = there is none. */
 static hlc_time newest_left(const struct copy *copy, const struct holders *holders)
@@ -68,29 +72,60 @@ static bool all_agree(const struct copy *copy, const struct cluster_shard *shard
            copy->core.peer_count == 0;
 }
 
+/* Frees the entries that the floor has reached, except those of `holders` and the copy's own. */
 static void free_places(struct copy *copy, const struct holders *holders)
 {
-    for (size_t i = copy->core.applied.count; i > 0; i--) {
-        if (leaderless_is_spent(&copy->core, i - 1, holders)) {
+    struct leaderless *core = &copy->core;
+    for (size_t i = core->applied.count; i > 0; i--) {
+        if (leaderless_is_spent(core, i - 1, holders)) {
             Q_MARK(LEADERLESS_ORIGIN_FORGOTTEN);
-            heap_free(leaderless_drop_origin(&copy->core, i - 1));
+            heap_free(leaderless_drop_origin(core, i - 1));
         }
     }
 }
 
-void parting_recover(struct copy *copy)
+bool parting_has_room(const struct cluster_shard *shard, const struct vector *applied)
 {
-    struct leaderless *core = &copy->core;
-    if (core->applied.count < VECTOR_MAX) {
-        return;
+    size_t departed = shard->abandoned.count;
+    for (size_t i = 0; i < applied->count; i++) {
+        const origin_id origin = applied->entries[i].origin;
+        departed += !cluster_members_have(&shard->replicas, origin) &&
+                    !cluster_members_have(&shard->abandoned, origin);
     }
+    return departed <= DEPARTED_MAX;
+}
+
+void parting_raise_floor(struct copy *copy, hlc_time limit)
+{
     const struct holders holders = copy_holders(copy->copies, copy->group);
-    for (size_t i = 0; i < core->applied.count; i++) {
-        if (core->applied.entries[i].hlc <= core->applied.floor) {
-            origin_stream_trim(&core->origins[i].stream, core->applied.floor);
-        }
+    const struct vector to = {.floor = newest_left(copy, &holders)};
+    if (to.floor > copy->core.applied.floor && to.floor <= limit &&
+        copy->machine.meta.applied_index >= copy->parting.end) {
+        copy_log_jump(copy, &to);
+        copy->parting.end = copy->last;
     }
-    free_places(copy, &holders);
+}
+
+static bool fits(const struct vector *applied, const struct vector *coming)
+{
+    size_t count = applied->count;
+    for (size_t i = 0; i < coming->count; i++) {
+        count += vector_place(applied, coming->entries[i].origin) == applied->count;
+    }
+    return count <= VECTOR_MAX;
+}
+
+void parting_recover(struct copy *copy, const struct vector *coming)
+{
+    if (!fits(&copy->core.applied, coming)) {
+        const struct holders holders = copy_holders(copy->copies, copy->group);
+        leaderless_jump(&copy->core, &(struct vector){.floor = coming->floor});
+        free_places(copy, &holders);
+    }
+    if (!fits(&copy->core.applied, coming)) {
+        /* The present holders may have joined after this part of the log. */
+        free_places(copy, &(struct holders){0});
+    }
 }
 
 bool parting_is_due(const struct copy *copy)
@@ -103,18 +138,9 @@ void parting_turn(struct copy *copy)
 {
     const struct cluster_shard *shard = cluster_map_shard(copy->ctx->view.map, copy->group);
     const struct holders holders = copy_holders(copy->copies, copy->group);
-    const hlc_time newest = newest_left(copy, &holders);
-    struct parting *parting = &copy->parting;
-    if (newest == 0 || copy->is_new || copy->is_apart || cluster_shard_is_moving(shard) ||
-        copy->machine.meta.applied_index < parting->end) {
-        return;
-    }
-    parting->end = 0;
-    if (newest <= copy->core.applied.floor) {
-        free_places(copy, &holders);
-    } else if (newest <= copy->copies->stable.time && all_agree(copy, shard)) {
-        const struct vector all = {.floor = newest};
-        copy_log_jump(copy, &all);
-        parting->end = copy->last;
+    free_places(copy, &holders);
+    if (!copy->is_new && !copy->is_apart && !cluster_shard_is_moving(shard) &&
+        all_agree(copy, shard)) {
+        parting_raise_floor(copy, copy->copies->stable.time);
     }
 }
