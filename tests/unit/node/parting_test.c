@@ -72,4 +72,29 @@ TEST(a_log_may_tell_of_more_origins_than_there_is_room_for)
     loose_close();
 }
 
-TEST_MAIN(CASE(a_log_may_tell_of_more_origins_than_there_is_room_for))
+TEST(a_log_may_hold_state_transfers_of_more_origins_than_there_is_room_for)
+{
+    loose_open(1, 1, 1);
+    struct vector to = {.count = 1};
+    for (origin_id i = 0; i < VECTOR_MAX + 8; i++) {
+        wait_until_forgotten();
+        to.entries[0].origin = FIRST_ID + i;
+        while (!copies_stamp(loose_node(1)->copies, 0, &to.entries[0].hlc)) {
+            root_step(&world);
+        }
+        copies_saw(loose_node(1)->copies, to.entries[0].hlc);
+        copy_log_jump(copy_now(), &to);
+        while (copy_now()->machine.meta.applied_index < copy_now()->last) {
+            root_step(&world);
+        }
+    }
+    REQUIRE(copy_now()->first == 1 && copy_now()->core.applied.floor < to.entries[0].hlc);
+    const group_id group = loose_shard();
+    world_crash(&world, 1, 0);
+    root_start(&world, 1);
+    EXPECT(vector_covers(&groups_copy(loose_node(1)->groups, group)->core.applied, to.entries[0]));
+    loose_close();
+}
+
+TEST_MAIN(CASE(a_log_may_tell_of_more_origins_than_there_is_room_for),
+          CASE(a_log_may_hold_state_transfers_of_more_origins_than_there_is_room_for))
