@@ -2,6 +2,7 @@
 
 #include "base/err.h"
 #include "base/os/heap.h"
+#include "core/leaderless/vector.h"
 #include "sim/operator/keyspace_commands.h"
 #include "sim/operator/session.h"
 
@@ -11,6 +12,7 @@
 #define KEYSPACES_MAX 4
 #define SHARDS_MOST   4
 #define SETTLE_MS     6000
+#define CHURN_ONE_IN  8 /* Runs. */
 
 void session_wait(struct session *session, uint64_t ms)
 {
@@ -173,6 +175,64 @@ static void change_keyspace(struct session *session, node_id via)
     (void)command_send(session, via, &command);
 }
 
+/* ---- churn ---- */
+
+/* A leaderless shard; NULL when there is none, or some group would not survive a lost disk. */
+static const struct cluster_shard *find_churn_shard(const struct cluster_map *map)
+{
+    const struct cluster_shard *found = NULL;
+    for (size_t i = 0; i < map->shard_count; i++) {
+        if (map->shards[i].replicas.count < 3) {
+            return NULL;
+        }
+        found = cluster_shard_is_leaderless(map, &map->shards[i]) ? &map->shards[i] : found;
+    }
+    return map->root.replicas.count >= 3 ? found : NULL;
+}
+
+/* Every group is at rest without that node. */
+static bool is_replaced(const struct cluster_map *map, node_id old)
+{
+    bool is = true;
+    for (size_t i = 0; i <= map->shard_count && is; i++) {
+        const struct cluster_shard *shard = i < map->shard_count ? &map->shards[i] : &map->root;
+        is = !cluster_shard_is_moving(shard) && !cluster_members_have(&shard->replicas, old);
+    }
+    return is;
+}
+
+static bool await_replacement(struct session *session, node_id old)
+{
+    const struct cluster_map *map = session->fleet.map;
+    for (int i = 0; i < 5 * SETTLE_MS && !is_replaced(map, old); i++) {
+        session_wait(session, 1);
+    }
+    return is_replaced(map, old) && !session_is_over(session);
+}
+
+/* Replaces more replicas of a leaderless shard than a version vector has entries. Each loses its
+ * disk as soon as the one before is replaced, so the stable time cannot advance. */
+static void churn(struct session *session)
+{
+    struct fleet *fleet = &session->fleet;
+    for (size_t i = 0; i < VECTOR_MAX + 4; i++) {
+        const struct cluster_shard *shard = find_churn_shard(fleet->map);
+        if (shard == NULL) {
+            return;
+        }
+        const node_id old = shard->replicas.nodes[prng_below(&fleet->prng, shard->replicas.count)];
+        if (!failures_lose_disk(session, fleet_place_of(fleet, old))) {
+            return;
+        }
+        session_wait(session, 1000); /* For elections. */
+        probe_keys_write(session);
+        if (!command_invite(session, fleet_free_place(fleet), old) ||
+            !await_replacement(session, old)) {
+            return;
+        }
+    }
+}
+
 /* ---- a run ---- */
 
 static void issue_command(struct session *session)
@@ -257,6 +317,12 @@ struct operator_result operator_run(uint64_t seed, bool is_verbose, struct viola
             play_command(session);
             result.commands++;
         }
+        is_whole = runbook_repair(session);
+    }
+    /* Only a finalized cluster makes room in a full version vector. */
+    if (is_whole && fleet->map->cluster_version >= CLUSTER_VERSION_3 &&
+        prng_chance(&fleet->prng, 1, CHURN_ONE_IN)) {
+        churn(session);
         is_whole = runbook_repair(session);
     }
     if (is_whole) {

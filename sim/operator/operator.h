@@ -4,7 +4,7 @@
  * of both engines. Then come rounds of commands: add, replace, drain, undo, remove, create, alter,
  * drop, reshard, recover, and restarts on an empty disk. Most do not wait for the one before, some
  * follow a failure at once, and up to two more failures hit each. After each round the failures end
- * and the operator repairs the cluster.
+ * and the operator repairs the cluster. A few runs end with dozens of replacements in a row.
  *
  * It runs in a ward, because a whole run (sim/world/world.h) ties node numbers to machines.
  */
