@@ -54,11 +54,41 @@ static void count_moves(struct planner *planner,
     }
 }
 
+/* How many of `members` are in neither `a` nor `b`. */
+static size_t count_outside(const struct cluster_members *members,
+                            const struct cluster_members *a,
+                            const struct cluster_members *b)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < members->count; i++) {
+        count += !cluster_members_have(a, members->nodes[i]) &&
+                 !cluster_members_have(b, members->nodes[i]);
+    }
+    return count;
+}
+
+/* Whether the list of abandoned nodes has room for that target, be it reached or given up too. */
+static bool has_room_for(const struct cluster_shard *shard, const struct cluster_members *members)
+{
+    const struct cluster_members *replicas = &shard->replicas;
+    const size_t abandoned = count_outside(&shard->abandoned, replicas, members) +
+                             count_outside(&shard->target, replicas, members);
+    const size_t coming = count_outside(members, replicas, replicas);
+    const size_t leaving = count_outside(replicas, members, members);
+    return abandoned + (coming > leaving ? coming : leaving) <= CLUSTER_REPLICAS_MAX;
+}
+
 void planner_propose(struct planner *planner,
                      const struct cluster_shard *shard,
                      const struct cluster_members *members)
 {
     Q_CHECK(!planner_is_full(planner) && members->count > 0);
+    if (!has_room_for(shard, members)) {
+        if (cluster_members_same(&shard->target, &shard->replicas)) {
+            return;
+        }
+        members = &shard->replicas;
+    }
     planner->plan->targets[planner->plan->target_count++] =
         (struct planner_target){.group = shard->group,
                                 .made_for = shard->changed,

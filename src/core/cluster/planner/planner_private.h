@@ -41,7 +41,8 @@ bool planner_may_place(const struct planner *planner, const struct cluster_shard
 size_t planner_replication(const struct planner *planner, const struct cluster_keyspace *keyspace);
 /* That the shard is to have. */
 size_t planner_replicas(const struct planner *planner, const struct cluster_shard *shard);
-/* Proposes new members for a shard, and counts the moves. */
+/* Proposes new members for a shard, and counts the moves. A shard whose list of abandoned nodes has
+ * no room for them goes back to its replicas instead: that placement empties the list. */
 void planner_propose(struct planner *planner,
                      const struct cluster_shard *shard,
                      const struct cluster_members *members);

@@ -238,7 +238,8 @@ static bool find_aim(const struct copy *copy, const struct cluster_shard *shard)
 }
 
 /* A majority has it, and so has everybody without whom the step would be none: first those who are
- * new, then all. Whoever is left behind in the second would have nobody to hear the rest from. */
+ * new, then all. Whoever is left behind in the second would have nobody to hear the rest from. That
+ * does not matter to a dead node under removal, whose seat may wait long for a replacement. */
 static bool is_reached(const struct copy *copy, const struct cluster_shard *shard)
 {
     const struct moving *moving = copy->moving;
@@ -253,7 +254,8 @@ static bool is_reached(const struct copy *copy, const struct cluster_shard *shar
             continue;
         }
         const struct report *report = report_of(moving, id);
-        const bool must = is_first_step ? !cluster_members_have(&shard->replicas, id) : true;
+        const bool must = is_first_step ? !cluster_members_have(&shard->replicas, id)
+                                        : !is_lost(copy->copies, id);
         const bool has = report != NULL && vector_dominates(&report->applied, &moving->aim);
         if (must && !has) {
             return false;

@@ -292,6 +292,22 @@ TEST(moves_end_when_a_newcomer_dies_in_each_of_them)
     close_cluster();
 }
 
+/* More than the map can list as abandoned. They die while they are filled, or just after. */
+TEST(moves_end_after_many_newcomers_in_a_row_have_died_in_them)
+{
+    open_cluster(0);
+    for (size_t round = 0; round < 2; round++) {
+        for (int i = 0; i < 2 * CLUSTER_REPLICAS_MAX; i++) {
+            restart_empty(3);
+            wait_until(round == 0 ? is_newcomer_in_target : is_newcomer_a_replica);
+        }
+        replace(3);
+        write_round(3, round);
+    }
+    EXPECT(all_keep_rounds(2));
+    close_cluster();
+}
+
 /* As read repair delivers it: the replica has the write, and its vector does not say so. */
 static void repair_write_of_newcomer(node_id place, size_t round)
 {
@@ -361,6 +377,7 @@ TEST(the_floor_stays_below_the_stable_time_until_the_cluster_is_finalized)
 TEST_MAIN(CASE(moves_end_when_the_departed_origins_have_written),
           CASE(moves_end_when_the_departed_origins_have_only_sent_heartbeats),
           CASE(moves_end_when_a_newcomer_dies_in_each_of_them),
+          CASE(moves_end_after_many_newcomers_in_a_row_have_died_in_them),
           CASE(the_floor_does_not_hide_a_write_that_a_lost_origin_left_on_one_replica),
           CASE(a_restart_replays_a_log_with_more_origins_than_a_vector_holds),
           CASE(the_floor_stays_below_the_stable_time_until_the_cluster_is_finalized))
