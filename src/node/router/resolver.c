@@ -84,12 +84,18 @@ void resolver_note_committed(struct router *router, group_id group, hlc_time tim
     route->router->committed_time =
         time > route->router->committed_time ? time : route->router->committed_time;
     route->router->committed_at_ms = router->ctx->now_ms;
+    route->router->committed_map_version = router->ctx->view.map->version;
 }
 
 bool resolver_lacks_recent_commit(const struct router *router, group_id group)
 {
     const struct route *route = groups_route(router->groups, group);
-    return !route_knows_leader(route) &&
+    if (route_knows_leader(route)) {
+        return false;
+    }
+    /* The outcomes of a replica that a move has added begin at its snapshot. */
+    const struct cluster_shard *shard = cluster_map_shard(router->ctx->view.map, group);
+    return (shard != NULL && shard->changed > route->router->committed_map_version) ||
            router->ctx->now_ms >
                route->router->committed_at_ms + router->ctx->options.election_max_ms;
 }

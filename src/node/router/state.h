@@ -38,11 +38,12 @@ struct router_peer {
 
 /* The router's state of a shard, with or without a local replica. */
 struct router_shard {
-    struct list parked;       /* Requests that wait for a leader. */
-    struct list forwarded;    /* Requests sent to another node. */
-    raft_term leader_term;    /* The newest term in which a leader has said that it leads. */
-    hlc_time committed_time;  /* Of the newest entry that a leader has said is committed. */
-    uint64_t committed_at_ms; /* When a leader last said so. */
+    struct list parked;             /* Requests that wait for a leader. */
+    struct list forwarded;          /* Requests sent to another node. */
+    raft_term leader_term;          /* The newest term in which a leader has said that it leads. */
+    hlc_time committed_time;        /* Of the newest entry that a leader has said is committed. */
+    uint64_t committed_at_ms;       /* When a leader last said so. */
+    uint64_t committed_map_version; /* Of this node's map at that time. */
 };
 
 struct router_replica {
