@@ -1,6 +1,7 @@
 #include "server/storage_watch.h"
 
 #include "base/os/clock.h"
+#include "base/os/log.h"
 #include "node/raft/disk_space.h"
 #include "server/server_private.h"
 
@@ -118,6 +119,10 @@ void storage_watch_reclaim(struct server *server)
     const bool needs_space = status.level != DISK_OK || status.is_over_quota;
     const bool is_eager = needs_space || status.is_idle;
     table_poll(server->table);
+    const char *filter_error = rocks_take_filter_error(server->rocks);
+    if (filter_error != NULL) {
+        log_event(LOG_WARN, "key_filter_failed", "reason=\"%s\"", filter_error);
+    }
     const struct table_stats table = table_stats(server->table);
     const uint64_t now_ms = clock_monotonic_ms();
     if (is_eager && table.freed >= (needs_space ? 1 : FREED_MIN) && status.usage.free > 0 &&

@@ -677,3 +677,8 @@ void rocks_note_work(struct engine *engine, uint64_t reads, uint64_t written)
 {
     rocks_loader_note_work(rocks_of(engine)->loader, reads, written);
 }
+
+const char *rocks_take_filter_error(struct engine *engine)
+{
+    return rocks_filter_take_error(rocks_of(engine)->filter);
+}

@@ -7,6 +7,7 @@
 #include "base/prefetch.h"
 
 #include <pthread.h>
+#include <stdio.h>
 
 /* A key sets so many bits, all in one word. */
 #define BITS_PER_KEY 4
@@ -25,6 +26,8 @@
 /* An iterator keeps files from being deleted, so the scan takes a new one after so many bytes. */
 #define PART_SIZE ((size_t)4 * 1024 * 1024)
 
+#define ERROR_SIZE 256
+
 struct rocks_filter {
     rocksdb_t *db;               /* Borrowed. */
     struct rocks_loader *loader; /* Borrowed. */
@@ -40,6 +43,8 @@ struct rocks_filter {
     /* A rebuild increments it after clearing, and a writer before setting bits. So either the scan
      * sees the write, or the bits are set after they were cleared. */
     atomic_uint barrier;
+    char error[ERROR_SIZE]; /* Why the last scan failed, or empty. The rebuild's while it runs. */
+    bool is_error_taken;
 };
 
 static _Atomic uint64_t *word_of(const struct rocks_filter *filter, uint64_t hash)
@@ -98,7 +103,8 @@ static enum scan_state scan_part(struct rocks_filter *filter, struct buf *from)
     char *error = NULL;
     rocksdb_iter_get_error(iterator, &error);
     state = error != NULL ? SCAN_FAILED : state;
-    rocksdb_free(error); /* A read of those keys will report it. */
+    (void)snprintf(filter->error, sizeof filter->error, "%s", error != NULL ? error : "");
+    rocksdb_free(error);
     rocksdb_iter_destroy(iterator);
     rocksdb_readoptions_destroy(read);
     return state;
@@ -147,6 +153,7 @@ static void start_rebuild(struct rocks_filter *filter)
 {
     join(filter);
     filter->absent_count = 0;
+    filter->is_error_taken &= filter->error[0] != '\0';
     atomic_store(&filter->is_usable, false);
     atomic_store(&filter->is_stale, false);
     atomic_store(&filter->is_building, true);
@@ -228,4 +235,13 @@ void rocks_filter_note_absent(struct rocks_filter *filter)
         is_worth_rebuilding(filter)) {
         start_rebuild(filter);
     }
+}
+
+const char *rocks_filter_take_error(struct rocks_filter *filter)
+{
+    if (atomic_load(&filter->is_building) || filter->error[0] == '\0' || filter->is_error_taken) {
+        return NULL;
+    }
+    filter->is_error_taken = true;
+    return filter->error;
 }

@@ -22,6 +22,9 @@ struct rocks_usage {
     bool is_compacting;
 };
 struct rocks_usage rocks_usage(struct engine *engine);
+/* RocksDB's error if the scan that rebuilds the key filter has failed, else NULL. Returns it once
+ * until a scan has succeeded. Borrowed until the next read. */
+const char *rocks_take_filter_error(struct engine *engine);
 /* Approximate bytes that the keys [from, to) take in files. */
 uint64_t rocks_size_of(struct engine *engine, struct bytes from, struct bytes to);
 

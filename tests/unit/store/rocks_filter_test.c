@@ -4,7 +4,11 @@
 #include "harness/temporary_directory.h"
 #include "harness/test.h"
 #include "server/flush_thread.h"
+#include "store/rocks_space.h"
 #include "store/table.h"
+
+#include <glob.h>
+#include <stdio.h>
 
 #define KEYS       UINT64_C(10000)
 #define VALUE_SIZE 1000                /* So that a scan has several parts. */
@@ -142,7 +146,42 @@ TEST(the_database_can_be_closed_during_a_rebuild)
     bench_close(&bench);
 }
 
-TEST_MAIN(CASE(absent_keys_seldom_reach_a_new_database_or_take_memory),
+/* Damages a data block, which lookups of absent keys need not read. */
+static void damage_first_block(const struct bench *bench)
+{
+    char pattern[sizeof bench->directory.path + 8];
+    (void)snprintf(pattern, sizeof pattern, "%s/*.sst", bench->directory.path);
+    glob_t found;
+    REQUIRE(glob(pattern, 0, NULL, &found) == 0 && found.gl_pathc == 1);
+    FILE *file = fopen(found.gl_pathv[0], "r+e");
+    REQUIRE(file != NULL && fputs("damage", file) >= 0 && fclose(file) == 0);
+    globfree(&found);
+}
+
+TEST(a_failed_scan_is_reported_once_and_leaves_the_filter_unused)
+{
+    struct bench bench;
+    bench_open(&bench);
+    close_engines(&bench);
+    damage_first_block(&bench);
+    open_engines(&bench);
+    const uint64_t until_ms = clock_monotonic_ms() + LIMIT_MS;
+    const char *error = rocks_take_filter_error(bench.rocks);
+    for (; error == NULL; error = rocks_take_filter_error(bench.rocks)) {
+        REQUIRE(clock_monotonic_ms() < until_ms);
+        look_up_absent(bench.rocks, ABSENT + 0xff, 1);
+    }
+    EXPECT(strstr(error, "Corruption") != NULL);
+    for (size_t i = 0; i < KEYS; i++) {
+        look_up_absent(bench.rocks, ABSENT + 0xff, 1);
+        EXPECT(rocks_take_filter_error(bench.rocks) == NULL);
+    }
+    EXPECT(count_passing(&bench, 0, KEYS) == KEYS);
+    bench_close(&bench);
+}
+
+TEST_MAIN(CASE(a_failed_scan_is_reported_once_and_leaves_the_filter_unused),
+          CASE(absent_keys_seldom_reach_a_new_database_or_take_memory),
           CASE(after_a_restart_it_is_rebuilt_and_has_the_keys_that_were_flushed_meanwhile),
           CASE(deleted_keys_that_are_looked_up_often_are_forgotten),
           CASE(the_database_can_be_closed_during_a_rebuild))
