@@ -28,6 +28,13 @@
 #define PREFETCH_AHEAD 4
 #define PREFETCH_SIZE  256
 
+/* Trying to compress takes a third of a flush. After a file that did not shrink by this part, the
+ * next few are written uncompressed. Compactions always compress. */
+#define SAVED_PART  8
+#define PLAIN_FILES 7
+/* The size of a smaller file says little about its rows. */
+#define JUDGED_SIZE_MIN ((uint64_t)1024 * 1024)
+
 /* Compactions are behind when so many files wait in level 0 (they begin at 4), or so many bytes. */
 #define BEHIND_FILES 7
 #define BEHIND_SIZE  ((uint64_t)1 << 30)
@@ -48,6 +55,8 @@ struct pacer {
 
 struct rocks_loader {
     const rocksdb_options_t *options;
+    rocksdb_options_t *plain_options;   /* Owned: the same without compression. */
+    unsigned plain_left;                /* Files that are still to be written with those. */
     rocksdb_compactionfilter_t *filter; /* Owned. */
     const atomic_bool *is_urgent;       /* Of a flush. */
     struct pacer loading;
@@ -152,13 +161,27 @@ static void prefetch(const struct engine_operation *operation)
     prefetch_memory(value.data, value.size < PREFETCH_SIZE ? value.size : PREFETCH_SIZE);
 }
 
-static uint64_t flush_within(const struct engine_operation *operations, size_t count)
+static uint64_t size_of(const struct engine_operation *operations, size_t count)
 {
     uint64_t size = 0;
     for (size_t i = 0; i < count; i++) {
         size += operations[i].key.size + operations[i].value.size;
     }
-    return size / 4 * 3 < FLUSH_WITHIN_SIZE ? size / 4 * 3 : FLUSH_WITHIN_SIZE;
+    return size;
+}
+
+/* Decides on the compression of the next file, after one with `size` bytes of keys and values. */
+static void choose_compression(struct rocks_loader *loader,
+                               rocksdb_sstfilewriter_t *file,
+                               uint64_t size)
+{
+    uint64_t file_size = 0;
+    rocksdb_sstfilewriter_file_size(file, &file_size);
+    if (loader->plain_left > 0) {
+        loader->plain_left--;
+    } else if (size >= JUDGED_SIZE_MIN && file_size > size - size / SAVED_PART) {
+        loader->plain_left = PLAIN_FILES;
+    }
 }
 
 /* Within one file a range deletion leaves the keys alone, as if it came first. */
@@ -167,10 +190,12 @@ static char *write_file(struct rocks_loader *loader,
                         size_t count)
 {
     rocksdb_envoptions_t *env = rocksdb_envoptions_create();
-    rocksdb_sstfilewriter_t *file = rocksdb_sstfilewriter_create(env, loader->options);
+    rocksdb_sstfilewriter_t *file = rocksdb_sstfilewriter_create(
+        env, loader->plain_left > 0 ? loader->plain_options : loader->options);
     char *error = NULL;
     const uint64_t written = atomic_load(&loader->written);
-    const uint64_t within = flush_within(operations, count);
+    const uint64_t size = size_of(operations, count);
+    const uint64_t within = size / 4 * 3 < FLUSH_WITHIN_SIZE ? size / 4 * 3 : FLUSH_WITHIN_SIZE;
     rocksdb_sstfilewriter_open(file, loader->path, &error);
     for (size_t i = 0; i < count && error == NULL; i++) {
         const struct engine_operation *o = &operations[i];
@@ -196,6 +221,7 @@ static char *write_file(struct rocks_loader *loader,
     }
     if (error == NULL) {
         rocksdb_sstfilewriter_finish(file, &error);
+        choose_compression(loader, file, size);
     }
     rocksdb_sstfilewriter_destroy(file);
     rocksdb_envoptions_destroy(env);
@@ -274,6 +300,8 @@ struct rocks_loader *rocks_loader_new(const char *directory,
     struct rocks_loader *loader = heap_alloc(sizeof *loader + path_size);
     (void)snprintf(loader->path, path_size, "%s" FILE_NAME, directory);
     loader->options = options;
+    loader->plain_options = rocksdb_options_create_copy(options);
+    rocksdb_options_set_compression(loader->plain_options, rocksdb_no_compression);
     loader->is_urgent = is_urgent;
     loader->filter =
         rocksdb_compactionfilter_create(loader, filter_gone, pace_compaction, filter_name);
@@ -285,6 +313,7 @@ void rocks_loader_free(struct rocks_loader *loader)
 {
     if (loader != NULL) {
         rocksdb_compactionfilter_destroy(loader->filter);
+        rocksdb_options_destroy(loader->plain_options);
         heap_free(loader);
     }
 }

@@ -160,7 +160,46 @@ TEST(ranges_of_dead_bytes_stay_disjoint_and_keep_their_sum)
     dead_bytes_deinit(&dead);
 }
 
-TEST_MAIN(CASE(deleted_rows_are_garbage_also_after_a_restart),
+/* Flushes 2 * ALL bytes of zeros. Returns how much the files have grown. */
+static uint64_t flush_zeros(struct bench *bench, uint8_t shard)
+{
+    static const uint8_t zeros[2 * VALUE_SIZE];
+    const uint64_t before = rocks_usage(bench->rocks).size;
+    for (uint8_t row = 0; row < ROWS; row++) {
+        const uint8_t key[] = {0, 0, 0, shard, 1, row};
+        const struct engine_operation operation = {ENGINE_PUT, bytes_of(key, sizeof key),
+                                                   bytes_of(zeros, sizeof zeros)};
+        REQUIRE(bench->table->ops->write(bench->table, &operation, 1) == Q_OK);
+    }
+    flush(bench);
+    return rocks_usage(bench->rocks).size - before;
+}
+
+TEST(seven_flushes_skip_compression_after_one_that_did_not_shrink)
+{
+    struct bench bench;
+    temporary_directory_make(&bench.directory);
+    open_engines(&bench);
+    /* Short of space, RocksDB starts no compaction, which would compress the files. */
+    rocks_reclaim(bench.rocks, (struct reclaim_order){.free = AMPLE / 2, .need = AMPLE});
+    uint8_t shard = 1;
+    write_rows(&bench, shard++, ENGINE_PUT, 8); /* Too small a file to judge by. */
+    flush(&bench);
+    EXPECT(flush_zeros(&bench, shard++) < ALL / 10);
+    EXPECT(flush_zeros(&bench, shard++) < ALL / 10);
+    write_rows(&bench, shard++, ENGINE_PUT, VALUE_SIZE);
+    write_rows(&bench, shard++, ENGINE_PUT, VALUE_SIZE);
+    flush(&bench);
+    for (int i = 0; i < 7; i++) {
+        EXPECT(is_about(flush_zeros(&bench, shard++), 2 * ALL));
+    }
+    EXPECT(flush_zeros(&bench, shard) < ALL / 10);
+    close_engines(&bench);
+    temporary_directory_remove(&bench.directory);
+}
+
+TEST_MAIN(CASE(seven_flushes_skip_compression_after_one_that_did_not_shrink),
+          CASE(deleted_rows_are_garbage_also_after_a_restart),
           CASE(a_deleted_range_is_garbage),
           CASE(values_that_became_small_are_garbage_and_only_what_stays_needs_room),
           CASE(ranges_of_dead_bytes_stay_disjoint_and_keep_their_sum))
