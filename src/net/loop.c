@@ -4,6 +4,7 @@
 #include "base/os/clock.h"
 #include "base/os/heap.h"
 
+#include <sched.h>
 #include <stdbool.h>
 
 struct loop {
@@ -15,6 +16,7 @@ struct loop {
     struct loop_owner owner;
     struct list marked[LOOP_QUEUE_COUNT];
     uint64_t armed_for_ms; /* What `deadline` is set to; LOOP_NO_DEADLINE: stopped. */
+    bool yields;           /* After the output of this turn. */
 };
 
 /* The prepare hook that follows every timer does the work; a timer only ends the sleep. */
@@ -78,6 +80,10 @@ static void end_turn(uv_prepare_t *prepare)
         if (!list_is_empty(&loop->marked[queue])) {
             loop_again(loop);
         }
+    }
+    if (loop->yields) {
+        loop->yields = false;
+        (void)sched_yield(); /* It cannot fail on Linux. */
     }
     arm(loop);
 }
@@ -163,4 +169,9 @@ void loop_unmark(struct loop_work *work)
 void loop_again(struct loop *loop)
 {
     (void)uv_idle_start(&loop->again, stop_idling);
+}
+
+void loop_yield(struct loop *loop)
+{
+    loop->yields = true;
 }

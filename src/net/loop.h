@@ -63,5 +63,7 @@ void loop_flush(struct loop *loop, enum loop_queue queue);
 void loop_unmark(struct loop_work *work);
 /* A flush made new work for `turn`: do not sleep before the next one. */
 void loop_again(struct loop *loop);
+/* Once this turn's output is written, threads that wait for this core run before the next poll. */
+void loop_yield(struct loop *loop);
 
 #endif

@@ -31,6 +31,7 @@
 #include "node/raft/fence.h"
 #include "node/raft/gathering.h"
 #include "node/raft/groups.h"
+#include "node/raft/linger.h"
 #include "node/raft/liveness.h"
 #include "node/raft/maintenance.h"
 #include "node/raft/replica.h"
@@ -111,9 +112,10 @@ static uint64_t earlier(uint64_t a_ms, uint64_t b_ms)
     return a_ms < b_ms ? a_ms : b_ms;
 }
 
-static void start_log(struct node_context *ctx)
+static void start_log(struct node *node)
 {
-    if (ctx->failure == Q_OK && wal_job_begin(ctx->wal)) {
+    struct node_context *ctx = node->ctx;
+    if (ctx->failure == Q_OK && !gathering_holds_log(node->groups) && wal_job_begin(ctx->wal)) {
         const uint64_t size = wal_appended(ctx->wal) - wal_durable(ctx->wal);
         if (size >= LOG_WRITE_LARGE) {
             ctx->log_due_ms = ctx->now_ms + size / LOG_BYTES_PER_MS_MIN;
@@ -129,7 +131,7 @@ static void give_head_start(struct node *node)
     schedule_collect_output(node->groups);
     if (node->ctx->failure == Q_OK) {
         raft_batches_send(node->groups);
-        start_log(node->ctx);
+        start_log(node);
         node->ctx->env->flush(node->ctx->env->context);
     }
 }
@@ -142,6 +144,16 @@ static uint64_t proposal_deadline(struct router *router, struct replica *replica
     return earlier(expiring_ms, maintenance_ms);
 }
 
+/* Whether a replica is touched. Once all have had their turn, the entries that they proposed
+ * meanwhile may be due, which touches their leaders again. */
+static bool find_work(struct node *node)
+{
+    if (!schedule_has_work(node->groups) && !epoch_fence_holds_raft(node->control)) {
+        linger_release(node->groups);
+    }
+    return schedule_has_work(node->groups);
+}
+
 /* Carries out the effects of the touched replicas, in the order in which they were touched. Those
  * left when the time is up go first in the next turn. */
 static void collect(struct node *node)
@@ -150,7 +162,7 @@ static void collect(struct node *node)
     while (schedule_has_work(node->groups) && epoch_fence_holds_raft(node->control)) {
         (void)schedule_take(node->groups); /* All are touched again when the hold ends. */
     }
-    while (in_time && node->ctx->failure == Q_OK && schedule_has_work(node->groups)) {
+    while (in_time && node->ctx->failure == Q_OK && find_work(node)) {
         struct replica *replica = schedule_take(node->groups);
         replica_tick(replica);
         expiring_turn(node->router, replica);
@@ -171,7 +183,9 @@ static void run_turn(struct node *node)
 {
     node->ctx->now_ms = node->ctx->env->monotonic_ms(node->ctx->env->context);
     requests_begin_turn(node->router);
+    linger_note_touched(node->groups);
     gathering_turn(node->groups);
+    linger_release(node->groups);
     if (schedule_has_work(node->groups) && !epoch_fence_holds_raft(node->control)) {
         give_head_start(node);
     }
@@ -196,7 +210,7 @@ static void run_turn(struct node *node)
     if (node->ctx->failure == Q_OK) {
         compaction_tick(node->control);
     }
-    start_log(node->ctx);
+    start_log(node);
 }
 
 void node_turn(struct node *node)
@@ -222,6 +236,7 @@ uint64_t node_next_deadline(const struct node *node)
     REQUEST_TASKS(NOTE_DEADLINE)
     if (node->ctx->booted) {
         MEMBER_TASKS(NOTE_DEADLINE)
+        at_ms = earlier(at_ms, linger_deadline(node->groups));
         at_ms = earlier(at_ms, gathering_deadline(node->groups));
         at_ms = earlier(at_ms, compaction_deadline(node->control));
     }

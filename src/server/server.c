@@ -16,6 +16,7 @@
 #include "node/context/apply_timer.h"
 #include "node/control/membership/claims.h"
 #include "node/control/membership/joining.h"
+#include "node/raft/gathering.h"
 #include "server/allocator.h"
 #include "server/config/cell_config.h"
 #include "server/console_files.h"
@@ -108,6 +109,9 @@ static void turn(void *context)
     server_begin_turn(server);
     node_turn(server->node);
     front_turn(&server->front);
+    if (gathering_is_on(server->node->groups)) {
+        loop_yield(server->loop); /* The clients and peers that it polls for may share its core. */
+    }
     server_follow_idle_timeout(server);
     const struct table_stats table = table_stats(server->table);
     rocks_note_work(server->rocks, table.hits + table.misses, table.written);

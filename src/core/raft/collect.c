@@ -5,9 +5,6 @@
 #include "core/raft/raft_private.h"
 #include "core/raft/shortcuts.h"
 
-/* Times linger_ms that a spare follower waits at most. */
-#define SPARE_LINGERS 4
-
 struct collector {
     struct raft_effect *effects;
     size_t max;
@@ -47,8 +44,8 @@ static bool save_lingers(const struct raft *raft)
     for (size_t i = 0; i < raft->progress_count && lingers; i++) {
         const struct raft_progress *progress = &raft->progress[i];
         lingers =
-            progress->id == raft->config.self || (progress->next_index <= raft->saving_index + 1 &&
-                                                  raft_append_lingers_until(raft, progress) != 0);
+            progress->id == raft->config.self ||
+            (progress->next_index <= raft->saving_index + 1 && raft_append_lingers(raft, progress));
     }
     return lingers;
 }
@@ -159,76 +156,20 @@ static bool has_news(const struct raft *raft, const struct raft_progress *progre
     return sent < raft->log.last_index || progress->append_wanted || progress->commit_sent < commit;
 }
 
-/* When a follower's wait began. That of a spare one begins anew with each commit that did without
- * it, so it is called upon as soon as commits stall. */
-static uint64_t waits_since_ms(const struct raft *raft, const struct raft_progress *progress)
+/* A leader that is about to leave its group has no later chance to send. */
+bool raft_append_lingers(const struct raft *raft, const struct raft_progress *progress)
 {
-    const uint64_t sent_ms = progress->entries_sent_at_ms;
-    const uint64_t latest_ms = sent_ms + (uint64_t)(SPARE_LINGERS - 1) * raft->config.linger_ms;
-    if (!progress->is_spare || raft->committed_at_ms < sent_ms) {
-        return sent_ms;
-    }
-    return raft->committed_at_ms < latest_ms ? raft->committed_at_ms : latest_ms;
-}
-
-/* Nagle's rule: only entries that an idle follower is needed for leave at once. One that owes an
- * acknowledgement is syncing, and could not begin with more; a spare one holds up no commit, and is
- * needed again as soon as it is faster than another; a commit index alone is likely to find entries
- * to go with. A leader that is about to leave its group has no later chance. */
-uint64_t raft_append_lingers_until(const struct raft *raft, const struct raft_progress *progress)
-{
-    const bool is_urgent = progress->next_index <= raft->log.last_index &&
-                           progress->inflight_count == 0 && !progress->is_spare;
-    const uint64_t until_ms = waits_since_ms(raft, progress) + raft->config.linger_ms;
-    const bool waits = progress->may_linger && raft->now_ms < until_ms && !is_urgent;
-    const bool lingers = (waits || progress->is_held) && progress->state == RAFT_REPLICATE &&
-                         has_news(raft, progress) &&
-                         raft_configuration_has_voter(&raft->configuration, raft->config.self);
-    return !lingers ? 0 : waits ? until_ms : raft->now_ms + 1;
-}
-
-bool raft_hold_appends(struct raft *raft)
-{
-    bool is_new = false;
-    for (size_t i = 0; raft->role == RAFT_LEADER && i < raft->progress_count; i++) {
-        struct raft_progress *progress = &raft->progress[i];
-        if (progress->id != raft->config.self && !progress->is_held) {
-            progress->is_held = true;
-            is_new = true;
-        }
-    }
-    return is_new;
-}
-
-void raft_release_appends(struct raft *raft)
-{
-    for (size_t i = 0; i < raft->progress_count; i++) {
-        raft->progress[i].is_held = false;
-    }
+    return raft->config.linger_ms > 0 && raft->role == RAFT_LEADER &&
+           progress->id != raft->config.self && progress->state == RAFT_REPLICATE &&
+           !progress->is_released && has_news(raft, progress) &&
+           raft_configuration_has_voter(&raft->configuration, raft->config.self);
 }
 
 void raft_stop_lingering(struct raft *raft, node_id follower)
 {
     struct raft_progress *progress = raft_progress_mutable(raft, follower);
     if (progress != NULL) {
-        progress->may_linger = false;
-    }
-}
-
-/* Company is expected when entries come in close succession: a lone write is known everywhere at
- * once. The rest of what did not fit into one message has company enough. */
-static void plan_lingering(const struct raft *raft,
-                           struct raft_progress *progress,
-                           const struct raft_effect *append)
-{
-    const uint64_t linger_ms = raft->config.linger_ms;
-    const bool has_entries = append->message.entry_count > 0;
-    const bool is_busy =
-        has_entries && raft->now_ms < waits_since_ms(raft, progress) + 2 * linger_ms;
-    const bool is_cut = append->last < raft->log.last_index;
-    progress->may_linger = is_busy && !is_cut;
-    if (has_entries) {
-        progress->entries_sent_at_ms = raft->now_ms;
+        progress->is_released = true;
     }
 }
 
@@ -241,7 +182,7 @@ static bool append_is_due(const struct raft *raft, const struct raft_progress *p
             Q_MARK(RAFT_WINDOW_FULL);
             return false;
         }
-        return has_news(raft, progress) && raft_append_lingers_until(raft, progress) == 0;
+        return has_news(raft, progress) && !raft_append_lingers(raft, progress);
     case RAFT_SNAPSHOT: return false;
     }
     return false;
@@ -295,7 +236,7 @@ static void collect_append(struct raft *raft, struct raft_progress *progress, st
     effect->first = prev_index + 1;
     effect->last = last;
     progress->append_wanted = false;
-    plan_lingering(raft, progress, effect);
+    progress->is_released = last < raft->log.last_index; /* The rest follows at once. */
     progress->commit_sent = raft->commit_index < last ? raft->commit_index : last;
     if (progress->state == RAFT_PROBE) {
         progress->probe_sent = true;

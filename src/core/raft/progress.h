@@ -47,20 +47,18 @@ struct raft_progress {
     raft_index session;
     raft_index match_index;
     raft_index next_index;
-    raft_index snapshot_index;   /* In RAFT_SNAPSHOT: index of the snapshot being sent. */
-    raft_index commit_sent;      /* Largest commit index told to it by an append. */
-    uint64_t read_acked;         /* Largest ReadIndex context it confirmed in this term. */
-    uint64_t heard_at_ms;        /* Last message from it; 0 = never. For status. */
-    uint64_t entries_sent_at_ms; /* Last append that had any. */
+    raft_index snapshot_index; /* In RAFT_SNAPSHOT: index of the snapshot being sent. */
+    raft_index commit_sent;    /* Largest commit index told to it by an append. */
+    uint64_t read_acked;       /* Largest ReadIndex context it confirmed in this term. */
+    uint64_t heard_at_ms;      /* Last message from it; 0 = never. For status. */
     struct raft_flight flights[RAFT_WINDOW_RECORDS]; /* A ring, oldest first. */
     uint32_t inflight_bytes;
     uint16_t inflight_count; /* Messages. */
     uint8_t flight_first;
     uint8_t flight_count;
     bool probe_sent;
-    bool may_linger : 1;    /* The next append: raft_append_lingers_until. */
+    bool is_released : 1;   /* The next append does not linger. */
     bool is_spare : 1;      /* What it acknowledged last had been committed without it. */
-    bool is_held : 1;       /* By raft_hold_appends. */
     bool is_read_spare : 1; /* The last ReadIndex round was confirmed without it. */
     bool recently_active;   /* Heard since the last CheckQuorum. */
     bool heartbeat_due;     /* Collect sends it a heartbeat. */

@@ -231,12 +231,6 @@ uint64_t raft_next_deadline(const struct raft *raft)
     if (raft->transfer_target != NODE_NONE && raft->transfer_deadline_ms < next) {
         next = raft->transfer_deadline_ms;
     }
-    for (size_t i = 0; i < raft->progress_count; i++) {
-        const uint64_t until_ms = raft_append_lingers_until(raft, &raft->progress[i]);
-        if (until_ms != 0 && until_ms < next) {
-            next = until_ms;
-        }
-    }
     if (raft->lease.wait_until_ms != 0 && raft->lease.wait_until_ms < next) {
         next = raft->lease.wait_until_ms;
     }

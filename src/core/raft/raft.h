@@ -52,7 +52,7 @@ struct raft_config {
     uint32_t heartbeat_ms;    /* Default 50. */
     uint32_t election_min_ms; /* Timeout drawn from [min, max]; defaults 300 and 600. */
     uint32_t election_max_ms;
-    uint32_t linger_ms;           /* Wait of an append for company (collect.c); 0 = none. */
+    uint32_t linger_ms;           /* Not 0: appends linger (shortcuts.h), read rounds narrow. */
     size_t append_bytes_max;      /* Per message, or one entry. */
     struct raft_window window;    /* Of each follower. */
     size_t uncommitted_bytes_max; /* Proposals beyond are refused; always room for one. */

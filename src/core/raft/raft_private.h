@@ -51,11 +51,6 @@ void raft_answered_early_pre_vote(struct raft *raft,
                                   const struct raft_message *request,
                                   bool granted);
 
-/* ---- collect.c ---- */
-
-/* Until when an append for the follower waits at most; 0: none does. */
-uint64_t raft_append_lingers_until(const struct raft *raft, const struct raft_progress *progress);
-
 /* ---- replication.c ---- */
 
 void raft_become_probe(struct raft *raft, struct raft_progress *progress);

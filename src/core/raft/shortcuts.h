@@ -4,12 +4,10 @@
 
 #include "core/raft/raft.h"
 
-/* More proposals are expected: appends to replicating followers, and with them the leader's save,
- * linger until raft_release_appends. False: it does not lead, has no follower, or holds already. */
-bool raft_hold_appends(struct raft *raft);
-void raft_release_appends(struct raft *raft);
-
-/* That follower waits for its entries and the commit index: the next append does not linger. */
+/* With linger_ms, an append to a replicating follower waits until the caller releases it, and the
+ * leader's save waits for the first such append. True if one waits for this member. */
+bool raft_append_lingers(const struct raft *raft, const struct raft_progress *progress);
+/* Releases the next append to that follower, with all entries that there are then. */
 void raft_stop_lingering(struct raft *raft, node_id follower);
 
 /* The follower was in `term` after a read had arrived there, which is all that its answer to a

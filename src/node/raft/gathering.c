@@ -1,99 +1,83 @@
 #include "node/raft/gathering.h"
 
-#include "core/raft/shortcuts.h"
 #include "node/context/context.h"
 #include "node/raft/private.h"
 #include "node/raft/replica.h"
 
-/* Fewer clients than this gain nothing by it. */
-#define ANSWERED_MIN 4
+/* A lone client has nobody to wait for. */
+#define ANSWERED_MIN 2
 /* A larger batch is worth its syncs, and the disk should work while it is applied. */
 #define ENTRIES_MAX 128
 #define BYTES_MAX   ((size_t)64 * 1024)
 #define TURNS_MAX   8
 
-static struct replica *dirty_at(struct list *link)
-{
-    return LIST_ITEM(link, struct replica, dirty_link);
-}
-
-/* The touched leaders apply a small batch in this turn. */
+/* Whether the writes that were just answered, and the entries that the touched leaders
+ * apply in this turn, are a small batch. Shards without followers do not count. */
 static bool answers_small_batch(const struct groups *groups)
 {
     const struct list *dirty = &groups->dirty;
-    size_t entries = 0;
+    size_t entries = groups->gathering.answered_count;
     size_t bytes = 0;
     for (struct list *link = dirty->next; link != dirty; link = link->next) {
-        const struct raft *raft = &dirty_at(link)->raft;
+        const struct raft *raft = &LIST_ITEM(link, struct replica, dirty_link)->raft;
+        const bool replicates = raft->role == RAFT_LEADER && raft->progress_count > 1;
         const raft_index last =
             raft->commit_index < raft->stable_index ? raft->commit_index : raft->stable_index;
-        for (raft_index i = raft->applying_index + 1; raft->role == RAFT_LEADER && i <= last; i++) {
+        for (raft_index i = raft->applying_index + 1; replicates && i <= last; i++) {
             bytes += raft_log_at(&raft->log, i)->payload.size;
             if (++entries > ENTRIES_MAX || bytes > BYTES_MAX) {
                 return false;
             }
         }
     }
-    return entries >= ANSWERED_MIN;
+    return entries >= ANSWERED_MIN && entries <= ENTRIES_MAX;
 }
 
-static void hold_touched_leaders(struct groups *groups)
+void gathering_note_write(struct groups *groups)
 {
-    struct gathering *gathering = &groups->gathering;
-    struct list *dirty = &groups->dirty;
-    for (struct list *link = dirty->next;
-         link != dirty && gathering->held_count < GATHERING_GROUPS_MAX; link = link->next) {
-        if (raft_hold_appends(&dirty_at(link)->raft)) {
-            gathering->held[gathering->held_count++] = dirty_at(link)->group;
-        }
-    }
+    groups->gathering.write_count++;
 }
 
-static uint64_t count_waiting(const struct groups *groups)
+void gathering_note_answer(struct groups *groups)
 {
-    const struct gathering *gathering = &groups->gathering;
-    uint64_t count = 0;
-    for (size_t i = 0; i < gathering->held_count; i++) {
-        const struct replica *replica = groups_replica(groups, gathering->held[i]);
-        count += replica != NULL ? replica->raft.log.last_index - replica->raft.saving_index : 0;
-    }
-    return count;
-}
-
-static void release(struct groups *groups)
-{
-    struct gathering *gathering = &groups->gathering;
-    while (gathering->held_count > 0) {
-        struct replica *replica = groups_replica(groups, gathering->held[--gathering->held_count]);
-        if (replica != NULL) {
-            raft_release_appends(&replica->raft);
-            replica_touch(replica);
-        }
-    }
+    groups->gathering.answered_count++;
 }
 
 void gathering_turn(struct groups *groups)
 {
     struct gathering *gathering = &groups->gathering;
-    const bool begins = gathering->held_count == 0;
-    if (begins && (groups->ctx->options.linger_ms == 0 || !answers_small_batch(groups))) {
-        return;
-    }
-    hold_touched_leaders(groups);
-    const uint64_t waiting = count_waiting(groups);
+    const struct node_context *ctx = groups->ctx;
+    const bool begins =
+        !gathering->is_on && ctx->options.linger_ms > 0 && answers_small_batch(groups);
     if (begins) {
-        gathering->began_ms = groups->ctx->now_ms;
+        gathering->began_ms = ctx->now_ms;
         gathering->turns = 0;
     }
-    if ((!begins && waiting <= gathering->waiting) || waiting >= ENTRIES_MAX ||
-        ++gathering->turns > TURNS_MAX ||
-        groups->ctx->now_ms >= gathering->began_ms + groups->ctx->options.linger_ms) {
-        release(groups);
+    if (begins || gathering->is_on) {
+        const uint64_t waiting = linger_entry_count(groups);
+        const bool has_news = waiting > gathering->waiting || gathering->write_count > 0 ||
+                              gathering->answered_count > 0;
+        gathering->is_on = (begins || has_news) && waiting < ENTRIES_MAX &&
+                           ++gathering->turns <= TURNS_MAX &&
+                           ctx->now_ms < gathering->began_ms + ctx->options.linger_ms;
+        gathering->waiting = waiting;
     }
-    gathering->waiting = waiting;
+    gathering->write_count = 0;
+    gathering->answered_count = 0;
+}
+
+bool gathering_is_on(const struct groups *groups)
+{
+    return groups->gathering.is_on;
+}
+
+bool gathering_holds_log(const struct groups *groups)
+{
+    const struct wal *wal = groups->ctx->wal;
+    return groups->gathering.is_on && wal_appended(wal) - wal_durable(wal) <= BYTES_MAX;
 }
 
 uint64_t gathering_deadline(const struct groups *groups)
 {
-    return groups->gathering.held_count > 0 ? groups->ctx->now_ms : UINT64_MAX;
+    return groups->gathering.is_on ? groups->ctx->now_ms : UINT64_MAX;
 }

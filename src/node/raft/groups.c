@@ -67,6 +67,8 @@ struct groups *groups_new(struct node_context *ctx,
     list_init(&groups->dirty);
     list_init(&groups->saving);
     list_init(&groups->batches);
+    list_init(&groups->linger.replicas);
+    list_init(&groups->linger.peers);
     list_init(&groups->kept_outcomes);
     liveness_init(groups);
     list_init(&groups->change_memory.blocks);
@@ -292,6 +294,7 @@ void groups_peer_added(struct peer *peer)
     peer->raft = heap_alloc(sizeof *peer->raft);
     peer->raft->peer = peer;
     list_init(&peer->raft->batch_link);
+    list_init(&peer->raft->linger.link);
     list_init(&peer->raft->watched);
     list_init(&peer->raft->life_link);
 }
@@ -300,6 +303,7 @@ void groups_peer_freed(struct peer *peer)
 {
     Q_CHECK(list_is_empty(&peer->raft->watched));
     list_remove(&peer->raft->batch_link);
+    list_remove(&peer->raft->linger.link);
     buf_deinit(&peer->raft->batch);
     buf_deinit(&peer->raft->resume_rows);
     heap_free(peer->raft);

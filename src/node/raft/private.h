@@ -5,6 +5,7 @@
 #include "node/context/throttle.h"
 #include "node/raft/gathering.h"
 #include "node/raft/groups.h"
+#include "node/raft/linger.h"
 
 /* What the Raft shards keep of a peer. */
 struct raft_peer {
@@ -18,6 +19,8 @@ struct raft_peer {
     group_id batch_group;   /* Of the first message. */
     bool batch_is_mixed;    /* Some messages are of other groups. */
     struct list batch_link; /* In groups->batches. */
+
+    struct linger_peer linger;
 
     /* The rollback check (resume_driver.h). */
     struct witness witness;     /* The peer's starts; each replica records its promises. */
@@ -44,6 +47,7 @@ struct groups {
     struct list batches;      /* Peers with messages of Raft that have not left yet. */
     struct list saving;       /* Replicas that wait for the log device. */
     struct timer_heap timers; /* Of the replicas. */
+    struct linger linger;
     struct gathering gathering;
     struct list lives;                  /* Peers that quiet replicas monitor. */
     uint64_t lives_at_ms;               /* When `lives` is checked next. */

@@ -283,6 +283,7 @@ void replica_receive(struct replica *replica, node_id from, struct bytes body)
     raft_receive(&replica->raft, groups->ctx->now_ms, &message, entries);
     replica_touch(replica);
     if (message.kind == RAFT_MSG_APPEND_REPLY) {
+        linger_note_reply(replica, from);
         groups->events.replica_acknowledged(groups->events.owner, replica);
     }
     keep_payloads(replica, message.prev_index + 1, entries, message.entry_count, blocks);
@@ -574,6 +575,7 @@ static void note_last_commit(struct replica *replica)
 void replica_schedule(struct replica *replica, uint64_t tick_at_ms)
 {
     uint64_t at_ms = UINT64_MAX;
+    linger_note(replica);
     liveness_follow(replica);
     note_last_commit(replica);
     if (replica_is_running(replica)) {
@@ -622,6 +624,7 @@ struct replica *replica_new(struct groups *groups, group_id group)
     replica->payload_first = 1;
     list_init(&replica->dirty_link);
     list_init(&replica->saving_link);
+    list_init(&replica->linger_link);
     list_init(&replica->gated);
     checks_init(&replica->checks);
     fence_init(&replica->fence);
@@ -646,6 +649,7 @@ void replica_free(struct replica *replica)
     timer_heap_clear(&groups->timers, &replica->timer);
     list_remove(&replica->dirty_link);
     list_remove(&replica->saving_link);
+    list_remove(&replica->linger_link);
     groups->log_bytes -= replica->log_bytes_noted;
     groups->ctx->log_memory -= replica->log_memory_noted;
     changes_clear(replica->groups, &replica->changes);

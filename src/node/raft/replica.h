@@ -93,6 +93,7 @@ struct replica {
 
     struct list dirty_link;   /* In groups->dirty: Raft may have effects. */
     struct list saving_link;  /* In groups->saving: saves are in flight. */
+    struct list linger_link;  /* In groups->linger.replicas. */
     struct timer timer;       /* In groups->timers: see replica_schedule. */
     uint64_t log_bytes_noted; /* Its part of groups->log_bytes. */
     struct list stream_link;  /* In groups->streams_wanted. */

@@ -23,6 +23,7 @@
 #include "node/links/peer_message.h"
 #include "node/links/peers.h"
 #include "node/links/relay.h"
+#include "node/raft/gathering.h"
 #include "node/raft/groups.h"
 #include "node/raft/replica.h"
 #include "node/router/blocking/blocking.h"
@@ -175,6 +176,9 @@ bool forward_send(struct router *router, struct node_request *request, node_id t
     peer->asked_at_ms = peer->asked_at_ms != 0 ? peer->asked_at_ms : router->ctx->now_ms;
     hash_link_add(&router->forwarded, &request->id_link, request->id);
     router->ctx->counters.forwarded_total++;
+    if (request_is_write(request)) {
+        gathering_note_write(router->groups);
+    }
     return true;
 }
 
@@ -291,6 +295,9 @@ static void take_answer(struct router *router,
     }
     if (resolver_covers(request) && request->version.hlc != 0) {
         resolver_note_committed(router, request->group, request->version.hlc);
+    }
+    if (request_is_write(request) && !route->is_leaderless) {
+        gathering_note_answer(router->groups);
     }
     request_finish(router, request, answer);
 }

@@ -1,4 +1,4 @@
-/* core/raft/collect: which appends wait for company, and that none waits for long. */
+/* core/raft/collect: with linger_ms, appends and the leader's save wait to be released. */
 #include "core/raft/shortcuts.h"
 #include "harness/raft_one.h"
 
@@ -11,6 +11,8 @@ static raft_index start_busy(struct one *one)
     one_win_and_settle(one);
     one->raft.config.linger_ms = LINGER_MS;
     const raft_index index = one_propose(one, 10);
+    raft_stop_lingering(&one->raft, 2);
+    raft_stop_lingering(&one->raft, 3);
     one_collect(one);
     one_persist(one);
     REQUIRE(one_sent(one, RAFT_MSG_APPEND, 2, 0) != NULL);
@@ -25,117 +27,64 @@ static int entries_to(const struct one *one, node_id to)
     return sent != NULL ? (int)sent->message.entry_count : -1;
 }
 
-TEST(entries_gather_until_the_follower_has_answered_or_the_time_is_up)
+static bool lingers(const struct one *one, node_id to)
+{
+    return raft_append_lingers(&one->raft, raft_progress_of(&one->raft, to));
+}
+
+TEST(entries_are_neither_sent_nor_saved_until_an_append_is_released)
 {
     static struct one one;
-    const raft_index index = start_busy(&one);
+    (void)start_busy(&one);
     for (int i = 0; i < 5; i++) {
         (void)one_propose(&one, 10);
         one_collect(&one);
         EXPECT(entries_to(&one, 2) == -1 && entries_to(&one, 3) == -1);
         EXPECT(one_effect(&one, RAFT_EFFECT_SAVE) == NULL);
     }
-    one_ack(&one, 2, index);
+    EXPECT(!lingers(&one, 1) && lingers(&one, 2) && lingers(&one, 3));
+    raft_stop_lingering(&one.raft, 2);
     one_collect(&one);
     EXPECT(entries_to(&one, 2) == 5 && entries_to(&one, 3) == -1);
     EXPECT(one_effect(&one, RAFT_EFFECT_SAVE) != NULL);
-    EXPECT(raft_next_deadline(&one.raft) == one.now_ms + LINGER_MS);
-    one_advance(&one, LINGER_MS);
-    one_collect(&one);
-    EXPECT(entries_to(&one, 3) == 5);
+    EXPECT(!lingers(&one, 2) && lingers(&one, 3));
 }
 
-TEST(a_commit_index_alone_is_told_when_no_entry_has_come_to_take_it_along)
+TEST(a_commit_index_alone_lingers_too)
 {
     static struct one one;
-    const raft_index index = start_busy(&one);
-    one_ack(&one, 2, index);
+    one_ack(&one, 2, start_busy(&one));
     one_collect(&one);
-    EXPECT(one.raft.commit_index == index && entries_to(&one, 2) == -1);
-    EXPECT(raft_next_deadline(&one.raft) == one.now_ms + LINGER_MS);
-    one_advance(&one, LINGER_MS);
+    EXPECT(entries_to(&one, 2) == -1 && lingers(&one, 2));
+    raft_stop_lingering(&one.raft, 2);
     one_collect(&one);
-    EXPECT(entries_to(&one, 2) == 0 && entries_to(&one, 3) == 0);
-    EXPECT(raft_next_deadline(&one.raft) > one.now_ms + LINGER_MS);
+    EXPECT(entries_to(&one, 2) == 0 && !lingers(&one, 2));
 }
 
-TEST(a_spare_follower_waits_and_takes_over_when_the_fast_one_falls_silent)
-{
-    static struct one one;
-    const raft_index first = start_busy(&one);
-    one_ack(&one, 2, first);
-    one_ack(&one, 3, first);
-    const raft_index second = one_propose(&one, 10);
-    one_collect(&one);
-    one_persist(&one);
-    EXPECT(entries_to(&one, 2) == 1 && entries_to(&one, 3) == -1);
-    one_advance(&one, LINGER_MS);
-    one_collect(&one);
-    EXPECT(entries_to(&one, 3) == 1);
-    one_ack(&one, 3, second);
-    (void)one_propose(&one, 10);
-    one_collect(&one);
-    EXPECT(one.raft.commit_index == second && entries_to(&one, 3) == 1);
-}
-
-TEST(a_backlog_of_several_messages_leaves_together)
+TEST(one_release_sends_a_backlog_of_several_messages)
 {
     static struct one one;
     one_ack(&one, 2, start_busy(&one));
     for (int i = 0; i < 3; i++) {
         (void)one_propose(&one, 900);
     }
+    raft_stop_lingering(&one.raft, 2);
     one_collect(&one);
     EXPECT(one_sent(&one, RAFT_MSG_APPEND, 2, 2) != NULL);
+    (void)one_propose(&one, 10);
+    EXPECT(lingers(&one, 2));
 }
 
-TEST(the_commit_of_a_lone_write_is_told_at_once)
+TEST(a_follower_is_spare_if_its_entries_were_committed_without_it)
 {
     static struct one one;
-    one_ack(&one, 2, start_busy(&one));
-    one_advance(&one, (uint64_t)2 * LINGER_MS);
-    const raft_index lone = one_propose(&one, 10);
-    one_collect(&one);
-    one_persist(&one);
-    one_ack(&one, 2, lone);
-    one_collect(&one);
-    EXPECT(entries_to(&one, 2) == 0 && entries_to(&one, 3) == 0);
+    const raft_index index = start_busy(&one);
+    one_ack(&one, 2, index);
+    one_ack(&one, 3, index);
+    EXPECT(!raft_progress_of(&one.raft, 2)->is_spare && raft_progress_of(&one.raft, 3)->is_spare);
 }
 
-TEST(a_spare_follower_waits_four_times_as_long_while_commits_go_on)
-{
-    static struct one one;
-    const raft_index first = start_busy(&one);
-    one_ack(&one, 2, first);
-    one_ack(&one, 3, first);
-    for (int ms = 1; ms <= 4 * LINGER_MS; ms++) {
-        one_advance(&one, 1);
-        const raft_index index = one_propose(&one, 10);
-        one_collect(&one);
-        EXPECT(entries_to(&one, 3) == (ms < 4 * LINGER_MS ? -1 : ms));
-        one_persist(&one);
-        one_ack(&one, 2, index);
-    }
-}
-
-TEST(a_leader_without_followers_holds_nothing_and_sleeps_on)
-{
-    static struct one one;
-    one_start_empty(&one, 1);
-    for (int i = 0; i < 10 && one.raft.commit_index == 0; i++) {
-        one_advance(&one, one.raft.config.election_max_ms);
-        one_collect(&one);
-        one_persist(&one);
-    }
-    REQUIRE(one.raft.role == RAFT_LEADER);
-    const uint64_t deadline_ms = raft_next_deadline(&one.raft);
-    EXPECT(!raft_hold_appends(&one.raft) && raft_next_deadline(&one.raft) == deadline_ms);
-}
-
-TEST_MAIN(CASE(a_leader_without_followers_holds_nothing_and_sleeps_on),
-          CASE(a_spare_follower_waits_four_times_as_long_while_commits_go_on),
-          CASE(the_commit_of_a_lone_write_is_told_at_once),
-          CASE(entries_gather_until_the_follower_has_answered_or_the_time_is_up),
-          CASE(a_commit_index_alone_is_told_when_no_entry_has_come_to_take_it_along),
-          CASE(a_spare_follower_waits_and_takes_over_when_the_fast_one_falls_silent),
-          CASE(a_backlog_of_several_messages_leaves_together))
+TEST_MAIN(CASE(entries_are_neither_sent_nor_saved_until_an_append_is_released),
+          CASE(a_commit_index_alone_lingers_too),
+          CASE(one_release_sends_a_backlog_of_several_messages),
+          CASE(a_follower_is_spare_if_its_entries_were_committed_without_it))
