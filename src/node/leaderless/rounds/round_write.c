@@ -9,6 +9,7 @@
 #include "node/leaderless/private.h"
 #include "node/leaderless/rounds/round_parts.h"
 #include "node/links/cluster_clock.h"
+#include "node/raft/gathering.h"
 #include "node/router/requests.h"
 
 /* The record of the write, its token settled: what is stable needs no name. NULL: the key is of
@@ -129,6 +130,7 @@ static bool begin(struct round *round, struct copy *copy, const struct holders *
         return false;
     }
     merging_begin(round);
+    gathering_note_write(round->copies->groups);
     /* A sealed copy writes nothing, so it asks nothing either. */
     const enum past_outcome past =
         copy->sealed == 0 ? round_learn_past(round, copy, holders) : PAST_DONE;
@@ -216,6 +218,7 @@ bool round_go_on_writing(struct round *round)
     case WRITE_DONE:
         if (round->level == LEADERLESS_QUORUM) {
             copies_note_quorum(copies, &holders, &round->write);
+            gathering_note_answer(copies->groups);
         }
         round_end_write(round);
         return true;

@@ -298,7 +298,38 @@ TEST(there_are_no_receipts_before_the_cluster_is_finalized)
     loose_close();
 }
 
-TEST_MAIN(CASE(one_peer_gets_each_quorum_write_and_the_other_batches),
+static void ask_set(struct answer *out_answer, const char *key)
+{
+    const struct bytes args[] = {bytes_of_text(key), bytes_of_text("v")};
+    const struct request request = {
+        .op = OP_SET, .level = LEVEL_QUORUM, .keyspace = loose, .args = args, .arg_count = 2};
+    answer_ask(&world, replicas[0], out_answer, request, 0);
+}
+
+TEST(a_node_that_answers_quorum_writes_gathers_while_further_ones_arrive)
+{
+    open_cluster(3, lingering);
+    struct node *origin = loose_node(replicas[0]);
+    static struct answer answers[3];
+    ask_set(&answers[0], "a");
+    ask_set(&answers[1], "b");
+    answer_wait(&world, &answers[1]);
+    EXPECT(answers[0].count == 1 && gathering_holds_log(origin->groups));
+    ask_set(&answers[2], "c");
+    node_turn(origin);
+    EXPECT(gathering_holds_log(origin->groups));
+    node_turn(origin);
+    EXPECT(!gathering_holds_log(origin->groups));
+    for (size_t i = 0; i < 3; i++) {
+        answer_wait(&world, &answers[i]);
+        EXPECT(answer_starts(&answers[i], "OK"));
+        answer_deinit(&answers[i]);
+    }
+    loose_close();
+}
+
+TEST_MAIN(CASE(a_node_that_answers_quorum_writes_gathers_while_further_ones_arrive),
+          CASE(one_peer_gets_each_quorum_write_and_the_other_batches),
           CASE(the_spare_peer_takes_over_from_one_whose_disk_stalls),
           CASE(level_all_does_not_wait_for_the_batch_of_a_spare_peer),
           CASE(a_quorum_read_asks_the_peer_that_has_the_latest_writes),
