@@ -28,8 +28,8 @@
 #define PREFETCH_AHEAD 4
 #define PREFETCH_SIZE  256
 
-/* Trying to compress takes a third of a flush. After a file that did not shrink by this part, the
- * next few are written uncompressed. Compactions always compress. */
+/* Compression costs time even if it saves nothing. After a file that did not shrink by this part,
+ * the next few are written uncompressed. Compactions always compress. */
 #define SAVED_PART  8
 #define PLAIN_FILES 7
 /* The size of a smaller file says little about its rows. */
