@@ -48,8 +48,9 @@ set(allocator -Wl,--push-state,--no-as-needed ${JEMALLOC_LIBRARIES} -Wl,--pop-st
 pkg_check_modules(EDIT REQUIRED libedit)
 pkg_check_modules(SSL REQUIRED libssl>=3 libcrypto)
 pkg_check_modules(LUA REQUIRED lua5.1-cjson lua5.1-bitop lua5.1 libmd)
-# Linked statically, so that src/db/script/interning.c can replace Lua's string hash.
-set(lua -Wl,--wrap=luaS_newlstr :liblua5.1-cjson.a :liblua5.1-bitop.a :liblua5.1.a m md)
+# Linked statically, so that src/db/script/interning.c can wrap Lua's internal functions.
+set(lua -Wl,--wrap=luaS_newlstr,--wrap=luaC_step :liblua5.1-cjson.a :liblua5.1-bitop.a :liblua5.1.a
+  m md)
 # Its headers only: src/cli/http_client.c loads it when it is needed.
 pkg_check_modules(CURL REQUIRED libcurl)
 

@@ -48,7 +48,8 @@ allowed+='|json_[a-z_]*'
 # SHA-1, and character classes of the "C" locale.
 allowed+='|lua_[a-z]*|luaL_(add|check|opt)[a-z]*'
 allowed+='|luaL_(argerror|buffinit|error|getmetafield|loadbuffer|prepbuffer|pushresult|register)'
-allowed+='|luaopen_(base|bit|cjson|math|string|table)|__real_luaS_newlstr|_setjmp|__longjmp_chk'
+allowed+='|luaopen_(base|bit|cjson|math|string|table)|_setjmp|__longjmp_chk'
+allowed+='|__real_luaS_newlstr|__real_luaC_step|luaM_realloc_|luaS_resize'
 allowed+='|SHA1Data|__ctype_(b|tolower)_loc'
 # The end of a process, and what the compiler needs.
 allowed+='|check_failed|abort|__stack_chk_fail|_GLOBAL_OFFSET_TABLE_'

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/os/heap.h"
+#include "base/prefetch.h"
 
 #define BASE_SIZE    ((size_t)512 * 1024)
 #define RESTORE_STEP ((size_t)1024)
@@ -10,6 +11,8 @@
 /* Size classes: steps of 16 bytes up to 256, then four for each doubling. */
 #define FINE_CLASSES 16
 #define CLASS_COUNT  (FINE_CLASSES + 4 * 8)
+/* The collector frees strings in hash order, so the next free chunk is prefetched up to here. */
+#define PREFETCH_SIZE_MAX ((size_t)256)
 
 struct allocator {
     uint8_t *next; /* The unused part of the newest block. */
@@ -56,6 +59,7 @@ static void *take(struct arena *arena, size_t size)
     void *chunk = *first;
     if (chunk != NULL) {
         *first = *(void **)chunk;
+        prefetch_memory(*first, chunk_size < PREFETCH_SIZE_MAX ? chunk_size : PREFETCH_SIZE_MAX);
         return chunk;
     }
     if ((size_t)(allocator->end - allocator->next) < chunk_size) {

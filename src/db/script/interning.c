@@ -1,20 +1,29 @@
-/* Makes Lua hash every byte of a long string.
+/* Lua's table of interned strings, adapted to scripts that make millions of strings.
  *
- * Lua 5.1 interns all strings, and hashes at most 32 of a string's bytes. Long keys that differ
- * only in a counter then share a chain, in the string table and in every table that they index, and
- * a script that makes n of them takes n^2 steps.
+ * Lua 5.1 hashes at most 32 of a string's bytes. Long keys that differ only in a counter then share
+ * a chain, in the string table and in every table that they index, and a script that makes n of
+ * them takes n^2 steps. So long strings are interned here, by a hash of all their bytes.
  *
- * The linker sends Lua's own calls of luaS_newlstr here (--wrap). Lua still creates each string,
- * which is then moved to the chain of its full hash. Lua installs no headers for its internals, so
- * the structures below state the first fields of those of 5.1.5, the last release of 5.1.
+ * The collector sweeps strings in hash order, which misses the processor's cache once for each.
+ * So the strings of each step are prefetched.
+ *
+ * The linker sends Lua's own calls of luaS_newlstr and luaC_step here (--wrap). Lua installs no
+ * headers for its internals, so the declarations below state those of 5.1.5, the last release of
+ * 5.1. The structures have only their first fields.
  */
 #include "base/hash.h"
+#include "base/prefetch.h"
 #include "db/script/sandbox_private.h"
+
+#include <limits.h>
 
 /* Lua skips no byte of a shorter string. */
 #define SAMPLED_SIZE_MIN 32
 /* The two whites of the collector, which swap their meanings in each cycle. */
 #define WHITE_BITS 3U
+/* The collector's phase in which it sweeps the string table, and the chains of one default step. */
+#define PHASE_SWEEP_STRINGS 2
+#define STEP_CHAINS         200
 
 _Static_assert(LUA_VERSION_NUM == 501, "the layouts are those of Lua 5.1");
 
@@ -35,6 +44,8 @@ struct lua_globals {
     lua_Alloc allocate;
     void *allocator_context;
     uint8_t current_white;
+    uint8_t collector_phase;
+    int swept_chain_count;
 };
 
 struct lua_thread {
@@ -53,6 +64,14 @@ struct lua_string *intern_by_sample(lua_State *lua,
 struct lua_string *intern_string(lua_State *lua,
                                  const char *text,
                                  size_t size) __asm__("__wrap_luaS_newlstr");
+void collector_step(lua_State *lua) __asm__("__real_luaC_step");
+void collector_prefetch_and_step(lua_State *lua) __asm__("__wrap_luaC_step");
+/* Allocates, and counts the bytes for the collector. */
+void *reallocate(lua_State *lua,
+                 void *memory,
+                 size_t old_size,
+                 size_t size) __asm__("luaM_realloc_");
+void resize_string_table(lua_State *lua, int chain_count) __asm__("luaS_resize");
 
 static struct lua_globals *globals_of(lua_State *lua)
 {
@@ -64,16 +83,24 @@ static struct lua_string **chain_of(const struct lua_globals *globals, unsigned 
     return &globals->chains[hash & ((unsigned)globals->chain_count - 1)];
 }
 
-static void move_to_chain(struct lua_globals *globals, struct lua_string *string, unsigned hash)
+static struct lua_string *add_string(lua_State *lua, struct bytes text, unsigned hash)
 {
-    struct lua_string **link = chain_of(globals, string->hash);
-    while (*link != string) {
-        link = &(*link)->next;
-    }
-    *link = string->next;
-    string->hash = hash;
-    string->next = *chain_of(globals, hash);
+    struct lua_globals *globals = globals_of(lua);
+    struct lua_string *string = reallocate(lua, NULL, 0, sizeof *string + text.size + 1);
+    *string = (struct lua_string){.next = *chain_of(globals, hash),
+                                  .type = LUA_TSTRING,
+                                  .marked = globals->current_white & WHITE_BITS,
+                                  .hash = hash,
+                                  .size = text.size};
+    memcpy(string->text, text.data, text.size);
+    string->text[text.size] = '\0';
     *chain_of(globals, hash) = string;
+    globals->string_count++;
+    if (globals->string_count > (uint32_t)globals->chain_count &&
+        globals->chain_count < INT_MAX / 2) {
+        resize_string_table(lua, 2 * globals->chain_count);
+    }
+    return string;
 }
 
 __attribute__((used)) struct lua_string *intern_string(lua_State *lua,
@@ -83,7 +110,7 @@ __attribute__((used)) struct lua_string *intern_string(lua_State *lua,
     if (size < SAMPLED_SIZE_MIN) {
         return intern_by_sample(lua, text, size);
     }
-    struct lua_globals *globals = globals_of(lua);
+    const struct lua_globals *globals = globals_of(lua);
     const unsigned hash = (unsigned)hash_bytes(bytes_of(text, size));
     for (struct lua_string *known = *chain_of(globals, hash); known != NULL; known = known->next) {
         if (known->hash == hash && known->size == size && memcmp(known->text, text, size) == 0) {
@@ -94,9 +121,31 @@ __attribute__((used)) struct lua_string *intern_string(lua_State *lua,
             return known;
         }
     }
-    struct lua_string *string = intern_by_sample(lua, text, size);
-    move_to_chain(globals, string, hash);
-    return string;
+    return add_string(lua, bytes_of(text, size), hash);
+}
+
+/* The first two strings of each chain; few chains are longer. */
+static void prefetch_chains(struct lua_string *const *chains, int count)
+{
+    for (int i = 0; i < count; i++) {
+        prefetch_memory(chains[i], 1);
+    }
+    for (int i = 0; i < count; i++) {
+        if (chains[i] != NULL) {
+            prefetch_memory(chains[i]->next, 1);
+        }
+    }
+}
+
+__attribute__((used)) void collector_prefetch_and_step(lua_State *lua)
+{
+    const struct lua_globals *globals = globals_of(lua);
+    if (globals->collector_phase == PHASE_SWEEP_STRINGS) {
+        const int left = globals->chain_count - globals->swept_chain_count;
+        prefetch_chains(globals->chains + globals->swept_chain_count,
+                        left < STEP_CHAINS ? left : STEP_CHAINS);
+    }
+    collector_step(lua);
 }
 
 bool interning_fits(lua_State *lua)
@@ -111,7 +160,7 @@ bool interning_fits(lua_State *lua)
     push_bytes(lua, text);
     const struct lua_string *string = *chain_of(globals_of(lua), (unsigned)hash_bytes(text));
     const bool fits =
-        string != NULL && string->text == lua_tostring(lua, -1) && string->size == text.size;
+        string != NULL && string->text == lua_tostring(lua, -1) && lua_objlen(lua, -1) == text.size;
     lua_pop(lua, 1);
     return fits;
 }
