@@ -18,6 +18,8 @@
 /* From this size on, allocations have an arena of their own. */
 #define LARGE_SIZE     ((size_t)8 * 1024 * 1024)
 #define LARGE_DECAY_MS 10000
+/* The arena of the main thread, which runs the first event loop. */
+#define LOOP_ARENA 0
 
 struct allocator_trimmer {
     uv_check_t check;    /* Runs in every turn, and wakes no idle loop. */
@@ -53,13 +55,14 @@ static unsigned find_large_arena(void)
     return arena;
 }
 
-static void keep_large_allocations(void)
+static void keep_large_free_ranges(void)
 {
-    const unsigned arena = find_large_arena();
+    const unsigned large_arena = find_large_arena();
     ssize_t decay_ms = LARGE_DECAY_MS;
     ssize_t never = SSIZE_MAX;
-    control_arena(arena, "dirty_decay_ms", &decay_ms);
-    control_arena(arena, "oversize_threshold", &never);
+    control_arena(large_arena, "dirty_decay_ms", &decay_ms);
+    control_arena(large_arena, "oversize_threshold", &never);
+    control_arena(LOOP_ARENA, "oversize_threshold", &never);
 }
 
 static void look(uv_check_t *check)
@@ -71,7 +74,9 @@ static void look(uv_check_t *check)
     }
     trimmer->look_at_ms = now_ms + LOOK_EVERY_MS;
     if (trimmer->trim_above == 0) {
-        control_arena(trimmer->large_arena, "decay", NULL); /* An unused arena would keep them. */
+        /* An arena that is not used would keep its free pages. */
+        control_arena(trimmer->large_arena, "decay", NULL);
+        control_arena(LOOP_ARENA, "decay", NULL);
     } else if (allocator_resident_size() > trimmer->trim_above) {
         control_arena(MALLCTL_ARENAS_ALL, "purge", NULL);
     }
@@ -85,11 +90,11 @@ static void closed(uv_handle_t *handle)
 void allocator_configure(uint64_t budget)
 {
     if (budget == 0) {
-        keep_large_allocations();
+        keep_large_free_ranges();
         return;
     }
     ssize_t decay_ms = DECAY_MS;
-    control("arena.0.dirty_decay_ms", &decay_ms);
+    control_arena(LOOP_ARENA, "dirty_decay_ms", &decay_ms);
     control("arenas.dirty_decay_ms", &decay_ms); /* Those of threads that start later. */
     /* Transparent huge pages would fill the holes that trimming makes. */
     (void)prctl(PR_SET_THP_DISABLE, 1UL, 0UL, 0UL, 0UL);

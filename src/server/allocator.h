@@ -3,9 +3,9 @@
  * By default jemalloc keeps freed pages for 10 s, and those of an idle thread's arena until that
  * thread allocates again. Meanwhile they count against the cgroup's limit.
  *
- * Allocations of 8 MiB or more are an exception: jemalloc returns their pages at once, and the page
- * faults of the next ones cost more than copying a large value does. Without a budget they are kept
- * like the others.
+ * Free ranges of 8 MiB or more are an exception, also those that smaller ones have merged into:
+ * jemalloc returns their pages at once, and the page faults of the next large command cost more
+ * than copying its data does. Without a budget they are kept like the others.
  */
 #ifndef Q_SERVER_ALLOCATOR_H
 #define Q_SERVER_ALLOCATOR_H
@@ -19,8 +19,7 @@ struct allocator_trimmer;
 void allocator_configure(uint64_t budget);
 
 /* While the loop is busy and the process is near its budget, returns free pages to the kernel. When
- * `budget` is 0, it returns those of large allocations that have been kept long enough. The caller
- * owns it. */
+ * `budget` is 0, it returns those that have been kept long enough. The caller owns it. */
 struct allocator_trimmer *allocator_trimmer_new(struct loop *loop, uint64_t budget);
 /* Before loop_free. NULL is fine. */
 void allocator_trimmer_free(struct allocator_trimmer *trimmer);
