@@ -21,6 +21,24 @@ void buf_clear(struct buf *buf)
     buf->end = 0;
 }
 
+/* Leaves the contents at the start of the memory. */
+static void grow(struct buf *buf, size_t capacity)
+{
+    const size_t used = buf_size(buf);
+    if (buf->start == 0 && used > buf->capacity / 2) {
+        /* A large allocation often grows in place, which saves the copy and its page faults. */
+        buf->data = heap_realloc(buf->data, capacity);
+    } else {
+        uint8_t *data = heap_alloc_raw(capacity);
+        if (used > 0) {
+            memcpy(data, buf->data + buf->start, used);
+        }
+        heap_free(buf->data);
+        buf->data = data;
+    }
+    buf->capacity = capacity;
+}
+
 /* Apart, so that what nearly always happens instead is a few instructions. */
 Q_NOINLINE static void make_room(struct buf *buf, size_t size)
 {
@@ -35,13 +53,7 @@ Q_NOINLINE static void make_room(struct buf *buf, size_t size)
         while (capacity < used + size) {
             capacity *= 2;
         }
-        uint8_t *data = heap_alloc_raw(capacity);
-        if (used > 0) {
-            memcpy(data, buf->data + buf->start, used);
-        }
-        heap_free(buf->data);
-        buf->data = data;
-        buf->capacity = capacity;
+        grow(buf, capacity);
     }
     buf->start = 0;
     buf->end = used;
