@@ -354,8 +354,10 @@ static void move_to_new_room(struct page *page, size_t at, size_t removed, size_
 {
     const struct bytes old = page->bytes;
     const size_t size = old.size - removed + added;
-    /* A page that is changed again is likely to be filled. */
-    page->room_size = size + (page->room != NULL && size < PAGE_WEIGHT_MAX ? size : ROOM_SPARE);
+    /* A page that is changed again is likely to be filled, and is split soon after that. */
+    const size_t unfilled =
+        page->room != NULL && size < PAGE_WEIGHT_MAX ? PAGE_WEIGHT_MAX - size : 0;
+    page->room_size = size + (unfilled < size ? unfilled : size) + ROOM_SPARE;
     uint8_t *room = heap_alloc_raw(page->room_size);
     memcpy(room, old.data, at);
     memcpy(room + at + added, old.data + at + removed, old.size - at - removed);
