@@ -33,6 +33,18 @@ Q_FLATTEN void machine_prefetch(const struct machine *machine,
     engine_prefetch(machine->engine, rows, found);
 }
 
+void machine_prefetch_keys(const struct machine *machine,
+                           const struct bytes *names,
+                           size_t left,
+                           struct placed_key keys[PREFETCH_REQUESTS_MAX])
+{
+    const size_t count = left < PREFETCH_REQUESTS_MAX ? left : PREFETCH_REQUESTS_MAX;
+    for (size_t i = 0; i < count; i++) {
+        keys[i] = (struct placed_key){.key = names[i]};
+    }
+    machine_prefetch(machine, keys, count);
+}
+
 int machine_operate_placed(struct machine *machine,
                            const struct request *request,
                            struct placed_key key,

@@ -9,6 +9,11 @@
 /* One key of each request, or an empty one; at most PREFETCH_REQUESTS_MAX. Fills in the places that
  * it computes, for machine->placed. */
 void machine_prefetch(const struct machine *machine, struct placed_key *keys, size_t count);
+/* As machine_prefetch, for the first PREFETCH_REQUESTS_MAX of `left` keys of one command. */
+void machine_prefetch_keys(const struct machine *machine,
+                           const struct bytes *names,
+                           size_t left,
+                           struct placed_key keys[PREFETCH_REQUESTS_MAX]);
 /* Runs a command of a transaction or script, with its key from machine_prefetch or a zeroed one. */
 int machine_operate_placed(struct machine *machine,
                            const struct request *request,

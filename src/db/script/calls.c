@@ -211,18 +211,6 @@ static bool operate(struct calls *calls,
     return true;
 }
 
-static void prefetch_keys(const struct machine *machine,
-                          const struct bytes *names,
-                          size_t left,
-                          struct placed_key keys[PREFETCH_REQUESTS_MAX])
-{
-    const size_t count = left < PREFETCH_REQUESTS_MAX ? left : PREFETCH_REQUESTS_MAX;
-    for (size_t i = 0; i < count; i++) {
-        keys[i] = (struct placed_key){.key = names[i]};
-    }
-    machine_prefetch(machine, keys, count);
-}
-
 /* Queue libraries delete several keys for each job, most of which do not exist. Only those that do
  * are logged. */
 static bool delete_each(struct calls *calls, const struct request *request, struct buf *reply)
@@ -235,7 +223,8 @@ static bool delete_each(struct calls *calls, const struct request *request, stru
     for (size_t i = 0; i < request->arg_count; i++) {
         one.args = &request->args[i];
         if (i % PREFETCH_REQUESTS_MAX == 0) {
-            prefetch_keys(calls->evaluation->machine, one.args, request->arg_count - i, keys);
+            machine_prefetch_keys(calls->evaluation->machine, one.args, request->arg_count - i,
+                                  keys);
         }
         if (!operate(calls, &one, keys[i % PREFETCH_REQUESTS_MAX], reply)) {
             return false;

@@ -6,6 +6,7 @@
 #include "db/computed.h"
 #include "db/machine/machine_private.h"
 #include "db/machine/notify.h"
+#include "db/machine/prefetch.h"
 #include "db/parse.h"
 #include "db/publication.h"
 #include "db/script/calls.h"
@@ -206,10 +207,28 @@ static bool run_script(struct calls *calls, const struct request *script, struct
 
 /* ---- a transaction ---- */
 
+/* Does nothing if only a few are left. */
+static void prefetch_watched(const struct machine *machine,
+                             const struct request *exec,
+                             size_t first)
+{
+    if (first + PREFETCH_REQUESTS_MAX > (size_t)exec->a) {
+        return;
+    }
+    struct placed_key keys[PREFETCH_REQUESTS_MAX];
+    for (size_t i = 0; i < PREFETCH_REQUESTS_MAX; i++) {
+        keys[i] = (struct placed_key){.key = transaction_watched(exec, first + i).key};
+    }
+    machine_prefetch(machine, keys, PREFETCH_REQUESTS_MAX);
+}
+
 static bool watches_hold(struct calls *calls, const struct request *exec)
 {
     const struct evaluation_host *host = calls->evaluation->host;
     for (size_t i = 0; i < (size_t)exec->a; i++) {
+        if (i % PREFETCH_REQUESTS_MAX == 0) {
+            prefetch_watched(calls->evaluation->machine, exec, i);
+        }
         const struct watched watched = transaction_watched(exec, i);
         const bool was_absent = version_is_absent_since(watched.version);
         hlc_time version = 0;

@@ -5,6 +5,7 @@
 #include "base/mark.h"
 #include "db/collection/rows.h"
 #include "db/inspection.h"
+#include "db/machine/prefetch.h"
 #include "db/transaction.h"
 #include "db/types/chunks.h"
 #include "db/types/elements.h"
@@ -91,8 +92,12 @@ int key_type(struct machine *machine, const struct request *request, struct buf 
 
 int key_versions(struct machine *machine, const struct request *request, struct buf *reply)
 {
+    struct placed_key keys[PREFETCH_REQUESTS_MAX];
     reply_array(reply, request->arg_count);
     for (size_t i = 0; i < request->arg_count; i++) {
+        if (i % PREFETCH_REQUESTS_MAX == 0 && request->arg_count - i >= PREFETCH_REQUESTS_MAX) {
+            machine_prefetch_keys(machine, &request->args[i], PREFETCH_REQUESTS_MAX, keys);
+        }
         struct value value;
         const int err = value_read(machine, request->args[i], &value);
         if (err != Q_OK) {
