@@ -15,16 +15,11 @@
 /* Free pages go back to the kernel within this time; jemalloc's default is 10 s. */
 #define DECAY_MS      1000
 #define LOOK_EVERY_MS 50
-/* From this size on, allocations have an arena of their own. */
-#define LARGE_SIZE     ((size_t)8 * 1024 * 1024)
-#define LARGE_DECAY_MS 10000
-/* The arena of the main thread, which runs the first event loop. */
-#define LOOP_ARENA 0
 
 struct allocator_trimmer {
     uv_check_t check;    /* Runs in every turn, and wakes no idle loop. */
     uint64_t trim_above; /* 0 = there is no budget. */
-    unsigned large_arena;
+    unsigned arena;      /* Of the loop's thread. */
     uint64_t look_at_ms;
 };
 
@@ -43,26 +38,15 @@ static void control_arena(unsigned arena, const char *setting, ssize_t *value)
     control(name, value);
 }
 
-static unsigned find_large_arena(void)
+/* Arena 0 if jemalloc does not tell. */
+static unsigned ask_for_arena(const char *name)
 {
     unsigned arena = 0;
+    size_t size = sizeof arena;
     if (mallctl != NULL) {
-        void *memory = heap_alloc_raw(LARGE_SIZE);
-        size_t size = sizeof arena;
-        (void)mallctl("arenas.lookup", &arena, &size, (void *)&memory, sizeof memory);
-        heap_free(memory);
+        (void)mallctl(name, &arena, &size, NULL, 0);
     }
     return arena;
-}
-
-static void keep_large_free_ranges(void)
-{
-    const unsigned large_arena = find_large_arena();
-    ssize_t decay_ms = LARGE_DECAY_MS;
-    ssize_t never = SSIZE_MAX;
-    control_arena(large_arena, "dirty_decay_ms", &decay_ms);
-    control_arena(large_arena, "oversize_threshold", &never);
-    control_arena(LOOP_ARENA, "oversize_threshold", &never);
 }
 
 static void look(uv_check_t *check)
@@ -74,9 +58,7 @@ static void look(uv_check_t *check)
     }
     trimmer->look_at_ms = now_ms + LOOK_EVERY_MS;
     if (trimmer->trim_above == 0) {
-        /* An arena that is not used would keep its free pages. */
-        control_arena(trimmer->large_arena, "decay", NULL);
-        control_arena(LOOP_ARENA, "decay", NULL);
+        control_arena(trimmer->arena, "decay", NULL); /* Else only allocations advance it. */
     } else if (allocator_resident_size() > trimmer->trim_above) {
         control_arena(MALLCTL_ARENAS_ALL, "purge", NULL);
     }
@@ -87,14 +69,24 @@ static void closed(uv_handle_t *handle)
     heap_free(handle->data);
 }
 
+void allocator_take_own_arena(void)
+{
+    unsigned arena = ask_for_arena("arenas.create");
+    ssize_t never = SSIZE_MAX;
+    control_arena(arena, "oversize_threshold", &never);
+    if (mallctl != NULL) {
+        (void)mallctl("thread.arena", NULL, NULL, &arena, sizeof arena);
+    }
+}
+
 void allocator_configure(uint64_t budget)
 {
     if (budget == 0) {
-        keep_large_free_ranges();
+        allocator_take_own_arena();
         return;
     }
     ssize_t decay_ms = DECAY_MS;
-    control_arena(LOOP_ARENA, "dirty_decay_ms", &decay_ms);
+    control("arena.0.dirty_decay_ms", &decay_ms);
     control("arenas.dirty_decay_ms", &decay_ms); /* Those of threads that start later. */
     /* Transparent huge pages would fill the holes that trimming makes. */
     (void)prctl(PR_SET_THP_DISABLE, 1UL, 0UL, 0UL, 0UL);
@@ -104,7 +96,7 @@ struct allocator_trimmer *allocator_trimmer_new(struct loop *loop, uint64_t budg
 {
     struct allocator_trimmer *trimmer = heap_alloc(sizeof *trimmer);
     trimmer->trim_above = budget / 4 * 3;
-    trimmer->large_arena = find_large_arena();
+    trimmer->arena = ask_for_arena("thread.arena");
     (void)uv_check_init(loop_uv(loop), &trimmer->check); /* Neither can fail. */
     trimmer->check.data = trimmer;
     (void)uv_check_start(&trimmer->check, look);

@@ -3,9 +3,10 @@
  * By default jemalloc keeps freed pages for 10 s, and those of an idle thread's arena until that
  * thread allocates again. Meanwhile they count against the cgroup's limit.
  *
- * Free ranges of 8 MiB or more are an exception, also those that smaller ones have merged into:
- * jemalloc returns their pages at once, and the page faults of the next large command cost more
- * than copying its data does. Without a budget they are kept like the others.
+ * Sizes of 8 MiB or more are an exception. jemalloc takes them from a separate arena, and returns
+ * free ranges of that size at once, also those that smaller ones have merged into. The page faults
+ * of the next large command then cost more than copying its data does. So without a budget each
+ * event loop has one arena for all sizes, which keeps all free pages for 10 s.
  */
 #ifndef Q_SERVER_ALLOCATOR_H
 #define Q_SERVER_ALLOCATOR_H
@@ -15,7 +16,9 @@
 
 struct allocator_trimmer;
 
-/* Before the first thread starts. */
+/* For the thread of a further event loop, in a process without a budget. */
+void allocator_take_own_arena(void);
+/* In the thread of the first event loop, before any other starts. */
 void allocator_configure(uint64_t budget);
 
 /* While the loop is busy and the process is near its budget, returns free pages to the kernel. When

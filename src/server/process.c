@@ -235,6 +235,9 @@ static void *run_cell(void *context)
 {
     struct server *server = context;
     log_as(&server->config, server->place.cell);
+    if (server->place.process->memory.size == 0) {
+        allocator_take_own_arena();
+    }
     server_run(server);
     server_free(server);
     return NULL;
