@@ -16,7 +16,6 @@ void zset_batch_reset(struct zset_batch *batch, size_t capacity)
     batch->count = 0;
     batch->capacity = capacity;
     buf_clear(&batch->names);
-    (void)buf_reserve(&batch->names, 1);
 }
 
 void zset_batch_deinit(struct zset_batch *batch)
@@ -30,18 +29,18 @@ void zset_batch_add(struct zset_batch *batch, struct zset_member member)
     Q_CHECK(batch->count < batch->capacity);
     batch->items[batch->count] =
         (struct zset_item){.prefix = field_hash(member.name),
-                           .member = {.name.size = member.name.size, .score = member.score},
-                           .sequence = batch->count};
+                           .member = {.name.size = member.name.size, .score = member.score}};
     batch->count++;
     buf_append(&batch->names, member.name);
+    buf_append_uint(&batch->names, 0, 1);
 }
 
 static int compare_names(const void *left, const void *right)
 {
-    const struct zset_item *a = left;
-    const struct zset_item *b = right;
-    const int order = bytes_compare(a->member.name, b->member.name);
-    return order != 0 ? order : (a->sequence > b->sequence) - (a->sequence < b->sequence);
+    const struct bytes a = ((const struct zset_item *)left)->member.name;
+    const struct bytes b = ((const struct zset_item *)right)->member.name;
+    const int order = bytes_compare(a, b);
+    return order != 0 ? order : (a.data > b.data) - (a.data < b.data);
 }
 
 void zset_batch_sort_by_hash(struct zset_batch *batch)
@@ -49,7 +48,7 @@ void zset_batch_sort_by_hash(struct zset_batch *batch)
     const uint8_t *name = buf_bytes(&batch->names).data;
     for (size_t i = 0; i < batch->count; i++) {
         batch->items[i].member.name.data = name;
-        name += batch->items[i].member.name.size;
+        name += batch->items[i].member.name.size + 1;
     }
     radix_sort(batch->items, batch->count, sizeof *batch->items, compare_names);
 }

@@ -11,7 +11,6 @@
 struct zset_item {
     uint64_t prefix; /* The member's hash; after zset_batch_sort_by_score, its encoded score. */
     struct zset_member member; /* Its name has data once the batch is sorted by hash. */
-    size_t sequence;           /* In which they were added. */
 };
 
 /* Zeroed = empty. The caller may remove items. */
@@ -19,6 +18,7 @@ struct zset_batch {
     struct zset_item *items; /* Owned. */
     size_t count;
     size_t capacity;
+    /* In the order of adding, each with one more byte, so that no two have the same address. */
     struct buf names;
 };
 
