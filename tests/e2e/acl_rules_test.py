@@ -170,7 +170,7 @@ def logged(connection):
 @case("ACL LOG has the entries that redis-server has, and those of HTTP")
 def acl_log():
     lines = """AUTH locked wrong; GET a; SET other 1; GET b; CONFIG GET dir; PUBLISH other 1;
-               MGET k more other; MULTI; INCR k; DISCARD"""
+               MGET k more other; MULTI; INCR k; DISCARD; CLIENT MAINT_NOTIFICATIONS ON"""
     with connect() as ours, connect_to_redis() as theirs:
         set_user("noisy", "+set +publish +multi +discard +mget ~k (+mget ~k ~more)", ours, theirs)
         for server, user in ((ours, connect()), (theirs, connect_to_redis())):

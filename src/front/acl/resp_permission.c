@@ -294,6 +294,14 @@ static void add_to_log(const struct call *call,
     buf_deinit(&command);
 }
 
+/* Libraries probe each new connection with subcommands of newer servers. Redis does not log them.
+ */
+static bool has_unknown_subcommand(const struct call *call)
+{
+    return call->command->subcommands != NULL && call->arg_count > 1 &&
+           commands_find_sub(call->command, call->args[1]) == NULL;
+}
+
 void permission_refuse(const struct call *call,
                        const struct user *user,
                        const struct denial *denial)
@@ -303,7 +311,9 @@ void permission_refuse(const struct call *call,
     resp_print_error_format(call->out, "NOPERM", "this user has no permissions to %.*s",
                             (int)buf_size(&cause), (const char *)buf_bytes(&cause).data);
     buf_deinit(&cause);
-    add_to_log(call, user, denial);
+    if (!has_unknown_subcommand(call)) {
+        add_to_log(call, user, denial);
+    }
 }
 
 void permission_print_verdict(const struct call *call,
