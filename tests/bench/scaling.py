@@ -1,11 +1,17 @@
 #!/usr/bin/python3
 """`make bench-scaling`: ten times the size of a large operation costs at most twelve times the CPU.
 
-usage: tests/bench/scaling.py [--size N] [--rounds N] [--only WORD ...] [--instructions]
+usage: tests/bench/scaling.py [--size N] [--rounds N] [--only WORD ...] [--redis | --instructions]
 
-Each operation runs at a tenth of the size and at the size: at a follower of three nodes with
-default settings, and on one Redis. The CPU time is that of all nodes' event loops, and the least of
-the rounds. Prints Markdown. Fails if a ratio of Quorate is above twelve, or after an election.
+Each operation runs at a tenth of the size and at the size, at a follower of three nodes with
+default settings. The CPU time is that of all nodes' event loops, and the least of the rounds.
+Prints Markdown. Fails if a ratio is above twelve, or after an election.
+
+A round of the small size is the mean of ten runs, so that the rounds of both sizes process the same
+amount of data. The least of single small runs would leave out amortized work, such as sealing a
+layer of the cache, of which every large run has its share.
+
+--redis measures one Redis instead, for comparison, and judges no ratio.
 
 --instructions counts those of one node's event loop instead, with callgrind and in one round. That
 shows the growth of the algorithms, without cache misses and page faults.
@@ -13,6 +19,7 @@ shows the growth of the algorithms, without cache misses and page faults.
 import argparse
 import pathlib
 import re
+import statistics
 import sys
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
@@ -24,6 +31,7 @@ from probes import machine  # noqa: E402
 from report import loads  # noqa: E402
 from report.systems import Quorate, Redis  # noqa: E402
 
+GROWTH = 10
 RATIO_MAX = 12
 CHUNK = 1000
 LIMIT_S = 600
@@ -164,7 +172,6 @@ def loop_seconds(system):
 def cost(system, port, prepare, size):
     with Resp(port, LIMIT_S) as client:
         client.ok("FLUSHDB")
-        system.settle(window_s=0.2)
         operate = prepare(client, size)
         system.settle(window_s=0.2)
         before = loop_seconds(system)
@@ -173,46 +180,55 @@ def cost(system, port, prepare, size):
         return loop_seconds(system) - before
 
 
-def costs(system, port, prepare, arguments):
-    return [min(cost(system, port, prepare, size) for _ in range(arguments.rounds))
-            for size in (arguments.size // 10, arguments.size)]
+def least_cost(system, port, prepare, size, arguments):
+    runs = arguments.size // size
+    return min(statistics.fmean(cost(system, port, prepare, size) for _ in range(runs))
+               for _ in range(arguments.rounds))
 
 
-def cells(small, large):
-    return f"{small:.3f} | {large:.3f} | {large / small:.1f}"
+def print_table(title, operations, size, measure):
+    """Returns the names of the operations that grow too fast."""
+    sizes = (size // GROWTH, size)
+    print(f"{title}\n\n| operation | {sizes[0]:,} | {sizes[1]:,} | ratio |\n|---|---|---|---|")
+    missed = []
+    for name, prepare in operations.items():
+        small, large = (measure(prepare, each) for each in sizes)
+        print(f"| {name} | {small:.3f} | {large:.3f} | {large / small:.1f} |", flush=True)
+        if large / small > RATIO_MAX:
+            missed.append(name)
+    return missed
+
+
+def time_system(system, port, operations, arguments):
+    title = f"{machine()}; CPU seconds, least of {arguments.rounds}"
+    return print_table(title, operations, arguments.size,
+                       lambda prepare, size: least_cost(system, port, prepare, size, arguments))
 
 
 def term(quorate):
     return quorate.status(1)["shards"][0]["term"]
 
 
-def count_rows(operations, arguments):
-    size = arguments.size
-    print(f"Millions of instructions\n\n| operation | {size // 10:,} | {size:,} | ratio |\n"
-          "|---|---|---|---|")
-    for name, prepare in operations.items():
-        small, large = (instructions(prepare, each) / 1e6 for each in (size // 10, size))
-        print(f"| {name} | {cells(small, large)} |", flush=True)
-        yield name, large / small
-
-
-def time_rows(operations, arguments):
-    size = arguments.size
-    print(f"{machine()}; CPU seconds, least of {arguments.rounds}\n\n"
-          f"| operation | {size // 10:,} | {size:,} | ratio | Redis, {size // 10:,} | {size:,} "
-          "| ratio |\n|---|---|---|---|---|---|---|")
-    with Quorate(3, 0) as quorate, Redis(1, 0) as redis:
+def time_quorate(operations, arguments):
+    with Quorate(3, 0) as quorate:
         wait_until(quorate.has_preferred_leaders, 120, "the preferred node leads")
         first_term = term(quorate)
-        ours, theirs = quorate.ports("follower")[0], redis.ports("leader")[0]
-        for name, prepare in operations.items():
-            small, large = costs(quorate, ours, prepare, arguments)
-            # Redis looks for each watched key among the others, which would take minutes.
-            peer = ("- | - | -" if prepare is watch
-                    else cells(*costs(redis, theirs, prepare, arguments)))
-            print(f"| {name} | {cells(small, large)} | {peer} |", flush=True)
-            yield name, large / small
+        missed = time_system(quorate, quorate.ports("follower")[0], operations, arguments)
         equal(term(quorate), first_term, "the term of the shard")
+        return missed
+
+
+def time_redis(operations, arguments):
+    # Redis looks for each watched key among the others, which would take minutes.
+    operations = {name: prepare for name, prepare in operations.items() if prepare is not watch}
+    with Redis(1, 0) as redis:
+        time_system(redis, redis.ports("leader")[0], operations, arguments)
+    return []
+
+
+def count_instructions(operations, arguments):
+    return print_table("Millions of instructions", operations, arguments.size,
+                       lambda prepare, size: instructions(prepare, size) / 1e6)
 
 
 def main():
@@ -220,12 +236,14 @@ def main():
     parser.add_argument("--size", type=int, default=200_000)
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--only", nargs="+", default=[""])
-    parser.add_argument("--instructions", action="store_true")
+    modes = parser.add_mutually_exclusive_group()
+    modes.add_argument("--redis", dest="measure", action="store_const", const=time_redis)
+    modes.add_argument("--instructions", dest="measure", action="store_const",
+                       const=count_instructions)
     arguments = parser.parse_args()
     operations = {name: prepare for name, prepare in OPERATIONS.items()
                   if any(word in name for word in arguments.only)}
-    rows = (count_rows if arguments.instructions else time_rows)(operations, arguments)
-    missed = [name for name, ratio in rows if ratio > RATIO_MAX]
+    missed = (arguments.measure or time_quorate)(operations, arguments)
     expect(not missed, f"above {RATIO_MAX} times the cost: {missed}")
 
 
