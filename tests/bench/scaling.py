@@ -4,12 +4,12 @@
 usage: tests/bench/scaling.py [--size N] [--rounds N] [--only WORD ...] [--redis | --instructions]
 
 Each operation runs at a tenth of the size and at the size, at a follower of three nodes with
-default settings. The CPU time is that of all nodes' event loops, and the least of the rounds.
-Prints Markdown. Fails if a ratio is above twelve, or after an election.
+default settings. The CPU time is that of all nodes' event loops, and the mean of the runs. Prints
+Markdown. Fails if a ratio is above twelve, or after an election.
 
-A round of the small size is the mean of ten runs, so that the rounds of both sizes process the same
-amount of data. The least of single small runs would leave out amortized work, such as sealing a
-layer of the cache, of which every large run has its share.
+A round is one large run or ten small ones, so both sizes process the same amount of data. The least
+of a few small runs would leave out amortized work, such as sealing a layer of the cache, of which
+every large run has its share.
 
 --redis measures one Redis instead, for comparison, and judges no ratio.
 
@@ -180,10 +180,9 @@ def cost(system, port, prepare, size):
         return loop_seconds(system) - before
 
 
-def least_cost(system, port, prepare, size, arguments):
-    runs = arguments.size // size
-    return min(statistics.fmean(cost(system, port, prepare, size) for _ in range(runs))
-               for _ in range(arguments.rounds))
+def mean_cost(system, port, prepare, size, arguments):
+    runs = arguments.rounds * (arguments.size // size)
+    return statistics.fmean(cost(system, port, prepare, size) for _ in range(runs))
 
 
 def print_table(title, operations, size, measure):
@@ -200,9 +199,9 @@ def print_table(title, operations, size, measure):
 
 
 def time_system(system, port, operations, arguments):
-    title = f"{machine()}; CPU seconds, least of {arguments.rounds}"
+    title = f"{machine()}; CPU seconds, mean of {arguments.rounds} rounds"
     return print_table(title, operations, arguments.size,
-                       lambda prepare, size: least_cost(system, port, prepare, size, arguments))
+                       lambda prepare, size: mean_cost(system, port, prepare, size, arguments))
 
 
 def term(quorate):
