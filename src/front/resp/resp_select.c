@@ -180,43 +180,55 @@ static enum access_verdict ask(struct resp_session *resp, const struct cluster_c
     return ACCESS_HELD;
 }
 
-bool resp_select_is_concerned(const struct call *call)
+/* The databases that a command needs set up. */
+struct needs {
+    bool selected;
+    size_t named_count; /* By MOVE, COPY or SWAPDB. */
+    int64_t named[2];
+};
+
+static struct needs needs_of(const struct call *call)
 {
-    const enum command_id id = call->command->id;
-    return id == CMD_SELECT || id == CMD_SWAPDB || id == CMD_MOVE || id == CMD_COPY ||
-           call->resp->is_provisional || call->resp->session->front->swapping.closed_until_ms != 0;
+    struct needs needs = {.selected =
+                              call->command->id == CMD_SELECT || call->resp->is_provisional};
+    if (call->resp->transaction.is_open) {
+        return needs;
+    }
+    if (call->command->id == CMD_SWAPDB && call->arg_count == 3 &&
+        bytes_to_int64(call->args[1], &needs.named[0]) &&
+        bytes_to_int64(call->args[2], &needs.named[1])) {
+        needs.named_count = 2;
+    } else if (transfer_names_database(call, &needs.named[0])) {
+        needs.named_count = 1;
+    }
+    return needs;
 }
 
-enum access_verdict resp_select_prepare(struct call *call)
+static enum access_verdict set_up(struct call *call, const struct needs *needs)
 {
     struct resp_session *resp = call->resp;
-    if (swap_gate_holds(call)) {
-        return ACCESS_HELD;
-    }
-    int64_t target = 0;
-    int64_t partner = 0;
-    const bool swaps = call->command->id == CMD_SWAPDB && call->arg_count == 3 &&
-                       bytes_to_int64(call->args[1], &target) &&
-                       bytes_to_int64(call->args[2], &partner);
-    const bool has_target =
-        !resp->transaction.is_open && (swaps || transfer_names_database(call, &target));
-    const bool checks_selected = call->command->id == CMD_SELECT || resp->is_provisional;
-    if (!checks_selected && !has_target) {
-        return ACCESS_GRANTED;
-    }
     if (resp->database != NULL && resp->database->is_under_way) {
         return ACCESS_HELD;
     }
     struct cluster_command command;
-    const bool has_change =
-        (checks_selected && find_change(call, &command)) ||
-        (has_target && find_target_change(resp->session->front->node, target, &command)) ||
-        (has_target && swaps && find_target_change(resp->session->front->node, partner, &command));
+    bool has_change = needs->selected && find_change(call, &command);
+    for (size_t i = 0; i < needs->named_count && !has_change; i++) {
+        has_change = find_target_change(resp->session->front->node, needs->named[i], &command);
+    }
     const enum access_verdict verdict = has_change ? ask(resp, &command) : ACCESS_GRANTED;
     if (verdict != ACCESS_HELD) {
         resp_select_free(resp);
     }
     return verdict;
+}
+
+enum access_verdict resp_select_prepare(struct call *call)
+{
+    if (swap_gate_holds(call)) {
+        return ACCESS_HELD;
+    }
+    const struct needs needs = needs_of(call);
+    return needs.selected || needs.named_count > 0 ? set_up(call, &needs) : ACCESS_GRANTED;
 }
 
 void resp_select_free(struct resp_session *resp)

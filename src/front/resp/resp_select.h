@@ -15,7 +15,5 @@
 enum access_verdict resp_select_prepare(struct call *call);
 /* Abandons a change that is under way. */
 void resp_select_free(struct resp_session *resp);
-/* False if resp_select_prepare would grant the command at once. */
-bool resp_select_is_concerned(const struct call *call);
 
 #endif

@@ -534,7 +534,7 @@ static enum access_verdict admit(struct call *call)
                                 "This instance has cluster support disabled");
         return ACCESS_REFUSED;
     }
-    return resp_select_is_concerned(call) ? resp_select_prepare(call) : ACCESS_GRANTED;
+    return resp_select_prepare(call);
 }
 
 /* For a pause, or for the feed that tracks its keys. */
