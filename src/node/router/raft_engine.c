@@ -193,6 +193,16 @@ static enum local_replica local_replica(const struct route *route)
     return replica_is_filling(route->replica) ? LOCAL_REPLICA_FILLING : LOCAL_REPLICA_WHOLE;
 }
 
+static bool try_local_read(void *state, struct route *route, struct node_request *request)
+{
+    if (local_replica(route) != LOCAL_REPLICA_WHOLE ||
+        changes_need_leader(route->replica, request)) {
+        return false;
+    }
+    request_read_local(state, route->replica, request);
+    return true;
+}
+
 static void inspect(void *state, struct route *route, struct node_request *request)
 {
     request->request.level = LEVEL_LOCAL;
@@ -200,4 +210,8 @@ static void inspect(void *state, struct route *route, struct node_request *reque
 }
 
 const struct shard_engine RAFT_ENGINE = {
-    .take = take, .local_replica = local_replica, .inspect = inspect};
+    .take = take,
+    .try_local_read = try_local_read,
+    .local_replica = local_replica,
+    .inspect = inspect,
+};

@@ -65,9 +65,11 @@ static void ask_one_replica(struct router *router, struct node_request *request)
         return;
     }
     struct route *route = groups_route(router->groups, request->group);
-    if (route == NULL || engine_of(router, route)->local_replica(route) == LOCAL_REPLICA_NONE) {
+    const enum local_replica here =
+        route != NULL ? engine_of(router, route)->local_replica(route) : LOCAL_REPLICA_NONE;
+    if (here == LOCAL_REPLICA_NONE) {
         request_refuse(router, request, "TRYAGAIN", "the node has no replica of the shard yet");
-    } else if (engine_of(router, route)->local_replica(route) == LOCAL_REPLICA_FILLING) {
+    } else if (here == LOCAL_REPLICA_FILLING) {
         request_refuse(router, request, "TRYAGAIN",
                        "the node's replica of the shard is still filling");
     } else {
@@ -83,16 +85,22 @@ void request_route(struct router *router, struct node_request *request)
     }
 }
 
+/* Whether the shard's engine has taken the request as a `local` read. */
+static bool reads_locally(struct router *router, struct node_request *request)
+{
+    struct route *route = request->request.level == LEVEL_LOCAL && !request_is_write(request)
+                              ? groups_route(router->groups, request->group)
+                              : NULL;
+    const struct shard_engine *engine = route != NULL ? engine_of(router, route) : NULL;
+    return engine != NULL && engine->try_local_read != NULL &&
+           engine->try_local_read(engine_state(router, route), route, request);
+}
+
 void request_first_try(struct router *router, struct node_request *request)
 {
-    struct replica *replica = groups_replica(router->groups, request->group);
     if (op_has(request->request.op, COMMAND_OF_REPLICA)) {
         ask_one_replica(router, request);
-    } else if (request->request.level == LEVEL_LOCAL && replica != NULL &&
-               !request_is_write(request) && !replica_is_filling(replica) &&
-               !changes_need_leader(replica, request)) {
-        request_read_local(router, replica, request);
-    } else {
+    } else if (!reads_locally(router, request)) {
         dispatch(router, request);
     }
 }

@@ -17,6 +17,9 @@ enum local_replica {
 struct shard_engine {
     /* Serves the request here, forwards it to a node that can, or parks it. */
     void (*take)(void *state, struct route *route, struct node_request *request);
+    /* Takes the first attempt of a `local` read, or returns false to leave it to `take`. May be
+     * NULL. */
+    bool (*try_local_read)(void *state, struct route *route, struct node_request *request);
     enum local_replica (*local_replica)(const struct route *route);
     /* Answers OP_INSPECT from the local replica, which is whole. */
     void (*inspect)(void *state, struct route *route, struct node_request *request);
