@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "base/mark.h"
 #include "db/blocking.h"
+#include "db/command.h"
 #include "db/fingerprint.h"
 #include "node/context/context.h"
 #include "node/raft/groups.h"
@@ -143,8 +144,10 @@ void request_refuse_unsubmitted(struct node_request *request, const char *prefix
 static bool names_one_key(const struct request *request)
 {
     const struct key_spec *keys = &op_infos[request->op].keys;
-    return key_spec_has_keys(keys) && !key_spec_has_many(keys) &&
-           request->a != SORT_READS_ANY_KEY && !op_has(request->op, COMMAND_OF_REPLICA);
+    const bool has_patterns =
+        request->a == SORT_READS_ANY_KEY && request->op == command_rows[CMD_SORT_RO].op;
+    return key_spec_has_keys(keys) && !key_spec_has_many(keys) && !has_patterns &&
+           !op_has(request->op, COMMAND_OF_REPLICA);
 }
 
 void router_submit(struct router *router, struct node_request *request)
