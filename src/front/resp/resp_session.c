@@ -163,11 +163,14 @@ static void begin_request(struct slot *slot, const struct call *call)
         resp_blocking_begin(slot);
     } else {
         slot->bulk = fair_share_begin(&front->share, resp->replies[resp->run].size);
-        /* Commands that arrive together and wait together share one reading of the clock. */
-        if (resp->batch_began_us == 0 || resp->in_flight == 1) {
+        /* Commands that arrive together and wait together share their readings of the clocks. A
+         * script ends the batch, because it may run long when it is submitted. */
+        slot->node_request.shares_clock = resp->is_in_batch && resp->in_flight > 1;
+        if (!slot->node_request.shares_clock) {
             resp->batch_began_us = metrics_begin(front->metrics);
         }
         slot->began_us = resp->batch_began_us;
+        resp->is_in_batch = !op_has(call->request.op, COMMAND_MAY_HAVE_SCRIPT);
     }
 }
 
@@ -710,7 +713,7 @@ static bool has_room(const struct resp_session *resp)
 
 void resp_session_process(struct resp_session *resp)
 {
-    resp->batch_began_us = 0;
+    resp->is_in_batch = false;
     swap_gate_follow_map(resp->session->front);
     subscriptions_resume(resp);
     resp_errands_resume(resp);

@@ -100,7 +100,8 @@ struct resp_session {
     bool is_mixed;             /* ... unless it is both reads and writes. */
     keyspace_id lane_keyspace; /* All that is in flight is in its one lane; else KEYSPACE_NONE. */
     size_t in_flight;          /* In the node. */
-    uint64_t batch_began_us;   /* When the commands that are being served began; 0 = not read. */
+    bool is_in_batch;          /* The next command for the node may join those before it, ... */
+    uint64_t batch_began_us;   /* ... which began then. */
     size_t yielded_count;      /* Errands that wait to be resumed. */
     size_t
         unpublished_count; /* Replies whose messages wait for earlier replies (resp_publish.h). */

@@ -20,7 +20,10 @@ struct node_request {
     /* In: called exactly once, maybe from within router_submit; `reply` (db/reply.h) is borrowed
      * during the call. */
     void (*done)(struct node_request *request, struct bytes reply);
-    void *owner;    /* In: for the caller. */
+    void *owner; /* In: for the caller. */
+    /* In: the caller has just submitted another request, whose reading of the clock is good for the
+     * deadline of this one. */
+    bool shares_clock;
     bool only_here; /* In, leaderless SCAN: shards without a copy here are left out. */
     /* In: the shard of a CHANGES, an ACKNOWLEDGED or a DBSIZE; 0 = the whole keyspace. */
     group_id only_group;

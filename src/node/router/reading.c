@@ -39,9 +39,8 @@ static bool is_own_answer(const struct node_request *request)
            (request->request.level == LEVEL_CAUSAL && request->state == REQUEST_SUBMITTED);
 }
 
-void request_read_again(struct router *router,
-                        struct replica *replica,
-                        struct node_request *request)
+/* request_read_again, except that the caller counts the time. */
+static void serve_read(struct router *router, struct replica *replica, struct node_request *request)
 {
     if (request_is_turned_away(router, replica, request) ||
         elsewhere_delays_scan(router, replica, request) ||
@@ -78,7 +77,6 @@ void request_read_again(struct router *router,
         return;
     }
     uint64_t due_ms = 0;
-    const uint64_t began_ms = router->ctx->env->monotonic_ms(router->ctx->env->context);
     fetching_begin_read(router, request);
     replica->machine.placed = (struct placed_key){asked->args[0], request->key_place};
     const int read_err =
@@ -86,13 +84,32 @@ void request_read_again(struct router *router,
     replica->machine.placed = (struct placed_key){0};
     request->version = (struct dot){replica->machine.met_hlc, ORIGIN_RAFT};
     router->read_bytes += buf_size(&reply);
-    router->read_ms += router->ctx->env->monotonic_ms(router->ctx->env->context) - began_ms;
     if (!fetching_end_read(router, replica, request) &&
         (read_err != Q_OK || !expiring_wait(replica, request, due_ms))) {
         request_finish(router, request, buf_bytes(&reply));
     }
     buf_leave_spare(&reply, &router->spare_reply, SPARE_REPLY_MAX);
     node_judge_read(router->ctx, read_err);
+}
+
+/* Returns the clock's reading at which router->read_ms would have been 0. */
+static uint64_t start_timing(const struct router *router)
+{
+    return router->ctx->env->monotonic_ms(router->ctx->env->context) - router->read_ms;
+}
+
+static void count_time(struct router *router, uint64_t origin_ms)
+{
+    router->read_ms = router->ctx->env->monotonic_ms(router->ctx->env->context) - origin_ms;
+}
+
+void request_read_again(struct router *router,
+                        struct replica *replica,
+                        struct node_request *request)
+{
+    const uint64_t origin_ms = start_timing(router);
+    serve_read(router, replica, request);
+    count_time(router, origin_ms);
 }
 
 void request_read_local(struct router *router,
@@ -223,6 +240,7 @@ static size_t prepare_reads(struct router *router, struct replica *replica)
 void requests_serve_ready(struct router *router, struct replica *replica)
 {
     size_t prepared = 0;
+    uint64_t origin_ms = 0;
     struct list *link = list_first(&replica->requests->ready);
     Q_MARK_IF(REQUEST_READ_WAITS_FOR_APPLY,
               link != NULL && request_at(link)->index > replica->raft.applied_index);
@@ -231,10 +249,14 @@ void requests_serve_ready(struct router *router, struct replica *replica)
             replica_touch(replica); /* The rest next turn: a later state is as good. */
             return;
         }
-        prepared = (prepared > 0 ? prepared : prepare_reads(router, replica)) - 1;
-        struct node_request *request = request_at(link);
+        if (prepared == 0) {
+            origin_ms = start_timing(router);
+            prepared = prepare_reads(router, replica);
+        }
+        prepared--;
         list_remove(link);
-        request_read_again(router, replica, request);
+        serve_read(router, replica, request_at(link));
+        count_time(router, origin_ms);
         link = list_first(&replica->requests->ready);
     }
 }

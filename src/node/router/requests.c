@@ -106,7 +106,10 @@ void request_submit(struct router *router, struct node_request *request, group_i
         (request->request.level == LEVEL_CAUSAL || group_is_leaderless(router->groups, group))) {
         request->token->is_bound = true;
     }
-    router->ctx->now_ms = router->ctx->env->monotonic_ms(router->ctx->env->context);
+    if (!request->shares_clock) {
+        router->ctx->now_ms = router->ctx->env->monotonic_ms(router->ctx->env->context);
+    }
+    request->shares_clock = false;
     const uint32_t timeout =
         request->timeout_ms > 0 ? request->timeout_ms : router->ctx->options.request_timeout_ms;
     request_move(request, REQUEST_SUBMITTED);
