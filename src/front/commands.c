@@ -16,30 +16,33 @@ const struct handler command_handlers[CMD_LIMIT] = {
 #include "db/commands.def"
 };
 
+static bool names_database(const struct call *call)
+{
+    int64_t database = 0;
+    return transfer_names_database(call, &database);
+}
+
+/* Errands whose rows in the command table name no `start`. */
+static const struct errand {
+    start_fn start;
+    bool (*applies)(const struct call *call); /* NULL = always. */
+} errands[CMD_LIMIT] = {
+    [CMD_CLIENT] = {start_client_admin, client_admin_covers_cluster},
+    [CMD_COPY] = {start_transfer, names_database},
+    [CMD_FLUSHDB] = {.start = start_flush},
+    [CMD_FUNCTION] = {.start = start_function},
+    [CMD_INFO] = {start_info, info_counts_keys},
+    [CMD_MOVE] = {.start = start_transfer},
+    [CMD_PUBLISH] = {.start = start_publish},
+    [CMD_SPUBLISH] = {.start = start_publish},
+};
+
 start_fn call_start(const struct call *call)
 {
-    const struct command *command = call->command;
-    if (command->id == CMD_FLUSHDB) {
-        return start_flush;
-    }
-    if (command->id == CMD_INFO && info_counts_keys(call)) {
-        return start_info;
-    }
-    if (command->id == CMD_CLIENT && client_admin_covers_cluster(call)) {
-        return start_client_admin;
-    }
-    int64_t database = 0;
-    if (command->id == CMD_MOVE ||
-        (command->id == CMD_COPY && transfer_names_database(call, &database))) {
-        return start_transfer;
-    }
-    if (command->id == CMD_FUNCTION) {
-        return start_function;
-    }
-    if (command->id == CMD_PUBLISH || command->id == CMD_SPUBLISH) {
-        return start_publish;
-    }
-    return command_handlers[command->id].start;
+    const struct errand *errand = &errands[call->command->id];
+    return errand->start != NULL && (errand->applies == NULL || errand->applies(call))
+               ? errand->start
+               : command_handlers[call->command->id].start;
 }
 
 void command_print_syntax(const struct command *command, struct buf *out)

@@ -91,12 +91,14 @@ static const struct command *row_of(const struct call *call)
 /* What changes a node or all of a keyspace, or watches others. Users have their own event. */
 static bool is_audited(const struct command *row)
 {
-    const enum command_id id = row->id;
-    return id == CMD_CONFIG_SET || id == CMD_CONFIG_RESETSTAT || id == CMD_CLIENT_KILL ||
-           id == CMD_CLIENT_UNBLOCK || id == CMD_SLOWLOG_RESET || id == CMD_LATENCY_RESET ||
-           id == CMD_MONITOR || id == CMD_FLUSHDB || id == CMD_FLUSHALL || id == CMD_SCRIPT_FLUSH ||
-           id == CMD_FUNCTION_LOAD || id == CMD_FUNCTION_DELETE || id == CMD_FUNCTION_FLUSH ||
-           id == CMD_FUNCTION_RESTORE;
+    static const bool audited[CMD_LIMIT] = {
+        [CMD_CLIENT_KILL] = true,      [CMD_CLIENT_UNBLOCK] = true, [CMD_CONFIG_RESETSTAT] = true,
+        [CMD_CONFIG_SET] = true,       [CMD_FLUSHALL] = true,       [CMD_FLUSHDB] = true,
+        [CMD_FUNCTION_DELETE] = true,  [CMD_FUNCTION_FLUSH] = true, [CMD_FUNCTION_LOAD] = true,
+        [CMD_FUNCTION_RESTORE] = true, [CMD_LATENCY_RESET] = true,  [CMD_MONITOR] = true,
+        [CMD_SCRIPT_FLUSH] = true,     [CMD_SLOWLOG_RESET] = true,
+    };
+    return audited[row->id];
 }
 
 static void write_command(const struct call *call, enum audit_event event)

@@ -15,15 +15,22 @@
 
 #define WAIT_MS_MAX (INT64_C(60) * 60 * 1000)
 
+/* NULL if the request has no shard in this node's map. */
+static const struct cluster_shard *shard_of(const struct node_context *ctx,
+                                            const struct node_request *request)
+{
+    const struct cluster_map *map = node_map(ctx);
+    return map != NULL ? cluster_map_shard(map, request->group) : NULL;
+}
+
 void written_note(struct written *written,
                   const struct node_context *ctx,
                   const struct node_request *request,
                   enum cluster_level level)
 {
-    const struct cluster_map *map = node_map(ctx);
-    const struct cluster_shard *shard = map != NULL ? cluster_map_shard(map, request->group) : NULL;
     const struct cluster_keyspace *keyspace = node_keyspace(ctx, request->request.keyspace);
     if (keyspace != NULL && keyspace->engine == CLUSTER_ENGINE_LEADERLESS) {
+        const struct cluster_shard *shard = shard_of(ctx, request);
         const size_t others =
             shard != NULL && shard->replicas.count > 0 ? shard->replicas.count - 1 : 0;
         const size_t sure = level == CLUSTER_LEVEL_ALL      ? others
@@ -40,7 +47,7 @@ void written_note(struct written *written,
             return;
         }
     }
-    if (shard == NULL) {
+    if (shard_of(ctx, request) == NULL) {
         written->count = WRITTEN_GROUPS_MAX;
     } else if (written->count < WRITTEN_GROUPS_MAX) {
         written->groups[written->count++] = request->group;

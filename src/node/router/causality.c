@@ -35,11 +35,14 @@ struct bytes causality_to_send(const struct router *router,
     if (of == NULL) {
         return request->request.token;
     }
-    const hlc_time stable = router->leaderless->stable_time(router->copies);
+    if (!of->is_bound && of->seen == 0) {
+        return bytes_of(memory, 0); /* request_submit binds it for a leaderless shard. */
+    }
     struct writer w = writer_of(memory, TOKEN_SIZE_MAX);
     if (group_is_leaderless(router->groups, request->group)) {
         token_encode(of, &w); /* In case another node has to be asked. */
-    } else if (request_is_write(request) && (of->is_bound || of->seen > 0)) {
+    } else if (request_is_write(request)) {
+        const hlc_time stable = router->leaderless->stable_time(router->copies);
         struct token past = *of;
         token_settle(&past, stable);
         token_drop_raft(&past, of->is_bound ? request->group : TOKEN_ALL_SHARDS);
@@ -110,7 +113,8 @@ void causality_ask_leader(const struct node_context *ctx, struct node_request *r
 
 void causality_confirmed(struct router *router, const struct node_request *request, hlc_time time)
 {
-    struct replica *replica = groups_replica(router->groups, request->group);
+    struct replica *replica =
+        request->confirms > 0 ? groups_replica(router->groups, request->group) : NULL;
     if (replica != NULL && request->confirms > replica->requests->confirmed_for) {
         replica->requests->confirmed_for = request->confirms;
         replica->requests->confirmed_time = time;
