@@ -21,8 +21,8 @@ _Static_assert(REQUEST_SIZE_MAX == (size_t)32 << 20, "the text names the limit")
 #define TEXT_VALUE_MAX   "TOOBIG an argument may have at most 16777216 bytes"
 #define TEXT_REQUEST_MAX "TOOBIG the arguments of a command may have at most 33554432 bytes"
 
-_Static_assert(REQUEST_ARGS_MAX > 999999 && VALUE_SIZE_MAX > 999999,
-               "parse_whole_array checks neither limit: its counts have at most six digits");
+_Static_assert(REQUEST_ARGS_MAX <= VALUE_SIZE_MAX && REQUEST_ARGS_MAX <= REQUEST_SIZE_MAX,
+               "parse_whole_array looks at too few bytes to exceed any of the limits");
 
 /* What a count's line is called when it is wrong. */
 struct count_texts {
@@ -39,21 +39,26 @@ static const struct count_texts bulk_texts = {
     "ERR Protocol error: too big bulk count string",
 };
 
-/* The usual count: a whole line of one to six digits, without a leading zero. Returns the size of
- * the line, or 0 for any other input. */
-static inline size_t read_short_count(const uint8_t *line, size_t left, int64_t *out_value)
+/* The usual count: digits without a leading zero, CR LF, and then at least that many bytes and two
+ * more before `end`. Returns the end of the line, or NULL for any other input. */
+static inline const uint8_t *read_plain_count(const uint8_t *at,
+                                              const uint8_t *end,
+                                              size_t *out_value)
 {
-    if (left < 3 || line[0] < '1' || line[0] > '9') {
-        return 0;
+    if (at == end || *at < '1' || *at > '9') {
+        return NULL;
     }
-    const size_t limit = left < 8 ? left - 2 : 6;
-    size_t length = 1;
-    int64_t value = line[0] - '0';
-    while (length < limit && line[length] >= '0' && line[length] <= '9') {
-        value = value * 10 + (line[length++] - '0');
+    size_t value = *at++ - (size_t)'0';
+    while ((size_t)(end - at) >= value + 4) {
+        const size_t digit = *at - (size_t)'0';
+        if (digit > 9) {
+            *out_value = value;
+            return memcmp(at, "\r\n", 2) == 0 ? at + 2 : NULL;
+        }
+        value = value * 10 + digit;
+        at++;
     }
-    *out_value = value;
-    return memcmp(line + length, "\r\n", 2) == 0 ? length + 2 : 0;
+    return NULL;
 }
 
 /* Reads "<sign>digits CR LF" behind the type byte at parser->at, and moves parser->at past it. */
@@ -64,9 +69,11 @@ static int read_count(struct resp_parser *parser,
 {
     const uint8_t *line = in.data + parser->at + 1;
     const size_t left = in.size - parser->at - 1;
-    const size_t short_size = read_short_count(line, left, out_value);
-    if (short_size > 0) {
-        parser->at += 1 + short_size;
+    size_t plain = 0;
+    const uint8_t *next = read_plain_count(line, line + left, &plain);
+    if (next != NULL) {
+        parser->at = (size_t)(next - in.data);
+        *out_value = (int64_t)plain;
         return Q_OK;
     }
     const size_t limit = left < RESP_COUNT_LINE_MAX ? left : RESP_COUNT_LINE_MAX;
@@ -186,35 +193,29 @@ static void start_next_command(struct resp_parser *parser, size_t arg_count, siz
     *parser = (struct resp_parser){.arg_count = arg_count, .consumed = consumed};
 }
 
-/* Parses an array that has arrived whole and has only short counts, in one pass without state.
+/* Parses an array that has arrived whole and has only plain counts, in one pass without state.
  * False for any other input, which the incremental parser then judges. */
 static bool parse_whole_array(struct resp_parser *parser,
                               struct bytes in,
                               struct bytes *args,
                               size_t args_max)
 {
-    const uint8_t *end = in.data + (in.size < REQUEST_SIZE_MAX ? in.size : REQUEST_SIZE_MAX);
-    const uint8_t *at = in.data + 1;
-    int64_t count = 0;
-    size_t line_size = read_short_count(at, (size_t)(end - at), &count);
-    if (line_size == 0 || (size_t)count > args_max) {
+    const uint8_t *end = in.data + (in.size < REQUEST_ARGS_MAX ? in.size : REQUEST_ARGS_MAX);
+    size_t count = 0;
+    const uint8_t *at = read_plain_count(in.data + 1, end, &count);
+    if (at == NULL || count > args_max) {
         return false;
     }
-    at += line_size;
     for (struct bytes *arg = args; arg < args + count; arg++) {
-        if (at == end || *at++ != '$') {
+        size_t size = 0;
+        at = at < end && *at == '$' ? read_plain_count(at + 1, end, &size) : NULL;
+        if (at == NULL || memcmp(at + size, "\r\n", 2) != 0) {
             return false;
         }
-        int64_t size = 0;
-        line_size = read_short_count(at, (size_t)(end - at), &size);
-        at += line_size;
-        if (line_size == 0 || end - at < size + 2 || memcmp(at + size, "\r\n", 2) != 0) {
-            return false;
-        }
-        *arg = bytes_of(at, (size_t)size);
+        *arg = bytes_of(at, size);
         at += size + 2;
     }
-    parser->arg_count = (size_t)count;
+    parser->arg_count = count;
     parser->consumed = (size_t)(at - in.data);
     return true;
 }
