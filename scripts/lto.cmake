@@ -17,7 +17,8 @@ if(QUORATE_LTO AND CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_BUILD_TYPE STREQ
     store/wal_index.c
     db/command.c db/key_spec.c db/parse.c db/reply.c db/reply_outcome.c db/request.c
     db/transaction.c
-    db/machine/expiry.c db/machine/keys.c db/machine/layout.c db/machine/machine.c
+    db/machine/expiry.c db/machine/handover.c db/machine/keys.c db/machine/layout.c
+    db/machine/machine.c
     db/machine/notify.c db/machine/overlay.c db/machine/prefetch.c db/machine/shard_time.c
     db/types/strings.c db/types/string_value.c
     node/events.c node/context/context.c
@@ -26,10 +27,10 @@ if(QUORATE_LTO AND CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_BUILD_TYPE STREQ
     node/leaderless/rounds/round_write.c node/links/peer_health.c node/links/peers.c
     node/raft/applying.c node/raft/changes.c node/raft/groups.c node/raft/outcomes.c
     node/raft/disk_space.c node/raft/maintenance.c node/router/blocking/blocking.c
-    node/raft/replica.c node/raft/shard_clock.c
+    node/raft/replica.c node/raft/shard_clock.c node/raft/snapshot_receive.c
     node/router/admission.c node/router/answering.c node/router/attached_reads.c
     node/router/causality.c node/router/counting.c node/router/elsewhere.c
-    node/router/fetching.c node/router/forwarding.c node/router/keyspaces.c
+    node/router/expiring.c node/router/fetching.c node/router/forwarding.c node/router/keyspaces.c
     node/router/leasing.c node/router/pipeline*.c node/router/reading.c
     node/router/request_body.c node/router/request_state.c node/router/requests.c
     node/router/raft_*.c node/router/resolver.c node/router/routing.c node/router/scripting.c
@@ -40,14 +41,18 @@ if(QUORATE_LTO AND CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_BUILD_TYPE STREQ
     front/resp/resp_prepare.c front/resp/resp_print.c front/resp/resp_publish.c
     front/resp/resp_scripts.c front/resp/resp_session.c front/resp/resp_slots.c
     front/commands.c front/resp/resp_redirect.c front/resp/resp_select.c
-    front/resp/resp_slow.c front/resp/resp_wait.c front/resp/swap_gate.c)
+    front/resp/resp_slow.c front/resp/resp_subscribe.c front/resp/resp_transfer.c
+    front/resp/resp_wait.c front/resp/swap_gate.c)
   list(TRANSFORM patterns PREPEND ${CMAKE_SOURCE_DIR}/src/)
   file(GLOB sources CONFIGURE_DEPENDS ${patterns})
   set(is_static_library "$<STREQUAL:$<TARGET_PROPERTY:TYPE>,STATIC_LIBRARY>")
-  set(options -flto -ffat-lto-objects
+  # GCC guesses that code behind many tests is cold, and would optimise it for size.
+  set(all_is_hot --param=hot-bb-frequency-fraction=1000000000)
+  set(options -flto -ffat-lto-objects ${all_is_hot}
     --param=max-inline-insns-auto=40 --param=inline-unit-growth=150)
   set_property(SOURCE ${sources} APPEND PROPERTY COMPILE_OPTIONS
     "$<${is_static_library}:${options}>")
   set(is_quorate "$<STREQUAL:$<TARGET_PROPERTY:NAME>,quorate>")
-  target_link_options(q_flags INTERFACE "$<IF:${is_quorate},-flto=auto,-fno-lto>")
+  target_link_options(q_flags INTERFACE "$<IF:${is_quorate},-flto=auto,-fno-lto>"
+    "$<${is_quorate}:${all_is_hot}>")
 endif()

@@ -1,5 +1,6 @@
 #include "db/command.h"
 
+#include "base/inline.h"
 #include "base/limits.h"
 
 /* The short names in commands.def and ops.def. */
@@ -97,7 +98,7 @@ bool command_has_name(const struct command *command, struct bytes name)
     ((uint8_t)((size_t)(size)*73 + ((size_t)(name)[0] & 0x1f) * 11 +                               \
                ((size_t)(name)[(size)-1] & 0x1f)))
 
-const struct command *commands_find(struct bytes name)
+Q_NOINLINE const struct command *commands_find(struct bytes name)
 {
     static const uint8_t signatures[CMD_LIMIT] = {
 #define COMMAND(id, name, ...) SIGNATURE(name, sizeof(name) - 1),
@@ -117,7 +118,7 @@ const struct command *commands_find(struct bytes name)
     return NULL;
 }
 
-const struct command *commands_find_sub(const struct command *command, struct bytes name)
+Q_NOINLINE const struct command *commands_find_sub(const struct command *command, struct bytes name)
 {
     for (size_t i = 0; i < command->subcommand_count; i++) {
         if (command_has_name(&command->subcommands[i], name)) {

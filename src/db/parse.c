@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/err.h"
+#include "base/inline.h"
 #include "db/machine/machine_private.h"
 #include "db/types/encodings.h"
 
@@ -25,7 +26,7 @@ static const struct encoding encodings[CMD_LIMIT] = {
 };
 
 /* Moves the words at `a_at` and `b_at` out of the arguments, into the request's numbers. */
-static bool take_integers(struct parse *parse, const struct encoding *encoding)
+Q_NOINLINE static bool take_integers(struct parse *parse, const struct encoding *encoding)
 {
     struct request *request = parse->request;
     size_t kept = encoding->a_at;
@@ -66,7 +67,7 @@ static int refuse_read(struct engine *engine, struct bytes key, struct engine_va
 
 /* Runs the command's function on a machine that fails every read. An error that it replies before
  * it reads its first key is about the arguments, and would be the same on any state. */
-static bool check_arguments(struct parse *parse)
+Q_NOINLINE static bool check_arguments(struct parse *parse)
 {
     static const struct engine_ops no_rows = {.get = refuse_read};
     struct engine engine = {.ops = &no_rows};

@@ -1,6 +1,7 @@
 #include "db/reply.h"
 
 #include "base/check.h"
+#include "base/inline.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -197,7 +198,7 @@ void reply_elsewhere(struct buf *out, struct reply_elsewhere elsewhere)
                 (unsigned long long)(elsewhere.job << 15 | elsewhere.passed | elsewhere.cause));
 }
 
-bool reply_is_elsewhere(struct bytes reply, struct reply_elsewhere *out_elsewhere)
+Q_NOINLINE bool reply_is_elsewhere(struct bytes reply, struct reply_elsewhere *out_elsewhere)
 {
     const struct bytes word = bytes_of_text(ELSEWHERE);
     struct reader r = reader_of(reply);
@@ -218,7 +219,7 @@ bool reply_is_elsewhere(struct bytes reply, struct reply_elsewhere *out_elsewher
     return true;
 }
 
-struct bytes reply_error_text(struct bytes reply)
+Q_NOINLINE struct bytes reply_error_text(struct bytes reply)
 {
     struct reader r = reader_of(reply);
     struct reply_item item;
@@ -226,7 +227,7 @@ struct bytes reply_error_text(struct bytes reply)
     return is_error ? item.bytes : bytes_of(NULL, 0);
 }
 
-bool reply_is_error(struct bytes reply, const char *prefix)
+Q_NOINLINE bool reply_is_error(struct bytes reply, const char *prefix)
 {
     const struct bytes word = bytes_of_text(prefix);
     const struct bytes text = reply_error_text(reply);

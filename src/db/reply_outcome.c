@@ -1,5 +1,6 @@
 #include "db/reply_outcome.h"
 
+#include "base/inline.h"
 #include "db/reply.h"
 
 static const struct {
@@ -13,7 +14,7 @@ static const struct {
     {"MOVED ", REPLY_OUTCOME_REFUSED},
 };
 
-enum reply_outcome reply_outcome_of_error(struct bytes text)
+Q_NOINLINE enum reply_outcome reply_outcome_of_error(struct bytes text)
 {
     for (size_t i = 0; i < sizeof PREFIXES / sizeof PREFIXES[0]; i++) {
         const struct bytes prefix = bytes_of_text(PREFIXES[i].prefix);

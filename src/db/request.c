@@ -440,7 +440,7 @@ static uint16_t version_of(size_t op)
     return op_is_known(op) ? op_cluster_version((enum op)op) : CLUSTER_VERSION_1;
 }
 
-static size_t newest_op_of_transaction(const struct request *exec)
+Q_NOINLINE static size_t newest_op_of_transaction(const struct request *exec)
 {
     size_t newest = exec->op;
     for (size_t i = 0; i < transaction_command_count(exec); i++) {
@@ -474,7 +474,7 @@ bool request_merges_as_hash(enum op op)
            op == OP_HEXISTS || op == OP_HSTRLEN || op == OP_HSCAN;
 }
 
-const char *request_needs_order(const struct request *request)
+Q_NOINLINE const char *request_needs_order(const struct request *request)
 {
     const enum op op = request->op;
     if (request->request_id.size > 0) {

@@ -1,5 +1,6 @@
 #include "front/command_stats.h"
 
+#include "base/inline.h"
 #include "db/command.h"
 #include "db/reply.h"
 
@@ -12,7 +13,7 @@ static bool is_prefix_byte(uint8_t byte)
     return byte > ' ' && byte <= '~' && byte != ':' && byte != ',' && byte != '#';
 }
 
-static void count_error(struct command_stats *stats, struct bytes error)
+Q_NOINLINE static void count_error(struct command_stats *stats, struct bytes error)
 {
     stats->error_total++;
     size_t size = 0;

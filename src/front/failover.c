@@ -1,5 +1,6 @@
 #include "front/failover.h"
 
+#include "base/inline.h"
 #include "front/resp/resp_isolation.h"
 #include "front/resp/resp_sentinel.h"
 #include "front/session.h"
@@ -7,7 +8,7 @@
 
 #define CHECK_EVERY_MS 100
 
-static bool hears_majority(const struct node *node)
+Q_NOINLINE static bool hears_majority(const struct node *node)
 {
     const struct cluster_map *map = node_map(node->ctx);
     if (map == NULL) {

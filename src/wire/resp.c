@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/err.h"
+#include "base/inline.h"
 #include "wire/resp_inline.h"
 
 static int fail(struct resp_parser *parser, int err, const char *text)
@@ -220,15 +221,12 @@ static bool parse_whole_array(struct resp_parser *parser,
     return true;
 }
 
-static int parse_array(struct resp_parser *parser,
-                       struct bytes in,
-                       struct bytes *args,
-                       size_t args_max)
+Q_NOINLINE static int parse_array(struct resp_parser *parser,
+                                  struct bytes in,
+                                  struct bytes *args,
+                                  size_t args_max)
 {
     if (!parser->in_array) {
-        if (parse_whole_array(parser, in, args, args_max)) {
-            return Q_OK;
-        }
         const int result = read_array_count(parser, in);
         if (result != Q_OK) {
             return result;
@@ -257,7 +255,7 @@ static bool is_http(struct bytes word)
     return bytes_equal_word(word, "POST") || bytes_equal_word(word, "HOST:");
 }
 
-static int parse_inline(
+Q_NOINLINE static int parse_inline(
     struct resp_parser *parser, uint8_t *data, size_t size, struct bytes *args, size_t args_max)
 {
     const size_t limit = size < INLINE_SIZE_MAX ? size : INLINE_SIZE_MAX;
@@ -297,8 +295,11 @@ int resp_parse_command(
     if (size == 0) {
         return Q_EAGAIN;
     }
-    if (data[0] == '*') {
-        return parse_array(parser, bytes_of(data, size), args, args_max);
+    if (data[0] != '*') {
+        return parse_inline(parser, data, size, args, args_max);
     }
-    return parse_inline(parser, data, size, args, args_max);
+    const struct bytes in = bytes_of(data, size);
+    return !parser->in_array && parse_whole_array(parser, in, args, args_max)
+               ? Q_OK
+               : parse_array(parser, in, args, args_max);
 }

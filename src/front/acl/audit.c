@@ -1,5 +1,6 @@
 #include "front/acl/audit.h"
 
+#include "base/inline.h"
 #include "base/os/log.h"
 #include "front/acl/directory.h"
 #include "front/http/http_session.h"
@@ -101,7 +102,7 @@ static bool is_audited(const struct command *row)
     return audited[row->id];
 }
 
-static void write_command(const struct call *call, enum audit_event event)
+Q_NOINLINE static void write_command(const struct call *call, enum audit_event event)
 {
     const struct command *row = row_of(call);
     const struct session *session = call->resp->session;

@@ -1,5 +1,6 @@
 #include "front/resp/resp_causal.h"
 
+#include "base/inline.h"
 #include "base/os/heap.h"
 #include "db/version_text.h"
 #include "front/resp/resp_handlers.h"
@@ -49,7 +50,7 @@ bool resp_causal_may_have_meta(struct call *call)
     return false;
 }
 
-void resp_causal_print_meta(const struct slot *slot, struct buf *out)
+Q_NOINLINE void resp_causal_print_meta(const struct slot *slot, struct buf *out)
 {
     const struct resp_session *resp = slot->resp;
     const struct dot version = slot->node_request.version;

@@ -1,6 +1,7 @@
 #include "front/resp/resp_deferred.h"
 
 #include "base/check.h"
+#include "base/inline.h"
 #include "base/os/heap.h"
 #include "front/acl/resp_access.h"
 #include "front/resp/resp_handlers.h"
@@ -122,7 +123,7 @@ static void abandon(struct resp_errand *base)
     }
 }
 
-struct deferred *deferred_new(struct slot *slot, struct bytes lines, size_t count)
+Q_NOINLINE struct deferred *deferred_new(struct slot *slot, struct bytes lines, size_t count)
 {
     if (lines.size == 0) {
         return NULL;
@@ -134,7 +135,7 @@ struct deferred *deferred_new(struct slot *slot, struct bytes lines, size_t coun
     return deferred;
 }
 
-void deferred_free(struct deferred *deferred)
+Q_NOINLINE void deferred_free(struct deferred *deferred)
 {
     if (deferred == NULL) {
         return;

@@ -1,5 +1,6 @@
 #include "front/resp/resp_observe.h"
 
+#include "base/inline.h"
 #include "front/acl/directory.h"
 #include "front/metrics.h"
 #include "front/pubsub/channels.h"
@@ -87,7 +88,7 @@ static void begin_line(const struct resp_session *resp,
                       database, client);
 }
 
-static void print_line(const struct call *call, struct buf *line)
+Q_NOINLINE static void print_line(const struct call *call, struct buf *line)
 {
     begin_line(call->resp, call->resp->keyspace_number, call->resp->session->peer, line);
     const size_t secret = first_secret(call);
@@ -99,7 +100,9 @@ static void print_line(const struct call *call, struct buf *line)
     buf_append_text(line, "\r\n");
 }
 
-static void send_lines(const struct resp_session *resp, keyspace_id id, struct bytes lines)
+Q_NOINLINE static void send_lines(const struct resp_session *resp,
+                                  keyspace_id id,
+                                  struct bytes lines)
 {
     const struct front *front = resp->session->front;
     const struct cluster_keyspace *keyspace = node_keyspace(front->node->ctx, id);

@@ -1,5 +1,6 @@
 #include "front/resp/resp_options.h"
 
+#include "base/inline.h"
 #include "base/mark.h"
 #include "db/request_id.h"
 #include "front/acl/directory.h"
@@ -190,7 +191,7 @@ static enum option_id option_named(struct bytes word)
 /* ---- the prefix form ---- */
 
 /* The position of the command name in a Q.WITH line; `count` or more when there is none. */
-static size_t skip_prefix(const struct bytes *args, size_t count)
+Q_NOINLINE static size_t skip_prefix(const struct bytes *args, size_t count)
 {
     size_t at = 1;
     while (at < count && option_named(args[at]) != OPTION_COUNT) {
@@ -361,7 +362,7 @@ void resp_options_resolve(struct call *call)
 }
 
 /* Takes the options of a command that may have some. False after printing an error. */
-static bool take_options(struct call *call)
+Q_NOINLINE static bool take_options(struct call *call)
 {
     struct found found = {.own_count = call->arg_count};
     if (call->prefix == NULL) {

@@ -1,21 +1,28 @@
 #include "front/resp/resp_print.h"
 
 #include "base/check.h"
+#include "base/inline.h"
 
 #include <stdarg.h>
 #include <stdio.h>
 
 #define ERROR_TEXT_MAX 512
 
-/* "<type><value>\r\n", the line that begins most replies. */
+#define COUNT_LINE_MAX 24
+
+/* Writes "<type><value>\r\n", the line that begins most replies, and returns its end. */
+static uint8_t *write_count(uint8_t room[COUNT_LINE_MAX], char type, int64_t value)
+{
+    room[0] = (uint8_t)type;
+    uint8_t *end = room + 1 + bytes_from_int64(value, room + 1);
+    memcpy(end, "\r\n", 2);
+    return end + 2;
+}
+
 static void print_count(struct buf *out, char type, int64_t value)
 {
-    uint8_t *room = buf_reserve(out, 32);
-    room[0] = (uint8_t)type;
-    const size_t digits = bytes_from_int64(value, room + 1);
-    room[1 + digits] = '\r';
-    room[2 + digits] = '\n';
-    buf_added(out, digits + 3);
+    uint8_t *room = buf_reserve(out, COUNT_LINE_MAX);
+    buf_added(out, (size_t)(write_count(room, type, value) - room));
 }
 
 static void print_line(struct buf *out, char type, struct bytes text)
@@ -66,14 +73,13 @@ void resp_print_integer(struct buf *out, int64_t value)
 
 void resp_print_bulk(struct buf *out, struct bytes value)
 {
-    print_count(out, '$', (int64_t)value.size);
-    uint8_t *room = buf_reserve(out, value.size + 2);
+    uint8_t *room = buf_reserve(out, COUNT_LINE_MAX + value.size + 2);
+    uint8_t *text = write_count(room, '$', (int64_t)value.size);
+    buf_added(out, (size_t)(text - room) + value.size + 2);
+    memcpy(text + value.size, "\r\n", 2);
     if (value.size > 0) {
-        memcpy(room, value.data, value.size);
+        memcpy(text, value.data, value.size);
     }
-    room[value.size] = '\r';
-    room[value.size + 1] = '\n';
-    buf_added(out, value.size + 2);
 }
 
 void resp_print_text(struct buf *out, const char *value)
@@ -186,7 +192,10 @@ static bool print_pairs(struct buf *out, int protocol, uint64_t item_count, stru
 }
 
 /* Prints one whole item: an aggregate with all that it announces. False when it is malformed. */
-static bool print_whole(struct buf *out, int protocol, reply_adapter_fn adapt, struct reader *r)
+Q_NOINLINE static bool print_whole(struct buf *out,
+                                   int protocol,
+                                   reply_adapter_fn adapt,
+                                   struct reader *r)
 {
     struct reply_item item;
     if (!reply_read(r, &item)) {
@@ -210,7 +219,7 @@ static bool print_whole(struct buf *out, int protocol, reply_adapter_fn adapt, s
     return false;
 }
 
-static void print_malformed(struct buf *out, size_t before)
+Q_NOINLINE static void print_malformed(struct buf *out, size_t before)
 {
     buf_chop_to(out, before);
     resp_print_error(out, bytes_of_text("ERR internal error: malformed reply"));
@@ -225,7 +234,11 @@ static bool print_plain_text(struct buf *out, struct bytes reply)
     if (!reader_is_done(&r) || (kind != REPLY_BULK && kind != REPLY_STATUS)) {
         return false;
     }
-    (kind == REPLY_BULK ? resp_print_bulk : resp_print_status)(out, text);
+    if (kind == REPLY_BULK) {
+        resp_print_bulk(out, text);
+    } else {
+        resp_print_status(out, text);
+    }
     return true;
 }
 
@@ -241,12 +254,12 @@ void resp_print_reply(struct buf *out, int protocol, reply_adapter_fn adapt, str
     }
 }
 
-void resp_print_exec(struct buf *out,
-                     int protocol,
-                     const reply_adapter_fn *adapters,
-                     const struct buf *printed,
-                     size_t count,
-                     struct bytes reply)
+Q_NOINLINE void resp_print_exec(struct buf *out,
+                                int protocol,
+                                const reply_adapter_fn *adapters,
+                                const struct buf *printed,
+                                size_t count,
+                                struct bytes reply)
 {
     const size_t before = buf_size(out);
     struct reader r = reader_of(reply);

@@ -1,5 +1,6 @@
 #include "front/resp/resp_publish.h"
 
+#include "base/inline.h"
 #include "base/os/heap.h"
 #include "db/publication.h"
 #include "front/acl/resp_access.h"
@@ -152,7 +153,7 @@ struct resp_errand *start_publish(struct call *call)
 
 /* ---- after a commit ---- */
 
-static size_t count_publications(struct bytes reply)
+Q_NOINLINE static size_t count_publications(struct bytes reply)
 {
     struct reader r = reader_of(reply);
     struct reply_item item;
@@ -240,7 +241,7 @@ static struct resp_errand *next_to_publish(const struct slot *answered)
 }
 
 /* Replies may come in any order: from several shards, or after a failover. */
-static void publish_in_order(const struct slot *answered)
+Q_NOINLINE static void publish_in_order(const struct slot *answered)
 {
     struct resp_session *resp = answered->resp;
     if (resp->is_publishing) {
@@ -254,7 +255,7 @@ static void publish_in_order(const struct slot *answered)
     resp->is_publishing = false;
 }
 
-static void hold_publications(struct slot *slot, struct bytes reply, size_t count)
+Q_NOINLINE static void hold_publications(struct slot *slot, struct bytes reply, size_t count)
 {
     struct publishing *publishing = publishing_new(slot->resp, count);
     publishing->base.run = run_committed;

@@ -1,4 +1,5 @@
 /* MOVED and CROSSSLOT. */
+#include "base/inline.h"
 #include "base/mark.h"
 #include "db/same_point.h"
 #include "front/resp/resp_cluster.h"
@@ -79,13 +80,8 @@ static bool leaves_transaction_slot(const struct call *call, uint16_t slot)
            (transaction->is_spread || slot_of_key(buf_bytes(&transaction->key)) != slot);
 }
 
-bool call_redirects(struct call *call)
+Q_NOINLINE static bool redirects_by_slot(struct call *call)
 {
-    /* Who computes slots where keys do not go by them would be sent the wrong way. */
-    if (!understands_moved(call->resp) || call->keyspace->placement != CLUSTER_PLACEMENT_SLOTS ||
-        call->keyspace->engine == CLUSTER_ENGINE_LEADERLESS) {
-        return false;
-    }
     struct same_point keys = {0};
     const bool is_one_slot =
         command_each_key(call->command, call->args, call->arg_count, same_point_visit, &keys);
@@ -116,4 +112,11 @@ bool call_redirects(struct call *call)
     resp_print_error_format(call->out, "MOVED", "%u %s:%u", (unsigned)slot, address.host,
                             (unsigned)address.port);
     return true;
+}
+
+bool call_redirects(struct call *call)
+{
+    /* Who computes slots where keys do not go by them would be sent the wrong way. */
+    return understands_moved(call->resp) && call->keyspace->placement == CLUSTER_PLACEMENT_SLOTS &&
+           call->keyspace->engine != CLUSTER_ENGINE_LEADERLESS && redirects_by_slot(call);
 }

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/hash.h"
+#include "base/inline.h"
 #include "base/os/heap.h"
 #include "db/script/cache.h"
 #include "db/script/evaluate.h"
@@ -304,16 +305,10 @@ static void ask_for_subcommand(struct script_call *script,
     }
 }
 
-bool resp_scripts_hold(struct call *call)
+/* The command is the subcommand `sub` of SCRIPT, or it `runs` a script. */
+Q_NOINLINE static bool waits_for_script(struct call *call, const struct command *sub, bool runs)
 {
     struct resp_session *resp = call->resp;
-    const struct command *sub = subcommand_of(call);
-    const bool runs = command_runs_script(call->command) &&
-                      command_arity_fits(call->command, call->arg_count) &&
-                      text_fits(call, call->args[1]);
-    if (sub == NULL && !runs) {
-        return false;
-    }
     const bool is_new = resp->script == NULL;
     if (is_new && names_function(call->command) && resp->in_flight > 0 && resp->run == RUN_ALONE) {
         return true; /* Inside MULTI, nothing else makes it wait for an earlier FUNCTION LOAD. */
@@ -342,6 +337,15 @@ bool resp_scripts_hold(struct call *call)
         find_body(resp->script, call);
     }
     return resp->script->is_waiting;
+}
+
+bool resp_scripts_hold(struct call *call)
+{
+    const struct command *sub = subcommand_of(call);
+    const bool runs = command_runs_script(call->command) &&
+                      command_arity_fits(call->command, call->arg_count) &&
+                      text_fits(call, call->args[1]);
+    return (sub != NULL || runs) && waits_for_script(call, sub, runs);
 }
 
 void resp_scripts_release(struct resp_session *resp)
@@ -552,7 +556,7 @@ static int64_t options_of(const struct call *call)
     return (is_by_hash ? SCRIPT_BY_HASH | generation : 0) | common;
 }
 
-bool resp_scripts_prepare(struct call *call)
+Q_NOINLINE bool resp_scripts_prepare(struct call *call)
 {
     struct script_call *script = call->resp->script;
     if (script == NULL) {

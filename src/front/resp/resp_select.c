@@ -1,6 +1,7 @@
 #include "front/resp/resp_select.h"
 
 #include "base/err.h"
+#include "base/inline.h"
 #include "base/os/heap.h"
 #include "front/dead_nodes.h"
 #include "front/resp/resp_handlers.h"
@@ -189,31 +190,29 @@ struct needs {
 
 static struct needs needs_of(const struct call *call)
 {
-    struct needs needs = {.selected =
-                              call->command->id == CMD_SELECT || call->resp->is_provisional};
-    if (call->resp->transaction.is_open) {
-        return needs;
-    }
+    const bool selected = call->command->id == CMD_SELECT || call->resp->is_provisional;
+    int64_t first;
+    int64_t second;
     if (call->command->id == CMD_SWAPDB && call->arg_count == 3 &&
-        bytes_to_int64(call->args[1], &needs.named[0]) &&
-        bytes_to_int64(call->args[2], &needs.named[1])) {
-        needs.named_count = 2;
-    } else if (transfer_names_database(call, &needs.named[0])) {
-        needs.named_count = 1;
+        bytes_to_int64(call->args[1], &first) && bytes_to_int64(call->args[2], &second)) {
+        return (struct needs){selected, call->resp->transaction.is_open ? 0 : 2, {first, second}};
     }
-    return needs;
+    if (transfer_names_database(call, &first) && !call->resp->transaction.is_open) {
+        return (struct needs){selected, 1, {first}};
+    }
+    return (struct needs){.selected = selected};
 }
 
-static enum access_verdict set_up(struct call *call, const struct needs *needs)
+Q_NOINLINE static enum access_verdict set_up(struct call *call, struct needs needs)
 {
     struct resp_session *resp = call->resp;
     if (resp->database != NULL && resp->database->is_under_way) {
         return ACCESS_HELD;
     }
     struct cluster_command command;
-    bool has_change = needs->selected && find_change(call, &command);
-    for (size_t i = 0; i < needs->named_count && !has_change; i++) {
-        has_change = find_target_change(resp->session->front->node, needs->named[i], &command);
+    bool has_change = needs.selected && find_change(call, &command);
+    for (size_t i = 0; i < needs.named_count && !has_change; i++) {
+        has_change = find_target_change(resp->session->front->node, needs.named[i], &command);
     }
     const enum access_verdict verdict = has_change ? ask(resp, &command) : ACCESS_GRANTED;
     if (verdict != ACCESS_HELD) {
@@ -228,7 +227,7 @@ enum access_verdict resp_select_prepare(struct call *call)
         return ACCESS_HELD;
     }
     const struct needs needs = needs_of(call);
-    return needs.selected || needs.named_count > 0 ? set_up(call, &needs) : ACCESS_GRANTED;
+    return needs.selected || needs.named_count > 0 ? set_up(call, needs) : ACCESS_GRANTED;
 }
 
 void resp_select_free(struct resp_session *resp)

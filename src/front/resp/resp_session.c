@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/hash.h"
+#include "base/inline.h"
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "db/reply.h"
@@ -185,7 +186,7 @@ static void end_request(struct slot *slot)
 }
 
 /* The node's reply to a slot's request. May come from within router_submit. */
-static void on_reply(struct node_request *request, struct bytes reply)
+Q_FLATTEN static void on_reply(struct node_request *request, struct bytes reply)
 {
     struct slot *slot = request->owner;
     struct resp_session *resp = slot->resp;
@@ -291,9 +292,9 @@ static void answer_end(struct resp_session *resp, struct slot *slot, struct buf 
 }
 
 /* What was printed elsewhere becomes the next reply. */
-static void answer_now(struct resp_session *resp,
-                       const struct command *command,
-                       struct bytes printed)
+Q_NOINLINE static void answer_now(struct resp_session *resp,
+                                  const struct command *command,
+                                  struct bytes printed)
 {
     resp_count_printed(resp, command, 0, printed);
     if (printed.size > 0 && printed.data[0] == '-') {
@@ -316,7 +317,7 @@ static bool is_only_listening(const struct call *call)
            (call->command->flags & COMMAND_SUBSCRIBED) == 0 && subscriptions_are_there(call->resp);
 }
 
-static void serve_here(struct call *call)
+Q_NOINLINE static void serve_here(struct call *call)
 {
     struct slot *slot = NULL;
     call->out = answer_begin(call->resp, &slot);
@@ -343,7 +344,7 @@ static void serve_here(struct call *call)
 }
 
 /* A command between MULTI and EXEC. */
-static void serve_queued(struct call *call)
+Q_NOINLINE static void serve_queued(struct call *call)
 {
     struct resp_session *resp = call->resp;
     buf_clear(&resp->scratch);
@@ -479,7 +480,7 @@ void resp_errand_ended(struct resp_errand *errand, struct bytes printed)
     session_wake(resp->session);
 }
 
-static void serve_by_errand(struct call *call)
+Q_NOINLINE static void serve_by_errand(struct call *call)
 {
     struct resp_session *resp = call->resp;
     buf_clear(&resp->scratch);
@@ -633,7 +634,7 @@ static bool serve(struct resp_session *resp)
 
 /* --- Input --- */
 
-static void make_args_room(struct resp_session *resp, size_t count)
+Q_NOINLINE static void make_args_room(struct resp_session *resp, size_t count)
 {
     size_t capacity = resp->args_capacity == 0 ? ARGS_FIRST : resp->args_capacity;
     while (capacity < count) {
@@ -644,7 +645,7 @@ static void make_args_room(struct resp_session *resp, size_t count)
     resp->args_capacity = capacity;
 }
 
-static void refuse_input(struct resp_session *resp)
+Q_NOINLINE static void refuse_input(struct resp_session *resp)
 {
     Q_MARK(FRONT_PROTOCOL_ERROR);
     buf_clear(&resp->scratch);
@@ -711,22 +712,27 @@ static bool has_room(const struct resp_session *resp)
            resp->in_flight < fair_share_commands(&resp->session->front->share) && fits;
 }
 
-void resp_session_process(struct resp_session *resp)
+Q_FLATTEN Q_NOINLINE static void serve_input(struct resp_session *resp)
 {
     resp->is_in_batch = false;
-    swap_gate_follow_map(resp->session->front);
-    subscriptions_resume(resp);
-    resp_errands_resume(resp);
     while (resp->blocking.slot == NULL && has_room(resp)) {
         if (!resp->is_held && !next_command(resp)) {
-            break;
+            return;
         }
         resp->is_held = resp->arg_count > 0 && !serve(resp);
         if (resp->is_held) {
-            break;
+            return;
         }
         drop_command(resp);
     }
+}
+
+void resp_session_process(struct resp_session *resp)
+{
+    swap_gate_follow_map(resp->session->front);
+    subscriptions_resume(resp);
+    resp_errands_resume(resp);
+    serve_input(resp);
     if (resp->is_closing) {
         buf_clear(&resp->session->input);
     }

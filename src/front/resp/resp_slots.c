@@ -1,6 +1,7 @@
 #include "front/resp/resp_slots.h"
 
 #include "base/check.h"
+#include "base/inline.h"
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "front/tracking/tracking.h"
@@ -12,7 +13,7 @@
 _Static_assert((SESSION_PIPELINE_MAX & (SESSION_PIPELINE_MAX - 1)) == 0,
                "the ring is a power of 2");
 
-static void grow_slots(struct resp_session *resp)
+Q_NOINLINE static void grow_slots(struct resp_session *resp)
 {
     const size_t capacity = resp->slot_capacity == 0 ? SLOTS_FIRST : resp->slot_capacity * 2;
     Q_CHECK(capacity <= SESSION_PIPELINE_MAX);
@@ -59,7 +60,7 @@ static void slot_keep_small(struct slot *slot)
 }
 
 /* None is in use. */
-static void release_slots(struct resp_session *resp)
+Q_NOINLINE static void release_slots(struct resp_session *resp)
 {
     for (size_t i = SLOTS_KEEP; i < resp->slot_capacity && resp->slots_made > SLOTS_KEEP; i++) {
         if (resp->slots[i] != NULL) {

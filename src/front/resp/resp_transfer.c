@@ -1,5 +1,6 @@
 #include "front/resp/resp_transfer.h"
 
+#include "base/inline.h"
 #include "base/os/heap.h"
 #include "db/reply_outcome.h"
 #include "front/acl/resp_access.h"
@@ -376,7 +377,9 @@ void transfers_stop(struct front *front)
 /* ---- the command ---- */
 
 /* False when the arguments are malformed, or name no database. */
-static bool read_arguments(const struct call *call, int64_t *out_number, bool *out_replaces)
+Q_NOINLINE static bool read_arguments(const struct call *call,
+                                      int64_t *out_number,
+                                      bool *out_replaces)
 {
     if (call->command->id == CMD_MOVE) {
         return call->arg_count == 3 && bytes_to_int64(call->args[2], out_number);

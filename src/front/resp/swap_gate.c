@@ -1,5 +1,6 @@
 #include "front/resp/swap_gate.h"
 
+#include "base/inline.h"
 #include "front/http/http_session.h"
 #include "front/resp/resp_session.h"
 #include "front/resp/resp_transfer.h"
@@ -44,7 +45,7 @@ static const struct cluster_keyspace *heir_of(const struct front *front, keyspac
     return NULL;
 }
 
-static void move_session(const struct front *front, struct resp_session *resp)
+Q_NOINLINE static void move_session(const struct front *front, struct resp_session *resp)
 {
     const struct cluster_keyspace *heir = heir_of(front, resp->keyspace);
     if (heir != NULL) {
@@ -85,7 +86,7 @@ void swap_gate_follow_map(struct front *front)
 
 /* ---- the gate ---- */
 
-bool swap_gate_is_closed(const struct front *front, keyspace_id id)
+Q_NOINLINE bool swap_gate_is_closed(const struct front *front, keyspace_id id)
 {
     const struct swapping *swapping = &front->swapping;
     const struct cluster_keyspace *keyspace =
@@ -204,7 +205,7 @@ void swap_gate_receive(struct front *front, struct bytes message, struct buf *an
         kind == SWAP_CLOSE ? close_gate(front, client, ids) : open_gate(front, client, operand), 1);
 }
 
-static bool reaches_other_databases(const struct call *call)
+Q_NOINLINE static bool reaches_other_databases(const struct call *call)
 {
     const enum command_id id = call->command->id;
     int64_t number = 0;

@@ -4,6 +4,7 @@
  * take effect it would be a lie, and the answer is "outcome unknown".
  */
 #include "base/check.h"
+#include "base/inline.h"
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "db/reply.h"
@@ -47,7 +48,9 @@ void request_unlink(struct router *router, struct node_request *request)
     router->poll_count -= op_has(request->request.op, COMMAND_POLLS);
 }
 
-void request_finish(struct router *router, struct node_request *request, struct bytes reply)
+Q_NOINLINE Q_FLATTEN void request_finish(struct router *router,
+                                         struct node_request *request,
+                                         struct bytes reply)
 {
     Q_CHECK(request->state != REQUEST_DONE);
     const enum reply_outcome outcome = reply_outcome_of(reply);
@@ -93,7 +96,7 @@ void request_fail(struct router *router,
     buf_deinit(&reply);
 }
 
-void request_say_unknown(struct router *router, struct node_request *request)
+Q_NOINLINE void request_say_unknown(struct router *router, struct node_request *request)
 {
     Q_MARK(REQUEST_IN_DOUBT);
     if (request->index > 0) {
@@ -107,10 +110,10 @@ void request_say_unknown(struct router *router, struct node_request *request)
 }
 
 /* After an attempt in doubt, a refusal would wrongly promise that the write had no effect. */
-void request_refuse(struct router *router,
-                    struct node_request *request,
-                    const char *prefix,
-                    const char *text)
+Q_NOINLINE void request_refuse(struct router *router,
+                               struct node_request *request,
+                               const char *prefix,
+                               const char *text)
 {
     if (request->maybe_executed || request->state == REQUEST_RESOLVING) {
         Q_MARK(REQUEST_REFUSED_AFTER_DOUBT);
@@ -171,7 +174,7 @@ void request_retry(struct router *router, struct node_request *request)
     request_route(router, request);
 }
 
-void router_cancel(struct router *router, struct node_request *request)
+Q_NOINLINE void router_cancel(struct router *router, struct node_request *request)
 {
     if (request->state == REQUEST_BLOCKED) {
         blocking_cancel(router, request);

@@ -4,6 +4,7 @@
  * a slot or a leaderless shard, the keys are counted in a snapshot of the engine, a slice each
  * turn.
  */
+#include "base/inline.h"
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "node/context/context.h"
@@ -52,7 +53,9 @@ static bool answer_at_once(struct router *router,
     return true;
 }
 
-void counting_start(struct router *router, struct replica *replica, struct node_request *request)
+Q_NOINLINE void counting_start(struct router *router,
+                               struct replica *replica,
+                               struct node_request *request)
 {
     uint64_t due_ms = 0;
     const int err = machine_last_due(&replica->machine, request->read_now_ms, &due_ms);

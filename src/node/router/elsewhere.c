@@ -6,6 +6,7 @@
  */
 #include "base/check.h"
 #include "base/err.h"
+#include "base/inline.h"
 #include "base/mark.h"
 #include "db/cross_shard/locks.h"
 #include "db/reply.h"
@@ -114,7 +115,7 @@ static void part(struct router *router, struct node_request *request)
     payload_unref(payload);
 }
 
-void request_regroup(struct router *router, struct node_request *request)
+Q_NOINLINE void request_regroup(struct router *router, struct node_request *request)
 {
     if (lanes_take_back(router, request)) {
         return;
@@ -168,9 +169,9 @@ void request_regroup(struct router *router, struct node_request *request)
     }
 }
 
-void request_elsewhere(struct router *router,
-                       struct node_request *request,
-                       const struct reply_elsewhere *elsewhere)
+Q_NOINLINE void request_elsewhere(struct router *router,
+                                  struct node_request *request,
+                                  const struct reply_elsewhere *elsewhere)
 {
     if (elsewhere->cause == ELSEWHERE_MOVED) {
         view_learn(&router->ctx->view, request->group, elsewhere->job, elsewhere->passed);

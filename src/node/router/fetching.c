@@ -1,6 +1,7 @@
 #include "node/router/fetching.h"
 
 #include "base/check.h"
+#include "base/inline.h"
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "db/transaction.h"
@@ -46,7 +47,9 @@ static struct bytes copy_key(uint8_t *to, struct bytes key)
     return bytes_of(key.size > 0 ? memcpy(to, key.data, key.size) : to, key.size);
 }
 
-static struct job *start_job(struct router *router, const struct engine_miss *miss, size_t ahead)
+Q_NOINLINE static struct job *start_job(struct router *router,
+                                        const struct engine_miss *miss,
+                                        size_t ahead)
 {
     struct fetching *fetching = &router->fetching;
     const size_t size = sizeof(struct job) + miss->key.size + miss->to.size;
@@ -110,7 +113,7 @@ static bool warm_key(void *context, struct bytes key)
 }
 
 /* Starts fetching the request's keys that are not in memory. Returns the last fetch started. */
-static struct job *warm_keys(struct warming warming, const struct request *request)
+Q_NOINLINE static struct job *warm_keys(struct warming warming, const struct request *request)
 {
     (void)request_all_keys(request, warming.router->ctx->args + request->arg_count,
                            REQUEST_ARGS_MAX - request->arg_count, warm_key, &warming);

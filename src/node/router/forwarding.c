@@ -14,6 +14,7 @@
  * node/router/forward_check.h notices forwards that get no answer, and node/router/resolver.h
  * finds out what became of such a write.
  */
+#include "base/inline.h"
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "core/raft/shortcuts.h"
@@ -134,7 +135,7 @@ static bool find_path(struct router *router,
     return is_open;
 }
 
-bool forward_send(struct router *router, struct node_request *request, node_id to)
+Q_NOINLINE bool forward_send(struct router *router, struct node_request *request, node_id to)
 {
     struct peer *peer = links_peer(router->links, to);
     node_id via = NODE_NONE;
@@ -522,7 +523,7 @@ static void send_retry(struct router *router, const struct remote_request *remot
     send_reply(router, remote, FORWARD_RETRY, bytes_of(leader, writer_size(&w)));
 }
 
-void forward_reply_retry(struct router *router, struct node_request *request)
+Q_NOINLINE void forward_reply_retry(struct router *router, struct node_request *request)
 {
     struct remote_request *remote = remote_of(request);
     send_retry(router, remote);

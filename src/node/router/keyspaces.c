@@ -1,6 +1,7 @@
 #include "node/router/keyspaces.h"
 
 #include "base/check.h"
+#include "base/inline.h"
 #include "db/reply.h"
 #include "db/same_point.h"
 #include "db/transaction.h"
@@ -146,7 +147,7 @@ static void watch_for_cross_slot(struct router *router,
 }
 
 /* Answers OP_NOTHING in a cluster without shards. */
-static bool answer_nothing(const struct node_context *ctx, struct node_request *request)
+Q_NOINLINE static bool answer_nothing(const struct node_context *ctx, struct node_request *request)
 {
     if (!ctx->booted) {
         const char *prefix = NULL;

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/hash.h"
+#include "base/inline.h"
 #include "base/os/heap.h"
 #include "db/script/evaluate.h"
 #include "db/transaction.h"
@@ -204,7 +205,7 @@ static void barrier_done(struct node_request *barrier, struct bytes reply)
 
 /* Once a later entry of the same connection is committed in its shard, a write in doubt has taken
  * effect or never will. */
-static void send_barrier(struct router *router, struct pipeline *pipeline)
+Q_NOINLINE static void send_barrier(struct router *router, struct pipeline *pipeline)
 {
     if (pipeline->barrier != NULL) {
         return;
@@ -220,7 +221,8 @@ static void send_barrier(struct router *router, struct pipeline *pipeline)
     request_submit(router, pipeline->barrier, group);
 }
 
-static void note_doubt(const struct node_context *ctx, const struct node_request *request)
+Q_NOINLINE static void note_doubt(const struct node_context *ctx,
+                                  const struct node_request *request)
 {
     const struct cluster_keyspace *keyspace = node_keyspace(ctx, request->request.keyspace);
     struct buf *doubts = &request->pipeline->doubts;
@@ -441,7 +443,7 @@ void lanes_leave(struct router *router, struct node_request *request)
     *place = (struct pipeline_place){0};
 }
 
-bool lanes_take_back(struct router *router, struct node_request *request)
+Q_NOINLINE bool lanes_take_back(struct router *router, struct node_request *request)
 {
     struct pipeline_place *place = &request->order;
     if (!place->is_queued) {
@@ -501,7 +503,7 @@ bool lanes_may_send(const struct node_request *request, node_id to, raft_term te
            (previous->order.is_chainable && previous->order.term == term);
 }
 
-static void note_write(struct pipeline *pipeline, const struct node_request *request)
+Q_NOINLINE static void note_write(struct pipeline *pipeline, const struct node_request *request)
 {
     const struct dot version = request->version;
     if (version.origin != ORIGIN_RAFT) {

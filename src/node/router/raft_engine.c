@@ -1,5 +1,6 @@
 /* Requests to a Raft shard: the leader proposes or reads, and any other node forwards. */
 #include "base/check.h"
+#include "base/inline.h"
 #include "base/mark.h"
 #include "db/cross_shard/locks.h"
 #include "db/script/evaluate.h"
@@ -50,7 +51,9 @@ static void note_proposed(struct router *router,
     }
 }
 
-static void propose(struct router *router, struct replica *replica, struct node_request *request)
+Q_FLATTEN Q_NOINLINE static void propose(struct router *router,
+                                         struct replica *replica,
+                                         struct node_request *request)
 {
     /* A malformed entry would stop every replica. A forwarded request was checked on arrival. */
     if (!request_is_remote(request) &&
@@ -132,9 +135,9 @@ static void take_as_leader(struct router *router,
     }
 }
 
-static void forward_to_leader(struct router *router,
-                              struct route *route,
-                              struct node_request *request)
+Q_NOINLINE static void forward_to_leader(struct router *router,
+                                         struct route *route,
+                                         struct node_request *request)
 {
     const struct replica *replica = route->replica;
     /* A replica that was removed from its group gets no messages, so its leader may be stale. */
@@ -162,7 +165,7 @@ static void forward_to_leader(struct router *router,
     request_park(router, request);
 }
 
-static void take(void *state, struct route *route, struct node_request *request)
+Q_FLATTEN static void take(void *state, struct route *route, struct node_request *request)
 {
     struct router *router = state;
     struct replica *replica = route->replica;

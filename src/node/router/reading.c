@@ -1,5 +1,6 @@
 /* Reads of a Raft shard: confirming leadership, waiting for the state, and answering. */
 #include "base/check.h"
+#include "base/inline.h"
 #include "base/mark.h"
 #include "db/machine/prefetch.h"
 #include "node/context/context.h"
@@ -103,18 +104,18 @@ static void count_time(struct router *router, uint64_t origin_ms)
     router->read_ms = router->ctx->env->monotonic_ms(router->ctx->env->context) - origin_ms;
 }
 
-void request_read_again(struct router *router,
-                        struct replica *replica,
-                        struct node_request *request)
+Q_NOINLINE Q_FLATTEN void request_read_again(struct router *router,
+                                             struct replica *replica,
+                                             struct node_request *request)
 {
     const uint64_t origin_ms = start_timing(router);
     serve_read(router, replica, request);
     count_time(router, origin_ms);
 }
 
-void request_read_local(struct router *router,
-                        struct replica *replica,
-                        struct node_request *request)
+Q_NOINLINE void request_read_local(struct router *router,
+                                   struct replica *replica,
+                                   struct node_request *request)
 {
     const uint64_t age = replica_age_ms(replica);
     const uint64_t limit = request->request.max_stale_ms;
@@ -237,7 +238,7 @@ static size_t prepare_reads(struct router *router, struct replica *replica)
     return count;
 }
 
-void requests_serve_ready(struct router *router, struct replica *replica)
+Q_NOINLINE Q_FLATTEN void requests_serve_ready(struct router *router, struct replica *replica)
 {
     size_t prepared = 0;
     uint64_t origin_ms = 0;

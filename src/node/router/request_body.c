@@ -1,6 +1,7 @@
 #include "node/router/request_body.h"
 
 #include "base/check.h"
+#include "base/inline.h"
 #include "base/os/heap.h"
 #include "node/context/payload.h"
 
@@ -22,7 +23,7 @@ static size_t size_in_flight(const struct node_request *request)
     return request->payload->size + count * sizeof *request->heap_args;
 }
 
-static void encode(struct node_request *request)
+Q_NOINLINE Q_FLATTEN static void encode(struct node_request *request)
 {
     Q_CHECK(request->request.request_id.size == 0 || request->request.request_id.data != NULL);
     struct payload *payload = payload_new(request_encoded_size(&request->request));

@@ -2,6 +2,7 @@
 #include "node/router/requests.h"
 
 #include "base/check.h"
+#include "base/inline.h"
 #include "base/mark.h"
 #include "db/blocking.h"
 #include "db/command.h"
@@ -54,7 +55,7 @@ static bool is_full(const struct router *router, const struct node_request *requ
            (router->request_bytes > bytes_max && count > 1);
 }
 
-void request_encode_token(struct router *router, struct node_request *request)
+Q_NOINLINE void request_encode_token(struct router *router, struct node_request *request)
 {
     uint8_t token[TOKEN_SIZE_MAX];
     struct writer w = writer_of(token, sizeof token);
@@ -79,7 +80,9 @@ static void take_body(struct router *router, struct node_request *request)
     router->request_bytes += request->body_size;
 }
 
-void request_submit(struct router *router, struct node_request *request, group_id group)
+Q_NOINLINE Q_FLATTEN void request_submit(struct router *router,
+                                         struct node_request *request,
+                                         group_id group)
 {
     Q_CHECK(request->done != NULL);
     list_init(&request->link);
@@ -129,7 +132,9 @@ void request_submit(struct router *router, struct node_request *request, group_i
     }
 }
 
-void request_refuse_unsubmitted(struct node_request *request, const char *prefix, const char *text)
+Q_NOINLINE void request_refuse_unsubmitted(struct node_request *request,
+                                           const char *prefix,
+                                           const char *text)
 {
     struct buf reply = {0};
     reply_error(&reply, prefix, "%s", text);
@@ -153,7 +158,7 @@ static bool names_one_key(const struct request *request)
            !op_has(request->op, COMMAND_OF_REPLICA);
 }
 
-void router_submit(struct router *router, struct node_request *request)
+Q_NOINLINE Q_FLATTEN void router_submit(struct router *router, struct node_request *request)
 {
     if (request->only_group != CLUSTER_GROUP_ROOT) {
         Q_CHECK(op_has(request->request.op, COMMAND_OF_SHARD));

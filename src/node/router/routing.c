@@ -1,5 +1,6 @@
 /* Hands a request to the engine of its shard, on the first attempt and on each retry. */
 #include "base/check.h"
+#include "base/inline.h"
 #include "base/mark.h"
 #include "node/context/context.h"
 #include "node/raft/groups.h"
@@ -18,7 +19,7 @@ static void *engine_state(struct router *router, const struct route *route)
     return route->is_leaderless ? (void *)router->copies : router;
 }
 
-void request_park(struct router *router, struct node_request *request)
+Q_NOINLINE void request_park(struct router *router, struct node_request *request)
 {
     request_move(request, REQUEST_SUBMITTED); /* A read that was about to be served starts over. */
     if (lanes_take_back(router, request)) {
@@ -56,7 +57,7 @@ static void dispatch(struct router *router, struct node_request *request)
 }
 
 /* Sends the request to the node that it names, or answers it from the replica here. */
-static void ask_one_replica(struct router *router, struct node_request *request)
+Q_NOINLINE static void ask_one_replica(struct router *router, struct node_request *request)
 {
     if (request->only_to != NODE_NONE && request->only_to != router->ctx->self) {
         if (!forward_send(router, request, request->only_to)) {
@@ -77,7 +78,7 @@ static void ask_one_replica(struct router *router, struct node_request *request)
     }
 }
 
-void request_route(struct router *router, struct node_request *request)
+Q_NOINLINE void request_route(struct router *router, struct node_request *request)
 {
     request_move(request, REQUEST_SUBMITTED);
     if (!lanes_take_back(router, request)) {

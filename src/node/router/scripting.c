@@ -1,6 +1,7 @@
 #include "node/router/scripting.h"
 
 #include "base/check.h"
+#include "base/inline.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
 #include "db/computed.h"
@@ -286,7 +287,7 @@ static struct evaluation_host host_of(struct asking *asking, const struct reques
 /* ---- requests ---- */
 
 /* Returns false after refusing a script that does not compile. */
-static bool compiles(struct router *router, struct node_request *request)
+Q_NOINLINE static bool compiles(struct router *router, struct node_request *request)
 {
     struct script_usage usage = {0};
     struct script_source source;
@@ -338,7 +339,7 @@ static bool describe_library(struct router *router,
 }
 
 /* Fills in the catalog of an OP_FUNCTION_STORE, so that no replica runs Lua for it. */
-static void submit_libraries(struct router *router, struct node_request *request)
+Q_NOINLINE static void submit_libraries(struct router *router, struct node_request *request)
 {
     const size_t count = request->request.arg_count;
     struct bytes *args = heap_alloc_raw(count * sizeof *args);
@@ -485,10 +486,10 @@ static void note_evaluation(struct router *router, const struct evaluation *eval
     }
 }
 
-struct payload *scripting_evaluate(struct router *router,
-                                   struct replica *replica,
-                                   struct node_request *request,
-                                   hlc_time *stamp)
+Q_NOINLINE struct payload *scripting_evaluate(struct router *router,
+                                              struct replica *replica,
+                                              struct node_request *request,
+                                              hlc_time *stamp)
 {
     const struct request *decoded = &request->request;
     if (!may_run(router, request, decoded)) {
@@ -531,10 +532,10 @@ struct payload *scripting_evaluate(struct router *router,
     return payload;
 }
 
-void scripting_read(struct router *router,
-                    struct replica *replica,
-                    struct node_request *request,
-                    const struct request *decoded)
+Q_NOINLINE void scripting_read(struct router *router,
+                               struct replica *replica,
+                               struct node_request *request,
+                               const struct request *decoded)
 {
     if (!may_run(router, request, decoded)) {
         return;
