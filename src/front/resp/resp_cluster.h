@@ -37,5 +37,7 @@ bool cluster_lends_slot(const struct call *call);
 /* A request about to be handed to the node, arguments in place: true after printing MOVED, or
  * CROSSSLOT, to call->out instead. */
 bool call_redirects(struct call *call);
+/* Whether call_redirects applies to the connection and its keyspace, whatever the command. */
+bool call_may_redirect(const struct call *call);
 
 #endif

@@ -50,21 +50,25 @@ static enum cluster_level preferred_level(const struct call *call)
                : own;
 }
 
-/* Of a request that names none: the connection's or else its user's, where the keyspace has it, or
- * the keyspace's. What is queued for EXEC, and what WATCH reads, is as strict as a write, and those
- * are linearizable wherever they are. */
-static void take_default_level(struct call *call)
+enum level resp_options_default_level(const struct call *call)
 {
-    const enum op op = call->command->op;
     const enum cluster_level own = preferred_level(call);
     enum cluster_level level = call->keyspace->level;
     if (own != 0 && cluster_engine_serves(call->keyspace->engine, own)) {
         level = cluster_level_is_below(own, call->keyspace->floor) ? call->keyspace->floor : own;
     }
+    return level == CLUSTER_LEVEL_LINEARIZABLE ? LEVEL_DEFAULT : request_level_of(level);
+}
+
+/* In a Raft keyspace, what is queued for EXEC and what WATCH reads is as strict as a write, and
+ * writes are linearizable. */
+static void take_default_level(struct call *call, enum level level)
+{
+    const enum op op = call->command->op;
     const bool is_strict = call->keyspace->engine == CLUSTER_ENGINE_RAFT &&
                            (op_writes(op) || op == OP_VERSIONS || call->resp->transaction.is_open);
-    if (level != CLUSTER_LEVEL_LINEARIZABLE && !is_strict) {
-        call->request.level = request_level_of(level);
+    if (level != LEVEL_DEFAULT && !is_strict) {
+        call->request.level = level;
     }
 }
 
@@ -362,7 +366,7 @@ void resp_options_resolve(struct call *call)
 }
 
 /* Takes the options of a command that may have some. False after printing an error. */
-Q_NOINLINE static bool take_options(struct call *call)
+Q_NOINLINE static bool take_options(struct call *call, enum level default_level)
 {
     struct found found = {.own_count = call->arg_count};
     if (call->prefix == NULL) {
@@ -377,7 +381,7 @@ Q_NOINLINE static bool take_options(struct call *call)
         }
     }
     if (!found.has[OPTION_LEVEL]) {
-        take_default_level(call);
+        take_default_level(call, default_level);
     }
     if (found.has[OPTION_MAX_STALE] && call->request.level != LEVEL_LOCAL) {
         resp_print_error_format(call->out, "ERR", "MAXSTALE needs LEVEL local");
@@ -386,12 +390,12 @@ Q_NOINLINE static bool take_options(struct call *call)
     return true;
 }
 
-bool resp_options_take(struct call *call)
+bool resp_options_take(struct call *call, enum level default_level)
 {
     if (call->prefix != NULL || reads_trailing(call)) {
-        return take_options(call);
+        return take_options(call, default_level);
     }
-    take_default_level(call);
+    take_default_level(call, default_level);
     return true;
 }
 

@@ -1,4 +1,5 @@
 /* The checks that a command on data passes on its way to becoming a request. */
+#include "base/inline.h"
 #include "base/mark.h"
 #include "db/parse.h"
 #include "front/acl/directory.h"
@@ -33,44 +34,34 @@ static bool key_fits(void *context, struct bytes key)
     return key.size <= KEY_SIZE_MAX;
 }
 
-static uint64_t value_limit(const struct call *call)
+Q_NOINLINE static void refuse_value(struct call *call, uint64_t limit, const char *lead)
 {
-    const uint64_t here = call->resp->session->front->value_size_max;
-    return call->keyspace->value_size_max < here ? call->keyspace->value_size_max : here;
-}
-
-/* Whether a value may be so large in this keyspace, over this node. An error begins with `lead`. */
-static bool call_value_fits(struct call *call, uint64_t size, const char *lead)
-{
-    const struct cluster_keyspace *keyspace = call->keyspace;
-    const uint64_t here = call->resp->session->front->value_size_max;
-    const uint64_t limit = value_limit(call);
-    if (size <= limit) {
-        return true;
-    }
     Q_MARK(FRONT_VALUE_TOO_BIG);
-    if (limit < here) {
+    if (limit < call->resp->session->front->value_size_max) {
         resp_print_error_format(
             call->out, "TOOBIG",
             "%sa value in keyspace '%s' may have at most %llu bytes (value-size-max)", lead,
-            keyspace->name.text, (unsigned long long)limit);
+            call->keyspace->name.text, (unsigned long long)limit);
     } else {
         resp_print_error_format(call->out, "TOOBIG",
                                 "%sa value may have at most %llu bytes (value-size-max)", lead,
                                 (unsigned long long)limit);
     }
-    return false;
 }
 
 /* Sizes a client chose. Keys are looked at first: a key's limit is the smaller one. */
-static bool sizes_fit(struct call *call)
+static bool sizes_fit(struct call *call, uint64_t value_size_max)
 {
-    bool do_fit = command_each_key(call->command, call->args, call->arg_count, key_fits, call);
-    for (size_t i = 1; i < call->arg_count && do_fit; i++) {
-        do_fit = !command_word_is_value(call->command, i) ||
-                 call_value_fits(call, call->args[i].size, "");
+    if (!command_each_key(call->command, call->args, call->arg_count, key_fits, call)) {
+        return false;
     }
-    return do_fit;
+    for (size_t i = 1; i < call->arg_count; i++) {
+        if (call->args[i].size > value_size_max && command_word_is_value(call->command, i)) {
+            refuse_value(call, value_size_max, "");
+            return false;
+        }
+    }
+    return true;
 }
 
 /* The keyspace that the connection selected may have been dropped since. */
@@ -85,6 +76,27 @@ bool call_find_keyspace(struct call *call)
         return false;
     }
     call->request.keyspace = call->keyspace->id;
+    return true;
+}
+
+/* False after printing that the keyspace is missing. */
+static bool find_scope(struct call *call, struct call_scope *out_scope)
+{
+    if (!call_find_keyspace(call)) {
+        return false;
+    }
+    const struct session *session = call->resp->session;
+    const struct node_context *ctx = session->front->node->ctx;
+    const uint64_t here = session->front->value_size_max;
+    *out_scope = (struct call_scope){
+        .keyspace = call->keyspace,
+        .level = resp_options_default_level(call),
+        .value_size_max =
+            call->keyspace->value_size_max < here ? call->keyspace->value_size_max : here,
+        .may_redirect = call_may_redirect(call),
+        .has_newer_replies = session->listener->mode == LISTENER_STANDALONE &&
+                             node_has_version(ctx, CLUSTER_VERSION_3),
+        .crosses_shards = keyspace_crosses_shards(ctx, call->keyspace)};
     return true;
 }
 
@@ -117,7 +129,7 @@ static bool memory_admits(struct call *call)
     return false;
 }
 
-static bool parse_arguments(struct call *call)
+static bool parse_arguments(struct call *call, const struct call_scope *scope)
 {
     const struct command *command = call->command;
     struct session *session = call->resp->session;
@@ -130,11 +142,9 @@ static bool parse_arguments(struct call *call)
         .request = &call->request,
         .error = &error,
         .keyspace = call->keyspace,
-        .value_size_max = value_limit(call),
-        .has_newer_replies = session->listener->mode == LISTENER_STANDALONE &&
-                             node_has_version(session->front->node->ctx, CLUSTER_VERSION_3),
-        .may_cross_shards = (command->flags & COMMAND_FAST) == 0 &&
-                            keyspace_crosses_shards(session->front->node->ctx, call->keyspace),
+        .value_size_max = scope->value_size_max,
+        .has_newer_replies = scope->has_newer_replies,
+        .may_cross_shards = scope->crosses_shards && (command->flags & COMMAND_FAST) == 0,
         .may_read_any_key = !session->front->checks_access || may_read_any_key(call)};
     if (!command_parse(&parse)) {
         resp_print_reply(call->out, call->protocol, NULL, buf_bytes(&error));
@@ -145,9 +155,12 @@ static bool parse_arguments(struct call *call)
     if (parse.reads_any_key && !keyspace_has_several_shards(call->keyspace)) {
         keyspace_note_cross_slot(session->front->node->router, call->keyspace->id);
     }
+    if (parse.value_size > scope->value_size_max) {
+        refuse_value(call, scope->value_size_max, "string exceeds maximum allowed size: ");
+        return false;
+    }
     const bool is_whole = key_spec_has_many(&command->keys) && !request_splits(&call->request);
-    return call_value_fits(call, parse.value_size, "string exceeds maximum allowed size: ") &&
-           (!is_whole || call_one_slot(call));
+    return !is_whole || call_one_slot(call);
 }
 
 /* A leader of release 0.2.0 would ignore WITHSCORE. False after printing an error. */
@@ -164,17 +177,33 @@ static bool is_supported(struct call *call)
     return false;
 }
 
+static bool is_admissible(struct call *call, struct call_scope *scope)
+{
+    if (scope->keyspace == NULL && !find_scope(call, scope)) {
+        return false;
+    }
+    call->keyspace = scope->keyspace;
+    call->request.keyspace = scope->keyspace->id;
+    return resp_options_take(call, scope->level) && call_arity_fits(call) &&
+           (!call->resp->session->front->checks_access || resp_access_has_keys(call)) &&
+           is_supported(call) && sizes_fit(call, scope->value_size_max) && memory_admits(call) &&
+           !(scope->may_redirect && call_redirects(call));
+}
+
 bool resp_session_prepare(struct call *call)
 {
+    struct call_scope scope = {0};
+    return resp_session_prepare_in(call, &scope);
+}
+
+bool resp_session_prepare_in(struct call *call, struct call_scope *scope)
+{
     call->request = (struct request){.op = call->command->op};
-    bool fit = call_find_keyspace(call) && resp_options_take(call) && call_arity_fits(call);
-    fit = fit && (!call->resp->session->front->checks_access || resp_access_has_keys(call));
-    if (!fit || !is_supported(call) || !sizes_fit(call) || !memory_admits(call) ||
-        call_redirects(call)) {
+    if (!is_admissible(call, scope)) {
         transaction_refuse_arguments(call);
         return false;
     }
-    if (!parse_arguments(call)) {
+    if (!parse_arguments(call, scope)) {
         return false;
     }
     if (call->command->id == CMD_EXEC) {

@@ -80,7 +80,7 @@ static bool leaves_transaction_slot(const struct call *call, uint16_t slot)
            (transaction->is_spread || slot_of_key(buf_bytes(&transaction->key)) != slot);
 }
 
-Q_NOINLINE static bool redirects_by_slot(struct call *call)
+Q_NOINLINE bool call_redirects(struct call *call)
 {
     struct same_point keys = {0};
     const bool is_one_slot =
@@ -114,9 +114,9 @@ Q_NOINLINE static bool redirects_by_slot(struct call *call)
     return true;
 }
 
-bool call_redirects(struct call *call)
+bool call_may_redirect(const struct call *call)
 {
     /* Who computes slots where keys do not go by them would be sent the wrong way. */
     return understands_moved(call->resp) && call->keyspace->placement == CLUSTER_PLACEMENT_SLOTS &&
-           call->keyspace->engine != CLUSTER_ENGINE_LEADERLESS && redirects_by_slot(call);
+           call->keyspace->engine != CLUSTER_ENGINE_LEADERLESS;
 }

@@ -223,7 +223,8 @@ static bool is_local_read(const struct call *call)
     trial.out = &ignored;
     trial.request = (struct request){.op = call->command->op};
     const bool is_local = call->command->id == CMD_FCALL_RO && call_find_keyspace(&trial) &&
-                          resp_options_take(&trial) && trial.request.level == LEVEL_LOCAL;
+                          resp_options_take(&trial, resp_options_default_level(&trial)) &&
+                          trial.request.level == LEVEL_LOCAL;
     buf_deinit(&ignored);
     return is_local;
 }

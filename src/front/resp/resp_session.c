@@ -36,6 +36,19 @@
 /* A command with more arguments than this gives the room back afterwards. */
 #define ARGS_KEEP 1024
 
+/* What the commands of a batch share (resp_session.h). */
+struct batch {
+    struct call_scope scope;
+    size_t output_limit;
+    bool has_begun;    /* A request was submitted, ... */
+    uint64_t began_us; /* ... at that time. */
+};
+
+static struct batch new_batch(const struct resp_session *resp)
+{
+    return (struct batch){.output_limit = session_output_limit(resp->session)};
+}
+
 struct resp_session *resp_session_new(struct session *session)
 {
     struct resp_session *resp = heap_alloc(sizeof *resp);
@@ -156,23 +169,22 @@ static bool is_too_much(const struct resp_session *resp, enum op op, struct byte
 }
 
 /* A blocking command takes no share of what may be in flight, and counts as taking no time. */
-static void begin_request(struct slot *slot, const struct call *call)
+static void begin_request(struct slot *slot, const struct call *call, struct batch *batch)
 {
     struct resp_session *resp = slot->resp;
     struct front *front = resp->session->front;
     if (call_may_wait(call)) {
         resp_blocking_begin(slot);
-    } else {
-        slot->bulk = fair_share_begin(&front->share, resp->replies[resp->run].size);
-        /* Commands that arrive together and wait together share their readings of the clocks. A
-         * script ends the batch, because it may run long when it is submitted. */
-        slot->node_request.shares_clock = resp->is_in_batch && resp->in_flight > 1;
-        if (!slot->node_request.shares_clock) {
-            resp->batch_began_us = metrics_begin(front->metrics);
-        }
-        slot->began_us = resp->batch_began_us;
-        resp->is_in_batch = !op_has(call->request.op, COMMAND_MAY_HAVE_SCRIPT);
+        return;
     }
+    slot->bulk = fair_share_begin(&front->share, resp->replies[resp->run].size);
+    /* If the earlier requests were answered at once, they have taken time. */
+    slot->node_request.shares_clock = batch->has_begun && resp->in_flight > 1;
+    if (!slot->node_request.shares_clock) {
+        batch->has_begun = true;
+        batch->began_us = metrics_begin(front->metrics);
+    }
+    slot->began_us = batch->began_us;
 }
 
 static void end_request(struct slot *slot)
@@ -378,28 +390,27 @@ static enum run run_of(const struct command *command)
 #define WRITE_WORD_WEIGHT 256
 
 /* What it counts for among large writes. One that may block would keep the others waiting. */
-static size_t write_size_of(const struct call *call)
+static size_t write_size_of(const struct call *call, enum run run)
 {
-    const bool counts =
-        op_writes(call->command->op) && (call->command->flags & COMMAND_BLOCKING) == 0;
+    const bool counts = run == RUN_WRITES && (call->command->flags & COMMAND_BLOCKING) == 0;
     const size_t words =
         call->command->id == CMD_EXEC ? call->resp->transaction.queued_count : call->arg_count;
     return counts ? call->resp->command_size + words * WRITE_WORD_WEIGHT : 0;
 }
 
-static bool has_its_turn(const struct call *call)
+static bool has_its_turn(const struct call *call, enum run run)
 {
     struct resp_session *resp = call->resp;
     struct fair_share *share = &resp->session->front->share;
-    return fair_share_admits_write(share, &resp->place, write_size_of(call)) &&
-           fair_share_admits(share, &resp->place, &resp->replies[run_of(call->command)]);
+    return fair_share_admits_write(share, &resp->place, write_size_of(call, run)) &&
+           fair_share_admits(share, &resp->place, &resp->replies[run]);
 }
 
 /* Whether it has to wait for what is in flight, because the node would not keep their order. */
-static bool is_of_other_run(const struct call *call, bool by_errand)
+static bool is_of_other_run(const struct call *call, enum run run, bool by_errand)
 {
     const struct resp_session *resp = call->resp;
-    if (resp->in_flight == 0 || (run_of(call->command) == resp->run && !resp->is_mixed)) {
+    if (resp->in_flight == 0 || (run == resp->run && !resp->is_mixed)) {
         return false;
     }
     const struct node_context *ctx = resp->session->front->node->ctx;
@@ -418,12 +429,13 @@ static void note_in_flight(const struct call *call, enum run run)
     resp->run = run;
 }
 
-static void serve_by_node(struct call *call)
+static void serve_by_node(struct call *call, enum run run, struct batch *batch)
 {
     struct resp_session *resp = call->resp;
     buf_clear(&resp->scratch);
     call->out = &resp->scratch;
-    if (!resp_session_prepare(call) || (resp->script != NULL && !resp_scripts_prepare(call)) ||
+    if (!resp_session_prepare_in(call, &batch->scope) ||
+        (resp->script != NULL && !resp_scripts_prepare(call)) ||
         (failover_is_isolated(resp->session->front) && isolation_refuses(call))) {
         answer_now(resp, call->command, buf_bytes(&resp->scratch));
         return;
@@ -441,20 +453,22 @@ static void serve_by_node(struct call *call)
     slot->is_silent = resp->replies_off || resp->skip_this;
     slot->wants_meta = call->wants_meta;
     slow_command_note(&slot->what, call);
-    slot->node_request =
-        (struct node_request){.request = call->request, .done = on_reply, .owner = slot};
+    node_request_init(&slot->node_request, &call->request);
+    slot->node_request.done = on_reply;
+    slot->node_request.owner = slot;
     slot->node_request.pipeline = &resp->session->pipeline;
     slot->node_request.token = resp_causal_token(resp);
     slot->level = request_level_named(call->keyspace, call->request.level);
-    slot->run = run_of(call->command);
+    slot->run = run;
     if (resp->tracker != NULL) {
         tracking_submit(slot, call);
     }
-    note_in_flight(call, slot->run);
+    note_in_flight(call, run);
     resp->in_flight++;
-    slot->write_size = fair_share_begin_write(&resp->session->front->share, write_size_of(call));
+    slot->write_size =
+        fair_share_begin_write(&resp->session->front->share, write_size_of(call, run));
     resp->session->listener->requests++;
-    begin_request(slot, call);
+    begin_request(slot, call, batch);
     router_submit(resp->session->front->node->router, &slot->node_request);
     if (call->request.op == OP_EXEC) {
         transaction_reset(&resp->transaction, resp->session->front);
@@ -574,7 +588,7 @@ static void begin_command(const struct call *call)
 }
 
 /* Serves the command in resp->args. False when it has to wait for the run before it. */
-static bool serve(struct resp_session *resp)
+static bool serve(struct resp_session *resp, struct batch *batch)
 {
     struct call call = {
         .resp = resp, .args = resp->args, .arg_count = resp->arg_count, .protocol = resp->protocol};
@@ -591,7 +605,8 @@ static bool serve(struct resp_session *resp)
         !is_queued && !is_refused && call.command != NULL && call_start(&call) != NULL;
     const bool by_node = by_errand || (!is_queued && !is_refused && call.command != NULL &&
                                        command_takes_options(call.command));
-    const bool is_other_run = by_node && is_of_other_run(&call, by_errand);
+    const enum run run = by_node ? run_of(call.command) : RUN_ALONE;
+    const bool is_other_run = by_node && is_of_other_run(&call, run, by_errand);
     if (resp->in_flight > 0 &&
         (is_late(&call) || is_other_run || (by_node && call_may_wait(&call)))) {
         Q_MARK(FRONT_HELD);
@@ -607,7 +622,7 @@ static bool serve(struct resp_session *resp)
     }
     resp->place.is_reader |=
         resp->place.has_large && resp->in_flight == 0 && buf_size(&resp->session->output) == 0;
-    if (by_node && access == ACCESS_GRANTED && !has_its_turn(&call)) {
+    if (by_node && access == ACCESS_GRANTED && !has_its_turn(&call, run)) {
         return false;
     }
     begin_command(&call);
@@ -622,12 +637,16 @@ static bool serve(struct resp_session *resp)
     } else if (by_errand) {
         serve_by_errand(&call);
     } else if (by_node) {
-        serve_by_node(&call);
+        serve_by_node(&call, run, batch);
     } else {
         serve_here(&call);
     }
     if (resp->session->login.attempt != NULL) {
         login_cancel(resp->session); /* Its command was refused for another reason. */
+    }
+    /* Other commands may change the connection's settings, and a script may have run long. */
+    if (!by_node || by_errand || op_has(call.command->op, COMMAND_MAY_HAVE_SCRIPT)) {
+        *batch = new_batch(resp);
     }
     return true;
 }
@@ -699,14 +718,14 @@ static void drop_command(struct resp_session *resp)
 }
 
 /* Room for another command, held or new? */
-static bool has_room(const struct resp_session *resp)
+static bool has_room(const struct resp_session *resp, size_t output_limit)
 {
     const size_t each = resp->is_mixed
                             ? resp->replies[RUN_READS].size + resp->replies[RUN_WRITES].size
                             : resp->replies[resp->run].size;
     const size_t expected = resp->in_flight * each;
-    const bool fits = buf_size(&resp->session->output) + resp->waiting_bytes + expected <
-                      session_output_limit(resp->session);
+    const bool fits =
+        buf_size(&resp->session->output) + resp->waiting_bytes + expected < output_limit;
     Q_MARK_IF(FRONT_OUTPUT_FULL, !fits && buf_size(&resp->session->input) > 0);
     return !resp->is_closing && resp->deferred == NULL && resp->slot_count < SESSION_PIPELINE_MAX &&
            resp->in_flight < fair_share_commands(&resp->session->front->share) && fits;
@@ -714,12 +733,12 @@ static bool has_room(const struct resp_session *resp)
 
 Q_FLATTEN Q_NOINLINE static void serve_input(struct resp_session *resp)
 {
-    resp->is_in_batch = false;
-    while (resp->blocking.slot == NULL && has_room(resp)) {
+    struct batch batch = new_batch(resp);
+    while (resp->blocking.slot == NULL && has_room(resp, batch.output_limit)) {
         if (!resp->is_held && !next_command(resp)) {
             return;
         }
-        resp->is_held = resp->arg_count > 0 && !serve(resp);
+        resp->is_held = resp->arg_count > 0 && !serve(resp, &batch);
         if (resp->is_held) {
             return;
         }
@@ -756,8 +775,8 @@ bool resp_session_is_full(const struct resp_session *resp)
     if (resp->blocking.slot != NULL) {
         return buf_size(&resp->session->input) >= BLOCKED_INPUT_MAX;
     }
-    return resp->is_held || !has_room(resp) || subscriptions_are_paused(resp) ||
-           resp->yielded_count > 0;
+    return resp->is_held || !has_room(resp, session_output_limit(resp->session)) ||
+           subscriptions_are_paused(resp) || resp->yielded_count > 0;
 }
 
 bool resp_session_wants_close(const struct resp_session *resp)

@@ -7,6 +7,9 @@
  * of the first slot is printed straight into the output, those behind it into their slot until it
  * is their turn. Slots are allocated once and reused: a command costs no allocation here.
  *
+ * Batches. Consecutive commands on data that are served together form a batch, and share what
+ * would be the same for each: keyspace, level, limits and clock readings.
+ *
  * Order of effects. The node keeps the order of a connection's requests per shard or key
  * (node/router/pipeline.h). A read also sees the connection's earlier writes to other shards: a
  * run of writes may be in flight together, or a run of reads, never both: a command of the other
@@ -100,8 +103,6 @@ struct resp_session {
     bool is_mixed;             /* ... unless it is both reads and writes. */
     keyspace_id lane_keyspace; /* All that is in flight is in its one lane; else KEYSPACE_NONE. */
     size_t in_flight;          /* In the node. */
-    bool is_in_batch;          /* The next command for the node may join those before it, ... */
-    uint64_t batch_began_us;   /* ... which began then. */
     size_t yielded_count;      /* Errands that wait to be resumed. */
     size_t
         unpublished_count; /* Replies whose messages wait for earlier replies (resp_publish.h). */
@@ -152,8 +153,21 @@ bool resp_session_wants_close(const struct resp_session *resp);
 /* As new, for RESET; commands in flight stay. */
 void resp_session_reset(struct resp_session *resp);
 
+/* What a connection's settings and keyspace mean for any command on data. Zeroed = not known yet.
+ * It is valid until the cluster map changes, or the connection runs any other kind of command. */
+struct call_scope {
+    const struct cluster_keyspace *keyspace;
+    enum level level; /* Of a request that names none. */
+    uint64_t value_size_max;
+    bool may_redirect;
+    bool has_newer_replies; /* As in struct parse. */
+    bool crosses_shards;
+};
+
 /* Turns a command for the node into call->request. False after printing an error to call->out. */
 bool resp_session_prepare(struct call *call);
+/* The same for one of several commands that share `scope`. */
+bool resp_session_prepare_in(struct call *call, struct call_scope *scope);
 /* A number that is another one for each command, and hard to guess; nothing depends on it. */
 uint64_t resp_session_random(const struct resp_session *resp);
 /* What this connection wants where a command does not say; 0 = nothing. */

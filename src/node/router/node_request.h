@@ -58,8 +58,6 @@ struct node_request {
     size_t body_size;        /* The request's share of router->request_bytes. */
     uint64_t key_place;      /* Cached key_place of a read's key; 0 = not computed. */
     struct bytes *heap_args; /* Owned: request.args, unless they fit in `inline_args`. */
-    struct bytes inline_args[REQUEST_INLINE_ARGS];
-    uint8_t inline_bytes[REQUEST_INLINE_BYTES]; /* The arguments of a small read. */
     raft_index index;
     raft_term term;
     uint64_t read_context;
@@ -83,6 +81,17 @@ struct node_request {
     void *parts;          /* SCATTERED: the state of the module that runs the parts. */
     request_cancel_fn cancel_parts; /* SCATTERED: cancels the parts. */
     struct waiter *waiter;          /* BLOCKED: owned. */
+    /* From here on, nothing is read before it is written. */
+    struct bytes inline_args[REQUEST_INLINE_ARGS];
+    uint8_t inline_bytes[REQUEST_INLINE_BYTES]; /* The arguments of a small read. */
 };
+
+/* As assigning {.request = *asked}, but cheaper. */
+static inline void node_request_init(struct node_request *request, const struct request *asked)
+{
+    const size_t from = sizeof request->request;
+    request->request = *asked;
+    memset((uint8_t *)request + from, 0, offsetof(struct node_request, inline_args) - from);
+}
 
 #endif
