@@ -52,10 +52,10 @@ size_t bytes_from_int64(int64_t value, uint8_t out[20])
         size++;
     }
     out[0] = '-';
-    size_t at = size;
-    do {
-        out[--at] = (uint8_t)('0' + rest % 10);
-        rest /= 10;
-    } while (rest > 0);
+    uint8_t *at = out + size - 1;
+    for (; rest >= 10; rest /= 10) {
+        *at-- = (uint8_t)('0' + rest % 10);
+    }
+    *at = (uint8_t)('0' + rest);
     return size;
 }

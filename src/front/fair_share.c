@@ -29,9 +29,10 @@ static bool is_short_of_memory(const struct fair_share *share)
     return share->memory != NULL && budget_is_short(share->memory);
 }
 
-bool fair_share_admits(struct fair_share *share,
-                       struct fair_place *place,
-                       const struct expectation *reply)
+/* The queue in which a command with that large reply must wait; NULL = it may go. */
+static struct list *queue_for(struct fair_share *share,
+                              const struct fair_place *place,
+                              const struct expectation *reply)
 {
     const bool needs_memory = reply->is_known && !place->is_reader;
     struct list *queue = needs_memory ? &share->memory_ones : &share->turn_ones;
@@ -39,7 +40,15 @@ bool fair_share_admits(struct fair_share *share,
     const bool has_room =
         share->bulk == 0 || (is_next && share->bulk + reply->size <= FAIR_BULK_MAX);
     const bool has_memory = !needs_memory || !is_short_of_memory(share);
-    if (reply->size < FAIR_BULK_MIN || (has_room && has_memory)) {
+    return has_room && has_memory ? NULL : queue;
+}
+
+bool fair_share_admits(struct fair_share *share,
+                       struct fair_place *place,
+                       const struct expectation *reply)
+{
+    struct list *queue = reply->size < FAIR_BULK_MIN ? NULL : queue_for(share, place, reply);
+    if (queue == NULL) {
         if (is_waiting(place)) {
             list_remove(&place->link);
         }
@@ -112,7 +121,7 @@ void fair_share_call(struct fair_share *share, void (*wake)(struct fair_place *p
         return;
     }
     struct list *link = list_first(&share->turn_ones);
-    if (link == NULL && !is_short_of_memory(share)) {
+    if (link == NULL && !list_is_empty(&share->memory_ones) && !is_short_of_memory(share)) {
         link = list_first(&share->memory_ones);
     }
     call(link, wake);

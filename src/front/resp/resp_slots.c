@@ -51,8 +51,12 @@ struct slot *slot_open(struct resp_session *resp)
     return slot;
 }
 
-static void slot_keep_small(struct slot *slot)
+static void move_text_to_output(struct resp_session *resp, struct slot *slot)
 {
+    const size_t size = buf_size(&slot->text);
+    buf_append(&resp->session->output, buf_bytes(&slot->text));
+    Q_CHECK(resp->waiting_bytes >= size);
+    resp->waiting_bytes -= size;
     buf_clear(&slot->text);
     if (slot->text.capacity > SESSION_BUF_KEEP) {
         buf_deinit(&slot->text);
@@ -79,11 +83,9 @@ void slots_flush(struct resp_session *resp)
         if (slot->tracked != NULL && tracking_holds_reply(slot)) {
             break;
         }
-        const size_t size = buf_size(&slot->text);
-        buf_append(&resp->session->output, buf_bytes(&slot->text));
-        Q_CHECK(resp->waiting_bytes >= size);
-        resp->waiting_bytes -= size;
-        slot_keep_small(slot);
+        if (slot->text.data != NULL) {
+            move_text_to_output(resp, slot);
+        }
         if (slot->tracked != NULL) {
             tracking_delivered(slot);
         }

@@ -1,6 +1,7 @@
 /* SLOWLOG and LATENCY. */
 #include "front/resp/resp_slow.h"
 
+#include "base/short_bytes.h"
 #include "front/metrics.h"
 #include "front/resp/resp_handlers.h"
 #include "front/resp/resp_session.h"
@@ -17,9 +18,7 @@ void slow_command_note(struct slow_command *out, const struct call *call)
     out->is_upper_case = call->args[0].data[0] < 'a';
     out->arg_count = (uint32_t)call->arg_count;
     out->key_size = (uint16_t)(key.size < UINT16_MAX ? key.size : UINT16_MAX);
-    if (kept > 0) {
-        memcpy(out->key, key.data, kept);
-    }
+    (void)short_bytes_copy(out->key, bytes_of(key.data, kept));
 }
 
 /* Not snprintf: under overload every request is slow, and would be a tenth slower still. */

@@ -170,7 +170,7 @@ Q_NOINLINE bool forward_send(struct router *router, struct node_request *request
     request_wait(request, REQUEST_FORWARDED,
                  &groups_route(router->groups, request->group)->router->forwarded);
     request->forwarded_to = to;
-    resolver_note_attempt(router, request);
+    resolver_note_attempt(router, groups_route(router->groups, request->group), request);
     request->attempt.via = via;
     forward_check_arm(router);
     peer->asked_at_ms = peer->asked_at_ms != 0 ? peer->asked_at_ms : router->ctx->now_ms;

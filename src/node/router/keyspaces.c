@@ -132,15 +132,15 @@ keyspace_id keyspace_take_cross_slot(struct router *router)
 }
 
 static void watch_for_cross_slot(struct router *router,
-                                 const struct placement *placement,
+                                 const struct cluster_keyspace *keyspace,
                                  const struct request *request)
 {
     const bool has_many = request->op == OP_EXEC || key_spec_has_many(&op_infos[request->op].keys);
-    if (placement->shard_count > 1 || !has_many || request_splits(request)) {
+    if (!has_many || keyspace->has_cross_slot || request_splits(request)) {
         return;
     }
-    struct same_point keys = {.placement = placement};
-    if (!node_keyspace(router->ctx, request->keyspace)->has_cross_slot &&
+    struct same_point keys = {.placement = placement_of(router->ctx, keyspace->id)};
+    if (keys.placement->shard_count <= 1 &&
         !request_all_keys(request, router->ctx->args, REQUEST_ARGS_MAX, same_point_visit, &keys)) {
         keyspace_note_cross_slot(router, request->keyspace);
     }
@@ -184,9 +184,10 @@ static bool writes_empty_key(const struct request *request)
 }
 
 /* Why the keyspace does not support the command; NULL if it does. */
-static const char *why_not(const struct node_context *ctx, const struct request *request)
+static const char *why_not(const struct node_context *ctx,
+                           const struct cluster_keyspace *keyspace,
+                           const struct request *request)
 {
-    const struct cluster_keyspace *keyspace = node_keyspace(ctx, request->keyspace);
     if (request_is_about_siblings(request->op) && !keyspace->keeps_siblings) {
         return "this keyspace keeps no siblings: make one with quorate keyspace create NAME "
                "--conflicts siblings";
@@ -233,27 +234,25 @@ bool keyspace_admits(struct router *router, struct node_request *request)
     if (op == OP_NOTHING) {
         return router->ctx->view.map->shard_count > 0 || answer_nothing(router->ctx, request);
     }
-    const struct placement *placement =
-        view_placement(&router->ctx->view, request->request.keyspace);
-    if (placement == NULL) {
+    const struct cluster_keyspace *keyspace = node_keyspace(router->ctx, request->request.keyspace);
+    if (keyspace == NULL) {
         const char *prefix = NULL;
         const char *text = node_keyspace_missing(router->ctx, request->request.keyspace, &prefix);
         request_refuse_unsubmitted(request, prefix, text);
         return false;
     }
-    const char *why = why_not(router->ctx, &request->request);
+    const char *why = why_not(router->ctx, keyspace, &request->request);
     if (why != NULL) {
         request_refuse_unsubmitted(request, "ERR", why);
         return false;
     }
-    const bool has_slots = placement->kind == CLUSTER_PLACEMENT_SLOTS;
-    if (op_has(op, COMMAND_OF_SLOT) && !has_slots) {
+    if (op_has(op, COMMAND_OF_SLOT) && keyspace->placement != CLUSTER_PLACEMENT_SLOTS) {
         request_refuse_unsubmitted(request, "ERR",
                                    "this keyspace is not placed by hash slots: ask for a keyspace "
                                    "that is, or use SCAN");
         return false;
     }
-    watch_for_cross_slot(router, placement, &request->request);
+    watch_for_cross_slot(router, keyspace, &request->request);
     return is_understood(router->ctx, request);
 }
 

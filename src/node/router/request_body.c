@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/inline.h"
 #include "base/os/heap.h"
+#include "base/short_bytes.h"
 #include "node/context/payload.h"
 
 static void replace_payload(struct node_request *request, struct payload *payload)
@@ -50,10 +51,8 @@ static bool copy_inline(struct node_request *request)
     }
     uint8_t *to = request->inline_bytes;
     for (size_t i = 0; i < asked->arg_count; i++) {
-        const struct bytes arg = asked->args[i];
-        request->inline_args[i] =
-            bytes_of(arg.size > 0 ? memcpy(to, arg.data, arg.size) : to, arg.size);
-        to += arg.size;
+        request->inline_args[i] = short_bytes_copy(to, asked->args[i]);
+        to += request->inline_args[i].size;
     }
     asked->args = request->inline_args;
     request->body_size = size;

@@ -105,8 +105,9 @@ Q_NOINLINE Q_FLATTEN void request_submit(struct router *router,
     request->round = NULL;
     request->version = (struct dot){0};
     request->confirms = 0;
+    struct route *route = groups_route(router->groups, group);
     if (request->token != NULL &&
-        (request->request.level == LEVEL_CAUSAL || group_is_leaderless(router->groups, group))) {
+        (request->request.level == LEVEL_CAUSAL || (route != NULL && route->is_leaderless))) {
         request->token->is_bound = true;
     }
     if (!request->shares_clock) {
@@ -118,7 +119,6 @@ Q_NOINLINE Q_FLATTEN void request_submit(struct router *router,
     request_move(request, REQUEST_SUBMITTED);
     take_body(router, request);
     request_set_deadline(router, request, router->ctx->now_ms + timeout);
-    struct route *route = groups_route(router->groups, group);
     if (route != NULL && !request_is_remote(request)) {
         route->requests++;
     }

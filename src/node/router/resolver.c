@@ -69,9 +69,10 @@ bool resolver_covers(const struct node_request *request)
     return request->request.origin.process != 0 && !request_is_remote(request);
 }
 
-void resolver_note_attempt(struct router *router, struct node_request *request)
+void resolver_note_attempt(const struct router *router,
+                           const struct route *route,
+                           struct node_request *request)
 {
-    const struct route *route = groups_route(router->groups, request->group);
     const hlc_time here = route->replica != NULL ? route->replica->machine.meta.shard_time : 0;
     request->attempt = (struct request_attempt){
         .sent_ms = router->ctx->now_ms,

@@ -26,7 +26,9 @@ bool resolver_covers(const struct node_request *request);
 /* This process's id in origins. */
 uint64_t resolver_process(const struct node_context *ctx);
 /* An attempt is about to be proposed or forwarded. */
-void resolver_note_attempt(struct router *router, struct node_request *request);
+void resolver_note_attempt(const struct router *router,
+                           const struct route *route,
+                           struct node_request *request);
 /* A leader of the group has said that the entry with this stamp is committed. */
 void resolver_note_committed(struct router *router, group_id group, hlc_time time);
 /* The node knows of no recent commit in the group, so a leader that dropped old replies could not
