@@ -78,11 +78,11 @@ struct bytes transaction_command(const struct request *exec, size_t i)
     return exec->args[1 + 2 * (size_t)exec->a + i];
 }
 
-bool request_all_commands(const struct request *request,
-                          struct bytes *spare,
-                          size_t spare_count,
-                          command_visit_fn holds,
-                          void *context)
+Q_NOINLINE bool request_all_commands(const struct request *request,
+                                     struct bytes *spare,
+                                     size_t spare_count,
+                                     command_visit_fn holds,
+                                     void *context)
 {
     if (request->op != OP_EXEC) {
         return holds(context, request);
@@ -112,11 +112,11 @@ static bool visit_keys(void *context, const struct request *command)
                          visit->holds, visit->context);
 }
 
-bool request_all_keys(const struct request *request,
-                      struct bytes *spare,
-                      size_t spare_count,
-                      key_visit_fn holds,
-                      void *context)
+Q_NOINLINE bool request_all_keys(const struct request *request,
+                                 struct bytes *spare,
+                                 size_t spare_count,
+                                 key_visit_fn holds,
+                                 void *context)
 {
     bool do_hold = true;
     if (request->op == OP_EXEC) {

@@ -1,5 +1,6 @@
 #include "base/os/hash_table.h"
 
+#include "base/inline.h"
 #include "base/os/heap.h"
 
 #define BUCKETS_FIRST 16
@@ -26,7 +27,7 @@ static struct hash_entry *reversed(struct hash_entry *chain)
     return result;
 }
 
-static void resize(struct hash_table *table, size_t bucket_count)
+Q_NOINLINE static void resize(struct hash_table *table, size_t bucket_count)
 {
     const struct hash_table old = *table;
     table->buckets = heap_alloc(bucket_count * sizeof(struct hash_entry *));

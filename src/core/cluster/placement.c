@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/hash.h"
+#include "base/inline.h"
 
 #define MILLION 1000000u
 
@@ -542,7 +543,7 @@ static uint64_t highest_scorer(const struct placement *placement, struct bytes k
     return winner;
 }
 
-uint64_t placement_point_of_key(const struct placement *placement, struct bytes key)
+Q_NOINLINE uint64_t placement_point_of_key(const struct placement *placement, struct bytes key)
 {
     switch (placement->kind) {
     case CLUSTER_PLACEMENT_SLOTS: return slot_of_key(key);

@@ -1,6 +1,7 @@
 #include "core/leaderless/token.h"
 
 #include "base/check.h"
+#include "base/inline.h"
 
 static void raise_to(hlc_time *time, hlc_time other)
 {
@@ -34,7 +35,7 @@ static void drop_other(struct token *token, size_t at)
             (token->others_count - at) * sizeof token->others[0]);
 }
 
-void token_settle(struct token *token, hlc_time stable)
+Q_NOINLINE void token_settle(struct token *token, hlc_time stable)
 {
     raise_to(&token->floor, stable);
     raise_to(&token->seen, stable);
@@ -64,7 +65,7 @@ static void insert_other(struct token *token, struct dot dot)
 
 /* When there is no room the smallest entry, the new one among them, goes into the floor; not that
  * of raft groups. */
-static void need_other(struct token *token, struct dot dot)
+Q_NOINLINE static void need_other(struct token *token, struct dot dot)
 {
     hlc_time smallest = is_of_raft(dot) ? UINT64_MAX : dot.hlc;
     for (size_t i = 0; i < token->others_count; i++) {
@@ -130,7 +131,7 @@ void token_need(struct token *token, group_id shard, struct dot dot)
     }
 }
 
-void token_merge(struct token *token, const struct token *other)
+Q_NOINLINE void token_merge(struct token *token, const struct token *other)
 {
     token->map_version =
         other->map_version > token->map_version ? other->map_version : token->map_version;

@@ -1,5 +1,6 @@
 #include "front/resp/resp_isolation.h"
 
+#include "base/inline.h"
 #include "front/pubsub/channels.h"
 #include "front/request_level.h"
 #include "front/resp/resp_session.h"
@@ -43,7 +44,7 @@ bool isolation_affects(const struct resp_session *resp)
     return is_unreachable(resp->session->front, resp->keyspace);
 }
 
-bool isolation_refuses(struct call *call)
+Q_NOINLINE bool isolation_refuses(struct call *call)
 {
     struct resp_session *resp = call->resp;
     if (!isolation_affects(resp) || !is_standalone(resp) ||

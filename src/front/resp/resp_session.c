@@ -88,7 +88,7 @@ void resp_session_reset(struct resp_session *resp)
     resp->written = (struct written){0};
 }
 
-uint64_t resp_session_random(const struct resp_session *resp)
+Q_NOINLINE uint64_t resp_session_random(const struct resp_session *resp)
 {
     const struct env *env = resp->session->front->env;
     const uint64_t parts[] = {env->monotonic_ms(env->context), resp->session->id, resp->served,

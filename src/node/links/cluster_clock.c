@@ -1,5 +1,6 @@
 #include "node/links/cluster_clock.h"
 
+#include "base/inline.h"
 #include "base/mark.h"
 #include "base/os/log.h"
 #include "core/cluster/processes.h"
@@ -131,7 +132,7 @@ static void touch_leaders(struct links *links)
     links->events.clock_changed(links->events.owner);
 }
 
-static void vote(struct links *links)
+Q_NOINLINE static void vote(struct links *links)
 {
     struct cluster_clock *clock = &links->clock;
     const int64_t before_ms = clock->offset_ms;

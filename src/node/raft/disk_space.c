@@ -1,5 +1,6 @@
 #include "node/raft/disk_space.h"
 
+#include "base/inline.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
 #include "node/context/context.h"
@@ -205,8 +206,8 @@ struct census {
     bool has_majority;
 };
 
-static struct census take_census(const struct groups *groups,
-                                 const struct cluster_members *replicas)
+Q_NOINLINE static struct census take_census(const struct groups *groups,
+                                            const struct cluster_members *replicas)
 {
     struct census census = {.short_one = NODE_NONE};
     for (size_t i = 0; i < replicas->count; i++) {

@@ -1,5 +1,6 @@
 /* One group on this node: carries out what raft asks for. */
 #include "base/check.h"
+#include "base/inline.h"
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
@@ -97,7 +98,7 @@ static struct payload **payload_slot(struct replica *replica, raft_index index)
     return &replica->payloads[index & (replica->capacity - 1)];
 }
 
-static void resize_ring(struct replica *replica, size_t capacity)
+Q_NOINLINE static void resize_ring(struct replica *replica, size_t capacity)
 {
     struct raft_entry *slots = heap_alloc(capacity * sizeof *slots);
     heap_free(raft_log_grow(&replica->raft.log, slots, capacity));

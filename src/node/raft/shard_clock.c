@@ -1,6 +1,7 @@
 #include "node/raft/shard_clock.h"
 
 #include "base/check.h"
+#include "base/inline.h"
 #include "base/mark.h"
 #include "base/os/log.h"
 #include "core/hlc/hlc.h"
@@ -25,7 +26,7 @@ hlc_time shard_clock_stamp(struct replica *replica)
     return hlc_now(&replica->clock, cluster_clock_now(links) + replica->machine.time.offset_ms);
 }
 
-bool shard_clock_propose(struct replica *replica, const struct request *request)
+Q_NOINLINE bool shard_clock_propose(struct replica *replica, const struct request *request)
 {
     struct payload *payload = payload_new(request_encoded_size(request));
     struct writer w = writer_of(payload->data, payload->size);
@@ -106,7 +107,7 @@ static void purge(struct replica *replica)
 }
 
 /* Only samples that were taken after the shard was found to be ahead prove that it is. */
-static void rewind_if_ahead(struct replica *replica)
+Q_NOINLINE static void rewind_if_ahead(struct replica *replica)
 {
     struct groups *groups = replica->groups;
     struct shard_clock *clock = &replica->shard_clock;

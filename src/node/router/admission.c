@@ -1,6 +1,7 @@
 #include "node/router/admission.h"
 
 #include "base/check.h"
+#include "base/inline.h"
 #include "base/os/pages.h"
 #include "db/cross_shard/messages.h"
 #include "db/transaction.h"
@@ -27,7 +28,7 @@ static bool has_few_arguments(const struct node_context *ctx, const struct reque
             !transaction_is_sound(request, ctx->args, REQUEST_ARGS_MAX - request->arg_count));
 }
 
-bool admission_takes_arguments(struct node_context *ctx, struct node_request *request)
+Q_NOINLINE static bool takes_many_arguments(struct node_context *ctx, struct node_request *request)
 {
     const bool is_finalized = node_has_version(ctx, CLUSTER_VERSION_2);
     if (!is_finalized && !has_few_arguments(ctx, &request->request)) {
@@ -55,6 +56,13 @@ bool admission_takes_arguments(struct node_context *ctx, struct node_request *re
         return false;
     }
     return true;
+}
+
+bool admission_takes_arguments(struct node_context *ctx, struct node_request *request)
+{
+    const bool may_have_many =
+        request->request.arg_count > REQUEST_ARGS_FEW || request->request.op == OP_EXEC;
+    return !may_have_many || takes_many_arguments(ctx, request);
 }
 
 static bool adds_no_data(void *unused, const struct request *command)

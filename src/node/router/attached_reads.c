@@ -1,6 +1,7 @@
 #include "node/router/attached_reads.h"
 
 #include "base/check.h"
+#include "base/inline.h"
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "db/reply.h"
@@ -50,7 +51,7 @@ static bool is_settled(const struct replica *replica)
            handover_job(&replica->machine.handover) <= map->version;
 }
 
-bool attached_reads_fit(const struct router *router, const struct node_request *write)
+Q_NOINLINE bool attached_reads_fit(const struct router *router, const struct node_request *write)
 {
     const struct replica *replica = groups_replica(router->groups, write->group);
     /* The write must have exactly one entry: a script may have none, a repeated write several. */

@@ -207,25 +207,33 @@ static const char *why_not(const struct node_context *ctx,
     return NULL;
 }
 
-/* The version gate: older nodes could neither read the request nor apply it. */
-static bool is_understood(const struct node_context *ctx, struct node_request *request)
+Q_NOINLINE static void refuse_version(const struct node_context *ctx,
+                                      struct node_request *request,
+                                      enum op op,
+                                      uint16_t version)
 {
-    enum op op = OP_NOTHING;
-    const uint16_t version = request_cluster_version(&request->request, &op);
-    if (node_has_version(ctx, version)) {
-        return true;
-    }
     if (!ctx->booted) {
         request_refuse_unsubmitted(request, "CLUSTERDOWN",
                                    "the cluster has not formed yet; see /status");
-        return false;
+        return;
     }
     char text[128];
     (void)snprintf(text, sizeof text,
                    "%s needs cluster version %u: run `quorate upgrade finalize` first",
                    op_infos[op].name, (unsigned)version);
     request_refuse_unsubmitted(request, "ERR", text);
-    return false;
+}
+
+/* The version gate: older nodes could neither read the request nor apply it. */
+static bool is_understood(const struct node_context *ctx, struct node_request *request)
+{
+    enum op op = OP_NOTHING;
+    const uint16_t version = request_cluster_version(&request->request, &op);
+    if (!node_has_version(ctx, version)) {
+        refuse_version(ctx, request, op, version);
+        return false;
+    }
+    return true;
 }
 
 bool keyspace_admits(struct router *router, struct node_request *request)

@@ -1,5 +1,6 @@
 /* Reads under the leader's lease (core/raft/lease.h): which may use it, and when it is renewed. */
 #include "base/check.h"
+#include "base/inline.h"
 #include "base/mark.h"
 #include "node/context/context.h"
 #include "node/raft/groups.h"
@@ -17,7 +18,7 @@ static bool may_use_lease(const struct node_request *request)
 
 /* Renews the lease only if reads come more often than it expires: a renewal writes to every
  * disk. */
-static void keep_lease(struct replica *replica, uint64_t now_ms)
+Q_NOINLINE static void keep_lease(struct replica *replica, uint64_t now_ms)
 {
     struct raft *raft = &replica->raft;
     const uint64_t pause_ms = now_ms - replica->requests->read_at_ms;
@@ -41,7 +42,7 @@ static void confirm(struct replica *replica, struct node_request *request, raft_
 
 /* Confirms the reads that wait for a ReadIndex round too. If a lease read overtook them, the first
  * of two pipelined reads could return the newer value. */
-static void confirm_earlier(struct replica *replica, raft_index index)
+Q_NOINLINE static void confirm_earlier(struct replica *replica, raft_index index)
 {
     struct list *link = replica->requests->reading.next;
     while (link != &replica->requests->reading) {
