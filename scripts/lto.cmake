@@ -37,6 +37,7 @@ if(QUORATE_LTO AND CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_BUILD_TYPE STREQ
     front/command_stats.c front/failover.c front/fair_share.c front/metrics.c front/request_level.c
     front/session.c front/acl/audit.c
     front/resp/resp_blocking.c front/resp/resp_causal.c front/resp/resp_deferred.c
+    front/resp/resp_dispatch.c
     front/resp/resp_isolation.c front/resp/resp_observe.c front/resp/resp_options.c
     front/resp/resp_prepare.c front/resp/resp_print.c front/resp/resp_publish.c
     front/resp/resp_scripts.c front/resp/resp_session.c front/resp/resp_slots.c

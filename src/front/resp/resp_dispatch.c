@@ -1,0 +1,583 @@
+#include "front/resp/resp_dispatch.h"
+
+#include "base/check.h"
+#include "base/inline.h"
+#include "base/mark.h"
+#include "base/os/heap.h"
+#include "db/reply.h"
+#include "db/transaction.h"
+#include "front/acl/resp_access.h"
+#include "front/metrics.h"
+#include "front/request_level.h"
+#include "front/resp/resp_causal.h"
+#include "front/resp/resp_deferred.h"
+#include "front/resp/resp_handlers.h"
+#include "front/resp/resp_isolation.h"
+#include "front/resp/resp_observe.h"
+#include "front/resp/resp_options.h"
+#include "front/resp/resp_pause.h"
+#include "front/resp/resp_publish.h"
+#include "front/resp/resp_scripts.h"
+#include "front/resp/resp_select.h"
+#include "front/resp/resp_sentinel.h"
+#include "front/resp/resp_slots.h"
+#include "front/tracking/tracking.h"
+
+/* --- Replies --- */
+
+static void call_up(struct fair_place *place)
+{
+    session_wake(LIST_ITEM(place, struct resp_session, place)->session);
+}
+
+static void slot_finish(struct slot *slot)
+{
+    struct resp_session *resp = slot->resp;
+    slot->is_done = true;
+    if (slot->write_size > 0) {
+        fair_share_end_write(&resp->session->front->share, slot->write_size);
+        slot->write_size = 0;
+        fair_share_call(&resp->session->front->share, call_up);
+    }
+    resp->waiting_bytes += buf_size(&slot->text);
+    Q_MARK_IF(FRONT_REPLY_EARLY, slot != slot_at(resp, 0));
+    if (slot == slot_at(resp, 0)) {
+        slots_flush(resp);
+    }
+}
+
+/* A large reply counts at once, and is forgotten over some tens of small ones. */
+static void expect_replies_like(struct resp_session *resp, enum run run, size_t size)
+{
+    struct expectation *replies = &resp->replies[run];
+    const size_t faded = replies->is_known ? replies->size - replies->size / 8 : 0;
+    replies->size = size > faded ? size : faded;
+    replies->is_known = true;
+}
+
+static void print_reply(const struct slot *slot, struct buf *out, struct bytes reply)
+{
+    if (slot->node_request.request.op == OP_EXEC && reply.size > 0 &&
+        reply.data[0] == REPLY_ARRAY) {
+        resp_print_exec(out, slot->protocol, slot->adapters, deferred_replies(slot),
+                        slot->adapter_count, reply);
+    } else {
+        resp_print_reply(out, slot->protocol, slot->adapt, reply);
+    }
+}
+
+static bool is_error(struct bytes reply)
+{
+    return reply.size > 0 && reply.data[0] == REPLY_ERROR;
+}
+
+bool front_call_waiting(struct front *front)
+{
+    if (front->sessions.next != NULL) {
+        fair_share_call(&front->share, call_up);
+    }
+    return front->sessions.next != NULL && !list_is_empty(&front->share.memory_ones);
+}
+
+/* A large reply that nobody expected, and no memory to keep it until it is read. What is asked next
+ * waits for memory: now it is known to be large. */
+static bool is_too_much(const struct resp_session *resp, enum op op, struct bytes reply)
+{
+    const struct budget *memory = resp->session->front->share.memory;
+    return reply.size >= FAIR_BULK_MIN && memory != NULL && !resp->place.is_reader &&
+           !op_writes(op) && budget_is_too_small(memory, reply.size);
+}
+
+/* A blocking command takes no share of what may be in flight, and counts as taking no time. */
+static void begin_request(struct slot *slot, const struct call *call, struct resp_batch *batch)
+{
+    struct resp_session *resp = slot->resp;
+    struct front *front = resp->session->front;
+    if (call_may_wait(call)) {
+        resp_blocking_begin(slot);
+        return;
+    }
+    slot->bulk = fair_share_begin(&front->share, resp->replies[resp->run].size);
+    /* If the earlier requests were answered at once, they have taken time. */
+    slot->node_request.shares_clock = batch->last != NULL && resp->in_flight > 1;
+    if (!slot->node_request.shares_clock) {
+        batch->began_us = metrics_begin(front->metrics);
+    }
+    slot->began_us = batch->began_us;
+    batch->last = call->command;
+}
+
+static void end_request(struct slot *slot)
+{
+    if (slot == slot->resp->blocking.slot) {
+        slot->began_us = metrics_begin(slot->resp->session->front->metrics);
+        resp_blocking_end(slot->resp);
+    } else {
+        fair_share_end(&slot->resp->session->front->share, slot->bulk);
+    }
+}
+
+/* The node's reply to a slot's request. May come from within router_submit. */
+Q_FLATTEN static void on_reply(struct node_request *request, struct bytes reply)
+{
+    struct slot *slot = request->owner;
+    struct resp_session *resp = slot->resp;
+    Q_CHECK(!slot->is_done && resp->in_flight > 0);
+    if (resp_publish_committed(slot, reply) || deferred_begin(slot, reply)) {
+        return;
+    }
+    resp->in_flight--;
+    slot->is_silent |= resp_blocking_is_abandoned(slot, reply);
+    end_request(slot);
+    fair_share_call(&resp->session->front->share, call_up);
+    resp_count_answered(slot, reply);
+    if (op_writes(request->request.op) && !is_error(reply)) {
+        written_note(&resp->written, resp->session->front->node->ctx, request, slot->level);
+    }
+    resp->session->listener->forwarded += request->forwarded_to != NODE_NONE ? 1 : 0;
+    const bool is_refused = !slot->is_silent && is_too_much(resp, request->request.op, reply);
+    resp->place.has_large |= reply.size >= FAIR_BULK_MIN && !is_refused;
+    expect_replies_like(resp, slot->run, reply.size);
+    if (request->request.op == OP_VERSIONS) {
+        transaction_watched_reply(&resp->transaction, slot->asked, reply);
+    }
+    if (!slot->is_silent) {
+        /* The first in line has nobody to wait for: its reply skips the slot. */
+        const bool is_next = slot == slot_at(resp, 0) && slot->tracked == NULL;
+        struct buf *out = is_next ? &resp->session->output : &slot->text;
+        if (is_refused) {
+            pipeline_note_outcome(&resp->session->pipeline, REPLY_OUTCOME_REFUSED);
+            resp_print_error_format(out, "BUSY",
+                                    "replies that clients have not read fill client-memory-max; "
+                                    "nothing was done, ask again");
+        } else if (slot->wants_meta && !is_error(reply)) {
+            resp_print_array(out, 5);
+            print_reply(slot, out, reply);
+            resp_causal_print_meta(slot, out);
+        } else {
+            print_reply(slot, out, reply);
+        }
+    }
+    heap_free(slot->adapters);
+    slot->adapters = NULL;
+    deferred_end(slot);
+    if (slot->tracked != NULL) {
+        tracking_answered(slot, is_refused || is_error(reply));
+    }
+    slot_finish(slot);
+    session_wake(resp->session);
+}
+
+void dispatch_cancel_all(struct resp_session *resp)
+{
+    struct fair_share *share = &resp->session->front->share;
+    for (size_t i = 0; i < resp->slot_count; i++) {
+        struct slot *slot = slot_at(resp, i);
+        fair_share_end_write(share, slot->write_size);
+        if (!slot->is_done && slot->errand != NULL) {
+            slot->errand->abandon(slot->errand);
+        } else if (!slot->is_done) {
+            Q_MARK(FRONT_CANCELLED);
+            end_request(slot);
+            router_cancel(resp->session->front->node->router, &slot->node_request);
+        }
+    }
+    fair_share_leave(share, &resp->place, call_up);
+    fair_share_call(share, call_up);
+}
+
+/* --- Answers of the front itself --- */
+
+/* Where the next reply in line is printed: the output, or a slot behind those still open. */
+static struct buf *answer_begin(struct resp_session *resp, struct slot **out_slot)
+{
+    *out_slot = resp->slot_count > 0 ? slot_open(resp) : NULL;
+    return *out_slot != NULL ? &(*out_slot)->text : &resp->session->output;
+}
+
+/* `before` is the size of `out` when the answer began: a silent answer is taken back. */
+static void answer_end(struct resp_session *resp, struct slot *slot, struct buf *out, size_t before)
+{
+    if (resp->replies_off || resp->skip_this) {
+        buf_chop_to(out, before);
+    }
+    if (slot != NULL) {
+        slot_finish(slot);
+    }
+}
+
+Q_NOINLINE void dispatch_answer(struct resp_session *resp,
+                                const struct command *command,
+                                struct bytes printed)
+{
+    resp_count_printed(resp, command, 0, printed);
+    if (printed.size > 0 && printed.data[0] == '-') {
+        const struct bytes error = bytes_of(printed.data + 1, printed.size - 1);
+        pipeline_note_outcome(&resp->session->pipeline, reply_outcome_of_error(error));
+    }
+    struct slot *slot = NULL;
+    struct buf *out = answer_begin(resp, &slot);
+    const size_t before = buf_size(out);
+    buf_append(out, printed);
+    answer_end(resp, slot, out, before);
+}
+
+/* --- Commands --- */
+
+/* In RESP2 a client could not tell a reply from a message. */
+static bool is_only_listening(const struct call *call)
+{
+    return call->command != NULL && call->protocol == RESP2 &&
+           (call->command->flags & COMMAND_SUBSCRIBED) == 0 && subscriptions_are_there(call->resp);
+}
+
+Q_NOINLINE static void serve_here(struct call *call)
+{
+    struct slot *slot = NULL;
+    call->out = answer_begin(call->resp, &slot);
+    const size_t before = buf_size(call->out);
+    uint64_t began_us = 0;
+    if (call->command == NULL) {
+        call_print_unknown(call);
+    } else if (is_only_listening(call)) {
+        resp_print_error_format(
+            call->out, "ERR",
+            "Can't execute '%s': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / "
+            "QUIT / RESET are allowed in this context",
+            call->command->name);
+    } else if (!call_arity_fits(call)) {
+        call->resp->transaction.is_aborted |= call->resp->transaction.is_open;
+    } else {
+        began_us = metrics_begin(call->resp->session->front->metrics);
+        call_answer(call);
+    }
+    const struct bytes all = buf_bytes(call->out);
+    resp_count_printed(call->resp, call->command, began_us,
+                       bytes_of(all.data + before, all.size - before));
+    answer_end(call->resp, slot, call->out, call->is_push ? all.size : before);
+}
+
+/* A command between MULTI and EXEC. */
+Q_NOINLINE static void serve_queued(struct call *call)
+{
+    struct resp_session *resp = call->resp;
+    buf_clear(&resp->scratch);
+    call->out = &resp->scratch;
+    bool is_queued = false;
+    if (call->command == NULL) {
+        call_print_unknown(call);
+    } else if (call->command->id == CMD_Q_WITH) {
+        answer_q_with(call);
+    } else {
+        is_queued = transaction_queue(&resp->transaction, call);
+    }
+    if (is_queued) {
+        resp_print_status(call->out, bytes_of_text("QUEUED"));
+    } else {
+        Q_MARK(FRONT_NOT_QUEUED);
+        resp->transaction.is_aborted = true;
+    }
+    dispatch_answer(resp, call->command, buf_bytes(&resp->scratch));
+}
+
+static enum run run_of(const struct command *command)
+{
+    if (op_writes(command->op)) {
+        return RUN_WRITES;
+    }
+    return command->op == OP_VERSIONS ? RUN_WATCHES : RUN_READS;
+}
+
+/* Storing an element takes about as long as storing so many bytes of one value. */
+#define WRITE_WORD_WEIGHT 256
+
+/* What it counts for among large writes. One that may block would keep the others waiting. */
+static size_t write_size_of(const struct call *call, enum run run)
+{
+    const bool counts = run == RUN_WRITES && (call->command->flags & COMMAND_BLOCKING) == 0;
+    const size_t words =
+        call->command->id == CMD_EXEC ? call->resp->transaction.queued_count : call->arg_count;
+    return counts ? call->resp->command_size + words * WRITE_WORD_WEIGHT : 0;
+}
+
+static bool has_its_turn(const struct call *call, enum run run)
+{
+    struct resp_session *resp = call->resp;
+    struct fair_share *share = &resp->session->front->share;
+    return fair_share_admits_write(share, &resp->place, write_size_of(call, run)) &&
+           fair_share_admits(share, &resp->place, &resp->replies[run]);
+}
+
+/* Whether it has to wait for what is in flight, because the node would not keep their order. */
+static bool is_of_other_run(const struct call *call, enum run run, bool by_errand)
+{
+    const struct resp_session *resp = call->resp;
+    if (run == resp->run && !resp->is_mixed) {
+        return false;
+    }
+    const struct node_context *ctx = resp->session->front->node->ctx;
+    return by_errand || resp->lane_keyspace == KEYSPACE_NONE ||
+           resp->lane_keyspace !=
+               pipeline_single_lane(call->command->op, node_keyspace(ctx, resp->keyspace));
+}
+
+static void note_in_flight(const struct call *call, enum run run)
+{
+    struct resp_session *resp = call->resp;
+    const keyspace_id keyspace = pipeline_single_lane(call->command->op, call->keyspace);
+    const bool is_first = resp->in_flight == 0;
+    resp->lane_keyspace = is_first || resp->lane_keyspace == keyspace ? keyspace : KEYSPACE_NONE;
+    resp->is_mixed = !is_first && (resp->is_mixed || run != resp->run);
+    resp->run = run;
+}
+
+static void serve_by_node(struct call *call, enum run run, struct resp_batch *batch)
+{
+    struct resp_session *resp = call->resp;
+    buf_clear(&resp->scratch);
+    call->out = &resp->scratch;
+    if (!resp_session_prepare_in(call, &batch->scope) ||
+        (resp->script != NULL && !resp_scripts_prepare(call)) ||
+        (failover_is_isolated(resp->session->front) && isolation_refuses(call))) {
+        dispatch_answer(resp, call->command, buf_bytes(&resp->scratch));
+        return;
+    }
+    struct slot *slot = slot_open(resp);
+    slot->command = call->command;
+    slot->adapt = call->adapt;
+    slot->asked = resp->transaction.last_asked;
+    if (call->request.op == OP_EXEC) {
+        slot->adapters = transaction_adapters(&resp->transaction);
+        slot->adapter_count = resp->transaction.queued_count;
+        resp->deferred =
+            deferred_new(slot, buf_bytes(&resp->transaction.deferred), slot->adapter_count);
+    }
+    slot->is_silent = resp->replies_off || resp->skip_this;
+    slot->wants_meta = call->wants_meta;
+    slow_command_note(&slot->what, call);
+    node_request_init(&slot->node_request, &call->request);
+    slot->node_request.done = on_reply;
+    slot->node_request.owner = slot;
+    slot->node_request.pipeline = &resp->session->pipeline;
+    slot->node_request.token = resp_causal_token(resp);
+    slot->level = request_level_named(call->keyspace, call->request.level);
+    slot->run = run;
+    if (resp->tracker != NULL) {
+        tracking_submit(slot, call);
+    }
+    if (call->command != batch->last || resp->in_flight == 0) {
+        note_in_flight(call, run);
+    }
+    resp->in_flight++;
+    slot->write_size =
+        fair_share_begin_write(&resp->session->front->share, write_size_of(call, run));
+    resp->session->listener->requests++;
+    begin_request(slot, call, batch);
+    router_submit(resp->session->front->node->router, &slot->node_request);
+    if (call->request.op == OP_EXEC) {
+        transaction_reset(&resp->transaction, resp->session->front);
+    }
+}
+
+void resp_errand_ended(struct resp_errand *errand, struct bytes printed)
+{
+    struct slot *slot = errand->slot;
+    struct resp_session *resp = slot->resp;
+    if (deferred_errand_ended(errand, printed)) {
+        return;
+    }
+    Q_CHECK(!slot->is_done && slot->errand == errand && resp->in_flight > 0);
+    resp->in_flight--;
+    slot->errand = NULL;
+    resp_count_printed(resp, slot->command, slot->began_us, printed);
+    isolation_note_reply(resp, printed);
+    if (!slot->is_silent) {
+        buf_append(&slot->text, printed);
+    }
+    slot_finish(slot);
+    session_wake(resp->session);
+}
+
+Q_NOINLINE static void serve_by_errand(struct call *call)
+{
+    struct resp_session *resp = call->resp;
+    buf_clear(&resp->scratch);
+    call->out = &resp->scratch;
+    struct resp_errand *errand = NULL;
+    const bool is_keyless = call->command->id == CMD_INFO || call->command->id == CMD_CLIENT ||
+                            strcmp(call->command->group, "pubsub") == 0;
+    if (call_arity_fits(call) && (is_keyless || call_find_keyspace(call))) {
+        errand = call_start(call)(call);
+    }
+    if (errand == NULL) {
+        dispatch_answer(resp, call->command, buf_bytes(&resp->scratch));
+        return;
+    }
+    struct slot *slot = slot_open(resp);
+    slot->is_silent = resp->replies_off || resp->skip_this;
+    slot->errand = errand;
+    errand->slot = slot;
+    slot->command = call->command;
+    slot->node_request.request.keyspace = call->request.keyspace; /* For the gate of SWAPDB. */
+    slot->began_us = metrics_begin(resp->session->front->metrics);
+    resp->run = errand->runs_alone ? RUN_ALONE : RUN_READS;
+    resp->lane_keyspace = KEYSPACE_NONE;
+    resp->is_mixed = false;
+    if (errand->weight > 0) {
+        expect_replies_like(resp, resp->run, errand->weight);
+    }
+    resp->in_flight++;
+    errand->run(errand);
+}
+
+static bool is_late(const struct call *call)
+{
+    const struct command *command = call->command;
+    if (command != NULL && command->subcommands != NULL && call->arg_count > 1) {
+        const struct command *sub = commands_find_sub(command, call->args[1]);
+        command = sub != NULL ? sub : command;
+    }
+    return command != NULL && (command->flags & COMMAND_LATE) != 0;
+}
+
+/* Whether the command may be served now; a refusal is printed to resp->scratch. */
+static enum access_verdict admit(struct call *call)
+{
+    const struct session *session = call->resp->session;
+    const enum access_verdict access =
+        session->front->checks_access ? resp_access_judge(call) : ACCESS_GRANTED;
+    if (access != ACCESS_GRANTED || call->command == NULL) {
+        return access;
+    }
+    if (session->listener->mode == LISTENER_STANDALONE &&
+        strcmp(call->command->group, "cluster") == 0) {
+        buf_clear(&call->resp->scratch);
+        resp_print_error_format(&call->resp->scratch, "ERR",
+                                "This instance has cluster support disabled");
+        return ACCESS_REFUSED;
+    }
+    return resp_select_prepare(call);
+}
+
+/* How a command is served. */
+enum way {
+    WAY_NODE,
+    WAY_ERRAND,
+    WAY_QUEUE, /* It joins the open transaction. */
+    WAY_HERE,
+    WAY_ERROR /* It is unknown, or not possible for a subscriber. */
+};
+
+static enum way way_of(const struct call *call)
+{
+    const bool is_in_multi = call->resp->transaction.is_open;
+    if (call->command == NULL) {
+        return is_in_multi ? WAY_QUEUE : WAY_ERROR;
+    }
+    if (is_only_listening(call)) {
+        return WAY_ERROR;
+    }
+    if (is_in_multi && (call->command->flags & COMMAND_NOT_QUEUED) == 0) {
+        return WAY_QUEUE;
+    }
+    if (call_start(call) != NULL) {
+        return WAY_ERRAND;
+    }
+    return command_takes_options(call->command) ? WAY_NODE : WAY_HERE;
+}
+
+/* For a pause, for the feed that tracks its keys, or for its script. */
+static bool has_to_wait(struct call *call, enum way way)
+{
+    return call->command != NULL &&
+           ((call->resp->session->front->pause.until_ms != 0 && pause_holds(call)) ||
+            ((call->resp->tracker != NULL || call->command->id == CMD_CLIENT) &&
+             tracking_holds_command(call)) ||
+            (way != WAY_ERROR && resp_scripts_hold(call)));
+}
+
+/* The command is served now, whatever its reply will be. */
+static void begin_command(const struct call *call)
+{
+    struct resp_session *resp = call->resp;
+    resp->skip_this = resp->skip_next;
+    resp->skip_next = false;
+    resp->served++;
+    resp->session->front->commands_processed++;
+    if (call->command == NULL) {
+        return;
+    }
+    if (resp->tracker != NULL) {
+        tracking_begin_command(call);
+    }
+    const struct command *sub = call->command->subcommands != NULL && call->arg_count > 1
+                                    ? commands_find_sub(call->command, call->args[1])
+                                    : NULL;
+    resp->last_command = sub != NULL ? sub : call->command;
+    resp->last_parent = sub != NULL ? call->command : call->parent;
+    resp->has_queued_write = resp->transaction.is_open &&
+                             (resp->has_queued_write || pause_takes_for_write(call->command));
+}
+
+struct resp_batch dispatch_new_batch(const struct resp_session *resp)
+{
+    return (struct resp_batch){.output_limit = session_output_limit(resp->session)};
+}
+
+bool dispatch_command(struct resp_session *resp, struct resp_batch *batch)
+{
+    struct call call = {
+        .resp = resp, .args = resp->args, .arg_count = resp->arg_count, .protocol = resp->protocol};
+    resp_options_resolve(&call);
+    if (resp->session->listener->mode == LISTENER_SENTINEL && call.command != NULL &&
+        !sentinel_has_command(call.command)) {
+        call.command = NULL;
+    }
+    const enum way way = way_of(&call);
+    const bool by_node = way == WAY_NODE || way == WAY_ERRAND;
+    const enum run run = by_node ? run_of(call.command) : RUN_ALONE;
+    if (resp->in_flight > 0 &&
+        (is_late(&call) ||
+         (by_node && (is_of_other_run(&call, run, way == WAY_ERRAND) || call_may_wait(&call))))) {
+        Q_MARK(FRONT_HELD);
+        return false;
+    }
+    const enum access_verdict access = admit(&call);
+    if (access == ACCESS_HELD || (access == ACCESS_GRANTED && has_to_wait(&call, way))) {
+        return false;
+    }
+    resp->place.is_reader |=
+        resp->place.has_large && resp->in_flight == 0 && buf_size(&resp->session->output) == 0;
+    if (by_node && access == ACCESS_GRANTED && !has_its_turn(&call, run)) {
+        return false;
+    }
+    begin_command(&call);
+    if (access == ACCESS_GRANTED && way != WAY_ERROR) {
+        monitors_show(&call);
+        audit_command(&call);
+    }
+    if (access == ACCESS_REFUSED) {
+        dispatch_answer(resp, call.command, buf_bytes(&resp->scratch));
+    } else if (way == WAY_NODE) {
+        serve_by_node(&call, run, batch);
+    } else if (way == WAY_QUEUE) {
+        serve_queued(&call);
+    } else if (way == WAY_ERRAND) {
+        serve_by_errand(&call);
+    } else {
+        serve_here(&call);
+    }
+    if (resp->session->login.attempt != NULL) {
+        login_cancel(resp->session); /* Its command was refused for another reason. */
+    }
+    /* Other commands may change the connection's settings, and a script may have run long. */
+    if (way != WAY_NODE || op_has(call.command->op, COMMAND_MAY_HAVE_SCRIPT)) {
+        *batch = dispatch_new_batch(resp);
+    }
+    return true;
+}
+
+void dispatch_end_input(struct resp_session *resp)
+{
+    fair_share_served(&resp->session->front->share, &resp->place, call_up);
+}

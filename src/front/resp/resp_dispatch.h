@@ -1,0 +1,30 @@
+/* Serves one parsed command of a RESP session, and puts its reply in line: answered by the front,
+ * queued in a transaction, run as an errand, or submitted to the node. resp_session.h has the rules
+ * of order and back pressure. */
+#ifndef Q_FRONT_RESP_RESP_DISPATCH_H
+#define Q_FRONT_RESP_RESP_DISPATCH_H
+
+#include "front/resp/resp_session.h"
+
+/* What consecutive commands on data share. Valid until the node's next event or turn. */
+struct resp_batch {
+    struct call_scope scope;
+    size_t output_limit;
+    const struct command *last; /* Of its last request; NULL = it has none yet. */
+    uint64_t began_us;
+};
+
+struct resp_batch dispatch_new_batch(const struct resp_session *resp);
+/* Serves the command in resp->args, and replaces the batch if the command ends it. False when the
+ * command has to wait. */
+bool dispatch_command(struct resp_session *resp, struct resp_batch *batch);
+/* What was printed elsewhere becomes the next reply. `command` may be NULL. */
+void dispatch_answer(struct resp_session *resp,
+                     const struct command *command,
+                     struct bytes printed);
+/* The session has served what it can: passes its turn on to a connection that waits. */
+void dispatch_end_input(struct resp_session *resp);
+/* Cancels what is in flight, before the session is freed. */
+void dispatch_cancel_all(struct resp_session *resp);
+
+#endif
