@@ -40,8 +40,11 @@ static bool is_own_answer(const struct node_request *request)
            (request->request.level == LEVEL_CAUSAL && request->state == REQUEST_SUBMITTED);
 }
 
-/* request_read_again, except that the caller counts the time. */
-static void serve_read(struct router *router, struct replica *replica, struct node_request *request)
+/* `reply` is an empty buffer to build the reply in. */
+static void serve_read(struct router *router,
+                       struct replica *replica,
+                       struct node_request *request,
+                       struct buf *reply)
 {
     if (request_is_turned_away(router, replica, request) ||
         elsewhere_delays_scan(router, replica, request) ||
@@ -66,51 +69,63 @@ static void serve_read(struct router *router, struct replica *replica, struct no
         scripting_read(router, replica, request, asked);
         return;
     }
-    /* Take the buffer: the reply's callback may start another read. */
-    struct buf reply = buf_take_spare(&router->spare_reply);
     if (op_has(asked->op, COMMAND_COUNTS)) {
-        if (machine_admits(&replica->machine, asked, &reply)) {
+        if (machine_admits(&replica->machine, asked, reply)) {
             counting_start(router, replica, request);
         } else {
-            request_finish(router, request, buf_bytes(&reply));
+            request_finish(router, request, buf_bytes(reply));
         }
-        buf_leave_spare(&reply, &router->spare_reply, SPARE_REPLY_MAX);
         return;
     }
     uint64_t due_ms = 0;
     fetching_begin_read(router, request);
     replica->machine.placed = (struct placed_key){asked->args[0], request->key_place};
     const int read_err =
-        machine_read_at(&replica->machine, asked, request->read_now_ms, &reply, &due_ms);
+        machine_read_at(&replica->machine, asked, request->read_now_ms, reply, &due_ms);
     replica->machine.placed = (struct placed_key){0};
     request->version = (struct dot){replica->machine.met_hlc, ORIGIN_RAFT};
-    router->read_bytes += buf_size(&reply);
+    router->read_bytes += buf_size(reply);
     if (!fetching_end_read(router, replica, request) &&
         (read_err != Q_OK || !expiring_wait(replica, request, due_ms))) {
-        request_finish(router, request, buf_bytes(&reply));
+        request_finish(router, request, buf_bytes(reply));
     }
-    buf_leave_spare(&reply, &router->spare_reply, SPARE_REPLY_MAX);
     node_judge_read(router->ctx, read_err);
 }
 
-/* Returns the clock's reading at which router->read_ms would have been 0. */
-static uint64_t start_timing(const struct router *router)
+/* Reads that are served one after the other share a buffer and their readings of the clock. */
+struct read_batch {
+    struct buf reply;   /* Not the router's: a reply's callback may start another batch. */
+    uint64_t origin_ms; /* When router->read_ms would have been 0. */
+};
+
+static struct read_batch begin_batch(struct router *router)
 {
-    return router->ctx->env->monotonic_ms(router->ctx->env->context) - router->read_ms;
+    const uint64_t now_ms = router->ctx->env->monotonic_ms(router->ctx->env->context);
+    return (struct read_batch){buf_take_spare(&router->spare_reply), now_ms - router->read_ms};
 }
 
-static void count_time(struct router *router, uint64_t origin_ms)
+static void serve_in_batch(struct router *router,
+                           struct replica *replica,
+                           struct node_request *request,
+                           struct read_batch *batch)
 {
-    router->read_ms = router->ctx->env->monotonic_ms(router->ctx->env->context) - origin_ms;
+    buf_clear(&batch->reply);
+    serve_read(router, replica, request, &batch->reply);
+    router->read_ms = router->ctx->env->monotonic_ms(router->ctx->env->context) - batch->origin_ms;
+}
+
+static void end_batch(struct router *router, struct read_batch *batch)
+{
+    buf_leave_spare(&batch->reply, &router->spare_reply, SPARE_REPLY_MAX);
 }
 
 Q_NOINLINE Q_FLATTEN void request_read_again(struct router *router,
                                              struct replica *replica,
                                              struct node_request *request)
 {
-    const uint64_t origin_ms = start_timing(router);
-    serve_read(router, replica, request);
-    count_time(router, origin_ms);
+    struct read_batch batch = begin_batch(router);
+    serve_in_batch(router, replica, request, &batch);
+    end_batch(router, &batch);
 }
 
 Q_NOINLINE void request_read_local(struct router *router,
@@ -241,25 +256,24 @@ static size_t prepare_reads(struct router *router, struct replica *replica)
 Q_NOINLINE Q_FLATTEN void requests_serve_ready(struct router *router, struct replica *replica)
 {
     size_t prepared = 0;
-    uint64_t origin_ms = 0;
     struct list *link = list_first(&replica->requests->ready);
     Q_MARK_IF(REQUEST_READ_WAITS_FOR_APPLY,
               link != NULL && request_at(link)->index > replica->raft.applied_index);
+    if (link == NULL) {
+        return;
+    }
+    struct read_batch batch = begin_batch(router);
     while (link != NULL && request_at(link)->index <= replica->raft.applied_index) {
         if (router_has_read_enough(router)) {
             replica_touch(replica); /* The rest next turn: a later state is as good. */
-            return;
+            break;
         }
-        if (prepared == 0) {
-            origin_ms = start_timing(router);
-            prepared = prepare_reads(router, replica);
-        }
-        prepared--;
+        prepared = (prepared > 0 ? prepared : prepare_reads(router, replica)) - 1;
         list_remove(link);
-        serve_read(router, replica, request_at(link));
-        count_time(router, origin_ms);
+        serve_in_batch(router, replica, request_at(link), &batch);
         link = list_first(&replica->requests->ready);
     }
+    end_batch(router, &batch);
 }
 
 void requests_go_on_reading(struct router *router, struct replica *replica)
