@@ -11,14 +11,12 @@ uint64_t histogram_step_us(size_t step)
 
 void histogram_add(struct histogram *histogram, uint64_t took_us)
 {
-    const size_t stride = 4;
-    size_t step = 0;
-    while (step + stride <= HISTOGRAM_STEPS && took_us > STEPS_US[step + stride - 1]) {
-        step += stride;
-    }
-    while (step < HISTOGRAM_STEPS && took_us > STEPS_US[step]) {
-        step++;
-    }
+    _Static_assert(HISTOGRAM_STEPS == 16, "a binary search, unrolled");
+    size_t step = took_us > STEPS_US[7] ? 8 : 0;
+    step += took_us > STEPS_US[step + 3] ? 4 : 0;
+    step += took_us > STEPS_US[step + 1] ? 2 : 0;
+    step += took_us > STEPS_US[step] ? 1 : 0;
+    step += took_us > STEPS_US[step] ? 1 : 0;
     histogram->counts[step]++;
     histogram->sum_us += took_us;
 }

@@ -287,9 +287,12 @@ void value_header_append(struct buf *out, const struct value_header *header)
 
 void value_header_read(struct reader *r, struct value_header *out_header)
 {
-    *out_header = (struct value_header){.type = read_u8(r)};
-    const uint8_t flags = read_u8(r);
-    out_header->hlc = read_u64(r);
+    const uint16_t type_and_flags = read_u16(r);
+    const uint8_t flags = (uint8_t)(type_and_flags >> 8);
+    *out_header = (struct value_header){.type = (uint8_t)type_and_flags, .hlc = read_u64(r)};
+    if (flags == 0) {
+        return;
+    }
     /* One value has one header: "never" is said by the flag alone. */
     if ((flags & VALUE_EXPIRES) != 0) {
         out_header->expires_ms = read_u64(r);

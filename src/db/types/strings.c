@@ -349,6 +349,9 @@ bool parse_set(struct parse *parse)
 {
     struct parsed_expiry expiry = {0};
     parse->request->arg_count = 2;
+    if (parse->arg_count == 3) {
+        return true;
+    }
     for (size_t at = 3; at < parse->arg_count;) {
         if (!parse_expiry_option(parse, &at, &expiry) && !set_option(parse, &at)) {
             return false;

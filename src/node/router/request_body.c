@@ -44,15 +44,12 @@ static bool copy_inline(struct node_request *request)
     }
     size_t size = 0;
     for (size_t i = 0; i < asked->arg_count; i++) {
-        size += asked->args[i].size;
-    }
-    if (size > sizeof request->inline_bytes) {
-        return false;
-    }
-    uint8_t *to = request->inline_bytes;
-    for (size_t i = 0; i < asked->arg_count; i++) {
-        request->inline_args[i] = short_bytes_copy(to, asked->args[i]);
-        to += request->inline_args[i].size;
+        const struct bytes arg = asked->args[i];
+        if (arg.size > sizeof request->inline_bytes - size) {
+            return false;
+        }
+        request->inline_args[i] = short_bytes_copy(request->inline_bytes + size, arg);
+        size += arg.size;
     }
     asked->args = request->inline_args;
     request->body_size = size;
