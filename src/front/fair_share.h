@@ -20,7 +20,7 @@
  *
  * Large writes. Past FAIR_WRITES_MAX of them in flight, the next waits in its connection, where no
  * deadline runs. In the node they would queue in front of heartbeats, and end in doubt. A write
- * with many elements is large too (resp_session.c).
+ * with many elements is large too (resp_dispatch.c).
  *
  * Memory. While it is short (base/budget.h) nothing is begun whose reply is known to be large, but
  * for those that have read such a reply before: others that do not read have to go for them. These
