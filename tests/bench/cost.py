@@ -1,12 +1,13 @@
 #!/usr/bin/python3
 """`make bench-cost`: user-space instructions for one command, beside redis-server's.
 
-usage: tests/bench/cost.py [--setups NAME ...] [--commands NAME ...] [--requests N] [--profiles DIR]
+usage: tests/bench/cost.py [--setups NAME ...] [--commands NAME ...] [--requests N] [--clients N]
+                           [--pipeline N] [--profiles DIR]
 
 Every server runs under callgrind, which counts all of its threads. redis-server has `appendfsync
-always`. The load is redis-benchmark with 50 connections and a pipeline of 16, on 4,000 keys with
-128-byte values; one more key has a TTL. It goes to the leader. Counting starts after a warm-up.
-Prints Markdown. --profiles keeps the files for callgrind_annotate.
+always`. The load is redis-benchmark, by default with 50 connections and a pipeline of 16, on 4,000
+keys with 128-byte values; one more key has a TTL. It goes to the leader. Counting starts after a
+warm-up. Prints Markdown. --profiles keeps the files for callgrind_annotate.
 """
 import argparse
 import dataclasses
@@ -68,8 +69,9 @@ class Counter:
 
     def load(self, command, requests):
         code, out, err = run([need("redis-benchmark"), "-q", "-p", self.port, "--dbnum",
-                              self.database, "-c", 50, "-P", 16, "-r", KEYS, "-n", requests,
-                              *command], limit_s=LIMIT_S)
+                              self.database, "-c", self.options.clients, "-P",
+                              self.options.pipeline, "-r", KEYS, "-n", requests, *command],
+                             limit_s=LIMIT_S)
         equal(code, 0, out + err)
 
     def prepare(self):
@@ -160,6 +162,8 @@ def options_of(words):
     parser.add_argument("--setups", nargs="+", choices=SETUPS, default=list(SETUPS))
     parser.add_argument("--commands", nargs="+", choices=COMMANDS, default=list(COMMANDS))
     parser.add_argument("--requests", type=int, default=16000)
+    parser.add_argument("--clients", type=int, default=50)
+    parser.add_argument("--pipeline", type=int, default=16)
     parser.add_argument("--profiles", type=pathlib.Path)
     return parser.parse_args(words)
 
