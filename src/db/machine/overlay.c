@@ -13,6 +13,7 @@
 #define OPERATIONS_FIRST 256
 #define TABLE_FIRST      1024
 #define TABLE_SPARSE     128   /* Slots for each operation. */
+#define TABLE_FEW        64    /* With more slots for each operation, they are freed one by one. */
 #define TABLE_CACHED     16384 /* So many slots stay in the processor's cache. */
 
 #define NO_FAMILY UINT32_MAX /* In `older`. */
@@ -150,6 +151,21 @@ static void fill_tables(struct overlay *overlay)
     }
 }
 
+/* Frees every slot. Each key's slot is in the run of used ones that begins at its hash. */
+static void clear_table(struct overlay *overlay)
+{
+    if (overlay->operation_count > overlay->table_size / TABLE_FEW) {
+        memset(overlay->table, 0, overlay->table_size * sizeof *overlay->table);
+        return;
+    }
+    const uint32_t mask = mask_of(overlay);
+    for (size_t i = 0; i < overlay->operation_count; i++) {
+        for (uint32_t at = overlay->notes[i].hash; overlay->table[at & mask] != 0; at++) {
+            overlay->table[at & mask] = 0;
+        }
+    }
+}
+
 static void forget_families(struct overlay *overlay)
 {
     if (overlay->family_count > 0) {
@@ -247,6 +263,9 @@ void overlay_rewind(struct overlay *overlay, size_t operation_count)
             overlay->notes[overlay->notes[i].replaces - 1].is_replaced = false;
         }
     }
+    if (overlay->table_size > 0) {
+        clear_table(overlay);
+    }
     overlay->operation_count = operation_count;
     overlay->rewind_count++;
     overlay->recycled_to = 0;
@@ -254,7 +273,6 @@ void overlay_rewind(struct overlay *overlay, size_t operation_count)
     memset(overlay->hidden, 0, sizeof overlay->hidden);
     if (overlay->table_size > 0) {
         forget_families(overlay);
-        memset(overlay->table, 0, overlay->table_size * sizeof *overlay->table);
         fill_tables(overlay);
     }
 }
@@ -278,7 +296,7 @@ void overlay_recycle(struct overlay *overlay, size_t first)
 
 void overlay_compact(struct overlay *overlay)
 {
-    /* Every batch clears the whole table, so it must not keep the size that a large one gave it. */
+    /* A batch may clear the whole table, so it must not keep the size that a large one gave it. */
     if (overlay->table_size > TABLE_FIRST &&
         overlay->operation_count < overlay->table_size / TABLE_SPARSE) {
         resize(overlay, overlay->table_size / 2);
@@ -286,6 +304,7 @@ void overlay_compact(struct overlay *overlay)
     size_t kept = 0;
     for (size_t i = 0; i < overlay->operation_count; i++) {
         if (!overlay->notes[i].is_replaced) {
+            overlay->notes[kept].hash = overlay->notes[i].hash; /* For clear_table. */
             overlay->operations[kept++] = overlay->operations[i];
         }
     }
