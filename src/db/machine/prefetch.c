@@ -14,9 +14,6 @@ Q_FLATTEN void machine_prefetch(const struct machine *machine,
                                 size_t count)
 {
     Q_CHECK(count <= PREFETCH_REQUESTS_MAX);
-    if (count < 2 || machine->engine->ops->prefetch == NULL) {
-        return;
-    }
     uint8_t memory[PREFETCH_REQUESTS_MAX][ROW_KEY_SIZE_MAX];
     struct bytes rows[PREFETCH_REQUESTS_MAX];
     size_t found = 0;
@@ -29,8 +26,10 @@ Q_FLATTEN void machine_prefetch(const struct machine *machine,
         rows[found] = storage_key_into(memory[found], machine->group, keys[i].place, key);
         found++;
     }
-    overlay_prefetch(&machine->overlay, rows, found);
-    engine_prefetch(machine->engine, rows, found);
+    if (found > 1 && machine->engine->ops->prefetch != NULL) {
+        overlay_prefetch(&machine->overlay, rows, found);
+        engine_prefetch(machine->engine, rows, found);
+    }
 }
 
 int machine_operate_placed(struct machine *machine,
