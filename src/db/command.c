@@ -83,15 +83,14 @@ const struct command *commands_all(size_t *out_count)
 
 bool command_has_name(const struct command *command, struct bytes name)
 {
-    const uint8_t *own = (const uint8_t *)command->name;
     for (size_t i = 0; i < name.size; i++) {
-        /* A name has no upper-case letters, and no character above 'z'. */
-        const bool is_upper_case = name.data[i] + ('a' - 'A') == own[i] && own[i] >= 'a';
-        if (!is_upper_case && (name.data[i] != own[i] || own[i] == '\0')) {
+        const uint8_t c = name.data[i];
+        const int lower = c >= 'A' && c <= 'Z' ? c - 'A' + 'a' : c;
+        if (lower != (uint8_t)command->name[i] || lower == 0) {
             return false;
         }
     }
-    return own[name.size] == '\0';
+    return command->name[name.size] == '\0';
 }
 
 /* Few names share their size and their first and last letters, whatever the case. */

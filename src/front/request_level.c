@@ -41,7 +41,8 @@ enum level request_level_of(enum cluster_level level)
 
 enum cluster_level request_level_named(const struct cluster_keyspace *keyspace, enum level level)
 {
-    for (int i = CLUSTER_LEVEL_LINEARIZABLE; i <= CLUSTER_LEVEL_ALL; i++) {
+    for (int i = CLUSTER_LEVEL_LINEARIZABLE; level != LEVEL_DEFAULT && i <= CLUSTER_LEVEL_ALL;
+         i++) {
         if (request_level_of((enum cluster_level)i) == level) {
             return (enum cluster_level)i;
         }

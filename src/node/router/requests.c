@@ -80,9 +80,7 @@ static void take_body(struct router *router, struct node_request *request)
     router->request_bytes += request->body_size;
 }
 
-Q_NOINLINE Q_FLATTEN void request_submit(struct router *router,
-                                         struct node_request *request,
-                                         group_id group)
+Q_FLATTEN void request_submit(struct router *router, struct node_request *request, group_id group)
 {
     Q_CHECK(request->done != NULL);
     list_init(&request->link);
@@ -148,31 +146,36 @@ Q_NOINLINE void request_refuse_unsubmitted(struct node_request *request,
     buf_deinit(&reply);
 }
 
-/* Whether the request has exactly one key, and so goes to one shard unchanged. */
+/* Whether the first argument is the only key, so that the request goes to its shard unchanged. */
 static bool names_one_key(const struct request *request)
 {
     const struct key_spec *keys = &op_infos[request->op].keys;
     const bool has_patterns =
         request->a == SORT_READS_ANY_KEY && request->op == command_rows[CMD_SORT_RO].op;
-    return key_spec_has_keys(keys) && !key_spec_has_many(keys) && !has_patterns &&
-           !op_has(request->op, COMMAND_OF_REPLICA);
+    return keys->first == 1 && request->arg_count > 0 && !key_spec_has_many(keys) &&
+           !has_patterns && !op_has(request->op, COMMAND_OF_REPLICA);
+}
+
+Q_NOINLINE static void submit_to_one_shard(struct router *router, struct node_request *request)
+{
+    Q_CHECK(op_has(request->request.op, COMMAND_OF_SHARD));
+    request->is_part = false;
+    if (!keyspace_admits(router, request)) {
+        return;
+    }
+    if (cluster_map_shard(router->ctx->view.map, request->only_group) == NULL) {
+        /* The shard's route may still exist, but is about to be freed. */
+        request_refuse_unsubmitted(request, "TRYAGAIN",
+                                   "the shard has gone: its keyspace was resharded");
+        return;
+    }
+    request_submit(router, request, request->only_group);
 }
 
 Q_NOINLINE Q_FLATTEN void router_submit(struct router *router, struct node_request *request)
 {
     if (request->only_group != CLUSTER_GROUP_ROOT) {
-        Q_CHECK(op_has(request->request.op, COMMAND_OF_SHARD));
-        request->is_part = false;
-        if (!keyspace_admits(router, request)) {
-            return;
-        }
-        if (cluster_map_shard(router->ctx->view.map, request->only_group) == NULL) {
-            /* The shard's route may still exist, but is about to be freed. */
-            request_refuse_unsubmitted(request, "TRYAGAIN",
-                                       "the shard has gone: its keyspace was resharded");
-            return;
-        }
-        request_submit(router, request, request->only_group);
+        submit_to_one_shard(router, request);
         return;
     }
     request->request.follows_version_3 = node_has_version(router->ctx, CLUSTER_VERSION_3);
@@ -191,14 +194,18 @@ Q_NOINLINE Q_FLATTEN void router_submit(struct router *router, struct node_reque
         blocking_submit(router, request);
         return;
     }
-    const bool is_simple = names_one_key(&request->request);
-    const bool spans = !is_simple && cross_shard_is_needed(router, &request->request);
-    if (!is_simple && !spans && (scatter_submit(router, request) || scan_submit(router, request))) {
-        return;
+    const struct request *asked = &request->request;
+    group_id group = GROUP_SEVERAL;
+    if (names_one_key(asked)) {
+        group = node_group_of_key(router->ctx, asked->keyspace, asked->args[0]);
+    } else if (!cross_shard_is_needed(router, asked)) {
+        if (scatter_submit(router, request) || scan_submit(router, request)) {
+            return;
+        }
+        group = keyspace_group_of(router->ctx, asked);
     }
     request->is_part = false;
-    request_submit(router, request,
-                   spans ? GROUP_SEVERAL : keyspace_group_of(router->ctx, &request->request));
+    request_submit(router, request, group);
 }
 
 void requests_begin_turn(struct router *router)

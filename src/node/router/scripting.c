@@ -287,7 +287,7 @@ static struct evaluation_host host_of(struct asking *asking, const struct reques
 /* ---- requests ---- */
 
 /* Returns false after refusing a script that does not compile. */
-Q_NOINLINE static bool compiles(struct router *router, struct node_request *request)
+static bool compiles(struct router *router, struct node_request *request)
 {
     struct script_usage usage = {0};
     struct script_source source;
@@ -339,7 +339,7 @@ static bool describe_library(struct router *router,
 }
 
 /* Fills in the catalog of an OP_FUNCTION_STORE, so that no replica runs Lua for it. */
-Q_NOINLINE static void submit_libraries(struct router *router, struct node_request *request)
+static void submit_libraries(struct router *router, struct node_request *request)
 {
     const size_t count = request->request.arg_count;
     struct bytes *args = heap_alloc_raw(count * sizeof *args);
@@ -369,19 +369,10 @@ Q_NOINLINE static void submit_libraries(struct router *router, struct node_reque
     heap_free(args);
 }
 
-bool scripting_submit(struct router *router, struct node_request *request)
+/* A request to the registry of scripts or to the store of functions. */
+Q_NOINLINE static void submit_to_store(struct router *router, struct node_request *request)
 {
-    if (request->request.op == OP_VERSIONS && !node_has_version(router->ctx, CLUSTER_VERSION_2)) {
-        request->request.a = 0;
-    }
-    if (router->ctx->options.scripts_off && request_has_script(&request->request)) {
-        request_refuse_unsubmitted(request, "ERR", OFF_TEXT);
-        return true;
-    }
     const enum op op = request->request.op;
-    if (!op_is_of_script_registry(op) && !op_is_of_function_store(op)) {
-        return false;
-    }
     request->is_part = false;
     if (router->ctx->options.scripts_off && !op_has(op, COMMAND_RUNS_NO_LUA)) {
         request_refuse_unsubmitted(request, "ERR", OFF_TEXT);
@@ -399,6 +390,22 @@ bool scripting_submit(struct router *router, struct node_request *request)
     } else if (op != OP_SCRIPT_STORE || compiles(router, request)) {
         request_submit(router, request, CLUSTER_GROUP_ROOT);
     }
+}
+
+bool scripting_submit(struct router *router, struct node_request *request)
+{
+    if (request->request.op == OP_VERSIONS && !node_has_version(router->ctx, CLUSTER_VERSION_2)) {
+        request->request.a = 0;
+    }
+    if (router->ctx->options.scripts_off && request_has_script(&request->request)) {
+        request_refuse_unsubmitted(request, "ERR", OFF_TEXT);
+        return true;
+    }
+    const enum op op = request->request.op;
+    if (!op_is_of_script_registry(op) && !op_is_of_function_store(op)) {
+        return false;
+    }
+    submit_to_store(router, request);
     return true;
 }
 
