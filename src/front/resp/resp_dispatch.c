@@ -98,13 +98,11 @@ static void begin_request(struct slot *slot, const struct call *call, struct res
         return;
     }
     slot->bulk = fair_share_begin(&front->share, resp->replies[resp->run].size);
-    /* If the earlier requests were answered at once, they have taken time. */
-    slot->node_request.shares_clock = batch->last != NULL && resp->in_flight > 1;
-    if (!slot->node_request.shares_clock) {
+    slot->node_request.shares_clock = batch->last != NULL;
+    if (batch->last == NULL) {
         batch->began_us = metrics_begin(front->metrics);
     }
     slot->began_us = batch->began_us;
-    batch->last = call->command;
 }
 
 static void end_request(struct slot *slot)
@@ -368,12 +366,15 @@ static void serve_by_node(struct call *call, enum run run, struct resp_batch *ba
     if (call->command != batch->last || resp->in_flight == 0) {
         note_in_flight(call, run);
     }
-    resp->in_flight++;
+    const size_t in_flight = ++resp->in_flight;
     slot->write_size =
         fair_share_begin_write(&resp->session->front->share, write_size_of(call, run));
     resp->session->listener->requests++;
     begin_request(slot, call, batch);
     router_submit(resp->session->front->node->router, &slot->node_request);
+    /* A request that was answered at once has taken time, or was refused before the node read its
+     * clock. */
+    batch->last = resp->in_flight == in_flight ? call->command : NULL;
     if (call->request.op == OP_EXEC) {
         transaction_reset(&resp->transaction, resp->session->front);
     }

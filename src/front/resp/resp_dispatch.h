@@ -10,7 +10,7 @@
 struct resp_batch {
     struct call_scope scope;
     size_t output_limit;
-    const struct command *last; /* Of its last request; NULL = it has none yet. */
+    const struct command *last; /* Of its last request, if that is in flight; else NULL. */
     uint64_t began_us;
 };
 

@@ -87,6 +87,21 @@ TEST(in_one_shard_reads_and_writes_of_keys_are_in_flight_together)
 }
 
 /* The held command's arguments lie in the input buffer, which may move when more is read. */
+TEST(a_command_that_changes_the_connection_ends_the_batch)
+{
+    struct bench *bench = bench_new(SESSION_RESP);
+    bench_send(bench, "get a\r\nget b\r\nclient level local\r\nget c\r\n");
+    REQUIRE(bench->node.submitted == 3);
+    EXPECT(bench->node.requests[1].copy.level == LEVEL_DEFAULT);
+    EXPECT(bench->node.requests[2].copy.level == LEVEL_LOCAL);
+    EXPECT(!bench->node.requests[0].request->shares_clock);
+    EXPECT(bench->node.requests[1].request->shares_clock);
+    EXPECT(!bench->node.requests[2].request->shares_clock);
+    bench_send(bench, "get d\r\n");
+    EXPECT(!bench->node.requests[3].request->shares_clock);
+    bench_free(bench);
+}
+
 TEST(a_held_command_survives_the_growth_of_the_input_buffer)
 {
     struct bench *bench = bench_new(SESSION_RESP);
@@ -391,6 +406,7 @@ TEST_MAIN(CASE(a_command_goes_to_the_node_and_its_reply_comes_back),
           CASE(replies_keep_the_order_of_commands_whatever_order_the_node_answers_in),
           CASE(a_read_waits_for_the_writes_before_it_and_a_write_for_the_reads),
           CASE(in_one_shard_reads_and_writes_of_keys_are_in_flight_together),
+          CASE(a_command_that_changes_the_connection_ends_the_batch),
           CASE(a_held_command_survives_the_growth_of_the_input_buffer),
           CASE(an_error_reply_lets_the_next_run_go_on),
           CASE(a_pipeline_may_fill_its_limit_and_the_next_command_waits),
