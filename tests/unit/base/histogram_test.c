@@ -14,6 +14,10 @@ TEST(a_time_is_counted_in_the_first_step_that_is_long_enough)
     EXPECT(histogram_count(&histogram) == 5);
     for (size_t i = 1; i < HISTOGRAM_STEPS; i++) {
         EXPECT(histogram_step_us(i - 1) < histogram_step_us(i));
+        struct histogram edges = {0};
+        histogram_add(&edges, histogram_step_us(i - 1) + 1);
+        histogram_add(&edges, histogram_step_us(i));
+        EXPECT(edges.counts[i] == 2);
     }
 }
 

@@ -63,6 +63,26 @@ TEST(each_key_has_its_newest_value_after_the_table_has_grown_and_after_a_rewind)
     overlay_deinit(&overlay);
 }
 
-TEST_MAIN(CASE(each_key_has_its_newest_value_after_the_table_has_grown_and_after_a_rewind),
+TEST(a_small_batch_leaves_no_slot_in_use)
+{
+    struct overlay overlay = {0};
+    for (uint64_t round = 0; round < 5000; round++) {
+        for (uint64_t i = 0; i < round % 24; i++) {
+            const uint64_t key = round * 16 + i * i % 13;
+            overlay_put(&overlay, bytes_of(&key, sizeof key), bytes_of(&i, sizeof i));
+        }
+        if (round % 5 < 3) {
+            overlay_compact(&overlay);
+        }
+        overlay_clear(&overlay);
+        for (size_t slot = 0; slot < overlay.table_size; slot++) {
+            REQUIRE(overlay.table[slot] == 0);
+        }
+    }
+    overlay_deinit(&overlay);
+}
+
+TEST_MAIN(CASE(a_small_batch_leaves_no_slot_in_use),
+          CASE(each_key_has_its_newest_value_after_the_table_has_grown_and_after_a_rewind),
           CASE(an_operation_is_the_newest_again_when_its_successors_are_undone),
           CASE(a_row_that_is_built_in_place_is_read_and_counted))
