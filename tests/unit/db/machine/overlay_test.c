@@ -76,7 +76,7 @@ TEST(a_small_batch_leaves_no_slot_in_use)
         }
         overlay_clear(&overlay);
         for (size_t slot = 0; slot < overlay.table_size; slot++) {
-            REQUIRE(overlay.table[slot] == 0);
+            EXPECT(overlay.table[slot] == 0);
         }
     }
     overlay_deinit(&overlay);
