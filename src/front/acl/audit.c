@@ -1,5 +1,6 @@
 #include "front/acl/audit.h"
 
+#include "base/inline.h"
 #include "base/os/log.h"
 #include "front/acl/directory.h"
 #include "front/http/http_session.h"
@@ -91,19 +92,21 @@ static const struct command *row_of(const struct call *call)
 /* What changes a node or all of a keyspace, or watches others. Users have their own event. */
 static bool is_audited(const struct call *call)
 {
+    static const bool audited[CMD_LIMIT] = {
+        [CMD_ACL_LOG] = true,          [CMD_CLIENT_KILL] = true,    [CMD_CLIENT_PAUSE] = true,
+        [CMD_CLIENT_UNBLOCK] = true,   [CMD_CLIENT_UNPAUSE] = true, [CMD_CONFIG_RESETSTAT] = true,
+        [CMD_CONFIG_SET] = true,       [CMD_FLUSHALL] = true,       [CMD_FLUSHDB] = true,
+        [CMD_FUNCTION_DELETE] = true,  [CMD_FUNCTION_FLUSH] = true, [CMD_FUNCTION_LOAD] = true,
+        [CMD_FUNCTION_RESTORE] = true, [CMD_LATENCY_RESET] = true,  [CMD_MONITOR] = true,
+        [CMD_Q_HOLDEXPIRY] = true,     [CMD_Q_RESUMEEXPIRY] = true, [CMD_SCRIPT_FLUSH] = true,
+        [CMD_SLOWLOG_RESET] = true,    [CMD_SWAPDB] = true,
+    };
     const enum command_id id = row_of(call)->id;
-    if (id == CMD_ACL_LOG) {
-        return call->arg_count == 3 && bytes_equal_word(call->args[2], "RESET");
-    }
-    return id == CMD_CONFIG_SET || id == CMD_CONFIG_RESETSTAT || id == CMD_CLIENT_KILL ||
-           id == CMD_CLIENT_UNBLOCK || id == CMD_CLIENT_PAUSE || id == CMD_CLIENT_UNPAUSE ||
-           id == CMD_SLOWLOG_RESET || id == CMD_LATENCY_RESET || id == CMD_MONITOR ||
-           id == CMD_FLUSHDB || id == CMD_FLUSHALL || id == CMD_SWAPDB || id == CMD_Q_HOLDEXPIRY ||
-           id == CMD_Q_RESUMEEXPIRY || id == CMD_SCRIPT_FLUSH || id == CMD_FUNCTION_LOAD ||
-           id == CMD_FUNCTION_DELETE || id == CMD_FUNCTION_FLUSH || id == CMD_FUNCTION_RESTORE;
+    return audited[id] && (id != CMD_ACL_LOG ||
+                           (call->arg_count == 3 && bytes_equal_word(call->args[2], "RESET")));
 }
 
-static void write_command(const struct call *call, enum audit_event event)
+Q_NOINLINE static void write_command(const struct call *call, enum audit_event event)
 {
     const struct command *row = row_of(call);
     const struct session *session = call->resp->session;

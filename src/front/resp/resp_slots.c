@@ -1,6 +1,7 @@
 #include "front/resp/resp_slots.h"
 
 #include "base/check.h"
+#include "base/inline.h"
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "front/tracking/tracking.h"
@@ -12,7 +13,7 @@
 _Static_assert((SESSION_PIPELINE_MAX & (SESSION_PIPELINE_MAX - 1)) == 0,
                "the ring is a power of 2");
 
-static void grow_slots(struct resp_session *resp)
+Q_NOINLINE static void grow_slots(struct resp_session *resp)
 {
     const size_t capacity = resp->slot_capacity == 0 ? SLOTS_FIRST : resp->slot_capacity * 2;
     Q_CHECK(capacity <= SESSION_PIPELINE_MAX);
@@ -50,8 +51,12 @@ struct slot *slot_open(struct resp_session *resp)
     return slot;
 }
 
-static void slot_keep_small(struct slot *slot)
+static void move_text_to_output(struct resp_session *resp, struct slot *slot)
 {
+    const size_t size = buf_size(&slot->text);
+    buf_append(&resp->session->output, buf_bytes(&slot->text));
+    Q_CHECK(resp->waiting_bytes >= size);
+    resp->waiting_bytes -= size;
     buf_clear(&slot->text);
     if (slot->text.capacity > SESSION_BUF_KEEP) {
         buf_deinit(&slot->text);
@@ -59,7 +64,7 @@ static void slot_keep_small(struct slot *slot)
 }
 
 /* None is in use. */
-static void release_slots(struct resp_session *resp)
+Q_NOINLINE static void release_slots(struct resp_session *resp)
 {
     for (size_t i = SLOTS_KEEP; i < resp->slot_capacity && resp->slots_made > SLOTS_KEEP; i++) {
         if (resp->slots[i] != NULL) {
@@ -78,11 +83,9 @@ void slots_flush(struct resp_session *resp)
         if (slot->tracked != NULL && tracking_holds_reply(slot)) {
             break;
         }
-        const size_t size = buf_size(&slot->text);
-        buf_append(&resp->session->output, buf_bytes(&slot->text));
-        Q_CHECK(resp->waiting_bytes >= size);
-        resp->waiting_bytes -= size;
-        slot_keep_small(slot);
+        if (slot->text.data != NULL) {
+            move_text_to_output(resp, slot);
+        }
         if (slot->tracked != NULL) {
             tracking_delivered(slot);
         }

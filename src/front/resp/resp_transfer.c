@@ -1,5 +1,6 @@
 #include "front/resp/resp_transfer.h"
 
+#include "base/inline.h"
 #include "base/os/heap.h"
 #include "db/command_options.h"
 #include "db/reply_outcome.h"
@@ -382,7 +383,7 @@ static struct bytes word_at(const void *list, size_t index)
     return words[index];
 }
 
-static struct destination destination_of(const struct call *call)
+Q_NOINLINE static struct destination destination_of(const struct call *call)
 {
     const struct key_words args = {
         .list = call->args + 1, .count = call->arg_count - 1, .at = word_at};

@@ -1,5 +1,6 @@
 /* Requests to a Raft shard: the leader proposes or reads, and any other node forwards. */
 #include "base/check.h"
+#include "base/inline.h"
 #include "base/mark.h"
 #include "db/cross_shard/locks.h"
 #include "db/script/evaluate.h"
@@ -50,7 +51,9 @@ static void note_proposed(struct router *router,
     }
 }
 
-static void propose(struct router *router, struct replica *replica, struct node_request *request)
+Q_FLATTEN Q_NOINLINE static void propose(struct router *router,
+                                         struct replica *replica,
+                                         struct node_request *request)
 {
     /* A malformed entry would stop every replica. A forwarded request was checked on arrival. */
     if (!request_is_remote(request) &&
@@ -132,9 +135,9 @@ static void take_as_leader(struct router *router,
     }
 }
 
-static void forward_to_leader(struct router *router,
-                              struct route *route,
-                              struct node_request *request)
+Q_NOINLINE static void forward_to_leader(struct router *router,
+                                         struct route *route,
+                                         struct node_request *request)
 {
     const struct replica *replica = route->replica;
     /* A replica that was removed from its group gets no messages, so its leader may be stale. */
@@ -162,7 +165,7 @@ static void forward_to_leader(struct router *router,
     request_park(router, request);
 }
 
-static void take(void *state, struct route *route, struct node_request *request)
+Q_FLATTEN static void take(void *state, struct route *route, struct node_request *request)
 {
     struct router *router = state;
     struct replica *replica = route->replica;
@@ -173,7 +176,7 @@ static void take(void *state, struct route *route, struct node_request *request)
     causality_ask_leader(router->ctx, request);
     const bool leads = replica != NULL && replica->raft.role == RAFT_LEADER;
     if (leads && !snapshot_is_installing(replica) && !replica->fence.is_up) {
-        resolver_note_attempt(router, request);
+        resolver_note_attempt(router, route, request);
         take_as_leader(router, replica, request);
         return;
     }
@@ -193,6 +196,16 @@ static enum local_replica local_replica(const struct route *route)
     return replica_is_filling(route->replica) ? LOCAL_REPLICA_FILLING : LOCAL_REPLICA_WHOLE;
 }
 
+static bool try_local_read(void *state, struct route *route, struct node_request *request)
+{
+    if (local_replica(route) != LOCAL_REPLICA_WHOLE ||
+        changes_need_leader(route->replica, request)) {
+        return false;
+    }
+    request_read_local(state, route->replica, request);
+    return true;
+}
+
 static void inspect(void *state, struct route *route, struct node_request *request)
 {
     request->request.level = LEVEL_LOCAL;
@@ -200,4 +213,8 @@ static void inspect(void *state, struct route *route, struct node_request *reque
 }
 
 const struct shard_engine RAFT_ENGINE = {
-    .take = take, .local_replica = local_replica, .inspect = inspect};
+    .take = take,
+    .try_local_read = try_local_read,
+    .local_replica = local_replica,
+    .inspect = inspect,
+};

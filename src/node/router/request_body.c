@@ -1,7 +1,9 @@
 #include "node/router/request_body.h"
 
 #include "base/check.h"
+#include "base/inline.h"
 #include "base/os/heap.h"
+#include "base/short_bytes.h"
 #include "node/context/payload.h"
 
 static void replace_payload(struct node_request *request, struct payload *payload)
@@ -22,7 +24,7 @@ static size_t size_in_flight(const struct node_request *request)
     return request->payload->size + count * sizeof *request->heap_args;
 }
 
-static void encode(struct node_request *request)
+Q_NOINLINE Q_FLATTEN static void encode(struct node_request *request)
 {
     Q_CHECK(request->request.request_id.size == 0 || request->request.request_id.data != NULL);
     struct payload *payload = payload_new(request_encoded_size(&request->request));
@@ -42,17 +44,12 @@ static bool copy_inline(struct node_request *request)
     }
     size_t size = 0;
     for (size_t i = 0; i < asked->arg_count; i++) {
-        size += asked->args[i].size;
-    }
-    if (size > sizeof request->inline_bytes) {
-        return false;
-    }
-    uint8_t *to = request->inline_bytes;
-    for (size_t i = 0; i < asked->arg_count; i++) {
         const struct bytes arg = asked->args[i];
-        request->inline_args[i] =
-            bytes_of(arg.size > 0 ? memcpy(to, arg.data, arg.size) : to, arg.size);
-        to += arg.size;
+        if (arg.size > sizeof request->inline_bytes - size) {
+            return false;
+        }
+        request->inline_args[i] = short_bytes_copy(request->inline_bytes + size, arg);
+        size += arg.size;
     }
     asked->args = request->inline_args;
     request->body_size = size;

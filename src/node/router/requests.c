@@ -2,8 +2,10 @@
 #include "node/router/requests.h"
 
 #include "base/check.h"
+#include "base/inline.h"
 #include "base/mark.h"
 #include "db/blocking.h"
+#include "db/command.h"
 #include "db/fingerprint.h"
 #include "node/context/context.h"
 #include "node/raft/groups.h"
@@ -53,7 +55,7 @@ static bool is_full(const struct router *router, const struct node_request *requ
            (router->request_bytes > bytes_max && count > 1);
 }
 
-void request_encode_token(struct router *router, struct node_request *request)
+Q_NOINLINE void request_encode_token(struct router *router, struct node_request *request)
 {
     uint8_t token[TOKEN_SIZE_MAX];
     struct writer w = writer_of(token, sizeof token);
@@ -78,7 +80,7 @@ static void take_body(struct router *router, struct node_request *request)
     router->request_bytes += request->body_size;
 }
 
-void request_submit(struct router *router, struct node_request *request, group_id group)
+Q_FLATTEN void request_submit(struct router *router, struct node_request *request, group_id group)
 {
     Q_CHECK(request->done != NULL);
     list_init(&request->link);
@@ -101,17 +103,20 @@ void request_submit(struct router *router, struct node_request *request, group_i
     request->round = NULL;
     request->version = (struct dot){0};
     request->confirms = 0;
+    struct route *route = groups_route(router->groups, group);
     if (request->token != NULL &&
-        (request->request.level == LEVEL_CAUSAL || group_is_leaderless(router->groups, group))) {
+        (request->request.level == LEVEL_CAUSAL || (route != NULL && route->is_leaderless))) {
         request->token->is_bound = true;
     }
-    router->ctx->now_ms = router->ctx->env->monotonic_ms(router->ctx->env->context);
+    if (!request->shares_clock) {
+        router->ctx->now_ms = router->ctx->env->monotonic_ms(router->ctx->env->context);
+    }
+    request->shares_clock = false;
     const uint32_t timeout =
         request->timeout_ms > 0 ? request->timeout_ms : router->ctx->options.request_timeout_ms;
     request_move(request, REQUEST_SUBMITTED);
     take_body(router, request);
     request_set_deadline(router, request, router->ctx->now_ms + timeout);
-    struct route *route = groups_route(router->groups, group);
     if (route != NULL && !request_is_remote(request)) {
         route->requests++;
     }
@@ -125,7 +130,9 @@ void request_submit(struct router *router, struct node_request *request, group_i
     }
 }
 
-void request_refuse_unsubmitted(struct node_request *request, const char *prefix, const char *text)
+Q_NOINLINE void request_refuse_unsubmitted(struct node_request *request,
+                                           const char *prefix,
+                                           const char *text)
 {
     struct buf reply = {0};
     reply_error(&reply, prefix, "%s", text);
@@ -139,29 +146,36 @@ void request_refuse_unsubmitted(struct node_request *request, const char *prefix
     buf_deinit(&reply);
 }
 
-/* Whether the request has exactly one key, and so goes to one shard unchanged. */
+/* Whether the first argument is the only key, so that the request goes to its shard unchanged. */
 static bool names_one_key(const struct request *request)
 {
     const struct key_spec *keys = &op_infos[request->op].keys;
-    return key_spec_has_keys(keys) && !key_spec_has_many(keys) &&
-           request->a != SORT_READS_ANY_KEY && !op_has(request->op, COMMAND_OF_REPLICA);
+    const bool has_patterns =
+        request->a == SORT_READS_ANY_KEY && request->op == command_rows[CMD_SORT_RO].op;
+    return keys->first == 1 && request->arg_count > 0 && !key_spec_has_many(keys) &&
+           !has_patterns && !op_has(request->op, COMMAND_OF_REPLICA);
 }
 
-void router_submit(struct router *router, struct node_request *request)
+Q_NOINLINE static void submit_to_one_shard(struct router *router, struct node_request *request)
+{
+    Q_CHECK(op_has(request->request.op, COMMAND_OF_SHARD));
+    request->is_part = false;
+    if (!keyspace_admits(router, request)) {
+        return;
+    }
+    if (cluster_map_shard(router->ctx->view.map, request->only_group) == NULL) {
+        /* The shard's route may still exist, but is about to be freed. */
+        request_refuse_unsubmitted(request, "TRYAGAIN",
+                                   "the shard has gone: its keyspace was resharded");
+        return;
+    }
+    request_submit(router, request, request->only_group);
+}
+
+Q_NOINLINE Q_FLATTEN void router_submit(struct router *router, struct node_request *request)
 {
     if (request->only_group != CLUSTER_GROUP_ROOT) {
-        Q_CHECK(op_has(request->request.op, COMMAND_OF_SHARD));
-        request->is_part = false;
-        if (!keyspace_admits(router, request)) {
-            return;
-        }
-        if (cluster_map_shard(router->ctx->view.map, request->only_group) == NULL) {
-            /* The shard's route may still exist, but is about to be freed. */
-            request_refuse_unsubmitted(request, "TRYAGAIN",
-                                       "the shard has gone: its keyspace was resharded");
-            return;
-        }
-        request_submit(router, request, request->only_group);
+        submit_to_one_shard(router, request);
         return;
     }
     request->request.follows_version_3 = node_has_version(router->ctx, CLUSTER_VERSION_3);
@@ -180,14 +194,18 @@ void router_submit(struct router *router, struct node_request *request)
         blocking_submit(router, request);
         return;
     }
-    const bool is_simple = names_one_key(&request->request);
-    const bool spans = !is_simple && cross_shard_is_needed(router, &request->request);
-    if (!is_simple && !spans && (scatter_submit(router, request) || scan_submit(router, request))) {
-        return;
+    const struct request *asked = &request->request;
+    group_id group = GROUP_SEVERAL;
+    if (names_one_key(asked)) {
+        group = node_group_of_key(router->ctx, asked->keyspace, asked->args[0]);
+    } else if (!cross_shard_is_needed(router, asked)) {
+        if (scatter_submit(router, request) || scan_submit(router, request)) {
+            return;
+        }
+        group = keyspace_group_of(router->ctx, asked);
     }
     request->is_part = false;
-    request_submit(router, request,
-                   spans ? GROUP_SEVERAL : keyspace_group_of(router->ctx, &request->request));
+    request_submit(router, request, group);
 }
 
 void requests_begin_turn(struct router *router)

@@ -1,5 +1,6 @@
 /* Hands a request to the engine of its shard, on the first attempt and on each retry. */
 #include "base/check.h"
+#include "base/inline.h"
 #include "base/mark.h"
 #include "node/context/context.h"
 #include "node/raft/groups.h"
@@ -18,7 +19,7 @@ static void *engine_state(struct router *router, const struct route *route)
     return route->is_leaderless ? (void *)router->copies : router;
 }
 
-void request_park(struct router *router, struct node_request *request)
+Q_NOINLINE void request_park(struct router *router, struct node_request *request)
 {
     request_move(request, REQUEST_SUBMITTED); /* A read that was about to be served starts over. */
     if (lanes_take_back(router, request)) {
@@ -56,7 +57,7 @@ static void dispatch(struct router *router, struct node_request *request)
 }
 
 /* Sends the request to the node that it names, or answers it from the replica here. */
-static void ask_one_replica(struct router *router, struct node_request *request)
+Q_NOINLINE static void ask_one_replica(struct router *router, struct node_request *request)
 {
     if (request->only_to != NODE_NONE && request->only_to != router->ctx->self) {
         if (!forward_send(router, request, request->only_to)) {
@@ -65,9 +66,11 @@ static void ask_one_replica(struct router *router, struct node_request *request)
         return;
     }
     struct route *route = groups_route(router->groups, request->group);
-    if (route == NULL || engine_of(router, route)->local_replica(route) == LOCAL_REPLICA_NONE) {
+    const enum local_replica here =
+        route != NULL ? engine_of(router, route)->local_replica(route) : LOCAL_REPLICA_NONE;
+    if (here == LOCAL_REPLICA_NONE) {
         request_refuse(router, request, "TRYAGAIN", "the node has no replica of the shard yet");
-    } else if (engine_of(router, route)->local_replica(route) == LOCAL_REPLICA_FILLING) {
+    } else if (here == LOCAL_REPLICA_FILLING) {
         request_refuse(router, request, "TRYAGAIN",
                        "the node's replica of the shard is still filling");
     } else {
@@ -75,7 +78,7 @@ static void ask_one_replica(struct router *router, struct node_request *request)
     }
 }
 
-void request_route(struct router *router, struct node_request *request)
+Q_NOINLINE void request_route(struct router *router, struct node_request *request)
 {
     request_move(request, REQUEST_SUBMITTED);
     if (!lanes_take_back(router, request)) {
@@ -83,16 +86,22 @@ void request_route(struct router *router, struct node_request *request)
     }
 }
 
+/* Whether the shard's engine has taken the request as a `local` read. */
+static bool reads_locally(struct router *router, struct node_request *request)
+{
+    struct route *route = request->request.level == LEVEL_LOCAL && !request_is_write(request)
+                              ? groups_route(router->groups, request->group)
+                              : NULL;
+    const struct shard_engine *engine = route != NULL ? engine_of(router, route) : NULL;
+    return engine != NULL && engine->try_local_read != NULL &&
+           engine->try_local_read(engine_state(router, route), route, request);
+}
+
 void request_first_try(struct router *router, struct node_request *request)
 {
-    struct replica *replica = groups_replica(router->groups, request->group);
     if (op_has(request->request.op, COMMAND_OF_REPLICA)) {
         ask_one_replica(router, request);
-    } else if (request->request.level == LEVEL_LOCAL && replica != NULL &&
-               !request_is_write(request) && !replica_is_filling(replica) &&
-               !changes_need_leader(replica, request)) {
-        request_read_local(router, replica, request);
-    } else {
+    } else if (!reads_locally(router, request)) {
         dispatch(router, request);
     }
 }

@@ -1,6 +1,7 @@
 #include "node/router/scripting.h"
 
 #include "base/check.h"
+#include "base/inline.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
 #include "db/computed.h"
@@ -368,19 +369,10 @@ static void submit_libraries(struct router *router, struct node_request *request
     heap_free(args);
 }
 
-bool scripting_submit(struct router *router, struct node_request *request)
+/* A request to the registry of scripts or to the store of functions. */
+Q_NOINLINE static void submit_to_store(struct router *router, struct node_request *request)
 {
-    if (request->request.op == OP_VERSIONS && !node_has_version(router->ctx, CLUSTER_VERSION_2)) {
-        request->request.a = 0;
-    }
-    if (router->ctx->options.scripts_off && request_has_script(&request->request)) {
-        request_refuse_unsubmitted(request, "ERR", OFF_TEXT);
-        return true;
-    }
     const enum op op = request->request.op;
-    if (!op_is_of_script_registry(op) && !op_is_of_function_store(op)) {
-        return false;
-    }
     request->is_part = false;
     if (router->ctx->options.scripts_off && !op_has(op, COMMAND_RUNS_NO_LUA)) {
         request_refuse_unsubmitted(request, "ERR", OFF_TEXT);
@@ -398,6 +390,22 @@ bool scripting_submit(struct router *router, struct node_request *request)
     } else if (op != OP_SCRIPT_STORE || compiles(router, request)) {
         request_submit(router, request, CLUSTER_GROUP_ROOT);
     }
+}
+
+bool scripting_submit(struct router *router, struct node_request *request)
+{
+    if (request->request.op == OP_VERSIONS && !node_has_version(router->ctx, CLUSTER_VERSION_2)) {
+        request->request.a = 0;
+    }
+    if (router->ctx->options.scripts_off && request_has_script(&request->request)) {
+        request_refuse_unsubmitted(request, "ERR", OFF_TEXT);
+        return true;
+    }
+    const enum op op = request->request.op;
+    if (!op_is_of_script_registry(op) && !op_is_of_function_store(op)) {
+        return false;
+    }
+    submit_to_store(router, request);
     return true;
 }
 
@@ -485,10 +493,10 @@ static void note_evaluation(struct router *router, const struct evaluation *eval
     }
 }
 
-struct payload *scripting_evaluate(struct router *router,
-                                   struct replica *replica,
-                                   struct node_request *request,
-                                   hlc_time *stamp)
+Q_NOINLINE struct payload *scripting_evaluate(struct router *router,
+                                              struct replica *replica,
+                                              struct node_request *request,
+                                              hlc_time *stamp)
 {
     const struct request *decoded = &request->request;
     if (!may_run(router, request, decoded)) {
@@ -531,10 +539,10 @@ struct payload *scripting_evaluate(struct router *router,
     return payload;
 }
 
-void scripting_read(struct router *router,
-                    struct replica *replica,
-                    struct node_request *request,
-                    const struct request *decoded)
+Q_NOINLINE void scripting_read(struct router *router,
+                               struct replica *replica,
+                               struct node_request *request,
+                               const struct request *decoded)
 {
     if (!may_run(router, request, decoded)) {
         return;
