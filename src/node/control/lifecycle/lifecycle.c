@@ -154,8 +154,8 @@ void groups_take_map(struct control *control)
 void groups_follow_map(struct control *control)
 {
     peers_follow_map(control->links);
+    groups_add_routes(control->groups); /* First: requests of dropped groups go to the new ones. */
     drop_routes(control);
-    groups_add_routes(control->groups);
     follow_replicas(control);
     copies_follow_map(control->copies);
     resume_driver_follow_map(control->groups);
