@@ -67,7 +67,8 @@ static size_t count_outside(const struct cluster_members *members,
     return count;
 }
 
-/* Whether the list of abandoned nodes has room for that target, be it reached or given up too. */
+/* Whether the list of abandoned nodes has room for that target, whether it is later reached or
+ * given up. */
 static bool has_room_for(const struct cluster_shard *shard, const struct cluster_members *members)
 {
     const struct cluster_members *replicas = &shard->replicas;
@@ -83,7 +84,7 @@ void planner_propose(struct planner *planner,
                      const struct cluster_members *members)
 {
     Q_CHECK(!planner_is_full(planner) && members->count > 0);
-    if (!has_room_for(shard, members)) {
+    if (!has_room_for(shard, members) && !planner_cannot_reach(planner, shard)) {
         if (cluster_members_same(&shard->target, &shard->replicas)) {
             return;
         }

@@ -43,6 +43,8 @@
 
 /* After an answer: the new map is on its way, or something has to change first. */
 #define PAUSE_MS 500
+/* Two more leavers fill the list in the cluster map. */
+#define ABANDONED_MANY (CLUSTER_REPLICAS_MAX - 2)
 
 struct report {
     node_id node;
@@ -237,9 +239,20 @@ static bool find_aim(const struct copy *copy, const struct cluster_shard *shard)
     return true;
 }
 
+/* Whether the second step may end without that replica: a dead one under removal, whose seat waits
+ * for a replacement. Should it return, it lacks the leavers' writes until its next state transfer.
+ * So this is only for a long list of lost leavers, which would soon refuse every new target. */
+static bool may_skip(const struct copy *copy, const struct cluster_shard *shard, node_id id)
+{
+    bool may = shard->abandoned.count >= ABANDONED_MANY && is_lost(copy->copies, id);
+    for (size_t i = 0; i < shard->abandoned.count && may; i++) {
+        may = is_lost(copy->copies, shard->abandoned.nodes[i]);
+    }
+    return may;
+}
+
 /* A majority has it, and so has everybody without whom the step would be none: first those who are
- * new, then all. Whoever is left behind in the second would have nobody to hear the rest from. That
- * does not matter to a dead node under removal, whose seat may wait long for a replacement. */
+ * new, then all. Whoever is left behind in the second would have nobody to hear the rest from. */
 static bool is_reached(const struct copy *copy, const struct cluster_shard *shard)
 {
     const struct moving *moving = copy->moving;
@@ -255,7 +268,7 @@ static bool is_reached(const struct copy *copy, const struct cluster_shard *shar
         }
         const struct report *report = report_of(moving, id);
         const bool must = is_first_step ? !cluster_members_have(&shard->replicas, id)
-                                        : !is_lost(copy->copies, id);
+                                        : !may_skip(copy, shard, id);
         const bool has = report != NULL && vector_dominates(&report->applied, &moving->aim);
         if (must && !has) {
             return false;
