@@ -235,10 +235,13 @@ static void *run_cell(void *context)
 {
     struct server *server = context;
     log_as(&server->config, server->place.cell);
+    struct allocator_trimmer *trimmer = NULL; /* With a budget, the first cell's serves all. */
     if (server->place.process->memory.size == 0) {
         allocator_take_own_arena();
+        trimmer = allocator_trimmer_new(server->loop, 0);
     }
     server_run(server);
+    allocator_trimmer_free(trimmer);
     server_free(server);
     return NULL;
 }
