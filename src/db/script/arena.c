@@ -11,7 +11,8 @@
 /* Size classes: steps of 16 bytes up to 256, then four for each doubling. */
 #define FINE_CLASSES 16
 #define CLASS_COUNT  (FINE_CLASSES + 4 * 8)
-/* The collector frees strings in hash order, so the next free chunk is prefetched up to here. */
+/* Free lists are in the collector's hash order, so up to this many bytes of the next free chunk are
+ * prefetched. */
 #define PREFETCH_SIZE_MAX ((size_t)256)
 
 struct allocator {

@@ -294,8 +294,7 @@ static void add_to_log(const struct call *call,
     buf_deinit(&command);
 }
 
-/* Libraries probe each new connection with subcommands of newer servers. Redis does not log them.
- */
+/* Libraries probe new connections with subcommands of newer servers. Redis does not log them. */
 static bool has_unknown_subcommand(const struct call *call)
 {
     return call->command->subcommands != NULL && call->arg_count > 1 &&
