@@ -204,22 +204,20 @@ static void take_over(struct replica *replica, raft_term term)
     (void)replica_save_state(replica, (struct raft_hard_state){.term = term});
 }
 
-/* Ends what there is of the group here. A log that goes on elsewhere is still owed what was
- * promised to it; one that begins anew is not. */
-static void give_up(struct node *node, group_id group, bool begins_anew)
+/* Retires whatever this directory has of the group. If the log goes on elsewhere, a later replica
+ * here votes only for a log that has the source's new term. That replaces any earlier promise,
+ * which the source's shorter log might never reach. */
+static void give_up(struct node_context *ctx, const struct rescue_group *group)
 {
-    const struct replica *replica = groups_replica(node->groups, group);
-    struct group_state state = {.is_retired = true};
-    if (!begins_anew && replica != NULL) {
-        state = retire_state_left(replica);
-        state.fenced_at = 0; /* Its rows go. */
-    }
+    const bool goes_on = group->fate == RESCUE_FORCED && group->group != CLUSTER_GROUP_ROOT;
+    const raft_term term = goes_on ? group->term : 0;
+    const struct group_state state = {.hard.term = term, .promised_term = term, .is_retired = true};
     uint8_t bytes[GROUP_STATE_SIZE_MAX];
     struct writer w = writer_of(bytes, sizeof bytes);
     group_state_write(&w, &state);
     Q_CHECK(!w.failed);
-    (void)wal_append_state(node->ctx->wal, group, bytes_of(bytes, writer_size(&w)));
-    (void)wal_append_reset(node->ctx->wal, group);
+    (void)wal_append_state(ctx->wal, group->group, bytes_of(bytes, writer_size(&w)));
+    (void)wal_append_reset(ctx->wal, group->group);
 }
 
 /* Only a source that is not the best log, because the state of that one is wrong, has others that
@@ -233,8 +231,11 @@ static bool is_given_up(const struct rescue *rescue, const struct rescue_group *
     if (group->group == CLUSTER_GROUP_ROOT || group->fate == RESCUE_EMPTY) {
         return true;
     }
-    if (group->fate == RESCUE_WHOLE || row == NULL || group->source == rescue->survey->self) {
+    if (group->fate == RESCUE_WHOLE || group->source == rescue->survey->self) {
         return false;
+    }
+    if (row == NULL) {
+        return true; /* A survey does not list retired replicas. */
     }
     for (size_t i = 0; i < rescue->plan->survey_count; i++) {
         const struct rescue_survey *survey = &rescue->plan->surveys[i];
@@ -263,11 +264,10 @@ static void change_log(const struct rescue *rescue, struct node *node)
 {
     for (size_t i = 0; i < rescue->plan->group_count; i++) {
         const struct rescue_group *group = &rescue->plan->groups[i];
-        const bool is_root = group->group == CLUSTER_GROUP_ROOT;
         if (group->is_leaderless) {
             go_on_with_copy(rescue, group, node->groups);
         } else if (is_given_up(rescue, group)) {
-            give_up(node, group->group, group->fate == RESCUE_EMPTY || is_root);
+            give_up(node->ctx, group);
         } else if (group->fate == RESCUE_FORCED && group->source == rescue->survey->self) {
             struct replica *replica = groups_replica(node->groups, group->group);
             Q_CHECK(replica != NULL);

@@ -41,8 +41,6 @@ void groups_retire(struct control *control, struct replica *replica);
 void groups_begin_anew(struct control *control, struct replica *replica, raft_term term);
 void retire_tick(struct control *control);
 uint64_t retire_deadline(const struct control *control);
-/* What remains of a replica that goes. */
-struct group_state retire_state_left(const struct replica *replica);
 
 /* recovery.c */
 int recovery_open_log(struct control *control,

@@ -116,7 +116,7 @@ void groups_retire(struct control *control, struct replica *replica)
  * last entry of this log may be an older one than that of the log before, but a later one in
  * order. Whoever may be elected since this replica was removed is ahead of both, because the entry
  * that removed it was committed behind all it held. */
-struct group_state retire_state_left(const struct replica *replica)
+static struct group_state retire_state_left(const struct replica *replica)
 {
     const struct raft *raft = &replica->raft;
     const raft_term last_term = raft_log_last_term(&raft->log);
