@@ -79,6 +79,8 @@ static struct testimony testify(const struct replica *replica, node_id about, ui
 
 /* ---- asking ---- */
 
+_Static_assert(REPLICAS_MAX <= RESUME_PEERS_MAX, "every member of a group can be asked");
+
 static struct resume_row row_found(const struct replica *replica)
 {
     return (struct resume_row){.group = replica->group,
@@ -108,43 +110,56 @@ static size_t add_member(node_id *members, size_t count, node_id id)
     return count < RESUME_PEERS_MAX ? count + 1 : count;
 }
 
-/* Whoever may remember something: the members by the log, and those that the map has in force. A
- * log that was left behind names nodes which have no replica any more and answer nothing, so who is
- * in the map's eyes no member is not asked. Nor is another cell of this process that is only about
- * to come: it was on the same disk. */
+/* The nodes that may remember something: all that the map names for the group. During a move the
+ * map lags behind the group, whose voters may already include new or abandoned nodes. Another cell
+ * of this process that is not a replica yet is left out, because it was on the same disk. */
 static size_t witnesses_of(const struct replica *replica, node_id out[RESUME_PEERS_MAX + 1])
 {
     const struct node_context *ctx = replica->ctx;
     const struct cluster_shard *shard = cluster_map_shard(ctx->view.map, replica->group);
-    node_id members[REPLICAS_MAX];
-    const size_t member_count = raft_configuration_members(&replica->raft.configuration, members);
-    size_t count = 0;
-    for (size_t i = 0; i < member_count; i++) {
-        const bool is_fellow_cell =
-            members[i] != ctx->self && cluster_same_process(ctx->view.map, members[i], ctx->self);
-        if (shard == NULL || cluster_members_have(&shard->replicas, members[i]) ||
-            (cluster_members_have(&shard->target, members[i]) && !is_fellow_cell)) {
-            count = add_member(out, count, members[i]);
-        }
+    if (shard == NULL) {
+        return raft_configuration_members(&replica->raft.configuration, out);
     }
-    for (size_t i = 0; shard != NULL && i < shard->replicas.count; i++) {
-        count = add_member(out, count, shard->replicas.nodes[i]);
+    const struct cluster_members *sets[] = {&shard->replicas, &shard->target, &shard->abandoned};
+    size_t count = 0;
+    for (size_t i = 0; i < 3; i++) {
+        for (size_t k = 0; k < sets[i]->count; k++) {
+            const node_id id = sets[i]->nodes[k];
+            if (i == 0 || id == ctx->self || !cluster_same_process(ctx->view.map, id, ctx->self)) {
+                count = add_member(out, count, id);
+            }
+        }
     }
     return count;
 }
 
-/* As many as make, with this node if it is one of them, a majority of the replicas in force; of the
- * members where the map has none. */
-static size_t answers_needed(const struct replica *replica, const node_id *members, size_t count)
+static bool has_reached(const struct raft_configuration *logged,
+                        const struct cluster_members *target)
+{
+    bool has = !raft_configuration_is_joint(logged) && logged->voter_count == target->count;
+    for (size_t i = 0; i < target->count; i++) {
+        has = has && raft_configuration_has_voter(logged, target->nodes[i]);
+    }
+    return has;
+}
+
+/* As many answers as make a majority of the voters, with this node if the map or its log makes it
+ * one. More would keep a group that has a majority from electing a leader. */
+static size_t answers_needed(const struct replica *replica, size_t witness_count)
 {
     const struct node_context *ctx = replica->ctx;
+    const struct raft_configuration *logged = &replica->raft.configuration;
     const struct cluster_shard *shard = cluster_map_shard(ctx->view.map, replica->group);
-    bool counts_itself = shard != NULL && cluster_members_have(&shard->replicas, ctx->self);
-    for (size_t i = 0; i < count && shard == NULL; i++) {
-        counts_itself = counts_itself || members[i] == ctx->self;
+    bool is_voter = raft_configuration_has_voter(logged, ctx->self);
+    size_t voters = witness_count;
+    if (shard != NULL) {
+        const bool may_be_ahead =
+            replica->raft.log.last_index > 0 && cluster_shard_is_moving(shard);
+        is_voter = (is_voter && may_be_ahead) || cluster_members_have(&shard->replicas, ctx->self);
+        voters = may_be_ahead && has_reached(logged, &shard->target) ? shard->target.count
+                                                                     : shard->replicas.count;
     }
-    const size_t voters = shard != NULL ? shard->replicas.count : count;
-    return voters == 0 ? 0 : voters / 2 + 1 - counts_itself;
+    return voters == 0 ? 0 : voters / 2 + 1 - is_voter;
 }
 
 /* Another member, unless its seat is vacant or its directory lost: then it remembers nothing. */
@@ -160,7 +175,7 @@ static void ask_anew(struct replica *replica, const node_id *members, size_t cou
     struct groups *groups = replica->groups;
     const struct resume_state found = state_found(replica);
     node_id others[RESUME_PEERS_MAX + 1];
-    const size_t needed = answers_needed(replica, members, count);
+    const size_t needed = answers_needed(replica, count);
     size_t kept = 0;
     for (size_t i = 0; i < count; i++) {
         if (may_remember(groups->ctx, members[i])) {
