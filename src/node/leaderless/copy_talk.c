@@ -309,8 +309,8 @@ static hlc_time report_copy(struct copy *copy)
         }
     }
     /* A lost origin no longer holds the stable time back. Its deletions must not be purged before
-     * this copy has fetched them from the other replicas (seed 92000691). */
-    const bool is_incomplete = copy->is_new || copy->is_apart;
+     * every replica has fetched them. */
+    const bool is_incomplete = copy->is_new || copy->is_apart || parting_is_unsettled(copy);
     return is_incomplete ? 0 : hold_back(copy, leaderless_low(&copy->core, &holders));
 }
 

@@ -39,12 +39,11 @@
 #include "node/leaderless/private.h"
 #include "node/leaderless/repair/transfer.h"
 #include "node/links/links.h"
+#include "node/links/peers.h"
 #include "node/router/map_change.h"
 
 /* After an answer: the new map is on its way, or something has to change first. */
 #define PAUSE_MS 500
-/* Two more leavers fill the list in the cluster map. */
-#define ABANDONED_MANY (CLUSTER_REPLICAS_MAX - 2)
 
 struct report {
     node_id node;
@@ -168,11 +167,22 @@ static size_t merge(const struct moving *moving,
     return count;
 }
 
+/* The only voter of the map may have no other peer to confirm a death. It then trusts the operator,
+ * unless the node still answered after its removal had begun. */
+static bool was_removed_dead(const struct copies *copies, const struct cluster_node *member)
+{
+    const struct cluster_members *voters = &copies->ctx->view.map->root.replicas;
+    const struct peer *peer = links_peer(copies->links, member->id);
+    return voters->count == 1 && voters->nodes[0] == copies->ctx->self && peer != NULL &&
+           peer->map_version < member->changed && peer_is_dead(copies->links, member->id);
+}
+
 static bool is_lost(const struct copies *copies, node_id id)
 {
     const struct cluster_node *member = cluster_map_node(copies->ctx->view.map, id);
     return member == NULL || cluster_node_is_lost(member) ||
-           (member->state == CLUSTER_NODE_REMOVING && peer_is_dead(copies->links, id));
+           (member->state == CLUSTER_NODE_REMOVING &&
+            (peer_is_confirmed_dead(copies->links, id) || was_removed_dead(copies, member)));
 }
 
 static bool may_give_up(const struct node_context *ctx, const struct cluster_members *replicas)
@@ -239,20 +249,9 @@ static bool find_aim(const struct copy *copy, const struct cluster_shard *shard)
     return true;
 }
 
-/* Whether the second step may end without that replica: a dead one under removal, whose seat waits
- * for a replacement. Should it return, it lacks the leavers' writes until its next state transfer.
- * So this is only for a long list of lost leavers, which would soon refuse every new target. */
-static bool may_skip(const struct copy *copy, const struct cluster_shard *shard, node_id id)
-{
-    bool may = shard->abandoned.count >= ABANDONED_MANY && is_lost(copy->copies, id);
-    for (size_t i = 0; i < shard->abandoned.count && may; i++) {
-        may = is_lost(copy->copies, shard->abandoned.nodes[i]);
-    }
-    return may;
-}
-
-/* A majority has it, and so has everybody without whom the step would be none: first those who are
- * new, then all. Whoever is left behind in the second would have nobody to hear the rest from. */
+/* A majority of the target has the aim, and so have all new replicas in the first step, and all
+ * that are not lost in the second. A lost one that returns gets the leavers' writes by state
+ * transfer, and their tombstones are kept until then (parting_is_unsettled). */
 static bool is_reached(const struct copy *copy, const struct cluster_shard *shard)
 {
     const struct moving *moving = copy->moving;
@@ -268,7 +267,7 @@ static bool is_reached(const struct copy *copy, const struct cluster_shard *shar
         }
         const struct report *report = report_of(moving, id);
         const bool must = is_first_step ? !cluster_members_have(&shard->replicas, id)
-                                        : !may_skip(copy, shard, id);
+                                        : !is_lost(copy->copies, id);
         const bool has = report != NULL && vector_dominates(&report->applied, &moving->aim);
         if (must && !has) {
             return false;

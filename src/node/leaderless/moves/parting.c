@@ -134,6 +134,12 @@ bool parting_is_due(const struct copy *copy)
     return !copy->is_new && newest_left(copy, &holders) != 0;
 }
 
+bool parting_is_unsettled(const struct copy *copy)
+{
+    return parting_is_due(copy) &&
+           !all_agree(copy, cluster_map_shard(copy->ctx->view.map, copy->group));
+}
+
 void parting_turn(struct copy *copy)
 {
     const struct cluster_shard *shard = cluster_map_shard(copy->ctx->view.map, copy->group);

@@ -34,5 +34,7 @@ void parting_raise_floor(struct copy *copy, hlc_time limit);
 void parting_recover(struct copy *copy, const struct vector *coming);
 /* Some entry of V is of an origin that has left. */
 bool parting_is_due(const struct copy *copy);
+/* Some replica may still lack a departed origin's writes, so no tombstone may be purged. */
+bool parting_is_unsettled(const struct copy *copy);
 
 #endif

@@ -36,6 +36,12 @@ TEST(seeds_that_once_failed_keep_the_invariants)
         /* Emptied founders made a second cluster while the first was removing one of them. */
         9501107,
         9501748,
+        /* An isolated node gave up the last replica of a leaderless shard. */
+        9352515,
+        /* New replicas waited for lost voters that their group had already replaced. */
+        9622343,
+        /* After `recover`, a retired replica's promise kept its node from leading. */
+        9624455,
     };
     uint64_t commands = 0;
     for (size_t i = 0; i < sizeof seeds / sizeof seeds[0]; i++) {

@@ -9,6 +9,7 @@
 #include "harness/node_inside.h"
 #include "harness/test.h"
 #include "node/leaderless/private.h"
+#include "node/leaderless/repair/transfer.h"
 #include "sim/operator/keyspace_commands.h"
 #include "sim/operator/session.h"
 
@@ -309,21 +310,49 @@ TEST(moves_end_after_many_newcomers_in_a_row_have_died_in_them)
 }
 
 /* As read repair delivers it: the replica has the write, and its vector does not say so. */
-static void repair_write_of_newcomer(node_id place, size_t round)
+static void repair(node_id place, struct version version, size_t round)
 {
-    struct copy *copy = copy_at(place);
     char key[32];
     (void)snprintf(key, sizeof key, "repaired%zu", round);
     const struct leaderless_record record = {
-        .version = {.dot = {vector_time(&copy->core.applied, newcomer) + 1, newcomer}},
+        .version = version,
         .key = bytes_of_text(key),
-        .value = bytes_of_text("value"),
+        .value = bytes_of_text(version.is_tombstone ? "" : "value"),
     };
     uint8_t bytes[512];
     struct writer w = writer_of(bytes, sizeof bytes);
     leaderless_record_encode(&record, &w);
-    REQUIRE(!w.failed && copy_repair(copy, bytes_of(bytes, writer_size(&w)), NULL));
+    REQUIRE(!w.failed && copy_repair(copy_at(place), bytes_of(bytes, writer_size(&w)), NULL));
     ward_touch(&fleet->ward, place);
+}
+
+static void repair_write_of_newcomer(node_id place, size_t round)
+{
+    const hlc_time time = vector_time(&copy_at(place)->core.applied, newcomer) + 1;
+    repair(place, (struct version){.dot = {time, newcomer}}, round);
+}
+
+/* Machine 3 has missed the origin altogether, and its state transfer is slow. */
+TEST(the_tombstone_of_a_departed_origin_stays_until_every_replica_has_it)
+{
+    open_cluster(0);
+    is_stable_time_held = false;
+    ask(1, OP_SET, LEVEL_ALL, "repaired", 0);
+    const hlc_time unreported = copy_at(1)->copies->newest + hlc_from_ms(200);
+    const struct dot deletion = {unreported, fleet->map->next_node};
+    for (node_id place = 1; place <= 2; place++) {
+        repair(place, (struct version){.dot = deletion, .is_tombstone = true}, 0);
+        copy_log_jump(copy_at(place), &(struct vector){.count = 1, .entries = {deletion}});
+    }
+    for (int i = 0; i < 3000; i++) {
+        step();
+        transfer_stop(copy_at(3));
+    }
+    run_for(5000);
+    ask(3, OP_GET, LEVEL_ONE, "repaired", 0);
+    EXPECT(reply.kind == REPLY_NIL);
+    EXPECT(has_only_replicas_in_vectors());
+    close_cluster();
 }
 
 TEST(the_floor_does_not_hide_a_write_that_a_lost_origin_left_on_one_replica)
@@ -378,6 +407,7 @@ TEST_MAIN(CASE(moves_end_when_the_departed_origins_have_written),
           CASE(moves_end_when_the_departed_origins_have_only_sent_heartbeats),
           CASE(moves_end_when_a_newcomer_dies_in_each_of_them),
           CASE(moves_end_after_many_newcomers_in_a_row_have_died_in_them),
+          CASE(the_tombstone_of_a_departed_origin_stays_until_every_replica_has_it),
           CASE(the_floor_does_not_hide_a_write_that_a_lost_origin_left_on_one_replica),
           CASE(a_restart_replays_a_log_with_more_origins_than_a_vector_holds),
           CASE(the_floor_stays_below_the_stable_time_until_the_cluster_is_finalized))
