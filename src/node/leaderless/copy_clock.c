@@ -42,6 +42,8 @@
 #define DRAW_PER_MILLE 5
 /* After a start peers are waited for so long. */
 #define PATIENCE_MS 2000
+/* The downtime that a node may add to a step which it asks its peers to follow. */
+#define RESTART_MS_MAX 600000
 /* After the last write times are given out for so long without being asked for. */
 #define WANTED_MS 5000
 /* Beats and reports, while something was written lately or replicas move, and while somebody who is
@@ -207,7 +209,10 @@ static void set_clock(struct copies *copies)
     const int64_t least_ms = (int64_t)hlc_to_ms(copies->clock.ceiling) - ORIGIN_CLOCK_RESERVE_MS -
                              (int64_t)env->monotonic_ms(env->context);
     copies->time_ahead_ms = median_ms > least_ms ? median_ms : least_ms;
-    copies->copy_time.is_stepping = copies->copy_time.saved_is_stepping && least_ms > median_ms;
+    /* An unfinished step outlives a restart, unless the new time is so far past the logged one
+     * that it may come from a wrong wall clock. */
+    const int64_t plausible_ms = least_ms + (int64_t)copies->copy_time.lead_ms + RESTART_MS_MAX;
+    copies->copy_time.is_stepping = copies->copy_time.saved_is_stepping && median_ms < plausible_ms;
     if (set.count > 0 && cluster_clock_is_confirmed(copies->links, 0)) {
         /* The others' time comes with the lead that they have built up meanwhile. */
         copies->copy_time.lead_ms = copy_time_lead_of(copies, median_ms);

@@ -1,6 +1,7 @@
 /* The time of leaderless shards follows a majority of wall clocks, and no minority. */
 #include "harness/loose_world.h"
 #include "harness/node_inside.h"
+#include "node/leaderless/copy_clock.h"
 
 #define HOUR_MS INT64_C(3600000)
 
@@ -166,6 +167,30 @@ TEST(a_step_is_announced_until_all_nodes_have_followed)
     loose_close();
 }
 
+TEST(a_step_is_still_announced_after_a_restart_alone)
+{
+    loose_open(3, 3, 1);
+    int64_t version = 0;
+    expect_time(0, &version);
+    loose_cut_off(1, true);
+    root_run_for(&world, 6000);
+    copy_time_step(loose_node(1)->copies, loose_node(1)->copies->time_ahead_ms + HOUR_MS);
+    root_run_for(&world, 2000);
+    world_crash(&world, 1, 0);
+    root_run_for(&world, 10000);
+    root_start(&world, 1);
+    for (int i = 0; i < 50; i++) {
+        (void)copies_wall_ms(loose_node(1)->copies);
+        root_run_for(&world, 100);
+    }
+    REQUIRE(copies_know_time(loose_node(1)->copies));
+    loose_cut_off(1, false);
+    root_run_for(&world, 5000);
+    expect_time(0, &version);
+    EXPECT(hlc_to_ms((hlc_time)version) > WORLD_WALL_MS + HOUR_MS);
+    loose_close();
+}
+
 TEST(a_node_that_is_ahead_of_the_only_peer_that_it_hears_waits_for_it)
 {
     loose_open(3, 3, 1);
@@ -192,4 +217,5 @@ TEST_MAIN(CASE(time_follows_all_clocks_forward_and_back_and_versions_grow),
           CASE(one_wrong_clock_moves_nothing_also_when_its_node_starts_alone),
           CASE(nodes_follow_one_that_has_stepped),
           CASE(a_step_is_announced_until_all_nodes_have_followed),
+          CASE(a_step_is_still_announced_after_a_restart_alone),
           CASE(a_node_that_is_ahead_of_the_only_peer_that_it_hears_waits_for_it))
