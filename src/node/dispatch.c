@@ -72,7 +72,7 @@ static bool note_peer(struct node *node, node_id from, const struct peer_header 
     if (!note_incarnation(node, from, header)) {
         return false;
     }
-    peer_note_heard(node->links, peer);
+    peer->heard_at_ms = node->ctx->now_ms;
     peer->may_have_restarted = false;
     return true;
 }

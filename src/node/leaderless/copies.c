@@ -9,6 +9,7 @@
 #include "node/leaderless/copy_clock.h"
 #include "node/leaderless/hints/hints.h"
 #include "node/leaderless/merging.h"
+#include "node/leaderless/moves/lost_replicas.h"
 #include "node/leaderless/moves/moving.h"
 #include "node/leaderless/moves/predecessor.h"
 #include "node/leaderless/moves/successor.h"
@@ -515,14 +516,11 @@ static void show_life(struct copies *copies)
         return;
     }
     copies->life_at_ms = copies->ctx->now_ms + every_ms;
-    /* A move gives up a silent replica only while this node hears other peers. */
-    const bool needs_contact = copies->is_moving && links_are_silent(copies->links);
+    lost_replicas_watch(copies, every_ms);
     for (size_t i = 0; i < links_peer_count(copies->links); i++) {
         const struct peer *peer = links_peer_at(copies->links, i);
-        if (needs_contact && peer->connected) {
-            liveness_ask(copies->groups, peer->id);
-        } else if (peer->leaderless->shares_shard && peer->connected &&
-                   copies->ctx->now_ms >= peer->sent_at_ms + every_ms) {
+        if (peer->leaderless->shares_shard && peer->connected &&
+            copies->ctx->now_ms >= peer->sent_at_ms + every_ms) {
             liveness_say(copies->groups, peer->id);
         }
     }

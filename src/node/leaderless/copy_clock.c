@@ -211,8 +211,8 @@ static void set_clock(struct copies *copies)
     copies->time_ahead_ms = median_ms > least_ms ? median_ms : least_ms;
     /* An unfinished step outlives a restart, unless the new time is so far past the logged one
      * that it may come from a wrong wall clock. */
-    const int64_t plausible_ms = least_ms + (int64_t)copies->copy_time.lead_ms + RESTART_MS_MAX;
-    copies->copy_time.is_stepping = copies->copy_time.saved_is_stepping && median_ms < plausible_ms;
+    copies->copy_time.is_stepping =
+        copies->copy_time.saved_is_stepping && median_ms < least_ms + RESTART_MS_MAX;
     if (set.count > 0 && cluster_clock_is_confirmed(copies->links, 0)) {
         /* The others' time comes with the lead that they have built up meanwhile. */
         copies->copy_time.lead_ms = copy_time_lead_of(copies, median_ms);

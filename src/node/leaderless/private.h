@@ -15,6 +15,8 @@ struct copies_peer {
     uint64_t resumes_at_ms; /* Its writes are not taken before (node_options.resume_delay_ms). */
     struct buf said;        /* Messages that leave together. */
     struct list said_link;  /* In copies->talking. */
+    /* How much of its present silence passed while this node was not isolated. */
+    uint64_t confirmed_silence_ms;
 
     /* Its clock (copy_clock.h). */
     bool has_wall;         /* It has reported its time. */

@@ -3,9 +3,6 @@
 #include "node/context/context.h"
 #include "node/links/private.h"
 
-/* A node that has heard no peer for so many election timeouts may have been isolated. */
-#define ISOLATED_TIMEOUTS UINT64_C(2)
-
 uint64_t links_silent_ms(const struct links *links, node_id id)
 {
     const struct peer *peer = links_peer(links, id);
@@ -47,33 +44,6 @@ bool peer_is_heard(const struct links *links, node_id id)
 bool peer_is_dead(const struct links *links, node_id id)
 {
     return links_silent_ms(links, id) >= node_dead_after_ms(links->ctx);
-}
-
-bool peer_is_confirmed_dead(const struct links *links, node_id id)
-{
-    const struct peer *peer = links_peer(links, id);
-    if (peer == NULL || !peer_is_dead(links, id)) {
-        return false;
-    }
-    const uint64_t since_ms = peer->heard_at_ms > links->in_contact_since_ms
-                                  ? peer->heard_at_ms
-                                  : links->in_contact_since_ms;
-    return peer_is_stopped(peer) || links->heard_at_ms >= since_ms + node_dead_after_ms(links->ctx);
-}
-
-bool links_are_silent(const struct links *links)
-{
-    return links->ctx->now_ms >= links->heard_at_ms + links->ctx->options.election_min_ms;
-}
-
-void peer_note_heard(struct links *links, struct peer *peer)
-{
-    const uint64_t now_ms = links->ctx->now_ms;
-    if (now_ms > links->heard_at_ms + ISOLATED_TIMEOUTS * links->ctx->options.election_max_ms) {
-        links->in_contact_since_ms = now_ms;
-    }
-    links->heard_at_ms = now_ms;
-    peer->heard_at_ms = now_ms;
 }
 
 bool peer_answers(const struct node_context *ctx, const struct peer *peer)

@@ -23,12 +23,6 @@ bool peer_is_live(const struct links *links, node_id id);
 bool peer_is_heard(const struct links *links, node_id id);
 /* For repairs: silent for node_dead_after_ms. */
 bool peer_is_dead(const struct links *links, node_id id);
-/* For giving up its data: dead, and this node's own isolation cannot explain that. Its address
- * refuses connections, or this node heard other peers throughout node_dead_after_ms of silence. */
-bool peer_is_confirmed_dead(const struct links *links, node_id id);
-/* No peer was heard lately. A caller of peer_is_confirmed_dead must then ask for signs of life. */
-bool links_are_silent(const struct links *links);
-void peer_note_heard(struct links *links, struct peer *peer);
 /* False while it leaves what it was asked unanswered: it may be heard and not hear, or hang. Others
  * are better asked, if there are any. */
 bool peer_answers(const struct node_context *ctx, const struct peer *peer);

@@ -12,9 +12,7 @@ struct links {
 
     struct peer **peers; /* Owned: sorted by id, without this node. */
     size_t peer_count;
-    uint64_t peers_version;       /* Counts changes of them. */
-    uint64_t heard_at_ms;         /* The last message from any peer. */
-    uint64_t in_contact_since_ms; /* The first one after this node had heard no peer for a while. */
+    uint64_t peers_version; /* Counts changes of them. */
     struct strangers strangers;
     struct cluster_clock clock;
     struct upgrade *upgrade;       /* Owned. */

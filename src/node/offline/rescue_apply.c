@@ -220,8 +220,8 @@ static void give_up(struct node_context *ctx, const struct rescue_group *group)
     (void)wal_append_reset(ctx->wal, group->group);
 }
 
-/* Only a source that is not the best log, because the state of that one is wrong, has others that
- * are ahead of it; they could not follow. */
+/* Whether this directory drops what it has of the group: the group begins anew, or goes on from a
+ * log that a retired replica here, or a quarantined one, may be ahead of. */
 static bool is_given_up(const struct rescue *rescue, const struct rescue_group *group)
 {
     const struct rescue_row *row = rescue_survey_row(rescue->survey, group->group);

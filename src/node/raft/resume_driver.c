@@ -133,6 +133,14 @@ static size_t witnesses_of(const struct replica *replica, node_id out[RESUME_PEE
     return count;
 }
 
+/* Another member, unless its seat is vacant or its directory lost: then it remembers nothing. */
+static bool may_remember(const struct node_context *ctx, node_id id)
+{
+    const struct cluster_node *member = cluster_map_node(ctx->view.map, id);
+    return id != ctx->self && !cluster_node_is_lost(member) &&
+           (member == NULL || member->nonce != cluster_vacant_nonce(id));
+}
+
 static bool has_reached(const struct raft_configuration *logged,
                         const struct cluster_members *target)
 {
@@ -144,14 +152,15 @@ static bool has_reached(const struct raft_configuration *logged,
 }
 
 /* As many answers as make a majority of the voters, with this node if the map or its log makes it
- * one. More would keep a group that has a majority from electing a leader. */
-static size_t answers_needed(const struct replica *replica, size_t witness_count)
+ * one, and no more than there are voters that may remember. More would keep a group that has a
+ * majority from electing a leader. */
+static size_t answers_needed(const struct replica *replica, const node_id *witnesses, size_t count)
 {
     const struct node_context *ctx = replica->ctx;
     const struct raft_configuration *logged = &replica->raft.configuration;
     const struct cluster_shard *shard = cluster_map_shard(ctx->view.map, replica->group);
     bool is_voter = raft_configuration_has_voter(logged, ctx->self);
-    size_t voters = witness_count;
+    size_t voters = count;
     if (shard != NULL) {
         const bool may_be_ahead =
             replica->raft.log.last_index > 0 && cluster_shard_is_moving(shard);
@@ -159,15 +168,14 @@ static size_t answers_needed(const struct replica *replica, size_t witness_count
         voters = may_be_ahead && has_reached(logged, &shard->target) ? shard->target.count
                                                                      : shard->replicas.count;
     }
-    return voters == 0 ? 0 : voters / 2 + 1 - is_voter;
-}
-
-/* Another member, unless its seat is vacant or its directory lost: then it remembers nothing. */
-static bool may_remember(const struct node_context *ctx, node_id id)
-{
-    const struct cluster_node *member = cluster_map_node(ctx->view.map, id);
-    return id != ctx->self && !cluster_node_is_lost(member) &&
-           (member == NULL || member->nonce != cluster_vacant_nonce(id));
+    const size_t majority = voters / 2 + 1 - is_voter;
+    size_t needed = 0;
+    for (size_t i = 0; i < count && needed < majority; i++) {
+        needed += may_remember(ctx, witnesses[i]) &&
+                  (shard == NULL || cluster_members_have(&shard->replicas, witnesses[i]) ||
+                   raft_configuration_has_voter(logged, witnesses[i]));
+    }
+    return needed;
 }
 
 static void ask_anew(struct replica *replica, const node_id *members, size_t count)
@@ -175,15 +183,14 @@ static void ask_anew(struct replica *replica, const node_id *members, size_t cou
     struct groups *groups = replica->groups;
     const struct resume_state found = state_found(replica);
     node_id others[RESUME_PEERS_MAX + 1];
-    const size_t needed = answers_needed(replica, count);
+    const size_t needed = answers_needed(replica, members, count);
     size_t kept = 0;
     for (size_t i = 0; i < count; i++) {
         if (may_remember(groups->ctx, members[i])) {
             others[kept++] = members[i];
         }
     }
-    resume_init(&replica->resume, &found, others, kept, needed < kept ? needed : kept,
-                groups->ctx->now_ms);
+    resume_init(&replica->resume, &found, others, kept, needed, groups->ctx->now_ms);
     groups->resume_log_at_ms = groups->ctx->now_ms + BOOT_LOG_EVERY_MS;
     groups->resume_at_ms = 0;
     if (replica->resume.is_done) {
@@ -199,7 +206,7 @@ void resume_driver_start(struct replica *replica)
     ask_anew(replica, members, count);
 }
 
-/* True when the witnesses are others than those that are being asked. */
+/* True when the witnesses, or the answers needed of them, have changed. */
 static bool has_other_witnesses(const struct replica *replica, const node_id *members, size_t count)
 {
     const struct resume *resume = &replica->resume;
@@ -214,7 +221,8 @@ static bool has_other_witnesses(const struct replica *replica, const node_id *me
             return true;
         }
     }
-    return others != resume->peer_count;
+    return others != resume->peer_count ||
+           answers_needed(replica, members, count) != resume->needed;
 }
 
 void resume_driver_follow_map(struct groups *groups)

@@ -16,10 +16,9 @@
  * durably marks the copy as retired. Once it is dropped the others purge deletions without it. So
  * its copy must never be used again, even if it misses that map and later gets the shard back.
  *
- * A replica that leaves and cannot be reached is waited for, unless its node is being removed: that
- * is how an operator says that it will not come back. When that goes for all of them, there is no
- * one to fetch anything from: the shard begins empty only with node_options.gives_up_lost, or when
- * the map knows that a replica's directory is lost (core/cluster/epoch.h).
+ * A replica that leaves and cannot be reached is waited for, unless it is lost (lost_replicas.h).
+ * When all are lost, the shard begins empty only with node_options.gives_up_lost, or when the map
+ * knows that a replica's directory is lost (core/cluster/epoch.h).
  *
  * The second step turns the leavers into departed origins, so it also waits until every replica has
  * room for them in V (parting.h).
@@ -36,10 +35,10 @@
 #include "core/cluster/epoch.h"
 #include "node/context/context.h"
 #include "node/leaderless/copies.h"
+#include "node/leaderless/moves/lost_replicas.h"
 #include "node/leaderless/private.h"
 #include "node/leaderless/repair/transfer.h"
 #include "node/links/links.h"
-#include "node/links/peers.h"
 #include "node/router/map_change.h"
 
 /* After an answer: the new map is on its way, or something has to change first. */
@@ -167,24 +166,6 @@ static size_t merge(const struct moving *moving,
     return count;
 }
 
-/* The only voter of the map may have no other peer to confirm a death. It then trusts the operator,
- * unless the node still answered after its removal had begun. */
-static bool was_removed_dead(const struct copies *copies, const struct cluster_node *member)
-{
-    const struct cluster_members *voters = &copies->ctx->view.map->root.replicas;
-    const struct peer *peer = links_peer(copies->links, member->id);
-    return voters->count == 1 && voters->nodes[0] == copies->ctx->self && peer != NULL &&
-           peer->map_version < member->changed && peer_is_dead(copies->links, member->id);
-}
-
-static bool is_lost(const struct copies *copies, node_id id)
-{
-    const struct cluster_node *member = cluster_map_node(copies->ctx->view.map, id);
-    return member == NULL || cluster_node_is_lost(member) ||
-           (member->state == CLUSTER_NODE_REMOVING &&
-            (peer_is_confirmed_dead(copies->links, id) || was_removed_dead(copies, member)));
-}
-
 static bool may_give_up(const struct node_context *ctx, const struct cluster_members *replicas)
 {
     bool may = ctx->options.gives_up_lost;
@@ -202,7 +183,7 @@ bool moving_is_from_nothing(const struct copy *copy)
         return false;
     }
     for (size_t i = 0; i < shard->replicas.count; i++) {
-        if (!is_lost(copy->copies, shard->replicas.nodes[i])) {
+        if (!lost_replicas_have(copy->copies, shard->replicas.nodes[i])) {
             return false;
         }
     }
@@ -216,7 +197,7 @@ static bool have_drained(const struct copy *copy, const struct cluster_shard *sh
     for (size_t i = 0; i < shard->abandoned.count && have; i++) {
         const node_id id = shard->abandoned.nodes[i];
         const struct report *report = report_of(copy->moving, id);
-        have = (report != NULL && report->is_done) || is_lost(copy->copies, id);
+        have = (report != NULL && report->is_done) || lost_replicas_have(copy->copies, id);
     }
     return have;
 }
@@ -228,7 +209,8 @@ static bool is_enough(const struct copy *copy, const struct cluster_members *rep
     bool are_lost = heard > 0 || may_give_up(copy->ctx, replicas);
     for (size_t i = 0; i < replicas->count; i++) {
         const node_id id = replicas->nodes[i];
-        are_lost = are_lost && (report_of(copy->moving, id) != NULL || is_lost(copy->copies, id));
+        are_lost = are_lost &&
+                   (report_of(copy->moving, id) != NULL || lost_replicas_have(copy->copies, id));
     }
     return (heard > 0 && 2 * heard >= replicas->count) || are_lost;
 }
@@ -267,7 +249,7 @@ static bool is_reached(const struct copy *copy, const struct cluster_shard *shar
         }
         const struct report *report = report_of(moving, id);
         const bool must = is_first_step ? !cluster_members_have(&shard->replicas, id)
-                                        : !is_lost(copy->copies, id);
+                                        : !lost_replicas_have(copy->copies, id);
         const bool has = report != NULL && vector_dominates(&report->applied, &moving->aim);
         if (must && !has) {
             return false;
@@ -282,7 +264,7 @@ static void forget_lost_reports(const struct copy *copy)
 {
     struct moving *moving = copy->moving;
     for (size_t i = moving->count; i > 0; i--) {
-        if (is_lost(copy->copies, moving->reports[i - 1].node)) {
+        if (lost_replicas_have(copy->copies, moving->reports[i - 1].node)) {
             moving->reports[i - 1] = moving->reports[--moving->count];
             moving->has_aim = false;
         }
@@ -315,7 +297,7 @@ static hlc_time shared_time(const struct copy *copy, const struct cluster_member
         }
         for (size_t k = 0; k < replicas->count && report != NULL; k++) {
             const hlc_time time = vector_time(&report->applied, replicas->nodes[k]);
-            if (time < shared && !is_lost(copy->copies, replicas->nodes[k])) {
+            if (time < shared && !lost_replicas_have(copy->copies, replicas->nodes[k])) {
                 shared = time;
             }
         }
@@ -328,7 +310,7 @@ static bool has_fetched_all(const struct copy *copy, const struct cluster_member
     bool has = true;
     for (size_t i = 0; i < replicas->count && has; i++) {
         const node_id id = replicas->nodes[i];
-        has = id == copy->ctx->self || is_lost(copy->copies, id);
+        has = id == copy->ctx->self || lost_replicas_have(copy->copies, id);
         for (size_t k = 0; k < copy->asked_count; k++) {
             has = has || copy->asked[k] == id;
         }

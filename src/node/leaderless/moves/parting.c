@@ -40,11 +40,22 @@ static bool agree(const struct vector *a, const struct vector *b, const struct h
     return same;
 }
 
+/* A move has raised a peer's floor above the stable time. It may cover deletions of origins that
+ * this copy has never heard of, so the copy must fetch the state before they are purged. */
+static bool misses_floor(const struct copy *copy, hlc_time floor)
+{
+    return floor > copy->core.applied.floor && floor > copy->copies->stable.time && !copy->is_new &&
+           !copy->is_apart;
+}
+
 void parting_reported(struct copy *copy, node_id from, const struct leaderless_message *report)
 {
     const struct cluster_shard *shard = cluster_map_shard(copy->ctx->view.map, copy->group);
     const struct holders holders = copy_holders(copy->copies, copy->group);
     struct parting *parting = &copy->parting;
+    if (misses_floor(copy, report->applied.floor)) {
+        copy_fall_apart(copy);
+    }
     if (report->map_version < shard->changed) {
         return;
     }

@@ -114,6 +114,21 @@ TEST(an_isolated_node_does_not_give_up_a_live_replica_under_removal)
     }
 }
 
+TEST(a_minority_does_not_give_up_a_live_replica_under_removal)
+{
+    const node_id old = open_leaderless(6);
+    REQUIRE(command_set_state(session, old, CLUSTER_NODE_REMOVING));
+    wait_until(has_new_copy);
+    const node_id newcomer = shard_now()->target.nodes[0];
+    REQUIRE(newcomer != 1);
+    for (node_id id = 2; id <= 6; id++) { /* It hears node 1 alone. */
+        fleet->ward.places[id].delayed_until_ms[newcomer] = WARD_PARKED;
+    }
+    session_wait(session, 2 * DEAD_MS);
+    EXPECT(groups_copy(node_of(newcomer)->groups, group)->is_new);
+    close_cluster();
+}
+
 TEST(the_removal_of_a_silent_host_ends)
 {
     for (size_t founders = 2; founders <= 4; founders++) {
@@ -200,6 +215,7 @@ TEST(a_recovered_shard_moves_back_to_a_node_that_once_had_a_longer_log)
 }
 
 TEST_MAIN(CASE(an_isolated_node_does_not_give_up_a_live_replica_under_removal),
+          CASE(a_minority_does_not_give_up_a_live_replica_under_removal),
           CASE(the_removal_of_a_silent_host_ends),
           CASE(a_new_voter_restarts_before_the_map_knows_that_it_votes),
           CASE(a_recovered_shard_moves_back_to_a_node_that_once_had_a_longer_log))

@@ -49,6 +49,15 @@ static void hold_stable_time(void)
     }
 }
 
+static void release_stable_time(void)
+{
+    is_stable_time_held = false;
+    for (node_id place = 1; place <= MACHINES; place++) {
+        copies_follow_map(copy_at(place)->copies);
+        ward_touch(&fleet->ward, place);
+    }
+}
+
 static void step(void)
 {
     if (is_stable_time_held) {
@@ -211,11 +220,7 @@ static bool has_only_replicas_in_vectors(void)
 static bool all_keep_rounds(size_t rounds)
 {
     const bool had = all_have_rounds(rounds);
-    is_stable_time_held = false;
-    for (node_id place = 1; place <= MACHINES; place++) {
-        copies_follow_map(copy_at(place)->copies);
-        ward_touch(&fleet->ward, place);
-    }
+    release_stable_time();
     wait_until(has_only_replicas_in_vectors);
     return had && all_have_rounds(rounds);
 }
@@ -332,6 +337,14 @@ static void repair_write_of_newcomer(node_id place, size_t round)
     repair(place, (struct version){.dot = {time, newcomer}}, round);
 }
 
+static void delay_transfers(node_id place, int ms)
+{
+    for (int i = 0; i < ms; i++) {
+        step();
+        transfer_stop(copy_at(place));
+    }
+}
+
 /* Machine 3 has missed the origin altogether, and its state transfer is slow. */
 TEST(the_tombstone_of_a_departed_origin_stays_until_every_replica_has_it)
 {
@@ -344,14 +357,32 @@ TEST(the_tombstone_of_a_departed_origin_stays_until_every_replica_has_it)
         repair(place, (struct version){.dot = deletion, .is_tombstone = true}, 0);
         copy_log_jump(copy_at(place), &(struct vector){.count = 1, .entries = {deletion}});
     }
-    for (int i = 0; i < 3000; i++) {
-        step();
-        transfer_stop(copy_at(3));
-    }
+    delay_transfers(3, 3000);
     run_for(5000);
     ask(3, OP_GET, LEVEL_ONE, "repaired", 0);
     EXPECT(reply.kind == REPLY_NIL);
     EXPECT(has_only_replicas_in_vectors());
+    close_cluster();
+}
+
+/* A move has raised the floor without machine 3, so no vector names the origin any more. */
+TEST(a_tombstone_below_a_raised_floor_stays_until_every_replica_has_it)
+{
+    open_cluster(0);
+    ask(1, OP_SET, LEVEL_ALL, "repaired", 0);
+    const struct dot deletion = {copy_at(1)->copies->newest + 1, fleet->map->next_node};
+    run_for(500);
+    for (node_id place = 1; place <= 2; place++) {
+        repair(place, (struct version){.dot = deletion, .is_tombstone = true}, 0);
+        copy_log_jump(copy_at(place), &(struct vector){.floor = deletion.hlc});
+    }
+    delay_transfers(3, 500);
+    release_stable_time();
+    delay_transfers(3, 3000);
+    run_for(5000);
+    ask(3, OP_GET, LEVEL_ONE, "repaired", 0);
+    EXPECT(reply.kind == REPLY_NIL);
+    EXPECT(copy_at(3)->copies->stable.time > deletion.hlc);
     close_cluster();
 }
 
@@ -408,6 +439,7 @@ TEST_MAIN(CASE(moves_end_when_the_departed_origins_have_written),
           CASE(moves_end_when_a_newcomer_dies_in_each_of_them),
           CASE(moves_end_after_many_newcomers_in_a_row_have_died_in_them),
           CASE(the_tombstone_of_a_departed_origin_stays_until_every_replica_has_it),
+          CASE(a_tombstone_below_a_raised_floor_stays_until_every_replica_has_it),
           CASE(the_floor_does_not_hide_a_write_that_a_lost_origin_left_on_one_replica),
           CASE(a_restart_replays_a_log_with_more_origins_than_a_vector_holds),
           CASE(the_floor_stays_below_the_stable_time_until_the_cluster_is_finalized))
