@@ -59,7 +59,7 @@ void footprint_of(const struct sim_options *options,
     const uint64_t log = moved + 3 * keep + segments * options->wal_segment_size +
                          waiting(options, load, batch) + load->filler_size + load->operations * 16 +
                          2 * load->terms * BATCH_ALIGN; /* Two batches: the term, and the vote. */
-    out->disk_max = 2 * log + 2 * data;
+    out->disk_max = 2 * log + 2 * data + load->held_for_snapshot;
     /* The steward reshards to as many as 8 shards (seed 92000403). */
     const uint64_t shards =
         (uint64_t)options->shard_count + (options->steward_every_us > 0 ? 8 : 0);
