@@ -175,11 +175,14 @@ static void note_change(struct registration *registration,
                         const struct change_event *change)
 {
     const struct tracker *tracker = registration->tracker;
-    struct slot *own = followed_own_write(followed, tracker, change);
+    const bool is_outdated =
+        registration->cached != 0 && registration->cached != change->version.hlc;
+    struct slot *own =
+        is_outdated || tracker->skips_own ? followed_own_write(followed, tracker, change) : NULL;
     if (tracker->skips_own && own != NULL) {
         return;
     }
-    if (registration->cached != 0 && registration->cached != change->version.hlc) {
+    if (is_outdated) {
         invalidate_registered(registration, own);
     }
     if (registration->read_count > 0) {
