@@ -1,6 +1,7 @@
 #include "front/session.h"
 
 #include "base/check.h"
+#include "base/inline.h"
 #include "base/os/heap.h"
 #include "compat/ring/front/ring_session.h"
 #include "front/acl/directory.h"
@@ -216,13 +217,14 @@ struct buf *session_output(struct session *session)
     return &session->output;
 }
 
-bool session_is_full(const struct session *session)
+Q_FLATTEN bool session_is_full(const struct session *session)
 {
-    if (buf_size(&session->output) >= session_output_limit(session)) {
+    const size_t output_limit = session_output_limit(session);
+    if (buf_size(&session->output) >= output_limit) {
         return true;
     }
     switch (session->kind) {
-    case SESSION_RESP: return resp_session_is_full(session->resp);
+    case SESSION_RESP: return resp_session_is_full(session->resp, output_limit);
     case SESSION_HTTP: return http_session_is_full(session->http);
     case SESSION_RING: return ring_session_is_full(session->ring);
     }

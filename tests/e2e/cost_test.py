@@ -9,7 +9,7 @@ sys.path.insert(0, str(ROOT / "tests" / "bench"))
 import cost  # noqa: E402
 
 # Ratios to redis-server's instructions. Lower one when a change makes its command cheaper.
-BUDGETS = {"SET": 0.70, "GET": 1.02}
+BUDGETS = {"SET": 0.70, "GET": 0.90}
 TOLERANCE = 1.1
 
 

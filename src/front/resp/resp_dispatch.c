@@ -329,17 +329,9 @@ static void note_in_flight(const struct call *call, enum run run)
     resp->run = run;
 }
 
-static void serve_by_node(struct call *call, enum run run, struct resp_batch *batch)
+static void submit(struct call *call, enum run run, struct resp_batch *batch)
 {
     struct resp_session *resp = call->resp;
-    buf_clear(&resp->scratch);
-    call->out = &resp->scratch;
-    if (!resp_session_prepare_in(call, &batch->scope) ||
-        (resp->script != NULL && !resp_scripts_prepare(call)) ||
-        (failover_is_isolated(resp->session->front) && isolation_refuses(call))) {
-        dispatch_answer(resp, call->command, buf_bytes(&resp->scratch));
-        return;
-    }
     struct slot *slot = slot_open(resp);
     slot->command = call->command;
     slot->adapt = call->adapt;
@@ -378,6 +370,22 @@ static void serve_by_node(struct call *call, enum run run, struct resp_batch *ba
     if (call->request.op == OP_EXEC) {
         transaction_reset(&resp->transaction, resp->session->front);
     }
+}
+
+static void serve_by_node(struct call *call, enum run run, struct resp_batch *batch)
+{
+    struct resp_session *resp = call->resp;
+    buf_clear(&resp->scratch);
+    call->out = &resp->scratch;
+    if (!resp_session_prepare_in(call, &batch->scope) ||
+        (resp->script != NULL && !resp_scripts_prepare(call)) ||
+        (failover_is_isolated(resp->session->front) && isolation_refuses(call))) {
+        dispatch_answer(resp, call->command, buf_bytes(&resp->scratch));
+        return;
+    }
+    submit(call, run, batch);
+    batch->may_repeat = run == RUN_READS && batch->last != NULL && resp->tracker == NULL &&
+                        call_fits_any_key(call, &batch->scope);
 }
 
 void resp_errand_ended(struct resp_errand *errand, struct bytes printed)
@@ -520,62 +528,95 @@ static void begin_command(const struct call *call)
                              (resp->has_queued_write || pause_takes_for_write(call->command));
 }
 
-struct resp_batch dispatch_new_batch(const struct resp_session *resp)
+void dispatch_begin_batch(const struct resp_session *resp, struct resp_batch *out_batch)
 {
-    return (struct resp_batch){.output_limit = session_output_limit(resp->session)};
+    out_batch->scope = (struct call_scope){0};
+    out_batch->output_limit = session_output_limit(resp->session);
+    out_batch->last = NULL;
+    out_batch->began_us = 0;
+    out_batch->may_repeat = false;
 }
 
-bool dispatch_command(struct resp_session *resp, struct resp_batch *batch)
+/* Whether the command differs from the last one only in its key. The prepared call points into
+ * resp->args, so it has the new key already. */
+static bool repeats_read(const struct resp_session *resp, const struct resp_batch *batch)
 {
-    struct call call = {
-        .resp = resp, .args = resp->args, .arg_count = resp->arg_count, .protocol = resp->protocol};
-    resp_options_resolve(&call);
-    if (resp->session->listener->mode == LISTENER_SENTINEL && call.command != NULL &&
-        !sentinel_has_command(call.command)) {
-        call.command = NULL;
+    return batch->may_repeat && resp->arg_count == 2 && resp->args == batch->call.args &&
+           resp->args[1].size <= KEY_SIZE_MAX &&
+           command_has_name(batch->call.command, resp->args[0]);
+}
+
+static bool dispatch_repeated(struct resp_batch *batch)
+{
+    struct call *call = &batch->call;
+    if (!has_its_turn(call, RUN_READS)) {
+        return false;
     }
-    const enum way way = way_of(&call);
+    begin_command(call);
+    monitors_show(call);
+    submit(call, RUN_READS, batch);
+    batch->may_repeat = batch->last != NULL;
+    return true;
+}
+
+static bool dispatch_new(struct resp_session *resp, struct resp_batch *batch)
+{
+    struct call *call = &batch->call;
+    *call = (struct call){
+        .resp = resp, .args = resp->args, .arg_count = resp->arg_count, .protocol = resp->protocol};
+    batch->may_repeat = false;
+    resp_options_resolve(call);
+    if (resp->session->listener->mode == LISTENER_SENTINEL && call->command != NULL &&
+        !sentinel_has_command(call->command)) {
+        call->command = NULL;
+    }
+    const enum way way = way_of(call);
     const bool by_node = way == WAY_NODE || way == WAY_ERRAND;
-    const enum run run = by_node ? run_of(call.command) : RUN_ALONE;
+    const enum run run = by_node ? run_of(call->command) : RUN_ALONE;
     if (resp->in_flight > 0 &&
-        (is_late(&call) ||
-         (by_node && (is_of_other_run(&call, run, way == WAY_ERRAND) || call_may_wait(&call))))) {
+        (is_late(call) ||
+         (by_node && (is_of_other_run(call, run, way == WAY_ERRAND) || call_may_wait(call))))) {
         Q_MARK(FRONT_HELD);
         return false;
     }
-    const enum access_verdict access = admit(&call);
-    if (access == ACCESS_HELD || (access == ACCESS_GRANTED && has_to_wait(&call, way))) {
+    const enum access_verdict access = admit(call);
+    if (access == ACCESS_HELD || (access == ACCESS_GRANTED && has_to_wait(call, way))) {
         return false;
     }
     resp->place.is_reader |=
         resp->place.has_large && resp->in_flight == 0 && buf_size(&resp->session->output) == 0;
-    if (by_node && access == ACCESS_GRANTED && !has_its_turn(&call, run)) {
+    if (by_node && access == ACCESS_GRANTED && !has_its_turn(call, run)) {
         return false;
     }
-    begin_command(&call);
+    begin_command(call);
     if (access == ACCESS_GRANTED && way != WAY_ERROR) {
-        monitors_show(&call);
-        audit_command(&call);
+        monitors_show(call);
+        audit_command(call);
     }
     if (access == ACCESS_REFUSED) {
-        dispatch_answer(resp, call.command, buf_bytes(&resp->scratch));
+        dispatch_answer(resp, call->command, buf_bytes(&resp->scratch));
     } else if (way == WAY_NODE) {
-        serve_by_node(&call, run, batch);
+        serve_by_node(call, run, batch);
     } else if (way == WAY_QUEUE) {
-        serve_queued(&call);
+        serve_queued(call);
     } else if (way == WAY_ERRAND) {
-        serve_by_errand(&call);
+        serve_by_errand(call);
     } else {
-        serve_here(&call);
+        serve_here(call);
     }
     if (resp->session->login.attempt != NULL) {
         login_cancel(resp->session); /* Its command was refused for another reason. */
     }
     /* Other commands may change the connection's settings, and a script may have run long. */
-    if (way != WAY_NODE || op_has(call.command->op, COMMAND_MAY_HAVE_SCRIPT)) {
-        *batch = dispatch_new_batch(resp);
+    if (way != WAY_NODE || op_has(call->command->op, COMMAND_MAY_HAVE_SCRIPT)) {
+        dispatch_begin_batch(resp, batch);
     }
     return true;
+}
+
+bool dispatch_command(struct resp_session *resp, struct resp_batch *batch)
+{
+    return repeats_read(resp, batch) ? dispatch_repeated(batch) : dispatch_new(resp, batch);
 }
 
 void dispatch_end_input(struct resp_session *resp)

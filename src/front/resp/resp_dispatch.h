@@ -12,9 +12,11 @@ struct resp_batch {
     size_t output_limit;
     const struct command *last; /* Of its last request, if that is in flight; else NULL. */
     uint64_t began_us;
+    bool may_repeat;  /* `call` is a read that is prepared for any key. */
+    struct call call; /* The command being served, or the last one. */
 };
 
-struct resp_batch dispatch_new_batch(const struct resp_session *resp);
+void dispatch_begin_batch(const struct resp_session *resp, struct resp_batch *out_batch);
 /* Serves the command in resp->args, and replaces the batch if the command ends it. False when the
  * command has to wait. */
 bool dispatch_command(struct resp_session *resp, struct resp_batch *batch);

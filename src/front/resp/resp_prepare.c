@@ -211,3 +211,12 @@ bool resp_session_prepare_in(struct call *call, struct call_scope *scope)
     }
     return call->command->id != CMD_WATCH || prepare_watch(call);
 }
+
+bool call_fits_any_key(const struct call *call, const struct call_scope *scope)
+{
+    const struct command *command = call->command;
+    return call->resp->arg_count == 2 && command->arity == 2 && command->keys.first == 1 &&
+           (command->flags & (COMMAND_READONLY | COMMAND_RANDOM)) == COMMAND_READONLY &&
+           scope->value_size_max >= KEY_SIZE_MAX && !scope->may_redirect &&
+           !call->resp->session->front->checks_access;
+}

@@ -183,7 +183,8 @@ static bool has_room(const struct resp_session *resp, size_t output_limit)
 
 Q_FLATTEN Q_NOINLINE static void serve_input(struct resp_session *resp)
 {
-    struct resp_batch batch = dispatch_new_batch(resp);
+    struct resp_batch batch;
+    dispatch_begin_batch(resp, &batch);
     while (resp->blocking.slot == NULL && has_room(resp, batch.output_limit)) {
         if (!resp->is_held && !next_command(resp)) {
             return;
@@ -220,13 +221,13 @@ void resp_session_input_moved(struct resp_session *resp, const uint8_t *from, co
     }
 }
 
-bool resp_session_is_full(const struct resp_session *resp)
+bool resp_session_is_full(const struct resp_session *resp, size_t output_limit)
 {
     if (resp->blocking.slot != NULL) {
         return buf_size(&resp->session->input) >= BLOCKED_INPUT_MAX;
     }
-    return resp->is_held || !has_room(resp, session_output_limit(resp->session)) ||
-           subscriptions_are_paused(resp) || resp->yielded_count > 0;
+    return resp->is_held || !has_room(resp, output_limit) || subscriptions_are_paused(resp) ||
+           resp->yielded_count > 0;
 }
 
 bool resp_session_wants_close(const struct resp_session *resp)

@@ -148,7 +148,7 @@ size_t resp_session_memory(const struct resp_session *resp);
 void resp_session_process(struct resp_session *resp);
 /* The input buffer was moved: a held command's arguments move with it. */
 void resp_session_input_moved(struct resp_session *resp, const uint8_t *from, const uint8_t *to);
-bool resp_session_is_full(const struct resp_session *resp);
+bool resp_session_is_full(const struct resp_session *resp, size_t output_limit);
 bool resp_session_wants_close(const struct resp_session *resp);
 /* As new, for RESET; commands in flight stay. */
 void resp_session_reset(struct resp_session *resp);
@@ -168,6 +168,9 @@ struct call_scope {
 bool resp_session_prepare(struct call *call);
 /* The same for one of several commands that share `scope`. */
 bool resp_session_prepare_in(struct call *call, struct call_scope *scope);
+/* Whether a prepared call is a read whose checks and request hold for any other key of at most
+ * KEY_SIZE_MAX bytes. */
+bool call_fits_any_key(const struct call *call, const struct call_scope *scope);
 /* A number that is another one for each command, and hard to guess; nothing depends on it. */
 uint64_t resp_session_random(const struct resp_session *resp);
 /* What this connection wants where a command does not say; 0 = nothing. */

@@ -193,6 +193,17 @@ TEST(no_way_leads_to_the_keys_of_others)
     end();
 }
 
+TEST(each_key_of_a_repeated_read_needs_its_right)
+{
+    begin(SESSION_RESP);
+    EXPECT(says("AUTH app pw", "+OK"));
+    bench_send(bench, "GET a:1\r\nGET b\r\n");
+    REQUIRE(bench->node.submitted == 1);
+    fake_answer_text(&bench->node, 0, "v");
+    EXPECT(says("PING", "v\r\n-NOPERM"));
+    end();
+}
+
 TEST(what_was_queued_is_not_done_after_its_right_has_gone)
 {
     begin(SESSION_RESP);
@@ -493,6 +504,7 @@ TEST_MAIN(CASE(an_existing_admin_keeps_its_password_unless_nobody_could_change_u
           CASE(a_first_administrator_that_was_half_stored_is_completed_and_then_left_alone),
           CASE(no_command_but_four_is_served_without_login_or_permission),
           CASE(no_way_leads_to_the_keys_of_others),
+          CASE(each_key_of_a_repeated_read_needs_its_right),
           CASE(what_was_queued_is_not_done_after_its_right_has_gone),
           CASE(a_login_lasts_as_long_as_its_password),
           CASE(a_wrong_guess_costs_a_hash_though_its_client_hangs_up),

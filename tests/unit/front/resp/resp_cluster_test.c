@@ -418,6 +418,17 @@ TEST(another_connection_of_the_same_client_is_a_plain_one)
     bench_free(bench);
 }
 
+TEST(each_key_of_a_repeated_read_may_be_moved)
+{
+    struct bench *bench = cluster_bench();
+    bench->front.listeners[0].moved = MOVED_ALWAYS;
+    bench_send(bench, "get foo\r\nget bar\r\n");
+    REQUIRE(bench->node.submitted == 1);
+    fake_answer_text(&bench->node, 0, "v");
+    EXPECT(bench_got(bench, "$1\r\nv\r\n" MOVED_BAR));
+    bench_free(bench);
+}
+
 TEST(the_listener_s_rule_comes_first)
 {
     struct bench *bench = cluster_bench();
@@ -581,6 +592,7 @@ TEST_MAIN(CASE(a_node_id_is_forty_digits_that_begin_with_its_number),
           CASE(a_plain_client_is_never_answered_moved),
           CASE(a_client_that_sent_a_cluster_command_is_moved_until_it_resets),
           CASE(another_connection_of_the_same_client_is_a_plain_one),
+          CASE(each_key_of_a_repeated_read_may_be_moved),
           CASE(the_listener_s_rule_comes_first),
           CASE(moved_names_the_address_of_the_client_s_own_listener),
           CASE(without_a_leader_or_its_address_the_request_waits_here),

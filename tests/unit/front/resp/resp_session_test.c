@@ -86,7 +86,6 @@ TEST(in_one_shard_reads_and_writes_of_keys_are_in_flight_together)
     bench_free(bench);
 }
 
-/* The held command's arguments lie in the input buffer, which may move when more is read. */
 TEST(a_command_that_changes_the_connection_ends_the_batch)
 {
     struct bench *bench = bench_new(SESSION_RESP);
@@ -102,6 +101,45 @@ TEST(a_command_that_changes_the_connection_ends_the_batch)
     bench_free(bench);
 }
 
+TEST(a_repeated_read_has_its_own_key_and_none_of_the_options_before_it)
+{
+    struct bench *bench = bench_new(SESSION_RESP);
+    bench_send(bench, "q.with level local get a\r\nget b\r\nGET cc\r\nttl d\r\n");
+    REQUIRE(bench->node.submitted == 4);
+    EXPECT(bench->node.requests[0].copy.level == LEVEL_LOCAL);
+    EXPECT(bench->node.requests[1].copy.level == LEVEL_DEFAULT && arg_is(bench, 1, 0, "b"));
+    EXPECT(op_of(bench, 2) == OP_GET && arg_is(bench, 2, 0, "cc"));
+    EXPECT(op_of(bench, 3) != OP_GET && arg_is(bench, 3, 0, "d"));
+    bench_free(bench);
+}
+
+TEST(a_repeated_read_is_checked_for_its_arity_and_the_size_of_its_key)
+{
+    struct bench *bench = bench_new(SESSION_RESP);
+    static char input[2 * KEY_SIZE_MAX + 64];
+    (void)snprintf(input, sizeof input, "get a\r\nget %0*d\r\nget %0*d\r\nget b\r\nget\r\n",
+                   (int)KEY_SIZE_MAX, 0, (int)KEY_SIZE_MAX + 1, 0);
+    bench_send(bench, input);
+    REQUIRE(bench->node.submitted == 3);
+    for (size_t i = 0; i < 3; i++) {
+        fake_answer_text(&bench->node, i, "v");
+    }
+    EXPECT(bench_got(bench, "$1\r\nv\r\n$1\r\nv\r\n-TOOBIG a key may have at most 16384 bytes\r\n"
+                            "$1\r\nv\r\n-ERR wrong number of arguments for 'get' command\r\n"));
+    bench_free(bench);
+}
+
+TEST(client_reply_skip_silences_only_the_first_of_repeated_reads)
+{
+    struct bench *bench = bench_new(SESSION_RESP);
+    bench_send(bench, "client reply skip\r\nget a\r\nget b\r\n");
+    fake_answer_text(&bench->node, 0, "A");
+    fake_answer_text(&bench->node, 1, "B");
+    EXPECT(bench_got(bench, "$1\r\nB\r\n"));
+    bench_free(bench);
+}
+
+/* The held command's arguments lie in the input buffer, which may move when more is read. */
 TEST(a_held_command_survives_the_growth_of_the_input_buffer)
 {
     struct bench *bench = bench_new(SESSION_RESP);
@@ -407,6 +445,9 @@ TEST_MAIN(CASE(a_command_goes_to_the_node_and_its_reply_comes_back),
           CASE(a_read_waits_for_the_writes_before_it_and_a_write_for_the_reads),
           CASE(in_one_shard_reads_and_writes_of_keys_are_in_flight_together),
           CASE(a_command_that_changes_the_connection_ends_the_batch),
+          CASE(a_repeated_read_has_its_own_key_and_none_of_the_options_before_it),
+          CASE(a_repeated_read_is_checked_for_its_arity_and_the_size_of_its_key),
+          CASE(client_reply_skip_silences_only_the_first_of_repeated_reads),
           CASE(a_held_command_survives_the_growth_of_the_input_buffer),
           CASE(an_error_reply_lets_the_next_run_go_on),
           CASE(a_pipeline_may_fill_its_limit_and_the_next_command_waits),
