@@ -15,6 +15,7 @@
 
 #define RING_FIRST         16 /* Most groups of a node have little to do; a power of two. */
 #define EFFECTS_MAX        64
+#define STACK_ENTRIES_MAX  32
 #define RING_ROOM_SPARE    8  /* Entries raft may add by itself: its no-op. */
 #define COLLECT_MS_MAX     20 /* Of one turn; far below an election timeout. */
 #define STALL_POLL_MS      2
@@ -252,13 +253,26 @@ static bool is_applying_backlog(const struct replica *replica)
            raft->applied_index < raft->commit_index && !replica->fence.is_up;
 }
 
-void replica_receive(struct replica *replica, node_id from, struct bytes body)
+/* Room for the entries of one message. */
+struct entry_room {
+    struct raft_entry *entries;
+    struct payload **blocks;
+    size_t capacity;
+};
+
+/* Returns false, having done nothing, if the message needs more room. */
+static bool receive_in(struct replica *replica,
+                       node_id from,
+                       struct bytes body,
+                       struct entry_room room)
 {
     const struct groups *groups = replica->groups;
-    const size_t count = raft_message_entry_count(body);
-    struct raft_entry *entries = heap_alloc_raw((count + 1) * sizeof *entries);
+    struct raft_entry *entries = room.entries;
     struct raft_message message;
-    const int err = raft_message_decode(body, &message, entries, count);
+    const int err = raft_message_decode(body, &message, entries, room.capacity);
+    if (err == Q_ETOOBIG) {
+        return false;
+    }
     const bool wanted = err == Q_OK && message.from == from && message.to == groups->ctx->self;
     if (wanted) {
         resume_driver_note(replica, from, &message);
@@ -266,17 +280,14 @@ void replica_receive(struct replica *replica, node_id from, struct bytes body)
     if (wanted && message.entry_count > 0 &&
         (log_is_behind(groups->ctx) || is_applying_backlog(replica) ||
          disk_space_declines(groups, replica->group))) {
-        heap_free(entries);
-        return;
+        return true;
     }
     if (!wanted || !replica->resume.is_done ||
         (snapshot_is_deaf(replica) && !is_welcome_while_installing(message.kind))) {
         Q_MARK_IF(REPLICA_INSTALLING_DEAF, wanted && replica->resume.is_done);
-        heap_free(entries);
-        return;
+        return true;
     }
-    struct payload **blocks = heap_alloc_raw((count + 1) * sizeof(struct payload *));
-    copy_entries(entries, message.entry_count, blocks);
+    copy_entries(entries, message.entry_count, room.blocks);
     if (snapshot_is_deaf(replica)) {
         message.commit = 0;
     }
@@ -287,10 +298,25 @@ void replica_receive(struct replica *replica, node_id from, struct bytes body)
         linger_note_reply(replica, from);
         groups->events.replica_acknowledged(groups->events.owner, replica);
     }
-    keep_payloads(replica, message.prev_index + 1, entries, message.entry_count, blocks);
-    heap_free(blocks);
+    keep_payloads(replica, message.prev_index + 1, entries, message.entry_count, room.blocks);
     note_freshness(replica, &message);
-    heap_free(entries);
+    return true;
+}
+
+void replica_receive(struct replica *replica, node_id from, struct bytes body)
+{
+    struct raft_entry entries[STACK_ENTRIES_MAX];
+    struct payload *blocks[STACK_ENTRIES_MAX];
+    if (receive_in(replica, from, body, (struct entry_room){entries, blocks, STACK_ENTRIES_MAX})) {
+        return;
+    }
+    const size_t count = raft_message_entry_count(body);
+    const struct entry_room room = {heap_alloc_raw(count * sizeof(struct raft_entry)),
+                                    heap_alloc_raw(count * sizeof(struct payload *)), count};
+    const bool fits = receive_in(replica, from, body, room);
+    Q_CHECK(fits);
+    heap_free(room.blocks);
+    heap_free(room.entries);
 }
 
 /* ---- effects ---- */
