@@ -143,10 +143,12 @@ static bool key_is_reachable(void *context, struct bytes key)
                     "keys that it declares");
         return false;
     }
-    const uint16_t slot = slot_of_key(key);
-    calls->evaluation->is_cross_slot |= calls->has_slot && slot != calls->slot;
-    calls->has_slot = true;
-    calls->slot = slot;
+    if (!calls->evaluation->is_cross_slot) {
+        const uint16_t slot = slot_of_key(key);
+        calls->evaluation->is_cross_slot = calls->has_slot && slot != calls->slot;
+        calls->has_slot = true;
+        calls->slot = slot;
+    }
     return true;
 }
 

@@ -24,6 +24,8 @@
 /* The collector's phase in which it sweeps the string table, and the chains of one default step. */
 #define PHASE_SWEEP_STRINGS 2
 #define STEP_CHAINS         200
+/* The new strings of a typical run. */
+#define RUN_STRINGS 128
 
 _Static_assert(LUA_VERSION_NUM == 501, "the layouts are those of Lua 5.1");
 
@@ -146,6 +148,14 @@ __attribute__((used)) void collector_prefetch_and_step(lua_State *lua)
                         left < STEP_CHAINS ? left : STEP_CHAINS);
     }
     collector_step(lua);
+}
+
+void interning_make_room(lua_State *lua)
+{
+    const struct lua_globals *globals = globals_of(lua);
+    if (globals->string_count + RUN_STRINGS > (uint32_t)globals->chain_count) {
+        resize_string_table(lua, 2 * globals->chain_count);
+    }
 }
 
 bool interning_fits(lua_State *lua)

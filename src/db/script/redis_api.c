@@ -1,6 +1,7 @@
 /* The `redis` table of scripts, with the functions and error texts of Redis 7.0. */
 #include "db/script/sandbox_private.h"
 
+#include <math.h>
 #include <stdio.h>
 
 #define CALL_STEPS 64
@@ -36,8 +37,8 @@ _Noreturn void redis_api_raise(lua_State *lua, const char *text)
  * conversion keeps only 14. */
 static void push_number_text(lua_State *lua, double number)
 {
-    const bool is_whole =
-        number != 0 && number > -0x1p53 && number < 0x1p53 && (double)(int64_t)number == number;
+    const bool is_whole = (number != 0 || !signbit(number)) && number > -0x1p53 &&
+                          number < 0x1p53 && (double)(int64_t)number == number;
     char text[32];
     const size_t size = is_whole ? bytes_from_int64((int64_t)number, (uint8_t *)text)
                                  : (size_t)snprintf(text, sizeof text, "%.17g", number);

@@ -1,4 +1,5 @@
 #include "base/check.h"
+#include "base/inline.h"
 #include "base/os/heap.h"
 #include "db/script/sandbox_private.h"
 
@@ -38,7 +39,7 @@ _Noreturn void sandbox_stop_with(struct sandbox *sandbox, struct bytes reply)
     sandbox_stop(sandbox, STOP_REPLIED);
 }
 
-static void pass_limit(struct sandbox *sandbox, enum stop why)
+Q_NOINLINE static void pass_limit(struct sandbox *sandbox, enum stop why)
 {
     if (!sandbox->defers_stop) {
         sandbox_stop(sandbox, why);
@@ -71,7 +72,7 @@ static void count_time(struct sandbox *sandbox)
     sandbox->checked_ms = now_ms;
 }
 
-static void check_time(struct sandbox *sandbox)
+Q_NOINLINE static void check_time(struct sandbox *sandbox)
 {
     const struct script_usage *usage = sandbox->run->usage;
     count_time(sandbox);
@@ -123,7 +124,7 @@ static void on_instructions(lua_State *lua, lua_Debug *event)
     set_hook(sandbox, lua);
 }
 
-static void *allocate(void *context, void *memory, size_t old_size, size_t size)
+Q_FLATTEN static void *allocate(void *context, void *memory, size_t old_size, size_t size)
 {
     struct sandbox *sandbox = context;
     if (sandbox->run != NULL && size > old_size) {
@@ -307,6 +308,7 @@ static void save_image(struct sandbox *sandbox)
     }
     /* Otherwise each run would go on with a cycle that loading has begun. */
     (void)lua_gc(sandbox->lua, LUA_GCCOLLECT, 0);
+    interning_make_room(sandbox->lua);
     const struct bytes image = arena_image(&sandbox->arena);
     if (image.size > 0) {
         script_cache_put(&sandbox->compiled, &sandbox->run->sha, image);

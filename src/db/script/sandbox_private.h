@@ -78,6 +78,8 @@ static inline struct bytes check_bytes(lua_State *lua, int index)
 
 /* interning.c: whether the linked Lua has the layout that its replacement of the hash relies on. */
 bool interning_fits(lua_State *lua);
+/* Grows a nearly full string table, which each run from an image would otherwise do again. */
+void interning_make_room(lua_State *lua);
 
 /* library.c: builds the globals. A lua_CFunction. */
 int library_open(lua_State *lua);
