@@ -65,8 +65,10 @@ static int execute_log_job(void *context)
 {
     struct server *server = context;
     struct wal *wal = node_wal(server->node->ctx);
-    const int result = wal_job_write(wal);
-    return result == Q_OK ? wal_job_sync(wal) : result;
+    int result = wal_job_write(wal);
+    result = result == Q_OK ? wal_job_sync(wal) : result;
+    server->is_log_unlinked = data_directory_is_unlinked(&server->directory);
+    return result;
 }
 
 void server_check_directory(const struct server *server)
@@ -86,7 +88,7 @@ static void log_job_done(void *context, int result)
 {
     struct server *server = context;
     /* Writes to deleted files succeed, and must not be acknowledged. */
-    if (result != Q_OK || data_directory_is_unlinked(&server->directory)) {
+    if (result != Q_OK || server->is_log_unlinked) {
         server_check_directory(server);
     }
     histogram_add(&server->metrics.log_writes, log_thread_took_us(server->log_thread));

@@ -94,6 +94,7 @@ struct server {
     uint64_t stay_until_ms; /* Not before, while draining. */
     bool was_leader;        /* When told to stop. */
     struct server_hooks hooks;
+    bool is_log_unlinked; /* A result of the log thread's last job. */
     bool has_directory;
     bool has_handles; /* Signals and timer are open. */
 };
