@@ -43,7 +43,20 @@ if(QUORATE_LTO AND CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_BUILD_TYPE STREQ
     front/resp/resp_scripts.c front/resp/resp_session.c front/resp/resp_slots.c
     front/commands.c front/resp/resp_redirect.c front/resp/resp_select.c
     front/resp/resp_slow.c front/resp/resp_subscribe.c front/resp/resp_transfer.c
-    front/resp/resp_wait.c front/resp/swap_gate.c)
+    front/resp/resp_wait.c front/resp/swap_gate.c
+    # A turn of the loop, and the messages of Raft.
+    core/raft/collect.c core/raft/configuration.c core/raft/membership.c core/raft/message.c
+    core/raft/progress.c core/raft/transfer.c wire/frame.c
+    node/dispatch.c node/turn.c node/links/peer_message.c node/links/send.c
+    node/control/membership/epoch_fence.c node/control/membership/policy.c
+    node/raft/gathering.c node/raft/linger.c node/raft/raft_batch.c node/raft/schedule.c
+    net/connection.c net/loop.c net/peer_link.c net/read_ahead.c
+    # Leaderless rounds.
+    core/leaderless/past_round.c core/leaderless/record.c core/leaderless/vector.c
+    node/leaderless/rounds/round_past.c node/leaderless/rounds/rounds.c
+    # Scripts.
+    db/script/arena.c db/script/calls.c db/script/convert.c db/script/redis_api.c
+    db/script/sandbox.c db/collection/collection.c db/collection/page*.c db/collection/tree_read.c)
   list(TRANSFORM patterns PREPEND ${CMAKE_SOURCE_DIR}/src/)
   file(GLOB sources CONFIGURE_DEPENDS ${patterns})
   set(is_static_library "$<STREQUAL:$<TARGET_PROPERTY:TYPE>,STATIC_LIBRARY>")

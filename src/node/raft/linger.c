@@ -1,5 +1,6 @@
 #include "node/raft/linger.h"
 
+#include "base/inline.h"
 #include "core/raft/shortcuts.h"
 #include "node/context/context.h"
 #include "node/links/peers.h"
@@ -115,7 +116,7 @@ static void note_append(struct replica *replica, const struct raft_progress *pro
     }
 }
 
-void linger_note(struct replica *replica)
+Q_FLATTEN void linger_note(struct replica *replica)
 {
     struct linger *linger = &replica->groups->linger;
     const struct raft *raft = &replica->raft;
