@@ -143,7 +143,7 @@ def measure_leaderless(rows, options):
     with CountedNodes(3, PATIENT) as nodes:
         nodes.start_all()
         code, _, err = run([QUORATE, "keyspace", "create", "carts", "--engine", "leaderless",
-                            "--number", 1, "--shards", 1, "--rf", 3, "--http",
+                            "--number", 1, "--shards", 1, "--rf", 3, "--level", "quorum", "--http",
                             f"127.0.0.1:{nodes.http(1)}"], limit_s=LIMIT_S)
         equal(code, 0, err)
         roles = {"coordinator": nodes.processes[1], "replica": nodes.processes[2]}
