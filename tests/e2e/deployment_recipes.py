@@ -7,6 +7,7 @@ import re
 from harness import ROOT, Process, contains, equal, expect, new_directory, run, wait_until
 from hosts import do
 
+RECIPE_PACKAGES = ("haproxy", "nginx", "python3-redis")
 NAME = "quorate.example"
 SETTLE_S = 60
 # The step of the load balancer guide, installed as the deployment guide renews certificates.

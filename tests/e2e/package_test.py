@@ -15,6 +15,7 @@ import pathlib
 import signal
 
 from deployment_guide import HOSTS, follow_guide
+from deployment_recipes import RECIPE_PACKAGES
 from harness import (ROOT, Skip, case, contains, equal, expect, main, need, new_directory, run,
                      wait_until)
 from hosts import Host, Network, Root, debian_mirror, do
@@ -51,7 +52,7 @@ def base_system():
         files.append(f"/tmp/{name}.deb")
         (base / "tmp" / f"{name}.deb").write_bytes(packages()[name].read_bytes())
     do("chroot", base, "apt-get", "install", "--yes", "--download-only", *files, "curl",
-       "redis-tools", "gcc", "libc6-dev", "pkgconf", limit_s=BUILD_LIMIT_S)
+       "redis-tools", "gcc", "libc6-dev", "pkgconf", *RECIPE_PACKAGES, limit_s=BUILD_LIMIT_S)
     do("chroot", base, "rm", *files)
     return base
 
@@ -165,6 +166,9 @@ def life_cycle():
 @case("the deployment guide works word for word from the package, and loses no acknowledged write")
 def guide():
     with Network(HOSTS, base_system(), SystemdHost) as network:
+        # The recipes start the proxies themselves.
+        network.workstation.write("/usr/sbin/policy-rc.d", "#!/bin/sh\nexit 101\n", 0o755)
+        install(network.workstation, *RECIPE_PACKAGES)
         follow_guide(network, packages()["quorate"])
 
 
