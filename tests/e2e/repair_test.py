@@ -33,9 +33,12 @@ class Cluster(Serve):
         equal(code, 0, f"{words}: {out} {err}")
         return out
 
-    def replace(self, number, place, *flags):
+    def await_invite(self, place):
         command = self.command(place, cluster=None) + ["--await-invite"]
         self.processes[place] = Process(command, self.directory, f"node{place}")
+
+    def replace(self, number, place, *flags):
+        self.await_invite(place)
         return self.quorate("member", "replace", str(number), self.address(place), *flags)
 
     def document(self):
@@ -118,6 +121,21 @@ def cancel():
             contains(cluster.quorate("member", "drain", "3", "--undo"), "is normal again")
             cluster.quorate("member", "remove", "4", "--wait-s", "40")
             cluster.wait_for_members([1, 2, 3])
+
+
+@case("adding the address of a member that has lost its disk fails, and names the repair")
+def add_instead_of_replace():
+    with Cluster("--shards", "1") as cluster:
+        cluster.processes[3].kill()
+        shutil.rmtree(cluster.data_directory(3))
+        cluster.await_invite(3)
+        wait_until(lambda: not cluster.document()["nodes"][2]["alive"], 30, "node 3 is missed")
+        code, out, err = run([QUORATE, "member", "add", cluster.address(3),
+                              "--http", f"127.0.0.1:{cluster.http(2)}"])
+        equal((code, out), (1, ""), err)
+        contains(err, f"quorate member replace 3 {cluster.address(3)}")
+        cluster.quorate("member", "replace", "3", cluster.address(3))
+        cluster.wait_for_members([1, 2, 4])
 
 
 main()

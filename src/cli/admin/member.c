@@ -261,6 +261,27 @@ static bool wait_for(const struct member_request *request, int64_t number, enum 
     }
 }
 
+/* The cluster accepts a repeated `add` by the address alone, also where an empty node waits in the
+ * place of member `number`. False, with a message, if that member does not answer. */
+static bool check_member_answers(const struct member_request *request, int64_t number)
+{
+    const uint64_t until_ms = clock_monotonic_ms() + FIRST_CONTACT_MS;
+    do {
+        json_t *cluster = cluster_fetch(&request->client, NULL);
+        const bool is_alive = cluster_truth(cluster_node(cluster, number), "alive");
+        json_decref(cluster);
+        if (is_alive) {
+            return true;
+        }
+        (void)poll(NULL, 0, request->poll_ms);
+    } while (clock_monotonic_ms() < until_ms);
+    cluster_complain(&request->client,
+                     "nothing was added: node %lld has that address, and does not answer. If its "
+                     "data directory is lost, run quorate member replace %lld %s",
+                     (long long)number, (long long)number, request->address);
+    return false;
+}
+
 /* --- Changes ---------------------------------------------------------------------------------- */
 
 /* What is done once the quorum is known to allow it. */
@@ -295,9 +316,10 @@ static void print_result(const struct member_request *request,
     }
 }
 
-/* Asks for the change, prints, and waits. */
+/* Asks for the change, prints, and waits. `before` is the cluster until then, or NULL. */
 static enum cli_exit carry_out(const struct member_request *request,
                                const struct step *step,
+                               const json_t *before,
                                const struct quorum *quorum)
 {
     char path[PATH_SIZE];
@@ -318,6 +340,10 @@ static enum cli_exit carry_out(const struct member_request *request,
         cluster_change(&request->client, "POST", path, body, &id, &version);
     if (result != CLI_OK) {
         return result;
+    }
+    if (step->change == QUORUM_JOINS && cluster_node(before, (int64_t)id) != NULL &&
+        !check_member_answers(request, (int64_t)id)) {
+        return CLI_ERROR;
     }
     print_result(request, step, quorum, (int64_t)id, version);
     /* Of a replacement, the old node's end is the end. */
@@ -384,7 +410,7 @@ static enum cli_exit change_members(const struct member_request *request, const 
     if ((!names_node || check_node(request, cluster, step->wait == WAIT_GONE)) &&
         (step->change != QUORUM_REPLACED || check_no_other_replacement(request, cluster)) &&
         (is_repeat || check_quorum(request, cluster, step->change, &quorum))) {
-        result = carry_out(request, step, &quorum);
+        result = carry_out(request, step, cluster, &quorum);
     }
     quorum_deinit(&quorum);
     json_decref(cluster);
@@ -418,5 +444,5 @@ enum cli_exit member_drain(const struct member_request *request)
     /* Nothing leaves: there is no quorum to be lost by it. */
     const struct step resume = {"resume", "is normal again", QUORUM_LEAVES, WAIT_NOTHING};
     const struct quorum none = {0};
-    return carry_out(request, &resume, &none);
+    return carry_out(request, &resume, NULL, &none);
 }
