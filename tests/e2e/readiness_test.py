@@ -109,6 +109,8 @@ def doctor():
                         if entry["node"] == node and entry["check"] == "answers"]
             equal(finding["result"], "wrong", finding["text"])
             contains(finding["text"], "data directory was lost")
+        wait_until(lambda: quorate(cluster, 1, "doctor")[1].endswith("as a new member\n"), 20,
+                   "the whole verdict, which ends with what becomes of an empty node")
 
 
 def create(cluster, name, *options):

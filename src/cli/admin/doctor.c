@@ -18,6 +18,8 @@
 #include <string.h>
 
 #define FINDING_SIZE 400
+/* A node's verdict can end with up to 1 KiB on what it waits for. */
+#define VERDICT_SIZE 2048
 /* Slower than any disk or flash that is well: a write waits for it, on two nodes. */
 #define SLOW_DISK_S 0.05
 /* Beyond, leaderless keyspaces refuse a node's times (core/leaderless/origin_clock). */
@@ -760,8 +762,8 @@ enum cli_exit doctor_run(const struct cluster_client *client)
     }
     doctor_expiry_check(client, status, doctor.held, found_hold, &doctor);
     json_decref(doctor.held);
-    char verdict[FINDING_SIZE + 100];
-    (void)snprintf(verdict, sizeof verdict, "%s: %.300s",
+    char verdict[VERDICT_SIZE];
+    (void)snprintf(verdict, sizeof verdict, "%s: %s",
                    doctor.wrong > 0     ? "Something is wrong"
                    : doctor.at_risk > 0 ? "Data is at risk"
                                         : "Nothing is wrong",

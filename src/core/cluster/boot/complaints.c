@@ -118,9 +118,7 @@ void boot_complain_disk_lost(struct boot *boot,
     text_hex(&text, hello->map.cluster_id);
     TEXT(&text, " knows ");
     text_address(&text, &boot->config.self);
-    TEXT(&text,
-         " by another data directory, and its old identity cannot be resumed by an empty one: "
-         "start it on its old data directory, or all nodes on empty ones for a new cluster");
+    TEXT(&text, " by another data directory; with an empty one it can only rejoin as a new member");
     complain(boot, now_ms, &text, effects);
 }
 
@@ -191,9 +189,8 @@ void boot_complain_stranger(struct boot *boot,
         text_address(&text, &boot->config.self);
         TEXT(&text, ") and cluster ");
         text_hex(&text, boot->map.cluster_id);
-        TEXT(&text,
-             " know it by another one: its disk was lost or replaced and its old identity cannot "
-             "be resumed; start it on its old data directory");
+        TEXT(&text, " know it by another one: its disk was lost or replaced, and without it the "
+                    "node can only rejoin as a new member");
     }
     complain(boot, now_ms, &text, effects);
 }
