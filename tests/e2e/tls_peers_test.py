@@ -206,7 +206,9 @@ def rolling_move():
 
 @case("a leader whose loop is held up stays leader over TLS", long_only=True)
 def keepalives():
-    options = [*ours.flags(), "--shards", 1, "--script-time-ms", 2500, "--quiet-after-ms", 0]
+    # A handover to the preferred leader would raise the term too.
+    options = [*ours.flags(), "--shards", 1, "--script-time-ms", 2500, "--quiet-after-ms", 0,
+               "--prefer-leader-ms", 0]
     with TlsServe(3, context(ours.ca), options) as cluster:
         cluster.start_all()
         before = cluster.status(1)
