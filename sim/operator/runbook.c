@@ -4,6 +4,7 @@
  * removes the members whose disks are lost, and adds nodes if there are too few. It runs `recover`
  * only if a group has really lost the majority of its disks. The cluster must become whole.
  */
+#include "base/err.h"
 #include "compat/common/node/map_rebuild.h"
 #include "node/control/membership/epoch_fence.h"
 #include "sim/operator/session.h"
@@ -153,7 +154,11 @@ static void replace_or_remove(struct session *session, const struct cluster_node
     struct fleet *fleet = &session->fleet;
     const node_id own_place = fleet_address_of(fleet, lost);
     const node_id free_place = fleet_free_place(fleet);
-    if (prng_chance(&fleet->prng, 1, 3)) {
+    /* A node that is still joining may not be replaceable; the error then says to remove it. */
+    const bool was_refused = lost->state == CLUSTER_NODE_JOINING &&
+                             session->invitation.replaces == lost->id &&
+                             session->invitation.result == Q_EINVAL;
+    if (prng_chance(&fleet->prng, 1, 3) || was_refused) {
         (void)command_set_state(session, lost->id, CLUSTER_NODE_REMOVING);
     } else if (fleet->machines[own_place].storage.disk == NULL &&
                (free_place == NODE_NONE || prng_chance(&fleet->prng, 1, 3))) {

@@ -137,7 +137,8 @@ static void begin(struct planner *planner)
         const struct cluster_shard *shard = &map->shards[i];
         planner->is_settled[i] = !cluster_shard_is_moving(shard);
         /* A move that waits for a silent node must not hold up the others. */
-        if (!planner->is_settled[i] && !planner_is_stalled(planner, shard)) {
+        if (!planner->is_settled[i] && !planner_is_stalled(planner, shard) &&
+            !planner_cannot_reach(planner, shard)) {
             count_moves(planner, &shard->replicas, &shard->target);
         }
     }

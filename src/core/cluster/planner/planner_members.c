@@ -105,6 +105,6 @@ bool planner_has_dead_leaver(const struct planner *planner, const struct cluster
 
 bool planner_cannot_reach(const struct planner *planner, const struct cluster_shard *shard)
 {
-    return shard->abandoned.count > 0 && !cluster_shard_is_leaderless(planner->map, shard) &&
+    return cluster_shard_is_moving(shard) && !cluster_shard_is_leaderless(planner->map, shard) &&
            planner_has_dead_leaver(planner, &shard->target);
 }

@@ -42,6 +42,10 @@ TEST(seeds_that_once_failed_keep_the_invariants)
         9622343,
         /* After `recover`, a retired replica's promise kept its node from leading. */
         9624455,
+        /* A target kept a lost node that the group had dropped for an earlier, smaller one. */
+        9712476,
+        /* The operator went on replacing a joining node, though the error said to remove it. */
+        9713620,
     };
     uint64_t commands = 0;
     for (size_t i = 0; i < sizeof seeds / sizeof seeds[0]; i++) {

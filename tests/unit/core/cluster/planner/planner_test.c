@@ -406,6 +406,19 @@ TEST(a_group_does_not_wait_to_get_back_to_a_dead_node_that_it_may_have_dropped)
     EXPECT(cluster_members_have(&map.shards[0].target, last));
 }
 
+/* A shrink that is given up leaves no abandoned node behind. */
+TEST(a_group_does_not_wait_for_a_dead_leaver_that_an_earlier_shrink_may_have_dropped)
+{
+    begin(5, 0, 1, 5);
+    set_replication(4);
+    REQUIRE(propose() == 1 && map.shards[0].abandoned.count == 0);
+    const node_id dead = map.shards[0].target.nodes[0];
+    view.silent_ms[dead - 1] = view.dead_after_ms;
+    set_state(replace(dead), CLUSTER_NODE_NORMAL);
+    (void)propose();
+    EXPECT(map.shards[0].target.count == 4 && !cluster_members_have(&map.shards[0].target, dead));
+}
+
 /* The group may have the abandoned node as a voter, and so a majority that the map does not show.
  */
 TEST(a_group_that_returns_to_a_dead_leaver_replaces_it_first_even_without_a_known_majority)
@@ -763,6 +776,7 @@ TEST_MAIN(
     CASE(a_group_that_shrinks_drops_its_silent_members),
     CASE(a_shrink_whose_only_voter_dies_gets_another_target),
     CASE(a_group_does_not_wait_to_get_back_to_a_dead_node_that_it_may_have_dropped),
+    CASE(a_group_does_not_wait_for_a_dead_leaver_that_an_earlier_shrink_may_have_dropped),
     CASE(a_group_that_returns_to_a_dead_leaver_replaces_it_first_even_without_a_known_majority),
     CASE(a_dead_node_gets_nothing_new_and_loses_nothing_until_it_is_given_up),
     CASE(a_target_whose_new_node_dies_is_given_up),
