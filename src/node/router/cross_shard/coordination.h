@@ -52,6 +52,8 @@ struct coordination {
     uint32_t was_ahead;  /* ... and by the one before. */
     uint32_t idle_count; /* Rounds in which that has not changed. */
     uint32_t run_ms;
+    uint32_t renewed_round; /* The last round that asked all shards. */
+    uint64_t renewed_ms;    /* When that round began. */
     bool takes_locks;
     bool may_hold_locks;
     bool has_paused; /* A pause that was lost cannot begin again. */

@@ -115,6 +115,10 @@ static void ask_for_rows(struct coordination *transaction, bool asks_all)
     }
     transaction->head.round++;
     transaction->ahead = 0;
+    if (asks_all) {
+        transaction->renewed_round = transaction->head.round;
+        transaction->renewed_ms = now_ms_of(transaction);
+    }
     for (size_t i = 0; i < workspace->shard_count; i++) {
         struct workspace_shard *shard = workspace->shards[i];
         if (probes ? shard->group == transaction->unreached
@@ -286,6 +290,17 @@ static void hold_pause(struct coordination *transaction)
     coordination_answer(transaction, TRANSACTION_DONE, buf_bytes(reply));
 }
 
+/* Only a LOCK shows a shard that the coordinator is alive. Two renewals never follow each other, so
+ * a transaction makes progress however slow its rounds are. */
+static bool needs_renewal(const struct coordination *transaction)
+{
+    const bool has_just_renewed = transaction->phase == PHASE_LOCKING &&
+                                  transaction->head.round == transaction->renewed_round;
+    return transaction->takes_locks && !is_pause(transaction) && !has_just_renewed &&
+           now_ms_of(transaction) - transaction->renewed_ms >=
+               transaction->coordinator->host->patience_ms / 2;
+}
+
 static void go_on(struct coordination *transaction)
 {
     const struct workspace *workspace = &transaction->workspace;
@@ -299,6 +314,8 @@ static void go_on(struct coordination *transaction)
     } else if (transaction->phase == PHASE_PAUSING) {
         transaction->has_paused = true;
         decide(transaction); /* It commits only if no shard has let go of its lock. */
+    } else if (needs_renewal(transaction)) {
+        ask_for_rows(transaction, true);
     } else if (!is_loaded) {
         ask_for_rows(transaction, false);
     } else {

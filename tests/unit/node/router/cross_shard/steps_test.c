@@ -1,0 +1,85 @@
+/* Transactions that take long or have to wait, and the commands that meet their locks. */
+#include "db/script/evaluate.h"
+#include "harness/root_world.h"
+#include "node/router/cross_shard/pause.h"
+#include "node/router/cross_shard/stats.h"
+#include "unit/node/router/caller.h"
+
+#include <stdio.h>
+
+#define LOOPERS_MAX 300
+#define T(text)     bytes_of_text(text)
+/* Finds so many keys in the shard of "b", one in each round. */
+#define FIND(count) "for i = 1, " #count " do local n = #redis.call('GET', '{b}' .. i) end "
+#define WALK(count) FIND(count) "return redis.call('SET', 'a', 1)"
+
+static struct world world;
+static struct caller loopers[LOOPERS_MAX];
+
+static group_id shard_of(const char *key)
+{
+    return node_group_of_key(world.places[1].node->ctx, KEYSPACE_NONE, bytes_of_text(key));
+}
+
+static struct cross_shard_stats stats_of(node_id id)
+{
+    return node_cross_shard_stats(world.places[id].node->router);
+}
+
+/* One shard has the key "a" and the other "b". */
+static void open_two_shards(uint8_t replication)
+{
+    memset(loopers, 0, sizeof loopers);
+    world_prepare(&world, 3);
+    world.options.shard_count = 2;
+    world.options.replication = replication;
+    world.dials = true;
+    for (node_id id = 1; id <= 3; id++) {
+        world_start(&world, id);
+    }
+    world_run_for(&world, 2000);
+    REQUIRE(shard_of("a") != shard_of("b") && node_says(&world, 1, "MSET a 0 b 0", "OK"));
+}
+
+static void fill(int count)
+{
+    for (int i = 1; i <= count; i++) {
+        char line[32];
+        (void)snprintf(line, sizeof line, "SET {b}%d v", i);
+        REQUIRE(node_says(&world, 1, line, "OK"));
+    }
+}
+
+/* The script declares the keys "a" and "b". */
+static struct answer *send_script(struct caller *caller, const char *code)
+{
+    const struct script_sha sha = script_sha_of(T(code));
+    const struct bytes args[] = {
+        script_sha_bytes(&sha), T(code), T(""), T(""), T(""), T("2"), T("a"), T("b")};
+    struct answer *answer = &caller->answers[caller->count++];
+    answer_ask(&world, caller->node, answer,
+               (struct request){.op = OP_SCRIPT, .args = args, .arg_count = 8}, 0);
+    return answer;
+}
+
+static bool script_says(const char *code, const char *wanted)
+{
+    struct caller caller = {.world = &world, .node = 1};
+    const bool is_same = answer_says(&world, send_script(&caller, code), wanted);
+    caller_close(&caller);
+    return is_same;
+}
+
+TEST(a_transaction_that_works_in_one_shard_keeps_its_locks_in_the_other)
+{
+    open_two_shards(3);
+    fill(150);
+    world.delay_max_ms = 12;
+    const uint64_t began_ms = world.now_ms;
+    EXPECT(script_says(WALK(150), "OK"));
+    EXPECT(world.now_ms - began_ms > (uint64_t)3 * world.options.election_max_ms);
+    EXPECT(stats_of(1).restarts == 0);
+    world_close(&world);
+}
+
+TEST_MAIN(CASE(a_transaction_that_works_in_one_shard_keeps_its_locks_in_the_other))
