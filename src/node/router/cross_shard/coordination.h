@@ -51,6 +51,7 @@ struct coordination {
     uint32_t ahead;      /* Of it in the longest queue, by the last round, ... */
     uint32_t was_ahead;  /* ... and by the one before. */
     uint32_t idle_count; /* Rounds in which that has not changed. */
+    uint32_t key_rounds; /* Runs of this attempt that found new keys; each wait halves it. */
     uint32_t run_ms;
     uint32_t renewed_round; /* The last round that asked all shards. */
     uint64_t renewed_ms;    /* When that round began. */

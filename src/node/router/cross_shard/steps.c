@@ -6,6 +6,8 @@
 #define PAUSE_MS_MAX 50
 /* Before a DECIDE or a COMMIT is repeated. */
 #define REPEAT_MS 10
+/* After this many rounds that found new keys, a timeout is attributed to them. */
+#define KEY_ROUNDS_MANY 16
 
 static uint64_t now_ms_of(const struct coordination *transaction)
 {
@@ -61,7 +63,11 @@ static void refuse(struct coordination *transaction)
 
 static void give_up(struct coordination *transaction)
 {
-    if (transaction->phase == PHASE_FETCHING) {
+    if (transaction->key_rounds >= KEY_ROUNDS_MANY) {
+        coordination_fail(transaction, "TRYAGAIN",
+                          "finding the undeclared keys one by one took longer than the request "
+                          "may take: declare them, or give them one hash tag");
+    } else if (transaction->phase == PHASE_FETCHING) {
         coordination_fail(
             transaction, "TRYAGAIN",
             "fetching the data from its shards took longer than the request may take");
@@ -186,6 +192,7 @@ static void restart(struct coordination *transaction)
     workspace_deinit(&transaction->workspace);
     const uint32_t count = transaction->attempt_count++;
     transaction->coordinator->stats.restarts++;
+    transaction->key_rounds = 0;
     /* A read tries twice without locks: most conflicts are over by then. */
     transaction->takes_locks |= count > 0;
     coordination_wait(transaction, PHASE_NEW, count < 2 ? count : capped(count * count / 2));
@@ -197,6 +204,7 @@ static void wait_in_queue(struct coordination *transaction)
     const uint32_t ahead = transaction->ahead;
     transaction->idle_count = ahead == transaction->was_ahead ? transaction->idle_count + 1 : 0;
     transaction->was_ahead = ahead;
+    transaction->key_rounds /= 2;
     transaction->coordinator->stats.waits++;
     coordination_wait(transaction, PHASE_QUEUED,
                       capped((ahead > 0 ? ahead - 1 : 0) + transaction->idle_count / 3));
@@ -241,7 +249,10 @@ static void act_on(struct coordination *transaction, enum run_result result)
             call_each(transaction, call_to_validate, PHASE_VALIDATING);
         }
         return;
-    case RUN_NEEDS_KEYS: ask_for_rows(transaction, false); return;
+    case RUN_NEEDS_KEYS:
+        transaction->key_rounds++;
+        ask_for_rows(transaction, false);
+        return;
     case RUN_NEEDS_PAGES:
         call_for_pages(transaction);
         coordination_wait(transaction, PHASE_FETCHING, 0);

@@ -82,4 +82,15 @@ TEST(a_transaction_that_works_in_one_shard_keeps_its_locks_in_the_other)
     world_close(&world);
 }
 
-TEST_MAIN(CASE(a_transaction_that_works_in_one_shard_keeps_its_locks_in_the_other))
+TEST(a_script_that_finds_too_many_keys_one_by_one_is_told_so)
+{
+    open_two_shards(3);
+    fill(300);
+    world.delay_max_ms = 40;
+    EXPECT(script_says(WALK(300), "TRYAGAIN finding the undeclared keys"));
+    EXPECT(node_says(&world, 1, "GET a", "0"));
+    world_close(&world);
+}
+
+TEST_MAIN(CASE(a_transaction_that_works_in_one_shard_keeps_its_locks_in_the_other),
+          CASE(a_script_that_finds_too_many_keys_one_by_one_is_told_so))
