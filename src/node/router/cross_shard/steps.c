@@ -25,6 +25,14 @@ static bool is_pause(const struct coordination *transaction)
     return transaction->head.scope == LOCK_WRITES;
 }
 
+/* Whole shards cannot be locked while keys move between them. The keyspace must exist. */
+static bool waits_for_reshard(const struct coordination *transaction)
+{
+    const struct cross_shard_host *host = transaction->coordinator->host;
+    return transaction->phase == PHASE_NEW && transaction->head.scope == LOCK_SHARD &&
+           host->keyspace(host->context, transaction->order.keyspace)->next_count > 0;
+}
+
 static uint64_t capped(uint64_t pause_ms)
 {
     return pause_ms < PAUSE_MS_MAX ? pause_ms : PAUSE_MS_MAX;
@@ -63,7 +71,9 @@ static void refuse(struct coordination *transaction)
 
 static void give_up(struct coordination *transaction)
 {
-    if (transaction->key_rounds >= KEY_ROUNDS_MANY) {
+    if (waits_for_reshard(transaction)) {
+        coordination_fail(transaction, "TRYAGAIN", "the keyspace is being resharded");
+    } else if (transaction->key_rounds >= KEY_ROUNDS_MANY) {
         coordination_fail(transaction, "TRYAGAIN",
                           "finding the undeclared keys one by one took longer than the request "
                           "may take: declare them, or give them one hash tag");
@@ -158,10 +168,8 @@ static void begin_attempt(struct coordination *transaction)
     struct coordinator *coordinator = transaction->coordinator;
     const struct cross_shard_host *host = coordinator->host;
     struct workspace *workspace = &transaction->workspace;
-    if (transaction->head.scope == LOCK_SHARD &&
-        host->keyspace(host->context, transaction->order.keyspace)->next_count > 0) {
-        coordination_fail(transaction, "TRYAGAIN", "the keyspace is being resharded");
-        refuse(transaction);
+    if (waits_for_reshard(transaction)) {
+        coordination_wait(transaction, PHASE_NEW, PAUSE_MS_MAX);
         return;
     }
     *workspace = (struct workspace){.request = buf_bytes(&transaction->request),

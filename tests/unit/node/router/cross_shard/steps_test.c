@@ -92,5 +92,21 @@ TEST(a_script_that_finds_too_many_keys_one_by_one_is_told_so)
     world_close(&world);
 }
 
+TEST(a_script_that_lists_keys_waits_for_the_end_of_a_reshard)
+{
+    open_two_shards(3);
+    const struct node_context *ctx = world.places[1].node->ctx;
+    struct cluster_command command = {.kind = CLUSTER_COMMAND_RESHARD,
+                                      .made_for = node_keyspace(ctx, KEYSPACE_NONE)->changed,
+                                      .keyspace = *node_keyspace(ctx, KEYSPACE_NONE)};
+    command.keyspace.shard_count = 3;
+    REQUIRE(root_change(&world, 1, &command) == Q_OK);
+    world_run_for(&world, 10);
+    REQUIRE(node_keyspace(ctx, KEYSPACE_NONE)->next_count > 0);
+    EXPECT(script_says("return #redis.call('KEYS', '*')", "2"));
+    world_close(&world);
+}
+
 TEST_MAIN(CASE(a_transaction_that_works_in_one_shard_keeps_its_locks_in_the_other),
-          CASE(a_script_that_finds_too_many_keys_one_by_one_is_told_so))
+          CASE(a_script_that_finds_too_many_keys_one_by_one_is_told_so),
+          CASE(a_script_that_lists_keys_waits_for_the_end_of_a_reshard))
