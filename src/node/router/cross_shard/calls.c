@@ -32,11 +32,14 @@ static void send(struct coordination *transaction,
     const uint64_t now_ms = host->now_ms(host->context);
     const uint64_t deadline_ms = transaction->order.deadline_ms;
     const uint64_t left_ms = deadline_ms > now_ms ? deadline_ms - now_ms : 1;
-    const bool is_bounded = !transaction->may_be_decided && transaction->head.patience_ms < left_ms;
+    /* The patience of a pause includes its whole duration. Waiting that long for one shard would
+     * block the writes of all others. */
+    const uint32_t bound_ms =
+        transaction->head.scope == LOCK_WRITES ? host->patience_ms : transaction->head.patience_ms;
+    const bool is_bounded = !transaction->may_be_decided && bound_ms < left_ms;
     const struct shard_call call = {.group = shard->group,
                                     .keyspace = transaction->order.keyspace,
-                                    .timeout_ms = is_bounded ? transaction->head.patience_ms
-                                                             : (uint32_t)left_ms,
+                                    .timeout_ms = is_bounded ? bound_ms : (uint32_t)left_ms,
                                     .token = transaction->token,
                                     .done = done,
                                     .owner = transaction,

@@ -14,11 +14,17 @@
 #define WALK(count) FIND(count) "return redis.call('SET', 'a', 1)"
 
 static struct world world;
+static struct write_pause backup;
 static struct caller loopers[LOOPERS_MAX];
 
 static group_id shard_of(const char *key)
 {
     return node_group_of_key(world.places[1].node->ctx, KEYSPACE_NONE, bytes_of_text(key));
+}
+
+static struct replica *replica_of(node_id id, const char *key)
+{
+    return groups_replica(world.places[id].node->groups, shard_of(key));
 }
 
 static struct cross_shard_stats stats_of(node_id id)
@@ -48,6 +54,19 @@ static void fill(int count)
         (void)snprintf(line, sizeof line, "SET {b}%d v", i);
         REQUIRE(node_says(&world, 1, line, "OK"));
     }
+}
+
+static void ignore_done(struct write_pause *pause)
+{
+    (void)pause;
+}
+
+static void begin_pause(node_id id, uint32_t limit_ms)
+{
+    struct node *node = world.places[id].node;
+    backup = (struct write_pause){.done = ignore_done};
+    node_pause_begin(node->router, &backup, node_keyspace(node->ctx, KEYSPACE_NONE)->id, limit_ms);
+    world_run_for(&world, 100);
 }
 
 /* The script declares the keys "a" and "b". */
@@ -107,6 +126,23 @@ TEST(a_script_that_lists_keys_waits_for_the_end_of_a_reshard)
     world_close(&world);
 }
 
+TEST(a_pause_that_cannot_reach_one_shard_releases_the_other)
+{
+    open_two_shards(1);
+    const char *healthy = replica_of(1, "a") != NULL ? "SET a 1" : "SET b 1";
+    const char *lost = replica_of(1, "a") != NULL ? "b" : "a";
+    isolate(&world, replica_of(2, lost) != NULL ? 2 : 3, true);
+    begin_pause(1, 4000);
+    struct caller caller = {.world = &world, .node = 1};
+    const struct answer *set = caller_send(&caller, healthy);
+    world_run_for(&world, 1500);
+    EXPECT(set->count == 1 && !backup.is_held);
+    EXPECT(answer_says(&world, set, "OK"));
+    caller_close(&caller);
+    world_close(&world);
+}
+
 TEST_MAIN(CASE(a_transaction_that_works_in_one_shard_keeps_its_locks_in_the_other),
           CASE(a_script_that_finds_too_many_keys_one_by_one_is_told_so),
-          CASE(a_script_that_lists_keys_waits_for_the_end_of_a_reshard))
+          CASE(a_script_that_lists_keys_waits_for_the_end_of_a_reshard),
+          CASE(a_pause_that_cannot_reach_one_shard_releases_the_other))
