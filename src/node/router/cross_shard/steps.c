@@ -33,6 +33,12 @@ static bool waits_for_reshard(const struct coordination *transaction)
            host->keyspace(host->context, transaction->order.keyspace)->next_count > 0;
 }
 
+/* A command that only queues for a lock in its own shard is left out of the statistics. */
+static bool crosses_shards(const struct coordination *transaction)
+{
+    return transaction->workspace.shard_count != 1;
+}
+
 static uint64_t capped(uint64_t pause_ms)
 {
     return pause_ms < PAUSE_MS_MAX ? pause_ms : PAUSE_MS_MAX;
@@ -53,7 +59,7 @@ static void end(struct coordination *transaction, enum transaction_outcome outco
 {
     struct cross_shard_stats *stats = &transaction->coordinator->stats;
     const bool is_done = outcome == TRANSACTION_DONE;
-    if (!is_pause(transaction)) {
+    if (!is_pause(transaction) && crosses_shards(transaction)) {
         ++*(!is_done                   ? &stats->failed
             : transaction->takes_locks ? &stats->committed
                                        : &stats->read);
@@ -213,7 +219,7 @@ static void wait_in_queue(struct coordination *transaction)
     transaction->idle_count = ahead == transaction->was_ahead ? transaction->idle_count + 1 : 0;
     transaction->was_ahead = ahead;
     transaction->key_rounds /= 2;
-    transaction->coordinator->stats.waits++;
+    transaction->coordinator->stats.waits += crosses_shards(transaction);
     coordination_wait(transaction, PHASE_QUEUED,
                       capped((ahead > 0 ? ahead - 1 : 0) + transaction->idle_count / 3));
 }

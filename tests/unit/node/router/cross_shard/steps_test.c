@@ -142,7 +142,21 @@ TEST(a_pause_that_cannot_reach_one_shard_releases_the_other)
     world_close(&world);
 }
 
+TEST(a_command_that_queues_in_one_shard_does_not_count_as_crossing)
+{
+    open_two_shards(3);
+    fill(150);
+    struct caller holder = {.world = &world, .node = 1};
+    (void)send_script(&holder, WALK(150));
+    world_run_for(&world, 20);
+    EXPECT(node_says(&world, 2, "INCR a", "2"));
+    EXPECT(stats_of(2).committed == 0 && stats_of(2).waits == 0);
+    caller_close(&holder);
+    world_close(&world);
+}
+
 TEST_MAIN(CASE(a_transaction_that_works_in_one_shard_keeps_its_locks_in_the_other),
           CASE(a_script_that_finds_too_many_keys_one_by_one_is_told_so),
           CASE(a_script_that_lists_keys_waits_for_the_end_of_a_reshard),
-          CASE(a_pause_that_cannot_reach_one_shard_releases_the_other))
+          CASE(a_pause_that_cannot_reach_one_shard_releases_the_other),
+          CASE(a_command_that_queues_in_one_shard_does_not_count_as_crossing))
