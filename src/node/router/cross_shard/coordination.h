@@ -55,6 +55,7 @@ struct coordination {
     uint32_t run_ms;
     uint32_t renewed_round; /* The last round that asked all shards. */
     uint64_t renewed_ms;    /* When that round began. */
+    uint64_t moved_ms;      /* When its place in the queue last changed; 0 = it is not queued. */
     bool takes_locks;
     bool may_hold_locks;
     bool has_paused; /* A pause that was lost cannot begin again. */
@@ -69,6 +70,7 @@ struct coordinator {
     size_t bytes;     /* Of the requests. */
     size_t row_bytes; /* Of the workspaces. */
     uint64_t last_number;
+    uint64_t unstalled_ms; /* When a transaction last got its locks after a stall. */
     struct buf finished;   /* Decisions to be forgotten: struct finished. */
     uint64_t forget_at_ms; /* UINT64_MAX = there are none. */
     struct buf head;       /* Scratch for the arguments of a call. */

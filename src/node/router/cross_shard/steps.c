@@ -2,8 +2,10 @@
 #include "base/check.h"
 #include "node/router/cross_shard/coordination.h"
 
-/* Between two attempts, and between two requests for a lock that stays held. */
+/* Between two attempts, and between two requests for a lock unless its queue is stalled. */
 #define PAUSE_MS_MAX 50
+/* A queue that has not moved for this long is stalled. */
+#define STALL_MS 250
 /* Before a DECIDE or a COMMIT is repeated. */
 #define REPEAT_MS 10
 /* After this many rounds that found new keys, a timeout is attributed to them. */
@@ -39,9 +41,19 @@ static bool crosses_shards(const struct coordination *transaction)
     return transaction->workspace.shard_count != 1;
 }
 
+static uint64_t smaller(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+static uint64_t larger(uint64_t a, uint64_t b)
+{
+    return a > b ? a : b;
+}
+
 static uint64_t capped(uint64_t pause_ms)
 {
-    return pause_ms < PAUSE_MS_MAX ? pause_ms : PAUSE_MS_MAX;
+    return smaller(pause_ms, PAUSE_MS_MAX);
 }
 
 /* ---- ends ---- */
@@ -212,16 +224,44 @@ static void restart(struct coordination *transaction)
     coordination_wait(transaction, PHASE_NEW, count < 2 ? count : capped(count * count / 2));
 }
 
+/* In a stalled queue each delay is a quarter longer than the last. A sleeping waiter blocks those
+ * behind it, so the end of any stall resets the delays, and a waiter for whole shards, which cannot
+ * see its queue move, does not back off. */
+static uint64_t backoff_ms(const struct coordination *transaction, uint64_t now_ms)
+{
+    const struct coordinator *coordinator = transaction->coordinator;
+    const uint64_t from_ms = STALL_MS + larger(transaction->moved_ms, coordinator->unstalled_ms);
+    const uint64_t deadline_ms = transaction->order.deadline_ms;
+    if (transaction->head.scope != LOCK_KEYS || now_ms <= from_ms || now_ms >= deadline_ms) {
+        return 0;
+    }
+    return smaller(smaller(now_ms - from_ms, coordinator->host->patience_ms) / 4,
+                   (deadline_ms - now_ms) / 2);
+}
+
+static void leave_queue(struct coordination *transaction)
+{
+    if (transaction->moved_ms != 0 && now_ms_of(transaction) > transaction->moved_ms + STALL_MS) {
+        transaction->coordinator->unstalled_ms = now_ms_of(transaction);
+    }
+    transaction->moved_ms = 0;
+}
+
 /* The next in a queue asks at once, so that its entry follows the release closely. */
 static void wait_in_queue(struct coordination *transaction)
 {
     const uint32_t ahead = transaction->ahead;
+    const uint64_t now_ms = now_ms_of(transaction);
+    /* With nobody ahead, each LOCK does a step of converting or purging a key. */
+    if (transaction->moved_ms == 0 || ahead != transaction->was_ahead || ahead == 0) {
+        transaction->moved_ms = now_ms;
+    }
     transaction->idle_count = ahead == transaction->was_ahead ? transaction->idle_count + 1 : 0;
     transaction->was_ahead = ahead;
     transaction->key_rounds /= 2;
     transaction->coordinator->stats.waits += crosses_shards(transaction);
-    coordination_wait(transaction, PHASE_QUEUED,
-                      capped((ahead > 0 ? ahead - 1 : 0) + transaction->idle_count / 3));
+    const uint64_t delay_ms = capped((ahead > 0 ? ahead - 1 : 0) + transaction->idle_count / 3);
+    coordination_wait(transaction, PHASE_QUEUED, larger(delay_ms, backoff_ms(transaction, now_ms)));
 }
 
 /* ---- running ---- */
@@ -365,6 +405,7 @@ static void advance_undecided(struct coordination *transaction, enum verdict ver
     } else if (transaction->phase == PHASE_QUEUED) {
         ask_for_rows(transaction, true);
     } else if (verdict == VERDICT_GO_ON) {
+        leave_queue(transaction);
         go_on(transaction);
     } else if (verdict == VERDICT_WAIT && transaction->takes_locks) {
         transaction->unreached = 0;

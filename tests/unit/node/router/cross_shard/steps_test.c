@@ -111,6 +111,21 @@ TEST(a_script_that_finds_too_many_keys_one_by_one_is_told_so)
     world_close(&world);
 }
 
+TEST(a_long_wait_for_a_lock_takes_few_log_entries)
+{
+    open_two_shards(3);
+    begin_pause(3, 4000);
+    struct caller caller = {.world = &world, .node = 1};
+    const struct answer *mset = caller_send(&caller, "MSET a 1 b 1");
+    world_run_for(&world, 1500);
+    const raft_index before = replica_of(1, "a")->raft.log.last_index;
+    world_run_for(&world, 2000);
+    EXPECT(replica_of(1, "a")->raft.log.last_index - before <= 10);
+    EXPECT(answer_says(&world, mset, "OK") && stats_of(1).restarts == 0);
+    caller_close(&caller);
+    world_close(&world);
+}
+
 TEST(a_script_that_lists_keys_waits_for_the_end_of_a_reshard)
 {
     open_two_shards(3);
@@ -157,6 +172,7 @@ TEST(a_command_that_queues_in_one_shard_does_not_count_as_crossing)
 
 TEST_MAIN(CASE(a_transaction_that_works_in_one_shard_keeps_its_locks_in_the_other),
           CASE(a_script_that_finds_too_many_keys_one_by_one_is_told_so),
+          CASE(a_long_wait_for_a_lock_takes_few_log_entries),
           CASE(a_script_that_lists_keys_waits_for_the_end_of_a_reshard),
           CASE(a_pause_that_cannot_reach_one_shard_releases_the_other),
           CASE(a_command_that_queues_in_one_shard_does_not_count_as_crossing))
