@@ -179,7 +179,7 @@ Q_NOINLINE void request_elsewhere(struct router *router,
         request_wait_for_pause(router, request);
     }
     request_unlink_state(router, request);
-    if (cross_shard_takes_over(request, elsewhere)) {
+    if (cross_shard_takes_over(router->cross_shard, request, elsewhere)) {
         request->group = GROUP_SEVERAL;
     }
     request->index = 0;

@@ -1,5 +1,6 @@
 #include "node/router/cross_shard/adapter.h"
 
+#include "base/hash.h"
 #include "base/os/heap.h"
 #include "db/flush.h"
 #include "db/transaction.h"
@@ -18,6 +19,8 @@
 /* A request that has met locks so often, in 126 ms, queues for them. */
 #define LOCKED_TRIES_MAX 6
 #define WAITED_MS        126
+/* Keys share gates by their hash. */
+#define GATE_COUNT 1024
 
 struct cross_shard {
     struct router *router;
@@ -27,6 +30,8 @@ struct cross_shard {
     bool is_stopping;
     struct lock_recovery recovery;
     struct workspace_scratch scratch;
+    struct takeover_gate gates[GATE_COUNT];
+    struct takeover_gate *admitting; /* From cross_shard_takes_over to cross_shard_take. */
 };
 
 struct call {
@@ -362,12 +367,23 @@ bool cross_shard_can_take(const struct node_context *ctx, const struct node_requ
 }
 
 /* Whatever a lock can turn away may queue for it, also WATCH and a part of a split request. */
-bool cross_shard_takes_over(const struct node_request *request,
+bool cross_shard_takes_over(struct cross_shard *cross_shard,
+                            const struct node_request *request,
                             const struct reply_elsewhere *elsewhere)
 {
-    return elsewhere->cause == ELSEWHERE_SPANS ||
-           (elsewhere->cause == ELSEWHERE_LOCKED && request->turned_away >= LOCKED_TRIES_MAX &&
-            !stays_split(&request->request));
+    cross_shard->admitting = NULL;
+    const bool waits_for_key =
+        elsewhere->cause == ELSEWHERE_LOCKED && request->turned_away >= LOCKED_TRIES_MAX;
+    if (!waits_for_key || stays_split(&request->request)) {
+        return elsewhere->cause == ELSEWHERE_SPANS;
+    }
+    const uint64_t hash = hash_bytes(request_first_key(&request->request));
+    struct takeover_gate *gate = &cross_shard->gates[(hash + request->group) % GATE_COUNT];
+    if (!takeover_gate_admit(gate, cross_shard->router->ctx->now_ms)) {
+        return false;
+    }
+    cross_shard->admitting = gate;
+    return true;
 }
 
 /* ---- requests ---- */
@@ -419,6 +435,9 @@ static void cancel_transaction(void *coordinator, struct node_request *request)
 void cross_shard_take(struct cross_shard *cross_shard, struct node_request *request)
 {
     struct router *router = cross_shard->router;
+    struct takeover_gate *gate =
+        request->turned_away > LOCKED_TRIES_MAX ? cross_shard->admitting : NULL;
+    cross_shard->admitting = NULL;
     if (cross_shard->is_stopping) {
         request_refuse(router, request, "CLUSTERDOWN", "this node is stopping; nothing was done");
         return;
@@ -439,6 +458,7 @@ void cross_shard_take(struct cross_shard *cross_shard, struct node_request *requ
                           .deadline_ms = request->deadline_ms,
                           .waited_ms = request->turned_away >= LOCKED_TRIES_MAX ? WAITED_MS : 0,
                           .token = request->token,
+                          .gate = gate,
                           .done = transaction_done,
                           .paused = transaction_paused,
                           .stamped = request->stamped != NULL ? transaction_stamped : NULL,

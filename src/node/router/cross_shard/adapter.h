@@ -27,7 +27,8 @@ bool cross_shard_is_needed(const struct router *router, const struct request *re
  * patterns, or a command on all keys inside MULTI. */
 bool cross_shard_is_only_way(const struct node_context *ctx, const struct request *request);
 /* Whether a request that was turned away for this reason is to run as one. */
-bool cross_shard_takes_over(const struct node_request *request,
+bool cross_shard_takes_over(struct cross_shard *cross_shard,
+                            const struct node_request *request,
                             const struct reply_elsewhere *elsewhere);
 /* Whether one that was submitted can. */
 bool cross_shard_can_take(const struct node_context *ctx, const struct node_request *request);

@@ -215,6 +215,9 @@ void coordinator_begin(struct coordinator *coordinator, const struct transaction
 {
     struct coordination *transaction = add(coordinator, order);
     buf_append(&transaction->request_id, order->request_id);
+    if (order->gate != NULL) {
+        takeover_gate_enter(order->gate);
+    }
 }
 
 void coordinator_pause(struct coordinator *coordinator, const struct transaction_order *order)
@@ -279,6 +282,9 @@ void coordination_answer(struct coordination *transaction,
 void coordination_free(struct coordination *transaction)
 {
     Q_CHECK(transaction->open_count == 0);
+    if (transaction->order.gate != NULL) {
+        takeover_gate_leave(transaction->order.gate, now_ms_of(transaction->coordinator));
+    }
     transaction->coordinator->bytes -= sizeof *transaction + buf_size(&transaction->request);
     count_rows(transaction, 0);
     list_remove(&transaction->link);

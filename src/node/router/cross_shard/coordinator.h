@@ -13,6 +13,7 @@
 
 #include "node/router/cross_shard/host.h"
 #include "node/router/cross_shard/stats.h"
+#include "node/router/cross_shard/takeover.h"
 
 struct coordinator;
 
@@ -36,8 +37,9 @@ struct transaction_order {
     struct bytes request;    /* Encoded; copied. Empty for coordinator_pause. */
     struct bytes request_id; /* The one in it. */
     uint64_t deadline_ms;
-    uint64_t waited_ms;        /* Counts toward its age. */
-    const struct token *token; /* Copied; may be NULL. */
+    uint64_t waited_ms;         /* Counts toward its age. */
+    const struct token *token;  /* Copied; may be NULL. */
+    struct takeover_gate *gate; /* The one that admitted it. Borrowed; may be NULL. */
     void (*done)(void *owner, const struct transaction_end *end);
     /* It waits behind a lock on a whole shard. Returns the ms to add to its deadline. May be NULL.
      */

@@ -89,6 +89,38 @@ static bool script_says(const char *code, const char *wanted)
     return is_same;
 }
 
+/* Each of `count` clients repeats the command. Returns the number of errors. */
+static size_t loop_for(size_t count,
+                       struct answer *(*send)(struct caller *, const char *),
+                       const char *line,
+                       int steps)
+{
+    size_t errors = 0;
+    for (int step = 0; step < steps; step++) {
+        for (size_t i = 0; i < count; i++) {
+            struct caller *caller = &loopers[i];
+            if (caller->answers[0].count > 0) {
+                errors += caller->answers[0].item.kind == REPLY_ERROR;
+                caller_close(caller);
+                caller->count = 0;
+            }
+            if (caller->count == 0) {
+                *caller = (struct caller){.world = &world, .node = (node_id)(1 + i % 3)};
+                (void)send(caller, line);
+            }
+        }
+        world_step(&world);
+    }
+    return errors;
+}
+
+static void close_loopers(size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        caller_close(&loopers[i]);
+    }
+}
+
 TEST(a_transaction_that_works_in_one_shard_keeps_its_locks_in_the_other)
 {
     open_two_shards(3);
@@ -170,9 +202,46 @@ TEST(a_command_that_queues_in_one_shard_does_not_count_as_crossing)
     world_close(&world);
 }
 
+TEST(a_hot_key_is_free_of_locks_soon_after_one_stall)
+{
+    open_two_shards(3);
+    fill(60);
+    world.delay_max_ms = 4;
+    struct caller holder = {.world = &world, .node = 1};
+    const struct answer *walk = send_script(&holder, WALK(60));
+    EXPECT(loop_for(LOOPERS_MAX, caller_send, "INCR a", 2000) == 0 && walk->count == 1);
+    EXPECT(replica_of(1, "a")->machine.meta.layout.lock_rows == 0);
+    close_loopers(LOOPERS_MAX);
+    caller_close(&holder);
+    world_close(&world);
+}
+
+TEST(commands_get_their_turn_on_a_key_that_transactions_keep_locked)
+{
+    open_two_shards(3);
+    fill(10);
+    (void)loop_for(6, send_script, WALK(10), 100);
+    static struct caller callers[40];
+    for (size_t i = 0; i < 40; i++) {
+        callers[i] = (struct caller){.world = &world, .node = 1};
+        (void)caller_send(&callers[i], "SET a 2");
+    }
+    for (size_t i = 0; i < 40; i++) {
+        while (callers[i].answers[0].count == 0) {
+            EXPECT(loop_for(6, send_script, WALK(10), 10) == 0);
+        }
+        EXPECT(answer_says(&world, &callers[i].answers[0], "OK"));
+        caller_close(&callers[i]);
+    }
+    close_loopers(6);
+    world_close(&world);
+}
+
 TEST_MAIN(CASE(a_transaction_that_works_in_one_shard_keeps_its_locks_in_the_other),
           CASE(a_script_that_finds_too_many_keys_one_by_one_is_told_so),
           CASE(a_long_wait_for_a_lock_takes_few_log_entries),
           CASE(a_script_that_lists_keys_waits_for_the_end_of_a_reshard),
           CASE(a_pause_that_cannot_reach_one_shard_releases_the_other),
-          CASE(a_command_that_queues_in_one_shard_does_not_count_as_crossing))
+          CASE(a_command_that_queues_in_one_shard_does_not_count_as_crossing),
+          CASE(a_hot_key_is_free_of_locks_soon_after_one_stall),
+          CASE(commands_get_their_turn_on_a_key_that_transactions_keep_locked))

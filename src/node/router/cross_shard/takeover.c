@@ -1,0 +1,30 @@
+#include "node/router/cross_shard/takeover.h"
+
+/* Two retries of a command that is turned away (router/elsewhere.c). */
+#define GAP_MS UINT64_C(128)
+
+bool takeover_gate_admit(struct takeover_gate *gate, uint64_t now_ms)
+{
+    if (now_ms < gate->batch_until_ms) {
+        return true;
+    }
+    if (gate->running > 0 || now_ms < gate->opens_ms) {
+        return false;
+    }
+    const bool begins_batch = gate->batch_until_ms == 0 && now_ms < gate->opens_ms + GAP_MS;
+    gate->batch_until_ms = begins_batch ? now_ms + GAP_MS : 0;
+    return true;
+}
+
+void takeover_gate_enter(struct takeover_gate *gate)
+{
+    gate->running++;
+}
+
+/* A longer gap and a single command follow a batch. That command queues behind the batches of other
+ * nodes, so their next gaps overlap. */
+void takeover_gate_leave(struct takeover_gate *gate, uint64_t now_ms)
+{
+    gate->running--;
+    gate->opens_ms = now_ms + (gate->batch_until_ms != 0 ? 2 * GAP_MS : GAP_MS);
+}

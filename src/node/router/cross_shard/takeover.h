@@ -1,0 +1,26 @@
+/* Limits takeovers: plain commands that become transactions to queue for a lock.
+ *
+ * A takeover holds the lock itself and turns other commands away. Without a limit, one stall leaves
+ * a hot key in a lasting convoy. So a gate admits one command, and stays closed until a gap after
+ * its end, in which the others retry. If they are still turned away after the gap, the key is in
+ * constant use by transactions, and the gate admits them all as one batch.
+ */
+#ifndef Q_NODE_ROUTER_CROSS_SHARD_TAKEOVER_H
+#define Q_NODE_ROUTER_CROSS_SHARD_TAKEOVER_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+/* Zeroed = open. */
+struct takeover_gate {
+    uint64_t opens_ms;       /* The end of the gap. */
+    uint64_t batch_until_ms; /* 0 = the last admission was a single command. */
+    uint32_t running;
+};
+
+bool takeover_gate_admit(struct takeover_gate *gate, uint64_t now_ms);
+/* The transaction of an admitted command begins, and ends. */
+void takeover_gate_enter(struct takeover_gate *gate);
+void takeover_gate_leave(struct takeover_gate *gate, uint64_t now_ms);
+
+#endif
