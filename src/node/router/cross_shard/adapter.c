@@ -19,6 +19,8 @@
 /* A request that has met locks so often, in 126 ms, queues for them. */
 #define LOCKED_TRIES_MAX 6
 #define WAITED_MS        126
+/* The same for a lock on the whole shard, in 638 ms: most pauses of backups end sooner. */
+#define PAUSED_TRIES_MAX 14
 /* Keys share gates by their hash. */
 #define GATE_COUNT 1024
 
@@ -374,12 +376,16 @@ bool cross_shard_takes_over(struct cross_shard *cross_shard,
     cross_shard->admitting = NULL;
     const bool waits_for_key =
         elsewhere->cause == ELSEWHERE_LOCKED && request->turned_away >= LOCKED_TRIES_MAX;
-    if (!waits_for_key || stays_split(&request->request)) {
+    const struct node_context *ctx = cross_shard->router->ctx;
+    const bool waits_for_shard =
+        elsewhere->cause == ELSEWHERE_PAUSED && request->turned_away >= PAUSED_TRIES_MAX &&
+        keyspace_crosses_shards(ctx, node_keyspace(ctx, request->request.keyspace));
+    if (!(waits_for_key || waits_for_shard) || stays_split(&request->request)) {
         return elsewhere->cause == ELSEWHERE_SPANS;
     }
-    const uint64_t hash = hash_bytes(request_first_key(&request->request));
+    const uint64_t hash = waits_for_shard ? 0 : hash_bytes(request_first_key(&request->request));
     struct takeover_gate *gate = &cross_shard->gates[(hash + request->group) % GATE_COUNT];
-    if (!takeover_gate_admit(gate, cross_shard->router->ctx->now_ms)) {
+    if (!takeover_gate_admit(gate, ctx->now_ms)) {
         return false;
     }
     cross_shard->admitting = gate;

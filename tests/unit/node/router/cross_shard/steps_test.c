@@ -216,6 +216,27 @@ TEST(a_hot_key_is_free_of_locks_soon_after_one_stall)
     world_close(&world);
 }
 
+TEST(a_write_gets_its_turn_among_scripts_that_lock_whole_shards)
+{
+    static const char LIST[] = "redis.call('KEYS', '*') " FIND(60);
+    open_two_shards(3);
+    fill(60);
+    for (node_id i = 0; i < 6; i++) {
+        (void)loop_for(2, send_script, LIST, 100);
+        struct caller caller = {.world = &world, .node = 1 + i % 3};
+        const struct answer *set = caller_send(&caller, "SET {b}c 1");
+        const uint64_t began_ms = world.now_ms;
+        while (set->count == 0) {
+            EXPECT(loop_for(2, send_script, LIST, 10) == 0);
+        }
+        EXPECT(world.now_ms - began_ms < 1500); /* Simulated time. */
+        EXPECT(answer_says(&world, set, "OK"));
+        caller_close(&caller);
+    }
+    close_loopers(2);
+    world_close(&world);
+}
+
 TEST(commands_get_their_turn_on_a_key_that_transactions_keep_locked)
 {
     open_two_shards(3);
@@ -244,4 +265,5 @@ TEST_MAIN(CASE(a_transaction_that_works_in_one_shard_keeps_its_locks_in_the_othe
           CASE(a_pause_that_cannot_reach_one_shard_releases_the_other),
           CASE(a_command_that_queues_in_one_shard_does_not_count_as_crossing),
           CASE(a_hot_key_is_free_of_locks_soon_after_one_stall),
+          CASE(a_write_gets_its_turn_among_scripts_that_lock_whole_shards),
           CASE(commands_get_their_turn_on_a_key_that_transactions_keep_locked))
