@@ -2,10 +2,14 @@
 #include "base/check.h"
 #include "node/router/cross_shard/coordination.h"
 
-/* Between two attempts, and between two requests for a lock that stays held. */
+/* Between two attempts, and between two requests for a lock unless its queue is stalled. */
 #define PAUSE_MS_MAX 50
+/* A queue that has not moved for this long is stalled. */
+#define STALL_MS 250
 /* Before a DECIDE or a COMMIT is repeated. */
 #define REPEAT_MS 10
+/* After this many rounds that found new keys, a timeout is attributed to them. */
+#define KEY_ROUNDS_MANY 16
 
 static uint64_t now_ms_of(const struct coordination *transaction)
 {
@@ -23,9 +27,33 @@ static bool is_pause(const struct coordination *transaction)
     return transaction->head.scope == LOCK_WRITES;
 }
 
+/* Whole shards cannot be locked while keys move between them. The keyspace must exist. */
+static bool waits_for_reshard(const struct coordination *transaction)
+{
+    const struct cross_shard_host *host = transaction->coordinator->host;
+    return transaction->phase == PHASE_NEW && transaction->head.scope == LOCK_SHARD &&
+           host->keyspace(host->context, transaction->order.keyspace)->next_count > 0;
+}
+
+/* A command that only queues for a lock in its own shard is left out of the statistics. */
+static bool crosses_shards(const struct coordination *transaction)
+{
+    return transaction->workspace.shard_count != 1;
+}
+
+static uint64_t smaller(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+static uint64_t larger(uint64_t a, uint64_t b)
+{
+    return a > b ? a : b;
+}
+
 static uint64_t capped(uint64_t pause_ms)
 {
-    return pause_ms < PAUSE_MS_MAX ? pause_ms : PAUSE_MS_MAX;
+    return smaller(pause_ms, PAUSE_MS_MAX);
 }
 
 /* ---- ends ---- */
@@ -43,7 +71,7 @@ static void end(struct coordination *transaction, enum transaction_outcome outco
 {
     struct cross_shard_stats *stats = &transaction->coordinator->stats;
     const bool is_done = outcome == TRANSACTION_DONE;
-    if (!is_pause(transaction)) {
+    if (!is_pause(transaction) && crosses_shards(transaction)) {
         ++*(!is_done                   ? &stats->failed
             : transaction->takes_locks ? &stats->committed
                                        : &stats->read);
@@ -61,7 +89,13 @@ static void refuse(struct coordination *transaction)
 
 static void give_up(struct coordination *transaction)
 {
-    if (transaction->phase == PHASE_FETCHING) {
+    if (waits_for_reshard(transaction)) {
+        coordination_fail(transaction, "TRYAGAIN", "the keyspace is being resharded");
+    } else if (transaction->key_rounds >= KEY_ROUNDS_MANY) {
+        coordination_fail(transaction, "TRYAGAIN",
+                          "finding the undeclared keys one by one took longer than the request "
+                          "may take: declare them, or give them one hash tag");
+    } else if (transaction->phase == PHASE_FETCHING) {
         coordination_fail(
             transaction, "TRYAGAIN",
             "fetching the data from its shards took longer than the request may take");
@@ -115,6 +149,10 @@ static void ask_for_rows(struct coordination *transaction, bool asks_all)
     }
     transaction->head.round++;
     transaction->ahead = 0;
+    if (asks_all) {
+        transaction->renewed_round = transaction->head.round;
+        transaction->renewed_ms = now_ms_of(transaction);
+    }
     for (size_t i = 0; i < workspace->shard_count; i++) {
         struct workspace_shard *shard = workspace->shards[i];
         if (probes ? shard->group == transaction->unreached
@@ -148,10 +186,8 @@ static void begin_attempt(struct coordination *transaction)
     struct coordinator *coordinator = transaction->coordinator;
     const struct cross_shard_host *host = coordinator->host;
     struct workspace *workspace = &transaction->workspace;
-    if (transaction->head.scope == LOCK_SHARD &&
-        host->keyspace(host->context, transaction->order.keyspace)->next_count > 0) {
-        coordination_fail(transaction, "TRYAGAIN", "the keyspace is being resharded");
-        refuse(transaction);
+    if (waits_for_reshard(transaction)) {
+        coordination_wait(transaction, PHASE_NEW, PAUSE_MS_MAX);
         return;
     }
     *workspace = (struct workspace){.request = buf_bytes(&transaction->request),
@@ -182,20 +218,50 @@ static void restart(struct coordination *transaction)
     workspace_deinit(&transaction->workspace);
     const uint32_t count = transaction->attempt_count++;
     transaction->coordinator->stats.restarts++;
+    transaction->key_rounds = 0;
     /* A read tries twice without locks: most conflicts are over by then. */
     transaction->takes_locks |= count > 0;
     coordination_wait(transaction, PHASE_NEW, count < 2 ? count : capped(count * count / 2));
+}
+
+/* In a stalled queue each delay is a quarter longer than the last. A sleeping waiter blocks those
+ * behind it, so the end of any stall resets the delays, and a waiter for whole shards, which cannot
+ * see its queue move, does not back off. */
+static uint64_t backoff_ms(const struct coordination *transaction, uint64_t now_ms)
+{
+    const struct coordinator *coordinator = transaction->coordinator;
+    const uint64_t from_ms = STALL_MS + larger(transaction->moved_ms, coordinator->unstalled_ms);
+    const uint64_t deadline_ms = transaction->order.deadline_ms;
+    if (transaction->head.scope != LOCK_KEYS || now_ms <= from_ms || now_ms >= deadline_ms) {
+        return 0;
+    }
+    return smaller(smaller(now_ms - from_ms, coordinator->host->patience_ms) / 4,
+                   (deadline_ms - now_ms) / 2);
+}
+
+static void leave_queue(struct coordination *transaction)
+{
+    if (transaction->moved_ms != 0 && now_ms_of(transaction) > transaction->moved_ms + STALL_MS) {
+        transaction->coordinator->unstalled_ms = now_ms_of(transaction);
+    }
+    transaction->moved_ms = 0;
 }
 
 /* The next in a queue asks at once, so that its entry follows the release closely. */
 static void wait_in_queue(struct coordination *transaction)
 {
     const uint32_t ahead = transaction->ahead;
+    const uint64_t now_ms = now_ms_of(transaction);
+    /* With nobody ahead, each LOCK does a step of converting or purging a key. */
+    if (transaction->moved_ms == 0 || ahead != transaction->was_ahead || ahead == 0) {
+        transaction->moved_ms = now_ms;
+    }
     transaction->idle_count = ahead == transaction->was_ahead ? transaction->idle_count + 1 : 0;
     transaction->was_ahead = ahead;
-    transaction->coordinator->stats.waits++;
-    coordination_wait(transaction, PHASE_QUEUED,
-                      capped((ahead > 0 ? ahead - 1 : 0) + transaction->idle_count / 3));
+    transaction->key_rounds /= 2;
+    transaction->coordinator->stats.waits += crosses_shards(transaction);
+    const uint64_t delay_ms = capped((ahead > 0 ? ahead - 1 : 0) + transaction->idle_count / 3);
+    coordination_wait(transaction, PHASE_QUEUED, larger(delay_ms, backoff_ms(transaction, now_ms)));
 }
 
 /* ---- running ---- */
@@ -237,7 +303,10 @@ static void act_on(struct coordination *transaction, enum run_result result)
             call_each(transaction, call_to_validate, PHASE_VALIDATING);
         }
         return;
-    case RUN_NEEDS_KEYS: ask_for_rows(transaction, false); return;
+    case RUN_NEEDS_KEYS:
+        transaction->key_rounds++;
+        ask_for_rows(transaction, false);
+        return;
     case RUN_NEEDS_PAGES:
         call_for_pages(transaction);
         coordination_wait(transaction, PHASE_FETCHING, 0);
@@ -286,6 +355,17 @@ static void hold_pause(struct coordination *transaction)
     coordination_answer(transaction, TRANSACTION_DONE, buf_bytes(reply));
 }
 
+/* Only a LOCK shows a shard that the coordinator is alive. Two renewals never follow each other, so
+ * a transaction makes progress however slow its rounds are. */
+static bool needs_renewal(const struct coordination *transaction)
+{
+    const bool has_just_renewed = transaction->phase == PHASE_LOCKING &&
+                                  transaction->head.round == transaction->renewed_round;
+    return transaction->takes_locks && !is_pause(transaction) && !has_just_renewed &&
+           now_ms_of(transaction) - transaction->renewed_ms >=
+               transaction->coordinator->host->patience_ms / 2;
+}
+
 static void go_on(struct coordination *transaction)
 {
     const struct workspace *workspace = &transaction->workspace;
@@ -299,6 +379,8 @@ static void go_on(struct coordination *transaction)
     } else if (transaction->phase == PHASE_PAUSING) {
         transaction->has_paused = true;
         decide(transaction); /* It commits only if no shard has let go of its lock. */
+    } else if (needs_renewal(transaction)) {
+        ask_for_rows(transaction, true);
     } else if (!is_loaded) {
         ask_for_rows(transaction, false);
     } else {
@@ -323,6 +405,7 @@ static void advance_undecided(struct coordination *transaction, enum verdict ver
     } else if (transaction->phase == PHASE_QUEUED) {
         ask_for_rows(transaction, true);
     } else if (verdict == VERDICT_GO_ON) {
+        leave_queue(transaction);
         go_on(transaction);
     } else if (verdict == VERDICT_WAIT && transaction->takes_locks) {
         transaction->unreached = 0;
