@@ -247,16 +247,45 @@ static raft_index shrinking_bound(const struct control *control, const struct re
     return bound;
 }
 
-/* A group without a majority cannot cut its uncommitted entries, which would keep every later
- * segment on disk. They are written again at the end of the log instead, in one atomic batch. */
-static void rewrite_uncommitted(struct replica *replica, raft_index held)
+static bool has_only_uncommitted(const struct replica *replica)
 {
     const struct raft *raft = &replica->raft;
-    if (raft->log.start_index == raft->commit_index && held > raft->commit_index &&
-        raft->stable_index == raft->log.last_index && !snapshot_is_installing(replica)) {
-        Q_MARK(COMPACT_REWRITTEN);
-        replica_log_entries(replica, raft->log.start_index + 1, raft->log.last_index);
+    return raft->log.start_index == raft->commit_index &&
+           raft->stable_index == raft->log.last_index && !snapshot_is_installing(replica);
+}
+
+/* A group without a majority cannot cut its uncommitted entries, which would keep every later
+ * segment on disk. If they are in the oldest `excess` bytes, they are written again at the end of
+ * the log instead, in one atomic batch. */
+static void rewrite_uncommitted(struct control *control, uint64_t excess)
+{
+    const struct disk_usage usage = node_disk_status(control->groups).usage;
+    const uint64_t room = usage.reserve > 0 && usage.free < excess ? usage.free : excess;
+    if (groups_log_bytes(control->groups) > room / 2) {
+        return; /* They could fill the disk, or the segments that they free. */
     }
+    struct wal_holder holders[HOLDERS_MAX];
+    const size_t count = (excess - 1) / wal_segment_size(control->ctx->wal) + 1;
+    const size_t found = wal_holders(control->ctx->wal, count, holders, HOLDERS_MAX);
+    for (size_t i = 0; i < found && control->ctx->failure == Q_OK; i++) {
+        struct replica *replica = groups_replica(control->groups, holders[i].stream);
+        if (replica != NULL && has_only_uncommitted(replica)) {
+            const struct raft *raft = &replica->raft;
+            Q_MARK(COMPACT_REWRITTEN);
+            replica_log_entries(replica, raft->log.start_index + 1, raft->log.last_index);
+        }
+    }
+}
+
+/* Bytes that are written again when their segment is to be freed. */
+static uint64_t rewritten_size(const struct control *control)
+{
+    uint64_t size = hints_store(control->copies)->bytes;
+    for (size_t i = 0; i < groups_replica_count(control->groups); i++) {
+        const struct replica *replica = groups_replica_at(control->groups, i);
+        size += has_only_uncommitted(replica) ? replica->raft.log.bytes : 0;
+    }
+    return size;
 }
 
 /* Makes those let go that hold the `count` oldest segments. */
@@ -264,9 +293,6 @@ static void free_segments(struct control *control, size_t count, bool is_shrinki
 {
     struct wal_holder holders[HOLDERS_MAX];
     const size_t found = wal_holders(control->ctx->wal, count, holders, HOLDERS_MAX);
-    /* Otherwise the rewritten entries could fill the segments that they have freed, for ever. */
-    const bool may_rewrite = !is_shrinking && groups_log_bytes(control->groups) <=
-                                                  count * wal_segment_size(control->ctx->wal) / 2;
     for (size_t i = 0; i < found && control->ctx->failure == Q_OK; i++) {
         struct replica *replica = groups_replica(control->groups, holders[i].stream);
         struct copy *copy = groups_copy(control->groups, holders[i].stream);
@@ -281,9 +307,6 @@ static void free_segments(struct control *control, size_t count, bool is_shrinki
             compact(control, replica, UINT64_MAX / 2, holders[i].index,
                     is_shrinking ? shrinking_bound(control, replica) : compaction_bound(replica));
         }
-        if (replica != NULL && may_rewrite && control->ctx->failure == Q_OK) {
-            rewrite_uncommitted(replica, holders[i].index);
-        }
     }
 }
 
@@ -294,9 +317,11 @@ static void shrink_log(struct control *control, uint64_t target)
                    UINT64_MAX); /* Neither a flush nor a new segment would fit. */
         return;
     }
-    /* Hints are written again in each new segment, which is no reason for another one. */
-    wal_shrink(control->ctx->wal, target / 2 + 2 * (uint64_t)hints_store(control->copies)->bytes);
-    free_segments(control, SIZE_MAX, true);
+    /* What is written again in each new segment is no reason for another one. */
+    wal_shrink(control->ctx->wal, target / 2 + 2 * rewritten_size(control));
+    const struct wal_stats stats = wal_stats(control->ctx->wal);
+    free_segments(control, stats.segments, true);
+    rewrite_uncommitted(control, stats.disk_bytes - target);
 }
 
 uint64_t compaction_deadline(const struct control *control)
@@ -320,6 +345,7 @@ void compaction_tick(struct control *control)
     const size_t over = segments_over(control->ctx);
     if (control->ctx->failure == Q_OK && over > 0) {
         free_segments(control, over, false);
+        rewrite_uncommitted(control, over * wal_segment_size(control->ctx->wal));
     }
     const uint64_t target = disk_space_log_target(control->groups);
     if (control->ctx->failure == Q_OK && target > 0) {

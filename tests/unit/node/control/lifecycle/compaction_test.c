@@ -2,6 +2,7 @@
 #include "harness/node_inside.h"
 #include "harness/node_world.h"
 #include "harness/test.h"
+#include "node/raft/disk_space.h"
 #include "node/router/keyspaces.h"
 
 #include <stdio.h>
@@ -60,6 +61,30 @@ static void write_small(struct world *world)
     answer_deinit(&answer);
 }
 
+static struct disk_usage usage;
+
+static struct disk_usage measure(void *context)
+{
+    (void)context;
+    return usage;
+}
+
+static bool is_stalled(void *context)
+{
+    (void)context;
+    return false;
+}
+
+static void watch_disk(struct world *world, node_id id, struct disk_usage reported)
+{
+    const struct disk_probe probe = {.measure = measure,
+                                     .is_stalled = is_stalled,
+                                     .log_shrink_min = KEEP,
+                                     .idle_after_ms = 2000};
+    usage = reported;
+    node_watch_disk(world->places[id].node->groups, &probe);
+}
+
 TEST(the_log_is_cut_off_while_writes_go_on)
 {
     struct world world;
@@ -108,12 +133,12 @@ static void find_key(const struct world *world, group_id group, char out_key[16]
 
 /* Three shards have two replicas each. The leader of the first loses its follower, and goes on
  * writing to the shard that it shares with the third node. */
-TEST(a_shard_without_a_majority_keeps_its_entries_and_not_the_disk)
+static void write_beside_a_stuck_shard(void **state_, bool is_disk_short)
 {
     enum { SEGMENT = 16384, SEGMENTS_MAX = 10 };
     struct world world;
     world_prepare(&world, 3);
-    world.options.log_keep_bytes = KEEP;
+    world.options.log_keep_bytes = is_disk_short ? LOG_KEEP_BYTES : KEEP;
     world.options.wal_segment_size = SEGMENT;
     world.options.shard_count = 3;
     world.options.replication = 2;
@@ -133,6 +158,10 @@ TEST(a_shard_without_a_majority_keeps_its_entries_and_not_the_disk)
     char other_key[16];
     find_key(&world, GROUP_FIRST, stuck_key);
     find_key(&world, other, other_key);
+    if (is_disk_short) {
+        watch_disk(&world, leader,
+                   (struct disk_usage){.free = (uint64_t)4 * SEGMENT, .reserve = 1});
+    }
 
     world_crash(&world, lost, 0);
     struct answer stuck[2] = {0};
@@ -166,6 +195,42 @@ TEST(a_shard_without_a_majority_keeps_its_entries_and_not_the_disk)
     answer_wait(&world, &read);
     EXPECT(answer_starts(&read, "last"));
     answer_deinit(&read);
+    world_close(&world);
+}
+
+TEST(a_shard_without_a_majority_keeps_its_entries_and_not_the_disk)
+{
+    write_beside_a_stuck_shard(state_, false);
+}
+
+TEST(a_shard_without_a_majority_does_not_keep_a_short_disk_from_being_freed)
+{
+    write_beside_a_stuck_shard(state_, true);
+}
+
+/* The entry is larger than the size that the log is to shrink to, so no rewrite reaches that. */
+TEST(uncommitted_entries_are_not_rewritten_again_and_again_on_a_short_disk)
+{
+    struct world world;
+    world_prepare(&world, 2);
+    world.options.wal_segment_size = (uint64_t)16 * KEEP;
+    world_start(&world, 1);
+    world_start(&world, 2);
+    const node_id leader = world_settle(&world);
+    world_crash(&world, 3 - leader, 0);
+    char value[2 * KEEP] = "";
+    memset(value, 'v', sizeof value - 1);
+    struct answer answer = {0};
+    answer_set(&world, leader, &answer, "key", value);
+    answer_wait(&world, &answer);
+    answer_deinit(&answer);
+    REQUIRE(log_bytes(&world, leader) > sizeof value);
+    watch_disk(&world, leader, (struct disk_usage){.free = 1 << 20, .reserve = 1 << 20});
+    world_run_for(&world, 2000);
+    const struct wal *wal = world.places[leader].node->ctx->wal;
+    const wal_ticket appended = wal_appended(wal);
+    world_run_for(&world, 2000);
+    EXPECT(wal_appended(wal) - appended < sizeof value);
     world_close(&world);
 }
 
@@ -247,5 +312,7 @@ TEST(a_log_held_back_by_a_snapshot_stream_is_no_reason_to_flush)
 TEST_MAIN(CASE(the_log_is_cut_off_while_writes_go_on),
           CASE(the_disk_is_given_back_as_fast_as_it_is_filled),
           CASE(a_shard_without_a_majority_keeps_its_entries_and_not_the_disk),
+          CASE(a_shard_without_a_majority_does_not_keep_a_short_disk_from_being_freed),
+          CASE(uncommitted_entries_are_not_rewritten_again_and_again_on_a_short_disk),
           CASE(a_large_entry_that_waits_for_its_commit_does_not_stop_compaction_for_good),
           CASE(a_log_held_back_by_a_snapshot_stream_is_no_reason_to_flush))
