@@ -8,6 +8,9 @@
  * Both give way to a slow flush and to a follower that needs a snapshot. log_memory_max does not:
  * past it the node waits for the flush, and then gives up what the follower would need.
  *
+ * A flush writes each key once, however often the log has it. So a busy node with much data lets
+ * unflushed entries exceed log_keep_bytes before it asks for one: see may_defer_flush.
+ *
  * When the disk is short of space, or the log is large beside the data of an idle node, all of it
  * goes that is flushed and that no live follower lacks.
  */
@@ -26,6 +29,13 @@
 #define COMPACT_EVERY_MS 100
 /* While a snapshot is sent the log may grow to this many times log_keep_bytes. */
 #define STREAM_KEEP_FACTOR 4
+/* A flush is deferred while the log is below these multiples of log_keep_bytes and of the data. */
+#define DEFER_KEEP_FACTOR 3
+#define DEFER_DATA_FACTOR 4
+/* Small entries take several times their size. Without a budget, this bounds their memory. */
+#define DEFER_MEMORY_FACTOR 5
+/* Meanwhile, the logs are cut again when they have grown by this part of log_keep_bytes. */
+#define DEFER_STEP_PART 8
 /* Segments that may be on disk besides twice what is kept: the one being written, one that is only
  * partly needed, and one that has just become free. */
 #define SEGMENTS_SPARE 3
@@ -78,6 +88,21 @@ int node_checkpoint(struct control *control)
         node_fail_storage(control->ctx, err, "flushing db/ failed");
     }
     return err;
+}
+
+/* With little data a flush is cheap, and not worth the memory. A snapshot needs the room for
+ * itself, and half of log_memory_max is left for what is written during the flush. */
+static bool may_defer_flush(const struct control *control)
+{
+    const struct node_context *ctx = control->ctx;
+    const struct disk_status disk = node_disk_status(control->groups);
+    const uint64_t bytes = groups_log_bytes(control->groups);
+    const uint64_t memory_max = ctx->options.log_memory_max > 0
+                                    ? ctx->options.log_memory_max / 2
+                                    : DEFER_MEMORY_FACTOR * ctx->options.log_keep_bytes;
+    return bytes < DEFER_KEEP_FACTOR * ctx->options.log_keep_bytes &&
+           bytes < DEFER_DATA_FACTOR * disk.usage.data && !disk.is_idle &&
+           ctx->log_memory < memory_max && snapshot_send_deadline(control->groups) == UINT64_MAX;
 }
 
 /* What holds a log back may be state that is not flushed yet; else a flush would change nothing,
@@ -134,7 +159,7 @@ static void compact(struct control *control,
         wal_release(control->ctx->wal, replica->group, target);
         replica_note_log(replica);
     }
-    if (log->bytes > level * 2 || log->start_index < wanted) {
+    if ((log->bytes > level * 2 && !may_defer_flush(control)) || log->start_index < wanted) {
         flush_for_compaction(control, replica, bound, persisted);
     }
 }
@@ -163,7 +188,11 @@ static uint64_t find_level(const struct groups *groups, uint64_t keep)
 
 static bool memory_is_over(const struct control *control)
 {
-    return groups_log_bytes(control->groups) > control->ctx->options.log_keep_bytes;
+    const uint64_t bytes = groups_log_bytes(control->groups);
+    const uint64_t keep = control->ctx->options.log_keep_bytes;
+    const uint64_t left = control->lifecycle->log_bytes_left;
+    const bool has_changed = bytes < left || bytes - left > keep / DEFER_STEP_PART;
+    return bytes > keep && (has_changed || !may_defer_flush(control));
 }
 
 /* Segments on disk beyond what there should be; spares are there whatever is kept. */
@@ -341,6 +370,7 @@ void compaction_tick(struct control *control)
     control->lifecycle->compact_at_ms = control->ctx->now_ms + COMPACT_EVERY_MS;
     if (memory_is_over(control)) {
         compact_all(control, control->ctx->options.log_keep_bytes / 2, true);
+        control->lifecycle->log_bytes_left = groups_log_bytes(control->groups);
     }
     const size_t over = segments_over(control->ctx);
     if (control->ctx->failure == Q_OK && over > 0) {

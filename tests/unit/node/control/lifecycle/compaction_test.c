@@ -98,6 +98,46 @@ TEST(the_log_is_cut_off_while_writes_go_on)
     world_close(&world);
 }
 
+/* Starts one node that reports `data` bytes of files, and returns its log's peak under writes. */
+static uint64_t peak_log_bytes(struct world *world, uint64_t data, uint64_t log_memory_max)
+{
+    world_prepare(world, 1);
+    world->options.log_keep_bytes = KEEP;
+    world->options.log_memory_max = log_memory_max;
+    world_start(world, 1);
+    watch_disk(world, 1, (struct disk_usage){.free = UINT64_MAX / 2, .data = data});
+    uint64_t peak = 0;
+    for (int i = 0; i < 100; i++) {
+        write_value(world, 200);
+        world_run_for(world, 100);
+        peak = log_bytes(world, 1) > peak ? log_bytes(world, 1) : peak;
+    }
+    return peak;
+}
+
+TEST(a_node_with_much_data_defers_its_flush_until_the_log_is_long_or_it_is_idle)
+{
+    struct world world;
+    const uint64_t peak = peak_log_bytes(&world, UINT32_MAX, 0);
+    EXPECT(peak > (uint64_t)KEEP * 5 / 2 && peak < (uint64_t)KEEP * 7 / 2);
+    while (log_bytes(&world, 1) <= KEEP) {
+        write_value(&world, 200);
+    }
+    world_run_for(&world, 5000);
+    EXPECT(log_bytes(&world, 1) <= KEEP);
+    world_close(&world);
+}
+
+TEST(a_node_with_little_data_or_memory_flushes_sooner)
+{
+    struct world world;
+    EXPECT(peak_log_bytes(&world, KEEP / 8, 0) < (uint64_t)KEEP * 3 / 2);
+    world_close(&world);
+    EXPECT(peak_log_bytes(&world, UINT32_MAX, (uint64_t)KEEP * 4) < (uint64_t)KEEP * 2);
+    EXPECT(world.places[1].node->ctx->counters.log_memory_stalls == 0);
+    world_close(&world);
+}
+
 /* Dozens of segments are filled between two looks, each with something of a shard that has little:
  * they are given back together. */
 TEST(the_disk_is_given_back_as_fast_as_it_is_filled)
@@ -310,6 +350,8 @@ TEST(a_log_held_back_by_a_snapshot_stream_is_no_reason_to_flush)
 }
 
 TEST_MAIN(CASE(the_log_is_cut_off_while_writes_go_on),
+          CASE(a_node_with_much_data_defers_its_flush_until_the_log_is_long_or_it_is_idle),
+          CASE(a_node_with_little_data_or_memory_flushes_sooner),
           CASE(the_disk_is_given_back_as_fast_as_it_is_filled),
           CASE(a_shard_without_a_majority_keeps_its_entries_and_not_the_disk),
           CASE(a_shard_without_a_majority_does_not_keep_a_short_disk_from_being_freed),
