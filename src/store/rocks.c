@@ -653,6 +653,7 @@ bool rocks_fetch(struct engine *engine, const struct engine_miss *miss, size_t a
         text = fetch_rows(rocks, miss, ahead < most ? ahead : most);
     }
     read_timer_end(&timer, &rocks->speed);
+    disk_speed_note_handoff(&rocks->speed);
     const bool is_done = text == NULL;
     rocksdb_free(text);
     return is_done;
