@@ -3,6 +3,7 @@
  * One column family: with the WAL off, flushing one family of several would leave the applied
  * index without its data after a crash, or the other way round.
  */
+#include "base/check.h"
 #include "base/err.h"
 #include "base/os/buf.h"
 #include "base/os/heap.h"
@@ -35,6 +36,8 @@
 #define READ_TIER_CACHE     1 /* kBlockCacheTier: fails instead of reading a file. */
 #define READ_TIER_PERSISTED 2 /* kPersistedTier: skips memtables when the WAL is off. */
 
+/* Index entries between restart points are delta-encoded, so more of them fit into the cache. */
+#define INDEX_RESTART_INTERVAL 8
 /* A fetch reads ahead by at most this part of the cache. */
 #define AHEAD_PART 16
 /* Below the table, this part of the cache's memory goes to the filter of all keys. */
@@ -454,6 +457,19 @@ static void rocks_close(struct engine *engine)
     heap_free(rocks);
 }
 
+/* Hot rows are in the table, so data blocks that were read once must not evict indexes and filters:
+ * those may have seven eighths of the cache. The C API sets that only from text. */
+static void set_block_cache(rocksdb_options_t *options, size_t size)
+{
+    char text[128];
+    (void)snprintf(
+        text, sizeof text,
+        "block_based_table_factory={block_cache={capacity=%zu;high_pri_pool_ratio=0.875}}", size);
+    char *error = NULL;
+    rocksdb_get_options_from_string(options, text, options, &error);
+    Q_CHECK(error == NULL);
+}
+
 static rocksdb_options_t *make_options(size_t cache_size)
 {
     rocksdb_options_t *options = rocksdb_options_create();
@@ -475,9 +491,6 @@ static rocksdb_options_t *make_options(size_t cache_size)
     rocksdb_options_set_stats_dump_period_sec(options, 0);
 
     rocksdb_block_based_table_options_t *table = rocksdb_block_based_options_create();
-    rocksdb_cache_t *cache = rocksdb_cache_create_lru(cache_size);
-    rocksdb_block_based_options_set_block_cache(table, cache);
-    rocksdb_cache_destroy(cache); /* The table options hold a reference. */
     rocksdb_block_based_options_set_filter_policy(
         table, rocksdb_filterpolicy_create_bloom_full(BLOOM_BITS));
     /* Index and filter blocks count against the cache: memory stays bounded. They are in parts,
@@ -486,10 +499,12 @@ static rocksdb_options_t *make_options(size_t cache_size)
     rocksdb_block_based_options_set_cache_index_and_filter_blocks(table, 1);
     rocksdb_block_based_options_set_index_type(
         table, rocksdb_block_based_table_index_type_two_level_index_search);
+    rocksdb_block_based_options_set_index_block_restart_interval(table, INDEX_RESTART_INTERVAL);
     rocksdb_block_based_options_set_partition_filters(table, 1);
     rocksdb_block_based_options_set_pin_l0_filter_and_index_blocks_in_cache(table, 1);
     rocksdb_options_set_block_based_table_factory(options, table);
     rocksdb_block_based_options_destroy(table);
+    set_block_cache(options, cache_size);
     return options;
 }
 
