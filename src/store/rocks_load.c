@@ -16,9 +16,10 @@
 /* Paced work has a sixth of a core, in slices that are about as long as a sync of the log. */
 #define SLICE_US 300
 #define PAUSE_US 1500
-/* While it has time and clients were served within BUSY_US, it has a twentieth. */
+/* While it has time, it has a twentieth. */
 #define YIELD_US 5700
-#define BUSY_US  100000
+/* It does not pause if no client was served for so long. */
+#define BUSY_US 100000
 /* A flush has time while it is on course to end before clients have written three quarters of its
  * size again, and at most so much: the log that it will release stays in memory meanwhile. */
 #define FLUSH_WITHIN_SIZE ((uint64_t)24 * 1024 * 1024)
@@ -89,7 +90,9 @@ static void pause_work(struct rocks_loader *loader, struct pacer *pacer, bool ha
         pacer->work = work;
         pacer->busy_until_us = now_us + BUSY_US;
     }
-    (void)usleep(has_time && now_us < pacer->busy_until_us ? YIELD_US : PAUSE_US);
+    if (now_us < pacer->busy_until_us) {
+        (void)usleep(has_time ? YIELD_US : PAUSE_US);
+    }
     pacer->slice_ends_at_us = clock_monotonic_us() + SLICE_US;
 }
 

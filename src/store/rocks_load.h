@@ -2,8 +2,8 @@
  *
  * Internal to store/rocks*. Through RocksDB's memtable a flush is copied twice more, in one
  * burst, as compactions come; and all replicas have theirs at the same moment, since they apply the
- * same entries. So both work in short slices, unless they fall behind; and with longer pauses while
- * clients are being served (docs/decisions/0082-background-work-yields.md).
+ * same entries. So both work in short slices while clients are being served, unless they fall
+ * behind (docs/decisions/0082-background-work-yields.md).
  */
 #ifndef Q_STORE_ROCKS_LOAD_H
 #define Q_STORE_ROCKS_LOAD_H
