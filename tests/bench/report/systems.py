@@ -12,6 +12,7 @@ from harness import (DEFAULT_SHARDS, QUORATE, Error, Process, Resp, Serve, Skip,
 from tls_harness import Authority, TlsServe, context
 
 START_LIMIT_S = 300
+SETTLE_LIMIT_S = 600  # Millions of keys leave a backlog of compactions.
 IDLE_SHARE = 0.15  # Of one processor, for all nodes.
 BACKGROUND_THREADS = ("flush", "rocksdb:low")
 PACING_PAUSE_S = 0.02  # Longer than any pause of those threads.
@@ -132,7 +133,7 @@ class System(Serve):
             time.sleep(window_s)
             return (spent() - before < IDLE_SHARE * window_s and not self.has_hidden_work()
                     and not any(map(probes.waits_for_disk, self.pids().values())))
-        wait_until(is_idle, 120, "background work ends")
+        wait_until(is_idle, SETTLE_LIMIT_S, "background work ends")
 
     def writes(self, node, limit_s):
         """Whether one write on a new connection is acknowledged; may raise as sockets do."""
