@@ -26,7 +26,7 @@
 /* The clock is read once for so many bytes. */
 #define LOOK_SIZE 4096
 
-#define PREFETCH_AHEAD 4
+#define PREFETCH_COUNT 32
 #define PREFETCH_SIZE  256
 
 /* Compression costs time even if it saves nothing. After a file that did not shrink by this part,
@@ -156,12 +156,17 @@ static void mind_compactions(struct rocks_loader *loader, rocksdb_t *db)
 
 /* ---- batches ---- */
 
-/* Rows lie in the order in which they came, so each is a miss of the processor's cache. */
-static void prefetch(const struct engine_operation *operation)
+/* Rows lie in the order in which they came, so each is a miss of the processor's cache and TLB.
+ * Page walks overlap only if their prefetches are close together. */
+static void prefetch(const struct engine_operation *operations, size_t count)
 {
-    const struct bytes value = operation->value;
-    prefetch_memory(operation->key.data, 1);
-    prefetch_memory(value.data, value.size < PREFETCH_SIZE ? value.size : PREFETCH_SIZE);
+    for (size_t i = 0; i < count; i++) {
+        prefetch_memory(operations[i].key.data, 1);
+    }
+    for (size_t i = 0; i < count; i++) {
+        const struct bytes value = operations[i].value;
+        prefetch_memory(value.data, value.size < PREFETCH_SIZE ? value.size : PREFETCH_SIZE);
+    }
 }
 
 static uint64_t size_of(const struct engine_operation *operations, size_t count)
@@ -202,8 +207,8 @@ static char *write_file(struct rocks_loader *loader,
     rocksdb_sstfilewriter_open(file, loader->path, &error);
     for (size_t i = 0; i < count && error == NULL; i++) {
         const struct engine_operation *o = &operations[i];
-        if (i + PREFETCH_AHEAD < count) {
-            prefetch(&o[PREFETCH_AHEAD]);
+        if (i % PREFETCH_COUNT == 0) {
+            prefetch(o, count - i < PREFETCH_COUNT ? count - i : PREFETCH_COUNT);
         }
         const char *key = (const char *)o->key.data;
         const char *value = (const char *)o->value.data;
