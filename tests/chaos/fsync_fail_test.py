@@ -11,6 +11,7 @@ from chaos import (Cluster, Load, Process, boottime_us, case, contains, expect, 
                    wait_until)
 
 STOP_LIMIT_S = 15
+FLUSH_LIMIT_S = 60  # The load takes about 10 s to cause the failure.
 CATCH_UP_LIMIT_S = 30
 
 
@@ -78,7 +79,7 @@ def fail_at_manifest():
         process = cluster.processes[1]
         manifests = cluster.data_directory(1).glob("db/MANIFEST-*")
         injector = break_fdatasync(cluster, 1, manifests, first=2)  # The first reserves a number.
-        expect(process.wait(STOP_LIMIT_S) != 0)
+        expect(process.wait(FLUSH_LIMIT_S) != 0)
         contains(process.stderr(), "MANIFEST", "the log must name what failed")
         injector.wait()
         cluster.start_all()
