@@ -16,16 +16,17 @@
 /* Paced work has a sixth of a core, in slices that are about as long as a sync of the log. */
 #define SLICE_US 300
 #define PAUSE_US 1500
-/* While it has time and clients were served within BUSY_US, it has a twentieth. */
+/* While it has time, it has a twentieth. */
 #define YIELD_US 5700
-#define BUSY_US  100000
+/* It does not pause if no client was served for so long. */
+#define BUSY_US 100000
 /* A flush has time while it is on course to end before clients have written three quarters of its
  * size again, and at most so much: the log that it will release stays in memory meanwhile. */
 #define FLUSH_WITHIN_SIZE ((uint64_t)24 * 1024 * 1024)
 /* The clock is read once for so many bytes. */
 #define LOOK_SIZE 4096
 
-#define PREFETCH_AHEAD 4
+#define PREFETCH_COUNT 32
 #define PREFETCH_SIZE  256
 
 /* Compression costs time even if it saves nothing. After a file that did not shrink by this part,
@@ -89,7 +90,9 @@ static void pause_work(struct rocks_loader *loader, struct pacer *pacer, bool ha
         pacer->work = work;
         pacer->busy_until_us = now_us + BUSY_US;
     }
-    (void)usleep(has_time && now_us < pacer->busy_until_us ? YIELD_US : PAUSE_US);
+    if (now_us < pacer->busy_until_us) {
+        (void)usleep(has_time ? YIELD_US : PAUSE_US);
+    }
     pacer->slice_ends_at_us = clock_monotonic_us() + SLICE_US;
 }
 
@@ -153,12 +156,17 @@ static void mind_compactions(struct rocks_loader *loader, rocksdb_t *db)
 
 /* ---- batches ---- */
 
-/* Rows lie in the order in which they came, so each is a miss of the processor's cache. */
-static void prefetch(const struct engine_operation *operation)
+/* Rows lie in the order in which they came, so each is a miss of the processor's cache and TLB.
+ * Page walks overlap only if their prefetches are close together. */
+static void prefetch(const struct engine_operation *operations, size_t count)
 {
-    const struct bytes value = operation->value;
-    prefetch_memory(operation->key.data, 1);
-    prefetch_memory(value.data, value.size < PREFETCH_SIZE ? value.size : PREFETCH_SIZE);
+    for (size_t i = 0; i < count; i++) {
+        prefetch_memory(operations[i].key.data, 1);
+    }
+    for (size_t i = 0; i < count; i++) {
+        const struct bytes value = operations[i].value;
+        prefetch_memory(value.data, value.size < PREFETCH_SIZE ? value.size : PREFETCH_SIZE);
+    }
 }
 
 static uint64_t size_of(const struct engine_operation *operations, size_t count)
@@ -199,8 +207,8 @@ static char *write_file(struct rocks_loader *loader,
     rocksdb_sstfilewriter_open(file, loader->path, &error);
     for (size_t i = 0; i < count && error == NULL; i++) {
         const struct engine_operation *o = &operations[i];
-        if (i + PREFETCH_AHEAD < count) {
-            prefetch(&o[PREFETCH_AHEAD]);
+        if (i % PREFETCH_COUNT == 0) {
+            prefetch(o, count - i < PREFETCH_COUNT ? count - i : PREFETCH_COUNT);
         }
         const char *key = (const char *)o->key.data;
         const char *value = (const char *)o->value.data;

@@ -8,6 +8,9 @@
  * Both give way to a slow flush and to a follower that needs a snapshot. log_memory_max does not:
  * past it the node waits for the flush, and then gives up what the follower would need.
  *
+ * A flush writes each key once, however often the log has it. So a busy node with much data lets
+ * unflushed entries exceed log_keep_bytes before it asks for one: see may_defer_flush.
+ *
  * When the disk is short of space, or the log is large beside the data of an idle node, all of it
  * goes that is flushed and that no live follower lacks.
  */
@@ -26,6 +29,13 @@
 #define COMPACT_EVERY_MS 100
 /* While a snapshot is sent the log may grow to this many times log_keep_bytes. */
 #define STREAM_KEEP_FACTOR 4
+/* A flush is deferred while the log is below these multiples of log_keep_bytes and of the data. */
+#define DEFER_KEEP_FACTOR 3
+#define DEFER_DATA_FACTOR 4
+/* Small entries take several times their size. Without a budget, this bounds their memory. */
+#define DEFER_MEMORY_FACTOR 5
+/* Meanwhile, the logs are cut again when they have grown by this part of log_keep_bytes. */
+#define DEFER_STEP_PART 8
 /* Segments that may be on disk besides twice what is kept: the one being written, one that is only
  * partly needed, and one that has just become free. */
 #define SEGMENTS_SPARE 3
@@ -78,6 +88,21 @@ int node_checkpoint(struct control *control)
         node_fail_storage(control->ctx, err, "flushing db/ failed");
     }
     return err;
+}
+
+/* With little data a flush is cheap, and not worth the memory. A snapshot needs the room for
+ * itself, and half of log_memory_max is left for what is written during the flush. */
+static bool may_defer_flush(const struct control *control)
+{
+    const struct node_context *ctx = control->ctx;
+    const struct disk_status disk = node_disk_status(control->groups);
+    const uint64_t bytes = groups_log_bytes(control->groups);
+    const uint64_t memory_max = ctx->options.log_memory_max > 0
+                                    ? ctx->options.log_memory_max / 2
+                                    : DEFER_MEMORY_FACTOR * ctx->options.log_keep_bytes;
+    return bytes < DEFER_KEEP_FACTOR * ctx->options.log_keep_bytes &&
+           bytes < DEFER_DATA_FACTOR * disk.usage.data && !disk.is_idle &&
+           ctx->log_memory < memory_max && snapshot_send_deadline(control->groups) == UINT64_MAX;
 }
 
 /* What holds a log back may be state that is not flushed yet; else a flush would change nothing,
@@ -134,7 +159,7 @@ static void compact(struct control *control,
         wal_release(control->ctx->wal, replica->group, target);
         replica_note_log(replica);
     }
-    if (log->bytes > level * 2 || log->start_index < wanted) {
+    if ((log->bytes > level * 2 && !may_defer_flush(control)) || log->start_index < wanted) {
         flush_for_compaction(control, replica, bound, persisted);
     }
 }
@@ -163,7 +188,11 @@ static uint64_t find_level(const struct groups *groups, uint64_t keep)
 
 static bool memory_is_over(const struct control *control)
 {
-    return groups_log_bytes(control->groups) > control->ctx->options.log_keep_bytes;
+    const uint64_t bytes = groups_log_bytes(control->groups);
+    const uint64_t keep = control->ctx->options.log_keep_bytes;
+    const uint64_t left = control->lifecycle->log_bytes_left;
+    const bool has_changed = bytes < left || bytes - left > keep / DEFER_STEP_PART;
+    return bytes > keep && (has_changed || !may_defer_flush(control));
 }
 
 /* Segments on disk beyond what there should be; spares are there whatever is kept. */
@@ -247,16 +276,45 @@ static raft_index shrinking_bound(const struct control *control, const struct re
     return bound;
 }
 
-/* A group without a majority cannot cut its uncommitted entries, which would keep every later
- * segment on disk. They are written again at the end of the log instead, in one atomic batch. */
-static void rewrite_uncommitted(struct replica *replica, raft_index held)
+static bool has_only_uncommitted(const struct replica *replica)
 {
     const struct raft *raft = &replica->raft;
-    if (raft->log.start_index == raft->commit_index && held > raft->commit_index &&
-        raft->stable_index == raft->log.last_index && !snapshot_is_installing(replica)) {
-        Q_MARK(COMPACT_REWRITTEN);
-        replica_log_entries(replica, raft->log.start_index + 1, raft->log.last_index);
+    return raft->log.start_index == raft->commit_index &&
+           raft->stable_index == raft->log.last_index && !snapshot_is_installing(replica);
+}
+
+/* A group without a majority cannot cut its uncommitted entries, which would keep every later
+ * segment on disk. If they are in the oldest `excess` bytes, they are written again at the end of
+ * the log instead, in one atomic batch. */
+static void rewrite_uncommitted(struct control *control, uint64_t excess)
+{
+    const struct disk_usage usage = node_disk_status(control->groups).usage;
+    const uint64_t room = usage.reserve > 0 && usage.free < excess ? usage.free : excess;
+    if (groups_log_bytes(control->groups) > room / 2) {
+        return; /* They could fill the disk, or the segments that they free. */
     }
+    struct wal_holder holders[HOLDERS_MAX];
+    const size_t count = (excess - 1) / wal_segment_size(control->ctx->wal) + 1;
+    const size_t found = wal_holders(control->ctx->wal, count, holders, HOLDERS_MAX);
+    for (size_t i = 0; i < found && control->ctx->failure == Q_OK; i++) {
+        struct replica *replica = groups_replica(control->groups, holders[i].stream);
+        if (replica != NULL && has_only_uncommitted(replica)) {
+            const struct raft *raft = &replica->raft;
+            Q_MARK(COMPACT_REWRITTEN);
+            replica_log_entries(replica, raft->log.start_index + 1, raft->log.last_index);
+        }
+    }
+}
+
+/* Bytes that are written again when their segment is to be freed. */
+static uint64_t rewritten_size(const struct control *control)
+{
+    uint64_t size = hints_store(control->copies)->bytes;
+    for (size_t i = 0; i < groups_replica_count(control->groups); i++) {
+        const struct replica *replica = groups_replica_at(control->groups, i);
+        size += has_only_uncommitted(replica) ? replica->raft.log.bytes : 0;
+    }
+    return size;
 }
 
 /* Makes those let go that hold the `count` oldest segments. */
@@ -264,9 +322,6 @@ static void free_segments(struct control *control, size_t count, bool is_shrinki
 {
     struct wal_holder holders[HOLDERS_MAX];
     const size_t found = wal_holders(control->ctx->wal, count, holders, HOLDERS_MAX);
-    /* Otherwise the rewritten entries could fill the segments that they have freed, for ever. */
-    const bool may_rewrite = !is_shrinking && groups_log_bytes(control->groups) <=
-                                                  count * wal_segment_size(control->ctx->wal) / 2;
     for (size_t i = 0; i < found && control->ctx->failure == Q_OK; i++) {
         struct replica *replica = groups_replica(control->groups, holders[i].stream);
         struct copy *copy = groups_copy(control->groups, holders[i].stream);
@@ -281,9 +336,6 @@ static void free_segments(struct control *control, size_t count, bool is_shrinki
             compact(control, replica, UINT64_MAX / 2, holders[i].index,
                     is_shrinking ? shrinking_bound(control, replica) : compaction_bound(replica));
         }
-        if (replica != NULL && may_rewrite && control->ctx->failure == Q_OK) {
-            rewrite_uncommitted(replica, holders[i].index);
-        }
     }
 }
 
@@ -294,9 +346,11 @@ static void shrink_log(struct control *control, uint64_t target)
                    UINT64_MAX); /* Neither a flush nor a new segment would fit. */
         return;
     }
-    /* Hints are written again in each new segment, which is no reason for another one. */
-    wal_shrink(control->ctx->wal, target / 2 + 2 * (uint64_t)hints_store(control->copies)->bytes);
-    free_segments(control, SIZE_MAX, true);
+    /* What is written again in each new segment is no reason for another one. */
+    wal_shrink(control->ctx->wal, target / 2 + 2 * rewritten_size(control));
+    const struct wal_stats stats = wal_stats(control->ctx->wal);
+    free_segments(control, stats.segments, true);
+    rewrite_uncommitted(control, stats.disk_bytes - target);
 }
 
 uint64_t compaction_deadline(const struct control *control)
@@ -316,10 +370,12 @@ void compaction_tick(struct control *control)
     control->lifecycle->compact_at_ms = control->ctx->now_ms + COMPACT_EVERY_MS;
     if (memory_is_over(control)) {
         compact_all(control, control->ctx->options.log_keep_bytes / 2, true);
+        control->lifecycle->log_bytes_left = groups_log_bytes(control->groups);
     }
     const size_t over = segments_over(control->ctx);
     if (control->ctx->failure == Q_OK && over > 0) {
         free_segments(control, over, false);
+        rewrite_uncommitted(control, over * wal_segment_size(control->ctx->wal));
     }
     const uint64_t target = disk_space_log_target(control->groups);
     if (control->ctx->failure == Q_OK && target > 0) {
