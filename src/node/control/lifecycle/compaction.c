@@ -260,11 +260,13 @@ static void enforce_memory_max(struct control *control)
     }
 }
 
-/* As compaction_bound, and not past what a follower lacks that is only a little behind. */
+/* As compaction_bound, and not past what a follower lacks that is only a little behind. A snapshot
+ * also holds the segments that other groups write, so it loses its hold below the disk reserve. */
 static raft_index shrinking_bound(const struct control *control, const struct replica *replica)
 {
     const struct raft *raft = &replica->raft;
-    raft_index bound = compaction_bound(replica);
+    const bool is_low = node_disk_level(control->groups, control->ctx->self) != DISK_OK;
+    raft_index bound = is_low ? raft->applied_index : compaction_bound(replica);
     for (size_t i = 0; i < raft->progress_count && raft->role == RAFT_LEADER; i++) {
         const struct raft_progress *progress = &raft->progress[i];
         if (progress->match_index < bound && progress->match_index >= raft->log.start_index &&

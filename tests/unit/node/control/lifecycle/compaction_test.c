@@ -316,7 +316,7 @@ TEST(a_large_entry_that_waits_for_its_commit_does_not_stop_compaction_for_good)
 }
 
 /* While a snapshot is under way to a follower, what follows it is kept whatever is flushed. */
-TEST(a_log_held_back_by_a_snapshot_stream_is_no_reason_to_flush)
+TEST(a_snapshot_stream_holds_the_log_without_flushes_until_the_disk_is_low)
 {
     struct world world;
     open_keeping_little(&world);
@@ -346,6 +346,13 @@ TEST(a_log_held_back_by_a_snapshot_stream_is_no_reason_to_flush)
     }
     EXPECT(log_bytes(&world, leader) > KEEP);
     EXPECT(flushes <= 1);
+
+    watch_disk(
+        &world, leader,
+        (struct disk_usage){.free = (uint64_t)1000 * KEEP, .reserve = (uint64_t)1001 * KEEP});
+    world_run_for(&world, 3000);
+    REQUIRE(snapshot_send_index(replica) != UINT64_MAX);
+    EXPECT(replica->raft.log.start_index > snapshot_send_index(replica));
     world_close(&world);
 }
 
@@ -357,4 +364,4 @@ TEST_MAIN(CASE(the_log_is_cut_off_while_writes_go_on),
           CASE(a_shard_without_a_majority_does_not_keep_a_short_disk_from_being_freed),
           CASE(uncommitted_entries_are_not_rewritten_again_and_again_on_a_short_disk),
           CASE(a_large_entry_that_waits_for_its_commit_does_not_stop_compaction_for_good),
-          CASE(a_log_held_back_by_a_snapshot_stream_is_no_reason_to_flush))
+          CASE(a_snapshot_stream_holds_the_log_without_flushes_until_the_disk_is_low))
