@@ -57,6 +57,8 @@ REAL_TIME_CALLS = re.compile(r"harness/child\.h|base/os/clock\.h|\b(usleep|nanos
 # They test the simulator, not the product: only the long run has them under the sanitizers.
 SLOW_SIMULATOR_UNITS = ("unit_sim_check_history_linear", "unit_sim_crash_crash",
                         "unit_sim_fault_damage", "unit_sim_fault_faults", "unit_sim_history_random")
+# The long run repeats these with transactions across shards.
+SHARDED_SCRIPTS = ("applications_test.py", "commands_vs_redis_test.py")
 RECENT_SEEDS = 40
 PLANT_SAMPLE = "a sample of planted bugs"
 LOG_LINES_SHOWN = 120
@@ -329,7 +331,7 @@ def setup_suites(suites, is_long):
     if any("console" in suite.name for suite in suites):
         yield Suite("build", "tools of the console", ["scripts/console.sh", "install", "dev"],
                     judge_exit(), lane=Lane.FIRST)
-    if any(suite.name == "applications_test.py" for suite in suites):
+    if any(suite.name.startswith("applications_test.py") for suite in suites):
         yield Suite("build", "Django", [PYTHON, "tests/e2e/django_package.py"], judge_exit(),
                     lane=Lane.FIRST)
 
@@ -458,7 +460,14 @@ def script_suite(group, path, is_long):
 def script_suites(group, is_long):
     paths = [path for path in sorted((ROOT / "tests" / group).rglob("*_test.*"))
              if path.suffix in (".py", ".sh")]
-    return [script_suite(group, path, is_long) for path in paths]
+    suites = [script_suite(group, path, is_long) for path in paths]
+    for path in paths:
+        if is_long and path.name in SHARDED_SCRIPTS:
+            sharded = script_suite(group, path, is_long)
+            sharded.name += " on eight shards"
+            sharded.command = ["env", "SHARDS=8", *sharded.command]
+            suites.append(sharded)
+    return suites
 
 
 def suites_of(groups, options):
