@@ -267,6 +267,9 @@ void coordination_answer(struct coordination *transaction,
     const struct transaction_order order = transaction->order;
     const struct workspace *workspace = &transaction->workspace;
     transaction->order.done = NULL;
+    if (order.gate != NULL && outcome != TRANSACTION_DONE) {
+        takeover_gate_fail(order.gate, now_ms_of(transaction->coordinator));
+    }
     if (order.done != NULL) {
         order.done(order.owner,
                    &(struct transaction_end){

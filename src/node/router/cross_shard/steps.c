@@ -219,6 +219,7 @@ static void restart(struct coordination *transaction)
     const uint32_t count = transaction->attempt_count++;
     transaction->coordinator->stats.restarts++;
     transaction->key_rounds = 0;
+    transaction->moved_ms = 0;
     /* A read tries twice without locks: most conflicts are over by then. */
     transaction->takes_locks |= count > 0;
     coordination_wait(transaction, PHASE_NEW, count < 2 ? count : capped(count * count / 2));

@@ -28,3 +28,8 @@ void takeover_gate_leave(struct takeover_gate *gate, uint64_t now_ms)
     gate->running--;
     gate->opens_ms = now_ms + (gate->batch_until_ms != 0 ? 2 * GAP_MS : GAP_MS);
 }
+
+void takeover_gate_fail(struct takeover_gate *gate, uint64_t now_ms)
+{
+    gate->batch_until_ms = now_ms;
+}

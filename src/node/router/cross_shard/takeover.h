@@ -14,7 +14,7 @@
 /* Zeroed = open. */
 struct takeover_gate {
     uint64_t opens_ms;       /* The end of the gap. */
-    uint64_t batch_until_ms; /* 0 = the last admission was a single command. */
+    uint64_t batch_until_ms; /* 0 = a batch may come next. */
     uint32_t running;
 };
 
@@ -22,5 +22,7 @@ bool takeover_gate_admit(struct takeover_gate *gate, uint64_t now_ms);
 /* The transaction of an admitted command begins, and ends. */
 void takeover_gate_enter(struct takeover_gate *gate);
 void takeover_gate_leave(struct takeover_gate *gate, uint64_t now_ms);
+/* It has ended without its lock, which suggests a stall: no batch follows. */
+void takeover_gate_fail(struct takeover_gate *gate, uint64_t now_ms);
 
 #endif
