@@ -52,7 +52,10 @@ static raft_index compaction_bound(const struct replica *replica)
     const uint64_t keep = replica->ctx->options.log_keep_bytes;
     const raft_index applied = replica->raft.applied_index;
     const raft_index streamed = snapshot_send_index(replica);
-    if (replica->raft.log.bytes < keep * STREAM_KEEP_FACTOR && streamed < applied) {
+    const struct raft_log *log = &replica->raft.log;
+    /* The entries before the snapshot go first, and do not count against the limit. */
+    if (streamed < applied &&
+        (log->start_index < streamed || log->bytes < keep * STREAM_KEEP_FACTOR)) {
         Q_MARK(REPLICA_COMPACT_HELD_BY_STREAM);
         return streamed;
     }

@@ -2,6 +2,7 @@
 #include "harness/node_inside.h"
 #include "harness/node_world.h"
 #include "harness/test.h"
+#include "node/control/lifecycle/private.h"
 #include "node/raft/disk_space.h"
 #include "node/router/keyspaces.h"
 
@@ -315,27 +316,53 @@ TEST(a_large_entry_that_waits_for_its_commit_does_not_stop_compaction_for_good)
     world_close(&world);
 }
 
+/* Returns the leader's replica. */
+static const struct replica *open_with_stalled_snapshot(struct world *world)
+{
+    open_keeping_little(world);
+    const node_id leader = world_settle(world);
+    const node_id away = world_other(world, leader, leader);
+    const node_id third = world_other(world, leader, away);
+    world_cut(world, away, leader, true);
+    world_cut(world, away, third, true);
+    for (int i = 0; i < 40; i++) {
+        write_value_at(world, leader, 500);
+    }
+    world_run_for(world, 1000);
+    world_cut(world, away, leader, false);
+    const struct replica *replica = groups_replica(world->places[leader].node->groups, GROUP_FIRST);
+    for (int i = 0; i < 5000 && snapshot_send_index(replica) == UINT64_MAX; i++) {
+        world_step(world);
+    }
+    REQUIRE(snapshot_send_index(replica) != UINT64_MAX);
+    world_cut(world, away, leader, true);
+    return replica;
+}
+
+TEST(entries_before_a_snapshot_do_not_use_up_its_hold_on_the_log)
+{
+    struct world world;
+    const struct replica *replica = open_with_stalled_snapshot(&world);
+    const node_id leader = replica->ctx->self;
+    struct control *control = world.places[leader].node->control;
+    REQUIRE(log_bytes(&world, leader) > 500);
+    control->lifecycle->compact_at_ms = UINT64_MAX;
+    while (log_bytes(&world, leader) < (uint64_t)4 * KEEP) {
+        write_value_at(&world, leader, 200);
+    }
+    REQUIRE(replica->ctx->engine->ops->flush(replica->ctx->engine, true) == Q_OK);
+    control->lifecycle->compact_at_ms = 0;
+    world_run_for(&world, 500);
+    EXPECT(replica->raft.log.start_index == snapshot_send_index(replica));
+    world_close(&world);
+}
+
 /* While a snapshot is under way to a follower, what follows it is kept whatever is flushed. */
 TEST(a_snapshot_stream_holds_the_log_without_flushes_until_the_disk_is_low)
 {
     struct world world;
-    open_keeping_little(&world);
-    const node_id leader = world_settle(&world);
-    const node_id away = world_other(&world, leader, leader);
-    const node_id third = world_other(&world, leader, away);
-    world_cut(&world, away, leader, true);
-    world_cut(&world, away, third, true);
-    for (int i = 0; i < 40; i++) {
-        write_value_at(&world, leader, 500);
-    }
-    world_run_for(&world, 1000);
-    world_cut(&world, away, leader, false);
-    const struct replica *replica = groups_replica(world.places[leader].node->groups, GROUP_FIRST);
-    for (int i = 0; i < 5000 && snapshot_send_index(replica) == UINT64_MAX; i++) {
-        world_step(&world);
-    }
-    REQUIRE(snapshot_send_index(replica) != UINT64_MAX);
-    world_cut(&world, away, leader, true);
+    const struct replica *replica = open_with_stalled_snapshot(&world);
+    const node_id leader = replica->ctx->self;
     int flushes = 0;
     raft_index last = replica->flush_index;
     for (int i = 0; i < 10; i++) {
@@ -364,4 +391,5 @@ TEST_MAIN(CASE(the_log_is_cut_off_while_writes_go_on),
           CASE(a_shard_without_a_majority_does_not_keep_a_short_disk_from_being_freed),
           CASE(uncommitted_entries_are_not_rewritten_again_and_again_on_a_short_disk),
           CASE(a_large_entry_that_waits_for_its_commit_does_not_stop_compaction_for_good),
+          CASE(entries_before_a_snapshot_do_not_use_up_its_hold_on_the_log),
           CASE(a_snapshot_stream_holds_the_log_without_flushes_until_the_disk_is_low))
