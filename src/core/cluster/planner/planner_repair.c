@@ -258,11 +258,11 @@ static bool plan_step(struct planner *planner, struct repair *repair)
     return true;
 }
 
-/* A target without the dead leavers, in one step. The group's majority is not asked for, because it
- * may rest on an abandoned node that has become a voter. */
+/* The replicas without the dead leavers, in one step. The group's majority is not asked for,
+ * because it may rest on an abandoned node that has become a voter. */
 static bool drop_dead_leavers(struct planner *planner, struct repair *repair)
 {
-    repair->members = repair->shard->target;
+    recount(planner, &repair->shard->target, &repair->members);
     if (repair->members.count > repair->wanted) {
         (void)shrink(planner, repair);
     }

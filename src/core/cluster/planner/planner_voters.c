@@ -115,14 +115,13 @@ void planner_vote(struct planner *planner)
 {
     const struct cluster_shard *root = &planner->map->root;
     const bool is_lost = planner_target_is_lost(planner, root);
+    struct cluster_members voters = root->replicas;
     if (cluster_shard_is_moving(root) && !is_lost) {
-        struct cluster_members voters = root->target;
         if (planner_cannot_reach(planner, root) && drop_dead_leavers(planner, &voters)) {
             planner_propose(planner, root, &voters);
         }
         return;
     }
-    struct cluster_members voters = root->replicas;
     if (grow(planner, &voters) || shrink(planner, &voters) || replace_one(planner, &voters)) {
         planner_propose(planner, root, &voters);
     } else if (is_lost) {

@@ -46,6 +46,9 @@ TEST(seeds_that_once_failed_keep_the_invariants)
         9712476,
         /* The operator went on replacing a joining node, though the error said to remove it. */
         9713620,
+        /* A target without dead leavers dropped a live voter; kept a size no longer wanted. */
+        9804290,
+        9821702,
     };
     uint64_t commands = 0;
     for (size_t i = 0; i < sizeof seeds / sizeof seeds[0]; i++) {
