@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/os/heap.h"
 #include "node/context/context.h"
+#include "node/links/incarnation_order.h"
 #include "node/links/peers.h"
 #include "node/links/private.h"
 
@@ -163,10 +164,11 @@ static struct exchange *meet(struct links *links, node_id from, uint64_t incarna
     struct broadcasts *all = links->broadcasts;
     follow_peers(links);
     struct exchange *exchange = find_exchange(all, from);
-    if (exchange == NULL || incarnation < exchange->incarnation) {
+    if (exchange == NULL ||
+        incarnation_precedes(links_peer(links, from), incarnation, exchange->incarnation)) {
         return NULL;
     }
-    if (incarnation > exchange->incarnation && exchange->incarnation != 0) {
+    if (incarnation != exchange->incarnation && exchange->incarnation != 0) {
         /* The subscribers of a new process came after the broadcasts that have ended. */
         skip_to(all, exchange, exchange->excused);
         exchange->sent = 0;

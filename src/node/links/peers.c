@@ -6,6 +6,7 @@
 #include "base/os/log.h"
 #include "node/context/context.h"
 #include "node/links/broadcast.h"
+#include "node/links/incarnation_order.h"
 #include "node/links/private.h"
 #include "node/links/strangers.h"
 #include "node/links/upgrade.h"
@@ -147,7 +148,8 @@ void peers_redirect(struct links *links,
                     const struct cluster_address *address,
                     uint64_t incarnation)
 {
-    if (incarnation < peer->incarnation || incarnation < peer->redirected_by) {
+    if (incarnation < peer->incarnation ||
+        incarnation_precedes(peer, incarnation, peer->redirected_by)) {
         return;
     }
     peer->redirected_by = incarnation;

@@ -5,6 +5,7 @@
 #include "base/os/log.h"
 #include "node/context/context.h"
 #include "node/context/data_version.h"
+#include "node/links/incarnation_order.h"
 #include "node/links/peers.h"
 #include "node/links/private.h"
 
@@ -154,10 +155,10 @@ static void note_support(struct links *links,
                          uint64_t incarnation,
                          uint16_t version)
 {
-    if (incarnation < peer->version_incarnation) {
+    if (incarnation_precedes(peer, incarnation, peer->version_incarnation)) {
         return;
     }
-    if (incarnation > peer->version_incarnation) {
+    if (incarnation != peer->version_incarnation) {
         peer->version_incarnation = incarnation;
         peer->version_max = 0;
         links->upgrade->announce_at_ms =

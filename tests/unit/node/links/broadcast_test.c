@@ -1,5 +1,6 @@
 /* node/links: order, answers, outages and bounds, on three nodes. */
 #include "base/os/heap.h"
+#include "harness/node_inside.h"
 #include "harness/node_world.h"
 #include "harness/test.h"
 #include "node/links/broadcast.h"
@@ -226,7 +227,28 @@ TEST(malformed_batches_and_acknowledgements_change_nothing)
     close_scene(scene);
 }
 
-TEST_MAIN(CASE(each_node_gets_each_message_once_and_in_order_over_a_bad_network),
+TEST(a_start_that_was_refused_does_not_hide_the_next_one)
+{
+    struct scene *scene = open_scene();
+    struct links *links = sender(scene)->links;
+    world_run_for(&scene->world, 3000);
+    const struct peer_header refused = {
+        .from_incarnation = scene->world.places[2].node->ctx->identity.incarnation + 1};
+    uint8_t empty_batch[20];
+    struct writer w = writer_of(empty_batch, sizeof empty_batch);
+    write_u64(&w, 0);
+    write_u64(&w, 1);
+    write_u32(&w, 0);
+    struct reader r = reader_of(bytes_of(empty_batch, sizeof empty_batch));
+    broadcasts_receive(links, 2, &refused, &r);
+    (void)send_sized(scene, 8);
+    world_run_for(&scene->world, 3000);
+    EXPECT(scene->inboxes[2].count == 1);
+    close_scene(scene);
+}
+
+TEST_MAIN(CASE(a_start_that_was_refused_does_not_hide_the_next_one),
+          CASE(each_node_gets_each_message_once_and_in_order_over_a_bad_network),
           CASE(a_silent_node_delays_one_broadcast_and_catches_up),
           CASE(old_messages_are_dropped_and_their_node_is_counted_again_when_it_is_back),
           CASE(a_dead_node_is_not_waited_for_and_its_next_process_gets_nothing_old),
