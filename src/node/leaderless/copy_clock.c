@@ -178,6 +178,16 @@ static size_t count_awaited(const struct copies *copies)
     return count;
 }
 
+/* A wall clock that was behind may have been put right while the node was down. Its logged error is
+ * ignored if it now shows a possible time: a node that is behind catches up at once, but one that
+ * is ahead has to wait. */
+static int64_t time_alone(const struct copies *copies, int64_t least_ms)
+{
+    const int64_t plain_ms = own_wall_ahead(copies->ctx) + (int64_t)copies->copy_time.lead_ms;
+    const bool was_behind = plain_ms + ORIGIN_CLOCK_RESERVE_MS < copies->time_ahead_ms;
+    return was_behind && plain_ms >= least_ms ? plain_ms : copies->time_ahead_ms;
+}
+
 /* By those who have a common time; when nobody has, all agree on one. Not before everybody has said
  * what time it is, or nobody will. */
 static void set_clock(struct copies *copies)
@@ -205,9 +215,11 @@ static void set_clock(struct copies *copies)
         copies->ctx->now_ms < copies->clock_asked_ms + PATIENCE_MS) {
         return;
     }
-    const int64_t median_ms = median(set.count > 0 ? &set : &all);
     const int64_t least_ms = (int64_t)hlc_to_ms(copies->clock.ceiling) - ORIGIN_CLOCK_RESERVE_MS -
                              (int64_t)env->monotonic_ms(env->context);
+    const bool is_alone = all.count == 1 && !cluster_clock_is_confirmed(copies->links, 0);
+    const int64_t median_ms =
+        is_alone ? time_alone(copies, least_ms) : median(set.count > 0 ? &set : &all);
     copies->time_ahead_ms = median_ms > least_ms ? median_ms : least_ms;
     /* An unfinished step outlives a restart, unless the new time is so far past the logged one
      * that it may come from a wrong wall clock. */

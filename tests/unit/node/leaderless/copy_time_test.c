@@ -167,6 +167,33 @@ TEST(a_step_is_announced_until_all_nodes_have_followed)
     loose_close();
 }
 
+/* Node 1 is cut off, and comes back with the right wall clock. */
+static void restart_alone(void)
+{
+    world_crash(&world, 1, 0);
+    world.places[1].wall_ahead_ms = 0;
+    root_run_for(&world, 10000);
+    root_start(&world, 1);
+    for (int i = 0; i < 50; i++) {
+        (void)copies_wall_ms(loose_node(1)->copies);
+        root_run_for(&world, 100);
+    }
+    REQUIRE(copies_know_time(loose_node(1)->copies));
+}
+
+TEST(a_wall_clock_that_was_put_right_while_its_node_was_down_is_not_corrected_again)
+{
+    loose_open(3, 3, 1);
+    int64_t version = 0;
+    world.places[1].wall_ahead_ms = -HOUR_MS;
+    root_run_for(&world, 2000);
+    expect_time(0, &version);
+    loose_cut_off(1, true);
+    restart_alone();
+    EXPECT((int64_t)copies_time_ms(loose_node(1)->copies) < real_ms() + 1000);
+    loose_close();
+}
+
 TEST(a_step_is_still_announced_after_a_restart_alone)
 {
     loose_open(3, 3, 1);
@@ -176,14 +203,7 @@ TEST(a_step_is_still_announced_after_a_restart_alone)
     root_run_for(&world, 6000);
     copy_time_step(loose_node(1)->copies, loose_node(1)->copies->time_ahead_ms + HOUR_MS);
     root_run_for(&world, 2000);
-    world_crash(&world, 1, 0);
-    root_run_for(&world, 10000);
-    root_start(&world, 1);
-    for (int i = 0; i < 50; i++) {
-        (void)copies_wall_ms(loose_node(1)->copies);
-        root_run_for(&world, 100);
-    }
-    REQUIRE(copies_know_time(loose_node(1)->copies));
+    restart_alone();
     loose_cut_off(1, false);
     root_run_for(&world, 5000);
     expect_time(0, &version);
@@ -217,5 +237,6 @@ TEST_MAIN(CASE(time_follows_all_clocks_forward_and_back_and_versions_grow),
           CASE(one_wrong_clock_moves_nothing_also_when_its_node_starts_alone),
           CASE(nodes_follow_one_that_has_stepped),
           CASE(a_step_is_announced_until_all_nodes_have_followed),
+          CASE(a_wall_clock_that_was_put_right_while_its_node_was_down_is_not_corrected_again),
           CASE(a_step_is_still_announced_after_a_restart_alone),
           CASE(a_node_that_is_ahead_of_the_only_peer_that_it_hears_waits_for_it))
