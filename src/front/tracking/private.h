@@ -140,6 +140,8 @@ void key_list_add(struct key_list *list, struct bytes key);
 void key_list_clear(struct key_list *list);
 /* `cause`: the tracker's own write that changed the keys, or NULL. Its reply leaves first. */
 void invalidate(struct tracker *tracker, const struct key_list *list, struct slot *cause);
+/* Invalidates and forgets all keys. */
+void tracker_flush(struct tracker *tracker, struct slot *cause);
 void invalidate_key(struct tracker *tracker, struct bytes key, struct slot *cause);
 void relay_turn(struct tracker *tracker, uint64_t now_ms);
 void relay_end(struct tracker *tracker);

@@ -238,11 +238,16 @@ void tracking_end(struct resp_session *resp)
     slots_flush(resp); /* Replies that were held. */
 }
 
+void tracker_flush(struct tracker *tracker, struct slot *cause)
+{
+    invalidate(tracker, &(struct key_list){.is_all = true}, cause);
+    tracked_keys_forget(tracker);
+}
+
 void tracking_flush_client(struct resp_session *resp)
 {
     if (resp->tracker != NULL) {
-        invalidate(resp->tracker, &(struct key_list){.is_all = true}, NULL);
-        tracked_keys_forget(resp->tracker);
+        tracker_flush(resp->tracker, NULL);
     }
 }
 

@@ -128,13 +128,27 @@ static void tell_changes(struct tracking *tracking, const struct followed *follo
     }
 }
 
-/* As Redis does after FLUSHDB of any database. */
-static void flush_all(struct tracking *tracking)
+/* The connection's unanswered transaction across shards, if it is being committed. */
+static struct slot *committing_write(const struct resp_session *resp)
+{
+    for (size_t i = 0; i < resp->slot_count; i++) {
+        struct slot *slot = slot_at(resp, i);
+        if (!slot->is_done && slot->tracked != NULL && buf_size(&slot->tracked->stamps) > 0) {
+            return slot;
+        }
+    }
+    return NULL;
+}
+
+/* As Redis does after FLUSHDB of any database. A feed shows FLUSHDB only as a gap, so after a gap a
+ * connection first gets the reply to the transaction that may have caused it. */
+static void flush_all(struct tracking *tracking, bool is_gap)
 {
     const struct list *const lists[] = {&tracking->trackers, &tracking->broadcasters};
     for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
         for (struct list *at = lists[i]->next; at != lists[i]; at = at->next) {
-            tracking_flush_client(LIST_ITEM(at, struct tracker, link)->resp);
+            struct tracker *tracker = LIST_ITEM(at, struct tracker, link);
+            tracker_flush(tracker, is_gap ? committing_write(tracker->resp) : NULL);
         }
     }
 }
@@ -170,7 +184,7 @@ static void lose(struct tracking *tracking, struct followed *followed)
 {
     if (!followed->is_lost) {
         followed->is_lost = true;
-        flush_all(tracking);
+        flush_all(tracking, false);
     }
     release_writes(followed, UINT64_MAX);
     note_started(followed);
@@ -226,7 +240,7 @@ static void take_result(struct tracking *tracking, struct followed *followed, ui
     followed->has_result = false;
     /* A failed pass has moved on in the shards that answered. */
     if (feed->has_missed) {
-        flush_all(tracking);
+        flush_all(tracking, true);
     } else if (feed->found_count > 0) {
         tell_changes(tracking, followed);
     }
@@ -241,7 +255,7 @@ static void take_result(struct tracking *tracking, struct followed *followed, ui
         followed->confirmed_at_ms = now_ms;
         if (followed->is_lost) {
             followed->is_lost = false;
-            flush_all(tracking); /* Of what was cached meanwhile. */
+            flush_all(tracking, false); /* Of what was cached meanwhile. */
         }
     }
 }
