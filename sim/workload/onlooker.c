@@ -88,16 +88,22 @@ static void take_change(struct onlooker *onlooker,
                         hlc_time version)
 {
     struct sighting *sighting = find(onlooker, key);
+    const bool is_expiry = bytes_equal_word(what, "EXPIRED") || bytes_equal_word(what, "HEXPIRED");
+    /* A transaction's lock removes what has expired, and its write has the version of the lock. */
+    const bool follows_expiry =
+        sighting != NULL && sighting->version == version && sighting->is_expiry && !is_expiry;
     onlooker->changes++;
     if (sighting == NULL) {
         sighting = add(onlooker, key);
-    } else if (sighting->version == version && !bytes_equal(what, bytes_of_text("expired"))) {
+    } else if (sighting->version == version && !follows_expiry &&
+               !bytes_equal(what, bytes_of_text("expired"))) {
         /* A key that expires while it moves is told so by the old shard and by the new one. */
         violation_report(&onlooker->world->violation, "changes",
                          "the change %llx of key '%.*s' was told twice",
                          (unsigned long long)version, (int)key.size, (const char *)key.data);
     }
-    if (version > sighting->version) {
+    if (version > sighting->version || follows_expiry) {
+        sighting->is_expiry = is_expiry;
         sighting->version = version;
         sighting->is_gone = bytes_equal(what, bytes_of_text("del")) ||
                             bytes_equal(what, bytes_of_text("expired")) ||

@@ -20,6 +20,7 @@ struct sighting {
     size_t key_size;
     hlc_time version;
     bool is_gone;
+    bool is_expiry; /* Of the key or of fields. A write may follow with the same version. */
 };
 
 struct onlooker {
