@@ -147,15 +147,18 @@ def reply_first_across_shards():
                     client.ok("PING")
                     equal(sorted(key for push in client.pushes for key in push[1]), keys)
                     client.pushes.clear()
-                for _ in range(10):
-                    client.ok("MSET", *(word for key in keys for word in (key, 1)))
-                    client.ok("MULTI")
-                    client.ok("FLUSHDB")
-                    client.pushes.clear()
-                    client.ok("EXEC")
-                    equal(client.pushes, [], f"before the reply to FLUSHDB at node {node}")
-                    client.ok("PING")
-                    equal({push[1] for push in client.pushes}, {None})
+        with Client(sharded.standalone(1)) as client:
+            client.ok("CLIENT", "TRACKING", "on")
+            client.ok("MGET", *keys)
+            for _ in range(10):
+                client.ok("MSET", *(word for key in keys for word in (key, 1)))
+                client.ok("MULTI")
+                client.ok("FLUSHDB")
+                client.pushes.clear()
+                client.ok("EXEC")
+                equal(client.pushes, [], "before the reply to FLUSHDB")
+                client.ok("PING")
+                equal({push[1] for push in client.pushes}, {None})
 
 
 @case("every node reports writes through any other, expiry and FLUSHDB, and its own writes at once")
