@@ -71,7 +71,7 @@ bool actors_are_closed(const struct world *world)
 
 static void disconnect(struct actor *actor)
 {
-    connection_close(&actor->connection);
+    connection_hang_up(&actor->connection);
     if (actor->replies_due > 0 && actor->role->lose != NULL) {
         actor->role->lose(actor);
     }

@@ -10,7 +10,7 @@ void connection_deinit(struct connection *connection)
     buf_deinit(&connection->request);
 }
 
-void connection_close(struct connection *connection)
+void connection_hang_up(struct connection *connection)
 {
     session_free(connection->session);
     connection->session = NULL;

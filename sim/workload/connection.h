@@ -19,7 +19,7 @@ struct connection {
 };
 
 void connection_deinit(struct connection *connection);
-void connection_close(struct connection *connection);
+void connection_hang_up(struct connection *connection);
 /* Schedules an event of that kind for the host, with `owner` as its `a`. */
 void connection_post(const struct connection *connection,
                      enum event_kind kind,

@@ -91,7 +91,7 @@ static void disconnect(struct consumer *consumer)
     if (buf_size(&consumer->connection.request) == 0) {
         note_doubt(consumer);
     }
-    connection_close(&consumer->connection);
+    connection_hang_up(&consumer->connection);
     consumer->task = CONSUMER_IDLE;
 }
 

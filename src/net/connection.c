@@ -101,7 +101,11 @@ void connection_close(struct connection *connection)
         budget_leave(connection->listener->options.budget, &connection->held);
     }
     tell_owner_closed(connection);
-    uv_close((uv_handle_t *)&connection->socket, handle_closed);
+    if (connection->is_in_send_thread) {
+        (void)uv_read_stop((uv_stream_t *)&connection->socket); /* on_sent closes the socket. */
+    } else {
+        uv_close((uv_handle_t *)&connection->socket, handle_closed);
+    }
 }
 
 /* --- Memory --- */
@@ -368,9 +372,8 @@ static void leave(struct connection *connection)
     start_reading(connection);
 }
 
-static void on_written(uv_write_t *request, int status)
+static void end_write(struct connection *connection, int status)
 {
-    struct connection *connection = request->data;
     connection->is_writing = false;
     connection->is_stuck = false;
     buf_deinit(&connection->writing);
@@ -384,19 +387,60 @@ static void on_written(uv_write_t *request, int status)
     connection_wake(connection);
 }
 
-/* The socket takes no more now. libuv tells when it does by having written something. */
-static bool write_later(struct connection *connection, struct buf *output)
+static void on_written(uv_write_t *request, int status)
 {
-    const size_t size = buf_size(output) < PIECE_SIZE ? buf_size(output) : PIECE_SIZE;
+    end_write(request->data, status);
+}
+
+/* Moves the first `size` bytes of `output` to the connection's own buffer. */
+static void begin_write(struct connection *connection, struct buf *output, size_t size)
+{
     buf_append(&connection->writing, bytes_of(buf_bytes(output).data, size));
     buf_trim(output, size);
     connection->listener->stats.output_bytes += size;
+    connection->is_writing = true;
+}
+
+/* The socket takes no more now. libuv tells when it does by having written something. */
+static bool write_later(struct connection *connection)
+{
     const struct bytes rest = buf_bytes(&connection->writing);
     const uv_buf_t piece = {.base = (char *)(uintptr_t)rest.data, .len = rest.size};
-    connection->is_writing = true;
     connection->write.data = connection;
     return uv_write(&connection->write, (uv_stream_t *)&connection->socket, &piece, 1,
                     on_written) == 0;
+}
+
+static void on_sent(void *context, size_t sent)
+{
+    struct connection *connection = context;
+    connection->is_in_send_thread = false;
+    buf_trim(&connection->writing, sent);
+    if (connection->is_closing) {
+        uv_close((uv_handle_t *)&connection->socket, handle_closed);
+    } else if (buf_size(&connection->writing) == 0) {
+        end_write(connection, 0);
+    } else if (!write_later(connection)) {
+        connection_close(connection);
+    }
+}
+
+/* True if the send thread has taken all of `output`. It needs a copy, so large output stays. */
+static bool write_in_thread(struct connection *connection, struct buf *output)
+{
+    struct send_thread *thread = connection->listener->options.send_thread;
+    if (thread == NULL || output->capacity > KEEP_SIZE || is_short_of_memory(connection) ||
+        !send_thread_offer(thread)) {
+        return false;
+    }
+    begin_write(connection, output, buf_size(output));
+    connection->is_in_send_thread = true;
+    connection->has_moved = true;
+    send_thread_add(thread, &(struct send_job){.fd = connection_descriptor(connection),
+                                               .bytes = buf_bytes(&connection->writing),
+                                               .done = on_sent,
+                                               .context = connection});
+    return true;
 }
 
 /* False: the connection broke. */
@@ -406,21 +450,26 @@ static bool write_output(struct connection *connection, struct buf *output)
     if (all.size == 0 || connection->is_writing) {
         return true;
     }
+    connection->moved_ms = clock_monotonic_ms(); /* Or begins to wait only now. */
+    admission_touch(connection);
+    if (write_in_thread(connection, output)) {
+        return true;
+    }
     /* uv_buf_t has no const; uv_try_write only reads. */
     const uv_buf_t piece = {.base = (char *)(uintptr_t)all.data, .len = all.size};
     const int written = uv_try_write((uv_stream_t *)&connection->socket, &piece, 1);
     if (written < 0 && written != UV_EAGAIN) {
         return false;
     }
-    connection->moved_ms = clock_monotonic_ms(); /* Or begins to wait only now. */
-    admission_touch(connection);
     if (written > 0) {
         connection->has_moved = true;
         connection->listener->stats.output_bytes += (uint64_t)written;
         buf_trim(output, (size_t)written);
     }
     if (buf_size(output) > 0) {
-        return write_later(connection, output);
+        begin_write(connection, output,
+                    buf_size(output) < PIECE_SIZE ? buf_size(output) : PIECE_SIZE);
+        return write_later(connection);
     }
     if (output->capacity > KEEP_SIZE) {
         buf_deinit(output);
@@ -667,6 +716,10 @@ static void set_options(struct connection *connection)
 
 void connection_dismiss(struct connection *connection, struct bytes last_words)
 {
+    if (connection->is_writing) {
+        connection_close(connection); /* Leaving would read into the buffer of that write. */
+        return;
+    }
     if (connection->tls == NULL) {
         try_write(connection, last_words);
     } else if (connection->tls->is_established) {

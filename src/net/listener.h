@@ -4,6 +4,7 @@
 
 #include "net/address.h"
 #include "net/connection.h"
+#include "net/send_thread.h"
 #include "net/tls_channel.h"
 
 #define ANONYMOUS_MS           10000
@@ -54,6 +55,8 @@ struct listener_options {
      * the listener. */
     struct bytes overrun;
     struct connection_owner owner;
+    /* Borrowed until listener_close; NULL = the loop makes every write. */
+    struct send_thread *send_thread;
     struct budget *budget;        /* Borrowed; NULL = none. */
     const struct tls_policy *tls; /* Borrowed; NULL = plain. */
     enum tls_role tls_role;       /* One of the accepting roles. */

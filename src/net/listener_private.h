@@ -41,13 +41,14 @@ struct connection {
     struct connection_pool *pool; /* Where it counts; NULL = nowhere. */
     struct list pool_link;
     void *session;           /* The owner's; NULL once it was told `closed`. */
-    struct buf writing;      /* Owned. What uv_write has in hand while is_writing. */
+    struct buf writing;      /* Owned. Lent to uv_write or the send thread while is_writing. */
     struct read_ahead ahead; /* Owned. Input that the owner has not been given yet. */
     struct budget_holder held;
     uint64_t heard_ms; /* When the last byte came. */
     uint64_t moved_ms; /* When output was last empty or moved. */
     bool has_moved;    /* Something came or went since `held` was looked at. */
     bool is_writing;
+    bool is_in_send_thread; /* The write is the send thread's, so the socket must stay open. */
     bool is_reading;
     bool is_held;     /* The owner was full, or output passed output_stop: resume it. */
     bool is_finished; /* The client sent its end of file. */

@@ -76,6 +76,7 @@ static void end_turn(uv_prepare_t *prepare)
     loop->owner.turn(loop->owner.context);
     loop_flush(loop, LOOP_PEERS);
     loop_flush(loop, LOOP_CLIENTS);
+    loop_flush(loop, LOOP_LAST);
     for (int queue = 0; queue < LOOP_QUEUE_COUNT; queue++) {
         if (!list_is_empty(&loop->marked[queue])) {
             loop_again(loop);

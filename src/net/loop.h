@@ -32,8 +32,9 @@ struct loop_owner {
     uint64_t (*next_deadline)(void *context);
 };
 
-/* In this order. Messages to peers are on the critical path of every write, replies end it. */
-enum loop_queue { LOOP_PEERS, LOOP_CLIENTS, LOOP_QUEUE_COUNT };
+/* In this order. Messages to peers are on the critical path of every write, replies end it.
+ * LOOP_LAST is for work that their flushes have collected. */
+enum loop_queue { LOOP_PEERS, LOOP_CLIENTS, LOOP_LAST, LOOP_QUEUE_COUNT };
 
 /* Embedded in whatever has output to flush. Initialise with loop_work_init. */
 struct loop_work {

@@ -210,6 +210,7 @@ static int open_door(struct server *server,
         .overrun = bytes_of_text(door->kind == SESSION_RESP ? RESP_OVERRUN : ""),
         .owner = clients_owner(door, opened),
         .budget = &server->client_memory,
+        .send_thread = door->kind == SESSION_RESP ? server->send_thread : NULL,
     };
     clients_set_tls(&options, door->kind, &server->certificates);
     options.limits.connections_max = door->connections_max;

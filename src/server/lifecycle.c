@@ -137,8 +137,7 @@ void server_advance_stop(struct server *server)
         return;
     }
     const bool is_quiet = server_clients(server) == 0 && status.waiting == 0 &&
-                          now_ms >= server->stay_until_ms &&
-                          !log_thread_is_busy(server->log_thread);
+                          now_ms >= server->stay_until_ms && !worker_is_busy(server->log_thread);
     if ((is_quiet && are_all_drained(server)) || now_ms >= server->drain_until_ms) {
         loop_stop(server->loop);
     }

@@ -51,7 +51,8 @@ static uint64_t cpu_ms(void *context)
 static void log_start(void *context)
 {
     struct server *server = context;
-    log_thread_start(server->log_thread);
+    /* Messages to peers go first: their way is longer, and the log thread may take this core. */
+    worker_start(server->log_thread, LOOP_PEERS);
 }
 
 static void flush(void *context)
@@ -91,7 +92,7 @@ static void log_job_done(void *context, int result)
     if (result != Q_OK || server->is_log_unlinked) {
         server_check_directory(server);
     }
-    histogram_add(&server->metrics.log_writes, log_thread_took_us(server->log_thread));
+    histogram_add(&server->metrics.log_writes, worker_took_us(server->log_thread));
     node_log_done(server->node, result);
 }
 
@@ -368,8 +369,9 @@ static int open_everything(struct server *server, char *error, size_t error_size
     const struct loop_owner owner = {server, turn, next_deadline};
     server->loop = loop_new(&owner);
     server_open_endpoint(server);
-    const struct log_thread_owner log_owner = {server, execute_log_job, log_job_done};
-    server->log_thread = log_thread_new(server->loop, &log_owner);
+    const struct worker_owner log_owner = {server, execute_log_job, log_job_done};
+    server->log_thread = worker_new(server->loop, "log", &log_owner);
+    server->send_thread = server->config.has_send_thread ? send_thread_new(server->loop) : NULL;
     result = server_start_node(server, error, error_size);
     if (result != Q_OK) {
         (void)mark_damage(server, result, error); /* The caller looks for the mark. */
@@ -443,9 +445,10 @@ void server_free(struct server *server)
     }
     server_close_handles(server);
     server_close_doors(server); /* Cancels what their sessions have in flight. */
+    send_thread_close(server->send_thread);
     server_close_peers(server);
     int result = Q_OK;
-    if (server->log_thread != NULL && log_thread_close(server->log_thread, &result)) {
+    if (server->log_thread != NULL && worker_close(server->log_thread, &result)) {
         node_log_done(server->node, result);
     }
     server_stop_node(server);

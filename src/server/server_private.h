@@ -9,6 +9,7 @@
 #include "net/loop.h"
 #include "net/peer_input.h"
 #include "net/peer_link.h"
+#include "net/worker.h"
 #include "server/certificates.h"
 #include "server/data_directory.h"
 #include "server/dev/lab_board.h"
@@ -16,7 +17,6 @@
 #include "server/fetch_threads.h"
 #include "server/flush_thread.h"
 #include "server/history_recorder.h"
-#include "server/log_thread.h"
 #include "server/password_worker.h"
 #include "server/server.h"
 #include "server/storage_watch.h"
@@ -60,7 +60,8 @@ struct server {
     struct data_directory directory;
     struct certificates certificates;
     struct loop *loop;
-    struct log_thread *log_thread;
+    struct worker *log_thread;
+    struct send_thread *send_thread; /* NULL unless it is configured. */
     struct files *files;
     struct engine *rocks;
     struct engine *table; /* In front of `rocks`: what the node sees. */

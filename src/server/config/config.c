@@ -72,6 +72,10 @@ static const struct option_spec specs[] = {
      "threads that serve, each a node of the cluster with a part of the shards, the clients and "
      "the memory",
      1, PROCESS_CELLS_MAX, NULL},
+    {"send-thread", OPTION_SWITCH, false, "false",
+     "under load, another thread writes the replies to Redis clients; needs a spare core for each "
+     "cell",
+     0, 0, NULL},
     {"give-up-cells", OPTION_SWITCH, false, "false",
      "start although the directory of a cell is lost, with all that only it held", 0, 0, NULL},
     {"cell-port-step", OPTION_NUMBER, false, "100",
@@ -671,6 +675,7 @@ bool config_from_options(struct options *options,
     config.log_level = config_log_level(options_text(options, "log-level"));
     config.log_json = strcmp(options_text(options, "log-format"), "json") == 0;
     config.cell_count = options_number(options, "cells");
+    config.has_send_thread = options_switch(options, "send-thread");
     config.gives_up_cells = options_switch(options, "give-up-cells");
     config.cell_port_step = (uint32_t)options_number(options, "cell-port-step");
     if (!cell_config_check(&config, error, error_size) ||

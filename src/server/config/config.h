@@ -68,6 +68,7 @@ struct config {
     bool skips_auth;
     char admin_password[PASSWORD_SIZE_MAX + 1]; /* Empty = none, as always with skips_auth. */
     bool gives_up_cells;
+    bool has_send_thread;
     bool heals_damage;
     uint32_t drain_ms;
     int log_level; /* enum log_level. */

@@ -54,7 +54,7 @@ static bool is_quiet(const struct server *server)
 {
     struct node_status status;
     node_status(server->node, &status);
-    return status.waiting == 0 && !log_thread_is_busy(server->log_thread);
+    return status.waiting == 0 && !worker_is_busy(server->log_thread);
 }
 
 static void finish(struct server *server, bool is_alone)

@@ -1,4 +1,4 @@
-#include "server/log_thread.h"
+#include "net/worker.h"
 
 #include "base/check.h"
 #include "base/os/clock.h"
@@ -15,8 +15,8 @@
 /* A semaphore one way, an eventfd the other: one futex call and one write per job. A mutex held
  * around uv_async_send made the woken loop wait for it, and uv_async itself spins until its sender
  * is done; on a busy machine that sender has just been put to sleep. */
-struct log_thread {
-    struct log_thread_owner owner;
+struct worker {
+    struct worker_owner owner;
     pthread_t thread;
     sem_t start; /* Posted once per job, and once to end. */
     int done_fd; /* Owned. Readable when a job is done. */
@@ -33,7 +33,7 @@ struct log_thread {
 
 static void *run(void *memory)
 {
-    struct log_thread *thread = memory;
+    struct worker *thread = memory;
     for (;;) {
         while (sem_wait(&thread->start) != 0) {
             Q_CHECK(errno == EINTR);
@@ -55,7 +55,7 @@ static void on_readable(uv_poll_t *poll, int status, int events)
 {
     (void)status;
     (void)events;
-    struct log_thread *thread = poll->data;
+    struct worker *thread = poll->data;
     uint64_t count = 0;
     if (read(thread->done_fd, &count, sizeof count) != (ssize_t)sizeof count ||
         !atomic_exchange(&thread->is_done, false)) {
@@ -67,12 +67,12 @@ static void on_readable(uv_poll_t *poll, int status, int events)
 
 static void wake(struct loop_work *work)
 {
-    Q_CHECK(sem_post(&LIST_ITEM(work, struct log_thread, wake)->start) == 0);
+    Q_CHECK(sem_post(&LIST_ITEM(work, struct worker, wake)->start) == 0);
 }
 
-struct log_thread *log_thread_new(struct loop *loop, const struct log_thread_owner *owner)
+struct worker *worker_new(struct loop *loop, const char *name, const struct worker_owner *owner)
 {
-    struct log_thread *thread = heap_alloc(sizeof *thread);
+    struct worker *thread = heap_alloc(sizeof *thread);
     thread->owner = *owner;
     thread->loop = loop;
     loop_work_init(&thread->wake, wake);
@@ -91,37 +91,36 @@ struct log_thread *log_thread_new(struct loop *loop, const struct log_thread_own
     const int result = pthread_create(&thread->thread, NULL, run, thread);
     (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
     Q_CHECK(result == 0);
+    (void)pthread_setname_np(thread->thread, name);
     return thread;
 }
 
-void log_thread_start(struct log_thread *thread)
+void worker_start(struct worker *thread, enum loop_queue queue)
 {
     Q_CHECK(!thread->is_busy);
     thread->is_busy = true;
-    /* Behind what this turn sends to peers: their way is longer, and the thread may take our core.
-     */
-    loop_mark(thread->loop, LOOP_PEERS, &thread->wake);
+    loop_mark(thread->loop, queue, &thread->wake);
 }
 
-uint64_t log_thread_took_us(const struct log_thread *thread)
+uint64_t worker_took_us(const struct worker *thread)
 {
     return thread->took_us;
 }
 
-bool log_thread_is_busy(const struct log_thread *thread)
+bool worker_is_busy(const struct worker *thread)
 {
     return thread->is_busy;
 }
 
 static void poll_closed(uv_handle_t *handle)
 {
-    struct log_thread *thread = handle->data;
+    struct worker *thread = handle->data;
     (void)close(thread->done_fd);
     (void)sem_destroy(&thread->start);
     heap_free(thread);
 }
 
-bool log_thread_close(struct log_thread *thread, int *out_result)
+bool worker_close(struct worker *thread, int *out_result)
 {
     if (!list_is_empty(&thread->wake.link)) {
         loop_unmark(&thread->wake);

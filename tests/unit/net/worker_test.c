@@ -1,14 +1,14 @@
-/* server/log_thread: one job at a time, off the loop's thread, and its result comes back to it. */
+/* net/worker: one job at a time, off the loop's thread, and its result comes back to it. */
 #include "harness/test.h"
 #include "net/loop.h"
-#include "server/log_thread.h"
+#include "net/worker.h"
 
 #include <pthread.h>
 #include <unistd.h>
 
 struct bench {
     struct loop *loop;
-    struct log_thread *thread;
+    struct worker *thread;
     pthread_t loop_thread;
     int jobs; /* Worked. */
     int dones;
@@ -36,7 +36,7 @@ static void done(void *context, int result)
     bench->done_here = pthread_equal(pthread_self(), bench->loop_thread);
     if (bench->chain > 0) {
         bench->chain--;
-        log_thread_start(bench->thread);
+        worker_start(bench->thread, LOOP_PEERS);
     }
 }
 
@@ -56,8 +56,8 @@ static void start(struct bench *bench)
     *bench = (struct bench){.loop_thread = pthread_self()};
     const struct loop_owner owner = {bench, no_turn, no_deadline};
     bench->loop = loop_new(&owner);
-    const struct log_thread_owner log_owner = {bench, work, done};
-    bench->thread = log_thread_new(bench->loop, &log_owner);
+    const struct worker_owner log_owner = {bench, work, done};
+    bench->thread = worker_new(bench->loop, "test", &log_owner);
 }
 
 TEST(jobs_run_off_the_loop_and_can_be_chained_from_their_completion)
@@ -66,17 +66,17 @@ TEST(jobs_run_off_the_loop_and_can_be_chained_from_their_completion)
     start(&bench);
     bench.chain = 9;
     bench.result = -9;
-    log_thread_start(bench.thread);
-    EXPECT(log_thread_is_busy(bench.thread));
+    worker_start(bench.thread, LOOP_PEERS);
+    EXPECT(worker_is_busy(bench.thread));
     for (int i = 0; i < 200 && bench.dones < 10; i++) {
         loop_run_once(bench.loop, 50);
     }
     EXPECT(bench.dones == 10 && bench.jobs == 10);
     EXPECT(bench.worked_elsewhere && bench.done_here);
     EXPECT(bench.last_result == -9);
-    EXPECT(!log_thread_is_busy(bench.thread));
+    EXPECT(!worker_is_busy(bench.thread));
     int result = 0;
-    EXPECT(!log_thread_close(bench.thread, &result));
+    EXPECT(!worker_close(bench.thread, &result));
     loop_free(bench.loop);
 }
 
@@ -85,9 +85,9 @@ TEST(closing_waits_for_the_job_under_way_and_hands_out_its_result)
     struct bench bench;
     start(&bench);
     bench.result = -10;
-    log_thread_start(bench.thread);
+    worker_start(bench.thread, LOOP_PEERS);
     int result = 0;
-    EXPECT(log_thread_close(bench.thread, &result));
+    EXPECT(worker_close(bench.thread, &result));
     EXPECT(result == -10 && bench.jobs == 1);
     loop_free(bench.loop);
     EXPECT(bench.dones == 0);
