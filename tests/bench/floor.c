@@ -1,6 +1,7 @@
 /* The floor: what the machine allows a server that does nothing but the unavoidable.
  *
  * usage: floor echo PORT VALUE_SIZE       answers at once: GET with a value, the rest with +OK
+ *        floor read PORT VALUE_SIZE       a value, after a round trip to one follower; no disk
  *        floor log PORT NODES DIRECTORY   +OK once the request is on the disks of a majority
  *
  * `log` is 1 or 3 processes, joined by TCP on loopback. What the leader reads in one turn of its
@@ -30,7 +31,7 @@
 #define RING_SIZE     ((size_t)64 * 1024 * 1024)
 
 struct log {
-    int fd;
+    int fd; /* -1: bytes are only counted. */
     size_t offset;
     uint64_t durable; /* Bytes since the start. */
 };
@@ -58,7 +59,7 @@ struct server {
     uint64_t acknowledged; /* By the faster follower. */
     struct buf batch;
     struct buf waiters; /* A queue of struct waiter. */
-    struct buf value;   /* The reply to GET. */
+    struct buf value;   /* The reply to GET, and with a log to every request. */
     struct buf out;
     struct client clients[FDS_MAX];
     uint8_t in[READ_SIZE];
@@ -100,6 +101,9 @@ static int watch(const struct server *server, int fd)
 
 static struct log log_open(const char *directory)
 {
+    if (directory == NULL) {
+        return (struct log){.fd = -1};
+    }
     /* Page by page: a larger write makes larger folios, all of which a small append dirties. */
     static const uint8_t page[4096];
     const int fd = open(directory, O_TMPFILE | O_WRONLY | O_CLOEXEC, 0600);
@@ -114,6 +118,10 @@ static struct log log_open(const char *directory)
 /* One write for each sync, and no other write: the report counts syncs by /proc/PID/io. */
 static void log_append(struct log *log, struct bytes batch)
 {
+    log->durable += batch.size;
+    if (log->fd < 0) {
+        return;
+    }
     if (log->offset + batch.size > RING_SIZE) {
         log->offset = 0;
     }
@@ -121,7 +129,6 @@ static void log_append(struct log *log, struct bytes batch)
          "write");
     must(fdatasync(log->fd) == 0, "fdatasync");
     log->offset += batch.size;
-    log->durable += batch.size;
 }
 
 static _Noreturn void follow(int leader, struct log log)
@@ -151,7 +158,7 @@ static pid_t add_follower(struct server *server,
         must(setsid() >= 0, "setsid");
         follow(fd, log);
     }
-    must(close(fd) == 0 && close(log.fd) == 0, "close");
+    must(close(fd) == 0 && (log.fd < 0 || close(log.fd) == 0), "close");
     server->followers[server->follower_count++] =
         watch(server, accept(server->listener, NULL, NULL));
     return pid;
@@ -245,7 +252,7 @@ static void answer_committed(struct server *server)
         buf_trim(&server->waiters, sizeof waiter);
         buf_clear(&server->out);
         for (size_t i = 0; i < waiter.count; i++) {
-            buf_append(&server->out, bytes_of_text("+OK\r\n"));
+            buf_append(&server->out, buf_bytes(&server->value));
         }
         if (server->clients[waiter.fd].generation == waiter.generation) {
             send_all(waiter.fd, buf_bytes(&server->out));
@@ -285,12 +292,14 @@ int main(int argc, char **argv)
     int64_t port = 0;
     int64_t number = 0;
     server.followers[0] = server.followers[1] = -1;
-    server.has_log = argc == 5 && strcmp(argv[1], "log") == 0;
+    const bool syncs = argc == 5 && strcmp(argv[1], "log") == 0;
+    server.has_log = syncs || (argc == 4 && strcmp(argv[1], "read") == 0);
     if (!(server.has_log || (argc == 4 && strcmp(argv[1], "echo") == 0)) ||
         !bytes_to_int64(bytes_of_text(argv[2]), &port) || port < 1 || port > UINT16_MAX ||
         !bytes_to_int64(bytes_of_text(argv[3]), &number) || number < 0 ||
-        number > (int64_t)RING_SIZE || (server.has_log && number != 1 && number != 3)) {
-        (void)fputs("usage: floor echo PORT VALUE_SIZE | floor log PORT 1|3 DIRECTORY\n", stderr);
+        number > (int64_t)RING_SIZE || (syncs && number != 1 && number != 3)) {
+        (void)fputs("usage: floor echo|read PORT VALUE_SIZE | floor log PORT 1|3 DIRECTORY\n",
+                    stderr);
         return 2;
     }
     const struct sockaddr_in address = {.sin_family = AF_INET,
@@ -302,11 +311,13 @@ int main(int argc, char **argv)
              listen(server.listener, FDS_MAX) == 0,
          "listen");
     buf_append_format(&server.out, "ready %d", getpid());
-    if (server.has_log) {
-        for (int64_t i = 1; i < number; i++) {
-            buf_append_format(&server.out, " %d", add_follower(&server, &address, argv[4]));
-        }
-        server.log = log_open(argv[4]);
+    const char *directory = syncs ? argv[4] : NULL;
+    for (int64_t i = 1; server.has_log && i < (syncs ? number : 2); i++) {
+        buf_append_format(&server.out, " %d", add_follower(&server, &address, directory));
+    }
+    server.log = log_open(directory);
+    if (syncs) {
+        buf_append_text(&server.value, "+OK\r\n");
     } else {
         buf_append_format(&server.value, "$%d\r\n%*s\r\n", (int)number, (int)number, "");
     }

@@ -173,6 +173,7 @@ def relay():
 @case("the floor syncs each lone write on a majority, and a system that fails costs only its cell")
 def row():
     entries = [*rows.closed_loop("", "floor", reads=0, clients=1).entries,
+               *rows.closed_loop("", "read-floor", reads=100, clients=1).entries,
                *rows.closed_loop("", "single", level="nonsense").entries]
     options = types.SimpleNamespace(keys=10, rounds=1, seconds=0.7)
     with contextlib.redirect_stderr(io.StringIO()):
@@ -180,6 +181,8 @@ def row():
     contains(cells["single"]["failed"], "requests failed")
     (floor,) = cells["floor"]["runs"]
     expect(2 <= floor["syncs"] / floor["all_operations"] <= 3, floor)
+    (reads,) = cells["read-floor"]["runs"]
+    equal((reads["syncs"], reads["misses"], len(reads["cpu_s"])), (0, 0, 2))
 
     directory = new_directory()
     for name in ("set", "set-c1"):
@@ -209,10 +212,10 @@ def verdicts():
              "compaction": {"quorate": {"runs": [work] * 4 + [{**work, "compaction_cpu_s": 1}]}},
              "failover": {"quorate": runs("gap_s", 0.1), "etcd": runs("gap_s", 1)},
              "memory": {"quorate": {"runs": [{"resident_bytes": 348 << 20, "ops_per_s": 36,
-                                              "cached_ops_per_s": 100}]}}}
+                                              "cached_ops_per_s": 100}] * 5}}}
     judged = targets.judge({name: {"cells": each} for name, each in cells.items()})
     equal([(round(each["value"], 2), each["verdict"]) for each in judged if "value" in each],
-          [(0.8, "not established"), (0.89, "missed"), (0.5, ""),
+          [(0.8, "not established"), (0.89, "missed"), (1.11, ""), (0.5, ""),
            (90, "missed (a compaction in only 1 of 5 turns)"), (0.1, "met (only 1 of 5 rounds)"),
            (0.36, "met"), (348, "missed")])
 

@@ -6,6 +6,7 @@ import probes
 from harness import Skip
 
 from .loads import generator
+from .results import attempt
 from .systems import Etcd
 from .turns import QUORATE_1, REDIS, Entry, Row, steady_load
 
@@ -22,38 +23,46 @@ def read_into_page_cache(directory):
                 pass
 
 
-def with_keys(kind, factor, _system, options):
-    """The node is alone on the machine: two large ones would take each other's page cache.
-    Memory is read after it has served both reads and writes."""
+def with_keys(kind, factor, options):
+    """A cell. GETs take turns with those of a node that has all its keys cached. Memory is read
+    after the node has served both reads and writes."""
     def measure(system, reads):
-        return steady_load(system, generator(reads=reads), "leader", options.seconds / 4)
+        return steady_load(system, generator(reads=reads), "leader", options.seconds / 2)
 
     keys = round(factor * options.keys)
     if kind is REDIS and keys * REDIS_BYTES_PER_KEY > probes.available_bytes():
         raise Skip("too little memory")
-    with kind(options.keys) as system:
-        system.fill()
-        cached = measure(system, reads=100)
     with kind(keys) as system:
         began = probes.now()
         system.fill()
-        fill_s = probes.now() - began
-        reads = measure(system, reads=100)
-        read_into_page_cache(system.data_directory(1))
-        warm_reads = measure(system, reads=100)
+        more = {"keys": keys, "seconds to fill": probes.now() - began,
+                "GET/s after the fill": measure(system, reads=100)["ops_per_s"]}
+        runs = []
+        with kind(options.keys) as cached:
+            cached.fill()
+            for _ in range(options.rounds):
+                read_into_page_cache(system.data_directory(1))
+                runs.append({**measure(system, reads=100),
+                             "cached_ops_per_s": measure(cached, reads=100)["ops_per_s"]})
         writes = measure(system, reads=0)
         system.processes[1].kill()
-        more = {"keys": keys, "SET/s": writes["ops_per_s"], "seconds to fill": fill_s,
-                "GET/s from the page cache": warm_reads["ops_per_s"],
-                "MiB on disk": probes.disk_bytes(system.data_directory(1)) / 2**20,
-                "seconds to restart": system.restart(1)}
-    return {**reads, "resident_bytes": writes["resident_bytes"], "more": more,
-            "cached_ops_per_s": cached["ops_per_s"]}
+        more |= {"SET/s": writes["ops_per_s"],
+                 "MiB on disk": probes.disk_bytes(system.data_directory(1)) / 2**20,
+                 "seconds to restart": system.restart(1)}
+    resident = max(run["resident_bytes"] for run in [*runs, writes])
+    return {"runs": [{**run, "resident_bytes": resident, "more": more} for run in runs]}
+
+
+class LargeRow(Row):
+    """Each entry has all its rounds in a row: two large nodes would share the page cache."""
+
+    def measure(self, _pool, options):
+        return {entry.name: {"title": entry.title, **attempt(entry.turn, options)}
+                for entry in self.entries}
 
 
 def row(factor, *stores):
-    """With `factor` times --keys. Filling takes long, so the row has one round."""
-    return Row("GET, one node with many keys",
-               [Entry(name, STORES[name][0], None,
-                      functools.partial(with_keys, STORES[name][1], factor)) for name in stores],
-               rounds_max=1)
+    """With `factor` times --keys."""
+    return LargeRow("GET, one node with many keys", [
+        Entry(name, STORES[name][0], None, functools.partial(with_keys, STORES[name][1], factor))
+        for name in stores])

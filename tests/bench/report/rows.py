@@ -2,7 +2,7 @@
 import functools
 
 from . import background, failover, growth, loads, simulator, slow_disk, tail
-from .systems import Cells, DelayedQuorate, Echo, Floor, Quorate, TlsQuorate, TlsRedis
+from .systems import Cells, DelayedQuorate, Echo, Floor, Quorate, ReadFloor, TlsQuorate, TlsRedis
 from .turns import ETCD_3, QUORATE_1, QUORATE_3, REDIS, Entry, Row, under
 
 LEADERLESS = functools.partial(Quorate, 3, leaderless=True)
@@ -17,6 +17,9 @@ SYSTEMS = {
     "etcd": ("etcd", ETCD_3, "leader", {}),
     "floor": ("floor", functools.partial(Floor, 3), "leader", {}),
     "echo": ("floor", functools.partial(Echo, 1), "leader", {}),
+    "read-floor": ("floor", functools.partial(ReadFloor, 2), "leader", {}),
+    "send-thread": ("Quorate, `--send-thread`",
+                    functools.partial(Quorate, 3, options=["--send-thread"]), "leader", {}),
     "follower": ("Quorate, at a follower", QUORATE_3, "follower", {}),
     "shards": ("Quorate, 16 shards", SHARDED, "all", {}),
     "aware": ("Quorate, 16 shards, cluster-aware client", SHARDED, "leader", AWARE),
@@ -75,11 +78,13 @@ SECTIONS = {
         # Long enough to fill the log that is kept, which starts a flush.
         "set": closed_loop("SET", "quorate redis floor follower shards quorum tls delay",
                            length=1.6, **SET),
-        "set-p16": closed_loop("SET, pipeline 16", "quorate redis reqid", **SET, pipeline=16),
-        "get": closed_loop("GET", "quorate redis follower", **GET),
+        "set-p16": closed_loop("SET, pipeline 16", "quorate redis floor reqid", **SET, pipeline=16),
+        "get": closed_loop("GET", "quorate redis read-floor follower", **GET),
         "redis-benchmark": same_turn("redis-benchmark GET, pipeline 16",
                                      under(loads.redis_benchmark_get)),
-        **set_and_get("c1", "1 client", "quorate redis", length=0.5, clients=1),
+        "set-c1": closed_loop("SET, 1 client", "quorate redis floor", length=0.5, clients=1, **SET),
+        "get-c1": closed_loop("GET, 1 client", "quorate redis read-floor", length=0.5, clients=1,
+                              **GET),
         "pipelines": Row("1,000 SETs and 1,000 GETs in one pipeline", [
             pipeline("grouped", "grouped", [WRITE] * PAIRS + [READ] * PAIRS),
             pipeline("alternating", "alternating", [WRITE, READ] * PAIRS),
@@ -96,7 +101,7 @@ SECTIONS = {
         "simulator": simulator.ROW},
     "etcd": set_and_get("etcd", "beside etcd", "quorate etcd"),
     "clients": {
-        **set_and_get("c256", "256 clients", "quorate redis etcd", clients=256),
+        **set_and_get("c256", "256 clients", "quorate send-thread redis etcd", clients=256),
         **set_and_get("zipf", "Zipf", "quorate redis", distribution="zipf"),
         "get-p16": closed_loop("GET, pipeline 16", "quorate redis echo", **GET, pipeline=16),
         "mix-50": closed_loop("SET:GET 50:50", "quorate redis", reads=50),

@@ -400,3 +400,8 @@ class Floor(System):
 class Echo(Floor):
     def arguments(self):
         return ["echo", self.resp(1), self.value_size]
+
+
+class ReadFloor(Floor):
+    def arguments(self):
+        return ["read", self.resp(1), self.value_size]

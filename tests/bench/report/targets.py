@@ -80,17 +80,26 @@ def during(work, row, goal="< 2"):
                       "p99_us", "quiet_p99_us")
 
 
+def floor_of(row, floor="floor"):
+    return Comparison("the floor under that load / Redis", row, floor, "redis")
+
+
 COMPARISONS = [
     Comparison("SET / floor", "set", "quorate", "floor", "≥ 0.8"),
     Comparison("SET / Redis", "set", "quorate", "redis", "≥ 0.9"),
+    floor_of("set"),
     Comparison("SET / etcd", "set-etcd", "quorate", "etcd"),
     Comparison("SET, pipeline 16 / Redis", "set-p16", "quorate", "redis", "≥ 0.8"),
+    floor_of("set-p16"),
     Comparison("linearizable GET / Redis", "get", "quorate", "redis", "≥ 1"),
+    floor_of("get", "read-floor"),
     Comparison("linearizable GET / etcd", "get-etcd", "quorate", "etcd"),
     Comparison("redis-benchmark GET, pipeline 16 / Redis", "redis-benchmark", "quorate", "redis",
                "≥ 0.9"),
     Comparison("SET, one client / Redis", "set-c1", "quorate", "redis", "≥ 0.65"),
+    floor_of("set-c1"),
     Comparison("GET, one client / Redis", "get-c1", "quorate", "redis", "≥ 0.45"),
+    floor_of("get-c1", "read-floor"),
     Comparison("SET at a follower / at the leader", "set", "follower", "quorate", "≥ 0.8"),
     Comparison("GET at a follower / at the leader", "get", "follower", "quorate", "≥ 0.8"),
     Comparison("SET, 16 shards, plain client / one shard", "set", "shards", "quorate", "≥ 0.8"),
@@ -114,6 +123,7 @@ COMPARISONS = [
                "≤ 0.15", "gap_s"),
     Comparison("write gap after the leader goes silent / etcd", "silent-leader", "quorate", "etcd",
                figure="gap_s"),
+    Comparison("that gap in seconds", "silent-leader", "quorate", goal="≤ 0.6", figure="gap_s"),
     Comparison("GET with 20 million keys / with all keys cached", "memory", "quorate", "quorate",
                "≥ 0.35", their_figure="cached_ops_per_s"),
     Comparison("resident MiB of a node with 20 million keys", "memory", "quorate", goal="≤ 347",
