@@ -68,6 +68,11 @@ def machine_cpu_seconds():
     return sum(map(int, _proc("stat").split()[1:4])) / TICKS
 
 
+def stolen_seconds():
+    """For how long the hypervisor has kept this machine's processors from running."""
+    return int(_proc("stat").split()[8]) / TICKS
+
+
 def resident_bytes(pid):
     return _field(f"{pid}/status", "VmRSS") * 1024
 

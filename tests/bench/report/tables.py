@@ -32,10 +32,11 @@ def of_verdicts(verdicts):
         if "value" not in each:
             return [each["title"], "", "", "", each["goal"], each["verdict"]]
         samples, show = each["samples"], FORMATS.get(each["figure"])
-        return [each["title"], f"{show(each['ours'])} : {show(each['theirs'])}" if samples else "",
+        return [each["title"],
+                f"{show(each['ours'])} : {show(each['theirs'])}" if "theirs" in each else "",
                 f"**{number(each['value'])}**",
-                f"{number(min(samples))}-{number(max(samples))}" if samples else "", each["goal"],
-                each["verdict"]]
+                f"{number(min(samples))}-{number(max(samples))}" if len(set(samples)) > 1 else "",
+                each["goal"], each["verdict"]]
     return table(["work", "medians", "result", "range of rounds", "target", "verdict"],
                  list(map(line, verdicts)))
 
@@ -54,7 +55,8 @@ def remarks(cell):
     said += [f"{total(figure):.0f} {what}" for figure, what in (
         ("rewrites", "AOF rewrites"), ("errors", "errors"), ("misses", "misses"),
         ("elections", "elections"), ("repeats", "turns repeated")) if total(figure)]
-    if "other_cpus" in runs[0] and median(cell, "other_cpus") > 0.25:
+    if any(figure in runs[0] and median(cell, figure) > 0.25
+           for figure in ("other_cpus", "stolen_cpus")):
         said.append("noisy")
     return "; ".join(said)
 

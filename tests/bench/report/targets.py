@@ -45,11 +45,10 @@ class Comparison:
         for cell in filter(problem, cells):
             return {**said, "verdict": problem(cell)}
         said["ours"] = median(cells[0], self.figure)
-        value, samples = said["ours"] * self.scale, []
+        value = said["ours"] * self.scale
+        samples = [each * self.scale for each in values(cells[0], self.figure)]
         if self.theirs:
             their_figure = self.their_figure or self.figure
-            if their_figure not in cells[1]["runs"][0]:
-                return {**said, "verdict": "not measured: the saved row lacks this figure"}
             if not all(values(cells[1], their_figure)):
                 return {**said, "verdict": "not measured: a turn completed nothing"}
             said["theirs"] = median(cells[1], their_figure)
@@ -124,8 +123,8 @@ COMPARISONS = [
     Comparison("write gap after the leader goes silent / etcd", "silent-leader", "quorate", "etcd",
                figure="gap_s"),
     Comparison("that gap in seconds", "silent-leader", "quorate", goal="≤ 0.6", figure="gap_s"),
-    Comparison("GET with 20 million keys / with all keys cached", "memory", "quorate", "quorate",
-               "≥ 0.35", their_figure="cached_ops_per_s"),
+    Comparison("GET with 20 million keys, files in the page cache / with all keys cached", "memory",
+               "quorate", "quorate", "≥ 0.35", their_figure="cached_ops_per_s"),
     Comparison("resident MiB of a node with 20 million keys", "memory", "quorate", goal="≤ 347",
                figure="resident_bytes", scale=2**-20),
     Comparison("simulated cluster-hours per CPU-minute", "simulator", "quorate", goal="≥ 10",

@@ -9,6 +9,7 @@ from .results import attempt, problem
 from .systems import Etcd, Quorate, Redis
 
 TRIES = 3
+STOLEN_CPUS_MAX = 0.25
 
 # A kind of system is called with the number of keys and the size of values.
 QUORATE_3 = functools.partial(Quorate, 3)
@@ -63,7 +64,9 @@ def counted_load(system, load, at, seconds):
     cpu = [probes.cpu_seconds(pid) for pid in pids]
     began, machine_cpu = probes.now(), probes.machine_cpu_seconds()
     loop_cpu = probes.main_thread_seconds(pids[0])
+    stolen = probes.stolen_seconds()
     run = load(system, ports, seconds)
+    run["stolen_cpus"] = round((probes.stolen_seconds() - stolen) / (probes.now() - began), 2)
     loop_cpu = probes.main_thread_seconds(pids[0]) - loop_cpu
     counted = {name: round(max(0, total - counters[name]), 3)
                for name, total in system.counters().items()}
@@ -79,7 +82,8 @@ def counted_load(system, load, at, seconds):
 
 
 def steady_load(system, load, at, seconds):
-    """As counted_load, but repeated when a leader moved: clients were then at a follower."""
+    """As counted_load, but repeated when a leader moved: clients were then at a follower. A turn
+    that the hypervisor disturbed is repeated too, but the last try counts."""
     for repeats in range(TRIES):
         leaders = wait_until(system.leaders, 60, "every shard has a leader")
         try:
@@ -88,7 +92,8 @@ def steady_load(system, load, at, seconds):
             if system.leaders() == leaders:
                 raise
         else:
-            if system.leaders() == leaders:
+            is_quiet = run["stolen_cpus"] <= STOLEN_CPUS_MAX
+            if system.leaders() == leaders and (is_quiet or repeats == TRIES - 1):
                 return {**run, "repeats": repeats}
     raise AssertionError(f"leaders moved in each of {TRIES} tries")
 
