@@ -4,7 +4,7 @@
 # usage: scripts/tsan.sh
 #
 # Unit tests of net, server and store, then three nodes under redis-benchmark, kill -9 and restarts
-# (tests/e2e/front_door_test.py), and processes of two cells. Any report is a failure.
+# (tests/e2e/front_door_test.py), processes of two cells, and the send thread. Any report fails.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -25,3 +25,4 @@ for name in "${tests[@]}"; do
 done
 QUORATE_BIN=$PWD/build/tsan/quorate /usr/bin/python3 tests/e2e/front_door_test.py
 QUORATE_BIN=$PWD/build/tsan/quorate /usr/bin/python3 tests/e2e/cells_test.py
+QUORATE_BIN=$PWD/build/tsan/quorate /usr/bin/python3 tests/e2e/send_thread_test.py

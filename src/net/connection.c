@@ -430,7 +430,7 @@ static bool write_in_thread(struct connection *connection, struct buf *output)
 {
     struct send_thread *thread = connection->listener->options.send_thread;
     if (thread == NULL || output->capacity > KEEP_SIZE || is_short_of_memory(connection) ||
-        !send_thread_offer(thread)) {
+        connection->listener->is_draining || !send_thread_offer(thread)) {
         return false;
     }
     begin_write(connection, output, buf_size(output));

@@ -675,7 +675,8 @@ bool config_from_options(struct options *options,
     config.log_level = config_log_level(options_text(options, "log-level"));
     config.log_json = strcmp(options_text(options, "log-format"), "json") == 0;
     config.cell_count = options_number(options, "cells");
-    config.has_send_thread = options_switch(options, "send-thread");
+    /* A node of a profile may restart right after a reply, which has to be written by then. */
+    config.has_send_thread = profile == NULL && options_switch(options, "send-thread");
     config.gives_up_cells = options_switch(options, "give-up-cells");
     config.cell_port_step = (uint32_t)options_number(options, "cell-port-step");
     if (!cell_config_check(&config, error, error_size) ||

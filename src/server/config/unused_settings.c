@@ -39,6 +39,7 @@ void unused_settings_warn(struct options *options)
         {"replication", !has_profile && joins,
          "on a node that joins a cluster; see quorate keyspace alter"},
         {"cell-port-step", options_number(options, "cells") == 1, "with one cell"},
+        {"send-thread", has_profile, "with a profile"},
         {"script-time-ms", !has_scripts, "while scripts is false"},
         {"script-memory-max", !has_scripts, "while scripts is false"},
     };

@@ -129,8 +129,8 @@ TEST(a_draining_listener_waits_for_the_thread)
 {
     struct fixture fixture;
     start(&fixture);
-    listener_drain(fixture.echo.listener);
     reply(&fixture, CLIENT_COUNT, bytes_of_text("last"));
+    listener_drain(fixture.echo.listener);
     for (size_t i = 0; i < CLIENT_COUNT; i++) {
         EXPECT(ends_with_reply(&fixture, i, "last"));
     }
