@@ -37,6 +37,7 @@ struct machine_disk {
     struct engine *engine;
     const struct ward *ward;
     uint64_t free;
+    uint64_t data; /* The size that the probe reports. With a large one, flushes are deferred. */
     uint64_t stalled_until_ms;
 };
 
@@ -67,7 +68,8 @@ static node_id any_node(struct scenario *scenario)
 static struct disk_usage measure(void *context)
 {
     const struct machine_disk *machine = context;
-    return (struct disk_usage){.free = machine->free, .reserve = RESERVE, .floor = FLOOR};
+    return (struct disk_usage){
+        .free = machine->free, .data = machine->data, .reserve = RESERVE, .floor = FLOOR};
 }
 
 static bool is_stalled(void *context)
@@ -261,6 +263,7 @@ static void disturb(struct scenario *scenario)
     scenario->ward.loss_percent = (uint32_t)prng_below(prng, 5);
     for (node_id id = 1; id <= scenario->count; id++) {
         scenario->machines[id].free = FREE[prng_below(prng, 4)];
+        scenario->machines[id].data = prng_chance(prng, 1, 2) ? FLOOR : 0;
     }
     for (int i = 0; i < 30 && goes_on(scenario); i++) {
         const node_id victim = any_node(scenario);
@@ -363,6 +366,7 @@ static void play(struct scenario *scenario)
     }
     for (node_id id = 1; id <= scenario->count; id++) {
         scenario->machines[id].free = 2 * RESERVE;
+        scenario->machines[id].data = 0;
     }
     judge_room(scenario);
     judge_logs(scenario);
@@ -377,6 +381,7 @@ uint64_t disk_pressure_run(uint64_t seed, struct violation *violation)
     scenario->violation = violation;
     prng_init(&scenario->prng, seed ^ UINT64_C(0x4449534B00000002));
     scenario->count = prng_chance(&scenario->prng, 1, 2) ? 3 : 5;
+    const uint64_t keep = prng_chance(&scenario->prng, 1, 2) ? LOG_KEEP_BYTES : SEGMENT_SIZE;
     struct node_options options = {.address_count = scenario->count,
                                    .shard_count = 2,
                                    .replication = 3,
@@ -386,7 +391,7 @@ uint64_t disk_pressure_run(uint64_t seed, struct violation *violation)
                                    .watch_ms = 500,
                                    .request_timeout_ms = 1500,
                                    .value_size_max = VALUE_SIZE,
-                                   .log_keep_bytes = LOG_KEEP_BYTES,
+                                   .log_keep_bytes = keep,
                                    .wal_segment_size = SEGMENT_SIZE,
                                    .parked_max = 100};
     for (node_id id = 1; id <= scenario->count; id++) {
