@@ -6,6 +6,7 @@
 
 #include <errno.h>
 #include <inttypes.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/wait.h>
@@ -200,15 +201,32 @@ static void take_result(const struct campaign_options *options,
                         struct campaign_result *result)
 {
     struct world_result one;
-    if (!worker->is_busy) {
-        return;
-    }
     worker->is_busy = false;
     if (transfer(worker->results, &one, sizeof one, false)) {
         add(options, &one, result);
     } else {
         bury(options, workers, worker, result);
     }
+}
+
+/* Waits for a busy worker to have its result, or to die. NULL if none is busy. */
+static struct worker *next_finished(struct worker *workers, uint32_t count)
+{
+    struct pollfd results[JOBS_MAX];
+    bool is_any_busy = false;
+    for (uint32_t i = 0; i < count; i++) {
+        results[i] = (struct pollfd){workers[i].is_busy ? workers[i].results : -1, POLLIN, 0};
+        is_any_busy |= workers[i].is_busy;
+    }
+    while (is_any_busy && poll(results, count, -1) < 0) {
+        Q_CHECK(errno == EINTR);
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        if (results[i].revents != 0) {
+            return &workers[i];
+        }
+    }
+    return NULL;
 }
 
 void campaign_run(const struct campaign_options *options, struct campaign_result *result)
@@ -219,21 +237,20 @@ void campaign_run(const struct campaign_options *options, struct campaign_result
     for (uint32_t i = 0; i < options->jobs; i++) {
         start_worker(options, workers, &workers[i]);
     }
-    /* Seeds are handed out in rounds and collected in order: simple, and violations print in the
-     * same order whatever the load. */
     uint64_t given = 0;
-    uint32_t busy = 1;
-    while (busy > 0) {
-        busy = 0;
+    for (;;) {
         for (uint32_t i = 0; i < options->jobs; i++) {
             struct worker *worker = &workers[i];
-            take_result(options, workers, worker, result);
-            if (may_go_on(options, result, given, started_ms)) {
+            if (!worker->is_busy && may_go_on(options, result, given, started_ms)) {
                 worker->seed = options->first_seed + given++;
                 worker->is_busy = transfer(worker->seeds, &worker->seed, sizeof worker->seed, true);
             }
-            busy += worker->is_busy;
         }
+        struct worker *finished = next_finished(workers, options->jobs);
+        if (finished == NULL) {
+            break;
+        }
+        take_result(options, workers, finished, result);
     }
     for (uint32_t i = 0; i < options->jobs; i++) {
         stop_worker(&workers[i]);
