@@ -62,20 +62,20 @@ instructions='rdtscp?|rdrand|rdseed|rdpid|cpuid|syscall|sysenter|int +\$0x80|mrs
 
 # looks OBJECT...: what the objects could see of the machine.
 looks() {
-    local object found
+    local found
     found=$(undefined "$@") || {
         echo "$found"
         return
     }
     awk -v allowed="^($allowed)?$" '$1 !~ allowed { print "symbol " $1 }' <<<"$found"
-    for object in "$@"; do
-        [[ $object != */llhttp.dir/* ]] || continue
-        objdump -d --no-show-raw-insn "$object" | awk -F'\t' -v bad="^($instructions)( |$)" \
-            -v name="$object" '$2 ~ bad { print "instruction " $2 " in " name }'
-        [[ $object != */cluster/slot.c.o ]] || continue # Its CRC tables read as a format.
-        strings -d "$object" | awk -v name="$object" \
-            '/%[-0-9]*p/ { print "text \"" $0 "\" in " name }'
-    done
+    printf '%s\n' "$@" | grep -v /llhttp.dir/ >"$scratch/ours"
+    xargs -d '\n' objdump -d --no-show-raw-insn <"$scratch/ours" |
+        awk -F'\t' -v bad="^($instructions)( |$)" '
+            /: +file format / { name = $0; sub(/: +file format .*/, "", name) }
+            $2 ~ bad { print "instruction " $2 " in " name }'
+    # The CRC tables of slot.c read as a format.
+    grep -v /cluster/slot.c.o "$scratch/ours" | xargs -d '\n' strings -d --print-file-name |
+        awk '/%[-0-9]*p/ { print "text in " $0 }'
 }
 
 # judge OBJECT...: fails and says why when the objects see the machine.

@@ -7,14 +7,10 @@ trap 'rm -rf "$scratch"' EXIT
 # undefined OBJECT...: the symbols that the objects, linked together, leave undefined, as nm prints
 # them; when nm would see nothing or ld fails, it says so instead and fails.
 undefined() {
-    local object
-    for object in "$@"; do
-        if readelf -sW "$object" 2>/dev/null | grep -q __gnu_lto_slim ||
-            ! readelf -h "$object" >/dev/null 2>&1; then
-            echo "$object is no plain object (LTO?): nm would see nothing in it"
-            return 1
-        fi
-    done
+    if ! readelf -sW "$@" >"$scratch/symbols" || grep -q __gnu_lto_slim "$scratch/symbols"; then
+        echo "one is no plain object (LTO?): nm would see nothing in it"
+        return 1
+    fi
     ld -r -o "$scratch/all.o" "$@" 2>&1 || {
         echo "ld -r failed"
         return 1

@@ -19,7 +19,6 @@ import sys
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 RELEASE = ROOT / "build" / "release" / "quorate-sim"
 UNOPTIMISED = ROOT / "build" / "sim-o0" / "quorate-sim"
-JEMALLOC = "libjemalloc.so.2"
 
 
 class Way:
@@ -35,10 +34,9 @@ WAYS = [
     Way("once more"),
     Way("in two worker processes", jobs=2),
     Way("at fixed addresses (no ASLR)", prefix=["setarch", "-R"]),
-    Way("with fresh memory full of junk and scattered blocks",
-        environment={"GLIBC_TUNABLES": SCATTER}),
-    Way("with another allocator (jemalloc, junk)",
-        environment={"LD_PRELOAD": JEMALLOC, "MALLOC_CONF": "junk:true,abort_conf:true"}),
+    Way("with glibc's allocator, junk in fresh memory and scattered blocks",
+        environment={"LD_PRELOAD": "libc.so.6", "GLIBC_TUNABLES": SCATTER}),
+    Way("with jemalloc's junk", environment={"MALLOC_CONF": "junk:true,abort_conf:true"}),
     Way("compiled without optimisation (-O0)", program=UNOPTIMISED),
 ]
 
