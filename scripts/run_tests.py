@@ -47,6 +47,8 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent
 LOGS = ROOT / "build" / "test-logs"
 PYTHON = "/usr/bin/python3"
 JOBS = 2
+# Suites of the foreground wait for about two thirds of their time.
+FOREGROUND_JOBS = 3
 SCRIPT_LIMIT_S = 300
 # Against hangs, not slowness: background suites get only the CPU time that is left over.
 BACKGROUND_LIMIT_S = 1200
@@ -60,6 +62,8 @@ SLOW_SIMULATOR_UNITS = ("unit_sim_check_history_linear", "unit_sim_crash_crash",
 # The long run repeats these with transactions across shards.
 SHARDED_SCRIPTS = ("applications_test.py", "commands_vs_redis_test.py")
 RECENT_SEEDS = 40
+# The long run simulates so many new seeds, in batches.
+CAMPAIGN_SEEDS, CAMPAIGN_STEP = 20000, 2000
 PLANT_SAMPLE = "a sample of planted bugs"
 LOG_LINES_SHOWN = 120
 TERM_GRACE_S = 5
@@ -386,6 +390,11 @@ def sim_suites(is_quick, is_long, debug):
     if is_long:
         yield Suite("sim", "every seed that ever failed", [sim, "--seeds-file", "tests/seeds.txt"],
                     judge_sim(0), takes_s=150)
+        first = (int(ENVIRONMENT["QUORATE_TEST_SEED"]) + 1) * CAMPAIGN_SEEDS
+        for number in range(CAMPAIGN_SEEDS // CAMPAIGN_STEP):
+            yield Suite("sim", f"new seeds, batch {number + 1}",
+                        [sim, "--start", first + number * CAMPAIGN_STEP, "--seeds", CAMPAIGN_STEP,
+                         "--jobs", JOBS], judge_sim(0), LONG_LIMIT_S)
     else:
         recent = (f"grep '^[0-9]' tests/seeds.txt | tail -n {RECENT_SEEDS} >build/recent-seeds.txt"
                   f" && {sim} --seeds-file build/recent-seeds.txt")
@@ -506,7 +515,7 @@ def run_all(runner, suites):
         if suite.has_failed:
             return
     with (concurrent.futures.ThreadPoolExecutor(JOBS) as background,
-          concurrent.futures.ThreadPoolExecutor(JOBS) as foreground):
+          concurrent.futures.ThreadPoolExecutor(FOREGROUND_JOBS) as foreground):
         pools = {Lane.BACKGROUND: background, Lane.FOREGROUND: foreground}
         try:
             for job in [pool.submit(runner.run, suite) for lane, pool in pools.items()

@@ -1,0 +1,96 @@
+#!/usr/bin/python3
+# time limit: 1800 s
+# long only: it installs a minimal Debian 13, and builds the program there
+# runs alone: it fetches the packages of that system
+"""Debian 13 has newer versions of gcc, RocksDB, libuv, llhttp and OpenSSL. A minimal system builds
+this checkout as a user would, and runs the tests that depend on those libraries.
+
+QUORATE_DEBIAN_13 names a directory that keeps the system between runs.
+"""
+import functools
+import os
+import pathlib
+import shlex
+
+from harness import ROOT, Skip, case, contains, equal, main, need, new_directory, run
+from hosts import ENVIRONMENT, debian_mirror, do
+
+BUILD_LIMIT_S = 1500
+TEST_PACKAGES = "libcmocka-dev python3 python3-redis redis-tools curl openssl iproute2 procps"
+UNIT_TESTS = ("unit/store/rocks*", "unit/store/engine*", "unit/net/*", "wire/http*")
+SCRIPTS = ("fixtures", "front_door", "http_inputs", "tls", "send_thread", "damage", "slow_disk")
+
+
+def command(root, line):
+    enter = 'mount --rbind /dev "$0/dev" && mount -t proc proc "$0/proc" && exec chroot "$0" "$@"'
+    return ["unshare", "--mount", "--pid", "--fork", "--kill-child", "sh", "-c", enter, root,
+            *ENVIRONMENT, "bash", "-ec", f"cd /quorate; {line}; exit"]
+
+
+@functools.cache
+def system():
+    """Debian's essential packages, apt and make. The checkout comes with the console's packages."""
+    if os.geteuid() != 0:
+        raise Skip("needs root")
+    root = pathlib.Path(os.environ.get("QUORATE_DEBIAN_13") or new_directory() / "root")
+    if not root.exists():
+        do(need("mmdebstrap"), "--quiet", "--variant=apt", "--include=make", "trixie", root,
+           debian_mirror(), limit_s=BUILD_LIMIT_S)
+    do(ROOT / "scripts" / "console.sh", "install", limit_s=BUILD_LIMIT_S)
+    (root / "quorate").mkdir(exist_ok=True)
+    do("cp", "-a", *(path for path in ROOT.iterdir() if path.name not in ("build", ".git")),
+       root / "quorate", limit_s=BUILD_LIMIT_S)
+    return root
+
+
+def sh(line):
+    return do(*command(system(), line), limit_s=BUILD_LIMIT_S)
+
+
+def expect_passes(program):
+    """Runs a test in a network of its own."""
+    line = shlex.join(["unshare", "--net", "sh", "-ec", f"ip link set lo up; {program}"])
+    code, out, err = run(command(system(), line), limit_s=BUILD_LIMIT_S)
+    equal(code, 0, f"{program}: {out[-8000:]} {err[-2000:]}")
+    contains(out, "ok 1")
+
+
+@case("make release installs what it needs, and builds")
+def release():
+    contains(sh("make release; ldd build/release/quorate"), "librocksdb.so.9")
+    sh(f"apt-get install --yes --no-install-recommends {TEST_PACKAGES}")
+
+
+@case("every package that another target needs can be installed")
+def package_names():
+    for name in ("runtime", "test-long", "bench", "cover"):
+        sh(f"scripts/install_deps.sh {name} --list | "
+           "xargs apt-get install --simulate --no-install-recommends")
+
+
+@case("the simulator computes the same hash as on this machine")
+def same_hash():
+    line = "build/release/quorate-sim --seeds 10 --jobs 2"
+    here = do("env", "-C", ROOT, *line.split(), limit_s=BUILD_LIMIT_S)
+    equal(sh(line).splitlines()[-1], here.splitlines()[-1])
+
+
+@case("the unit tests of the storage engine, the network and HTTP pass")
+def unit_tests():
+    names = ["_".join(["test", *path.relative_to(ROOT / "tests").parts]).removesuffix("_test.c")
+             for pattern in UNIT_TESTS for path in (ROOT / "tests").glob(f"{pattern}_test.c")]
+    sh(f"scripts/build.sh release tools {' '.join(names)}")
+    for name in names:
+        expect_passes(f"build/release/tests/{name}")
+
+
+def script_case(name):
+    @case(f"{name}_test.py passes")
+    def script():
+        expect_passes(f"python3 tests/e2e/{name}_test.py")
+
+
+for each in SCRIPTS:
+    script_case(each)
+
+main()
