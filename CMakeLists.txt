@@ -92,8 +92,12 @@ if(QUORATE_FAST_BUILD)
   target_compile_options(q_flags INTERFACE -g1)
   find_program(LLD ld.lld)
   if(LLD)
-    target_link_options(q_flags INTERFACE -fuse-ld=lld)
+    target_link_options(q_flags INTERFACE -fuse-ld=lld -no-pie
+      LINKER:--threads=1,-O0,--build-id=none)
   endif()
+elseif("$ENV{QUORATE_LINE_TABLES_ONLY}")
+  # The code is the same, and compiles a fifth faster.
+  target_compile_options(q_flags INTERFACE -g1)
 endif()
 if(QUORATE_COVERAGE)
   target_compile_options(q_flags INTERFACE --coverage)

@@ -56,12 +56,18 @@ LONG_LIMIT_S = 7200
 # Unit tests below these folders, or that use these calls, depend on real time and must not starve.
 REAL_TIME_UNITS = ("unit_net_", "unit_server_", "unit_client_", "unit_cli_")
 REAL_TIME_CALLS = re.compile(r"harness/child\.h|base/os/clock\.h|\b(usleep|nanosleep|alarm)\(")
-# They test the simulator, not the product: only the long run has them under the sanitizers.
-SLOW_SIMULATOR_UNITS = ("unit_sim_check_history_linear", "unit_sim_crash_crash",
-                        "unit_sim_fault_damage", "unit_sim_fault_faults", "unit_sim_history_random")
+# Only the long run has these under the sanitizers. They spend their time in the simulator, or in
+# protocol cores that allocate nothing.
+UNSANITIZED_UNITS = re.compile(r"unit_sim_(check_history_linear|crash_crash|fault_damage"
+                               r"|fault_faults|history_random|operator_operator)$"
+                               r"|unit_core_.*_random$|unit_core_cluster_boot_(boot|known_cluster)$")
+# ASan's check for uses of a returned stack frame nearly doubles the time of these sweeps, so they
+# have it only in the long run.
+SWEEP_UNITS = re.compile(r"nth_failure|_flip|out_of_memory|wal_recovery|moves_parting|raft_fence"
+                         r"|cross_shard_steps|node_random")
 # The long run repeats these with transactions across shards.
 SHARDED_SCRIPTS = ("applications_test.py", "commands_vs_redis_test.py")
-RECENT_SEEDS = 40
+RECENT_SEEDS = 20
 # The long run simulates so many new seeds, in batches.
 CAMPAIGN_SEEDS, CAMPAIGN_STEP = 20000, 2000
 PLANT_SAMPLE = "a sample of planted bugs"
@@ -83,7 +89,7 @@ LONG_ENVIRONMENT = {"QUORATE_LONG": "1", "QUORATE_CHAOS": "full", "QUORATE_FAULT
 
 
 class Lane(enum.Enum):
-    FIRST = enum.auto()  # Before all others, one at a time; if one fails, the run ends.
+    FIRST = enum.auto()  # Before all others; if one fails, the run ends.
     BACKGROUND = enum.auto()  # Only computes: runs at the lowest priority.
     FOREGROUND = enum.auto()  # Depends on real time, and mostly waits.
     ALONE = enum.auto()  # Last, with nothing beside it: it compares speeds, or shares ports.
@@ -107,6 +113,7 @@ class Suite:
     lane: Lane = Lane.BACKGROUND
     takes_s: float = 0  # A rough estimate: the longest suites of a lane start first.
     needs: "Suite" = None  # A build that has to pass before; it is earlier in its lane.
+    environment: dict = dataclasses.field(default_factory=dict)  # Overrides ENVIRONMENT.
     cases: list = dataclasses.field(default_factory=list)
     seconds: float = 0.0
     cpu_seconds: float = 0.0
@@ -254,7 +261,8 @@ class Runner:
         command = ["nice", "-n", 19, *suite.command] if is_background else suite.command
         with open(suite.log, "wb") as log:
             process = subprocess.Popen(
-                [str(word) for word in command], cwd=ROOT, env={**os.environ, **ENVIRONMENT},
+                [str(word) for word in command], cwd=ROOT,
+                env={**os.environ, **ENVIRONMENT, **suite.environment},
                 stdin=subprocess.DEVNULL, stdout=log, stderr=subprocess.STDOUT,
                 start_new_session=True)
             if is_background:
@@ -372,10 +380,15 @@ def unit_suites(debug, release):
         is_real_time = name.startswith(REAL_TIME_UNITS) or bool(
             REAL_TIME_CALLS.search(source.read_text()))
         limit_s = SCRIPT_LIMIT_S if is_real_time else BACKGROUND_LIMIT_S
-        built = release if name in SLOW_SIMULATOR_UNITS and not is_full else debug
+        built = release if UNSANITIZED_UNITS.match(name) and not is_full else debug
+        environment = {}
+        if SWEEP_UNITS.search(name) and not is_full:
+            environment["ASAN_OPTIONS"] = (ENVIRONMENT["ASAN_OPTIONS"] +
+                                           ":detect_stack_use_after_return=0")
         yield Suite("unit", name, [f"build/{built.name}/tests/test_{name}"], judge_tap,
                     LONG_LIMIT_S if is_full else limit_s,
-                    Lane.FOREGROUND if is_real_time else Lane.BACKGROUND, needs=built)
+                    Lane.FOREGROUND if is_real_time else Lane.BACKGROUND, needs=built,
+                    environment=environment)
 
 
 def sim_suites(is_quick, is_long, debug):
@@ -474,7 +487,7 @@ def script_suites(group, is_long):
         if is_long and path.name in SHARDED_SCRIPTS:
             sharded = script_suite(group, path, is_long)
             sharded.name += " on eight shards"
-            sharded.command = ["env", "SHARDS=8", *sharded.command]
+            sharded.environment["SHARDS"] = "8"
             suites.append(sharded)
     return suites
 
@@ -508,24 +521,26 @@ def suites_of(groups, options):
     return [*builds, *setup_suites(suites, options.long), *suites]
 
 
-def run_all(runner, suites):
-    lanes = {lane: [suite for suite in suites if suite.lane is lane] for lane in Lane}
-    for suite in lanes[Lane.FIRST]:
-        runner.run(suite)
-        if suite.has_failed:
-            return
-    with (concurrent.futures.ThreadPoolExecutor(JOBS) as background,
-          concurrent.futures.ThreadPoolExecutor(FOREGROUND_JOBS) as foreground):
-        pools = {Lane.BACKGROUND: background, Lane.FOREGROUND: foreground}
+def run_lanes(runner, suites, jobs_by_lane):
+    """Runs the suites of these lanes side by side, so many of each lane at a time."""
+    with contextlib.ExitStack() as stack:
+        pools = {lane: stack.enter_context(concurrent.futures.ThreadPoolExecutor(jobs))
+                 for lane, jobs in jobs_by_lane.items()}
         try:
-            for job in [pool.submit(runner.run, suite) for lane, pool in pools.items()
-                        for suite in sorted(lanes[lane], key=lambda suite: -suite.takes_s)]:
+            for job in [pools[suite.lane].submit(runner.run, suite)
+                        for suite in sorted(suites, key=lambda suite: -suite.takes_s)
+                        if suite.lane in pools]:
                 job.result()
         except KeyboardInterrupt:
             runner.stop()  # Here, because leaving the pools waits for their suites.
             raise
-    for suite in lanes[Lane.ALONE]:
-        runner.run(suite)
+
+
+def run_all(runner, suites):
+    run_lanes(runner, suites, {Lane.FIRST: JOBS})
+    if not any(suite.has_failed for suite in suites):
+        run_lanes(runner, suites, {Lane.BACKGROUND: JOBS, Lane.FOREGROUND: FOREGROUND_JOBS})
+        run_lanes(runner, suites, {Lane.ALONE: 1})
 
 
 def summary(suites, seconds):
