@@ -28,6 +28,7 @@
 #include "node/raft/disk_space.h"
 #include "node/raft/fence.h"
 #include "node/raft/groups.h"
+#include "node/raft/leader_notices.h"
 #include "node/raft/liveness.h"
 #include "node/raft/replica.h"
 #include "node/raft/resume_driver.h"
@@ -168,6 +169,7 @@ static void receive_by_type(struct node *node,
     case PEER_ALIVE: liveness_heard(node->groups, from, r); return;
     case PEER_LINKS: reachability_receive(node->control, from, header, r); return;
     case PEER_SPACE: disk_space_receive(node->groups, from, r); return;
+    case PEER_LEADERS: leader_notices_receive(node->groups, from, r); return;
     case PEER_BUSY: busy_receive(node->groups, from); return;
     case PEER_CLOCK: cluster_clock_receive(node->links, from, r); return;
     case PEER_MAP_ASK: map_asked(node->control, from, r); return;
@@ -297,6 +299,7 @@ void node_peer_changed(struct node *node, node_id id, bool connected)
     if (connected) {
         forward_check_reconnected(node->router, id);
         claims_connected(node->control, id);
+        leader_notices_renew(node->groups);
         copies_met(node->copies, id);
         copies_rejoin(node->copies, id);
         resume_driver_hurry(node->groups); /* The peer may have missed the last query. */

@@ -31,6 +31,7 @@
 #include "node/raft/fence.h"
 #include "node/raft/gathering.h"
 #include "node/raft/groups.h"
+#include "node/raft/leader_notices.h"
 #include "node/raft/linger.h"
 #include "node/raft/liveness.h"
 #include "node/raft/maintenance.h"
@@ -76,6 +77,7 @@ static void start_groups(struct node *node)
     X(control, sight_tick, sight_deadline)                                                         \
     X(control, reachability_tick, reachability_deadline)                                           \
     X(groups, disk_space_tick, disk_space_deadline)                                                \
+    X(groups, leader_notices_tick, leader_notices_deadline)                                        \
     X(groups, schedule_tick, schedule_deadline)                                                    \
     X(groups, snapshot_receive_tick, snapshot_receive_deadline)                                    \
     X(groups, snapshot_send_tick, snapshot_send_deadline)                                          \

@@ -5,6 +5,7 @@
 #include "node/context/throttle.h"
 #include "node/raft/gathering.h"
 #include "node/raft/groups.h"
+#include "node/raft/leader_notices.h"
 #include "node/raft/linger.h"
 
 /* What the Raft shards keep of a peer. */
@@ -48,6 +49,7 @@ struct groups {
     struct list saving;       /* Replicas that wait for the log device. */
     struct timer_heap timers; /* Of the replicas. */
     struct linger linger;
+    struct leader_notices leader_notices;
     struct gathering gathering;
     struct list lives;                  /* Peers that quiet replicas monitor. */
     uint64_t lives_at_ms;               /* When `lives` is checked next. */

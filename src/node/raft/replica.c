@@ -450,6 +450,9 @@ static void do_role(struct replica *replica)
         log_event(LOG_INFO, "raft_role", "group=%u role=%s leader=%u term=%llu", replica->group,
                   raft_role_name(raft->role), raft->leader, (unsigned long long)raft->hard.term);
     }
+    if ((raft->role == RAFT_LEADER) != (replica->role == RAFT_LEADER)) {
+        leader_notices_role_changed(replica->groups, raft->role == RAFT_LEADER);
+    }
     role_history_note(&replica->role_history, raft, replica->ctx->now_ms);
     replica->role = raft->role;
     replica->term = raft->hard.term;

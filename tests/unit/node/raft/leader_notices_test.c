@@ -1,0 +1,108 @@
+/* node/raft/leader_notices: with more nodes than replicas, every node knows every leader. */
+#include "harness/root_world.h"
+#include "harness/test.h"
+#include "node/control/health/sight.h"
+#include "node/raft/group_status.h"
+#include "node/raft/groups.h"
+#include "node/raft/replica.h"
+
+#define NODES     5
+#define SHARDS    4
+#define SETTLE_MS 6000
+
+static size_t notice_count;
+
+static enum world_verdict count_notices(struct world *world, const struct world_message *message)
+{
+    (void)world;
+    notice_count += world_message_type(message) == PEER_LEADERS;
+    return WORLD_PASS;
+}
+
+static void open_cluster(struct world *world, size_t count, uint16_t version_max)
+{
+    world_prepare(world, count);
+    world->options.replication = 3;
+    world->options.shard_count = SHARDS;
+    world->options.version_max = version_max;
+    world->judge = count_notices;
+    notice_count = 0;
+    root_open(world);
+    root_run_for(world, SETTLE_MS);
+}
+
+static node_id leader_of(const struct world *world, group_id group)
+{
+    for (node_id id = 1; id <= NODES; id++) {
+        const struct node *node = world->places[id].node;
+        if (node != NULL && node_raft(node->groups, group)->role == RAFT_LEADER) {
+            return id;
+        }
+    }
+    return NODE_NONE;
+}
+
+static bool all_know_the_leaders(struct world *world)
+{
+    root_run_for(world, SETTLE_MS);
+    for (node_id id = 1; id <= NODES; id++) {
+        const struct node *node = world->places[id].node;
+        for (group_id group = CLUSTER_GROUP_ROOT; node != NULL && group <= SHARDS; group++) {
+            if (node_group_leader(node->control, group) != leader_of(world, group)) {
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
+TEST(leaders_are_known_after_the_start_a_failover_and_a_restart)
+{
+    struct world world;
+    open_cluster(&world, NODES, CLUSTER_VERSION_3);
+    EXPECT(all_know_the_leaders(&world));
+    for (node_id id = 1; id <= NODES; id++) {
+        world_crash(&world, id, SIZE_MAX);
+        EXPECT(all_know_the_leaders(&world) && leader_of(&world, GROUP_FIRST) != NODE_NONE);
+        world_start(&world, id);
+        EXPECT(all_know_the_leaders(&world));
+    }
+    notice_count = 0;
+    root_run_for(&world, SETTLE_MS);
+    EXPECT(notice_count == 0);
+    world_close(&world);
+}
+
+TEST(a_leader_that_has_lost_its_majority_is_no_longer_named)
+{
+    struct world world;
+    open_cluster(&world, NODES, CLUSTER_VERSION_3);
+    const node_id leader = leader_of(&world, GROUP_FIRST);
+    node_id outsider = NODE_NONE;
+    for (node_id id = 1; id <= NODES; id++) {
+        if (groups_replica(world.places[id].node->groups, GROUP_FIRST) == NULL) {
+            outsider = id;
+        } else if (id != leader) {
+            world_crash(&world, id, SIZE_MAX);
+        }
+    }
+    EXPECT(node_group_leader(world.places[outsider].node->control, GROUP_FIRST) == leader);
+    root_run_for(&world, SETTLE_MS);
+    EXPECT(node_group_leader(world.places[outsider].node->control, GROUP_FIRST) == NODE_NONE);
+    world_close(&world);
+}
+
+TEST(none_is_sent_if_all_nodes_have_all_shards_or_before_cluster_version_3)
+{
+    struct world world;
+    open_cluster(&world, 3, CLUSTER_VERSION_3);
+    EXPECT(notice_count == 0);
+    world_close(&world);
+    open_cluster(&world, NODES, CLUSTER_VERSION_2);
+    EXPECT(notice_count == 0);
+    world_close(&world);
+}
+
+TEST_MAIN(CASE(leaders_are_known_after_the_start_a_failover_and_a_restart),
+          CASE(a_leader_that_has_lost_its_majority_is_no_longer_named),
+          CASE(none_is_sent_if_all_nodes_have_all_shards_or_before_cluster_version_3))
