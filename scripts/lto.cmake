@@ -50,7 +50,7 @@ if(QUORATE_LTO AND CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_BUILD_TYPE STREQ
     node/dispatch.c node/turn.c node/links/peer_message.c node/links/send.c
     node/control/membership/epoch_fence.c node/control/membership/policy.c
     node/raft/gathering.c node/raft/linger.c node/raft/raft_batch.c node/raft/schedule.c
-    net/connection.c net/loop.c net/peer_link.c net/read_ahead.c
+    net/connection.c net/connection_output.c net/loop.c net/peer_link.c net/read_ahead.c
     # Leaderless rounds.
     core/leaderless/past_round.c core/leaderless/record.c core/leaderless/vector.c
     node/leaderless/rounds/round_past.c node/leaderless/rounds/rounds.c

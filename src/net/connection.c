@@ -13,13 +13,6 @@
 
 /* How long a client may take to hang up after we did. */
 #define LEAVE_MS 1000
-/* An output buffer that grew past this is given back when empty: ten thousand clients that once
- * read something large must not hold on to it. */
-#define KEEP_SIZE ((size_t)16 * 1024)
-/* Output that is encrypted in one go: about as much as the kernel takes (UNSENT_MAX). */
-#define SEAL_SIZE ((size_t)128 * 1024)
-/* What uv_write is given to wait with. */
-#define PIECE_SIZE ((size_t)4 * 1024)
 
 /* Replies that have not moved for so long are not being read. */
 #define STUCK_MS 100
@@ -90,6 +83,11 @@ static void handle_closed(uv_handle_t *handle)
     listener_release(listener);
 }
 
+void connection_close_socket(struct connection *connection)
+{
+    uv_close((uv_handle_t *)&connection->socket, handle_closed);
+}
+
 void connection_close(struct connection *connection)
 {
     if (connection->is_closing) {
@@ -102,9 +100,9 @@ void connection_close(struct connection *connection)
     }
     tell_owner_closed(connection);
     if (connection->is_in_send_thread) {
-        (void)uv_read_stop((uv_stream_t *)&connection->socket); /* on_sent closes the socket. */
+        (void)uv_read_stop((uv_stream_t *)&connection->socket); /* It closes after the write. */
     } else {
-        uv_close((uv_handle_t *)&connection->socket, handle_closed);
+        connection_close_socket(connection);
     }
 }
 
@@ -236,8 +234,7 @@ static void tell_end(struct connection *connection)
     }
 }
 
-/* Less is left than a turn of the loop may bring. */
-static bool is_short_of_memory(const struct connection *connection)
+bool connection_is_short_of_memory(const struct connection *connection)
 {
     const struct budget *budget = connection->listener->options.budget;
     return budget != NULL && budget_allowance(budget) < limits_of(connection)->output_stop;
@@ -314,7 +311,7 @@ void connection_take_input(struct connection *connection, ssize_t size)
     admission_touch(connection);
     owner_of(connection)->added(connection->session, (size_t)size);
     connection_wake(connection);
-    if (is_short_of_memory(connection)) {
+    if (connection_is_short_of_memory(connection)) {
         /* Its replies leave now if they can, before anybody has to go for them. */
         loop_unmark(&connection->work);
         flush(&connection->work);
@@ -372,133 +369,6 @@ static void leave(struct connection *connection)
     start_reading(connection);
 }
 
-static void end_write(struct connection *connection, int status)
-{
-    connection->is_writing = false;
-    connection->is_stuck = false;
-    buf_deinit(&connection->writing);
-    if (status != 0) {
-        connection_close(connection);
-        return;
-    }
-    connection->moved_ms = clock_monotonic_ms();
-    connection->has_moved = true;
-    admission_touch(connection);
-    connection_wake(connection);
-}
-
-static void on_written(uv_write_t *request, int status)
-{
-    end_write(request->data, status);
-}
-
-/* Moves the first `size` bytes of `output` to the connection's own buffer. */
-static void begin_write(struct connection *connection, struct buf *output, size_t size)
-{
-    buf_append(&connection->writing, bytes_of(buf_bytes(output).data, size));
-    buf_trim(output, size);
-    connection->listener->stats.output_bytes += size;
-    connection->is_writing = true;
-}
-
-/* The socket takes no more now. libuv tells when it does by having written something. */
-static bool write_later(struct connection *connection)
-{
-    const struct bytes rest = buf_bytes(&connection->writing);
-    const uv_buf_t piece = {.base = (char *)(uintptr_t)rest.data, .len = rest.size};
-    connection->write.data = connection;
-    return uv_write(&connection->write, (uv_stream_t *)&connection->socket, &piece, 1,
-                    on_written) == 0;
-}
-
-static void on_sent(void *context, size_t sent)
-{
-    struct connection *connection = context;
-    connection->is_in_send_thread = false;
-    buf_trim(&connection->writing, sent);
-    if (connection->is_closing) {
-        uv_close((uv_handle_t *)&connection->socket, handle_closed);
-    } else if (buf_size(&connection->writing) == 0) {
-        end_write(connection, 0);
-    } else if (!write_later(connection)) {
-        connection_close(connection);
-    }
-}
-
-/* True if the send thread has taken all of `output`. It needs a copy, so large output stays. */
-static bool write_in_thread(struct connection *connection, struct buf *output)
-{
-    struct send_thread *thread = connection->listener->options.send_thread;
-    if (thread == NULL || output->capacity > KEEP_SIZE || is_short_of_memory(connection) ||
-        connection->listener->is_draining || !send_thread_offer(thread)) {
-        return false;
-    }
-    begin_write(connection, output, buf_size(output));
-    connection->is_in_send_thread = true;
-    connection->has_moved = true;
-    send_thread_add(thread, &(struct send_job){.fd = connection_descriptor(connection),
-                                               .bytes = buf_bytes(&connection->writing),
-                                               .done = on_sent,
-                                               .context = connection});
-    return true;
-}
-
-/* False: the connection broke. */
-static bool write_output(struct connection *connection, struct buf *output)
-{
-    const struct bytes all = buf_bytes(output);
-    if (all.size == 0 || connection->is_writing) {
-        return true;
-    }
-    connection->moved_ms = clock_monotonic_ms(); /* Or begins to wait only now. */
-    admission_touch(connection);
-    if (write_in_thread(connection, output)) {
-        return true;
-    }
-    /* uv_buf_t has no const; uv_try_write only reads. */
-    const uv_buf_t piece = {.base = (char *)(uintptr_t)all.data, .len = all.size};
-    const int written = uv_try_write((uv_stream_t *)&connection->socket, &piece, 1);
-    if (written < 0 && written != UV_EAGAIN) {
-        return false;
-    }
-    if (written > 0) {
-        connection->has_moved = true;
-        connection->listener->stats.output_bytes += (uint64_t)written;
-        buf_trim(output, (size_t)written);
-    }
-    if (buf_size(output) > 0) {
-        begin_write(connection, output,
-                    buf_size(output) < PIECE_SIZE ? buf_size(output) : PIECE_SIZE);
-        return write_later(connection);
-    }
-    if (output->capacity > KEEP_SIZE) {
-        buf_deinit(output);
-    }
-    return true;
-}
-
-/* As write_output, through TLS if there is any. What the socket does not take yet stays plaintext,
- * so a slow reader costs no second copy. */
-static bool send_output(struct connection *connection, struct buf *output)
-{
-    struct tls_channel *tls = connection->tls;
-    if (tls == NULL) {
-        return connection->is_undecided || write_output(connection, output);
-    }
-    bool has_more = true;
-    while (has_more && !connection->is_writing) {
-        if ((buf_size(&tls->out) == 0 && !tls_channel_seal(tls, output, SEAL_SIZE)) ||
-            !write_output(connection, &tls->out)) {
-            return false;
-        }
-        has_more = tls->is_established && buf_size(output) > 0;
-    }
-    if (buf_size(output) == 0 && output->capacity > KEEP_SIZE) {
-        buf_deinit(output);
-    }
-    return true;
-}
-
 /* Lets an owner that was full go on, before the output leaves (its replies may join it) and after
  * (output that left may be what it waited for). Since the last flush it may have been full and be
  * so no more: replies can come between the command that filled it and this flush, and leave input
@@ -512,7 +382,7 @@ static bool push(struct connection *connection, void *session)
     if (was_held) {
         owner->resume(session);
     }
-    if (output != NULL && !send_output(connection, output)) {
+    if (output != NULL && !connection_send_output(connection, output)) {
         return false;
     }
     if (was_held) {

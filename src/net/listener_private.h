@@ -1,4 +1,4 @@
-/* What listener.c, connection.c, connection_tls.c and admission.c know of each other. */
+/* What listener.c, connection*.c and admission.c know of each other. */
 #ifndef Q_NET_LISTENER_PRIVATE_H
 #define Q_NET_LISTENER_PRIVATE_H
 
@@ -70,6 +70,12 @@ struct connection {
 /* Frees the listener when nothing of it is left. */
 void listener_release(struct listener *listener);
 
+/* The last step of connection_close. It frees the connection within the next turns. */
+void connection_close_socket(struct connection *connection);
+/* The budget has less left than a turn of the loop may bring. */
+bool connection_is_short_of_memory(const struct connection *connection);
+/* Takes from `output` what can be written now. False: the connection broke. */
+bool connection_send_output(struct connection *connection, struct buf *output);
 /* Output that the kernel has not taken yet. */
 size_t connection_unwritten(const struct connection *connection);
 /* Input that the kernel holds. */
