@@ -8,19 +8,24 @@
 
 #define CHECK_EVERY_MS 100
 
+bool failover_hears(const struct node *node, node_id id)
+{
+    /* Who allows requests more time has a slow network, or wants them to outlast an outage. */
+    const uint64_t scaled_ms = (uint64_t)node_request_timeout_ms(node->ctx) * 2 / 5;
+    const uint64_t silence_ms = scaled_ms > FAILOVER_SILENCE_MS ? scaled_ms : FAILOVER_SILENCE_MS;
+    return id != NODE_NONE && links_silent_ms(node->links, id) < silence_ms;
+}
+
 Q_NOINLINE static bool hears_majority(const struct node *node)
 {
     const struct cluster_map *map = node_map(node->ctx);
     if (map == NULL) {
         return true; /* Requests wait for the cluster to form. */
     }
-    /* Who allows requests more time has a slow network, or wants them to outlast an outage. */
-    const uint64_t scaled_ms = (uint64_t)node_request_timeout_ms(node->ctx) * 2 / 5;
-    const uint64_t silence_ms = scaled_ms > FAILOVER_SILENCE_MS ? scaled_ms : FAILOVER_SILENCE_MS;
     const struct cluster_members *voters = &map->root.replicas;
     size_t heard = 0;
     for (size_t i = 0; i < voters->count; i++) {
-        heard += links_silent_ms(node->links, voters->nodes[i]) < silence_ms ? 1 : 0;
+        heard += failover_hears(node, voters->nodes[i]) ? 1 : 0;
     }
     return 2 * heard > voters->count && !node_is_cut_off(node->control, node_self(node->ctx));
 }

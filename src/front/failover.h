@@ -21,6 +21,7 @@
 #include <stddef.h>
 
 struct front;
+struct node;
 
 /* Peers are asked for a sign of life every second, so a shorter silence means nothing. */
 #define FAILOVER_SILENCE_MS 2000
@@ -52,6 +53,8 @@ void failover_turn(struct front *front, uint64_t now_ms);
 /* UINT64_MAX = none. */
 uint64_t failover_deadline(const struct failover *failover);
 
+/* Whether that member was heard lately, by the measure that decides on isolation. */
+bool failover_hears(const struct node *node, node_id id);
 /* Whether the node has stayed without a majority. False as soon as it hears one again. */
 bool failover_is_isolated(const struct front *front);
 

@@ -38,6 +38,7 @@ def system():
            debian_mirror(), limit_s=BUILD_LIMIT_S)
     do(ROOT / "scripts" / "console.sh", "install", limit_s=BUILD_LIMIT_S)
     (root / "quorate").mkdir(exist_ok=True)
+    do("rm", "-rf", *(path for path in (root / "quorate").iterdir() if path.name != "build"))
     do("cp", "-a", *(path for path in ROOT.iterdir() if path.name not in ("build", ".git")),
        root / "quorate", limit_s=BUILD_LIMIT_S)
     return root

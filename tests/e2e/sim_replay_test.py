@@ -154,7 +154,7 @@ def shrink_calm():
 def shrink_plant():
     expect(os.access(ROOT / PLANTS, os.X_OK), "run scripts/build.sh plants quorate-sim first")
     _, text, _ = run(PLANTS, "--plant", "B13", "--start", 1, "--seeds", 100, "--jobs", 2)
-    seed = found(r"^VIOLATION seed=(\d+) checker=lists", text)
+    seed = min(map(int, re.findall(r"^VIOLATION seed=(\d+) checker=lists", text, re.M)))
     code, text, _ = run(PLANTS, "--plant", "B13", "--seed", seed, "--shrink", "--jobs", 2,
                         "--time-limit", SHRINK_LIMIT_S)
     equal(code, 1)

@@ -14,7 +14,7 @@ static bool reaches_a_leader(const struct node *node, keyspace_id keyspace)
         const node_id leader = map->shards[i].keyspace == keyspace
                                    ? node_group_leader(node->control, map->shards[i].group)
                                    : NODE_NONE;
-        if (leader != NODE_NONE && node_is_alive(node->control, leader)) {
+        if (failover_hears(node, leader) && node_is_alive(node->control, leader)) {
             return true;
         }
     }

@@ -24,7 +24,7 @@ static node_id current_master(const struct front *front)
     const bool is_raft = keyspace->engine == CLUSTER_ENGINE_RAFT;
     const node_id known = is_raft ? node_group_leader(front->node->control, view.group) : NODE_NONE;
     const node_id leader = known != NODE_NONE ? known : view.leader;
-    const bool is_guess = is_raft && known == NODE_NONE;
+    const bool is_guess = is_raft && !failover_hears(front->node, known);
     return leader != NODE_NONE && node_is_alive(front->node->control, leader) &&
                    !(is_guess && failover_is_isolated(front))
                ? leader

@@ -210,7 +210,7 @@ void groups_add(struct groups *groups, struct replica *replica)
     struct route *route = groups_route(groups, replica->group);
     Q_CHECK(route != NULL && route->replica == NULL);
     route->replica = replica;
-    route->hint = NODE_NONE; /* No notice updates it from now on. */
+    route->announced = NODE_NONE; /* No notice updates it from now on. */
     size_t place = groups->replica_count++;
     while (place > 0 && groups->replicas[place - 1]->group > replica->group) {
         groups->replicas[place] = groups->replicas[place - 1];

@@ -6,7 +6,8 @@
 #include "node/raft/private.h"
 #include "node/raft/replica.h"
 
-#define ROUNDS 3
+#define ROW_SIZE (sizeof(group_id) + sizeof(raft_term))
+#define ROUNDS   3
 /* The first round waits for the changes of other groups, which mostly come together. */
 #define FIRST_DELAY_MS 200
 #define REPEAT_MS      1500
@@ -37,6 +38,7 @@ static void send_notice(struct groups *groups, node_id to)
         }
         if (replica->raft.role == RAFT_LEADER) {
             buf_append_uint(&list, replica->group, sizeof(group_id));
+            buf_append_uint(&list, replica->raft.hard.term, sizeof(raft_term));
         }
         is_due = buf_size(&list) > 0 || groups->leader_notices.has_stepped_down;
     }
@@ -76,27 +78,25 @@ uint64_t leader_notices_deadline(const struct groups *groups)
                : UINT64_MAX;
 }
 
-static bool is_remote_raft(const struct groups *groups, const struct route *route)
-{
-    return route != NULL && !route->is_leaderless &&
-           !groups_wants_replica(groups->ctx, route->group);
-}
-
 void leader_notices_receive(struct groups *groups, node_id from, struct reader *r)
 {
-    if (reader_left(r) % sizeof(group_id) != 0) {
+    if (reader_left(r) % ROW_SIZE != 0) {
         return;
     }
     for (size_t i = 0; i < groups_route_count(groups); i++) {
         struct route *route = groups_route_at(groups, i);
-        if (route->hint == from && is_remote_raft(groups, route)) {
-            route->hint = NODE_NONE;
+        if (route->announced == from) {
+            route->announced = NODE_NONE;
         }
     }
     while (reader_left(r) > 0) {
         struct route *route = groups_route(groups, read_u32(r));
-        if (is_remote_raft(groups, route)) {
-            route->hint = from;
+        const raft_term term = read_u64(r);
+        if (route != NULL && term >= route->announced_term &&
+            !groups_wants_replica(groups->ctx, route->group)) {
+            route->announced = from;
+            route->announced_term = term;
+            route->hint = route->hint != NODE_NONE ? from : NODE_NONE; /* It may be out of date. */
         }
     }
 }

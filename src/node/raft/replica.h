@@ -109,11 +109,13 @@ struct replica {
 /* What the node knows of a group of the cluster, whether it has a replica of it or not. */
 struct route {
     group_id group;
-    struct replica *replica;     /* Owned; NULL = none here. */
-    bool is_leaderless;          /* The group uses `copy` instead of `replica`. */
-    bool is_gone;                /* Removed from the map; kept only for pending replies. */
-    struct copy *copy;           /* Owned; NULL = none here. */
-    node_id hint;                /* The leader as reported by another node; a fallback. */
+    struct replica *replica; /* Owned; NULL = none here. */
+    bool is_leaderless;      /* The group uses `copy` instead of `replica`. */
+    bool is_gone;            /* Removed from the map; kept only for pending replies. */
+    struct copy *copy;       /* Owned; NULL = none here. */
+    node_id hint;            /* The leader as reported by another node; a fallback. */
+    node_id announced;       /* The leader by the newest notice (leader_notices.h). */
+    raft_term announced_term;
     uint64_t requests;           /* Requests submitted on this node, for metrics. */
     uint64_t stored_size;        /* Of one replica, if its keyspace has a quota (disk_space.h). */
     struct router_shard *router; /* The router's state of the group, which the router owns. */

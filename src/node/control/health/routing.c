@@ -54,6 +54,8 @@ static void fill_leader(const struct control *control, struct node_shard_view *v
         view->term = route->replica->raft.hard.term;
     } else if (route->hint != NODE_NONE) {
         view->leader = route->hint;
+    } else if (route->announced != NODE_NONE && node_is_alive(control, route->announced)) {
+        view->leader = route->announced;
     } else if (!node_shard_view_has(view, control->ctx->self)) {
         view->leader = preferred_leader(control, view);
     }

@@ -4,7 +4,7 @@
 #include "node/control/health/sight.h"
 #include "node/raft/group_status.h"
 #include "node/raft/groups.h"
-#include "node/raft/replica.h"
+#include "node/raft/leader_notices.h"
 
 #define NODES     5
 #define SHARDS    4
@@ -26,6 +26,7 @@ static void open_cluster(struct world *world, size_t count, uint16_t version_max
     world->options.shard_count = SHARDS;
     world->options.version_max = version_max;
     world->judge = count_notices;
+    world->dials = true;
     notice_count = 0;
     root_open(world);
     root_run_for(world, SETTLE_MS);
@@ -92,6 +93,31 @@ TEST(a_leader_that_has_lost_its_majority_is_no_longer_named)
     world_close(&world);
 }
 
+static void receive(struct node *node, node_id from, raft_term term, size_t size)
+{
+    uint8_t row[sizeof(group_id) + sizeof(raft_term)];
+    struct writer w = writer_of(row, sizeof row);
+    write_u32(&w, GROUP_FIRST);
+    write_u64(&w, term);
+    struct reader r = reader_of(bytes_of(row, size));
+    leader_notices_receive(node->groups, from, &r);
+}
+
+TEST(a_notice_of_an_earlier_term_or_one_that_is_cut_off_changes_nothing)
+{
+    struct world world;
+    open_cluster(&world, NODES, CLUSTER_VERSION_3);
+    const node_id leader = leader_of(&world, GROUP_FIRST);
+    const raft_term term = node_raft(world.places[leader].node->groups, GROUP_FIRST)->hard.term;
+    for (node_id id = 1; id <= NODES; id++) {
+        for (size_t size = 0; size <= sizeof(group_id) + sizeof(raft_term); size++) {
+            receive(world.places[id].node, world_other(&world, id, leader), term - 1, size);
+            EXPECT(node_group_leader(world.places[id].node->control, GROUP_FIRST) == leader);
+        }
+    }
+    world_close(&world);
+}
+
 TEST(none_is_sent_if_all_nodes_have_all_shards_or_before_cluster_version_3)
 {
     struct world world;
@@ -105,4 +131,5 @@ TEST(none_is_sent_if_all_nodes_have_all_shards_or_before_cluster_version_3)
 
 TEST_MAIN(CASE(leaders_are_known_after_the_start_a_failover_and_a_restart),
           CASE(a_leader_that_has_lost_its_majority_is_no_longer_named),
+          CASE(a_notice_of_an_earlier_term_or_one_that_is_cut_off_changes_nothing),
           CASE(none_is_sent_if_all_nodes_have_all_shards_or_before_cluster_version_3))
