@@ -154,6 +154,15 @@ def random_contents():
             restore_and_compare(target, draw_contents(seed, True), seed)
 
 
+@case("a backup does not depend on the type of `k`, the key that it reads to reach the replicas")
+def probed_key():
+    contents = {0: {b"k": ("list", [b"e"], -1)}, 1: {b"k": ("hash", {b"f": b"v"}, -1)},
+                2: {b"k": ("set", {b"m"}, -1)}}
+    with Serve(1, options=["--shards", "2"]) as target:
+        target.start_all()
+        restore_and_compare(target, contents, "none")
+
+
 @case("the empty key, which a leaderless keyspace cannot hold, is refused and harms nothing")
 def empty_key():
     with Serve(1, options=["--shards", "1"]) as node:

@@ -307,7 +307,7 @@ static void on_seen(struct node_request *question, struct bytes reply)
  * a majority when one cannot be reached. Once that is here, a cut of the copy here has it. */
 static void open_leaderless(struct control *control, struct cut_opening *opening)
 {
-    static const struct bytes key = {(const uint8_t *)"k", 1}; /* Any. */
+    static const struct bytes key = {(const uint8_t *)"k", 1}; /* Any, and of any type. */
     const struct copy *copy = groups_copy(control->groups, opening->group);
     if (copy == NULL || !copy_may_serve(copy)) {
         refuse(opening, Q_ENOTLEADER,
@@ -322,7 +322,7 @@ static void open_leaderless(struct control *control, struct cut_opening *opening
     }
     opening->until_ms = control->ctx->now_ms + (uint64_t)2 * CONFIRM_MS;
     opening->question = (struct node_request){
-        .request = {.op = OP_GET, .level = level, .args = &key, .arg_count = 1},
+        .request = {.op = OP_EXISTS, .level = level, .args = &key, .arg_count = 1},
         .timeout_ms = CONFIRM_MS,
         .done = on_seen,
         .owner = opening,
