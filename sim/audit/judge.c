@@ -307,6 +307,9 @@ void judge_run(struct world *world)
     if (!world->violation.found) {
         rescue_judge(world);
     }
+    if (world->options.skips_scenarios) {
+        return;
+    }
     if (!world->violation.found) {
         split_brain_judge(world->options.seed, &world->violation);
     }

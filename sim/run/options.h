@@ -236,6 +236,7 @@ struct sim_options {
     struct fault_set only_faults;
     /* Changes nothing in the run. */
     bool verbose;
+    bool skips_scenarios; /* Those after the main run, which depend on nothing but the seed. */
 };
 
 const char *fault_name(enum fault_class class);

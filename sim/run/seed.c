@@ -26,7 +26,7 @@ void seed_run(const struct sim_options *options, struct world_result *out_result
     struct prng prng;
     prng_init(&prng, options->seed ^ UINT64_C(0x4F50455241544F53));
     if (!out_result->violation.found && options->partition_nodes == 0 &&
-        prng_chance(&prng, 1, OPERATOR_ONE_SEED_IN)) {
+        !options->skips_scenarios && prng_chance(&prng, 1, OPERATOR_ONE_SEED_IN)) {
         (void)run_operator(options, &out_result->violation); /* Only its verdict counts here. */
     }
 }

@@ -322,7 +322,14 @@ static bool begin(struct shrinker *shrinker)
     shrinker->now = shrinker->first;
     const uint64_t limit = elapsed_ms(shrinker) * LIMIT_FACTOR;
     shrinker->attempt_limit_ms = limit > LIMIT_MIN_MS ? limit : LIMIT_MIN_MS;
-    return shrinker->first.result.violation.found;
+    if (!shrinker->first.result.violation.found) {
+        return false;
+    }
+    /* Unless the failure is theirs, the scenarios would only slow down every try that passes. */
+    struct sim_options main_run = shrinker->best;
+    main_run.skips_scenarios = true;
+    (void)try(shrinker, &main_run);
+    return true;
 }
 
 bool shrink(struct sim_options *options, const struct shrink_limits *limits)

@@ -12,7 +12,7 @@ from harness import ROOT, case, equal, expect, main, note
 
 SIM = "build/release/quorate-sim"
 PLANTS = "build/plants/quorate-sim"
-SHRINK_LIMIT_S = 100
+SHRINK_LIMIT_S = 600  # Against a hang: the result must not depend on the speed of the machine.
 
 
 def run(*arguments):
