@@ -38,7 +38,8 @@ static int read_file(void *context, uint8_t *out, size_t size)
     if (importing->refusal != CLI_OK) {
         return Q_EINVAL;
     }
-    if (fread_unlocked(out, 1, size, importing->file) != size) {
+    /* The parentheses avoid glibc's macro, which fails -Wconversion at -O1. */
+    if ((fread_unlocked)(out, 1, size, importing->file) != size) {
         if (ferror(importing->file) == 0) {
             return Q_EAGAIN;
         }
