@@ -58,21 +58,21 @@ struct config {
     char probe_socket[64];    /* Empty = none. */
     size_t cell_count;
     uint32_t cell_port_step;
+    uint32_t idle_timeout_ms;
     size_t connections_max;
     struct memory_budget memory;
     size_t table_memory;
     size_t client_memory_max;
     uint64_t disk_reserve; /* Or DISK_RESERVE_AUTO. */
-    uint32_t idle_timeout_ms;
     uint64_t slow_log_us;
     bool skips_auth;
     char admin_password[PASSWORD_SIZE_MAX + 1]; /* Empty = none, as always with skips_auth. */
     bool gives_up_cells;
-    bool has_send_thread;
     bool heals_damage;
     uint32_t drain_ms;
     int log_level; /* enum log_level. */
     bool log_json;
+    bool has_send_thread;
 };
 
 /* `options` are loaded; a profile puts its own where nobody gave a value. False: `error` says which
