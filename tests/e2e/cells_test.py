@@ -161,10 +161,11 @@ def one_process():
         with load([port]) as acknowledged:
             restart()
             wait_spread(cluster)
-            cluster.processes[1].send_signal(signal.SIGHUP)
             cluster.processes[1].send_signal(signal.SIGUSR1)
             wait_until(lambda: "event=state cell=2" in cluster.processes[1].stderr(), LIMIT_S,
                        "the second cell logs its state")
+            # A signal sent while another is pending may go to an idle thread, where TSan holds it.
+            cluster.processes[1].send_signal(signal.SIGHUP)
         equal(collections.Counter(serving_port() for _ in range(10)), dict.fromkeys(own_ports, 5))
         wait_until(lambda: {row[2][1] for row in resp(port, "CLUSTER", "SLOTS")} == own_ports,
                    LIMIT_S, "cluster clients are told the cells' own ports")
