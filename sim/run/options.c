@@ -497,10 +497,12 @@ static void draw_leases(struct sim_options *out, uint64_t seed)
     out->fault_interval_us[FAULT_SUSPEND] = draw_log_uniform(&prng, SECOND / 2, 4 * SECOND);
 }
 
-/* Writes of several keys that are done in part, and repeated while shards split and merge. Other
- * runs met that once in a thousand. */
-static void make_churning(struct sim_options *out)
+/* Writes of several keys that are repeated while shards split and merge. They can be done in part
+ * only before cluster version 3, so some of these runs begin at version 2. */
+static void make_churning(struct sim_options *out, bool upgrades)
 {
+    out->upgrades = upgrades;
+    out->upgrades_from = 2;
     out->node_count = 3;
     out->replication = 3;
     out->shard_count = 4;
@@ -515,6 +517,24 @@ static void make_churning(struct sim_options *out)
     out->fault_interval_us[FAULT_KILL] = SECOND;
     /* Keys move between leaders whose clocks differ, by too little to be outvoted. */
     out->wall_offset_ms_max = 120;
+}
+
+/* Clocks that step ahead and back while the keys that the step has expired are purged slowly. */
+static void make_rewinding(struct sim_options *out)
+{
+    out->node_count = 3;
+    out->shard_count = 2;
+    out->keys_per_class = 8;
+    out->client_count = 8;
+    out->operation_count = 1500;
+    out->duration_us = 20 * SECOND;
+    out->ttl_max_ms = 20000;
+    out->purge_max = 1;
+    out->filler_size = 16;
+    out->rover_count = 2;
+    out->sync_mean_us = 10000;
+    out->fault_interval_us[FAULT_CLOCK] = SECOND;
+    out->fault_interval_us[FAULT_DISK_SLOW] = 15 * SECOND;
 }
 
 /* Many reads and writes of few keys at leaders that are replaced without knowing it. With other
@@ -572,8 +592,9 @@ static void make_benign(struct sim_options *out, uint64_t seed, enum benign_mode
 static bool make_scenario(struct sim_options *out, uint64_t seed)
 {
     switch (seed % 48) {
-    case 19:
-    case 43: make_churning(out); break;
+    case 3: make_rewinding(out); return true;
+    case 19: make_churning(out, false); break;
+    case 43: make_churning(out, true); break;
     case 7:
     case 31: make_benign(out, seed, BENIGN_LINKS); return true;
     case 11:
@@ -646,6 +667,7 @@ void sim_options_draw(struct sim_options *out, uint64_t seed)
     draw_pipeliners(out, seed);
     draw_commands(out, seed);
     draw_functions_and_mover(out, seed);
+    draw_crossers(out, seed);
     /* A feed keeps one request for each shard waiting all the time. */
     if (out->parked_max < 1000) {
         out->parked_max += out->onlooker_every_us > 0 ? out->shard_count : 0;
