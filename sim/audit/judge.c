@@ -2,12 +2,6 @@
 #include "core/hlc/hlc.h"
 #include "node/leaderless/copy_status.h"
 #include "sim/fault/atlas.h"
-#include "sim/fault/departures.h"
-#include "sim/fault/disk_pressure.h"
-#include "sim/fault/empty_restarts.h"
-#include "sim/fault/new_addresses.h"
-#include "sim/fault/refounding.h"
-#include "sim/fault/split_brain.h"
 #include "sim/workload/leader_moves.h"
 #include "sim/world/world.h"
 
@@ -306,26 +300,5 @@ void judge_run(struct world *world)
     }
     if (!world->violation.found) {
         rescue_judge(world);
-    }
-    if (world->options.skips_scenarios) {
-        return;
-    }
-    if (!world->violation.found) {
-        split_brain_judge(world->options.seed, &world->violation);
-    }
-    if (!world->violation.found) {
-        refounding_judge(world->options.seed, &world->violation);
-    }
-    if (!world->violation.found) {
-        new_addresses_judge(world->options.seed, &world->violation);
-    }
-    if (!world->violation.found) {
-        empty_restarts_judge(world->options.seed, &world->violation);
-    }
-    if (!world->violation.found) {
-        departures_judge(world->options.seed, &world->violation);
-    }
-    if (!world->violation.found) {
-        disk_pressure_judge(world->options.seed, &world->violation);
     }
 }

@@ -234,8 +234,7 @@ struct sim_options {
     struct network_options network;
     uint64_t fault_interval_us[FAULT_CLASSES]; /* Mean; 0 = off. */
     struct fault_set only_faults;
-    /* Changes nothing in the run. */
-    bool verbose;
+    bool verbose;         /* Changes nothing in the run. */
     bool skips_scenarios; /* Those after the main run, which depend on nothing but the seed. */
 };
 

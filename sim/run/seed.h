@@ -1,5 +1,5 @@
-/* What runs for one seed: a whole run (sim/world/world.h) and, for a share of the seeds, a run of
- * the operator (sim/operator/operator.h) after it. */
+/* What runs for one seed: a whole run (sim/world/world.h) and, for shares of the seeds, the
+ * scenarios of sim/fault and a run of the operator (sim/operator/operator.h) after it. */
 #ifndef Q_SIM_RUN_SEED_H
 #define Q_SIM_RUN_SEED_H
 
