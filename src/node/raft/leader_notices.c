@@ -78,6 +78,18 @@ uint64_t leader_notices_deadline(const struct groups *groups)
                : UINT64_MAX;
 }
 
+/* A forwarded request leaves a hint, which must not outlast its node's notice of a step-down. */
+static void forget_retracted_hints(struct groups *groups, node_id from)
+{
+    for (size_t i = 0; i < groups_route_count(groups); i++) {
+        struct route *route = groups_route_at(groups, i);
+        const bool gets_notices = route->replica == NULL && !route->is_leaderless;
+        if (gets_notices && route->hint == from && route->announced != from) {
+            route->hint = NODE_NONE;
+        }
+    }
+}
+
 void leader_notices_receive(struct groups *groups, node_id from, struct reader *r)
 {
     if (reader_left(r) % ROW_SIZE != 0) {
@@ -99,4 +111,5 @@ void leader_notices_receive(struct groups *groups, node_id from, struct reader *
             route->hint = route->hint != NODE_NONE ? from : NODE_NONE; /* It may be out of date. */
         }
     }
+    forget_retracted_hints(groups, from);
 }

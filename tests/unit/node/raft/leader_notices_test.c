@@ -5,6 +5,7 @@
 #include "node/raft/group_status.h"
 #include "node/raft/groups.h"
 #include "node/raft/leader_notices.h"
+#include "node/raft/replica.h"
 
 #define NODES     5
 #define SHARDS    4
@@ -74,7 +75,7 @@ TEST(leaders_are_known_after_the_start_a_failover_and_a_restart)
     world_close(&world);
 }
 
-TEST(a_leader_that_has_lost_its_majority_is_no_longer_named)
+static void lose_the_majority(bool has_forwarded)
 {
     struct world world;
     open_cluster(&world, NODES, CLUSTER_VERSION_3);
@@ -87,10 +88,19 @@ TEST(a_leader_that_has_lost_its_majority_is_no_longer_named)
             world_crash(&world, id, SIZE_MAX);
         }
     }
+    if (has_forwarded) {
+        groups_route(world.places[outsider].node->groups, GROUP_FIRST)->hint = leader;
+    }
     EXPECT(node_group_leader(world.places[outsider].node->control, GROUP_FIRST) == leader);
     root_run_for(&world, SETTLE_MS);
     EXPECT(node_group_leader(world.places[outsider].node->control, GROUP_FIRST) == NODE_NONE);
     world_close(&world);
+}
+
+TEST(a_leader_that_has_lost_its_majority_is_no_longer_named)
+{
+    lose_the_majority(false);
+    lose_the_majority(true);
 }
 
 static void receive(struct node *node, node_id from, raft_term term, size_t size)
