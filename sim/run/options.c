@@ -592,13 +592,13 @@ static void make_benign(struct sim_options *out, uint64_t seed, enum benign_mode
 static bool make_scenario(struct sim_options *out, uint64_t seed)
 {
     switch (seed % 48) {
-    case 3: make_rewinding(out); return true;
     case 19: make_churning(out, false); break;
     case 43: make_churning(out, true); break;
     case 7:
     case 31: make_benign(out, seed, BENIGN_LINKS); return true;
     case 11:
     case 35: make_benign(out, seed, BENIGN_CHANGES); return true;
+    case 45: make_rewinding(out); return true;
     case 23: make_deposing(out); break;
     case 47: make_overloaded(out); break;
     default: return false;
