@@ -1,8 +1,8 @@
 #!/usr/bin/env python3
 """Builds the planted bugs and runs each until what ought to catch it does.
 
-usage: scripts/sim_plants.py [--seeds 2000] [--jobs 2] [--no-build] [--tap] [--crash | --sample]
-                             [NAME...]
+usage: scripts/sim_plants.py [--seeds 1000] [--jobs 2] [--no-build] [--tap] [--crash | --sample]
+                             [--record] [NAME...]
 
 src/base/plants.def says what catches a plant: the simulator, running the same seeds twice and
 comparing their hashes, or a test program. Prints a table: plant, seeds needed (or how else),
@@ -12,24 +12,28 @@ lists the plants.
 
 --tap prints a test case for each plant instead, and one for the median. --crash asks instead which
 of the plants that a crash can show (CRASH) the enumeration of crash states catches. --sample runs
-only the plants of SAMPLE, in a simulator that is linked from the release build.
+only the plants of SAMPLE, in a simulator that is linked from the release build. --record writes
+the seeds that have caught plants to tests/mutants/seeds.txt, and later runs try those first.
 """
 import argparse
 import concurrent.futures
 import os
 import pathlib
 import re
+import signal
 import statistics
 import subprocess
 import sys
 import time
 
+import plant_seeds
 import slices
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 BUILD = ROOT / "build" / "plants"
 MEDIAN_MAX = 300
-TEST_LIMIT_S = 120
+TEST_CPU_LIMIT_S = 120  # A plant may make its test loop.
+TEST_LIMIT_S = 1800
 TWICE_SEEDS = 3
 CRASH = ("ACKEARLY B02 B03 B26 B29 B30 B31 B48 B49 B50 APPLYTWICE COMPACTVOTE FSYNCRETRY GATE "
          "GATEALL IDSYNC INCARNATION INSTALLWAIT NODIRSYNC NOREWRITE RECYCLED RETIREEARLY SNAPSYNC "
@@ -39,8 +43,8 @@ SAMPLE = ("VOTELOG", "B08", "ACKEARLY", "B49", "B44", "B45")
 
 
 class Plant:
-    def __init__(self, name, tool, text):
-        self.name, self.tool, self.text = name, tool, text
+    def __init__(self, name, tool, text, hint):
+        self.name, self.tool, self.text, self.hint = name, tool, text, hint
         self.simulator = BUILD / "quorate-sim"
         self.is_caught = False
         self.seeds = None  # Of the simulator.
@@ -64,7 +68,10 @@ def plants():
     """Every row of the table but NONE."""
     text = (ROOT / "src" / "base" / "plants.def").read_text(encoding="utf-8")
     rows = re.findall(r'^\s*X\((\w+), (\w+),\s*"([^"]*)"\)', text, re.MULTILINE)
-    return [Plant(*row) for row in rows if row[0] != "NONE"]
+    hints = plant_seeds.read()
+    if unknown := set(hints) - {row[0] for row in rows}:
+        sys.exit(f"{plant_seeds.PATH}: no such plant: {' '.join(sorted(unknown))}")
+    return [Plant(*row, hints.get(row[0], plant_seeds.Hint())) for row in rows if row[0] != "NONE"]
 
 
 def build(chosen, is_sample):
@@ -79,20 +86,33 @@ def failed_check(errors):
     return f" in {where.group(1)}" if where else ""
 
 
-def run_simulator(plant, seeds):
-    runs = ["--partitions", "3"] if plant.tool == "partitions" else ["--seeds", str(seeds),
-                                                                     "--start", "1"]
-    done = subprocess.run([plant.simulator, "--plant", plant.name, *runs, "--jobs", "1", "--stop"],
-                          stdout=subprocess.PIPE, stderr=subprocess.PIPE, check=False)
-    output = done.stdout.decode("utf-8", "replace")
-    found = re.search(r"^VIOLATION seed=(\d+) checker=(\w+)", output, re.MULTILINE)
+def simulate(plant, name, runs):
+    """(seed, checker) of the first violation with the plant `name`, or None."""
+    done = subprocess.run([plant.simulator, "--plant", name, *runs, "--set", plant.hint.options,
+                           "--jobs", "1", "--stop"],
+                          capture_output=True, text=True, errors="replace", check=False)
+    if done.returncode not in (0, 1):
+        sys.exit(f"{plant.name}: {done.stderr.strip()}")
+    found = re.search(r"^VIOLATION seed=(\d+) checker=(\w+)", done.stdout, re.MULTILINE)
     if found is None:
-        return
-    plant.is_caught = True
-    plant.seeds = int(found.group(1))
-    plant.by = found.group(2)
-    if plant.by == "assertion":
-        plant.by += failed_check(done.stderr.decode("utf-8", "replace"))
+        return None
+    seed, checker = found.groups()
+    return int(seed), checker + (failed_check(done.stderr) if checker == "assertion" else "")
+
+
+def run_simulator(plant, seeds):
+    if plant.tool == "partitions":
+        found = simulate(plant, plant.name, ["--partitions", "3"])
+    else:
+        found = simulate(plant, plant.name, ["--seed", str(plant.hint.seed)])
+        if found is None:
+            found = simulate(plant, plant.name, ["--start", "1", "--seeds", str(seeds)])
+        if found and simulate(plant, "NONE", ["--seed", str(found[0])]):
+            plant.by = f"seed {found[0]} fails without the plant too"
+            return
+    if found:
+        plant.is_caught = True
+        plant.seeds, plant.by = found
 
 
 def run_twice(plant):
@@ -119,19 +139,21 @@ def run_crash_states(plant):
 
 def run_test(plant):
     """The first case that fails with the plant, or what the program died of."""
-    command = [BUILD / "tests" / f"test_{plant.tool}"]
+    command = ["prlimit", f"--cpu={TEST_CPU_LIMIT_S}:", BUILD / "tests" / f"test_{plant.tool}"]
     environment = dict(os.environ, QUORATE_PLANT=plant.name)
     try:
         done = subprocess.run(command, env=environment, stdout=subprocess.PIPE,
                               stderr=subprocess.PIPE, check=False, timeout=TEST_LIMIT_S)
     except subprocess.TimeoutExpired:
-        plant.is_caught, plant.by = True, f"no end in {TEST_LIMIT_S} s"
+        plant.by = f"no end in {TEST_LIMIT_S} s"
         return
     output = done.stdout.decode("utf-8", "replace")
     failed = re.search(r"^not ok \d+ - (\w+)", output, re.MULTILINE)
     plant.is_caught = done.returncode != 0
     if failed:
         plant.by = failed.group(1)
+    elif done.returncode == -signal.SIGXCPU:
+        plant.by = f"no end in {TEST_CPU_LIMIT_S} s of CPU time"
     elif plant.is_caught:
         plant.by = "assertion" + failed_check(done.stderr.decode("utf-8", "replace"))
 
@@ -183,6 +205,7 @@ def show_tap(done, count, seeds):
         else:
             limit = f"{seeds} seeds" if plant.tool == "sim" else plant.where()
             print(f"not ok {number} - {plant.name} escapes {limit}: {plant.text}", flush=True)
+            print(f"# {plant.by}", flush=True)
     if not has_median:
         return all(plant.is_caught for plant in finished)
     is_low = median(finished) <= MEDIAN_MAX
@@ -193,12 +216,13 @@ def show_tap(done, count, seeds):
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--seeds", type=int, default=2000)
+    parser.add_argument("--seeds", type=int, default=1000)
     parser.add_argument("--jobs", type=int, default=2)
     parser.add_argument("--no-build", action="store_true")
     parser.add_argument("--tap", action="store_true")
     parser.add_argument("--crash", action="store_true")
     parser.add_argument("--sample", action="store_true")
+    parser.add_argument("--record", action="store_true")
     parser.add_argument("names", nargs="*")
     arguments = parser.parse_args()
     if arguments.sample:
@@ -224,6 +248,9 @@ def main():
             is_good = show_tap(done, len(chosen), arguments.seeds)
         else:
             is_good = show_table(done, arguments.seeds)
+    if arguments.record:
+        plant_seeds.record({plant.name: plant.seeds for plant in chosen
+                            if plant.tool == "sim" and plant.is_caught})
     return 0 if is_good else 1
 
 
