@@ -10,6 +10,11 @@ shift
 targets=()
 [ $# -eq 0 ] || targets=(--target "$@")
 
+# Two builds in one folder would overwrite each other's files.
+mkdir -p build
+exec 9>"build/$preset.lock"
+flock 9
+
 # Only the first time: afterwards Ninja runs CMake again by itself when a CMake file or the set of
 # sources changed. A tree that was moved or copied has a cache that names another place.
 cache=build/$preset/CMakeCache.txt
@@ -18,7 +23,6 @@ if [ ! -f "build/$preset/build.ninja" ] ||
     [ CMakePresets.json -nt "$cache" ]; then
     fresh=()
     [ ! -f "$cache" ] || fresh=(--fresh)
-    mkdir -p build
     log=build/configure-$preset.log
     cmake "${fresh[@]}" --preset "$preset" -Wno-dev >"$log" 2>&1 || {
         cat "$log" >&2

@@ -1,14 +1,17 @@
 #!/usr/bin/python3
 """`make test-long`: runs the long suites in parts, and resumes where it has stopped.
 
-usage: scripts/long_run.py [--table] [PATTERN...]
+usage: scripts/long_run.py [--table | --again] [PATTERN...]
 
-It runs the parts that have not passed on this commit, or those of them whose name begins with a
-PATTERN, and ends with the table of all parts. --table prints only that. The exit code is 0 when
-every chosen part has passed. The results and the seed are kept in build/long-run/COMMIT.json.
+It runs the parts that have not passed on this source of the product, or those of them whose name
+begins with a PATTERN, and ends with the table of all parts. --table prints only that, and --again
+also repeats parts that have passed. The exit code is 0 when every chosen part has passed. The
+results, the seed and the logs are kept in build/long-run.
 """
 import argparse
+import concurrent.futures
 import dataclasses
+import enum
 import hashlib
 import json
 import os
@@ -17,7 +20,9 @@ import re
 import signal
 import subprocess
 import sys
+import threading
 import time
+from collections.abc import Callable
 from pathlib import Path
 
 import slices
@@ -26,6 +31,18 @@ ROOT = Path(__file__).resolve().parent.parent
 RECORDS = ROOT / "build" / "long-run"
 RUNNER = [sys.executable, str(ROOT / "scripts" / "run_tests.py"), "--long"]
 PART_LIMIT_MINUTES = 30
+# What users get is built from these. A change to one of them discards all results.
+PRODUCT = ["src", "include", "console", ":!console/tests", "examples", "packaging", "Dockerfile",
+           "CMake*", "docs/reference/openapi", "scripts/*.cmake", "scripts/install_*.sh",
+           *(f"scripts/{name}.sh" for name in ("build", "console", "deb", "image"))]
+
+
+class Lane(enum.Enum):
+    """The parts of a lane run one after the other, and the lanes side by side."""
+    FIRST = enum.auto()  # Before the other lanes, because it installs tools that they share.
+    TIMED = enum.auto()  # Judges time limits, or uses the machine's own network.
+    WAITING = enum.auto()  # Mostly waits for clusters, in network namespaces.
+    COMPUTING = enum.auto()  # Takes the CPU time that the other lanes leave.
 
 
 @dataclasses.dataclass(frozen=True)
@@ -33,29 +50,30 @@ class Rule:
     name: str
     pattern: str  # Matches the start of "group: suite". The first rule that matches takes a suite.
     count: int = 1
+    lane: Lane = Lane.TIMED
     is_sliced: bool = False  # Each part does a slice of the suite, instead of some of the suites.
 
 
 RULES = [
-    Rule("clang-tidy", "tidy: clang-tidy$", 3, is_sliced=True),
-    Rule("lint", "tidy: "),
-    Rule("storage-faults", "unit: .*(nth_failure|_flip|out_of_memory)", 2),
-    Rule("unit", "unit: ", 3),
-    Rule("plants", "sim: planted bugs$", 8, is_sliced=True),
-    Rule("crash-plants", "sim: planted bugs that"),
-    Rule("determinism", "sim: what must not matter"),
-    Rule("new-seeds", "sim: new seeds", 10),
-    Rule("sim", "sim: "),
-    Rule("model", "e2e: model_long_test", 4, is_sliced=True),
+    Rule("clang-tidy", "tidy: clang-tidy$", 3, Lane.COMPUTING, is_sliced=True),
+    Rule("lint", "tidy: ", 1, Lane.FIRST),
+    Rule("storage-faults", "unit: .*(nth_failure|_flip|out_of_memory)", 2, Lane.COMPUTING),
+    Rule("unit", "unit: ", 3, Lane.COMPUTING),
+    Rule("plants", "sim: planted bugs$", 4, Lane.COMPUTING, is_sliced=True),
+    Rule("crash-plants", "sim: planted bugs that", 1, Lane.COMPUTING),
+    Rule("determinism", "sim: what must not matter", 1, Lane.COMPUTING),
+    Rule("new-seeds", "sim: new seeds", 20, Lane.COMPUTING, is_sliced=True),
+    Rule("sim", "sim: ", 1, Lane.COMPUTING),
+    Rule("chaos", "chaos: ", 6),
+    Rule("model", "e2e: model_long_test", 4, Lane.WAITING, is_sliced=True),
     Rule("packages", "e2e: package_test"),
     Rule("debian-13", "e2e: debian_13_test"),
     Rule("upgrades", "e2e: (upgrade|fixtures)"),
     Rule("migration", "e2e: (migration|follow|import|rdb)", 2),
     Rule("e2e", "e2e: ", 6),
     Rule("image", "dialects: image_test"),
-    Rule("random-dialects", "dialects: .*_random_test", 5),
+    Rule("random-dialects", "dialects: .*_random_test", 5, Lane.WAITING),
     Rule("dialects", "dialects: ", 2),
-    Rule("chaos", "chaos: ", 6),
     Rule("fuzz", "fuzz: "),
     Rule("tsan", "tsan: "),
     Rule("other", ""),
@@ -67,6 +85,13 @@ class Part:
     name: str
     command: list[str]
     slice: str = "1/1"
+    lane: Lane = Lane.TIMED
+
+    @property
+    def result_name(self) -> str:
+        """A new suite or count deals the suites out anew, and a result holds only for its own."""
+        suites = hashlib.sha256(f"{self.command[-1]} {self.slice}".encode()).hexdigest()
+        return f"{self.name}-{suites[:8]}.json"
 
 
 @dataclasses.dataclass
@@ -77,6 +102,7 @@ class Result:
     skipped: int
     minutes: float
     runs: int
+    commit: str  # Of the tests.
 
 
 def list_suites() -> list[str]:
@@ -96,86 +122,123 @@ def divide(suites: list[str], rules: list[Rule]) -> list[Part]:
             chosen = own if rule.is_sliced else own[index::count]
             parts.append(Part(f"{rule.name}-{index + 1}" if count > 1 else rule.name,
                               [*RUNNER, "--only", f"^({'|'.join(map(re.escape, chosen))})$"],
-                              f"{index + 1}/{count}" if rule.is_sliced else "1/1"))
+                              f"{index + 1}/{count}" if rule.is_sliced else "1/1", rule.lane))
     return parts
 
 
-def source_name() -> str:
-    """The commit, and a hash of what differs from it."""
-    def git(*words: str) -> bytes:
-        return subprocess.run(["git", *words], cwd=ROOT, check=True, capture_output=True).stdout
-    commit = git("rev-parse", "--short=12", "HEAD").decode().strip()
-    changes = git("diff", "HEAD")
-    for name in git("ls-files", "-z", "--others", "--exclude-standard").split(b"\0")[:-1]:
-        path = ROOT / os.fsdecode(name)
-        changes += name + (path.read_bytes() if path.is_file() else b"")
-    return f"{commit}-changed-{hashlib.sha256(changes).hexdigest()[:8]}" if changes else commit
+def git(root: Path, *words: str) -> bytes:
+    return subprocess.run(["git", *words], cwd=root, check=True, capture_output=True).stdout
+
+
+def source_name(root: Path) -> str:
+    """A hash of the product's files, committed or not."""
+    names = git(root, "ls-files", "-z", "--cached", "--others", "--exclude-standard", *PRODUCT)
+    digest = hashlib.sha256()
+    for name in sorted(names.split(b"\0")[:-1]):
+        path = root / os.fsdecode(name)
+        if path.is_file():
+            digest.update(name + hashlib.sha256(path.read_bytes()).digest())
+    return digest.hexdigest()[:12]
 
 
 class Record:
-    """The results of one source tree. All its parts use one seed."""
+    """The results of one source of the product, a file for each part. All parts use one seed."""
 
-    def __init__(self, path: Path) -> None:
-        self.path = path
-        stored = json.loads(path.read_text()) if path.exists() else {}
-        fresh = os.environ.get("QUORATE_TEST_SEED", str(random.randrange(1 << 31)))
-        self.seed: str = stored.get("seed", fresh)
-        self.results = {name: Result(**fields) for name, fields in stored.get("parts", {}).items()}
+    def __init__(self, records: Path, current_source: Callable[[], str]) -> None:
+        self.current_source = current_source
+        self.directory = directory = records / current_source()
+        directory.mkdir(parents=True, exist_ok=True)
+        if not (directory / "seed").exists():
+            self.write("seed", os.environ.get("QUORATE_TEST_SEED", str(random.randrange(1 << 31))))
+        self.seed = (directory / "seed").read_text()
+
+    def is_current(self) -> bool:
+        return self.current_source() == self.directory.name
+
+    def write(self, name: str, text: str) -> None:
+        temporary = self.directory / f"{name}.new"
+        temporary.write_text(text)
+        temporary.replace(self.directory / name)
+
+    def result_of(self, part: Part) -> Result | None:
+        path = self.directory / part.result_name
+        return Result(**json.loads(path.read_text())) if path.exists() else None
 
     def has_passed(self, part: Part) -> bool:
-        return part.name in self.results and self.results[part.name].is_passed
+        result = self.result_of(part)
+        return result is not None and result.is_passed
 
     def add(self, part: Part, result: Result) -> None:
-        self.results[part.name] = result
-        parts = {name: dataclasses.asdict(each) for name, each in self.results.items()}
-        self.path.parent.mkdir(parents=True, exist_ok=True)
-        temporary = self.path.with_suffix(".new")
-        temporary.write_text(json.dumps({"seed": self.seed, "parts": parts}, indent=1))
-        temporary.replace(self.path)
+        self.write(part.result_name, json.dumps(dataclasses.asdict(result)))
 
 
-def run_part(part: Part, record: Record) -> None:
-    """Shows and logs its output, and records the counts of its last line."""
-    environment = {**os.environ, "QUORATE_TEST_SEED": record.seed, slices.VARIABLE: part.slice}
-    log_path = record.path.with_suffix("") / f"{part.name}.log"
-    log_path.parent.mkdir(parents=True, exist_ok=True)
-    began = time.monotonic()
-    line = ""
-    with log_path.open("w") as log, subprocess.Popen(
-            part.command, env=environment, stdout=subprocess.PIPE, text=True,
-            errors="replace") as process:
-        assert process.stdout is not None
-        try:
+class Runner:
+    def __init__(self, record: Record) -> None:
+        self.record = record
+        self.lock = threading.Lock()
+        self.processes: list[subprocess.Popen[str]] = []
+        self.is_stopped = False
+
+    def run_lane(self, parts: list[Part]) -> None:
+        for part in parts:
+            self.run_part(part)
+
+    def run_part(self, part: Part) -> None:
+        """Shows and logs its output, and records the counts of its last line."""
+        record = self.record
+        environment = {**os.environ, "QUORATE_TEST_SEED": record.seed, slices.VARIABLE: part.slice}
+        commit = git(ROOT, "describe", "--always", "--dirty", "--abbrev=8").decode().strip()
+        began = time.monotonic()
+        with self.lock:
+            if self.is_stopped:
+                return
+            print(f"=== {part.name}", flush=True)
+            # In its own session it gets Ctrl-C only through `stop`, and is not recorded as failed.
+            process = subprocess.Popen(part.command, env=environment, stdout=subprocess.PIPE,
+                                       stderr=subprocess.STDOUT, text=True, errors="replace",
+                                       start_new_session=True)
+            self.processes.append(process)
+        line = ""
+        with process, (record.directory / f"{part.name}.log").open("a", 1) as log:
+            assert process.stdout is not None
             for line in process.stdout:
-                print(line, end="", flush=True)
+                print(f"{part.name}: {line}", end="", flush=True)
                 log.write(line)
-        except KeyboardInterrupt:
-            process.terminate()  # It then stops its suites.
-            process.communicate()
-            raise
-    counts = re.fullmatch(r"(\d+) passed, (\d+) failed(?:, (\d+) skipped)?", line.strip())
-    passed, failed, skipped = map(int, counts.groups("0")) if counts else (0, 0, 0)
-    is_passed = process.returncode == 0 and passed > 0 and failed == 0
-    earlier = record.results.get(part.name)
-    record.add(part, Result(is_passed, passed, failed or int(not is_passed), skipped,
-                            (time.monotonic() - began) / 60, earlier.runs + 1 if earlier else 1))
+        counts = re.fullmatch(r"(\d+) passed, (\d+) failed(?:, (\d+) skipped)?", line.strip())
+        passed, failed, skipped = map(int, counts.groups("0")) if counts else (0, 0, 0)
+        is_passed = process.returncode == 0 and passed > 0 and failed == 0
+        earlier = record.result_of(part)
+        if not record.is_current():
+            print("the product's source has changed during the run")
+            self.stop()
+        if not self.is_stopped:
+            record.add(part, Result(is_passed, passed, failed or int(not is_passed), skipped,
+                                    (time.monotonic() - began) / 60,
+                                    earlier.runs + 1 if earlier else 1, commit))
+
+    def stop(self) -> None:
+        with self.lock:
+            self.is_stopped = True
+            for process in self.processes:
+                process.terminate()  # It then stops its suites.
 
 
 def table(parts: list[Part], record: Record) -> str:
-    lines = [f"Source {record.path.stem}, QUORATE_TEST_SEED={record.seed}", "",
-             "| part | result | passed | failed | skipped | minutes |", "|---|---|---|---|---|---|"]
+    lines = [f"Source {record.directory.name}, QUORATE_TEST_SEED={record.seed}", "",
+             "| part | result | passed | failed | skipped | minutes | commit |",
+             "|---|---|---|---|---|---|---|"]
     results = []
     for part in parts:
-        result = record.results.get(part.name)
+        result = record.result_of(part)
         if result is None:
-            lines.append(f"| {part.name} | not run | | | | |")
+            lines.append(f"| {part.name} | not run | | | | | |")
             continue
         results.append(result)
         verdict = "passed" if result.is_passed else "FAILED"
         verdict += f" in run {result.runs}" if result.runs > 1 else ""
         excess = f", over {PART_LIMIT_MINUTES}" if result.minutes > PART_LIMIT_MINUTES else ""
         lines.append(f"| {part.name} | {verdict} | {result.passed} | {result.failed} | "
-                     f"{result.skipped} | {result.minutes:.1f}{excess} |")
+                     f"{result.skipped} | {result.minutes:.1f}{excess} | {result.commit} |")
     lines += ["", f"{sum(each.is_passed for each in results)} of {len(parts)} parts have passed",
               f"{sum(each.passed for each in results)} passed, "
               f"{sum(each.failed for each in results)} failed, "
@@ -183,20 +246,25 @@ def table(parts: list[Part], record: Record) -> str:
     return "\n".join(lines)
 
 
-def resume(parts: list[Part], record: Record) -> None:
-    """Runs the parts that have not passed. One that is interrupted is not recorded."""
-    try:
-        for part in parts:
-            if not record.has_passed(part):
-                print(f"=== {part.name}", flush=True)
-                run_part(part, record)
-    except KeyboardInterrupt:
-        print("interrupted")
+def resume(parts: list[Part], record: Record, again: bool = False) -> bool:
+    """Runs the parts that have not passed. False if interrupted: running parts are not recorded."""
+    due = [part for part in parts if again or not record.has_passed(part)]
+    lanes = {lane: [part for part in due if part.lane is lane] for lane in Lane}
+    runner = Runner(record)
+    with concurrent.futures.ThreadPoolExecutor(len(lanes)) as pool:
+        try:
+            pool.submit(runner.run_lane, lanes.pop(Lane.FIRST)).result()
+            list(pool.map(runner.run_lane, lanes.values()))
+        except KeyboardInterrupt:
+            runner.stop()
+            print("interrupted")
+    return not runner.is_stopped
 
 
 def main() -> int:
     parser = argparse.ArgumentParser(usage=__doc__)
     parser.add_argument("--table", action="store_true")
+    parser.add_argument("--again", action="store_true")
     parser.add_argument("patterns", nargs="*")
     options = parser.parse_args()
     parts = divide(list_suites(), RULES)
@@ -204,12 +272,12 @@ def main() -> int:
         if not any(part.name.startswith(pattern) for part in parts):
             parser.error(f"no part begins with '{pattern}'; --table lists them")
     chosen = [part for part in parts if part.name.startswith(tuple(options.patterns or [""]))]
-    record = Record(RECORDS / f"{source_name()}.json")
-    signal.signal(signal.SIGTERM, signal.default_int_handler)
-    if not options.table:
-        resume(chosen, record)
+    record = Record(RECORDS, lambda: source_name(ROOT))
+    for number in (signal.SIGTERM, signal.SIGHUP):
+        signal.signal(number, signal.default_int_handler)
+    has_ended = options.table or resume(chosen, record, options.again)
     print(table(parts, record))
-    return 0 if all(map(record.has_passed, chosen)) else 1
+    return 0 if has_ended and all(map(record.has_passed, chosen)) else 1
 
 
 if __name__ == "__main__":

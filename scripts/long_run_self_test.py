@@ -9,16 +9,20 @@ import tempfile
 from collections.abc import Callable
 from pathlib import Path
 
-from long_run import RULES, Part, Record, Rule, divide, list_suites, resume, table
+from long_run import (RULES, Lane, Part, Record, Rule, divide, git, list_suites, resume,
+                      source_name, table)
 
 PASSES = "echo 2 passed, 0 failed, 1 skipped"
 
 
-def run(directory: Path, source: str = "commit", **scripts: str) -> str:
-    """One invocation. Returns the names of the parts that it started, and then its table."""
-    parts = [Part(name, ["sh", "-c", f"cd {directory}; {script}"])
+def run(directory: Path, source: str = "commit", suites: str = "all", **scripts: str) -> str:
+    """One invocation. Returns the names of the parts that it started, and then its table.
+    A part that has the name of a lane runs in that lane."""
+    parts = [Part(name, ["sh", "-c", f"cd {directory}; {script}", suites],
+                  lane=Lane.__members__.get(name, Lane.TIMED))
              for name, script in scripts.items()]
-    record = Record(directory / f"{source}.json")
+    (directory / "source").write_text(source)
+    record = Record(directory, (directory / "source").read_text)
     with contextlib.redirect_stdout(io.StringIO()) as output:
         resume(parts, record)
     started = re.findall(r"^=== (.*)", output.getvalue(), re.M)
@@ -35,7 +39,32 @@ def resumes(directory: Path) -> bool:
 
 def starts_anew(directory: Path) -> bool:
     run(directory, a=PASSES)
-    return run(directory, "another", a=PASSES).startswith("ran a.")
+    return (run(directory, "another", a=PASSES).startswith("ran a.")
+            and run(directory, suites="others", a=PASSES).startswith("ran a."))
+
+
+def notices_edits(directory: Path) -> bool:
+    output = run(directory, a=f"echo edited >source; {PASSES}", b=PASSES)
+    return output.startswith("ran a.") and "| a | not run |" in output
+
+
+def names_the_product(directory: Path) -> bool:
+    git(directory, "init")
+    names = []
+    for name, text in (("src/a.c", "1"), ("tests/a.c", "1"), ("console/tests/a.js", "1"),
+                       ("src/a.c", "2"), ("packaging/a.conf", "")):
+        (directory / name).parent.mkdir(parents=True, exist_ok=True)
+        (directory / name).write_text(text)
+        names.append(source_name(directory))
+    git(directory, "add", ".")
+    return len(set(names[:3])) == 1 and len(set(names)) == 3 and source_name(directory) == names[-1]
+
+
+def has_lanes(directory: Path) -> bool:
+    """Neither end of a named pipe opens without the other."""
+    return "3 of 3 parts have passed" in run(
+        directory, TIMED=f"test -p pipe && timeout 600 cat pipe && {PASSES}",
+        COMPUTING=f"timeout 600 cp /dev/null pipe && {PASSES}", FIRST=f"mkfifo pipe; {PASSES}")
 
 
 def doubts(directory: Path) -> bool:
@@ -74,7 +103,10 @@ def covers(_: Path) -> bool:
 
 CASES: list[tuple[str, Callable[[Path], bool]]] = [
     ("a second run repeats only the failed part, and the table says so", resumes),
-    ("another commit starts anew", starts_anew),
+    ("another source starts anew, and so does a part with other suites", starts_anew),
+    ("an edit of the source ends the run without a result", notices_edits),
+    ("the source is the product's files, committed or not, and no test", names_the_product),
+    ("lanes run side by side, after the first", has_lanes),
     ("a part passes only with exit code 0, a passed case and no failed one", doubts),
     ("an interrupted run keeps its results, and resumes at that part", is_interrupted),
     ("a resumed run keeps its seed", keeps_seed),

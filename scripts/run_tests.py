@@ -43,6 +43,8 @@ import sys
 import threading
 import time
 
+import slices
+
 ROOT = pathlib.Path(__file__).resolve().parent.parent
 LOGS = ROOT / "build" / "test-logs"
 PYTHON = "/usr/bin/python3"
@@ -68,8 +70,7 @@ SWEEP_UNITS = re.compile(r"nth_failure|_flip|out_of_memory|wal_recovery|moves_pa
 # The long run repeats these with transactions across shards.
 SHARDED_SCRIPTS = ("applications_test.py", "commands_vs_redis_test.py")
 RECENT_SEEDS = 20
-# The long run simulates so many new seeds, in batches.
-CAMPAIGN_SEEDS, CAMPAIGN_STEP = 20000, 2000
+NEW_SEEDS = 20000
 PLANT_SAMPLE = "a sample of planted bugs"
 LOG_LINES_SHOWN = 120
 TERM_GRACE_S = 5
@@ -328,7 +329,7 @@ def build(preset, *targets, lane=Lane.BACKGROUND):
 def setup_suites(suites, is_long):
     """What these suites need besides the release and debug builds, before any of them starts."""
     groups = {suite.group for suite in suites}
-    if "e2e" in groups and is_long:
+    if is_long and any(suite.name == "sim_replay_test.py" for suite in suites):
         yield build("plants", "quorate-sim", lane=Lane.FIRST)
     if any(suite.name.startswith("upgrade_") for suite in suites):
         # If it cannot be built, the upgrade test alone fails, and says why.
@@ -403,11 +404,11 @@ def sim_suites(is_quick, is_long, debug):
     if is_long:
         yield Suite("sim", "every seed that ever failed", [sim, "--seeds-file", "tests/seeds.txt"],
                     judge_sim(0), takes_s=150)
-        first = (int(ENVIRONMENT["QUORATE_TEST_SEED"]) + 1) * CAMPAIGN_SEEDS
-        for number in range(CAMPAIGN_SEEDS // CAMPAIGN_STEP):
-            yield Suite("sim", f"new seeds, batch {number + 1}",
-                        [sim, "--start", first + number * CAMPAIGN_STEP, "--seeds", CAMPAIGN_STEP,
-                         "--jobs", JOBS], judge_sim(0), LONG_LIMIT_S)
+        first = (int(ENVIRONMENT["QUORATE_TEST_SEED"]) + 1) * NEW_SEEDS
+        new = slices.chosen_range(range(first, first + NEW_SEEDS))
+        yield Suite("sim", "new seeds",
+                    [sim, "--start", new.start, "--seeds", len(new), "--jobs", JOBS], judge_sim(0),
+                    LONG_LIMIT_S + len(new))
     else:
         recent = (f"grep '^[0-9]' tests/seeds.txt | tail -n {RECENT_SEEDS} >build/recent-seeds.txt"
                   f" && {sim} --seeds-file build/recent-seeds.txt")
@@ -436,7 +437,6 @@ def sim_suites(is_quick, is_long, debug):
                     ["build/debug/quorate-sim", "--start", 2000, "--seeds", count, "--jobs", JOBS],
                     judge_sim(0), needs=debug)
     if is_long:
-        # One at a time, because they all build in build/plants.
         for name, command in (
                 ("what must not matter leaves the hashes alone",
                  ["scripts/sim_determinism.py", "--seeds", 10]),
@@ -445,7 +445,7 @@ def sim_suites(is_quick, is_long, debug):
                  ["scripts/sim_plants.py", "--tap", "--crash"])):
             # A full sweep of storage faults would pass for a test that hangs on its plant.
             yield Suite("sim", name, ["env", "-u", "QUORATE_FAULTS", *command], judge_tap,
-                        LONG_LIMIT_S, Lane.ALONE)
+                        LONG_LIMIT_S)
 
 
 @functools.cache
@@ -517,6 +517,8 @@ def suites_of(groups, options):
     for suite in suites:
         if suite.needs is not None:
             suite.needs.command.append(pathlib.Path(suite.command[0]).name)
+        if options.long and suite.lane is Lane.BACKGROUND:
+            suite.limit_s = max(suite.limit_s, LONG_LIMIT_S)  # Other parts run beside it.
     builds = [one for one in (release, debug) if one.command[-1] != one.name]  # It has targets.
     return [*builds, *setup_suites(suites, options.long), *suites]
 

@@ -1,4 +1,5 @@
 """The Node.js clients of package.json, installed into build/node when they are not there."""
+import fcntl
 import json
 import re
 import shutil
@@ -45,6 +46,9 @@ def install():
 
 if __name__ == "__main__":
     try:
-        install()
+        # Two parts of the long run may start together.
+        with open(HERE / "package.json") as lock:
+            fcntl.flock(lock, fcntl.LOCK_EX)
+            install()
     except Skip as why:
         note(why)  # The tests that need the packages report the skip.
