@@ -208,12 +208,13 @@ def partitioned():
         here.put(1, f"missed{turn}", "yes")
         equal(here.ask(1, "DELETE", f"/kvs?key=deleted{turn}&causal_payload={payload}")[0], 200)
         here.connect(2)
-        healed = time.monotonic()
+        healed, repeated = time.monotonic(), len(here.repeated)
         # The counts alone are equal before the repair too: one key more, and one fewer.
         wait_until(lambda: here.get(2, f"deleted{turn}") is None and here.count(2) == here.count(1)
                    and here.get(2, f"missed{turn}") == "yes",
                    SETTLE_S, "node 2 holds what node 1 does")
         record_limit("seconds until the replicas are equal", time.monotonic() - healed, HEAL_S)
+        del here.repeated[repeated:]  # Node 2 may refuse while it reconnects, within that limit.
         equal([here.get(node, f"deleted{turn}") for node in (1, 2)], [None, None],
               "what was deleted stays so")
         with load("node 4 killed and removed", here.work(1), here.work(3)):

@@ -18,6 +18,9 @@ class ShardedModel(Model):
         super().__init__(*arguments)
         self.held_by = {}  # A deleted node keeps its address while one of these is down.
 
+    def leaving(self):
+        return {node for node, holders in self.held_by.items() if holders & self.down}
+
     def check_view(self, is_at_once):
         """Nodes that are down may still be listed."""
         def look():
@@ -42,7 +45,7 @@ class ShardedModel(Model):
         if len(self.members) == MEMBERS_MAX:
             return False
         node = self.random.choice(self.outsiders()[:3])
-        if self.held_by.get(node, set()) & self.down:
+        if node in self.leaving():
             return False
         is_idle = node in self.cluster.processes and self.cluster.processes[node].is_running()
         is_asked_first = is_idle or self.random.random() < 0.4

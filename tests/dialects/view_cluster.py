@@ -89,29 +89,33 @@ class Cluster:
         keyspaces = self.native(node, "/v1/cluster")["keyspaces"]
         return next(each["placement"] for each in keyspaces if each["name"] == self.profile)
 
-    def is_stable(self, node, running, members):
+    def is_stable(self, node, running, members, leaving):
         """The node's map has one normal member for each of `members`, it hears those that are
-        running, nothing moves, and the voters are as many as are due."""
+        running, nothing moves, and the voters are as many as are due. The removal of the nodes in
+        `leaving` may still be under way."""
         expect(self.processes[node].is_running(), self.processes[node].stderr)
         cluster = self.native(node, "/v1/cluster")
         if self.profile not in [keyspace["name"] for keyspace in cluster.get("keyspaces", [])]:
             return False
-        nodes, voters = cluster["nodes"], cluster["map_group"]
+        ignored = {member["number"] for member in cluster["nodes"]
+                   if member["state"] == "removing" and self.node_at(member["address"]) in leaving}
+        nodes = [member for member in cluster["nodes"] if member["number"] not in ignored]
+        voters = cluster["map_group"]
         alive = {self.node_at(member["address"]) for member in nodes if member["alive"]}
         due = 5 if len(nodes) >= 5 else 3 if len(nodes) >= 3 else 1
         if (sorted(self.node_at(member["address"]) for member in nodes) == sorted(members)
                 and alive >= set(running) and all(member["state"] == "normal" for member in nodes)
                 and (len(voters["replicas"]) == due or len(running) < due)
-                and all(sorted(shard["replicas"]) == sorted(shard["target"])
+                and all(set(shard["replicas"]) - ignored == set(shard["target"])
                         for shard in (voters, *cluster["shards"]))):
             return True
         raise ValueError([[(m["number"], m["address"], m["state"], m["alive"]) for m in nodes],
                           [(s["replicas"], s["target"]) for s in (voters, *cluster["shards"])]])
 
-    def wait_until_stable(self, running, members=None):
+    def wait_until_stable(self, running, members=None, leaving=()):
         for node in running:
-            wait_until(lambda n=node: self.is_stable(n, running, members or running), SETTLE_S,
-                       f"node {node} sees a stable cluster of {sorted(running)}")
+            wait_until(lambda n=node: self.is_stable(n, running, members or running, leaving),
+                       SETTLE_S, f"node {node} sees a stable cluster of {sorted(running)}")
 
     def page(self, node, path, name):
         status, answer = self.http(node, "GET", path)

@@ -168,8 +168,12 @@ class Model:
 
     # --- Failures ---------------------------------------------------------------------------
 
+    def leaving(self):
+        """The removed nodes that the cluster map may still list."""
+        return set()
+
     def wait_for_return(self):
-        self.cluster.wait_until_stable(self.running(), self.members)
+        self.cluster.wait_until_stable(self.running(), self.members, self.leaving())
         self.check_groups(is_at_once=False)
 
     def crash(self):
