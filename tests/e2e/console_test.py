@@ -119,6 +119,13 @@ def editing():
     change(key="probe", keyspace="lab-leaderless", opens="Set TTL", action="Save",
            fields={"Seconds": "5000"})
     start().look(text="TTL1 h 23 min")
+    dialog = {"key": "brief", "keyspace": "lab-leaderless", "opens": "Set TTL"}
+    with Resp(dev.resp(1)) as client:
+        client.ok("SELECT", "lab-leaderless")
+        client.ok("SET", "brief", "v")
+        start().open_dialog(**dialog)
+        equal(client.command("DEL", "brief"), 1)
+        start().submit_dialog(**dialog, action="Save", error="Somebody else")
 
 
 @case("an edit neither overwrites a newer value nor revives a deleted one")

@@ -9,6 +9,7 @@ import { href } from "../../state/route";
 import { Dialog } from "../../ui/dialog";
 import { duration, optional, plural, size } from "../../ui/format";
 import { Await, Button, Card, Data, Empty, Facts, TextField } from "../../ui/widgets";
+import { CHANGED } from "./conditional";
 import type { KeyProps } from "./context";
 import { Copies } from "./copies";
 import { Elements } from "./elements";
@@ -40,8 +41,8 @@ async function setTtl({ scope, name }: KeyProps, text: string): Promise<void> {
     await runCommand(scope.writes, ...(expires ? ["PEXPIRE", name, ms] : ["PERSIST", name]));
   } else {
     const value = await runCommand<Bytes | null>(scope.writes, "GET", name);
-    if (value !== null)
-      await runCommand(scope.writes, "SET", name, value, ...(expires ? ["PX", ms] : []));
+    if (value === null) throw new Error(CHANGED);
+    await runCommand(scope.writes, "SET", name, value, ...(expires ? ["PX", ms] : []));
   }
   scope.refresh();
 }
