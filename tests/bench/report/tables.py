@@ -3,6 +3,7 @@ import statistics
 
 from .results import median, problem, values
 from .targets import compaction_count
+from .turns import STOLEN_CPUS_MAX
 
 
 def number(value):
@@ -55,7 +56,7 @@ def remarks(cell):
     said += [f"{total(figure):.0f} {what}" for figure, what in (
         ("rewrites", "AOF rewrites"), ("errors", "errors"), ("misses", "misses"),
         ("elections", "elections"), ("repeats", "turns repeated")) if total(figure)]
-    if any(figure in runs[0] and median(cell, figure) > 0.25
+    if any(figure in runs[0] and median(cell, figure) > STOLEN_CPUS_MAX
            for figure in ("other_cpus", "stolen_cpus")):
         said.append("noisy")
     return "; ".join(said)
