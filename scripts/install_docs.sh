@@ -13,6 +13,8 @@ cd "$(dirname "$0")/.."
 cp -r docs/. ARCHITECTURE.md CHANGELOG.md SECURITY.md "$target"
 cp -r examples/. packaging/*.{cfg,conf,json,service,yaml,yml} "$target/examples"
 sed -i '/^PATH=.*build\/release/d' "$target"/examples/*/*.sh
+sed -i -E -e '/^  build:$/,/^    dockerfile:/d' -e 's# packaging/# #' \
+    -e 's#([ (])docs/#\1/usr/share/doc/quorate/#' "$target"/examples/*.*
 
 find "$target" -name '*.md' -exec sed -i -E \
     -e '/^<!-- checkout only -->$/,/^<!-- end -->$/d' \

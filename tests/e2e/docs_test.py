@@ -66,7 +66,8 @@ def prefixes():
         used |= set(re.findall(r'(?:error_format|reply_error|request_fail|refuse)\('
                                r'[^";]*?"([A-Z]{2,})"', text))
         used |= set(re.findall(r'"([A-Z]{3,}) [a-z]+ [^"]*"', "\n".join(
-            line for line in text.split("\n") if line.startswith("#define TEXT_"))))
+            line for line in text.split("\n")
+            if re.match(r"#define TEXT_| *end_connection", line))))
     shown = {text.split(" ")[0] for text in rows("reference/errors.md")
              if re.match(r"[A-Z]{2,}\b", text)} - {"HELLO", "REQID", "MAXSTALE"}
     same(used, shown, "prefixes")
@@ -115,6 +116,8 @@ def packaged():
     for page in (top / "guide").glob("*.md"):
         if page.name != "installing.md":  # It explains how to build from the source.
             equal(checkout.findall(page.read_text()), [], page.name)
+    for example in (top / "examples").glob("*.*"):
+        equal(re.findall(r" (?:docs|packaging)/\S+", example.read_text()), [], example.name)
 
 
 @case("links between documents lead somewhere, and the index names every page")

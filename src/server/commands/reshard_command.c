@@ -10,7 +10,8 @@ static const struct option_spec specs[] = {
     {"cancel", OPTION_SWITCH, false, "false", "leave it as it was: until the first key has moved",
      0, 0, NULL},
     {"force", OPTION_SWITCH, false, "false",
-     "although clients use atomic operations across hash slots, which will then fail", 0, 0, NULL},
+     "split a keyspace that refuses operations across shards, although clients use them", 0, 0,
+     NULL},
     {"no-wait", OPTION_SWITCH, false, "false", "do not wait until it is done", 0, 0, NULL},
     {"detach", OPTION_SWITCH, false, "false", "the same as --no-wait", 0, 0, NULL},
 };
