@@ -75,7 +75,7 @@ TEST(leaders_are_known_after_the_start_a_failover_and_a_restart)
     world_close(&world);
 }
 
-static void lose_the_majority(bool has_forwarded)
+static void lose_the_majority(void **state_, bool has_forwarded)
 {
     struct world world;
     open_cluster(&world, NODES, CLUSTER_VERSION_3);
@@ -99,8 +99,8 @@ static void lose_the_majority(bool has_forwarded)
 
 TEST(a_leader_that_has_lost_its_majority_is_no_longer_named)
 {
-    lose_the_majority(false);
-    lose_the_majority(true);
+    lose_the_majority(state_, false);
+    lose_the_majority(state_, true);
 }
 
 static void receive(struct node *node, node_id from, raft_term term, size_t size)
