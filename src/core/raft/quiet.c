@@ -126,8 +126,11 @@ void raft_stir_by(struct raft *raft, const struct raft_message *message)
         return;
     }
     if (raft->quiet && raft->role != RAFT_LEADER && message->from != raft->leader) {
-        /* Whoever asks may have missed the last heartbeat. The leader is woken by the same
-         * question; it gets the time to answer before anybody takes its place. */
+        /* The sender may have missed the last heartbeat, and may not reach the leader. The leader
+         * is woken from here, and gets the time to answer before anybody takes its place. */
+        const struct raft_message awake = {
+            .kind = RAFT_MSG_HEARTBEAT_REPLY, .to = raft->leader, .quiet = true};
+        raft_send(raft, awake, false);
         raft->leader_heard_at_ms = raft->now_ms;
     }
     raft_wake(raft, raft->now_ms);

@@ -267,7 +267,8 @@ TEST(who_wakes_a_follower_starts_its_timer_and_nothing_else)
     EXPECT(one.raft.role == RAFT_PRE_CANDIDATE);
 }
 
-/* 3 missed the last heartbeat. The leader is asked as well, and gets the time to answer. */
+/* 3 missed the last heartbeat. The leader may not hear 3, so it is woken, and gets time to answer.
+ */
 TEST(a_quiet_follower_helps_nobody_against_its_leader_at_once)
 {
     follow();
@@ -277,7 +278,8 @@ TEST(a_quiet_follower_helps_nobody_against_its_leader_at_once)
         .kind = RAFT_MSG_PRE_VOTE, .from = 3, .term = 2, .prev_index = 1, .prev_term = 1};
     one_receive(&one, question);
     one_collect(&one);
-    EXPECT(one.count == 0 && !one.raft.quiet);
+    const struct raft_effect *awake = one_sent(&one, RAFT_MSG_HEARTBEAT_REPLY, one.raft.leader, 0);
+    EXPECT(one.count == 1 && awake != NULL && awake->message.quiet && !one.raft.quiet);
     EXPECT(raft_next_deadline(&one.raft) < UINT64_MAX);
     one_advance(&one, 299);
     one_receive(&one, question);
