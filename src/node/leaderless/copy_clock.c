@@ -264,11 +264,18 @@ uint64_t copies_earliest_ms(struct copies *copies)
     return their_ms < own_ms ? their_ms : own_ms;
 }
 
+/* A restart undoes a step unless the log has a ceiling above it. */
+static bool is_step_durable(const struct copies *copies)
+{
+    return hlc_to_ms(copies->clock.ceiling) >= copies->copy_time.stepped_to_ms;
+}
+
 uint64_t copies_tell_wall(struct copies *copies)
 {
     const uint64_t wall_ms = copies_wall_ms(copies);
     const uint64_t stepping = copies->copy_time.is_stepping ? TOLD_STEPPING : 0;
-    return stepping | wall_ms << 1 | copies->is_clock_set;
+    /* Peers announce their step until every node tells a set clock that has followed. */
+    return stepping | wall_ms << 1 | (copies->is_clock_set && is_step_durable(copies));
 }
 
 void copies_heard_wall(struct copies *copies, node_id from, uint64_t told)
@@ -380,8 +387,9 @@ static void save_clock(struct copies *copies, hlc_time ceiling)
 void copies_reserve(struct copies *copies)
 {
     const uint64_t wall_ms = copies_wall_ms(copies);
-    if (copies->ctx->now_ms >= copies->wanted_until_ms || copies->clock_ticket != 0 ||
-        !may_stamp(copies)) {
+    const bool is_wanted =
+        copies->ctx->now_ms < copies->wanted_until_ms || !is_step_durable(copies);
+    if (!is_wanted || copies->clock_ticket != 0 || !may_stamp(copies)) {
         return;
     }
     const hlc_time ceiling = origin_clock_reserve(&copies->clock, wall_ms);

@@ -30,6 +30,7 @@ void copy_time_step(struct copies *copies, int64_t ahead_ms)
               (long long)(ahead_ms - copies->time_ahead_ms));
     copies->time_ahead_ms = ahead_ms;
     copies->copy_time.is_stepping = true;
+    copies->copy_time.stepped_to_ms = copies_time_ms(copies);
     /* Idle nodes do not tell each other their time. */
     copies_saw(copies, hlc_from_ms(copies_time_ms(copies)));
 }

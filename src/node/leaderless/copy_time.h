@@ -19,6 +19,7 @@ struct copy_time {
     uint64_t lead_ms;
     uint64_t saved_lead_ms; /* As the log has it. */
     uint64_t off_since_ms;  /* A step or another lead seems due since then; 0 = none does. */
+    uint64_t stepped_to_ms; /* The common time after the last step of this process. */
     bool is_recovered;      /* The lead is from the log. */
     /* This node has stepped, and tells the others to follow until all have: the clocks may be set
      * back before they see for themselves, and they would refuse its writes for as long. */

@@ -167,6 +167,26 @@ TEST(a_step_is_announced_until_all_nodes_have_followed)
     loose_close();
 }
 
+TEST(a_step_is_announced_until_all_nodes_have_stored_it)
+{
+    loose_open(3, 3, 1);
+    int64_t version = 0;
+    expect_time(0, &version);
+    world.places[2].disk_holds = true;
+    world.places[3].disk_holds = true;
+    copy_time_step(loose_node(1)->copies, loose_node(1)->copies->time_ahead_ms + HOUR_MS);
+    root_run_for(&world, 3000);
+    loose_set(1, LEVEL_ONE, "other", "after the step");
+    world.places[2].disk_holds = false;
+    world.places[3].disk_holds = false;
+    restart_all();
+    root_run_for(&world, 5000);
+    EXPECT(loose_holds(2, LEVEL_LOCAL, "other", "after the step"));
+    expect_time(0, &version);
+    EXPECT(!loose_node(1)->copies->copy_time.is_stepping);
+    loose_close();
+}
+
 /* Node 1 is cut off, and comes back with the right wall clock. */
 static void restart_alone(void)
 {
@@ -237,6 +257,7 @@ TEST_MAIN(CASE(time_follows_all_clocks_forward_and_back_and_versions_grow),
           CASE(one_wrong_clock_moves_nothing_also_when_its_node_starts_alone),
           CASE(nodes_follow_one_that_has_stepped),
           CASE(a_step_is_announced_until_all_nodes_have_followed),
+          CASE(a_step_is_announced_until_all_nodes_have_stored_it),
           CASE(a_wall_clock_that_was_put_right_while_its_node_was_down_is_not_corrected_again),
           CASE(a_step_is_still_announced_after_a_restart_alone),
           CASE(a_node_that_is_ahead_of_the_only_peer_that_it_hears_waits_for_it))
