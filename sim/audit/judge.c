@@ -1,6 +1,7 @@
 /* The end of a run: did the cluster come together, and did it tell its clients the truth. */
 #include "core/hlc/hlc.h"
 #include "node/leaderless/copy_status.h"
+#include "sim/audit/stranded.h"
 #include "sim/fault/atlas.h"
 #include "sim/workload/leader_moves.h"
 #include "sim/world/world.h"
@@ -162,7 +163,7 @@ bool judge_is_placed(const struct world *world)
 bool judge_copies_agree(const struct world *world, const struct cluster_shard *shard)
 {
     uint64_t hash = 0;
-    bool is_first = true;
+    node_id previous = NODE_NONE;
     for (node_id id = 1; id <= world->options.node_count; id++) {
         const struct host *host = &world->hosts[id];
         struct copy_status status;
@@ -174,11 +175,12 @@ bool judge_copies_agree(const struct world *world, const struct cluster_shard *s
             return false;
         }
         const uint64_t its = node_copy_hash(host->node->copies, shard->group);
-        if (!is_first && its != hash) {
+        if (previous != NODE_NONE && its != hash &&
+            !stranded_explains_difference(world, shard, previous, id)) {
             return false;
         }
         hash = its;
-        is_first = false;
+        previous = id;
     }
     return true;
 }
