@@ -134,6 +134,25 @@ static void follow_steps(struct copies *copies)
     }
 }
 
+/* With such a ceiling in the log, a restart undoes at most ORIGIN_CLOCK_RESERVE_MS of the step. A
+ * node without copies logs no ceiling, and refuses no writes. */
+static bool is_step_durable(const struct copies *copies)
+{
+    return copies->count == 0 ||
+           hlc_to_ms(copies->clock.ceiling) >= copies->copy_time.stepped_to_ms;
+}
+
+static bool are_all_steps_durable(const struct copies *copies)
+{
+    for (size_t i = 0; i < links_peer_count(copies->links); i++) {
+        const struct peer *peer = links_peer_at(copies->links, i);
+        if (is_fresh(copies->ctx, peer) && peer->leaderless->has_unstored_step) {
+            return false;
+        }
+    }
+    return is_step_durable(copies);
+}
+
 /* `elapsed_ms` since the last look: time may stand still, and never goes back. */
 static void go_with_the_others(struct copies *copies, uint64_t elapsed_ms)
 {
@@ -149,7 +168,8 @@ static void go_with_the_others(struct copies *copies, uint64_t elapsed_ms)
         change_ms = lower_ms;
     }
     if (clocks.count >= copies->stable.count &&
-        clocks.ahead_ms[0] > copies->time_ahead_ms - ORIGIN_CLOCK_DRIFT_MS) {
+        clocks.ahead_ms[0] > copies->time_ahead_ms - ORIGIN_CLOCK_DRIFT_MS &&
+        are_all_steps_durable(copies)) {
         /* A majority is not enough: some of it may restart before they have stored the step. */
         copies->copy_time.is_stepping = false;
     }
@@ -264,18 +284,13 @@ uint64_t copies_earliest_ms(struct copies *copies)
     return their_ms < own_ms ? their_ms : own_ms;
 }
 
-/* A restart undoes a step unless the log has a ceiling above it. */
-static bool is_step_durable(const struct copies *copies)
-{
-    return hlc_to_ms(copies->clock.ceiling) >= copies->copy_time.stepped_to_ms;
-}
-
 uint64_t copies_tell_wall(struct copies *copies)
 {
     const uint64_t wall_ms = copies_wall_ms(copies);
     const uint64_t stepping = copies->copy_time.is_stepping ? TOLD_STEPPING : 0;
-    /* Peers announce their step until every node tells a set clock that has followed. */
-    return stepping | wall_ms << 1 | (copies->is_clock_set && is_step_durable(copies));
+    /* Only a set clock steps, so beside TOLD_STEPPING the lowest bit can mean "stored". */
+    return stepping | wall_ms << 1 |
+           (stepping != 0 ? is_step_durable(copies) : copies->is_clock_set);
 }
 
 void copies_heard_wall(struct copies *copies, node_id from, uint64_t told)
@@ -285,7 +300,8 @@ void copies_heard_wall(struct copies *copies, node_id from, uint64_t told)
         peer->leaderless->wall_ahead_ms =
             (int64_t)((told & ~TOLD_STEPPING) >> 1) - (int64_t)copies->ctx->now_ms;
         peer->leaderless->is_stepping = (told & TOLD_STEPPING) != 0;
-        peer->leaderless->is_wall_set = (told & 1) != 0;
+        peer->leaderless->is_wall_set = (told & (TOLD_STEPPING | 1)) != 0;
+        peer->leaderless->has_unstored_step = (told & (TOLD_STEPPING | 1)) == TOLD_STEPPING;
         peer->leaderless->wall_heard_at_ms = copies->ctx->now_ms;
         peer->leaderless->has_wall = true;
     }

@@ -19,8 +19,9 @@ struct copies_peer {
     uint64_t confirmed_silence_ms;
 
     /* Its clock (copy_clock.h). */
-    bool has_wall;         /* It has reported its time. */
-    bool is_wall_set;      /* It goes by the nodes' common time already. */
+    bool has_wall;          /* It has reported its time. */
+    bool is_wall_set;       /* It goes by the nodes' common time already. */
+    bool has_unstored_step; /* A restart would undo its last step. */
     bool is_stepping;      /* Its time has stepped to cluster time, and the others are to follow. */
     int64_t wall_ahead_ms; /* Its time minus this node's monotonic clock. */
     uint64_t wall_heard_at_ms;
