@@ -162,8 +162,7 @@ bool judge_is_placed(const struct world *world)
 
 bool judge_copies_agree(const struct world *world, const struct cluster_shard *shard)
 {
-    uint64_t hash = 0;
-    node_id previous = NODE_NONE;
+    uint64_t hashes[SIM_NODES_MAX + 1] = {0}; /* 0 = not compared. */
     for (node_id id = 1; id <= world->options.node_count; id++) {
         const struct host *host = &world->hosts[id];
         struct copy_status status;
@@ -174,13 +173,13 @@ bool judge_copies_agree(const struct world *world, const struct cluster_shard *s
             status.unapplied > 0) {
             return false;
         }
-        const uint64_t its = node_copy_hash(host->node->copies, shard->group);
-        if (previous != NODE_NONE && its != hash &&
-            !stranded_explains_difference(world, shard, previous, id)) {
-            return false;
+        hashes[id] = node_copy_hash(host->node->copies, shard->group);
+        for (node_id other = 1; other < id; other++) {
+            if (hashes[other] != 0 && hashes[other] != hashes[id] &&
+                !stranded_explains_difference(world, shard, other, id)) {
+                return false;
+            }
         }
-        hash = its;
-        previous = id;
     }
     return true;
 }

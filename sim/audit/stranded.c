@@ -3,7 +3,7 @@
 #include "base/err.h"
 #include "core/leaderless/cells.h"
 #include "db/machine/versions.h"
-#include "node/leaderless/private.h"
+#include "node/leaderless/copy_clock.h"
 #include "node/raft/groups.h"
 #include "sim/fault/atlas.h"
 
@@ -54,7 +54,7 @@ static bool add_to_hash(void *context, const struct leaderless_record *record)
 static bool hash_other_keys(struct pair pair, struct copy *copy, uint64_t *out_hash)
 {
     uint64_t place = 0;
-    pair.now = copy->copies->clock.hlc.last;
+    pair.now = hlc_from_ms(copies_time_ms(copy->copies));
     const int err =
         stored_walk(&copy->machine, &place, &(struct vector){0}, SIZE_MAX, add_to_hash, &pair);
     *out_hash = pair.hash;
@@ -66,9 +66,9 @@ bool stranded_explains_difference(const struct world *world,
                                   node_id first,
                                   node_id second)
 {
-    bool is_any_down = false;
+    bool is_any_broken = false;
     for (size_t i = 0; i < shard->replicas.count; i++) {
-        is_any_down = is_any_down || !atlas_is_in_core(world, shard->replicas.nodes[i]);
+        is_any_broken = is_any_broken || !atlas_is_in_core(world, shard->replicas.nodes[i]);
     }
     const struct pair pair = {
         .world = world,
@@ -76,6 +76,6 @@ bool stranded_explains_difference(const struct world *world,
         .copies = {groups_copy(world->hosts[first].node->groups, shard->group),
                    groups_copy(world->hosts[second].node->groups, shard->group)}};
     uint64_t hashes[2];
-    return is_any_down && hash_other_keys(pair, pair.copies[0], &hashes[0]) &&
+    return is_any_broken && hash_other_keys(pair, pair.copies[0], &hashes[0]) &&
            hash_other_keys(pair, pair.copies[1], &hashes[1]) && hashes[0] == hashes[1];
 }

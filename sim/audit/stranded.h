@@ -1,5 +1,5 @@
-/* A leaderless write is stranded when its origin stays down, and the other replicas got it only by
- * read repair or as a hint. No vector of theirs covers it, so none relays it: they may differ in
+/* A leaderless write is stranded when its origin stays broken, and the other replicas got it only
+ * by read repair or as a hint. No vector of theirs covers it, so none relays it: they may differ in
  * that key until a quorum reads it, or the origin returns or is removed. */
 #ifndef Q_SIM_AUDIT_STRANDED_H
 #define Q_SIM_AUDIT_STRANDED_H
