@@ -254,11 +254,15 @@ def resume(parts: list[Part], record: Record, again: bool = False) -> bool:
     with concurrent.futures.ThreadPoolExecutor(len(lanes)) as pool:
         try:
             pool.submit(runner.run_lane, lanes.pop(Lane.FIRST)).result()
-            list(pool.map(runner.run_lane, lanes.values()))
+            jobs = [pool.submit(runner.run_lane, lane) for lane in lanes.values()]
+            for job in concurrent.futures.as_completed(jobs):
+                job.result()
+            return not runner.is_stopped
         except KeyboardInterrupt:
-            runner.stop()
             print("interrupted")
-    return not runner.is_stopped
+            return False
+        finally:
+            runner.stop()
 
 
 def main() -> int:
@@ -272,6 +276,8 @@ def main() -> int:
         if not any(part.name.startswith(pattern) for part in parts):
             parser.error(f"no part begins with '{pattern}'; --table lists them")
     chosen = [part for part in parts if part.name.startswith(tuple(options.patterns or [""]))]
+    if not options.table and subprocess.run(["unshare", "--net", "true"], check=False).returncode:
+        parser.error("the parts need network namespaces to keep their ports apart: run as root")
     record = Record(RECORDS, lambda: source_name(ROOT))
     for number in (signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, signal.default_int_handler)
