@@ -73,13 +73,14 @@ static bool has_majority_without(const struct host *host, group_id group)
 }
 
 /* Transactions and pipeliners compare the versions of keys in braces, SET IFVERSION those of
- * registers ("r0"), rovers those of theirs ("rover6"), and crossers those of accounts ("xa0"). A
- * wrong version there changes what an entry does on one replica, and the damage spreads to rows
- * that this fault does not track. */
+ * registers ("r0"), rovers those of theirs ("rover6"), crossers those of accounts ("xa0"), and MOVE
+ * that of its source ("moved1"). A wrong version there changes what an entry does on one replica,
+ * and the damage spreads to rows that this fault does not track. */
 static bool has_versions_compared(struct bytes key)
 {
     return key.data[0] == '{' || key.data[0] == 'r' ||
-           (key.size > 1 && memcmp(key.data, "xa", 2) == 0);
+           (key.size > 1 && memcmp(key.data, "xa", 2) == 0) ||
+           (key.size > 4 && memcmp(key.data, "moved", 5) == 0);
 }
 
 static bool is_for_it(const struct host *host, struct bytes row, bool of_copy)
@@ -196,7 +197,11 @@ void fault_silent(struct world *world)
     }
     atlas_damaged(host);
     sim_engine_spoil(host->engine, buf_bytes(&row->key), buf_bytes(&row->wrong));
-    world_trace(world, "node %u: a value of group %u changes silently", host->id, silent->group);
+    uint64_t place = 0;
+    struct bytes key = {0};
+    (void)storage_key_split(buf_bytes(&row->key), &place, &key);
+    world_trace(world, "node %u: key %.*s of group %u changes silently", host->id, (int)key.size,
+                (const char *)key.data, silent->group);
 }
 
 void fault_silent_end(struct world *world, uint64_t node)
