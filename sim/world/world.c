@@ -325,14 +325,31 @@ static void step_fire(struct world *world)
  * may have lost as many heartbeats as make it ask for pre-votes: that passes. */
 #define CALM_WITHIN_US (10 * SECOND)
 
-/* Changes with each version of the map, each piece of keys that a reshard hands over, and each step
- * of the last SCAN. */
+/* A node installs the snapshots of its groups one after the other, each with a flush. */
+static uint64_t snapshots_awaited(const struct host *host)
+{
+    uint64_t count = 0;
+    for (group_id group = CLUSTER_GROUP_ROOT; group < host->world->group_end; group++) {
+        const struct raft *raft = host_raft(host, group);
+        for (size_t i = 0; raft != NULL && raft->role == RAFT_LEADER && i < raft->progress_count;
+             i++) {
+            const struct raft_progress *progress = &raft->progress[i];
+            count += progress->match_index < raft->log.start_index &&
+                     atlas_is_in_core(host->world, progress->id);
+        }
+    }
+    return count;
+}
+
+/* Changes with each version of the map, each piece of keys that a reshard hands over, each snapshot
+ * and each step of the last SCAN. */
 static uint64_t work_done(const struct world *world)
 {
     uint64_t made = world->maps.map->version + world->is_closed + world->tally.steps;
     for (node_id id = 1; id <= world->options.node_count; id++) {
         const struct node *node = world->hosts[id].node;
         made += node != NULL ? node_resharding_stats(node->control)->pieces : 0;
+        made += snapshots_awaited(&world->hosts[id]);
     }
     return made;
 }
