@@ -234,13 +234,16 @@ static void fill_job(struct wal *wal, bool is_first)
 /* Chooses the segments that nobody needs once this job is synced. Everything that made them free
  * (replacements, resets, the STATE records of the newest segment) is then durable. A segment's
  * first batch frees none: only a second batch proves that the first one was synced, and until then
- * a rotten first batch would look like a torn one and take every STATE with it. */
+ * a rotten first batch would look like a torn one and take every STATE with it. The next job
+ * retires them, even if it begins a segment too: with large batches every job does. */
 static void choose_retired(struct wal *wal, bool is_first)
 {
     struct wal_job *job = &wal->job;
     const size_t free_count = wal_segments_free_count(wal);
     Q_MARK_IF(WAL_FIRST_BATCH_FREES_NONE, is_first && free_count > 0);
-    job->retired_count = is_first ? 0 : free_count;
+    job->retired_count =
+        is_first && wal->deferred_count < free_count ? wal->deferred_count : free_count;
+    wal->deferred_count = free_count - job->retired_count;
     if (job->retired_count == 0) {
         return;
     }

@@ -80,7 +80,8 @@ struct wal {
     bool failed;
     bool wants_shrink; /* These two of the next job. */
     bool wants_roll;
-    uint64_t head_size; /* Of the first batch of the newest segment; 0 when it was recovered. */
+    uint64_t head_size;    /* Of the first batch of the newest segment; 0 when it was recovered. */
+    size_t deferred_count; /* Oldest segments that were free at the last job, and not retired. */
 
     struct wal_position durable_at; /* End of the last batch known to be synced. */
     struct wal_position write_at;   /* Where the next batch goes, if it fits. */

@@ -273,6 +273,31 @@ TEST(a_rotten_first_batch_of_a_segment_never_takes_the_states_before_it_along)
     }
 }
 
+/* Each batch replaces the entry of the one before. The last one rots, and is taken for torn. */
+TEST(segments_are_retired_though_every_batch_begins_a_new_one)
+{
+    for (unsigned jobs = 2; jobs < 12; jobs++) {
+        struct fault_files f;
+        fault_files_init(&f);
+        struct seen seen;
+        struct wal *wal = open_log(&f.files, &seen);
+        (void)wal_append_state(wal, 2, bytes_of_text("written once"));
+        for (unsigned i = 0; i < jobs; i++) {
+            (void)append(wal, 1, 1, jobs % 2 == 0 ? SEGMENT / 2 : SEGMENT);
+            commit(wal);
+        }
+        EXPECT(count_files(&f, "wal/0000") == 2);
+        wal_close(wal);
+        char path[FAULT_PATH_SIZE];
+        (void)snprintf(path, sizeof path, "wal/%016x.seg", 39 + jobs);
+        fault_damage(&f, path, WAL_BATCH_HEADER_SIZE, 1);
+        wal = open_log(&f.files, &seen);
+        EXPECT(seen.last[1] == 1 && strcmp(seen.state[2], "written once") == 0);
+        wal_close(wal);
+        fault_files_deinit(&f);
+    }
+}
+
 /* A log in which one file is all that is left, its first batch torn, was never like that: the
  * segment before it goes only after that batch. */
 TEST(a_log_that_begins_with_a_broken_batch_is_refused_unless_it_is_its_very_first)
@@ -656,6 +681,7 @@ TEST_MAIN(CASE(a_record_is_durable_when_the_job_that_took_it_has_ended),
           CASE(replaced_entries_free_their_segments),
           CASE(after_a_reset_lower_indexes_are_new_entries_and_old_releases_do_not_count),
           CASE(a_rotten_first_batch_of_a_segment_never_takes_the_states_before_it_along),
+          CASE(segments_are_retired_though_every_batch_begins_a_new_one),
           CASE(a_log_that_begins_with_a_broken_batch_is_refused_unless_it_is_its_very_first),
           CASE(all_streams_with_the_largest_state_fit_and_come_back),
           CASE(one_stream_too_many_or_a_state_too_large_in_a_log_is_refused),
