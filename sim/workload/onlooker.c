@@ -143,7 +143,8 @@ static void on_done(struct feed *feed, struct bytes error)
 /* From the first entry on, of the shards that there were at first: some may have gone by now. */
 static void begin_position(struct onlooker *onlooker, const struct cluster_map *map)
 {
-    buf_append_format(&onlooker->position, "%08x/", (uint32_t)map->cluster_id);
+    buf_append_format(&onlooker->position, "%08x.1.%u/", (uint32_t)map->cluster_id,
+                      GROUP_FIRST + onlooker->world->options.shard_count);
     for (group_id i = 0; i < onlooker->world->options.shard_count; i++) {
         buf_append_format(&onlooker->position, "%s%u:1", i > 0 ? "," : "", GROUP_FIRST + i);
     }

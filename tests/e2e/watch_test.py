@@ -6,7 +6,8 @@ import signal
 import threading
 import time
 
-from harness import Dev, Error, Resp, case, contains, encode, equal, expect, main, wait_until
+from harness import (QUORATE, Dev, Error, Resp, case, contains, encode, equal, expect, main, run,
+                     wait_until)
 
 dev = Dev(3)
 SEEN = {}
@@ -174,7 +175,7 @@ def positions():
         position = connection.ok("Q.WATCH", "")[0].decode()
         cluster, places = position.split("/")
         for bad in ("x", "deadbeef/" + places, cluster + "/", cluster + "/x:1", position + "x",
-                    cluster + "/1:0", "/"):
+                    cluster + "/1:0", "/", f"{cluster[:8]}.1/{places}", f"{cluster}.1/{places}"):
             contains(str(connection.command("Q.WATCH", "", "FROM", bad)), "no position")
         old = cluster + "/" + ",".join(place.split(":")[0] + ":1" for place in places.split(","))
         after, changes, missed = connection.ok("Q.WATCH", "none", "FROM", old)
@@ -184,6 +185,30 @@ def positions():
         equal(connection.ok("Q.WATCH", "none", "FROM", position + ",4000000:7")[2], 1)
         for words in (("COUNT", "0"), ("COUNT", "x"), ("WAIT", "-1"), ("BOGUS", "1"), ("FROM",)):
             expect(isinstance(connection.command("Q.WATCH", "", *words), Error), words)
+
+
+@case("changes in a shard that came and went between two reads are reported as missed")
+def passing_shard():
+    def quorate(*words):
+        code, _, err = run([QUORATE, *words, "--url", f"redis://127.0.0.1:{dev.resp(1)}"],
+                           limit_s=100)
+        equal(code, 0, err)
+
+    quorate("keyspace", "create", "passing", "--shards", "1")
+    with Resp(dev.resp(1)) as connection:
+        other = connection.ok("Q.WATCH", "none")[0]
+        connection.ok("SELECT", "passing")
+        position = connection.ok("Q.WATCH", "")[0]
+        quorate("reshard", "passing", "--shards", "2")
+        for number in range(20):
+            connection.ok("SET", f"k{number}", "v")
+        quorate("reshard", "passing", "--shards", "1")
+        position, _, missed = connection.ok("Q.WATCH", "", "FROM", position)
+        equal(missed, 1)
+        equal(connection.ok("Q.WATCH", "", "FROM", position)[2], 0)
+        connection.ok("SELECT", 0)
+        equal(connection.ok("Q.WATCH", "none", "FROM", other)[2], 0)
+    quorate("keyspace", "drop", "passing", "--force")
 
 
 def message(connection, *wanted):

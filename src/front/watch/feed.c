@@ -24,6 +24,23 @@ static struct feed_place *find_place(struct feed_place *places, size_t count, gr
     return NULL;
 }
 
+/* Two reshards can add a shard and remove it again between two reads. The map does not keep whose
+ * a removed shard was, so any counts if the keyspace has changed too. */
+static bool may_have_missed_shard(const struct feed *feed,
+                                  const struct cluster_map *map,
+                                  const struct cluster_keyspace *keyspace)
+{
+    if (feed->keyspace_version == 0 || keyspace->changed <= feed->keyspace_version) {
+        return false;
+    }
+    for (group_id group = feed->next_group; group < map->next_group; group++) {
+        if (cluster_map_is_gone(map, CLUSTER_GONE_SHARD, group)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* The keyspace's shards as they are now. One that is new begins with its first entry; one that has
  * gone may have had changes that were not read. */
 static void follow_map(struct feed *feed)
@@ -48,7 +65,9 @@ static void follow_map(struct feed *feed)
                                                 .next = feed->place_count > 0 || feed->from_first};
         known += place != NULL;
     }
-    feed->has_missed |= known < feed->place_count;
+    feed->has_missed |= known < feed->place_count || may_have_missed_shard(feed, map, keyspace);
+    feed->keyspace_version = keyspace->changed;
+    feed->next_group = map->next_group;
     heap_free(feed->places);
     feed->places = places;
     feed->place_count = count;
@@ -88,9 +107,23 @@ static bool take_place(struct reader *r, struct feed_place *out_place)
     return reader_left(r) == 0 || take_byte(r, ',');
 }
 
+static bool take_map_state(struct feed *feed, struct reader *r)
+{
+    uint64_t next_group = 0;
+    if (take_byte(r, '.') && !(take_number(r, INT64_MAX, &feed->keyspace_version) &&
+                               take_byte(r, '.') && take_number(r, UINT32_MAX, &next_group))) {
+        return false;
+    }
+    feed->next_group = (group_id)next_group;
+    return take_byte(r, '/');
+}
+
 static bool take_places(struct feed *feed, struct bytes text)
 {
     struct reader r = reader_of(text);
+    if (!take_map_state(feed, &r)) {
+        return false;
+    }
     size_t capacity = 0;
     while (reader_left(&r) > 0) {
         struct feed_place place;
@@ -112,8 +145,7 @@ bool feed_init(struct feed *feed, struct bytes prefix, struct bytes position)
     list_init(&feed->poll_link);
     if (position.size > 0) {
         char cluster[16];
-        const size_t size =
-            (size_t)snprintf(cluster, sizeof cluster, "%08x/", cluster_digits(feed));
+        const size_t size = (size_t)snprintf(cluster, sizeof cluster, "%08x", cluster_digits(feed));
         const bool is_ours = position.size > size && memcmp(position.data, cluster, size) == 0;
         if (!is_ours || !take_places(feed, bytes_of(position.data + size, position.size - size))) {
             heap_free(feed->places);
@@ -127,7 +159,12 @@ bool feed_init(struct feed *feed, struct bytes prefix, struct bytes position)
 
 void feed_print_position(const struct feed *feed, struct buf *out)
 {
-    buf_append_format(out, "%08x/", cluster_digits(feed));
+    buf_append_format(out, "%08x", cluster_digits(feed));
+    if (feed->keyspace_version > 0 && node_has_version(feed->front->node->ctx, CLUSTER_VERSION_3)) {
+        buf_append_format(out, ".%llu.%u", (unsigned long long)feed->keyspace_version,
+                          feed->next_group);
+    }
+    buf_append_text(out, "/");
     for (size_t i = 0; i < feed->place_count; i++) {
         buf_append_format(out, "%s%u:%llu", i > 0 ? "," : "", feed->places[i].group,
                           (unsigned long long)feed->places[i].next);

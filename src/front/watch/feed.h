@@ -6,7 +6,9 @@
  *     <cluster, 8 hex digits>/<group>:<entry>,<group>:<entry>...
  *
  * and good at every node. In a leaderless keyspace the numbers are those of one copy of the shard,
- * which is named behind each: @<node>.<epoch>.
+ * which is named behind each: @<node>.<epoch>. From cluster version 3 on, the cluster is followed
+ * by
+ * .<the keyspace's version>.<the map's next group>, which reveal shards that came and went since.
  *
  * Changes are read from the nearest replica. That there are none is said only of shards whose
  * leader this node follows or has asked; otherwise the feed ends with the error of that read.
@@ -54,7 +56,9 @@ struct feed {
     struct buf prefix;         /* Owned. */
     struct feed_place *places; /* Owned. */
     size_t place_count;
-    size_t at; /* The shard that is being asked. */
+    uint64_t keyspace_version; /* When `places` last followed the map; 0 = unknown. */
+    group_id next_group;       /* Likewise. */
+    size_t at;                 /* The shard that is being asked. */
     uint64_t until_ms;
     struct node_request request;
     enum { FEED_IDLE, FEED_ASKING, FEED_WAITING } state;
