@@ -233,7 +233,7 @@ static void fill_job(struct wal *wal, bool is_first)
 
 /* Chooses the segments that nobody needs once this job is synced. Everything that made them free
  * (replacements, resets, the STATE records of the newest segment) is then durable. A segment's
- * first batch frees none: only a second batch proves that the first one was synced, and until then
+ * first batch defers that: only a second batch proves that the first one was synced, and until then
  * a rotten first batch would look like a torn one and take every STATE with it. The next job
  * retires them, even if it begins a segment too: with large batches every job does. */
 static void choose_retired(struct wal *wal, bool is_first)
