@@ -289,8 +289,9 @@ uint64_t copies_tell_wall(struct copies *copies)
     const uint64_t wall_ms = copies_wall_ms(copies);
     const uint64_t stepping = copies->copy_time.is_stepping ? TOLD_STEPPING : 0;
     /* Only a set clock steps, so beside TOLD_STEPPING the lowest bit can mean "stored". */
-    return stepping | wall_ms << 1 |
-           (stepping != 0 ? is_step_durable(copies) : copies->is_clock_set);
+    const bool is_unstored = stepping != 0 && !is_step_durable(copies) &&
+                             node_has_version(copies->ctx, CLUSTER_VERSION_3);
+    return stepping | wall_ms << 1 | (copies->is_clock_set && !is_unstored);
 }
 
 void copies_heard_wall(struct copies *copies, node_id from, uint64_t told)
