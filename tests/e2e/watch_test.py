@@ -187,13 +187,27 @@ def positions():
             expect(isinstance(connection.command("Q.WATCH", "", *words), Error), words)
 
 
+def quorate(*words):
+    code, _, err = run([QUORATE, *words, "--url", f"redis://127.0.0.1:{dev.resp(1)}"], limit_s=100)
+    equal(code, 0, err)
+
+
+@case("a watcher that waits is told of a change in a shard that was added meanwhile")
+def added_shard():
+    quorate("keyspace", "create", "growing", "--shards", "1")
+    with Resp(dev.resp(1)) as watcher, Resp(dev.resp(1)) as writer:
+        watcher.ok("SELECT", "growing")
+        writer.ok("SELECT", "growing")
+        watcher.send(encode("Q.WATCH", "a", "FROM", watcher.ok("Q.WATCH", "a")[0], "WAIT", 300000))
+        quorate("reshard", "growing", "--shards", "2")
+        writer.ok("SET", "a", "v")  # Slot 15495, in the new shard.
+        _, changes, missed = watcher.read()
+        equal(([change[0] for change in changes], missed), ([b"a"], 0))
+    quorate("keyspace", "drop", "growing", "--force")
+
+
 @case("changes in a shard that came and went between two reads are reported as missed")
 def passing_shard():
-    def quorate(*words):
-        code, _, err = run([QUORATE, *words, "--url", f"redis://127.0.0.1:{dev.resp(1)}"],
-                           limit_s=100)
-        equal(code, 0, err)
-
     quorate("keyspace", "create", "passing", "--shards", "1")
     with Resp(dev.resp(1)) as connection:
         other = connection.ok("Q.WATCH", "none")[0]

@@ -30,7 +30,9 @@ static bool may_have_missed_shard(const struct feed *feed,
                                   const struct cluster_map *map,
                                   const struct cluster_keyspace *keyspace)
 {
-    if (feed->keyspace_version == 0 || keyspace->changed <= feed->keyspace_version) {
+    /* A leaderless reshard replaces every shard, which the places show. */
+    if (keyspace->engine != CLUSTER_ENGINE_RAFT || feed->keyspace_version == 0 ||
+        keyspace->changed <= feed->keyspace_version) {
         return false;
     }
     for (group_id group = feed->next_group; group < map->next_group; group++) {

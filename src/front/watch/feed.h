@@ -6,9 +6,9 @@
  *     <cluster, 8 hex digits>/<group>:<entry>,<group>:<entry>...
  *
  * and good at every node. In a leaderless keyspace the numbers are those of one copy of the shard,
- * which is named behind each: @<node>.<epoch>. From cluster version 3 on, the cluster is followed
- * by
- * .<the keyspace's version>.<the map's next group>, which reveal shards that came and went since.
+ * which is named behind each: @<node>.<epoch>. From cluster version 3 on, the keyspace's version
+ * and the map's next group follow the cluster, each behind a dot. They reveal shards that came and
+ * went since.
  *
  * Changes are read from the nearest replica. That there are none is said only of shards whose
  * leader this node follows or has asked; otherwise the feed ends with the error of that read.

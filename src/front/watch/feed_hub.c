@@ -119,6 +119,15 @@ static bool is_behind(struct feed_hub *hub, const struct feed *feed)
     return false;
 }
 
+/* Groups were created since the feed followed the map: it may have shards that nobody polls. */
+static bool has_old_map(const struct feed *feed)
+{
+    const struct node_context *ctx = feed->front->node->ctx;
+    const struct cluster_map *map = node_map(ctx);
+    return map != NULL && feed->next_group < map->next_group &&
+           node_keyspace(ctx, feed->keyspace) != NULL;
+}
+
 /* Wakes those for whom there is something, or whose time is up; with an error all of them. */
 static void wake(struct feed_hub *hub)
 {
@@ -130,7 +139,8 @@ static void wake(struct feed_hub *hub)
     list_init(&woken);
     for (struct list *at = hub->waiting.next, *next = at->next; at != &hub->waiting;
          at = next, next = at->next) {
-        if (error.size > 0 || feed_at(at)->until_ms <= now_ms || feed_at(at)->has_news) {
+        if (error.size > 0 || feed_at(at)->until_ms <= now_ms || feed_at(at)->has_news ||
+            has_old_map(feed_at(at))) {
             list_remove(at);
             list_append(&woken, at);
         }
