@@ -4,6 +4,11 @@
 
 #include "node/control/lifecycle/lifecycle.h"
 
+/* Ends the message of a start that fails on the contents of the data directory. */
+#define START_ADVICE                                                                               \
+    "leave this node stopped and let the others go on; started on an empty data directory it "     \
+    "comes back as a new member"
+
 struct lifecycle {
     uint64_t compact_at_ms;    /* Next look at them. */
     uint64_t log_bytes_left;   /* In the logs, after they were last cut for their size. */

@@ -20,10 +20,6 @@
 
 #include <stdio.h>
 
-#define ADVICE                                                                                     \
-    "leave this node stopped and let the others go on; started on an empty data directory it "     \
-    "comes back as a new member"
-
 int recovery_expect_nothing(const struct recovery *recovery, char *error, size_t error_size)
 {
     if (recovery->stream_count == 0) {
@@ -31,7 +27,7 @@ int recovery_expect_nothing(const struct recovery *recovery, char *error, size_t
     }
     (void)snprintf(error, error_size,
                    "wal/ holds a log, but the identity file knows no cluster: it is not the one "
-                   "that belongs to it, or was lost; " ADVICE);
+                   "that belongs to it, or was lost; " START_ADVICE);
     return Q_ECORRUPT;
 }
 
@@ -70,7 +66,7 @@ int recovery_expect_known(struct control *control,
             (void)snprintf(error, error_size,
                            "wal/ holds a log of group %u, of which this node should have no "
                            "replica: it belongs to another cluster, or to another number of "
-                           "shards; " ADVICE,
+                           "shards; " START_ADVICE,
                            group);
             return Q_ECORRUPT;
         }
@@ -142,14 +138,14 @@ static int judge(const struct stream *stream,
         (void)snprintf(
             error, error_size,
             "db/ holds applied entries of group %u but wal/ holds no term and vote of it: wal/ was "
-            "lost or replaced; " ADVICE,
+            "lost or replaced; " START_ADVICE,
             stream->group);
         return Q_ECORRUPT;
     }
     if (stream->count > 0 && stream->first != start + 1) {
         (void)snprintf(error, error_size,
                        "wal/ goes on with entry %llu of group %u after %llu: files of it are "
-                       "missing, or the end of the newest one is damaged; " ADVICE,
+                       "missing, or the end of the newest one is damaged; " START_ADVICE,
                        (unsigned long long)stream->first, stream->group, start);
         return Q_ECORRUPT;
     }
@@ -157,7 +153,7 @@ static int judge(const struct stream *stream,
         (void)snprintf(
             error, error_size,
             "db/ holds the state of group %u as of entry %llu but the log begins after %llu: db/ "
-            "was lost or replaced by an older copy; " ADVICE,
+            "was lost or replaced by an older copy; " START_ADVICE,
             stream->group, (unsigned long long)meta->applied_index, start);
         return Q_ECORRUPT;
     }
@@ -263,7 +259,7 @@ static int start(struct control *control,
     replica->machine.purge_max = control->ctx->options.purge_max;
     if (err != Q_OK) {
         (void)snprintf(error, error_size,
-                       "the state of group %u in db/ cannot be read: %s (%s); " ADVICE, group,
+                       "the state of group %u in db/ cannot be read: %s (%s); " START_ADVICE, group,
                        err_text(err), control->ctx->engine->ops->error_text(control->ctx->engine));
     } else {
         err = judge(stream, &replica->machine.meta, error, error_size);

@@ -4,7 +4,7 @@
 #include "base/os/heap.h"
 #include "base/os/log.h"
 #include "node/context/log_memory.h"
-#include "node/control/lifecycle/lifecycle.h"
+#include "node/control/lifecycle/private.h"
 #include "node/control/state.h"
 #include "node/leaderless/copy_clock.h"
 #include "node/leaderless/hints/hints.h"
@@ -225,8 +225,9 @@ static int load_entries(struct recovery *recovery, char *error, size_t error_siz
     const int err = wal_replay(ctx->wal, revisit_entry, recovery, error, error_size);
     recovery_compact_finish(recovery);
     if (err == Q_OK && recovery->failure != Q_OK) {
-        (void)snprintf(error, error_size, "applying the log to db/ failed: %s (%s)",
-                       err_text(recovery->failure), ctx->engine->ops->error_text(ctx->engine));
+        (void)snprintf(error, error_size, "applying the log to db/ failed: %s (%s)%s",
+                       err_text(recovery->failure), ctx->engine->ops->error_text(ctx->engine),
+                       recovery->failure == Q_ECORRUPT ? "; " START_ADVICE : "");
         return recovery->failure;
     }
     if (err == Q_OK && recovery->compacted_count > 0) {

@@ -454,8 +454,9 @@ int retire_find_rows(struct control *control, char *error, size_t error_size)
         group++;
     }
     if (err != Q_OK) {
-        (void)snprintf(error, error_size, "the groups in db/ cannot be listed: %s (%s)",
-                       err_text(err), control->ctx->engine->ops->error_text(control->ctx->engine));
+        (void)snprintf(error, error_size,
+                       "the groups in db/ cannot be listed: %s (%s); " START_ADVICE, err_text(err),
+                       control->ctx->engine->ops->error_text(control->ctx->engine));
     }
     return err;
 }
