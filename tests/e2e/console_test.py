@@ -119,13 +119,15 @@ def editing():
     change(key="probe", keyspace="lab-leaderless", opens="Set TTL", action="Save",
            fields={"Seconds": "5000"})
     start().look(text="TTL1 h 23 min")
-    dialog = {"key": "brief", "keyspace": "lab-leaderless", "opens": "Set TTL"}
-    with Resp(dev.resp(1)) as client:
-        client.ok("SELECT", "lab-leaderless")
-        client.ok("SET", "brief", "v")
-        start().open_dialog(**dialog)
-        equal(client.command("DEL", "brief"), 1)
-        start().submit_dialog(**dialog, action="Save", error="Somebody else")
+    for keyspace, seconds in (("lab-leaderless", ""), ("default", ""), ("default", "60")):
+        dialog = {"key": f"brief{seconds}", "keyspace": keyspace, "opens": "Set TTL",
+                  "fields": {"Seconds": seconds}}
+        with Resp(dev.resp(1)) as client:
+            client.ok("SELECT", keyspace)
+            client.ok("SET", dialog["key"], "v")
+            start().open_dialog(**dialog)
+            equal(client.command("DEL", dialog["key"]), 1)
+            start().submit_dialog(**dialog, action="Save", error="Somebody else")
 
 
 @case("an edit neither overwrites a newer value nor revives a deleted one")

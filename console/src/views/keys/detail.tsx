@@ -38,7 +38,12 @@ async function setTtl({ scope, name }: KeyProps, text: string): Promise<void> {
     throw new Error("The TTL must be a positive number of seconds, or empty.");
   }
   if (scope.keyspace.engine === "raft") {
-    await runCommand(scope.writes, ...(expires ? ["PEXPIRE", name, ms] : ["PERSIST", name]));
+    const command = expires ? ["PEXPIRE", name, ms] : ["PERSIST", name];
+    const isSet = await runCommand<number>(scope.writes, ...command);
+    // PERSIST also answers 0 for a key that has no TTL.
+    if (!isSet && (expires || !(await runCommand<number>(scope.writes, "EXISTS", name)))) {
+      throw new Error(CHANGED);
+    }
   } else {
     const value = await runCommand<Bytes | null>(scope.writes, "GET", name);
     if (value === null) throw new Error(CHANGED);
