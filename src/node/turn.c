@@ -47,7 +47,7 @@
 static void start_groups(struct node *node)
 {
     struct recovery *recovery = recovery_empty();
-    char error[256] = "";
+    char error[512] = "";
     const int err = groups_start(node->control, recovery, error, sizeof error);
     recovery_free(recovery);
     if (err != Q_OK) {

@@ -339,8 +339,8 @@ static void install_end(struct groups *groups)
     const int err = machine_init_with(&replica->machine, groups->ctx->engine, replica->group,
                                       &groups->ctx->shared);
     if (err != Q_OK || replica->machine.meta.applied_index != index) {
-        node_fail(groups->ctx, err != Q_OK ? err : Q_ECORRUPT,
-                  "a snapshot installed into db/ does not read back");
+        node_fail_storage(groups->ctx, err != Q_OK ? err : Q_ECORRUPT,
+                          "a snapshot installed into db/ does not read back");
         return;
     }
     Q_MARK(SNAPSHOT_INSTALLED);
