@@ -33,6 +33,8 @@ CHANGED_MAX = 300
 # For a file that the compilation database does not know yet.
 DEFAULT_FLAGS = ["-std=c11", "-D_GNU_SOURCE", "-Isrc", "-Iinclude", "-I.", "-Itests"]
 GCC_ONLY = ("-mstringop-strategy=", "-ffat-lto-objects", "--param=")
+# The static analyzer spends much of its time allocating.
+WITH_JEMALLOC = ("env", "LD_PRELOAD=libjemalloc.so.2", "MALLOC_CONF=thp:always")
 
 
 def c_files(*suffixes):
@@ -108,7 +110,7 @@ def tidy_one(path, command):
     if stamp.exists() and stamp.read_text() == wanted:
         return path, None, ""
     flags = clang_flags(command) if command else DEFAULT_FLAGS
-    done = run("clang-tidy", "-quiet", path, "--", *flags)
+    done = run(*WITH_JEMALLOC, "clang-tidy", "-quiet", path, "--", *flags)
     if done.returncode == 0:
         stamp.write_text(wanted)
     return path, done.returncode, done.stdout
