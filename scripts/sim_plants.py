@@ -139,7 +139,10 @@ def run_crash_states(plant):
 
 def run_test(plant):
     """The first case that fails with the plant, or what the program died of."""
-    command = ["prlimit", f"--cpu={TEST_CPU_LIMIT_S}:", BUILD / "tests" / f"test_{plant.tool}"]
+    program = BUILD / "tests" / f"test_{plant.tool}"
+    if not os.access(program, os.X_OK):
+        sys.exit(f"{program} is not built")
+    command = ["prlimit", f"--cpu={TEST_CPU_LIMIT_S}:", program]
     environment = dict(os.environ, QUORATE_PLANT=plant.name)
     try:
         done = subprocess.run(command, env=environment, stdout=subprocess.PIPE,
