@@ -67,12 +67,11 @@ def three_voters():
         contains(cluster.replace(3, 4), "the cluster map: 3 of 3 voters live now, 3 of 3 after")
         cluster.wait_for_members([1, 2, 4])
         cluster.expect_three_replicas_throughout()
-        if LONG:  # A rejoin waits 5 s for the old process.
-            cluster.processes[1].kill()
-            shutil.rmtree(cluster.data_directory(1))
-            cluster.start(1)
-            cluster.wait_for_members([2, 4, 5])
-            cluster.expect_three_replicas_throughout()
+        cluster.processes[1].kill()
+        shutil.rmtree(cluster.data_directory(1))
+        cluster.start(1)
+        cluster.wait_for_members([2, 4, 5])
+        cluster.expect_three_replicas_throughout()
 
 
 @case("a replacement right after another node has died leaves the cluster map with a leader")

@@ -13,7 +13,7 @@ import time
 import urllib.parse
 
 import node_packages
-from harness import (DEFAULT_SHARDS, LONG, ROOT, STEADY_LEADERS, Dev, Error, Process, Resp, Serve,
+from harness import (DEFAULT_SHARDS, ROOT, STEADY_LEADERS, Dev, Error, Process, Resp, Serve,
                      case, contains, encode, equal, expect, main, need, new_directory, note,
                      wait_until)
 from tls_harness import TlsResp, context
@@ -158,18 +158,25 @@ def survive(writers, fault, repair):
     cluster.lab(f"/nodes/{victim}/{repair}")
 
 
-@case("ioredis and redis-py write again after the master is killed, and after it is cut off")
-def libraries():
+def survive_all(*faults):
     started()
     writers = start_writers()
     try:
-        survive(writers, "kill", "restart")
-        survive(writers, "isolate", "rejoin")
-        if LONG:
-            survive(writers, "pause", "resume")
+        for fault, repair in faults:
+            survive(writers, fault, repair)
     finally:
         for writer in writers.values():
             writer.kill()
+
+
+@case("ioredis and redis-py write again after the master is killed, and after it is cut off")
+def libraries():
+    survive_all(("kill", "restart"), ("isolate", "rejoin"))
+
+
+@case("ioredis and redis-py write again after the master is paused", long_only=True)
+def libraries_after_pause():
+    survive_all(("pause", "resume"))
 
 
 def expect_closed_after(client, *prefixes):
