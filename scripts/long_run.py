@@ -58,7 +58,7 @@ RULES = [
     Rule("clang-tidy", "tidy: clang-tidy$", 3, Lane.COMPUTING, is_sliced=True),
     Rule("lint", "tidy: ", 1, Lane.FIRST),
     Rule("storage-faults", "unit: .*(nth_failure|_flip|out_of_memory)", 2, Lane.COMPUTING),
-    Rule("unit", "unit: ", 3, Lane.COMPUTING),
+    Rule("unit", "unit: ", 5, Lane.COMPUTING),
     Rule("plants", "sim: planted bugs$", 4, Lane.COMPUTING, is_sliced=True),
     Rule("crash-plants", "sim: planted bugs that", 1, Lane.COMPUTING),
     Rule("determinism", "sim: what must not matter", 1, Lane.COMPUTING),
