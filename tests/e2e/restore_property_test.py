@@ -196,7 +196,11 @@ def released_target():
             for node in target.all_nodes():
                 target.start_released(node)
             target.wait_ready()
-            restore_and_compare(target, draw_contents(seed, False), seed)
+            contents = draw_contents(seed, False)
+            # A 0.1.0 server cannot verify a leaderless shard whose `k` is a collection: probed_key.
+            for number in 1, 2:
+                contents[number].pop(b"k", None)
+            restore_and_compare(target, contents, seed)
 
 
 if __name__ == "__main__":
