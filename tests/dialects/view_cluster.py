@@ -106,7 +106,7 @@ class Cluster:
         if (sorted(self.node_at(member["address"]) for member in nodes) == sorted(members)
                 and alive >= set(running) and all(member["state"] == "normal" for member in nodes)
                 and (len(voters["replicas"]) == due or len(running) < due)
-                and all(set(shard["replicas"]) - ignored == set(shard["target"])
+                and all(set(shard["replicas"]) - ignored == set(shard["target"]) - ignored
                         for shard in (voters, *cluster["shards"]))):
             return True
         raise ValueError([[(m["number"], m["address"], m["state"], m["alive"]) for m in nodes],

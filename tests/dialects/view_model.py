@@ -15,6 +15,7 @@ from view_cluster import NODES_MAX, SETTLE_S
 from harness import LONG, equal, expect, wait_until
 
 KEYS = 12
+REPLICAS_MAX = 7  # Of a shard.
 STEPS = 8 if LONG else 2
 RETRY_AFTER_S = 0.25  # A node repeats a forwarded request that has had no answer for so long.
 SKIPPED_AFTER_S = 1  # A view change does not wait for a node that is silent for so long.
@@ -173,7 +174,10 @@ class Model:
         return set()
 
     def wait_for_return(self):
-        self.cluster.wait_until_stable(self.running(), self.members, self.leaving())
+        # A removed node keeps its replica of `default` while no live node is free to take it.
+        has_no_live_spare = len(self.running()) < REPLICAS_MAX <= len(self.members)
+        leaving = self.outsiders() if has_no_live_spare else self.leaving()
+        self.cluster.wait_until_stable(self.running(), self.members, leaving)
         self.check_groups(is_at_once=False)
 
     def crash(self):
