@@ -60,7 +60,7 @@ RULES = [
     Rule("storage-faults", "unit: .*(nth_failure|_flip|out_of_memory)", 2, Lane.COMPUTING),
     Rule("unit", "unit: ", 5, Lane.COMPUTING),
     Rule("plants", "sim: planted bugs$", 4, Lane.COMPUTING, is_sliced=True),
-    Rule("crash-plants", "sim: planted bugs that", 1, Lane.COMPUTING),
+    Rule("crash-plants", "sim: planted bugs that", 2, Lane.COMPUTING, is_sliced=True),
     Rule("determinism", "sim: what must not matter", 1, Lane.COMPUTING),
     Rule("new-seeds", "sim: new seeds", 20, Lane.COMPUTING, is_sliced=True),
     Rule("sim", "sim: ", 1, Lane.COMPUTING),
