@@ -61,6 +61,13 @@ class JobQueue:
     def acknowledged(self):
         return numbers(self.producer)
 
+    def unacknowledged(self):
+        acknowledged = self.acknowledged()
+        return set(range(acknowledged[-1])) - set(acknowledged)
+
+    def producer_errors(self):
+        return sorted(set(self.producer.stderr().splitlines()))
+
     def done(self):
         return numbers(self.worker)
 

@@ -133,6 +133,15 @@ def at_rest(queues):
         yield
 
 
+def disconnect(server, queues):
+    """Closes the connections of the halted producers. Returns the job that each is adding.
+
+    That job may fail, on Redis too: redis-rb does not repeat a pipeline after its first reply."""
+    in_flight = {queue: queue.acknowledged()[-1] + 1 for queue in queues}
+    server.ok("CLIENT", "KILL", "TYPE", "normal")
+    return in_flight
+
+
 def follow_through_faults(importer, source, cluster, queues):
     """Kills the importer three times and the leader once. Returns the node that was killed."""
     importer.start()
@@ -181,7 +190,7 @@ def job_queues_move():
             advance(queues)
             result = importer.cut_over()
             name.backend = cluster.resp(leader % 3 + 1)
-            source.ok("CLIENT", "KILL", "TYPE", "normal")
+            at_cut_over = disconnect(source, queues)
             advance(queues, 200)
         note(f"{KEYS} keys; the cut-over took {result['paused_ms']} ms")
 
@@ -193,13 +202,14 @@ def job_queues_move():
             equal(code, 0, out + err)
             name.backend = source.port
             with Resp(cluster.resp(leader % 3 + 1)) as target:
-                target.ok("CLIENT", "KILL", "TYPE", "normal")
+                at_return = disconnect(target, queues)
         advance(queues, 200)
         with at_rest(queues):
             for queue in queues:
                 equal(len(queue.done()), len(set(queue.done())), "jobs that ran")
-                equal(queue.acknowledged(), list(range(len(queue.acknowledged()))))
-                note(f"{len(queue.done())} jobs")
+                equal(queue.unacknowledged() - {at_cut_over[queue], at_return[queue]}, set(),
+                      f"jobs that could not be added ({queue.producer_errors()})")
+                note(f"{len(queue.done())} jobs, {len(queue.unacknowledged())} not acknowledged")
         equal(digest(source, KEYS), original, "the digest of the other keys")
 
 
