@@ -89,16 +89,17 @@ class Cluster:
         keyspaces = self.native(node, "/v1/cluster")["keyspaces"]
         return next(each["placement"] for each in keyspaces if each["name"] == self.profile)
 
-    def is_stable(self, node, running, members, leaving):
+    def is_stable(self, node, running, members, leaving, lacks_spare):
         """The node's map has one normal member for each of `members`, it hears those that are
         running, nothing moves, and the voters are as many as are due. The removal of the nodes in
-        `leaving` may still be under way."""
+        `leaving` may still be under way. Without a spare node they also stay in the targets."""
         expect(self.processes[node].is_running(), self.processes[node].stderr)
         cluster = self.native(node, "/v1/cluster")
         if self.profile not in [keyspace["name"] for keyspace in cluster.get("keyspaces", [])]:
             return False
         ignored = {member["number"] for member in cluster["nodes"]
                    if member["state"] == "removing" and self.node_at(member["address"]) in leaving}
+        unreplaced = ignored if lacks_spare else set()
         nodes = [member for member in cluster["nodes"] if member["number"] not in ignored]
         voters = cluster["map_group"]
         alive = {self.node_at(member["address"]) for member in nodes if member["alive"]}
@@ -106,15 +107,16 @@ class Cluster:
         if (sorted(self.node_at(member["address"]) for member in nodes) == sorted(members)
                 and alive >= set(running) and all(member["state"] == "normal" for member in nodes)
                 and (len(voters["replicas"]) == due or len(running) < due)
-                and all(set(shard["replicas"]) - ignored == set(shard["target"]) - ignored
+                and all(set(shard["replicas"]) - ignored == set(shard["target"]) - unreplaced
                         for shard in (voters, *cluster["shards"]))):
             return True
         raise ValueError([[(m["number"], m["address"], m["state"], m["alive"]) for m in nodes],
                           [(s["replicas"], s["target"]) for s in (voters, *cluster["shards"])]])
 
-    def wait_until_stable(self, running, members=None, leaving=()):
+    def wait_until_stable(self, running, members=None, leaving=(), lacks_spare=False):
+        members = members or running
         for node in running:
-            wait_until(lambda n=node: self.is_stable(n, running, members or running, leaving),
+            wait_until(lambda n=node: self.is_stable(n, running, members, leaving, lacks_spare),
                        SETTLE_S, f"node {node} sees a stable cluster of {sorted(running)}")
 
     def page(self, node, path, name):

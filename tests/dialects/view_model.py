@@ -175,9 +175,9 @@ class Model:
 
     def wait_for_return(self):
         # A removed node keeps its replica of `default` while no live node is free to take it.
-        has_no_live_spare = len(self.running()) < REPLICAS_MAX <= len(self.members)
-        leaving = self.outsiders() if has_no_live_spare else self.leaving()
-        self.cluster.wait_until_stable(self.running(), self.members, leaving)
+        lacks_spare = len(self.running()) < REPLICAS_MAX <= len(self.members)
+        leaving = self.outsiders() if lacks_spare else self.leaving()
+        self.cluster.wait_until_stable(self.running(), self.members, leaving, lacks_spare)
         self.check_groups(is_at_once=False)
 
     def crash(self):
