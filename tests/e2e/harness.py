@@ -43,6 +43,7 @@ PR_SET_PDEATHSIG = 1
 STEADY_LEADERS = ("--election-min-ms", 2000, "--election-max-ms", 2500, "--prefer-leader-ms", 0)
 
 _cases = []
+_clean_ups = []
 _processes = []
 _directories = []
 _reported = set()
@@ -210,7 +211,15 @@ class Process:
             self.child.wait(STOP_LIMIT_S)
 
 
+def at_stop(clean_up):
+    """Calls `clean_up` before the children are killed, at the script's end or on a signal."""
+    _clean_ups.append(clean_up)
+
+
 def _stop_everything():
+    while _clean_ups:
+        with contextlib.suppress(OSError):
+            _clean_ups.pop()()
     for process in _processes:
         if process.is_running():
             process.kill()

@@ -16,8 +16,8 @@ import signal
 
 from deployment_guide import HOSTS, follow_guide
 from deployment_recipes import RECIPE_PACKAGES
-from harness import (ROOT, Skip, case, contains, equal, expect, main, need, new_directory, run,
-                     wait_until)
+from harness import (ROOT, Skip, at_stop, case, contains, equal, expect, main, need, new_directory,
+                     run, wait_until)
 from hosts import Host, Network, Root, debian_mirror, do
 
 BUILD_LIMIT_S = 1200
@@ -76,6 +76,7 @@ class SystemdHost(Host):
         for group in self.groups:
             group.mkdir()
         super().__init__(name, root)
+        at_stop(self.power_off)  # systemd outlives a killed systemd-nspawn.
         wait_until(lambda: run(self.command("systemctl", "is-active", "multi-user.target"))[0] == 0,
                    SETTLE_S, f"{name} has started its services")
 
