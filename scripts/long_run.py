@@ -12,6 +12,7 @@ import argparse
 import concurrent.futures
 import dataclasses
 import enum
+import fcntl
 import hashlib
 import json
 import os
@@ -148,17 +149,16 @@ class Record:
         self.current_source = current_source
         self.directory = directory = records / current_source()
         directory.mkdir(parents=True, exist_ok=True)
-        if not (directory / "seed").exists():
-            self.write("seed", os.environ.get("QUORATE_TEST_SEED", str(random.randrange(1 << 31))))
-        self.seed = (directory / "seed").read_text()
+        with (directory / "seed").open("a+") as file:
+            fcntl.flock(file, fcntl.LOCK_EX)  # Runs of different parts may start together.
+            file.seek(0)
+            self.seed = file.read()
+            if not self.seed:
+                self.seed = os.environ.get("QUORATE_TEST_SEED", str(random.randrange(1 << 31)))
+                file.write(self.seed)
 
     def is_current(self) -> bool:
         return self.current_source() == self.directory.name
-
-    def write(self, name: str, text: str) -> None:
-        temporary = self.directory / f"{name}.new"
-        temporary.write_text(text)
-        temporary.replace(self.directory / name)
 
     def result_of(self, part: Part) -> Result | None:
         path = self.directory / part.result_name
@@ -169,7 +169,9 @@ class Record:
         return result is not None and result.is_passed
 
     def add(self, part: Part, result: Result) -> None:
-        self.write(part.result_name, json.dumps(dataclasses.asdict(result)))
+        temporary = self.directory / f"{part.result_name}.new"
+        temporary.write_text(json.dumps(dataclasses.asdict(result)))
+        temporary.replace(self.directory / part.result_name)
 
 
 class Runner:

@@ -1,5 +1,6 @@
 #!/usr/bin/python3
 """Tests long_run.py on parts that are shell commands. TAP output."""
+import concurrent.futures
 import contextlib
 import io
 import re
@@ -87,6 +88,12 @@ def keeps_seed(directory: Path) -> bool:
     return first == second
 
 
+def shares_seed(directory: Path) -> bool:
+    with concurrent.futures.ThreadPoolExecutor(4) as pool:
+        records = pool.map(lambda number: Record(directory, lambda: str(number // 4)), range(400))
+        return len({(record.directory, record.seed) for record in records}) == 100
+
+
 def is_sliced(_: Path) -> bool:
     parts = divide(["big", "a", "b"], [Rule("big", "big", 2, is_sliced=True), Rule("rest", "", 3)])
     return [(part.name, part.command[-1], part.slice) for part in parts] == [
@@ -110,6 +117,7 @@ CASES: list[tuple[str, Callable[[Path], bool]]] = [
     ("a part passes only with exit code 0, a passed case and no failed one", doubts),
     ("an interrupted run keeps its results, and resumes at that part", is_interrupted),
     ("a resumed run keeps its seed", keeps_seed),
+    ("runs that start together agree on the seed", shares_seed),
     ("a large suite is sliced, and small ones are dealt out", is_sliced),
     ("every suite of the long run is in exactly one part", covers),
 ]
