@@ -330,6 +330,23 @@ def alone():
     ring.kill(0, 3)
 
 
+@case("a put straight after a restart loses to a later put at a replica that has not seen it")
+def put_after_restart():
+    ring.start(*SERVERS)
+    ring.kill(0, 2, 3)
+    time.sleep(2)  # The timestamps that server 0 has reserved pass.
+    put_in_the_end(1, 3, "first", "ONE")
+    ring.kill(1)
+    ring.start(1)
+    put_in_the_end(1, 3, "second", "ONE")
+    ring.kill(1)
+    ring.start(0)
+    put_in_the_end(0, 3, "third", "ONE")
+    ring.start(1)
+    gets_in_the_end(1, 3, "QUORUM", "third")
+    ring.kill(0, 1)
+
+
 @case("hints survive their coordinator's restart, and are delivered while the replica that "
       "acknowledged the write is dead")
 def hinted_handoff():

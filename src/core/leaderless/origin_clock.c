@@ -9,6 +9,7 @@ void origin_clock_init(struct origin_clock *clock, hlc_time ceiling, uint32_t dr
         .hlc = {.last = ceiling},
         .ceiling = ceiling,
         .asked = ceiling,
+        .resume_ms = hlc_to_ms(ceiling),
         .drift_ms = drift_ms,
     };
 }
@@ -37,7 +38,8 @@ int origin_clock_stamp(struct origin_clock *clock,
     struct hlc next = clock->hlc;
     hlc_observe(&next, after);
     const hlc_time time = hlc_now(&next, wall_ms);
-    if (time > clock->ceiling || hlc_is_ahead(time, wall_ms, clock->drift_ms)) {
+    if (wall_ms < clock->resume_ms || time > clock->ceiling ||
+        hlc_is_ahead(time, wall_ms, clock->drift_ms)) {
         return Q_EAGAIN;
     }
     clock->hlc = next;

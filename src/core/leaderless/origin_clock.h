@@ -5,13 +5,15 @@
  * What a node tells its peers is "no write of mine up to here but these", by its writes and by
  * beats while it has none. A write below such a promise would be taken for known, and be lost. So
  * the clock gives out times up to a ceiling only, which the log holds, and after a start it goes on
- * above the ceiling. One log record a second is enough for all writes.
+ * above the ceiling. A log record every 750 ms is enough for all writes.
  *
  * Nobody believes a time far ahead of his own wall clock: one node's wrong clock would drag all
  * others along for good. So what comes in is refused when it is ahead by more than the drift, and
  * this clock does not give out such a time either: peers would refuse the write, and it would be
- * stuck. That has a consequence. A node that is back within the two seconds of its reservation
- * stamps nothing before its wall clock has got there; it reads, replicates, and lets others write.
+ * stuck.
+ *
+ * A restarted node stamps nothing until its wall clock has reached the old ceiling, because a write
+ * stamped in the future would win over later writes of other nodes. It still reads and replicates.
  */
 #ifndef Q_CORE_LEADERLESS_ORIGIN_CLOCK_H
 #define Q_CORE_LEADERLESS_ORIGIN_CLOCK_H
@@ -20,15 +22,18 @@
 
 #include <stddef.h>
 
-/* How far ahead the ceiling is: long against an fdatasync, and a log record a second is nothing. */
-#define ORIGIN_CLOCK_RESERVE_MS 2000
+/* How far ahead the ceiling is. Long against an fdatasync; writes wait so long after a restart. */
+#define ORIGIN_CLOCK_RESERVE_MS 1500
+/* How far ahead a logged ceiling can have been: releases before 0.3.0 reserve more. */
+#define ORIGIN_CLOCK_LOGGED_MS_MAX 2000
 /* Default of the largest drift: NTP keeps within some 10 ms, virtual machines may jump by 100. */
 #define ORIGIN_CLOCK_DRIFT_MS 500
 
 struct origin_clock {
     struct hlc hlc;
-    hlc_time ceiling; /* Durable. Invariant: no time above it was ever given out. */
-    hlc_time asked;   /* The newest ceiling on its way through the log. */
+    hlc_time ceiling;   /* Durable. Invariant: no time above it was ever given out. */
+    hlc_time asked;     /* The newest ceiling on its way through the log. */
+    uint64_t resume_ms; /* The ceiling at the start: no stamps before this wall time. */
     uint32_t drift_ms;
 };
 

@@ -31,7 +31,7 @@ TEST(nothing_is_stamped_before_the_ceiling_is_durable)
     EXPECT(origin_clock_stamp(&clock, end, 0, &time) == Q_EAGAIN);
 }
 
-TEST(a_ceiling_is_reserved_once_a_second)
+TEST(a_ceiling_is_renewed_when_half_of_it_is_used)
 {
     struct origin_clock clock = started();
     EXPECT(origin_clock_reserve(&clock, WALL + ORIGIN_CLOCK_RESERVE_MS / 2) == 0);
@@ -53,7 +53,7 @@ TEST(after_a_start_all_stamps_are_above_the_ceiling_and_not_before_their_time)
         wall++;
     }
     EXPECT(time > ceiling);
-    EXPECT(wall == WALL + ORIGIN_CLOCK_RESERVE_MS - ORIGIN_CLOCK_DRIFT_MS);
+    EXPECT(wall == WALL + ORIGIN_CLOCK_RESERVE_MS && hlc_to_ms(time) == wall);
 }
 
 TEST(restarting_in_a_loop_does_not_climb_away_from_the_wall)
@@ -101,7 +101,7 @@ TEST(the_median_tells_whose_clock_is_wrong)
 }
 
 TEST_MAIN(CASE(nothing_is_stamped_before_the_ceiling_is_durable),
-          CASE(a_ceiling_is_reserved_once_a_second),
+          CASE(a_ceiling_is_renewed_when_half_of_it_is_used),
           CASE(after_a_start_all_stamps_are_above_the_ceiling_and_not_before_their_time),
           CASE(restarting_in_a_loop_does_not_climb_away_from_the_wall),
           CASE(a_time_beyond_the_drift_is_neither_taken_nor_given),
