@@ -327,6 +327,11 @@ bool copies_stamp(struct copies *copies, hlc_time after, hlc_time *out_time)
     return true;
 }
 
+bool copies_await_ceiling(const struct copies *copies)
+{
+    return copies_time_ms(copies) < copies->clock.resume_ms;
+}
+
 void copies_saw(struct copies *copies, hlc_time time)
 {
     if (time > copies->newest) {

@@ -12,6 +12,9 @@ uint64_t copies_time_ms(const struct copies *copies);
 /* A time above every one given out, and above `after`. False when there is none now: it is being
  * seen to. */
 bool copies_stamp(struct copies *copies, hlc_time after, hlc_time *out_time);
+/* True after a restart, until the logged ceiling has passed. The clock and this node's entries in V
+ * are in the future then, and must not reach another node's clock or the stable time. */
+bool copies_await_ceiling(const struct copies *copies);
 /* The time here, or that of the others if this node is ahead of them, and waits. */
 uint64_t copies_earliest_ms(struct copies *copies);
 /* What a message tells of the time here, and what one of a peer said. */

@@ -174,6 +174,10 @@ void copy_report(struct copy *copy, node_id to, bool asks)
 
 static void send_stretch(struct copy *copy, node_id to, const struct stretch *stretch)
 {
+    if (hlc_to_ms(stretch->until) == copy->copies->clock.resume_ms &&
+        copies_await_ceiling(copy->copies)) {
+        return; /* The stretch is sent again, like a lost one. */
+    }
     const struct origin_stream *stream = leaderless_stream(&copy->core, stretch->origin);
     struct leaderless_message message = message_of(copy->ctx, LEADERLESS_MSG_STRETCH);
     size_t size = 0;
@@ -311,7 +315,10 @@ static hlc_time report_copy(struct copy *copy)
     /* A lost origin no longer holds the stable time back. Its deletions must not be purged before
      * every replica has fetched them. */
     const bool is_incomplete = copy->is_new || copy->is_apart || parting_is_unsettled(copy);
-    return is_incomplete ? 0 : hold_back(copy, leaderless_low(&copy->core, &holders));
+    if (is_incomplete || copies_await_ceiling(copy->copies)) {
+        return 0;
+    }
+    return hold_back(copy, leaderless_low(&copy->core, &holders));
 }
 
 void copies_report(struct copies *copies)

@@ -6,6 +6,7 @@
 #include "base/os/log.h"
 #include "node/context/context.h"
 #include "node/context/log_memory.h"
+#include "node/leaderless/copy_clock.h"
 #include "node/leaderless/moves/predecessor.h"
 #include "node/leaderless/pieces.h"
 #include "node/leaderless/private.h"
@@ -319,7 +320,8 @@ static void report(struct copy *copy)
         place++;
     }
     if (filling->is_asking || copies->ctx->now_ms < filling->wait_until_ms ||
-        place == shard->replicas.count || (shard->passed >> place & 1) != 0) {
+        place == shard->replicas.count || (shard->passed >> place & 1) != 0 ||
+        copies_await_ceiling(copies)) {
         return;
     }
     const struct cluster_command command = {

@@ -225,7 +225,7 @@ void transfer_asked(struct copy *copy, node_id from, const struct leaderless_mes
 {
     /* Under an older map deletions might still be forgotten without regard to who asks. */
     const bool is_map_old = question->map_version > copy->ctx->view.map->version;
-    if (copy->is_new || is_map_old) {
+    if (copy->is_new || is_map_old || copies_await_ceiling(copy->copies)) {
         return;
     }
     struct page page = {.copies = copy->copies};
