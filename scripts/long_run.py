@@ -1,12 +1,13 @@
 #!/usr/bin/python3
 """`make test-long`: runs the long suites in parts, and resumes where it has stopped.
 
-usage: scripts/long_run.py [--table | --again] [PATTERN...]
+usage: scripts/long_run.py [--table | --again] [--load FILE] [--save FILE] [PATTERN...]
 
 It runs the parts that have not passed on this source of the product, or those of them whose name
 begins with a PATTERN, and ends with the table of all parts. --table prints only that, and --again
 also repeats parts that have passed. The exit code is 0 when every chosen part has passed. The
-results, the seed and the logs are kept in build/long-run.
+results, the seed and the logs are kept in build/long-run. To go on in another checkout of the same
+source, --save writes the seed and the results to a file at the end, and --load reads them first.
 """
 import argparse
 import concurrent.futures
@@ -145,7 +146,8 @@ def source_name(root: Path) -> str:
 class Record:
     """The results of one source of the product, a file for each part. All parts use one seed."""
 
-    def __init__(self, records: Path, current_source: Callable[[], str]) -> None:
+    def __init__(self, records: Path, current_source: Callable[[], str],
+                 seed: str | None = None) -> None:
         self.current_source = current_source
         self.directory = directory = records / current_source()
         directory.mkdir(parents=True, exist_ok=True)
@@ -154,7 +156,7 @@ class Record:
             file.seek(0)
             self.seed = file.read()
             if not self.seed:
-                self.seed = os.environ.get("QUORATE_TEST_SEED", str(random.randrange(1 << 31)))
+                self.seed = seed or str(random.randrange(1 << 31))
                 file.write(self.seed)
 
     def is_current(self) -> bool:
@@ -172,6 +174,27 @@ class Record:
         temporary = self.directory / f"{part.result_name}.new"
         temporary.write_text(json.dumps(dataclasses.asdict(result)))
         temporary.replace(self.directory / part.result_name)
+
+
+def save(parts: list[Part], record: Record, path: Path) -> None:
+    results = {part.result_name: dataclasses.asdict(result) for part in parts
+               if (result := record.result_of(part)) is not None}
+    saved = {"source": record.directory.name, "seed": record.seed, "results": results}
+    path.write_text(json.dumps(saved, indent=1) + "\n")
+
+
+def load(parts: list[Part], records: Path, current_source: Callable[[], str], path: Path) -> Record:
+    """The record of this source, with the saved results of the parts that have none in it."""
+    saved = json.loads(path.read_text())
+    if saved["source"] != current_source():
+        raise ValueError(f"it is of source {saved['source']}, and this is {current_source()}")
+    record = Record(records, current_source, saved["seed"])
+    if saved["seed"] != record.seed:
+        raise ValueError(f"{record.directory} has another seed; remove that directory first")
+    for part in parts:
+        if part.result_name in saved["results"] and record.result_of(part) is None:
+            record.add(part, Result(**saved["results"][part.result_name]))
+    return record
 
 
 class Runner:
@@ -215,7 +238,7 @@ class Runner:
             self.stop()
         if not self.is_stopped:
             record.add(part, Result(is_passed, passed, failed or int(not is_passed), skipped,
-                                    (time.monotonic() - began) / 60,
+                                    round((time.monotonic() - began) / 60, 2),
                                     earlier.runs + 1 if earlier else 1, commit))
 
     def stop(self) -> None:
@@ -271,6 +294,8 @@ def main() -> int:
     parser = argparse.ArgumentParser(usage=__doc__)
     parser.add_argument("--table", action="store_true")
     parser.add_argument("--again", action="store_true")
+    parser.add_argument("--load", type=Path)
+    parser.add_argument("--save", type=Path)
     parser.add_argument("patterns", nargs="*")
     options = parser.parse_args()
     parts = divide(list_suites(), RULES)
@@ -280,11 +305,21 @@ def main() -> int:
     chosen = [part for part in parts if part.name.startswith(tuple(options.patterns or [""]))]
     if not options.table and subprocess.run(["unshare", "--net", "true"], check=False).returncode:
         parser.error("the parts need network namespaces to keep their ports apart: run as root")
-    record = Record(RECORDS, lambda: source_name(ROOT))
+    if options.load is None:
+        record = Record(RECORDS, lambda: source_name(ROOT), os.environ.get("QUORATE_TEST_SEED"))
+    else:
+        try:
+            record = load(parts, RECORDS, lambda: source_name(ROOT), options.load)
+        except (OSError, ValueError) as error:
+            parser.error(f"cannot load {options.load}: {error}")
+        except (KeyError, TypeError):
+            parser.error(f"cannot load {options.load}: it was not written by --save")
     for number in (signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, signal.default_int_handler)
     has_ended = options.table or resume(chosen, record, options.again)
     print(table(parts, record))
+    if options.save is not None:
+        save(parts, record, options.save)
     return 0 if has_ended and all(map(record.has_passed, chosen)) else 1
 
 

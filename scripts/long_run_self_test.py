@@ -10,8 +10,8 @@ import tempfile
 from collections.abc import Callable
 from pathlib import Path
 
-from long_run import (RULES, Lane, Part, Record, Rule, divide, git, list_suites, resume,
-                      source_name, table)
+from long_run import (RULES, Lane, Part, Record, Result, Rule, divide, git, list_suites, load,
+                      resume, save, source_name, table)
 
 PASSES = "echo 2 passed, 0 failed, 1 skipped"
 
@@ -94,6 +94,29 @@ def shares_seed(directory: Path) -> bool:
         return len({(record.directory, record.seed) for record in records}) == 100
 
 
+def is_carried_over(directory: Path) -> bool:
+    parts = [Part(name, [name]) for name in "abc"]
+    first = Record(directory / "first", lambda: "source", "7")
+    for part in parts[:2]:
+        first.add(part, Result(True, 2, 0, 0, 1.5, 1, "commit"))
+    save(parts, first, directory / "saved")
+    second = load(parts, directory / "second", lambda: "source", directory / "saved")
+    is_same = table(parts, second) == table(parts, first)
+    second.add(parts[0], Result(False, 1, 1, 0, 1.5, 2, "commit"))
+    second = load(parts, directory / "second", lambda: "source", directory / "saved")
+    return is_same and list(map(second.has_passed, parts)) == [False, True, False]
+
+
+def refuses_foreign_results(directory: Path) -> bool:
+    save([], Record(directory / "first", lambda: "source", "7"), directory / "saved")
+    Record(directory, lambda: "source", "8")
+    for source in (lambda: "source", lambda: "another"):
+        with contextlib.suppress(ValueError):
+            load([], directory, source, directory / "saved")
+            return False
+    return True
+
+
 def is_sliced(_: Path) -> bool:
     parts = divide(["big", "a", "b"], [Rule("big", "big", 2, is_sliced=True), Rule("rest", "", 3)])
     return [(part.name, part.command[-1], part.slice) for part in parts] == [
@@ -118,6 +141,8 @@ CASES: list[tuple[str, Callable[[Path], bool]]] = [
     ("an interrupted run keeps its results, and resumes at that part", is_interrupted),
     ("a resumed run keeps its seed", keeps_seed),
     ("runs that start together agree on the seed", shares_seed),
+    ("saved results load in another checkout, and replace none of its own", is_carried_over),
+    ("results of another seed or source are refused", refuses_foreign_results),
     ("a large suite is sliced, and small ones are dealt out", is_sliced),
     ("every suite of the long run is in exactly one part", covers),
 ]
