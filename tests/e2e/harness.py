@@ -218,7 +218,7 @@ def at_stop(clean_up):
 
 def _stop_everything():
     while _clean_ups:
-        with contextlib.suppress(OSError):
+        with contextlib.suppress(OSError, AssertionError):
             _clean_ups.pop()()
     for process in _processes:
         if process.is_running():

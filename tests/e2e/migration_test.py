@@ -133,11 +133,11 @@ def at_rest(queues):
         yield
 
 
-def disconnect(server, queues):
-    """Closes the connections of the halted producers. Returns the job that each is adding.
+def disconnect(server, sidekiq):
+    """Closes the connections of the halted producers. Returns the job that Sidekiq's is adding.
 
     That job may fail, on Redis too: redis-rb does not repeat a pipeline after its first reply."""
-    in_flight = {queue: queue.acknowledged()[-1] + 1 for queue in queues}
+    in_flight = sidekiq.acknowledged()[-1] + 1
     server.ok("CLIENT", "KILL", "TYPE", "normal")
     return in_flight
 
@@ -178,6 +178,7 @@ def job_queues_move():
         name = Relay(source.port, lambda request: time.sleep(LATENCY_S))
         queues = [stack.enter_context(job_queues.JobQueue(kind, [name.address]))
                   for kind in ("BullMQ", "Sidekiq")]
+        bullmq, sidekiq = queues
         for queue in queues:
             queue.add(JOBS_MAX)
         advance(queues)
@@ -190,7 +191,7 @@ def job_queues_move():
             advance(queues)
             result = importer.cut_over()
             name.backend = cluster.resp(leader % 3 + 1)
-            at_cut_over = disconnect(source, queues)
+            at_cut_over = disconnect(source, sidekiq)
             advance(queues, 200)
         note(f"{KEYS} keys; the cut-over took {result['paused_ms']} ms")
 
@@ -202,12 +203,12 @@ def job_queues_move():
             equal(code, 0, out + err)
             name.backend = source.port
             with Resp(cluster.resp(leader % 3 + 1)) as target:
-                at_return = disconnect(target, queues)
+                at_return = disconnect(target, sidekiq)
         advance(queues, 200)
         with at_rest(queues):
-            for queue in queues:
+            for queue, may_fail in (bullmq, set()), (sidekiq, {at_cut_over, at_return}):
                 equal(len(queue.done()), len(set(queue.done())), "jobs that ran")
-                equal(queue.unacknowledged() - {at_cut_over[queue], at_return[queue]}, set(),
+                equal(queue.unacknowledged() - may_fail, set(),
                       f"jobs that could not be added ({queue.producer_errors()})")
                 note(f"{len(queue.done())} jobs, {len(queue.unacknowledged())} not acknowledged")
         equal(digest(source, KEYS), original, "the digest of the other keys")
