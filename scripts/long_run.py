@@ -1,13 +1,13 @@
 #!/usr/bin/python3
 """`make test-long`: runs the long suites in parts, and resumes where it has stopped.
 
-usage: scripts/long_run.py [--table | --again] [--load FILE] [--save FILE] [PATTERN...]
+usage: scripts/long_run.py [--table | --again] [--results FILE] [PATTERN...]
 
 It runs the parts that have not passed on this source of the product, or those of them whose name
 begins with a PATTERN, and ends with the table of all parts. --table prints only that, and --again
 also repeats parts that have passed. The exit code is 0 when every chosen part has passed. The
-results, the seed and the logs are kept in build/long-run. To go on in another checkout of the same
-source, --save writes the seed and the results to a file at the end, and --load reads them first.
+results, the seed and the logs are kept in build/long-run. --results carries the seed and the
+results between checkouts of one source: FILE is read first if it exists, and written at the end.
 """
 import argparse
 import concurrent.futures
@@ -143,6 +143,12 @@ def source_name(root: Path) -> str:
     return digest.hexdigest()[:12]
 
 
+def write_json(path: Path, value: object) -> None:
+    temporary = path.with_name(f"{path.name}.{os.getpid()}")
+    temporary.write_text(json.dumps(value, indent=1) + "\n")
+    temporary.replace(path)
+
+
 class Record:
     """The results of one source of the product, a file for each part. All parts use one seed."""
 
@@ -171,20 +177,17 @@ class Record:
         return result is not None and result.is_passed
 
     def add(self, part: Part, result: Result) -> None:
-        temporary = self.directory / f"{part.result_name}.new"
-        temporary.write_text(json.dumps(dataclasses.asdict(result)))
-        temporary.replace(self.directory / part.result_name)
+        write_json(self.directory / part.result_name, dataclasses.asdict(result))
 
 
 def save(parts: list[Part], record: Record, path: Path) -> None:
     results = {part.result_name: dataclasses.asdict(result) for part in parts
                if (result := record.result_of(part)) is not None}
-    saved = {"source": record.directory.name, "seed": record.seed, "results": results}
-    path.write_text(json.dumps(saved, indent=1) + "\n")
+    write_json(path, {"source": record.directory.name, "seed": record.seed, "results": results})
 
 
 def load(parts: list[Part], records: Path, current_source: Callable[[], str], path: Path) -> Record:
-    """The record of this source, with the saved results of the parts that have none in it."""
+    """Merges saved results into this source's record. The later run wins, then the failure."""
     saved = json.loads(path.read_text())
     if saved["source"] != current_source():
         raise ValueError(f"it is of source {saved['source']}, and this is {current_source()}")
@@ -192,8 +195,9 @@ def load(parts: list[Part], records: Path, current_source: Callable[[], str], pa
     if saved["seed"] != record.seed:
         raise ValueError(f"{record.directory} has another seed; remove that directory first")
     for part in parts:
-        if part.result_name in saved["results"] and record.result_of(part) is None:
-            record.add(part, Result(**saved["results"][part.result_name]))
+        if part.result_name in saved["results"]:
+            both = [record.result_of(part), Result(**saved["results"][part.result_name])]
+            record.add(part, max(filter(None, both), key=lambda one: (one.runs, not one.is_passed)))
     return record
 
 
@@ -290,12 +294,20 @@ def resume(parts: list[Part], record: Record, again: bool = False) -> bool:
             runner.stop()
 
 
+def open_record(parts: list[Part], path: Path | None) -> Record:
+    if path is not None and path.exists():
+        return load(parts, RECORDS, lambda: source_name(ROOT), path)
+    record = Record(RECORDS, lambda: source_name(ROOT), os.environ.get("QUORATE_TEST_SEED"))
+    if path is not None:
+        save(parts, record, path)  # A bad path fails now, and not hours later.
+    return record
+
+
 def main() -> int:
     parser = argparse.ArgumentParser(usage=__doc__)
     parser.add_argument("--table", action="store_true")
     parser.add_argument("--again", action="store_true")
-    parser.add_argument("--load", type=Path)
-    parser.add_argument("--save", type=Path)
+    parser.add_argument("--results", type=Path)
     parser.add_argument("patterns", nargs="*")
     options = parser.parse_args()
     parts = divide(list_suites(), RULES)
@@ -305,21 +317,18 @@ def main() -> int:
     chosen = [part for part in parts if part.name.startswith(tuple(options.patterns or [""]))]
     if not options.table and subprocess.run(["unshare", "--net", "true"], check=False).returncode:
         parser.error("the parts need network namespaces to keep their ports apart: run as root")
-    if options.load is None:
-        record = Record(RECORDS, lambda: source_name(ROOT), os.environ.get("QUORATE_TEST_SEED"))
-    else:
-        try:
-            record = load(parts, RECORDS, lambda: source_name(ROOT), options.load)
-        except (OSError, ValueError) as error:
-            parser.error(f"cannot load {options.load}: {error}")
-        except (KeyError, TypeError):
-            parser.error(f"cannot load {options.load}: it was not written by --save")
+    try:
+        record = open_record(parts, options.results)
+    except (OSError, ValueError) as error:
+        parser.error(f"cannot use {options.results or RECORDS}: {error}")
+    except (KeyError, TypeError):
+        parser.error(f"cannot use {options.results}: it was not written by --results")
     for number in (signal.SIGTERM, signal.SIGHUP):
         signal.signal(number, signal.default_int_handler)
     has_ended = options.table or resume(chosen, record, options.again)
+    if options.results is not None:
+        save(parts, record, options.results)
     print(table(parts, record))
-    if options.save is not None:
-        save(parts, record, options.save)
     return 0 if has_ended and all(map(record.has_passed, chosen)) else 1
 
 

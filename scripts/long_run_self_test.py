@@ -104,7 +104,9 @@ def is_carried_over(directory: Path) -> bool:
     is_same = table(parts, second) == table(parts, first)
     second.add(parts[0], Result(False, 1, 1, 0, 1.5, 2, "commit"))
     second = load(parts, directory / "second", lambda: "source", directory / "saved")
-    return is_same and list(map(second.has_passed, parts)) == [False, True, False]
+    save(parts, second, directory / "saved")
+    first = load(parts, directory / "first", lambda: "source", directory / "saved")
+    return is_same and list(map(first.has_passed, parts)) == [False, True, False]
 
 
 def refuses_foreign_results(directory: Path) -> bool:
@@ -141,7 +143,7 @@ CASES: list[tuple[str, Callable[[Path], bool]]] = [
     ("an interrupted run keeps its results, and resumes at that part", is_interrupted),
     ("a resumed run keeps its seed", keeps_seed),
     ("runs that start together agree on the seed", shares_seed),
-    ("saved results load in another checkout, and replace none of its own", is_carried_over),
+    ("results go to another checkout and back, and a later failure wins", is_carried_over),
     ("results of another seed or source are refused", refuses_foreign_results),
     ("a large suite is sliced, and small ones are dealt out", is_sliced),
     ("every suite of the long run is in exactly one part", covers),
