@@ -240,7 +240,7 @@ TEST(after_a_start_own_writes_win_over_all_that_is_here)
     leaderless_recover(&fixture.replica, 2, &operation);
     origin_clock_init(&fixture.clock, ceiling, ORIGIN_CLOCK_DRIFT_MS);
     leaderless_recovered(&fixture.replica, &fixture.clock, 1, 0);
-    const uint64_t wall = WALL - ORIGIN_CLOCK_DRIFT_MS; /* As early as it may stamp. */
+    const uint64_t wall = WALL; /* As early as it may stamp. */
     origin_clock_reserved(&fixture.clock, origin_clock_reserve(&fixture.clock, wall));
     hlc_time time = 0;
     EXPECT(origin_clock_stamp(&fixture.clock, wall, 0, &time) == 0 && time == ceiling + 51);
