@@ -17,7 +17,7 @@ import dataclasses
 import shutil
 
 from random_run import is_settled, run_seeds
-from harness import LONG, case, equal, expect, main, wait_until
+from harness import LONG, case, equal, expect, http_get, main, wait_until
 from ring_servers import NOT_ENOUGH, SERVERS, Ring, generate, replicas
 
 KEYS = (1, 2, 70, 130, 200, 201)
@@ -147,6 +147,9 @@ class Scenario:
             self.start(server)
             self.traffic()
         wait_until(lambda: is_settled(self.http_ports), LIMIT_S, "four members, and no move")
+        # getInfo does not show a copy that is still filling: it asks another replica instead.
+        wait_until(lambda: all(http_get(port, "/readyz")[0] == 200 for port in self.http_ports),
+                   LIMIT_S, "every server has fetched its keys")
         for key in KEYS:
             def agree():
                 found = {self.held(server, key) for server in replicas(key)}
