@@ -16,11 +16,18 @@ void origin_clock_init(struct origin_clock *clock, hlc_time ceiling, uint32_t dr
 
 hlc_time origin_clock_reserve(struct origin_clock *clock, uint64_t wall_ms)
 {
+    if (clock->asked_at_ms != 0 && clock->ceiling == clock->asked) {
+        clock->is_log_slow = wall_ms > clock->asked_at_ms + ORIGIN_CLOCK_RESERVE_MS / 2;
+        clock->asked_at_ms = 0;
+    }
+    const uint64_t ahead_ms =
+        clock->is_log_slow ? ORIGIN_CLOCK_RESERVE_MS_MAX : ORIGIN_CLOCK_RESERVE_MS;
     /* From the wall alone: a node that restarts in a loop must not climb away from it. */
-    if (clock->asked >= hlc_from_ms(wall_ms + ORIGIN_CLOCK_RESERVE_MS / 2)) {
+    if (clock->asked >= hlc_from_ms(wall_ms + ahead_ms / 2)) {
         return 0;
     }
-    clock->asked = hlc_from_ms(wall_ms + ORIGIN_CLOCK_RESERVE_MS);
+    clock->asked = hlc_from_ms(wall_ms + ahead_ms);
+    clock->asked_at_ms = wall_ms;
     return clock->asked;
 }
 

@@ -24,16 +24,18 @@
 
 /* How far ahead the ceiling is. Long against an fdatasync; writes wait so long after a restart. */
 #define ORIGIN_CLOCK_RESERVE_MS 1500
-/* How far ahead a logged ceiling can have been: releases before 0.3.0 reserve more. */
-#define ORIGIN_CLOCK_LOGGED_MS_MAX 2000
+/* How far ahead the ceiling is while the log is slow, and in releases before 0.3.0. */
+#define ORIGIN_CLOCK_RESERVE_MS_MAX 2000
 /* Default of the largest drift: NTP keeps within some 10 ms, virtual machines may jump by 100. */
 #define ORIGIN_CLOCK_DRIFT_MS 500
 
 struct origin_clock {
     struct hlc hlc;
-    hlc_time ceiling;   /* Durable. Invariant: no time above it was ever given out. */
-    hlc_time asked;     /* The newest ceiling on its way through the log. */
-    uint64_t resume_ms; /* The ceiling at the start: no stamps before this wall time. */
+    hlc_time ceiling;     /* Durable. Invariant: no time above it was ever given out. */
+    hlc_time asked;       /* The newest ceiling on its way through the log. */
+    uint64_t resume_ms;   /* The ceiling at the start: no stamps before this wall time. */
+    uint64_t asked_at_ms; /* Wall time; 0 once that reservation has been timed. */
+    bool is_log_slow;     /* The last reservation took over half of ORIGIN_CLOCK_RESERVE_MS. */
     uint32_t drift_ms;
 };
 

@@ -134,7 +134,7 @@ static void follow_steps(struct copies *copies)
     }
 }
 
-/* With such a ceiling in the log, a restart undoes at most ORIGIN_CLOCK_LOGGED_MS_MAX of the step.
+/* With such a ceiling in the log, a restart undoes at most ORIGIN_CLOCK_RESERVE_MS_MAX of the step.
  * A node without copies logs no ceiling, and refuses no writes. */
 static bool is_step_durable(const struct copies *copies)
 {
@@ -204,7 +204,7 @@ static size_t count_awaited(const struct copies *copies)
 static int64_t time_alone(const struct copies *copies, int64_t least_ms)
 {
     const int64_t plain_ms = own_wall_ahead(copies->ctx) + (int64_t)copies->copy_time.lead_ms;
-    const bool was_behind = plain_ms + ORIGIN_CLOCK_LOGGED_MS_MAX < copies->time_ahead_ms;
+    const bool was_behind = plain_ms + ORIGIN_CLOCK_RESERVE_MS_MAX < copies->time_ahead_ms;
     return was_behind && plain_ms >= least_ms ? plain_ms : copies->time_ahead_ms;
 }
 
@@ -236,7 +236,7 @@ static void set_clock(struct copies *copies)
         return;
     }
     const int64_t least_ms = (int64_t)hlc_to_ms(copies->clock.ceiling) -
-                             ORIGIN_CLOCK_LOGGED_MS_MAX - (int64_t)env->monotonic_ms(env->context);
+                             ORIGIN_CLOCK_RESERVE_MS_MAX - (int64_t)env->monotonic_ms(env->context);
     const bool is_alone = all.count == 1 && !cluster_clock_is_confirmed(copies->links, 0);
     const int64_t median_ms =
         is_alone ? time_alone(copies, least_ms) : median(set.count > 0 ? &set : &all);

@@ -100,7 +100,34 @@ TEST(the_median_tells_whose_clock_is_wrong)
     EXPECT(!origin_clock_is_off(&clock, -400) && origin_clock_is_off(&clock, -401));
 }
 
-TEST_MAIN(CASE(nothing_is_stamped_before_the_ceiling_is_durable),
+/* The milliseconds without a stamp during four reservations, each of which takes `sync_ms`. */
+static size_t count_pauses(struct origin_clock *clock, uint64_t *wall, uint64_t sync_ms)
+{
+    size_t pauses = 0;
+    for (size_t renewals = 0; renewals < 4;) {
+        const hlc_time ceiling = origin_clock_reserve(clock, *wall);
+        for (uint64_t ms = ceiling != 0 ? sync_ms : 1; ms > 0; ms--) {
+            hlc_time time = 0;
+            pauses += origin_clock_stamp(clock, (*wall)++, 0, &time) != Q_OK;
+        }
+        origin_clock_reserved(clock, ceiling);
+        renewals += ceiling != 0;
+    }
+    return pauses;
+}
+
+TEST(a_slow_log_reserves_further_ahead_until_it_is_fast_again)
+{
+    struct origin_clock clock = started();
+    uint64_t wall = WALL;
+    EXPECT(count_pauses(&clock, &wall, 950) > 0);
+    EXPECT(count_pauses(&clock, &wall, 950) == 0);
+    EXPECT(count_pauses(&clock, &wall, 5) == 0);
+    EXPECT(hlc_to_ms(clock.ceiling) <= wall + ORIGIN_CLOCK_RESERVE_MS);
+}
+
+TEST_MAIN(CASE(a_slow_log_reserves_further_ahead_until_it_is_fast_again),
+          CASE(nothing_is_stamped_before_the_ceiling_is_durable),
           CASE(a_ceiling_is_renewed_when_half_of_it_is_used),
           CASE(after_a_start_all_stamps_are_above_the_ceiling_and_not_before_their_time),
           CASE(restarting_in_a_loop_does_not_climb_away_from_the_wall),
