@@ -125,8 +125,8 @@ static void added(void *session, size_t size)
         input->options.receive(input->options.context, &frame);
         buf_trim(&source->in, consumed);
     }
-    if (buf_size(&source->in) == 0 && source->in.capacity > KEEP_SIZE) {
-        buf_deinit(&source->in);
+    if (buf_size(&source->in) == 0) {
+        buf_recycle(&source->in, KEEP_SIZE);
     }
 }
 

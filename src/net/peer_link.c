@@ -193,7 +193,7 @@ static void on_written(uv_write_t *request, int status)
 {
     struct peer_link *link = request->data;
     link->is_writing = false;
-    buf_clear(&link->writing);
+    buf_recycle(&link->writing, KEEP_SIZE);
     if (status != 0) {
         break_off(link, uv_strerror(status));
     } else if (!link->is_closing) {
@@ -259,8 +259,8 @@ static void flush(struct loop_work *work)
     } else {
         write_all(link, &link->queue);
     }
-    if (buf_size(&link->queue) == 0 && link->queue.capacity > KEEP_SIZE) {
-        buf_deinit(&link->queue);
+    if (buf_size(&link->queue) == 0) {
+        buf_recycle(&link->queue, KEEP_SIZE);
     }
 }
 

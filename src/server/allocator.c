@@ -1,5 +1,6 @@
 #include "server/allocator.h"
 
+#include "base/os/buf.h"
 #include "base/os/heap.h"
 
 #include <jemalloc/jemalloc.h>
@@ -15,6 +16,8 @@
 /* Free pages go back to the kernel within this time; jemalloc's default is 10 s. */
 #define DECAY_MS      1000
 #define LOOK_EVERY_MS 50
+/* An empty buffer of the log or of a peer keeps at most this part of the budget. */
+#define KEPT_BUFFER_PART 256
 
 struct allocator_trimmer {
     uv_check_t check;    /* Runs in every turn, and wakes no idle loop. */
@@ -85,6 +88,7 @@ void allocator_configure(uint64_t budget)
         allocator_take_own_arena();
         return;
     }
+    buf_limit_kept(budget / KEPT_BUFFER_PART);
     ssize_t decay_ms = DECAY_MS;
     control("arena.0.dirty_decay_ms", &decay_ms);
     control("arenas.dirty_decay_ms", &decay_ms); /* Those of threads that start later. */

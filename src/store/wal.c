@@ -321,9 +321,7 @@ void wal_job_end(struct wal *wal, int result)
     wal->batches_bytes += buf_size(&job->buffer);
     wal->segments[wal->segment_count - 1].size = wal->device.file_size;
     wal->spare_count = wal->device.spare_count;
-    if (job->buffer.capacity > BUFFER_KEPT) {
-        buf_deinit(&job->buffer);
-    }
+    buf_recycle(&job->buffer, BUFFER_KEPT);
 }
 
 struct wal_stats wal_stats(const struct wal *wal)

@@ -21,6 +21,22 @@ void buf_clear(struct buf *buf)
     buf->end = 0;
 }
 
+static size_t kept_max = SIZE_MAX;
+
+void buf_recycle(struct buf *buf, size_t capacity_max)
+{
+    if (buf->capacity > capacity_max || buf->capacity > kept_max) {
+        buf_deinit(buf);
+    } else {
+        buf_clear(buf);
+    }
+}
+
+void buf_limit_kept(size_t capacity_max)
+{
+    kept_max = capacity_max;
+}
+
 /* Leaves the contents at the start of the memory. */
 static void grow(struct buf *buf, size_t capacity)
 {

@@ -16,6 +16,10 @@ struct buf {
 void buf_deinit(struct buf *buf);
 /* Forgets the contents, keeps the memory. */
 void buf_clear(struct buf *buf);
+/* Forgets the contents, and frees memory above `capacity_max` or the limit of buf_limit_kept. */
+void buf_recycle(struct buf *buf, size_t capacity_max);
+/* Lowers what buf_recycle keeps, in the whole process. Call it before any thread starts. */
+void buf_limit_kept(size_t capacity_max);
 
 static inline size_t buf_size(const struct buf *buf)
 {

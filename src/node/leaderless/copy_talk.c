@@ -43,10 +43,7 @@ static void flush_peer(struct copies *copies, struct peer *peer)
         buf_append(out, buf_bytes(&peer->leaderless->said));
         links_send_end(copies->links, peer->id);
     }
-    buf_clear(&peer->leaderless->said);
-    if (peer->leaderless->said.capacity > 2 * SAID_SIZE_MAX) {
-        buf_deinit(&peer->leaderless->said);
-    }
+    buf_recycle(&peer->leaderless->said, 2 * SAID_SIZE_MAX);
 }
 
 void copies_flush(struct copies *copies)

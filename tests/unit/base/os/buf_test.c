@@ -85,7 +85,28 @@ TEST(a_long_random_stream_survives_growing_and_sliding)
     buf_deinit(&buf);
 }
 
-TEST_MAIN(CASE(bytes_leave_in_the_order_they_came),
+static bool keeps_memory(size_t size, size_t capacity_max)
+{
+    struct buf buf = {0};
+    (void)buf_reserve(&buf, size);
+    buf_added(&buf, size);
+    buf_recycle(&buf, capacity_max);
+    REQUIRE(buf_size(&buf) == 0);
+    const bool keeps = buf.capacity > 0;
+    buf_deinit(&buf);
+    return keeps;
+}
+
+TEST(a_recycled_buffer_keeps_memory_up_to_the_lower_of_two_limits)
+{
+    EXPECT(keeps_memory(8192, 8192) && !keeps_memory(8193, 8192));
+    buf_limit_kept(4096);
+    EXPECT(keeps_memory(4096, 8192) && !keeps_memory(4097, 8192) && !keeps_memory(4096, 2048));
+    buf_limit_kept(SIZE_MAX);
+}
+
+TEST_MAIN(CASE(a_recycled_buffer_keeps_memory_up_to_the_lower_of_two_limits),
+          CASE(bytes_leave_in_the_order_they_came),
           CASE(formats_of_any_length_are_written_whole),
           CASE(integers_are_little_endian_of_the_width_asked_for),
           CASE(a_long_random_stream_survives_growing_and_sliding))
