@@ -208,6 +208,7 @@ def job_queues_move():
         with at_rest(queues):
             for queue, may_fail in (bullmq, set()), (sidekiq, {at_cut_over, at_return}):
                 equal(len(queue.done()), len(set(queue.done())), "jobs that ran")
+                equal(queue.acknowledged(), sorted(set(queue.acknowledged())), "acknowledged jobs")
                 equal(queue.unacknowledged() - may_fail, set(),
                       f"jobs that could not be added ({queue.producer_errors()})")
                 note(f"{len(queue.done())} jobs, {len(queue.unacknowledged())} not acknowledged")
