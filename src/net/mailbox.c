@@ -46,10 +46,7 @@ bool mailbox_consume(struct mailbox *mailbox)
     const size_t oldest = atomic_load(&mailbox->consumed);
     struct buf *batch = &mailbox->batches[oldest % MAILBOX_BATCHES];
     atomic_fetch_sub(&mailbox->size, buf_size(batch));
-    buf_clear(batch);
-    if (batch->capacity > KEEP_SIZE) {
-        buf_deinit(batch);
-    }
+    buf_recycle(batch, KEEP_SIZE);
     /* In this order: either the producer sees the room, or we see that it had none. */
     atomic_store(&mailbox->consumed, oldest + 1);
     return atomic_load(&mailbox->published) - oldest >= MAILBOX_BATCHES;

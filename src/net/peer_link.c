@@ -24,8 +24,8 @@
 #define SHORT_LIFE_MS 1000
 /* A queue that grew past this is given back when empty. */
 #define KEEP_SIZE ((size_t)16 * 1024 * 1024)
-/* Of the queue, what is encrypted for one write. */
-#define SEAL_SIZE ((size_t)256 * 1024)
+/* Of the queue, what is encrypted for one write. With TLS headers it fits a 256 KiB buffer. */
+#define SEAL_SIZE ((size_t)240 * 1024)
 
 enum link_state { LINK_WAITING, LINK_DIALLING, LINK_HANDSHAKING, LINK_CONNECTED, LINK_BREAKING };
 

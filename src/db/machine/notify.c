@@ -241,14 +241,6 @@ static void add_records(struct notifications *all, const struct buf *records)
     }
 }
 
-static void clear(struct buf *buffer)
-{
-    buf_clear(buffer);
-    if (buffer->capacity > BUFFER_KEEP) {
-        buf_deinit(buffer);
-    }
-}
-
 /* ---- commands ---- */
 
 void notify_event(struct machine *machine, const char *name, struct bytes key)
@@ -433,7 +425,7 @@ size_t notify_begin(struct machine *machine)
         return 0;
     }
     if (all->covered == 0) {
-        clear(&all->records);
+        buf_recycle(&all->records, BUFFER_KEEP);
     }
     if (first_uncovered(machine) < machine->overlay.operation_count) {
         (void)add_expired(machine); /* Those that the entry has purged. */
@@ -458,8 +450,8 @@ void notify_end(struct machine *machine, const struct request *request, size_t b
     }
     all->covered = written;
     all->has_default = true;
-    clear(&all->created);
-    clear(&all->named);
+    buf_recycle(&all->created, BUFFER_KEEP);
+    buf_recycle(&all->named, BUFFER_KEEP);
 }
 
 void notify_repeat(struct machine *machine, struct bytes records, uint64_t expired_count)

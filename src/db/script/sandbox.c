@@ -404,9 +404,7 @@ bool sandbox_run(struct sandbox *sandbox, const struct script_run *run, struct b
     count_time(sandbox);
     sandbox->run = NULL;
     arena_discard(&sandbox->arena);
-    if (sandbox->scratch.capacity > SCRATCH_KEEP) {
-        buf_deinit(&sandbox->scratch);
-    }
+    buf_recycle(&sandbox->scratch, SCRATCH_KEEP);
     if (sandbox->stop == STOP_TIME && run->kind == SCRIPT_LISTS_FUNCTIONS) {
         buf_chop_to(reply, sandbox->reply_start);
         reply_error(reply, "ERR", "Error registering functions: ERR FUNCTION LOAD timeout");
