@@ -27,6 +27,7 @@
     X(LEADERLESS_LEFT_BEHIND, "a replica lacks what one that is gone wrote")                       \
     X(LEADERLESS_ORIGIN_FORGOTTEN, "a replica that has left needs no place in V any more")         \
     X(LEADERLESS_CONFLICT, "of two writes at about the same time one is lost")                     \
+    X(RESEND_HELD, "a retransmission waits for an echo")                                           \
     X(SUCCESSOR_TAKES_OVER, "a new shard of a leaderless keyspace has everything")                 \
     X(SUCCESSOR_UNSEALS, "a keyspace takes writes again because its successor is late")            \
     X(SUCCESSOR_WALKS_AGAIN, "a successor is too far behind for streams")                          \

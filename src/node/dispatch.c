@@ -20,6 +20,7 @@
 #include "node/links/peer_message.h"
 #include "node/links/peers.h"
 #include "node/links/relay.h"
+#include "node/links/resend.h"
 #include "node/links/strangers.h"
 #include "node/links/upgrade.h"
 #include "node/node.h"
@@ -172,6 +173,7 @@ static void receive_by_type(struct node *node,
     case PEER_LEADERS: leader_notices_receive(node->groups, from, r); return;
     case PEER_BUSY: busy_receive(node->groups, from); return;
     case PEER_CLOCK: cluster_clock_receive(node->links, from, r); return;
+    case PEER_ECHO: resend_receive_echo(node->links, from, r); return;
     case PEER_MAP_ASK: map_asked(node->control, from, r); return;
     case PEER_MAP: map_answered(node->control, r); return;
     case PEER_FORWARD_REPLY:

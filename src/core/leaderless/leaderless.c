@@ -248,6 +248,7 @@ void leaderless_reported(struct leaderless *leaderless, node_id node, hlc_time h
         if (has > peer->has) {
             peer->has = has;
             peer->under_way = 0;
+            peer->sent_at_ms = now_ms;
             peer->resend_at_ms = now_ms + LEADERLESS_RESEND_MS;
         } else if (peer->less_count >= LEADERLESS_ANEW &&
                    now_ms >= peer->less_since_ms + LEADERLESS_ANEW_MS) {
@@ -277,6 +278,7 @@ enum stream_found leaderless_push(struct leaderless *leaderless,
         leaderless_relay(leaderless, leaderless->self, peer->sent, bytes_max, out_stretch);
     if (found == STREAM_STRETCH) {
         if (peer->under_way == 0) {
+            peer->sent_at_ms = now_ms;
             peer->resend_at_ms = now_ms + LEADERLESS_RESEND_MS;
         }
         peer->sent = out_stretch->until;

@@ -65,11 +65,13 @@ struct leaderless_peer {
     uint32_t under_way; /* Stretches. */
     hlc_time has;       /* The most it has reported, unless it has begun anew. */
     hlc_time sent;
-    uint64_t resend_at_ms;
-    uint32_t less_count; /* Reports of less than that since the last one that was none. */
-    bool is_heard;       /* It has reported; before that nothing is sent. */
+    uint64_t sent_at_ms;   /* The oldest unacknowledged stretch was sent by then. */
+    uint64_t resend_at_ms; /* The caller may postpone it. */
+    uint32_t less_count;   /* Reports of less than that since the last one that was none. */
+    bool is_heard;         /* It has reported; before that nothing is sent. */
     uint64_t less_since_ms;
-    uint64_t gone_at_ms; /* The caller's: it is not told before that its stream is gone. */
+    uint64_t gone_at_ms;    /* The caller's: it is not told before that its stream is gone. */
+    uint64_t relayed_at_ms; /* The caller's: when other origins' writes were last sent. */
 };
 
 struct leaderless {

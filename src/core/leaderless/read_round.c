@@ -128,6 +128,13 @@ static bool take_in(struct read_round *round,
     return false;
 }
 
+/* Values come from the first replica, from one whose version is known, and from all if the token is
+ * not covered. A late answer alone fetches none, because that would add to congestion. */
+static bool needs_value_of(const struct read_round *round, const struct read_place *place)
+{
+    return place == &round->places[0] || place->answered != 0 || round->is_short;
+}
+
 bool read_round_next(struct read_round *round,
                      const struct holders *holders,
                      uint64_t now_ms,
@@ -143,7 +150,6 @@ bool read_round_next(struct read_round *round,
         if (!holders->members[i].is_live) {
             continue;
         }
-        const bool is_first = round->place_count == 0;
         struct read_place *place = add_place(round, holders->members[i].node);
         if (place == NULL || !is_due(round, place, holders, now_ms)) {
             continue;
@@ -158,7 +164,7 @@ bool read_round_next(struct read_round *round,
         *out_ask = (struct read_ask){
             .node = place->node,
             .number = place->asked,
-            .wants_value = !round->is_chosen && (is_first || round->is_wide || place->asked > 1),
+            .wants_value = !round->is_chosen && needs_value_of(round, place),
             .is_writeback = round->is_chosen,
         };
         return true;
@@ -299,7 +305,12 @@ static bool choose(struct read_round *round)
     const bool needs_value = version_exists(&newest) && (!newest.is_tombstone || round->is_merged);
     if (needs_value && source == NODE_NONE) {
         Q_CHECK(to_ask != NULL);
-        to_ask->is_wanted = to_ask->asked == to_ask->answered;
+        for (size_t i = 0; i < round->place_count; i++) {
+            struct read_place *place = &round->places[i];
+            if (place == to_ask || (place->holds && round->is_wide)) {
+                place->is_wanted = place->asked == place->answered;
+            }
+        }
         return false;
     }
     round->is_chosen = true;

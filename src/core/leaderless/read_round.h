@@ -60,8 +60,10 @@ struct read_answer {
 
 struct read_place {
     node_id node;
-    uint32_t asked;    /* Number of the last question; 0 = none. */
-    uint32_t answered; /* The largest that was answered. */
+    uint32_t asked;       /* Number of the last question; 0 = none. */
+    uint32_t answered;    /* The largest that was answered. */
+    uint32_t sent_number; /* The caller's: the last question that it did not hold back. */
+    uint64_t sent_at_ms;  /* The time of that question. */
     uint64_t asked_at_ms;
     struct version version; /* The newest that it has answered with, ... */
     struct vector state;    /* ... and the writes that are in it. */

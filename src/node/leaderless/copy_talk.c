@@ -16,6 +16,7 @@
 #include "node/leaderless/repair/transfer.h"
 #include "node/leaderless/rounds/rounds.h"
 #include "node/links/peers.h"
+#include "node/links/resend.h"
 #include "node/raft/disk_space.h"
 #include "node/raft/groups.h"
 #include "node/router/requests.h"
@@ -169,6 +170,16 @@ void copy_report(struct copy *copy, node_id to, bool asks)
     (void)copy_send(copy->copies, to, copy->group, &message, 0);
 }
 
+static size_t stretch_size(struct copy *copy, const struct stretch *stretch)
+{
+    const struct origin_stream *stream = leaderless_stream(&copy->core, stretch->origin);
+    size_t size = 0;
+    for (size_t i = 0; i < stretch->count; i++) {
+        size += 4 + origin_stream_at(stream, stretch->first + i)->payload.size;
+    }
+    return size;
+}
+
 static void send_stretch(struct copy *copy, node_id to, const struct stretch *stretch)
 {
     if (hlc_to_ms(stretch->until) == copy->copies->clock.resume_ms &&
@@ -177,37 +188,60 @@ static void send_stretch(struct copy *copy, node_id to, const struct stretch *st
     }
     const struct origin_stream *stream = leaderless_stream(&copy->core, stretch->origin);
     struct leaderless_message message = message_of(copy->ctx, LEADERLESS_MSG_STRETCH);
-    size_t size = 0;
     message.stretch = *stretch;
     message.asks =
         stretch->origin == copy->ctx->self && stretch->count > 0 && copy->awaited > stretch->prev;
-    for (size_t i = 0; i < stretch->count; i++) {
-        size += 4 + origin_stream_at(stream, stretch->first + i)->payload.size;
-    }
+    const size_t size = stretch_size(copy, stretch);
     struct buf *out = copy_send(copy->copies, to, copy->group, &message, size);
     for (size_t i = 0; i < stretch->count && out != NULL; i++) {
         copy_append_record(out, origin_stream_at(stream, stretch->first + i)->payload);
     }
 }
 
+/* NULL when that node is no replica of the shard. */
+static struct leaderless_peer *find_peer(struct copy *copy, node_id node)
+{
+    for (size_t i = 0; i < copy->core.peer_count; i++) {
+        if (copy->core.peers[i].node == node) {
+            return &copy->core.peers[i];
+        }
+    }
+    return NULL;
+}
+
 static void say_gone(struct copy *copy, node_id to)
 {
     const uint64_t now_ms = copy->ctx->now_ms;
-    size_t at = 0;
-    while (at < copy->core.peer_count && copy->core.peers[at].node != to) {
-        at++;
-    }
-    if (copy->is_new || at == copy->core.peer_count || now_ms < copy->core.peers[at].gone_at_ms) {
+    struct leaderless_peer *peer = find_peer(copy, to);
+    if (copy->is_new || peer == NULL || now_ms < peer->gone_at_ms) {
         return;
     }
     Q_MARK(LEADERLESS_STREAM_GONE);
-    copy->core.peers[at].gone_at_ms = now_ms + GONE_AGAIN_MS;
+    peer->gone_at_ms = now_ms + GONE_AGAIN_MS;
     const struct leaderless_message message = message_of(copy->ctx, LEADERLESS_MSG_GONE);
     (void)copy_send(copy->copies, to, copy->group, &message, 0);
 }
 
+/* Postpones a retransmission of this node's stream while the original may still be queued. */
+static void pace_resend(struct copy *copy, struct leaderless_peer *peer)
+{
+    const struct node_context *ctx = copy->ctx;
+    if (peer->sent <= peer->has || ctx->now_ms < peer->resend_at_ms) {
+        return;
+    }
+    struct stretch stretch;
+    const enum stream_found found =
+        leaderless_relay(&copy->core, ctx->self, peer->has, RESEND_BUDGET, &stretch);
+    const bool is_whole = found == STREAM_STRETCH && stretch.until >= peer->sent;
+    const size_t size = is_whole ? stretch_size(copy, &stretch) : STRETCH_SIZE;
+    if (size > 0 && !resend_admit(copy->copies->links, peer->node, peer->sent_at_ms, size)) {
+        peer->resend_at_ms = ctx->now_ms + RESEND_POLL_MS;
+    }
+}
+
 void copy_push(struct copy *copy, size_t place)
 {
+    pace_resend(copy, &copy->core.peers[place]);
     const node_id to = copy->core.peers[place].node;
     const struct peer *peer = links_peer(copy->copies->links, to);
     struct stretch stretch;
@@ -510,6 +544,10 @@ static bool is_to_ask(struct copy *copy, node_id from, const struct vector *its)
 /* Passes on what other replicas wrote; one of them may be away. */
 static void relay(struct copy *copy, node_id to, const struct vector *its)
 {
+    struct leaderless_peer *peer = find_peer(copy, to);
+    const uint64_t relayed_at_ms = peer != NULL ? peer->relayed_at_ms : 0;
+    bool is_held = false;
+    bool has_sent = false;
     for (size_t i = 0; i < copy->core.applied.count; i++) {
         const origin_id origin = copy->core.applied.entries[i].origin;
         struct stretch stretch;
@@ -518,12 +556,20 @@ static void relay(struct copy *copy, node_id to, const struct vector *its)
         }
         const enum stream_found found =
             leaderless_relay(&copy->core, origin, vector_time(its, origin), STRETCH_SIZE, &stretch);
-        if (found == STREAM_STRETCH) {
+        const size_t size = found == STREAM_STRETCH ? stretch_size(copy, &stretch) : 0;
+        if (size > 0 && !resend_admit(copy->copies->links, to, relayed_at_ms, size)) {
+            is_held = true;
+        } else if (found == STREAM_STRETCH) {
             Q_MARK_IF(LEADERLESS_RELAYED, stretch.count > 0);
             send_stretch(copy, to, &stretch);
+            has_sent = has_sent || size > 0;
         } else if (found == STREAM_GONE) {
             say_gone(copy, to);
         }
+    }
+    /* Small stretches of one origin must not keep renewing the wait of another's large one. */
+    if (peer != NULL && has_sent && !is_held) {
+        peer->relayed_at_ms = copy->ctx->now_ms;
     }
 }
 

@@ -6,6 +6,7 @@
 #include "node/leaderless/copies.h"
 #include "node/leaderless/private.h"
 #include "node/links/peers.h"
+#include "node/links/resend.h"
 
 /* The largest plain value with its key and a full page or stretch before it goes whole. */
 #define WHOLE_SIZE_MAX (VALUE_SIZE_MAX + (size_t)1024 * 1024)
@@ -37,6 +38,7 @@ struct lane {
     size_t count;
     size_t taken;              /* Of queue[0]. */
     uint64_t send_at_ms;       /* The piece behind that. */
+    uint64_t sent_at_ms;       /* When that piece was last sent; 0 = never. */
     uint64_t moved_at_ms;      /* When `taken` last grew, or queue[0] became the first. */
     struct pieces_name last;   /* Of the message before, which is not repeated ... */
     uint64_t last_until_ms;    /* ... until then. */
@@ -69,6 +71,7 @@ static void drop_first(struct lane *lane, uint64_t now_ms)
     lane->count--;
     memmove(lane->queue, lane->queue + 1, lane->count * sizeof lane->queue[0]);
     lane->taken = 0;
+    lane->sent_at_ms = 0;
     lane->send_at_ms = now_ms;
     lane->moved_at_ms = now_ms;
 }
@@ -193,6 +196,11 @@ static void send_piece(struct copies *copies, struct lane *lane)
     const size_t left = message.size - lane->taken;
     const size_t most = copies->pieces->piece_size;
     const struct bytes data = bytes_of(message.data + lane->taken, left < most ? left : most);
+    if (!resend_admit(copies->links, lane->peer, lane->sent_at_ms, data.size)) {
+        lane->send_at_ms = copies->ctx->now_ms + RESEND_POLL_MS;
+        return;
+    }
+    lane->sent_at_ms = copies->ctx->now_ms;
     struct buf *out =
         copy_send_bytes(copies, lane->peer, PIECES_GROUP, PIECES_HEAD_SIZE + data.size);
     lane->send_at_ms = copies->ctx->now_ms + RESEND_MS;
@@ -220,6 +228,7 @@ static void note_taken(const struct node_context *ctx,
         return;
     }
     lane->taken = offset;
+    lane->sent_at_ms = 0;
     lane->send_at_ms = ctx->now_ms;
     lane->moved_at_ms = ctx->now_ms;
 }

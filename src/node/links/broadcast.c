@@ -6,6 +6,7 @@
 #include "node/links/incarnation_order.h"
 #include "node/links/peers.h"
 #include "node/links/private.h"
+#include "node/links/resend.h"
 
 /* A batch is full at either limit. */
 #define BATCH_SIZE      ((size_t)256 * 1024)
@@ -32,6 +33,7 @@ struct exchange {
     uint64_t acknowledged; /* ... acknowledged or dropped, */
     uint64_t excused;      /* ... no longer waited for, */
     uint64_t sent;         /* ... in the batch in flight, if above `acknowledged`. */
+    uint64_t sent_at_ms;
     uint64_t resend_at_ms;
     uint64_t silent_at_ms; /* When it is excused, unless it answers; 0 = it owes nothing. */
     /* Receiving. */
@@ -84,8 +86,8 @@ static void drop_first(struct broadcasts *all)
     heap_free(message);
     buf_trim(&all->queue, sizeof(struct message *));
     all->first++;
-    if (all->first > all->last && all->queue.capacity > BUFFER_KEEP) {
-        buf_deinit(&all->queue);
+    if (all->first > all->last) {
+        buf_recycle(&all->queue, BUFFER_KEEP);
     }
 }
 
@@ -192,13 +194,27 @@ static uint64_t end_of_batch(const struct broadcasts *all, uint64_t after)
     return end;
 }
 
+static size_t size_in_flight(const struct broadcasts *all, const struct exchange *exchange)
+{
+    size_t size = 0;
+    for (uint64_t number = exchange->acknowledged + 1; number <= exchange->sent; number++) {
+        size += message_at(all, number)->size;
+    }
+    return size;
+}
+
 /* Without messages it asks a silent peer whether it is back. */
 static void send_batch(struct links *links, struct exchange *exchange)
 {
     const struct broadcasts *all = links->broadcasts;
     if (exchange->sent <= exchange->acknowledged) {
         exchange->sent = end_of_batch(all, exchange->acknowledged);
+    } else if (exchange->resend_ms != 0 && !resend_admit(links, exchange->id, exchange->sent_at_ms,
+                                                         size_in_flight(all, exchange))) {
+        exchange->resend_at_ms = links->ctx->now_ms + RESEND_POLL_MS;
+        return;
     }
+    exchange->sent_at_ms = links->ctx->now_ms;
     const uint32_t wait_ms = exchange->resend_ms == 0 ? RESEND_FIRST_MS : 2 * exchange->resend_ms;
     exchange->resend_ms = wait_ms < RESEND_MAX_MS ? wait_ms : RESEND_MAX_MS;
     exchange->resend_at_ms = links->ctx->now_ms + exchange->resend_ms;
@@ -392,10 +408,7 @@ static void deliver_batch(const struct broadcasts *all,
                           struct reader *r)
 {
     struct buf *answers = &exchange->answers;
-    buf_clear(answers);
-    if (answers->capacity > BUFFER_KEEP) {
-        buf_deinit(answers);
-    }
+    buf_recycle(answers, BUFFER_KEEP);
     for (uint64_t number = first; number < first + count; number++) {
         const struct bytes message = read_sized(r);
         buf_append_uint(answers, 0, 4);

@@ -77,6 +77,7 @@ enum peer_message_type {
     PEER_BUSY = 69,    /* node/raft/busy.h */
     PEER_CLAIM = 75,   /* core/cluster/boot/claim.h */
     PEER_LEADERS = 76, /* node/raft/leader_notices.h */
+    PEER_ECHO = 77,    /* node/links/resend.h */
     PEER_CLOCK = 39    /* node/links/cluster_clock.h */
 };
 

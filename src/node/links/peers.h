@@ -13,6 +13,7 @@
 #include "node/links/events.h"
 #include "node/links/links.h"
 #include "node/links/peer_message.h"
+#include "node/links/resend.h"
 #include "node/parts.h"
 
 struct peer {
@@ -27,6 +28,7 @@ struct peer {
     uint64_t incarnation;           /* Largest seen; 0 = not heard from. */
     uint64_t map_version;           /* The newest that its messages have shown. */
     struct peer_clock clock;
+    struct peer_resend resend;
 
     /* Evidence of its health (node/links/peer_health.h). */
     uint64_t known_at_ms;   /* When it became a peer. */

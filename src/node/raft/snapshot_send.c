@@ -15,6 +15,7 @@
 #include "node/context/throttle.h"
 #include "node/links/peer_message.h"
 #include "node/links/peers.h"
+#include "node/links/resend.h"
 #include "node/raft/groups.h"
 #include "node/raft/private.h"
 #include "node/raft/replica.h"
@@ -37,6 +38,7 @@
 struct chunk {
     struct buf data; /* Owned. */
     uint64_t checksum;
+    uint64_t sent_at_ms;
     bool last;
 };
 
@@ -196,10 +198,11 @@ static bool make_chunk(struct snapshot_sender *sender)
     return true;
 }
 
-static void send_chunk(const struct snapshot_sender *sender, uint32_t sequence)
+static void send_chunk(struct snapshot_sender *sender, uint32_t sequence)
 {
     struct groups *groups = sender->replica->groups;
-    const struct chunk *chunk = &sender->chunks[sequence % CHUNKS_IN_FLIGHT];
+    struct chunk *chunk = &sender->chunks[sequence % CHUNKS_IN_FLIGHT];
+    chunk->sent_at_ms = groups->ctx->now_ms;
     const struct snapshot_chunk header = {
         .group = sender->replica->group,
         .term = sender->term,
@@ -361,6 +364,12 @@ static void send_again(struct snapshot_sender *sender)
     if (first == sender->made && first > 0) {
         Q_MARK(SNAPSHOT_SEND_ASKED_ON);
         first--;
+    }
+    const struct chunk *oldest = &sender->chunks[first % CHUNKS_IN_FLIGHT];
+    if (!resend_admit(sender->replica->groups->links, sender->to, oldest->sent_at_ms,
+                      buf_size(&oldest->data))) {
+        sender->resend_at_ms = sender->replica->ctx->now_ms + RESEND_POLL_MS;
+        return;
     }
     for (uint32_t i = first; i < sender->made; i++) {
         send_chunk(sender, i);

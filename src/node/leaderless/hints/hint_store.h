@@ -29,6 +29,8 @@ struct hint_queue {
     /* For the sender; zero in a new queue. */
     uint64_t batch_id;
     size_t batch_count; /* The first items, which are in flight; 0 = none. */
+    size_t batch_size;
+    uint64_t sent_at_ms;
     uint64_t send_at_ms;
     uint32_t pause_ms;
 };

@@ -6,6 +6,7 @@
 #include "node/leaderless/private.h"
 #include "node/links/peer_message.h"
 #include "node/links/peers.h"
+#include "node/links/resend.h"
 #include "node/router/requests.h"
 
 /* Of a batch, unless it is a single hint. */
@@ -160,6 +161,7 @@ static void begin_batch(struct node_context *ctx, struct hint_queue *queue)
         size += record_at(link).size;
         queue->batch_count++;
     }
+    queue->batch_size = size;
 }
 
 static void append_batch(struct node_context *ctx, struct hint_queue *queue, struct buf *out)
@@ -207,11 +209,23 @@ static bool has_target_left(const struct node_context *ctx, const struct hint_qu
            (shard == NULL || !cluster_members_have(&shard->replicas, queue->target));
 }
 
-static void back_off(const struct node_context *ctx, struct hint_queue *queue)
+/* True when the queue's batch is to be sent now. */
+static bool advance_timer(struct copies *copies, struct hint_queue *queue)
 {
+    const struct node_context *ctx = copies->ctx;
+    if (ctx->now_ms < queue->send_at_ms) {
+        return false;
+    }
+    if (queue->batch_count > 0 &&
+        !resend_admit(copies->links, queue->target, queue->sent_at_ms, queue->batch_size)) {
+        queue->send_at_ms = ctx->now_ms + PAUSE_MIN_MS;
+        return false;
+    }
     const uint32_t pause_ms = queue->pause_ms > 0 ? 2 * queue->pause_ms : PAUSE_MIN_MS;
     queue->pause_ms = pause_ms < PAUSE_MAX_MS ? pause_ms : PAUSE_MAX_MS;
     queue->send_at_ms = ctx->now_ms + queue->pause_ms;
+    queue->sent_at_ms = ctx->now_ms;
+    return true;
 }
 
 void hints_turn(struct copies *copies)
@@ -230,10 +244,7 @@ void hints_turn(struct copies *copies)
                 hint_store_remove(&hints->store, copies->ctx->wal, queue, SIZE_MAX);
             continue;
         }
-        const bool is_due = copies->ctx->now_ms >= queue->send_at_ms;
-        if (is_due) {
-            back_off(copies->ctx, queue);
-        }
+        const bool is_due = advance_timer(copies, queue);
         if (queue->send_at_ms < hints->look_at_ms) {
             hints->look_at_ms = queue->send_at_ms;
         }

@@ -10,7 +10,9 @@
 #include "node/leaderless/moves/predecessor.h"
 #include "node/leaderless/pieces.h"
 #include "node/leaderless/private.h"
+#include "node/leaderless/repair/page.h"
 #include "node/links/peers.h"
+#include "node/links/resend.h"
 #include "node/raft/groups.h"
 #include "node/router/map_change.h"
 
@@ -209,11 +211,20 @@ static void ask(struct copy *copy, struct source *source)
     }
 }
 
+/* Whether the answer to the last question may still come. May request an echo. */
+static bool is_awaited(const struct copy *copy, const struct source *source)
+{
+    struct links *links = copy->copies->links;
+    return source->is_asked && (copy->ctx->now_ms < source->asked_ms + ASK_AGAIN_MS ||
+                                (peer_is_live(links, source->from) &&
+                                 !resend_admit(links, source->from, source->asked_ms, PAGE_SIZE)));
+}
+
 static bool is_due(const struct copy *copy, const struct source *source)
 {
     const uint64_t now_ms = copy->ctx->now_ms;
     if (source->is_asked) {
-        return now_ms >= source->asked_ms + ASK_AGAIN_MS;
+        return !is_awaited(copy, source);
     }
     if (source->place != 0) {
         return true; /* Another page. */
@@ -227,7 +238,6 @@ static bool is_due(const struct copy *copy, const struct source *source)
 static void ask_what_is_due(struct copy *copy)
 {
     struct filling *filling = copy->filling;
-    const uint64_t now_ms = copy->ctx->now_ms;
     size_t open = 0;
     if (log_is_behind(copy->ctx)) {
         return; /* What comes would only wait in memory. */
@@ -235,7 +245,7 @@ static void ask_what_is_due(struct copy *copy)
     for (size_t i = 0; i < filling->count; i++) {
         struct source *source = &filling->sources[i];
         follow_epoch(copy, source);
-        open += source->is_asked && now_ms < source->asked_ms + ASK_AGAIN_MS;
+        open += is_awaited(copy, source);
     }
     for (size_t i = 0; i < filling->count && open < QUESTIONS_MAX; i++) {
         if (is_due(copy, &filling->sources[i])) {

@@ -21,6 +21,7 @@
 #include "node/leaderless/pieces.h"
 #include "node/leaderless/private.h"
 #include "node/leaderless/repair/page.h"
+#include "node/links/resend.h"
 #include "node/raft/groups.h"
 
 #define ASK_AGAIN_MS 500
@@ -205,7 +206,9 @@ void transfer_turn(struct copy *copy)
         (ctx->now_ms >= or_last_piece(copy, transfer->heard_at_ms) + GIVE_UP_MS ||
          cluster_node_is_lost(cluster_map_node(ctx->view.map, transfer->from)))) {
         give_up(copy);
-    } else if (transfer != NULL && ctx->now_ms >= transfer->asked_at_ms + ASK_AGAIN_MS) {
+    } else if (transfer != NULL && ctx->now_ms >= transfer->asked_at_ms + ASK_AGAIN_MS &&
+               resend_admit(copy->copies->links, transfer->from, transfer->asked_at_ms,
+                            PAGE_SIZE)) {
         ask(copy);
     } else if (transfer == NULL && copy->is_new && choose_source(copy, NODE_NONE) != NODE_NONE) {
         transfer_start(copy, choose_source(copy, NODE_NONE));

@@ -39,10 +39,13 @@ struct round {
     struct bytes key;   /* Borrowed from the request's payload, as ... */
     struct bytes value; /* ... of a SET, or the member asked for. */
     hlc_time expires;
-    hlc_time after;         /* Writes: the newest time in the context or in the key's past. */
-    struct payload *record; /* Writes: as it was logged. */
+    hlc_time after;          /* Writes: the newest time in the context or in the key's past. */
+    struct payload *record;  /* Writes: as it was logged. */
+    uint64_t record_sent_ms; /* Writes: when it last went to a joining replica; 0 = never. */
     struct write_round write;
     enum past_stage past_stage;
+    size_t past_size;                      /* Of the local value, as an estimate of the answers. */
+    uint64_t values_asked_ms;              /* When `past` last asked for values; 0 = never. */
     struct round_scan *scan;               /* Owned; of a SCAN, once its read is done. */
     struct payload *answers[REPLICAS_MAX]; /* By place in read.places: newest record, or NULL. */
     /* Last: they are large, and not initialised before they have begun. A write has no room for

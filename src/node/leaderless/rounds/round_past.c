@@ -5,6 +5,7 @@
 #include "node/leaderless/merging.h"
 #include "node/leaderless/private.h"
 #include "node/leaderless/rounds/round_parts.h"
+#include "node/links/resend.h"
 
 /* Of a larger value only the version is asked for at first: most often the copy has the same. */
 #define SMALL_VALUE_SIZE 4096
@@ -71,12 +72,14 @@ static void begin(struct round *round, struct copy *copy)
     past_round_answered(&round->past, &own);
     round->past.wants_values =
         stored.size <= SMALL_VALUE_SIZE && (!is_overwrite(round) || merging_is_used(copy));
+    round->past_size = stored.size;
     round->past_stage = PAST_ASKING;
 }
 
 /* Bit i of `places` stands for holders->members[i]. */
-static void ask(const struct round *round, const struct holders *holders, uint32_t places)
+static void ask(struct round *round, const struct holders *holders, uint32_t places)
 {
+    const uint64_t asked_ms = round->values_asked_ms;
     const struct leaderless_message message = {
         .kind = LEADERLESS_MSG_ASK,
         .map_version = round->copies->ctx->view.map->version,
@@ -87,7 +90,9 @@ static void ask(const struct round *round, const struct holders *holders, uint32
     };
     for (size_t i = 0; i < holders->count; i++) {
         const struct holder *holder = &holders->members[i];
-        if ((places >> i & 1) != 0 && !past_round_has(&round->past, holder->node)) {
+        if ((places >> i & 1) != 0 && !past_round_has(&round->past, holder->node) &&
+            resend_admit(round->copies->links, holder->node, asked_ms, round->past_size)) {
+            round->values_asked_ms = message.asks ? round->copies->ctx->now_ms : 0;
             (void)copy_send(round->copies, holder->node, round->request->group, &message, 0);
         }
     }

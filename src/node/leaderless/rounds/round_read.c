@@ -8,6 +8,7 @@
 #include "node/leaderless/merging.h"
 #include "node/leaderless/private.h"
 #include "node/leaderless/rounds/round_parts.h"
+#include "node/links/resend.h"
 
 /* What came with the chosen version; a record without one when there is none. */
 static struct leaderless_record found(const struct round *round)
@@ -43,15 +44,36 @@ static struct payload *whole_record(const struct round *round)
     return payload;
 }
 
-/* What that replica answered with. */
-static struct bytes whole_answer(const struct round *round, node_id node)
+static size_t place_of(const struct round *round, node_id node)
 {
     size_t i = 0;
     while (round->read.places[i].node != node) {
         i++;
         Q_CHECK(i < round->read.place_count);
     }
-    return payload_bytes(round->answers[i]);
+    return i;
+}
+
+/* What that replica answered with. */
+static struct bytes whole_answer(const struct round *round, node_id node)
+{
+    return payload_bytes(round->answers[place_of(round, node)]);
+}
+
+/* False while an earlier question may still be queued: this one is dropped like a lost one. */
+static bool admit_question(struct round *round, const struct read_ask *ask)
+{
+    struct read_place *place = &round->read.places[place_of(round, ask->node)];
+    /* The size of a value is unknown until it has arrived. */
+    const size_t answer_size = ask->wants_value ? VALUE_SIZE_MAX : 0;
+    const size_t size = ask->is_writeback ? round->record->size : answer_size;
+    if (place->answered < place->sent_number &&
+        !resend_admit(round->copies->links, ask->node, place->sent_at_ms, size)) {
+        return false;
+    }
+    place->sent_number = ask->number;
+    place->sent_at_ms = round->copies->ctx->now_ms;
+    return true;
 }
 
 static void ask_here(struct round *round, struct copy *copy, const struct read_ask *ask)
@@ -86,6 +108,9 @@ static bool ask_next(struct round *round, struct copy *copy, const struct holder
     }
     if (ask.node == copies->ctx->self) {
         ask_here(round, copy, &ask);
+        return true;
+    }
+    if (!admit_question(round, &ask)) {
         return true;
     }
     const struct leaderless_message message = {

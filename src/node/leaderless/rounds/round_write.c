@@ -9,6 +9,7 @@
 #include "node/leaderless/private.h"
 #include "node/leaderless/rounds/round_parts.h"
 #include "node/links/cluster_clock.h"
+#include "node/links/resend.h"
 #include "node/raft/gathering.h"
 #include "node/router/requests.h"
 
@@ -150,9 +151,18 @@ static bool begin(struct round *round, struct copy *copy, const struct holders *
     return written == WRITTEN;
 }
 
-/* Replicas that are yet to become some have nothing of the stream: they are given the write. */
-static void ask_to_confirm(const struct round *round, const struct holder *holder)
+/* A joining replica gets no stream, so its question carries the record, last sent at `sent_ms`. */
+static void ask_to_confirm(struct round *round, const struct holder *holder, uint64_t sent_ms)
 {
+    if (!holder->is_now) {
+        if (!resend_admit(round->copies->links, holder->node, sent_ms, round->record->size)) {
+            return;
+        }
+        /* Retries to a dead replica must not prolong the wait of a live one. */
+        if (holder->is_live || sent_ms == 0) {
+            round->record_sent_ms = round->copies->ctx->now_ms;
+        }
+    }
     const struct leaderless_message message = {
         .kind = LEADERLESS_MSG_CONFIRM,
         .map_version = round->copies->ctx->view.map->version,
@@ -169,11 +179,12 @@ static void ask_to_confirm(const struct round *round, const struct holder *holde
 static void call_on_peers(struct round *round, struct copy *copy, const struct holders *holders)
 {
     const bool expects_receipts = !round->is_streamed && round->time_link.table != NULL;
+    const uint64_t sent_ms = round->record_sent_ms;
     for (size_t i = 0; i < holders->count; i++) {
         const struct holder *holder = &holders->members[i];
         if (!(expects_receipts && holder->is_now) && holder->node != round->copies->ctx->self &&
             !write_round_has(&round->write, holder->node)) {
-            ask_to_confirm(round, holder);
+            ask_to_confirm(round, holder, sent_ms);
         }
     }
     copy_hurry(copy, expects_receipts ? round->level : LEADERLESS_ALL);

@@ -188,7 +188,7 @@ TEST(who_does_not_answer_is_asked_again_with_the_others)
     struct read_round round = begun(LEADERLESS_CAUSAL, &no_token, &holders);
     EXPECT_ASKED(&round, &holders, 0, "1+");
     EXPECT_ASKED(&round, &holders, RETRY - 1, "");
-    EXPECT_ASKED(&round, &holders, RETRY, "1+2+3+");
+    EXPECT_ASKED(&round, &holders, RETRY, "1+23");
     struct holders gone = live_holders(3);
     gone.members[0].is_live = false; /* While it was asked. */
     round = begun(LEADERLESS_CAUSAL, &no_token, &holders);
@@ -203,10 +203,24 @@ TEST(who_has_answered_is_not_asked_again_for_others)
     struct read_round round = begun(LEADERLESS_QUORUM, &no_token, &holders);
     EXPECT_ASKED(&round, &holders, 0, "1+2");
     answer(&round, 1, 40, 50);
-    EXPECT_ASKED(&round, &holders, RETRY, "2+3+");
+    EXPECT_ASKED(&round, &holders, RETRY, "23");
     holders.members[0].is_live = false;
     round = begun(LEADERLESS_QUORUM, &no_token, &holders);
     EXPECT_ASKED(&round, &holders, 0, "2+3");
+}
+
+TEST(a_slow_read_gets_the_value_although_one_of_its_holders_dies)
+{
+    struct holders holders = live_holders(3);
+    struct read_round round = begun(LEADERLESS_QUORUM, &no_token, &holders);
+    EXPECT_ASKED(&round, &holders, 0, "1+2");
+    answer(&round, 1, 40, 40);
+    EXPECT_ASKED(&round, &holders, RETRY, "23");
+    answer(&round, 3, 50, 50);
+    answer(&round, 2, 50, 50);
+    holders.members[2].is_live = false;
+    EXPECT(read_round_judge(&round, &holders, RETRY) == READ_WAITS);
+    EXPECT_ASKED(&round, &holders, RETRY, "2+");
 }
 
 /* So many replicas were exchanged during one read. */
@@ -234,7 +248,7 @@ TEST(an_older_answer_does_not_undo_a_newer_one)
     token_need(&token, 5, (struct dot){60, 3});
     struct read_round round = begun(LEADERLESS_QUORUM, &token, &holders);
     EXPECT_ASKED(&round, &holders, 0, "1+2");
-    EXPECT_ASKED(&round, &holders, RETRY, "1+2+3+");
+    EXPECT_ASKED(&round, &holders, RETRY, "1+23");
     answer(&round, 2, 40, 45);
     const struct vector newer = {.count = 1, .entries = {{60, 3}}};
     const struct read_answer first = {
@@ -304,6 +318,7 @@ TEST_MAIN(CASE(one_asks_the_nearest_and_returns_what_that_has),
           CASE(a_quorum_read_covers_the_token_with_all_answers_together),
           CASE(who_does_not_answer_is_asked_again_with_the_others),
           CASE(who_has_answered_is_not_asked_again_for_others),
+          CASE(a_slow_read_gets_the_value_although_one_of_its_holders_dies),
           CASE(a_read_asks_so_many_replicas_and_no_more),
           CASE(an_older_answer_does_not_undo_a_newer_one),
           CASE(answers_to_nothing_that_was_asked_do_not_count),
