@@ -38,6 +38,8 @@
 #define FRESH_MS 5000
 /* A difference that is left alone: the time that messages take is in it. */
 #define TOLERANCE_MS 20
+/* The most latency that is allowed for; with TOLERANCE_MS below half of ORIGIN_CLOCK_DRIFT_MS. */
+#define LATENCY_MS_MAX 200
 /* In 1,000 ms of time: towards cluster time. */
 #define DRAW_PER_MILLE 5
 /* After a start peers are waited for so long. */
@@ -153,6 +155,19 @@ static bool are_all_steps_durable(const struct copies *copies)
     return is_step_durable(copies);
 }
 
+/* The one-way latency to the farthest peer. Its time seems behind by that much, and nodes that
+ * waited for each other because of it would stop the time. */
+static int64_t latency_ms(const struct copies *copies)
+{
+    int64_t most_ms = 0;
+    for (size_t i = 0; i < links_peer_count(copies->links); i++) {
+        const struct peer *peer = links_peer_at(copies->links, i);
+        const int64_t its_ms = peer->connected ? peer->clock.sample.round_trip_ms / 2 : 0;
+        most_ms = its_ms > most_ms ? its_ms : most_ms;
+    }
+    return most_ms < LATENCY_MS_MAX ? most_ms : LATENCY_MS_MAX;
+}
+
 /* `elapsed_ms` since the last look: time may stand still, and never goes back. */
 static void go_with_the_others(struct copies *copies, uint64_t elapsed_ms)
 {
@@ -173,7 +188,7 @@ static void go_with_the_others(struct copies *copies, uint64_t elapsed_ms)
         /* A majority is not enough: some of it may restart before they have stored the step. */
         copies->copy_time.is_stepping = false;
     }
-    if (change_ms < TOLERANCE_MS && change_ms > -TOLERANCE_MS) {
+    if (change_ms < TOLERANCE_MS && change_ms > -TOLERANCE_MS - latency_ms(copies)) {
         /* Whoever hears nobody must not go away from the others. */
         const bool may_draw = clocks.count > copies->stable.count / 2;
         const int64_t draw_ms = may_draw ? counted_ms * DRAW_PER_MILLE / 1000 : 0;

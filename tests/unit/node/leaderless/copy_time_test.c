@@ -252,7 +252,34 @@ TEST(a_node_that_is_ahead_of_the_only_peer_that_it_hears_waits_for_it)
     loose_close();
 }
 
-TEST_MAIN(CASE(time_follows_all_clocks_forward_and_back_and_versions_grow),
+static uint64_t latency_ms;
+
+static enum world_verdict delay(struct world *of, const struct world_message *message)
+{
+    world_post(of, message, of->now_ms + latency_ms);
+    return WORLD_DROP;
+}
+
+TEST(the_latency_between_regions_does_not_slow_time_down)
+{
+    for (latency_ms = 30; latency_ms <= 120; latency_ms *= 4) {
+        loose_open(3, 3, 1);
+        world.judge = delay;
+        root_run_for(&world, 31000); /* The clocks are sampled again. */
+        int64_t lag_max_ms = 0;
+        for (int i = 0; i < 200; i++) {
+            loose_set(1, LEVEL_ONE, "k", "v");
+            root_run_for(&world, 50);
+            const int64_t lag_ms = real_ms() - (int64_t)copies_time_ms(loose_node(1)->copies);
+            lag_max_ms = lag_ms > lag_max_ms ? lag_ms : lag_max_ms;
+        }
+        EXPECT(lag_max_ms <= 20);
+        loose_close();
+    }
+}
+
+TEST_MAIN(CASE(the_latency_between_regions_does_not_slow_time_down),
+          CASE(time_follows_all_clocks_forward_and_back_and_versions_grow),
           CASE(a_key_that_has_expired_stays_gone_when_the_clocks_are_set_back),
           CASE(one_wrong_clock_moves_nothing_also_when_its_node_starts_alone),
           CASE(nodes_follow_one_that_has_stepped),
