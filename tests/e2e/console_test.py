@@ -10,7 +10,7 @@ import json
 import random
 
 from console_driver import Browser
-from harness import LONG, Dev, Resp, case, equal, expect, http_get, main, resp, wait_until
+from harness import Dev, Resp, case, equal, expect, http_get, main, resp, wait_until
 
 MARKUP = "<img src=x onerror=\"document.title='broken'\"><script>alert(1)</script>"
 dev = Dev(3, options=["--", "--slow-log-us", "1"])
@@ -75,17 +75,17 @@ def views():
     browser.look(text="Access: the cluster is open")
     browser.look(text="Slow log.*XADD")
     browser.look(where=".charts", text=r"Requests per second\d.*Across shards.*Disk use\d")
-    browser.audit(LONG)
+    browser.audit(True)
     browser.look(view="topology", text="slots 0–1023")
     browser.cells(kind="leader", count=16)
     equal(browser.locate("user:42")[0], str(ask("CLUSTER", "KEYSLOT", "user:42")))
-    browser.audit(LONG)
+    browser.audit(True)
     browser.look(view="raft", text="won term")
-    browser.audit(LONG)
+    browser.audit(True)
     browser.look(view="keys?key=zset", text="60 members.*3 of 3 agree")
-    browser.audit(LONG)
+    browser.audit(True)
     browser.set_up_lab()
-    browser.audit(LONG)
+    browser.audit(True)
     equal(browser.hosts_requested(), ["127.0.0.1"])
 
 
@@ -178,7 +178,7 @@ def command_line():
                  "HVALS markup": [f"1) {MARKUP}"], "PING": ["PONG"]}
     equal(browser.run_commands(lines=list(exchanges)), list(exchanges.values()))
     browser.recalls("PING")
-    browser.audit(LONG)
+    browser.audit(True)
     browser.refuses_commands(text="DEL typed\nGET O'Brien", error="in line 2, the quote")
     browser.faults = True
     browser.refuses_commands(text="DEL typed\nBLPOP l 0", error="BLPOP: this command can block")
@@ -255,7 +255,7 @@ def lost_write():
     expect(start().counters(Lost=1)["Lost"] <= len(keys))
 
 
-@case("partition, diverge, heal, converge")
+@case("replicas diverge in a partition, which refuses edits, and converge when it heals")
 def partition():
     browser = start()
     browser.fault(action="Cut off", node=3, state="cut off")
@@ -271,6 +271,9 @@ def partition():
     browser.reads(node=3, answers=["refused", "refused", "right", "right"])
     browser.look(view="keys?keyspace=lab-leaderless&key=probe",
                  text="copies differ.*left.*left.*right")
+    for opens, fields in (("Edit value", {"Value": "edited"}), ("Set TTL", {"Seconds": "600"})):
+        browser.change(key="probe", keyspace="lab-leaderless", opens=opens, fields=fields,
+                       action="Save", error="could not be checked")
     shard = f"raft?shard={shard_of('lab-leaderless')}"
     browser.look(view=shard, text="Backlog for node 31 write")
     browser.look(view="lab", text="Partition: 1, 2 \\| 3")
@@ -280,6 +283,26 @@ def partition():
                  text="3 of 3 agree.*right.*right.*right")
     browser.look(view=shard, text="probeNode 3Node 1left")
     wait_for_all_nodes(browser)
+
+
+@case("an edit of a leaderless string or field is saved, unless the value has changed")
+def leaderless_edit():
+    browser = start()
+    with Resp(dev.resp(1)) as client:
+        client.ok("SELECT", "lab-leaderless")
+        client.ok("CLIENT", "LEVEL", "all")
+        for write, read, opens in ((("SET", "note"), ("GET", "note"), "Edit value"),
+                                   (("HSET", "cart", "figs"), ("HGET", "cart", "figs"),
+                                    "Edit figs")):
+            dialog = {"key": write[1], "keyspace": "lab-leaderless", "opens": opens,
+                      "fields": {"Value": "edited"}}
+            client.command(*write, "old")
+            browser.change(**dialog, action="Save")
+            equal(client.command(*read), b"edited")
+            browser.open_dialog(**dialog)
+            client.command(*write, "newer")
+            browser.submit_dialog(**dialog, action="Save", error="Somebody else")
+            equal(client.command(*read), b"newer")
 
 
 @case("when no node answers the page is stale, and the lab can still resume them", long_only=True)

@@ -1,8 +1,15 @@
 // Writes that are made only if the key is still as the user saw it.
 
 import type { Bytes } from "../../api/bytes";
-import { type Command, isError, runCommands, tryCommands } from "../../api/commands";
-import type { KeyProps } from "./context";
+import {
+  type Command,
+  isError,
+  type Reply,
+  runCommand,
+  runCommands,
+  tryCommands,
+} from "../../api/commands";
+import type { KeyProps, Scope } from "./context";
 
 /** A read, and the reply that it must have. */
 export type Condition = [read: Command, reply: Bytes | number | null];
@@ -50,11 +57,18 @@ async function writeInScript(
   throw new Error(reply.error.replace(/ script: \w+, on @.*/, ""));
 }
 
+/** A read that an edit depends on. It fails if a newer write may be on an unreachable replica. */
+export async function readNewest<T extends Reply>(scope: Scope, ...read: Command): Promise<T> {
+  try {
+    return await runCommand<T>(scope.checks, ...read);
+  } catch (error) {
+    const cause = (error as Error).message;
+    throw new Error(`The key could not be checked for newer writes. Nothing was done. ${cause}`);
+  }
+}
+
 async function checkThenWrite({ scope }: KeyProps, conditions: Condition[], writes: Command[]) {
-  const replies = await runCommands(
-    scope.writes,
-    conditions.map(([read]) => read),
-  );
+  const replies = await Promise.all(conditions.map(([read]) => readNewest(scope, ...read)));
   const holds = JSON.stringify(replies) === JSON.stringify(conditions.map(([, reply]) => reply));
   if (holds) await runCommands(scope.writes, writes);
   return holds;

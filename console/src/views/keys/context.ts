@@ -9,6 +9,7 @@ export interface Scope {
   place: Params; // The keyspace and the search, which links to keys keep.
   reads: Target; // At the level that the user chose.
   writes: Target; // At the keyspace's own level.
+  checks: Target; // At the strongest level, for the reads that an edit depends on.
   mayWrite: boolean;
   revision: number;
   /** Reads everything that is shown again. */

@@ -9,7 +9,7 @@ import { href } from "../../state/route";
 import { Dialog } from "../../ui/dialog";
 import { duration, optional, plural, size } from "../../ui/format";
 import { Await, Button, Card, Data, Empty, Facts, TextField } from "../../ui/widgets";
-import { CHANGED } from "./conditional";
+import { CHANGED, readNewest } from "./conditional";
 import type { KeyProps } from "./context";
 import { Copies } from "./copies";
 import { Elements } from "./elements";
@@ -41,11 +41,11 @@ async function setTtl({ scope, name }: KeyProps, text: string): Promise<void> {
     const command = expires ? ["PEXPIRE", name, ms] : ["PERSIST", name];
     const isSet = await runCommand<number>(scope.writes, ...command);
     // PERSIST also answers 0 for a key that has no TTL.
-    if (!isSet && (expires || !(await runCommand<number>(scope.writes, "EXISTS", name)))) {
+    if (!isSet && (expires || !(await readNewest<number>(scope, "EXISTS", name)))) {
       throw new Error(CHANGED);
     }
   } else {
-    const value = await runCommand<Bytes | null>(scope.writes, "GET", name);
+    const value = await readNewest<Bytes | null>(scope, "GET", name);
     if (value === null) throw new Error(CHANGED);
     await runCommand(scope.writes, "SET", name, value, ...(expires ? ["PX", ms] : []));
   }

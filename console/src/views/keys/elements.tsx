@@ -110,7 +110,7 @@ function ChangeDialog(
         labels={collection.columns.slice(1)}
         initial={shownValues(collection, row)[0]}
         onClose={onClose}
-        onSubmit={async ([value = ""]) => apply([await update(name, row, value, scope.writes)])}
+        onSubmit={async ([value = ""]) => apply([await update(name, row, value, scope.checks)])}
       >
         {subject}
       </Editor>

@@ -27,6 +27,7 @@ export function Keys({ session, members, base, params }: Omit<ViewProps, "status
     place: { keyspace: keyspace.name, prefix: params.prefix, match: params.match },
     reads: { base, keyspace: keyspace.name, level },
     writes: { base, keyspace: keyspace.name },
+    checks: { base, keyspace: keyspace.name, level: levels[0] },
     mayWrite: session.write,
     revision,
     refresh: () => setRevision((old) => old + 1),

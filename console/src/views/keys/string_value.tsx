@@ -7,7 +7,7 @@ import { useAction, useLoad } from "../../state/poll";
 import { count, size } from "../../ui/format";
 import { indentJson } from "../../ui/json";
 import { Await, Button, Failure, Pager, Scroll } from "../../ui/widgets";
-import { CHANGED, writeIf } from "./conditional";
+import { CHANGED, readNewest, writeIf } from "./conditional";
 import type { KeyProps } from "./context";
 import { Editor } from "./editor";
 
@@ -46,7 +46,7 @@ async function write(props: KeyProps, original: Original, value: Bytes): Promise
     const replace = ["Q.REPLACE", name, original.context, value];
     return writeIf(props, [[["EXISTS", name], 1]], [replace]);
   }
-  const ttlMs = await runCommand<number>(writes, "PTTL", name);
+  const ttlMs = await readNewest<number>(scope, "PTTL", name);
   const set = ["SET", name, value, ...(ttlMs > 0 ? ["PX", ttlMs] : [])];
   return writeIf(props, [[["GET", name], original.value]], [set]);
 }

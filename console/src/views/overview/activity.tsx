@@ -24,7 +24,7 @@ function tasksOf({ moves, keyspaces, upgrade }: Status): Task[] {
   const tasks: Task[] = [];
   if (moves) {
     const total = moves.done + moves.left;
-    const text = `${moves.done} of ${total} shards${remaining(moves.seconds_left)}`;
+    const text = `${moves.done} of ${plural(total, "shard")}${remaining(moves.seconds_left)}`;
     tasks.push({ title: "Moving replicas", done: moves.done, total, text });
   }
   for (const { name, reshard } of keyspaces) {
