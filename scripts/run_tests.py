@@ -4,8 +4,8 @@
 usage: scripts/run_tests.py --quick | --all | --suite NAME ... [--long] [--only REGEX] [--list]
 
 --quick   `make check`: lint of what changed, unit tests, a short simulation
---all     `make test`: also end-to-end tests, dialects and short chaos; the same work for the same
-          commit
+--all     `make test`: also end-to-end tests, dialects, short chaos and a sample of planted bugs;
+          the same work for the same commit. A suite of the long run alone counts as one skip
 --long    (or QUORATE_LONG=1) everything at full length, with a fresh seed; also all planted bugs,
           fuzzing, TSan and the container image. `make test-long` runs this in parts (long_run.py)
 --suite   one of: tidy unit sim e2e dialects chaos fuzz tsan
@@ -115,6 +115,7 @@ class Suite:
     takes_s: float = 0  # A rough estimate: the longest suites of a lane start first.
     needs: "Suite" = None  # A build that has to pass before; it is earlier in its lane.
     environment: dict = dataclasses.field(default_factory=dict)  # Overrides ENVIRONMENT.
+    is_long_only: bool = False  # A short run counts it as one skipped case.
     cases: list = dataclasses.field(default_factory=list)
     seconds: float = 0.0
     cpu_seconds: float = 0.0
@@ -401,15 +402,14 @@ def sim_suites(is_quick, is_long, debug):
                 judge_sim(0), LONG_LIMIT_S, takes_s=seeds / 2)
     yield Suite("sim", "marks that one seed does not reach are named",
                 [sim, "--seeds", 1, "--require-marks"], judge_unreached)
-    if is_long:
-        yield Suite("sim", "every seed that ever failed", [sim, "--seeds-file", "tests/seeds.txt"],
-                    judge_sim(0), takes_s=150)
-        first = (int(ENVIRONMENT["QUORATE_TEST_SEED"]) + 1) * NEW_SEEDS
-        new = slices.chosen_range(range(first, first + NEW_SEEDS))
-        yield Suite("sim", "new seeds",
-                    [sim, "--start", new.start, "--seeds", len(new), "--jobs", JOBS], judge_sim(0),
-                    LONG_LIMIT_S + len(new))
-    else:
+    yield Suite("sim", "every seed that ever failed", [sim, "--seeds-file", "tests/seeds.txt"],
+                judge_sim(0), takes_s=150, is_long_only=True)
+    first = (int(ENVIRONMENT["QUORATE_TEST_SEED"]) + 1) * NEW_SEEDS
+    new = slices.chosen_range(range(first, first + NEW_SEEDS))
+    yield Suite("sim", "new seeds",
+                [sim, "--start", new.start, "--seeds", len(new), "--jobs", JOBS], judge_sim(0),
+                LONG_LIMIT_S + len(new), is_long_only=True)
+    if not is_long:
         recent = (f"grep '^[0-9]' tests/seeds.txt | tail -n {RECENT_SEEDS} >build/recent-seeds.txt"
                   f" && {sim} --seeds-file build/recent-seeds.txt")
         yield Suite("sim", f"the last {RECENT_SEEDS} seeds that failed",
@@ -436,16 +436,15 @@ def sim_suites(is_quick, is_long, debug):
         yield Suite("sim", f"{count} seeds under ASan and UBSan",
                     ["build/debug/quorate-sim", "--start", 2000, "--seeds", count, "--jobs", JOBS],
                     judge_sim(0), needs=debug)
-    if is_long:
-        for name, command in (
-                ("what must not matter leaves the hashes alone",
-                 ["scripts/sim_determinism.py", "--seeds", 10]),
-                ("planted bugs", ["scripts/sim_plants.py", "--tap", "--seeds", 1000]),
-                ("planted bugs that crash states must show",
-                 ["scripts/sim_plants.py", "--tap", "--crash"])):
-            # A full sweep of storage faults would pass for a test that hangs on its plant.
-            yield Suite("sim", name, ["env", "-u", "QUORATE_FAULTS", *command], judge_tap,
-                        LONG_LIMIT_S)
+    for name, command in (
+            ("what must not matter leaves the hashes alone",
+             ["scripts/sim_determinism.py", "--seeds", 10]),
+            ("planted bugs", ["scripts/sim_plants.py", "--tap", "--seeds", 1000]),
+            ("planted bugs that crash states must show",
+             ["scripts/sim_plants.py", "--tap", "--crash"])):
+        # A full sweep of storage faults would pass for a test that hangs on its plant.
+        yield Suite("sim", name, ["env", "-u", "QUORATE_FAULTS", *command], judge_tap,
+                    LONG_LIMIT_S, is_long_only=True)
 
 
 @functools.cache
@@ -464,9 +463,6 @@ def in_own_network(command):
 def script_suite(group, path, is_long):
     name = path.relative_to(ROOT / "tests" / group).as_posix()
     head = "\n".join(path.read_text(errors="replace").split("\n")[:20])
-    if "# long only: " in head and not is_long:
-        return Suite(group, name, ["echo", "ok 1 - all its cases # SKIP only in the long run"],
-                     judge_tap, SCRIPT_LIMIT_S, Lane.FOREGROUND)
     limit = re.search(r"time limit: (\d+) s", head)
     takes = re.search(r"# takes: (\d+) s", head)
     command = [PYTHON if path.suffix == ".py" else "bash", path]
@@ -476,7 +472,8 @@ def script_suite(group, path, is_long):
     return Suite(group, name,
                  ["scripts/count_orphans.py", *(command if alone else in_own_network(command))],
                  judge_tap, 3 * limit_s if is_long else limit_s,
-                 Lane.ALONE if alone else Lane.FOREGROUND, int(takes.group(1)) if takes else 10)
+                 Lane.ALONE if alone else Lane.FOREGROUND, int(takes.group(1)) if takes else 10,
+                 is_long_only="# long only: " in head)
 
 
 def script_suites(group, is_long):
@@ -492,6 +489,12 @@ def script_suites(group, is_long):
     return suites
 
 
+def skipped(suite: Suite) -> Suite:
+    return Suite(suite.group, suite.name,
+                 ["echo", "ok 1 - all its cases # SKIP only in the long run"], judge_tap,
+                 SCRIPT_LIMIT_S, Lane.FOREGROUND)
+
+
 def suites_of(groups, options):
     """The chosen suites, behind the builds that they need."""
     debug = build("debug")
@@ -504,11 +507,12 @@ def suites_of(groups, options):
         "dialects": lambda: script_suites("dialects", options.long),
         "chaos": lambda: script_suites("chaos", options.long),
         "fuzz": lambda: [Suite("fuzz", "every target, 20 s each", ["scripts/fuzz.sh", "--all", 20],
-                               judge_tap, LONG_LIMIT_S, Lane.ALONE)],
+                               judge_tap, LONG_LIMIT_S, Lane.ALONE, is_long_only=options.all)],
         "tsan": lambda: [Suite("tsan", "data races", ["scripts/tsan.sh"], judge_exit(),
-                               LONG_LIMIT_S, Lane.ALONE)],
+                               LONG_LIMIT_S, Lane.ALONE, is_long_only=options.all)],
     }
-    suites = [suite for group, maker in makers.items() if group in groups for suite in maker()
+    suites = [skipped(suite) if suite.is_long_only and not options.long else suite
+              for group, maker in makers.items() if group in groups for suite in maker()
               if re.search(options.only, f"{suite.group}: {suite.name}")]
     if {suite.group for suite in suites} - {"unit", "fuzz", "tsan"}:
         release.command += ["quorate", "quorate-sim", "libquorate", "tools"]
@@ -580,8 +584,8 @@ def parse(arguments):
     parser.add_argument("--quick", action="store_true")
     parser.add_argument("--long", action="store_true",
                         default=os.environ.get("QUORATE_LONG") == "1")
-    short = ["tidy", "unit", "sim", "e2e", "dialects", "chaos"]
-    parser.add_argument("--suite", action="append", default=[], choices=[*short, "fuzz", "tsan"])
+    every_group = ["tidy", "unit", "sim", "e2e", "dialects", "chaos", "fuzz", "tsan"]
+    parser.add_argument("--suite", action="append", default=[], choices=every_group)
     parser.add_argument("--only", default="")
     parser.add_argument("--list", action="store_true")
     options = parser.parse_args(arguments)
@@ -589,10 +593,8 @@ def parse(arguments):
         groups = set(options.suite)
     elif options.quick:
         groups = {"tidy", "unit", "sim"}
-    elif options.long:
-        groups = {*short, "fuzz", "tsan"}
-    elif options.all:
-        groups = set(short)
+    elif options.long or options.all:
+        groups = set(every_group)
     else:
         parser.error("one of --quick, --all, --long, --suite")
     return options, groups
