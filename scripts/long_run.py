@@ -5,9 +5,10 @@ usage: scripts/long_run.py [--table | --again] [--results FILE] [PATTERN...]
 
 It runs the parts that have not passed on this source of the product, or those of them whose name
 begins with a PATTERN, and ends with the table of all parts. --table prints only that, and --again
-also repeats parts that have passed. The exit code is 0 when every chosen part has passed. The
-results, the seed and the logs are kept in build/long-run. --results carries the seed and the
-results between checkouts of one source: FILE is read first if it exists, and written at the end.
+also repeats parts that have passed. A part that skips a case fails. The exit code is 0 when every
+chosen part has passed. The results, the seed and the logs are kept in build/long-run. --results
+carries the seed and the results between checkouts of one source: FILE is read first if it exists,
+and written at the end.
 """
 import argparse
 import concurrent.futures
@@ -235,7 +236,7 @@ class Runner:
                 log.write(line)
         counts = re.fullmatch(r"(\d+) passed, (\d+) failed(?:, (\d+) skipped)?", line.strip())
         passed, failed, skipped = map(int, counts.groups("0")) if counts else (0, 0, 0)
-        is_passed = process.returncode == 0 and passed > 0 and failed == 0
+        is_passed = process.returncode == 0 and passed > 0 and failed == skipped == 0
         earlier = record.result_of(part)
         if not record.is_current():
             print("the product's source has changed during the run")

@@ -13,7 +13,7 @@ from pathlib import Path
 from long_run import (RULES, Lane, Part, Record, Result, Rule, divide, git, list_suites, load,
                       resume, save, source_name, table)
 
-PASSES = "echo 2 passed, 0 failed, 1 skipped"
+PASSES = "echo 2 passed, 0 failed"
 
 
 def run(directory: Path, source: str = "commit", suites: str = "all", **scripts: str) -> str:
@@ -31,9 +31,9 @@ def run(directory: Path, source: str = "commit", suites: str = "all", **scripts:
 
 
 def resumes(directory: Path) -> bool:
-    first = run(directory, a=PASSES, b="echo 3 passed, 1 failed; exit 1", c=PASSES)
+    first = run(directory, a=PASSES, b="echo 3 passed, 1 failed, 2 skipped; exit 1", c=PASSES)
     second = run(directory, a=PASSES, b=PASSES, c=PASSES)
-    return (first.startswith("ran a b c.") and "| b | FAILED | 3 | 1 | 0 |" in first
+    return (first.startswith("ran a b c.") and "| b | FAILED | 3 | 1 | 2 |" in first
             and first.endswith("2 of 3 parts have passed\n7 passed, 1 failed, 2 skipped")
             and second.startswith("ran b.") and "| b | passed in run 2 |" in second)
 
@@ -69,8 +69,8 @@ def has_lanes(directory: Path) -> bool:
 
 
 def doubts(directory: Path) -> bool:
-    return run(directory, a="true", b=f"{PASSES}; exit 1", c="echo 0 passed, 0 failed, 1 skipped",
-               d="echo 1 passed, 1 failed").count("FAILED") == 4
+    return run(directory, a="true", b=f"{PASSES}; exit 1", c="echo 0 passed, 0 failed",
+               d="echo 1 passed, 1 failed", e=f"{PASSES}, 1 skipped").count("FAILED") == 5
 
 
 def is_interrupted(directory: Path) -> bool:
@@ -139,7 +139,7 @@ CASES: list[tuple[str, Callable[[Path], bool]]] = [
     ("an edit of the source ends the run without a result", notices_edits),
     ("the source is the product's files, committed or not, and no test", names_the_product),
     ("lanes run side by side, after the first", has_lanes),
-    ("a part passes only with exit code 0, a passed case and no failed one", doubts),
+    ("a part passes only with exit code 0, a passed case, and none failed or skipped", doubts),
     ("an interrupted run keeps its results, and resumes at that part", is_interrupted),
     ("a resumed run keeps its seed", keeps_seed),
     ("runs that start together agree on the seed", shares_seed),
