@@ -8,12 +8,10 @@ this checkout as a user would, and runs the tests that depend on those libraries
 QUORATE_DEBIAN_13 names a directory that keeps the system between runs.
 """
 import functools
-import os
-import pathlib
 import shlex
 
-from harness import ROOT, Skip, case, contains, equal, main, need, new_directory, run
-from hosts import ENVIRONMENT, debian_mirror, do
+from harness import ROOT, case, contains, equal, main, run
+from hosts import ENVIRONMENT, do, minimal_debian
 
 BUILD_LIMIT_S = 1500
 TEST_PACKAGES = "libcmocka-dev python3 python3-redis redis-tools curl openssl iproute2 procps"
@@ -30,12 +28,7 @@ def command(root, line):
 @functools.cache
 def system():
     """Debian's essential packages, apt and make. The checkout comes with the console's packages."""
-    if os.geteuid() != 0:
-        raise Skip("needs root")
-    root = pathlib.Path(os.environ.get("QUORATE_DEBIAN_13") or new_directory() / "root")
-    if not root.exists():
-        do(need("mmdebstrap"), "--quiet", "--variant=apt", "--include=make", "trixie", root,
-           debian_mirror(), limit_s=BUILD_LIMIT_S)
+    root = minimal_debian("trixie", "QUORATE_DEBIAN_13", "--include=make")
     do(ROOT / "scripts" / "console.sh", "install", limit_s=BUILD_LIMIT_S)
     (root / "quorate").mkdir(exist_ok=True)
     do("rm", "-rf", *(path for path in (root / "quorate").iterdir() if path.name != "build"))
@@ -54,6 +47,8 @@ def expect_passes(program):
     code, out, err = run(command(system(), line), limit_s=BUILD_LIMIT_S)
     equal(code, 0, f"{program}: {out[-8000:]} {err[-2000:]}")
     contains(out, "ok 1")
+    equal([line for line in out.splitlines()
+           if "# SKIP" in line and "only in the long run" not in line], [], program)
 
 
 @case("make release installs what it needs, and builds")

@@ -9,9 +9,10 @@ import pathlib
 import shlex
 import shutil
 
-from harness import Process, Skip, equal, new_directory, run, wait_until
+from harness import Process, Skip, equal, need, new_directory, run, wait_until
 
 CLONE_NEWNS, CLONE_NEWNET = 0x20000, 0x40000000
+BOOTSTRAP_LIMIT_S = 1500
 STORE = pathlib.Path("/run/hosts")
 ENVIRONMENT = ["env", "-i", "HOME=/root", "LANG=C.UTF-8", "DEBIAN_FRONTEND=noninteractive",
                "PATH=/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"]
@@ -38,6 +39,18 @@ def debian_mirror():
     if not found:
         raise Skip("this machine has no mirror of Debian 12")
     return found[0]
+
+
+def minimal_debian(release, kept_in, *options):
+    """The root of Debian's essential packages and apt. If the environment variable `kept_in` names
+    a directory, the system stays there between runs."""
+    if os.geteuid() != 0:
+        raise Skip("needs root")
+    root = pathlib.Path(os.environ.get(kept_in) or new_directory() / "root")
+    if not root.exists():
+        do(need("mmdebstrap"), "--quiet", "--variant=apt", *options, release, root,
+           debian_mirror(), limit_s=BOOTSTRAP_LIMIT_S)
+    return root
 
 
 def children_of(pid):

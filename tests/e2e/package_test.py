@@ -16,9 +16,8 @@ import signal
 
 from deployment_guide import HOSTS, follow_guide
 from deployment_recipes import RECIPE_PACKAGES
-from harness import (ROOT, Skip, at_stop, case, contains, equal, expect, main, need, new_directory,
-                     run, wait_until)
-from hosts import Host, Network, Root, debian_mirror, do
+from harness import ROOT, at_stop, case, contains, equal, expect, main, need, run, wait_until
+from hosts import Host, Network, Root, do, minimal_debian
 
 BUILD_LIMIT_S = 1200
 SETTLE_S = 60
@@ -39,14 +38,9 @@ def packages():
 def base_system():
     """Debian's essential packages, apt and systemd. What the tests will install is in apt's cache,
     because their network leads nowhere."""
-    if os.geteuid() != 0:
-        raise Skip("needs root")
     need("systemd-nspawn")
-    base = pathlib.Path(os.environ.get("QUORATE_BASE_SYSTEM") or new_directory() / "base")
-    if not base.exists():
-        do(need("mmdebstrap"), "--quiet", "--variant=apt", "--include=systemd",
-           "--skip=cleanup/apt", "--aptopt=APT::Install-Recommends false", "bookworm", base,
-           debian_mirror(), limit_s=BUILD_LIMIT_S)
+    base = minimal_debian("bookworm", "QUORATE_BASE_SYSTEM", "--include=systemd",
+                          "--skip=cleanup/apt", "--aptopt=APT::Install-Recommends false")
     files = []
     for name in ("quorate", "libquorate0.1", "libquorate-dev"):
         files.append(f"/tmp/{name}.deb")
