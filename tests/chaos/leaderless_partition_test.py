@@ -11,7 +11,7 @@ import time
 
 from chaos import (Error, Process, Resp, case, enter_own_network, equal, expect, ip, main, note,
                    wait_until)
-from harness import QUORATE, SEED, new_directory, run
+from harness import QUORATE, SEED, limits_case, new_directory, record_limit, run
 
 NODES = range(1, 6)
 PAIRS = list(itertools.combinations(NODES, 2))
@@ -20,7 +20,7 @@ KEYS = 40
 FULL = os.environ.get("QUORATE_CHAOS") == "full"
 LASTS_S = 20 if FULL else 4
 GAP_MAX_S = 1.5  # Of one client: a node's clock, or its disk, may hold a write for a moment.
-EQUAL_WITHIN_S = 5  # Both are asserted in the long run only, which has the machine to itself.
+EQUAL_WITHIN_S = 5
 SETTLE_S = 60
 
 
@@ -124,17 +124,30 @@ def state(cluster, node):
 
 
 def judge_quorums(cluster, links):
+    """Returns how many writes a node refused although it has links to a majority. It may do so
+    while a peer stalls, but must serve the write before the links are back."""
+    refusals = []
+
+    def is_served(connection, words):
+        reply = connection.command(*words)
+        if reply != "OK":
+            refusals.append(reply)
+        return reply == "OK"
+
     for node in NODES:
         reached = 1 + sum(node in pair for pair in links)
         with cluster.connect(node) as connection:
             connection.ok("SELECT", "1")
             words = ("SET", f"q{node}", "1", "LEVEL", "quorum")
-            if reached >= 3 and not FULL:  # A peer that stalls is rightly taken to be away.
-                wait_until(lambda: connection.command(*words) == "OK", SETTLE_S,
-                           f"links {links}: quorum at node {node}")
-                continue
-            reply = connection.command(*words)
-            equal(reply == "OK", reached >= 3, f"links {links}: quorum at node {node}: {reply!r}")
+            what = f"links {links}: quorum at node {node}"
+            if reached >= 3:
+                wait_until(lambda: is_served(connection, words), SETTLE_S, what)
+            else:
+                reply = connection.command(*words)
+                expect(isinstance(reply, Error), f"{what}: {reply!r}")
+    if refusals:
+        note(f"links {links}: {len(refusals)} refusals, the first: {refusals[0]}")
+    return len(refusals)
 
 
 def cut_for_a_while(cluster, links, number):
@@ -143,7 +156,7 @@ def cut_for_a_while(cluster, links, number):
     for client in clients:
         client.start()
     time.sleep(2)
-    judge_quorums(cluster, links)
+    refused = judge_quorums(cluster, links)
     time.sleep(LASTS_S - 2)
     wait_until(lambda: all(client.done > 100 or not client.is_alive() for client in clients),
                SETTLE_S, f"links {links}: every node serves")
@@ -154,12 +167,15 @@ def cut_for_a_while(cluster, links, number):
         expect(client.problem is None, client.problem)
         expect(not client.is_alive() and client.done > 100, f"{links}: {client.done} at a node")
     gap_s = max(client.gap_s for client in clients)
-    expect(not FULL or gap_s < GAP_MAX_S, f"links {links}: nothing for {gap_s:.1f} s")
+    record_limit(f"links {links}: seconds without an answer", gap_s, GAP_MAX_S)
+    record_limit(f"links {links}: quorum writes refused with a majority", refused, 1)
     cluster.set_links(PAIRS)
     healed = time.monotonic()
     wait_until(lambda: all(state(cluster, node) == state(cluster, 1) for node in NODES),
                SETTLE_S, f"after links {links} all replicas hold the same")
-    return gap_s, time.monotonic() - healed, sum(client.missing for client in clients)
+    record_limit(f"links {links}: seconds until the replicas are equal", time.monotonic() - healed,
+                 EQUAL_WITHIN_S)
+    return sum(client.missing for client in clients)
 
 
 @case("whatever links are cut, every node serves causal clients, and quorums are what they say")
@@ -177,12 +193,11 @@ def partitions():
     equal(len(shapes), 34)
     # Few links, some, and many.
     chosen = shapes if FULL else [shapes[(SEED + at) % len(shapes)] for at in (4, 15, 26)]
-    seen = [cut_for_a_while(cluster, links, number) for number, links in enumerate(chosen)]
-    gap_s, equal_s, missing = (max(each[i] for each in seen) for i in range(3))
-    note(f"{len(seen)} patterns of {LASTS_S} s: longest time without an answer {gap_s:.2f} s, "
-         f"equal after at most {equal_s:.2f} s, up to {missing} reads of what had not crossed")
-    expect(not FULL or equal_s < EQUAL_WITHIN_S, "replicas are equal too late")
+    missing = max(cut_for_a_while(cluster, links, number) for number, links in enumerate(chosen))
+    note(f"{len(chosen)} patterns of {LASTS_S} s: up to {missing} reads of what had not crossed")
 
+
+limits_case("no client waits 1.5 s, a majority refuses no write, and replicas agree within 5 s")
 
 if __name__ == "__main__":
     enter_own_network("partitions")
