@@ -16,7 +16,7 @@ import urllib.parse
 
 from chaos import (Process, case, enter_own_network, equal, expect, ip, main, note, rounds,
                    wait_until)
-from harness import QUORATE, limits_case, new_directory, record_limit
+from harness import QUORATE, Skip, limits_case, new_directory, record_limit
 
 SETTLE_S = 30
 ANSWER_S = 1.0  # Of a key.
@@ -275,7 +275,10 @@ class Sharded(Network):
         return once
 
 
-@case("sharded: a replica off the network is behind when it is back, says so, and catches up")
+early_answers = []  # Of a replica that came back, each time that it was asked within RESUME_S.
+
+
+@case("sharded: a replica off the network keeps causality when it is back, and catches up")
 def sharded():
     here = Sharded("second", "10.10.0", 8090)
     here.start_all(6)
@@ -301,7 +304,7 @@ def sharded():
             asked_s = time.monotonic() - healed
             record_limit("seconds until it has been asked three times", asked_s, RESUME_S)
             if asked_s < RESUME_S:  # Afterwards it may have caught up.
-                equal((first[0], stale, second[0]), (503, "old", 503), "it is behind")
+                early_answers.append((first[0], stale, second[0]))
             wait_healed(lambda: here.get(6, key, metadata)[1].get("value") == "new",
                         "it has caught up")
             caught_s = time.monotonic() - healed
@@ -310,6 +313,13 @@ def sharded():
              f"lacks is refused within {1000 * refused_s:.0f} ms")
         here.put(1, key, "old")
         wait_healed(lambda: here.get(6, key)[1].get("value") == "old", "node 6 has it")
+
+
+@case("sharded: for two seconds after it is back, that replica is behind and says so")
+def sharded_behind():
+    if not early_answers:
+        raise Skip("it was not asked within two seconds")
+    equal(set(early_answers), {(503, "old", 503)})
 
 
 limits_case("keys, views and repairs keep to the time limits of the older systems")

@@ -5,18 +5,19 @@ status, doctor, top, the metrics, the alert and the view of `sharded` count the 
 import http.client
 import json
 import re
-import shutil
 import time
 
 import yaml
 
 from chaos import (ROOT, Process, case, contains, enter_own_network, equal, expect, main, run,
                    wait_until)
-from harness import QUORATE
+from harness import QUORATE, need, new_directory
 from switched_cluster import HTTP_PORT, PEER_PORT, SwitchedCluster, address
 
 LIMIT_S = 90
 ALERTS = ROOT / "packaging" / "alerts.yml"
+NODE_DOWN = "min by (job, node) (quorate_peer_alive) == 0"
+scrapes = []  # Each distinct pair of what the nodes reported and who was down.
 
 
 def get(node, path, port=HTTP_PORT):
@@ -51,23 +52,14 @@ def eventually(check, what):
     wait_until(holds, LIMIT_S, what)
 
 
-def expect_alert_for(cluster, scraped, down):
-    """QuorateNodeDown, by Prometheus itself where it is installed."""
+def expect_alert_for(scraped, down):
+    """QuorateNodeDown. The last case has Prometheus itself evaluate it."""
     rules = yaml.safe_load(ALERTS.read_text())["groups"][0]["rules"]
     expression = next(rule["expr"] for rule in rules if rule["alert"] == "QuorateNodeDown")
-    equal(expression, "min by (job, node) (quorate_peer_alive) == 0")
+    equal(expression, NODE_DOWN)
     equal({node for alive in scraped.values() for node in alive if alive[node] == 0}, down)
-    if shutil.which("promtool"):
-        path = cluster.directory / "alert_test.yml"
-        series = [{"series": f'quorate_peer_alive{{instance="{asked}",node="{node}"}}',
-                   "values": str(value)}
-                  for asked, alive in scraped.items() for node, value in alive.items()]
-        wanted = [{"labels": f'{{node="{node}"}}', "value": 0} for node in down]
-        path.write_text(yaml.safe_dump({"tests": [{
-            "interval": "1m", "input_series": series,
-            "promql_expr_test": [{"expr": expression, "exp_samples": wanted}]}]}))
-        code, out, err = run(["promtool", "test", "rules", path])
-        equal(code, 0, out + err)
+    if (scraped, down) not in scrapes:
+        scrapes.append((scraped, down))
 
 
 def expect_pages(cluster, asked, down, links):
@@ -82,7 +74,7 @@ def expect_pages(cluster, asked, down, links):
     scraped = {node: gauges(node, "quorate_peer_alive") for node in asked}
     for node in asked:
         equal({each for each, alive in scraped[node].items() if not alive}, down, "the metrics")
-    expect_alert_for(cluster, scraped, down)
+    expect_alert_for(scraped, down)
 
 
 def expect_tools(node, cut_off, by):
@@ -166,6 +158,23 @@ def sharded_view():
         for source in (1, 3):
             cluster.block(source, 2, blocked=False, port=18090)
         cluster.wait_ready()
+
+
+@case("from those metrics, Prometheus raises the alert for exactly the members that are down",
+      long_only=True)
+def prometheus():
+    promtool, path = need("promtool"), new_directory() / "alert_test.yml"
+    expect(scrapes, "no earlier case has read the metrics")
+    for scraped, down in scrapes:
+        series = [{"series": f'quorate_peer_alive{{instance="{asked}",node="{node}"}}',
+                   "values": str(value)}
+                  for asked, alive in scraped.items() for node, value in alive.items()]
+        wanted = [{"labels": f'{{node="{node}"}}', "value": 0} for node in down]
+        path.write_text(yaml.safe_dump({"tests": [{
+            "interval": "1m", "input_series": series,
+            "promql_expr_test": [{"expr": NODE_DOWN, "exp_samples": wanted}]}]}))
+        code, out, err = run([promtool, "test", "rules", path])
+        equal(code, 0, out + err)
 
 
 if __name__ == "__main__":

@@ -149,18 +149,28 @@ def back_up_while_resharded(cluster, name, create, reshard, kills=False):
     return max(moved)
 
 
-@case("a backup during a reshard has each key once, with every acknowledged write")
+SLOW_RESHARDS = [*STEADY_LEADERS[4:], "--shards", 1, "--reshard-pace", 5]
+
+
+@case("a backup during a reshard to more shards has each key once, with every acknowledged write")
 def reshard():
-    with Serve(4, [*STEADY_LEADERS[4:], "--shards", 1, "--reshard-pace", 5]) as cluster:
+    with Serve(4, SLOW_RESHARDS) as cluster:
         cluster.start_all()
         plans = [("mod", ["--shards", 2, "--placement", "mod"], ["--shards", 3]),
-                 ("ranges", ["--placement", "ranges", "--split", "k2"], ["--split", "k4"]),
-                 ("fewer", ["--shards", 3], ["--shards", 1])]
-        for name, create, change in plans if LONG else plans[:2]:
+                 ("ranges", ["--placement", "ranges", "--split", "k2"], ["--split", "k4"])]
+        for name, create, change in plans:
             expect(back_up_while_resharded(cluster, name, create, change) > 0, name)
         back_up_while_resharded(cluster, "carts", ["--engine", "leaderless", "--shards", 2],
                                 ["--shards", 3])
         expect(back_up_while_resharded(cluster, "more", ["--shards", 2], ["--shards", 5], True) > 0)
+
+
+@case("a backup during a reshard to fewer shards has each key once, with every acknowledged write",
+      long_only=True)
+def reshard_to_fewer():
+    with Serve(4, SLOW_RESHARDS) as cluster:
+        cluster.start_all()
+        expect(back_up_while_resharded(cluster, "fewer", ["--shards", 3], ["--shards", 1]) > 0)
 
 
 main()

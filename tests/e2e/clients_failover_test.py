@@ -33,10 +33,10 @@ LIMIT_S = 60
 cluster = Serve(3, ["--shards", 4])
 programs = []
 home = []  # The node that the clients connect to.
+missing = []  # The clients that are not installed.
 
 
 def start_clients(port):
-    missing = []
     for client, modes, protocols in CLIENTS:
         try:
             for mode in modes:
@@ -45,7 +45,12 @@ def start_clients(port):
                                                             cluster.directory))
         except Skip as why:
             missing.append(f"{client}: {why}")
-    return missing
+
+
+def skip_if_incomplete():
+    """Ends a case that has judged the installed clients, but speaks of all."""
+    if missing:
+        raise Skip("; ".join(missing))
 
 
 def leader_of_most():
@@ -81,8 +86,7 @@ def wait_for_writes(what):
 def basics():
     cluster.start_all()
     home.append(wait_until(leader_of_most, 30, "all nodes name the same leaders"))
-    for text in start_clients(cluster.resp(home[0])):
-        note(text)
+    start_clients(cluster.resp(home[0]))
     expect(programs, "no client at all")
     wait_for_writes("every client writes")
     wrong = []
@@ -92,6 +96,7 @@ def basics():
         wrong += [f"{program.name}: {name}: {text}" for name, text in checks.items()
                   if text != "ok"]
     equal(wrong, [])
+    skip_if_incomplete()
 
 
 @case("the node that leads is killed: every client goes on, and what was acknowledged is there")
@@ -118,6 +123,7 @@ def killed():
         note(f"{program.name}: {len(acked)} acknowledged, {len(failed)} failed"
              + (f", the first: {failed[0][:150]}" if failed else ""))
     equal(lost, [])
+    skip_if_incomplete()
 
 
 @case("redis-benchmark ends well although another node that leads is killed")
@@ -149,6 +155,7 @@ def table():
         version = re.search(r"(\d+\.\d+)[.\d]*$", program.lines("version")[0]).group(1)
         expect(version in rows[program.client], f"{program.name} is {version}, the table has "
                                                 f"{rows[program.client]}")
+    skip_if_incomplete()
 
 
 main()

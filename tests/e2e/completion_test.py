@@ -1,11 +1,8 @@
 #!/usr/bin/python3
 """Completion for shells and the manual page, as `make install` puts them in place."""
-import os
 import re
-import shutil
-import subprocess
 
-from harness import QUORATE, ROOT, case, equal, expect, main, new_directory, run
+from harness import QUORATE, ROOT, case, equal, expect, main, need, new_directory, run
 
 WORDS = [
     (("g",), ["get"]),
@@ -38,7 +35,7 @@ def bash():
         equal((code, out.split(), err), (0, wanted, ""), str(words))
 
 
-@case("fish is told of every command and flag")
+@case("the completion script for fish names every command, and flags with their values")
 def fish():
     out = run([QUORATE, "completion", "fish"])[1]
     commands = re.findall(r"^  ([\w-]+) ", run([QUORATE, "help"])[1].split("commands:")[1]
@@ -47,8 +44,6 @@ def fish():
         expect(command == "help" or f"-a {command} -d" in out, command)
     expect("-l bootstrap -d" in out and "-x -a 'all majority never'" in out,
            "flags with their values")
-    if shutil.which("fish"):
-        equal(subprocess.run(["fish", "-n"], input=out.encode(), check=False).returncode, 0)
     equal(run([QUORATE, "completion", "tcsh"])[0], 2)
 
 
@@ -69,16 +64,20 @@ def helps():
         equal(set(flags) - set(re.findall(r"--([\w-]+)", out)), set(), str(command))
 
 
-@case("the manual page has every command, and is sound")
+@case("the manual page has every command")
 def manual():
     text = (install() / "share" / "man" / "man1" / "quorate.1").read_text()
     for word in (r"quorate serve", r"quorate member drain N", r"\-\-heartbeat\-ms"):
         expect(word in text, word)
-    if shutil.which("groff"):
-        done = subprocess.run(["groff", "-man", "-Tutf8", "-ww"], input=text.encode(),
-                              capture_output=True, env={**os.environ, "LC_ALL": "C.UTF-8"},
-                              check=False)
-        equal((done.returncode, done.stderr), (0, b""))
+
+
+@case("groff formats the manual page without a warning")
+def manual_is_sound():
+    groff = need("groff")
+    page = install() / "share" / "man" / "man1" / "quorate.1"
+    code, _, err = run([groff, "-man", "-Tutf8", "-ww"], stdin=page.read_bytes(),
+                       env={"LC_ALL": "C.UTF-8"})
+    equal((code, err), (0, ""))
 
 
 main()

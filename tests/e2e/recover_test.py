@@ -7,8 +7,8 @@ import os
 import shutil
 import socket
 
-from harness import (QUORATE, Process, Resp, Serve, case, contains, equal, expect, main, run,
-                     settled, wait_until)
+from harness import (QUORATE, Process, Resp, Serve, Skip, case, contains, equal, expect, main,
+                     run, settled, wait_until)
 
 KEYS = 100
 cluster = Serve(4, options=["--shards", "4"])
@@ -116,19 +116,28 @@ def changed():
     plan_file.write_text(text)
 
 
-@case("applied, the node serves all that was written, whatever list it is started with")
-def applied():
+@case("the plan is applied, and can be applied again")
+def applies():
     code, out, error = apply(1)
     equal(code, 0, error)
     contains(out, "its old identity and map are in")
     code, _, error = apply(1)
     equal(code, 0, f"a second time: {error}")
     expect("chown" not in error, error)
-    if os.geteuid() == 0:  # Only root can write into the directory of another user.
-        os.chown(cluster.data_directory(1), 7480, 7481)
-        error = apply(1)[2]
-        os.chown(cluster.data_directory(1), 0, 0)
-        contains(error, "chown -R 7480:7481 ")
+
+
+@case("applied by root to the directory of another user, it says how to give the files back")
+def other_owner():
+    if os.geteuid() != 0:
+        raise Skip("needs root to write into the directory of another user")
+    os.chown(cluster.data_directory(1), 7480, 7481)
+    error = apply(1)[2]
+    os.chown(cluster.data_directory(1), 0, 0)
+    contains(error, "chown -R 7480:7481 ")
+
+
+@case("applied, the node serves all that was written, whatever list it is started with")
+def applied():
     cluster.start(1, cluster=founders)
     cluster.wait_ready([1])
     for i in range(KEYS):
