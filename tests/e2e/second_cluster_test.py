@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-# takes: 30 s
+# takes: 45 s
 # time limit: 600 s
 """A grown cluster's founder restarts empty, two clusters meet, and abandoned nodes start again."""
 import json
@@ -53,9 +53,8 @@ class Grown(Serve):
         wait_until(lambda: "event=rejoining" in self.processes[1].stderr(), SETTLE_S,
                    "node 1 asks for its place")
         expect("cluster_formed" not in self.processes[1].stderr().split("event=rejoining")[0])
-        if value is not None:
-            self.wait_ready([1])
-            equal(settled(self.resp(1), "GET", "k"), value)
+        self.wait_ready([1])
+        equal(settled(self.resp(1), "GET", "k"), value)
 
     def wipe(self, node):
         self.processes[node].kill()
@@ -145,7 +144,7 @@ def older_is_kept():
         expect_stopped(cluster, 1, f"has kept cluster {old}")
         cluster.wipe(1)
         cluster.start(1, **PATIENT)
-        cluster.expect_return(b"older" if LONG else None)
+        cluster.expect_return(b"older")
 
 
 @case("a second cluster refuses writes across a restart, until it is kept and the first stops")
@@ -236,7 +235,7 @@ def never():
                    "node 1 says why it waits")
         expect("no effect" not in process.stderr(), process.stderr)
         cluster.signal_joiners(signal.SIGCONT)
-        cluster.expect_return(b"old" if LONG else None)
+        cluster.expect_return(b"old")
 
 
 @case("nodes that a recovery has abandoned stay stopped without the survivor, and can be recovered")

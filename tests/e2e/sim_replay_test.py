@@ -66,11 +66,12 @@ def replay():
 def commit():
     _, text, _ = run(SIM, "--plant-selftest")
     named = found(r"^  commit: (\S+)$", text)
+    described = ""
     if (ROOT / ".git").exists():
         described = subprocess.run(["git", "rev-parse", "--short=12", "HEAD"], cwd=ROOT, text=True,
                                    capture_output=True, check=False).stdout.strip()
-        if described:
-            expect(described in named, f"{named} is not of {described}")
+    if described:
+        expect(described in named, f"{named} is not of {described}")
     else:
         equal(named, "unknown")
     _, options, _ = run(SIM, "--options")
