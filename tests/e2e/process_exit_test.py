@@ -5,13 +5,15 @@
 Only node 1 has ordinary timeouts, so it leads every shard at first. The others would wait for ten
 minutes: if one of them leads, it has acted on evidence of an exit.
 """
+import re
 import signal
 
-from harness import Resp, Serve, case, equal, main, wait_until
+from harness import Resp, Serve, case, equal, expect, http_get, main, wait_until
 from peer_proxy import Proxy
 from tls_harness import Authority, TlsServe, context
 
-OPTIONS = ["--shards", 4, "--prefer-leader-ms", 0]
+SHARDS = 4
+OPTIONS = ["--shards", SHARDS, "--prefer-leader-ms", 0]
 PATIENT = {"election_min_ms": 599000, "election_max_ms": 600000}
 LIMIT_S = 30
 KEYS = [f"key{number}" for number in range(20)]
@@ -36,6 +38,12 @@ def start(cluster, **first):
 
 def leaders(cluster, node):
     return {shard["leader"] for shard in cluster.status(node)["shards"]}
+
+
+def elections(cluster):
+    """Those that nodes 2 and 3 have stood for."""
+    pages = [http_get(cluster.http(node), "/metrics")[2].decode() for node in (2, 3)]
+    return sum(int(re.search(r"^quorate_elections_total (\d+)", page, re.M)[1]) for page in pages)
 
 
 def count_all(connection, wanted):
@@ -71,15 +79,18 @@ def proxy_and_kill():
         count_all(Resp(cluster.resp(2)), 3)
 
 
-@case("a stopping leader hands over, also where its followers cannot see that it has exited")
+@case("a stopping leader hands over in one election, also where followers cannot see its exit")
 def hand_over():
     with Proxied(3, OPTIONS) as cluster:
         proxy = Proxy(cluster.proxy_port(), cluster.peer(1))
         start(cluster, advertise=f"127.0.0.1:{cluster.proxy_port()}")
         count_all(Resp(cluster.resp(2)), 1)
+        before = elections(cluster)
         equal(cluster.processes[1].stop(), 0)
         wait_until_replaced(cluster)
         count_all(Resp(cluster.resp(2)), 2)
+        held = elections(cluster) - before
+        expect(held <= SHARDS + 1, f"{held} elections for {SHARDS} shards and the cluster map")
         proxy.close()
 
 

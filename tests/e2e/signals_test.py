@@ -62,6 +62,7 @@ def interrupt():
 
 @case("writes through another node get no error while the leader stops")
 def hand_over():
+    """Here any stall may add an election. process_exit_test.py counts them, where none can."""
     gaps = write_gaps(5 if LONG else 2)
     record_limit("median of the longest pauses, seconds", statistics.median(gaps), 0.3)
 
