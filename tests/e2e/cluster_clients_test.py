@@ -30,6 +30,7 @@ except ImportError:
 
 logging.disable()  # redis-py tells every MOVED with a traceback.
 OPERATIONS = 300
+ROUNDS = 5  # Of a measurement, while leaders keep changing.
 SHARDS = 8
 FOUNDERS = (1, 2, 3)
 PLACES = 5
@@ -102,6 +103,11 @@ class Cluster(Serve):
             return now is not None and time.monotonic() - seen[1] >= SETTLED_S
         wait_until(is_settled, 40, "leadership stays where it is")
         return seen[0]
+
+    def wait_spread(self):
+        """Until several nodes lead: redis-benchmark --cluster refuses a cluster of one leader."""
+        wait_until(lambda: len({each[2][1] for each in self.slots(1)}) > 1, 40,
+                   "node 1 names several leaders")
 
     def change_leaders(self):
         """The first leader is paused until the others have replaced it; connections stay open."""
@@ -226,15 +232,10 @@ def redis_cli():
 @case("redis-benchmark --cluster spreads over the leaders")
 def benchmark():
     need("redis-benchmark")
-    leaders = {leader for _, _, leader in cluster.wait_agreed()}
+    cluster.wait_spread()
     command = ["redis-benchmark", "--cluster", "-p", cluster.port(1), "-n", 2000, "-c", 10, "-q",
                "-t", "set,get"]
     code, out, err = run(command)
-    if len(leaders) < 2:
-        # It refuses clusters of one leader, whatever they are made of.
-        contains(out + err, "Invalid cluster: 1 node(s)")
-        note("one leader has all slots: redis-benchmark --cluster refuses that")
-        return
     equal(code, 0, err)
     contains(out, "SET:")
     contains(out, "GET:")
@@ -257,7 +258,10 @@ class NodeClient:
             bufsize=0, preexec_fn=harness._die_with_parent)
 
     def run(self, count, prefix):
-        self.child.stdin.write(f"{count} {prefix}\n".encode())
+        return self.ask(f"{count} {prefix}")
+
+    def ask(self, request):
+        self.child.stdin.write(f"{request}\n".encode())
         while True:  # valkey-glide writes its own lines in between.
             ready, _, _ = select.select([self.child.stdout], [], [], 60)
             expect(ready, f"{self.kind} does not come to an end")
@@ -310,11 +314,20 @@ def whole(result, count):
     equal((result["done"] + dropped, result["wrong"], errors), (count, 0, []))
 
 
-def share(listener, work):
-    """What came of the requests that `work` makes by a listener: (requests, forwarded, moved)."""
-    before = cluster.counters(listener)
-    work()
-    return [b - a for a, b in zip(before, cluster.counters(listener))]
+def share(client, listener, prefix, warm_up):
+    """What came of a client's requests by a listener: (requests, forwarded, moved). A node forwards
+    while a leader changes, so only a measurement that such a change has disturbed is repeated."""
+    for _ in range(ROUNDS):
+        changes = cluster.role_changes()
+        warm_up()
+        before = cluster.counters(listener)
+        whole(client.run(OPERATIONS, prefix), OPERATIONS)
+        found = [b - a for a, b in zip(before, cluster.counters(listener))]
+        if found[1] == 0 or cluster.role_changes() == changes:
+            break
+        note(f"{prefix}: leaders changed during the measurement")
+        time.sleep(2)
+    return found
 
 
 PLAIN = ["redis-py", "ioredis", "node-redis", "valkey-glide"]
@@ -322,9 +335,6 @@ AWARE = ["redis-py cluster", "ioredis cluster", "node-redis cluster", "valkey-gl
 REFRESHING = "ioredis cluster, refreshing"
 GROUPS = {"plain": ("client", PLAIN), "aware": ("client", AWARE + [REFRESHING]),
           "moved": ("moved", AWARE)}
-# Leadership may move while a share is measured, and a client that looks again does so only
-# afterwards: as many times is a share measured that is to come to nothing.
-ROUNDS = 5
 measured = {}
 
 
@@ -334,7 +344,6 @@ class Measure:
     def __init__(self, kind, group, port):
         self.kind = kind
         self.listener = GROUPS[group][0]
-        self.finds_leaders = group == "moved" or kind == REFRESHING
         self.name = f"{group}-{re.sub('[ ,]+', '-', kind)}"
         self.shares = []
         self.problem = None
@@ -353,19 +362,15 @@ class Measure:
             except (AssertionError, OSError, ValueError, harness.Skip) as problem:
                 self.problem = problem
 
+    def warm_up(self):
+        cluster.wait_agreed()
+        if self.kind == REFRESHING:
+            self.client.ask("refreshed")
+
     def phase(self, name):
         def work():
-            for _ in range(ROUNDS):
-                before = cluster.leaders()
-                results = []
-                found = share(self.listener, lambda results=results: results.append(
-                    self.client.run(OPERATIONS, f"{self.name}-{name}-")))
-                whole(results[0], OPERATIONS)
-                steady = before is not None and cluster.leaders() == before
-                if steady and not (self.finds_leaders and found[1] > 0):
-                    break
-                time.sleep(2)
-            self.shares.append(found)
+            self.shares.append(
+                share(self.client, self.listener, f"{self.name}-{name}-", self.warm_up))
             expect(self.shares[-1][0] >= 2 * OPERATIONS, self.shares[-1])
         self.attempt(work)
 
@@ -389,7 +394,6 @@ def measure(group):
         for client in clients:
             client.phase("before")
         cluster.change_leaders()
-        time.sleep(2)  # One refresh of the client that does so.
         for client in clients:
             client.phase("after")
         measured[group] = {client.kind: client for client in clients}
@@ -498,14 +502,9 @@ def joined_and_placed():
 
 
 def share_after_join(worker):
-    for _ in range(ROUNDS):
-        whole(worker.client.run(OPERATIONS, f"{worker.name}-learns-"), OPERATIONS)
-        result = {}
-        requests, forwarded, answers = share(worker.listener, lambda result=result: result.update(
-            worker.client.run(OPERATIONS, f"{worker.name}-after-")))
-        whole(result, OPERATIONS)
-        if worker.listener != "moved" or forwarded == 0:
-            break
+    requests, forwarded, answers = share(
+        worker.client, worker.listener, f"{worker.name}-after-",
+        lambda: whole(worker.client.run(OPERATIONS, f"{worker.name}-learns-"), OPERATIONS))
     note(f"{worker.kind} by {worker.listener}: {worker.result['done']} operations during the join, "
          f"{len(worker.result['errors'])} errors; after it {requests} requests, {forwarded} "
          f"forwarded ({100 * forwarded / requests:.0f} %), {answers} MOVED")
@@ -516,11 +515,13 @@ def share_after_join(worker):
 def joins():
     kinds = [(kind, "plain") for kind in PLAIN] + [(kind, "aware") for kind in AWARE]
     kinds += [(kind, "moved") for kind in AWARE]
-    workers = []
+    workers, missing = [], set()
     try:
         for kind, group in kinds:
-            with contextlib.suppress(harness.Skip):
+            try:
                 workers.append(Worker(kind, group))
+            except harness.Skip as why:
+                missing.add(str(why))
         expect(workers, "no client at all")
         for worker in workers:
             worker.start()
@@ -545,6 +546,8 @@ def joins():
             worker.ended.set()
             worker.join()
             worker.client.close()
+    if missing:
+        raise harness.Skip("only some clients took part: " + "; ".join(sorted(missing)))
 
 
 @case("redis-cli -c and redis-benchmark --cluster find the nodes that joined")
@@ -557,10 +560,10 @@ def tools_after_join():
     leaders = {each[2][1] for each in cluster.slots(1)}
     expect(leaders <= {cluster.resp(node) for node in cluster.all_nodes()}, leaders)
     need("redis-benchmark")
+    cluster.wait_spread()
     code, out, err = run(["redis-benchmark", "--cluster", "-p", cluster.port(1), "-n", 1000, "-c",
                           10, "-q", "-t", "set,get"])
-    if len(leaders) >= 2:
-        equal(code, 0, out + err)
+    equal(code, 0, out + err)
 
 
 @case("the settings are checked, printed and refused with what to do")

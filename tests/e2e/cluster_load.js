@@ -2,7 +2,9 @@
 // usage: node cluster_load.js KIND PORT
 // Reads lines "COUNT PREFIX" from stdin. For each it writes and reads back COUNT keys, 8 at a time,
 // and prints "RESULT " and JSON: {done, wrong, errors}; `errors` are texts of rejected commands.
+// The line "refreshed" waits until ioredis has fetched the slots anew by itself.
 'use strict';
+const {once} = require('node:events');
 const readline = require('node:readline');
 
 const [kind, portText] = process.argv.slice(2);
@@ -68,6 +70,12 @@ async function run(client, count, prefix) {
 async function main() {
     const client = await kinds[kind]();
     for await (const line of readline.createInterface({input: process.stdin})) {
+        if (line === 'refreshed') {
+            await once(client, 'refresh'); // This one may have begun before the line came.
+            await once(client, 'refresh');
+            console.log('RESULT {}');
+            continue;
+        }
         const [count, prefix] = line.split(' ');
         console.log(`RESULT ${JSON.stringify(await run(client, Number(count), prefix))}`);
     }

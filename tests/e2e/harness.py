@@ -621,6 +621,12 @@ class Serve(Ports):
                 return self.is_ready(node)
             wait_until(ready, READY_LIMIT_S, f"node {node} is ready")
 
+    def role_changes(self):
+        """How often the nodes have logged a new Raft role or leader, in any group. If this is the
+        same before and after a measurement, no election or transfer has disturbed it."""
+        return sum(process.stderr().count("event=raft_role ")
+                   for process in self.processes.values())
+
     def leader(self):
         """The number of the node that leads, asked at those that run."""
         def find():

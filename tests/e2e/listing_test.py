@@ -105,12 +105,15 @@ def after():
 @case("a small limit takes no more reads of shards than a large one")
 def cost():
     def reads(keyspace, query, headers):
-        counts = []
-        for _ in range(3):  # A page that is refused during an election is asked for again.
-            before = shard_reads()
-            get(2, f"/v1/{keyspace}?{query}", headers)
-            counts.append(shard_reads() - before)
-        return min(counts)
+        def undisturbed():
+            """A page that is refused during an election is asked for again, and counts twice."""
+            changes, before = cluster.role_changes(), shard_reads()
+            status, _, body = http_get(cluster.http(2), f"/v1/{keyspace}?{query}", headers=headers,
+                                       limit_s=30)
+            expect(status in (200, 503), f"{query}: {status} {body}")
+            count = shard_reads() - before
+            return status == 200 and cluster.role_changes() == changes and [count]
+        return wait_until(undisturbed, 60, "a listing without a change of leaders")[0]
 
     for keyspace in ("default", "ring"):
         for query, headers in (("prefix=none/", LINES), ("prefix=none/", None), ("", LINES)):
