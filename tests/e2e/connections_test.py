@@ -9,6 +9,7 @@ import resource
 import select
 import signal
 import socket
+import time
 import urllib.parse
 
 from harness import Resp, Serve, case, encode, equal, expect, http_get, main, wait_until
@@ -16,6 +17,7 @@ from harness import Resp, Serve, case, encode, equal, expect, http_get, main, wa
 PLACES = 1024
 OVERFLOW = 128
 LIMIT_S = 30  # Below the wait of a poll: one that ends within it has ended early.
+PAUSE_MAX_S = 0.4  # A stopping node waits 0.5 s for the next request on a kept connection.
 CHANGES = "/v1/cluster/keyspaces/default/changes"
 
 resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
@@ -164,20 +166,28 @@ def stop_with_polls():
 @case("a client that writes on a kept connection is told of the stop before its next write")
 def stop_under_kept_connection():
     def is_told():
-        """False if the client was too slow for the node to wait for it."""
-        with Node() as node, contextlib.suppress(ConnectionError):
+        """False only if the client was too slow for the node to wait for it."""
+        with Node() as node:
             client = node.connect()
+            began = time.monotonic()
             for count in range(100000):
-                client.sendall(b"PUT /v1/default/k HTTP/1.1\r\nHost: a\r\n"
-                               b"Content-Length: 1\r\n\r\nv")
-                status, connection, _ = answer_on(client)
+                previous, began = began, time.monotonic()
+                try:
+                    client.sendall(b"PUT /v1/default/k HTTP/1.1\r\nHost: a\r\n"
+                                   b"Content-Length: 1\r\n\r\nv")
+                    status, connection, _ = answer_on(client)
+                except ConnectionError:
+                    expect(time.monotonic() - previous > PAUSE_MAX_S,
+                           "the connection ends without notice")
+                    return False
                 if connection == "close":
+                    equal((count > 5, status), (True, 200), f"write {count}")
                     equal(node.process.wait(LIMIT_S), 0)
-                    return count > 5 and status == 200
+                    return True
                 if count == 5:
                     node.process.send_signal(signal.SIGTERM)
-        return False
-    expect(any(is_told() for _ in range(5)), "the connection ends without notice")
+        raise AssertionError("the node does not stop")
+    expect(any(is_told() for _ in range(5)), "the client stalled in each of five runs")
 
 
 if __name__ == "__main__":

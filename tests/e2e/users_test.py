@@ -90,17 +90,18 @@ def making():
 
 @case("others are served while passwords are hashed")
 def hashing():
-    def is_overtaken():
-        """Also false when this client stalls for as long as the hash takes."""
+    def answers_during(guess):
+        """A node that hashed on its event loop would give two at most: before and after."""
         with login(1) as root, Resp(cluster.resp(1), WAIT_S) as guesser:
-            guesser.send(encode("AUTH", "shop", "guess"))
+            guesser.send(encode("AUTH", "shop", guess))
             served = 0
             while served < 10 and not select.select([guesser.socket], [], [], 0)[0]:
                 root.ok("PING")
                 served += 1
             contains(str(guesser.read()), "WRONGPASS")
-        return served == 10
-    expect(any(is_overtaken() for _ in range(3)), "no ten answers before that to the guess")
+        return served
+    counts = [answers_during(f"guess {number}") for number in range(3)]
+    expect(sum(counts) >= 10, f"answers during three hashes: {counts}")
 
 
 @case("redis-py, redis-cli, curl and libquorate log in")
