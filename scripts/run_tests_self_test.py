@@ -75,9 +75,13 @@ def cpu_of_orphan_counts():
     return suite.cpu_seconds >= 0.3
 
 
-def is_listed(is_long):
-    path = run_tests.ROOT / "tests" / "dialects" / "image_test.py"
-    return "SKIP" not in str(run_tests.script_suite("dialects", path, is_long).command)
+def skipped_of(mode):
+    """Which of a long-only script, a long-only step and a short script the mode skips."""
+    options, groups = run_tests.parse([mode, "--only", "image_test|data races|shell_test"])
+    options.long = mode == "--long"  # The long run sets QUORATE_LONG for this script too.
+    run_tests.choose_environment(options.long)
+    return [suite.name for suite in run_tests.suites_of(groups, options)
+            if "SKIP" in str(suite.command)]
 
 
 CASES = [
@@ -89,8 +93,8 @@ CASES = [
     ("background suites run at the lowest priority",
      lambda: outcomes(shell_suite("a", "test $(nice) = 19")), ["passed"]),
     ("the CPU time of an orphan counts", cpu_of_orphan_counts, True),
-    ("a long-only script runs in the long run, and is skipped otherwise",
-     lambda: (is_listed(False), is_listed(True)), (False, True)),
+    ("a long-only suite runs in the long run, and is skipped otherwise",
+     lambda: (skipped_of("--all"), skipped_of("--long")), (["image_test.py", "data races"], [])),
     ("cases of a clean run are counted",
      lambda: counts("echo 1..2; echo ok 1 - a; echo ok 2 - b"), (2, 0, 0)),
     ("a failed case is counted",
