@@ -270,7 +270,7 @@ static void judge_local_reads(struct world *world)
 /* Nodes of the core have what their leader has, and what was due a while ago is gone there. One
  * that stays broken may still lead, and have its clock set right long after the others (seed
  * 6321244). */
-static void judge_expired(struct world *world, group_id group)
+static void judge_expired(struct world *world, group_id group, struct violation *violation)
 {
     for (node_id id = 1; id <= world->options.node_count; id++) {
         struct host *host = &world->hosts[id];
@@ -279,16 +279,28 @@ static void judge_expired(struct world *world, group_id group)
             !leads(&world->hosts[raft->leader], group, raft->hard.term)) {
             continue;
         }
-        check_expired(&world->violation, id, node_next_expiry(host->node->groups, group),
+        check_expired(violation, id, node_next_expiry(host->node->groups, group),
                       node_clock_ms(world->hosts[raft->leader].node, group), EXPIRED_PATIENCE_MS);
     }
+}
+
+bool judge_has_purge_backlog(struct world *world)
+{
+    if (world->options.purge_max == 0) {
+        return false;
+    }
+    struct violation overdue = {.found = false};
+    for (group_id group = GROUP_FIRST; group < world->group_end; group++) {
+        judge_expired(world, group, &overdue);
+    }
+    return overdue.found;
 }
 
 void judge_run(struct world *world)
 {
     if (!world->violation.found) {
         for (group_id group = GROUP_FIRST; group < world->group_end; group++) {
-            judge_expired(world, group);
+            judge_expired(world, group, &world->violation);
         }
         timekeeping_judge(world);
         check_maps_committed(&world->maps);

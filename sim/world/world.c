@@ -396,6 +396,18 @@ static bool is_fault_lingering(const struct world *world)
     return false;
 }
 
+static void end_quiet(struct world *world)
+{
+    const bool is_overdue = world->now_us >= world->phase_until_us + CALM_WITHIN_US;
+    if (!judge_has_converged(world)) {
+        if (is_overdue) {
+            report_liveness(world);
+        }
+    } else if (is_overdue || !judge_has_purge_backlog(world)) {
+        world->phase = PHASE_OVER;
+    }
+}
+
 static void step_phase(struct world *world)
 {
     const bool late = world->now_us >= world->phase_until_us;
@@ -439,12 +451,8 @@ static void step_phase(struct world *world)
         return;
     case PHASE_QUIET:
         look_for_change(world);
-        if (late && world->phase == PHASE_QUIET && !judge_has_converged(world)) {
-            if (world->now_us >= world->phase_until_us + CALM_WITHIN_US) {
-                report_liveness(world);
-            }
-        } else if (late && world->phase == PHASE_QUIET) {
-            world->phase = PHASE_OVER;
+        if (late && world->phase == PHASE_QUIET) {
+            end_quiet(world);
         }
         return;
     case PHASE_OVER: return;

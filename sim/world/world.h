@@ -274,6 +274,9 @@ bool judge_copies_agree(const struct world *world, const struct cluster_shard *s
 bool judge_is_placed(const struct world *world);
 /* True when they do so for every group, and each is where it should be. */
 bool judge_has_converged(struct world *world);
+/* Expired keys are overdue in a run with `purge_max`, where a shard removes only 10 or 20 keys a
+ * second (seed 12004653). */
+bool judge_has_purge_backlog(struct world *world);
 /* The end: states equal, histories right. */
 void judge_run(struct world *world);
 
