@@ -240,7 +240,8 @@ static void set_clock(struct copies *copies)
         return;
     }
     const bool knows_lead = copies->copy_time.is_recovered || copies->clock.ceiling == 0;
-    if (knows_lead && cluster_clock_is_confirmed(copies->links, 0)) {
+    const bool is_confirmed = cluster_clock_is_confirmed(copies->links, 0);
+    if (knows_lead && is_confirmed) {
         copies->time_ahead_ms = copy_time_target(copies);
     }
     add_peers(copies, true, &set);
@@ -252,15 +253,21 @@ static void set_clock(struct copies *copies)
     }
     const int64_t least_ms = (int64_t)hlc_to_ms(copies->clock.ceiling) -
                              ORIGIN_CLOCK_RESERVE_MS_MAX - (int64_t)env->monotonic_ms(env->context);
-    const bool is_alone = all.count == 1 && !cluster_clock_is_confirmed(copies->links, 0);
+    const bool is_alone = all.count == 1 && !is_confirmed;
     const int64_t median_ms =
         is_alone ? time_alone(copies, least_ms) : median(set.count > 0 ? &set : &all);
     copies->time_ahead_ms = median_ms > least_ms ? median_ms : least_ms;
     /* An unfinished step outlives a restart, unless the new time is so far past the logged one
      * that it may come from a wrong wall clock. */
-    copies->copy_time.is_stepping =
+    const bool resumes_step =
         copies->copy_time.saved_is_stepping && median_ms < least_ms + RESTART_MS_MAX;
-    if (set.count > 0 && cluster_clock_is_confirmed(copies->links, 0)) {
+    /* Nodes that start together may hear different estimates. One that has chosen a time with a
+     * lead cannot go back, so those that have chosen an earlier time must follow it. */
+    const bool has_chosen_lead = is_confirmed && set.count == 0 &&
+                                 all.count > copies->stable.count / 2 &&
+                                 copy_time_lead_of(copies, median_ms) > 0;
+    copies->copy_time.is_stepping = resumes_step || has_chosen_lead;
+    if (set.count > 0 && is_confirmed) {
         /* The others' time comes with the lead that they have built up meanwhile. */
         copies->copy_time.lead_ms = copy_time_lead_of(copies, median_ms);
     }

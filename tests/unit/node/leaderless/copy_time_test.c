@@ -231,6 +231,50 @@ TEST(a_step_is_still_announced_after_a_restart_alone)
     loose_close();
 }
 
+static void cut_off_first_two(bool cut)
+{
+    for (node_id id = 3; id <= world.count; id++) {
+        world_cut(&world, 1, id, cut);
+        world_cut(&world, 2, id, cut);
+    }
+}
+
+/* Only nodes 1 and 2 log the lead over clocks that are behind, and the clocks are corrected during
+ * a power cut. Nodes 1 and 2 then choose their time from three estimates, the others from five. */
+TEST(nodes_that_start_together_and_choose_different_times_come_to_agree)
+{
+    loose_open(5, 5, 1);
+    int64_t version = 0;
+    expect_time(0, &version);
+    for (node_id id = 3; id <= 5; id++) {
+        world.places[id].disk_holds = true;
+    }
+    shift_all(-HOUR_MS);
+    root_run_for(&world, 3000);
+    REQUIRE(loose_node(1)->copies->copy_time.saved_lead_ms == HOUR_MS);
+    shift_all(0);
+    for (node_id id = 1; id <= 5; id++) {
+        world_crash(&world, id, 0);
+        world.places[id].disk_holds = false;
+    }
+    for (node_id id = 1; id <= 3; id++) {
+        root_start(&world, id);
+    }
+    root_run_for(&world, 1500);
+    cut_off_first_two(true);
+    root_start(&world, 4);
+    root_start(&world, 5);
+    root_run_for(&world, 3000);
+    REQUIRE(loose_node(1)->copies->time_ahead_ms > loose_node(3)->copies->time_ahead_ms + 60000);
+    cut_off_first_two(false);
+    root_run_for(&world, 5000);
+    loose_set(1, LEVEL_ONE, "other", "after the start");
+    root_run_for(&world, 1000);
+    EXPECT(loose_holds(3, LEVEL_LOCAL, "other", "after the start"));
+    expect_time(0, &version);
+    loose_close();
+}
+
 TEST(a_node_that_is_ahead_of_the_only_peer_that_it_hears_waits_for_it)
 {
     loose_open(3, 3, 1);
@@ -287,4 +331,5 @@ TEST_MAIN(CASE(the_latency_between_regions_does_not_slow_time_down),
           CASE(a_step_is_announced_until_all_nodes_have_stored_it),
           CASE(a_wall_clock_that_was_put_right_while_its_node_was_down_is_not_corrected_again),
           CASE(a_step_is_still_announced_after_a_restart_alone),
+          CASE(nodes_that_start_together_and_choose_different_times_come_to_agree),
           CASE(a_node_that_is_ahead_of_the_only_peer_that_it_hears_waits_for_it))
