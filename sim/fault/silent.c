@@ -74,11 +74,12 @@ static bool has_majority_without(const struct host *host, group_id group)
 
 /* Transactions and pipeliners compare the versions of keys in braces, SET IFVERSION those of
  * registers ("r0"), rovers those of theirs ("rover6"), crossers those of accounts ("xa0"), and MOVE
- * that of its source ("moved1"). A wrong version there changes what an entry does on one replica,
- * and the damage spreads to rows that this fault does not track. */
+ * that of its source ("moved1"). A conditional write that leaves an expiring register ("t0") as it
+ * is stores that version with its request id. A wrong version there changes what an entry does on
+ * one replica, and the damage spreads to rows that this fault does not track. */
 static bool has_versions_compared(struct bytes key)
 {
-    return key.data[0] == '{' || key.data[0] == 'r' ||
+    return key.data[0] == '{' || key.data[0] == 'r' || key.data[0] == 't' ||
            (key.size > 1 && memcmp(key.data, "xa", 2) == 0) ||
            (key.size > 4 && memcmp(key.data, "moved", 5) == 0);
 }
