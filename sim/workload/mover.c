@@ -28,10 +28,10 @@ static void act(struct actor *actor)
             actor_say(actor, "MOVE moved%u %u", mover->key, database);
         }
         mover->has_moved = false;
+        mover->has_left_source = false;
         mover->step = MOVER_LOOKS;
         break;
     case MOVER_LOOKS:
-        /* The source first: a MOVE that is still under way writes the target before it deletes. */
         actor_say(actor, "EXISTS moved%u", mover->key);
         actor_say(actor, "SELECT %u", database);
         actor_say(actor, "EXISTS moved%u", mover->key);
@@ -43,6 +43,13 @@ static void act(struct actor *actor)
 static void judge(struct actor *actor, int64_t in_target)
 {
     struct mover *mover = &actor->world->mover;
+    /* A MOVE that is still under way writes the target before it deletes. But a pipeline has no
+     * order across keyspaces, so only the next look reads the target later than this source. */
+    if (!copies(mover) && !mover->has_moved && mover->in_source + in_target == 0 &&
+        !mover->has_left_source) {
+        mover->has_left_source = true;
+        return;
+    }
     const bool source_is_right = copies(mover)      ? mover->in_source == 1
                                  : mover->has_moved ? mover->in_source == 0
                                                     : mover->in_source + in_target > 0;

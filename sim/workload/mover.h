@@ -11,6 +11,7 @@ struct mover {
     enum { MOVER_SETS, MOVER_MOVES, MOVER_LOOKS } step;
     uint32_t key;
     bool has_moved;
+    bool has_left_source; /* By an earlier look. */
     bool has_selected;
     int64_t in_source; /* What EXISTS has replied; -1 = an error. */
 };
