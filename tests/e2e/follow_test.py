@@ -593,4 +593,21 @@ def refusals():
         expect(not isinstance(source.connection.command("SET", "k", 2), Error))
 
 
+@case("a keyspace that has keys is refused with advice that works for its database")
+def occupied():
+    with Redis() as source:
+        pipeline(source.connection, [("SELECT", 9), ("SET", "k", 1), ("SELECT", 0)])
+        following = importer(source, "--all")
+        here(9).ok("SET", "own", 1)
+        said = following.run("--follow", code=6)
+        contains(said, "has 1 key, and")
+        contains(said, "quorate keyspace alter NAME --number N")
+        code, _, err = run([QUORATE, "keyspace", "alter", 9, "--number", 29,
+                            "--url", url_of(cluster)], LIMIT_S)
+        equal(code, 0, err)
+        with following:
+            following.cut_over()
+        equal((here(9).ok("KEYS", "*"), here(29).ok("KEYS", "*")), ([b"k"], [b"own"]))
+
+
 main()

@@ -37,16 +37,20 @@ static int check_keyspace(struct follower *follower, unsigned database)
 {
     const struct checkpoint *checkpoint = &follower->checkpoint;
     struct target *target = &follower->target;
-    const bool has_head = checkpoint->phase != PHASE_NONE && database == first_database(checkpoint);
+    const bool is_first = database == first_database(checkpoint);
+    const bool has_head = checkpoint->phase != PHASE_NONE && is_first;
     char scratch[16];
     int64_t count = 0;
     int result = ask_keyspace(follower, database, "DBSIZE", &count);
     if (result == Q_OK && count > (has_head ? 1 : 0)) {
         return target_fail(
             target, Q_EEXIST,
-            "keyspace %s has %lld keys, and --follow needs an empty one for database "
-            "%u. Name another with --keyspace, or empty it with FLUSHDB",
-            checkpoint_keyspace(checkpoint, target, database, scratch), (long long)count, database);
+            "keyspace %s has %lld key%s, and --follow needs an empty one for database "
+            "%u. %s, or empty it with FLUSHDB",
+            checkpoint_keyspace(checkpoint, target, database, scratch), (long long)count,
+            count == 1 ? "" : "s", database,
+            is_first ? "Name another with --keyspace"
+                     : "Give it another number with `quorate keyspace alter NAME --number N`");
     }
     if (result != Q_OK) {
         return result;
