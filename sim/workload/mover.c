@@ -50,10 +50,10 @@ static void judge(struct actor *actor, int64_t in_target)
         mover->has_left_source = true;
         return;
     }
-    const bool source_is_right = copies(mover)      ? mover->in_source == 1
-                                 : mover->has_moved ? mover->in_source == 0
-                                                    : mover->in_source + in_target > 0;
-    if (!source_is_right || (mover->has_moved && in_target != 1)) {
+    const bool is_gone = mover->has_moved || mover->has_left_source;
+    const bool source_is_right =
+        copies(mover) ? mover->in_source == 1 : !is_gone || mover->in_source == 0;
+    if (!source_is_right || (is_gone && in_target != 1)) {
         violation_report(&actor->world->violation, "move",
                          "after a %s that %s, EXISTS moved%u is %lld in the source and %lld in "
                          "the target",
