@@ -223,6 +223,17 @@ static int64_t time_alone(const struct copies *copies, int64_t least_ms)
     return was_behind && plain_ms >= least_ms ? plain_ms : copies->time_ahead_ms;
 }
 
+/* Whether two nodes, and at least half of all, have estimated a time as late as this node's. A
+ * stale lead or a wrong ceiling in a minority of the logs must not move the others. */
+static bool is_time_supported(const struct copies *copies, const struct clocks *estimates)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < estimates->count; i++) {
+        count += estimates->ahead_ms[i] >= copies->time_ahead_ms - ORIGIN_CLOCK_DRIFT_MS;
+    }
+    return count > 1 && 2 * count >= copies->stable.count;
+}
+
 /* By those who have a common time; when nobody has, all agree on one. Not before everybody has said
  * what time it is, or nobody will. */
 static void set_clock(struct copies *copies)
@@ -264,9 +275,12 @@ static void set_clock(struct copies *copies)
     /* Nodes that start together may hear different estimates. One that has chosen a time with a
      * lead cannot go back, so those that have chosen an earlier time must follow it. */
     const bool has_chosen_lead = is_confirmed && set.count == 0 &&
-                                 all.count > copies->stable.count / 2 &&
-                                 copy_time_lead_of(copies, median_ms) > 0;
+                                 copy_time_lead_of(copies, median_ms) > 0 &&
+                                 is_time_supported(copies, &all);
     copies->copy_time.is_stepping = resumes_step || has_chosen_lead;
+    if (has_chosen_lead) {
+        copies_saw(copies, hlc_from_ms(copies_time_ms(copies))); /* Idle nodes tell no time. */
+    }
     if (set.count > 0 && is_confirmed) {
         /* The others' time comes with the lead that they have built up meanwhile. */
         copies->copy_time.lead_ms = copy_time_lead_of(copies, median_ms);

@@ -239,39 +239,91 @@ static void cut_off_first_two(bool cut)
     }
 }
 
-/* Only nodes 1 and 2 log the lead over clocks that are behind, and the clocks are corrected during
- * a power cut. Nodes 1 and 2 then choose their time from three estimates, the others from five. */
-TEST(nodes_that_start_together_and_choose_different_times_come_to_agree)
+/* The first `count` nodes log a lead over clocks that are an hour behind. Then all nodes lose
+ * power, and the clocks are corrected. */
+static void leave_lead_in_logs(node_id count)
 {
-    loose_open(5, 5, 1);
-    int64_t version = 0;
-    expect_time(0, &version);
-    for (node_id id = 3; id <= 5; id++) {
+    for (node_id id = count + 1; id <= world.count; id++) {
         world.places[id].disk_holds = true;
     }
     shift_all(-HOUR_MS);
     root_run_for(&world, 3000);
-    REQUIRE(loose_node(1)->copies->copy_time.saved_lead_ms == HOUR_MS);
+    REQUIRE(loose_node(count)->copies->copy_time.saved_lead_ms == HOUR_MS);
     shift_all(0);
-    for (node_id id = 1; id <= 5; id++) {
+    for (node_id id = 1; id <= world.count; id++) {
         world_crash(&world, id, 0);
         world.places[id].disk_holds = false;
     }
-    for (node_id id = 1; id <= 3; id++) {
+}
+
+/* Nodes 1 and 2 choose their time together with node 3, which then restarts and chooses its own
+ * with nodes 4 and 5. */
+static void choose_different_times(void)
+{
+    root_start(&world, 1);
+    root_start(&world, 2);
+    root_run_for(&world, 1000);
+    root_start(&world, 3);
+    root_run_for(&world, 1700);
+    world_crash(&world, 3, 0);
+    cut_off_first_two(true);
+    for (node_id id = 3; id <= 5; id++) {
         root_start(&world, id);
     }
-    root_run_for(&world, 1500);
-    cut_off_first_two(true);
-    root_start(&world, 4);
-    root_start(&world, 5);
     root_run_for(&world, 3000);
     REQUIRE(loose_node(1)->copies->time_ahead_ms > loose_node(3)->copies->time_ahead_ms + 60000);
     cut_off_first_two(false);
     root_run_for(&world, 5000);
+}
+
+TEST(nodes_follow_one_that_has_chosen_the_lead_of_a_majority_at_its_start)
+{
+    loose_open(5, 5, 1);
+    int64_t version = 0;
+    expect_time(0, &version);
+    leave_lead_in_logs(3);
+    choose_different_times();
     loose_set(1, LEVEL_ONE, "other", "after the start");
     root_run_for(&world, 1000);
     EXPECT(loose_holds(3, LEVEL_LOCAL, "other", "after the start"));
     expect_time(0, &version);
+    EXPECT(!loose_node(1)->copies->copy_time.is_stepping);
+    loose_close();
+}
+
+TEST(a_lead_that_only_a_minority_has_logged_expires_no_key)
+{
+    loose_open(5, 5, 1);
+    (void)run(4, OP_SET, REQUEST_EXPIRES, HOUR_MS / 2);
+    root_run_for(&world, 1000);
+    leave_lead_in_logs(2);
+    choose_different_times();
+    EXPECT((int64_t)copies_time_ms(loose_node(4)->copies) < real_ms() + 1000);
+    loose_close();
+}
+
+TEST(a_ceiling_from_one_wrong_clock_is_not_announced_with_the_lead_of_all)
+{
+    loose_open(3, 3, 1);
+    int64_t version = 0;
+    expect_time(0, &version);
+    shift_all(-10000);
+    root_run_for(&world, 3000);
+    /* As if node 1 had started alone with a wrong wall clock. */
+    loose_cut_off(1, true);
+    loose_node(1)->copies->time_ahead_ms += HOUR_MS;
+    loose_set(1, LEVEL_ONE, "other", "an hour ahead");
+    world_crash(&world, 1, 0);
+    loose_cut_off(1, false);
+    for (node_id id = 2; id <= 3; id++) {
+        world_crash(&world, id, 0);
+    }
+    for (node_id id = 1; id <= 3; id++) {
+        root_start(&world, id);
+    }
+    root_run_for(&world, 6000);
+    REQUIRE((int64_t)copies_time_ms(loose_node(1)->copies) > real_ms() + HOUR_MS / 2);
+    EXPECT((int64_t)copies_time_ms(loose_node(2)->copies) < real_ms() + 1000);
     loose_close();
 }
 
@@ -331,5 +383,7 @@ TEST_MAIN(CASE(the_latency_between_regions_does_not_slow_time_down),
           CASE(a_step_is_announced_until_all_nodes_have_stored_it),
           CASE(a_wall_clock_that_was_put_right_while_its_node_was_down_is_not_corrected_again),
           CASE(a_step_is_still_announced_after_a_restart_alone),
-          CASE(nodes_that_start_together_and_choose_different_times_come_to_agree),
+          CASE(nodes_follow_one_that_has_chosen_the_lead_of_a_majority_at_its_start),
+          CASE(a_lead_that_only_a_minority_has_logged_expires_no_key),
+          CASE(a_ceiling_from_one_wrong_clock_is_not_announced_with_the_lead_of_all),
           CASE(a_node_that_is_ahead_of_the_only_peer_that_it_hears_waits_for_it))
