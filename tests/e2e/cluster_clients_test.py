@@ -552,6 +552,7 @@ def joins():
 
 @case("redis-cli -c and redis-benchmark --cluster find the nodes that joined")
 def tools_after_join():
+    cluster.wait_agreed()  # Also the nodes that have no replica of a shard.
     need("redis-cli")
     for node in cluster.all_nodes():
         code, out, err = run(["redis-cli", "-c", "-p", cluster.port(node), "SET", f"late{node}",

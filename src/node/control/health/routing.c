@@ -53,7 +53,7 @@ static void fill_leader(const struct control *control, struct node_shard_view *v
         view->leader = route->replica->raft.leader;
         view->term = route->replica->raft.hard.term;
     } else if (route->hint != NODE_NONE) {
-        view->leader = route->hint;
+        view->leader = node_group_leader(control, view->group);
     } else if (route->announced != NODE_NONE && node_is_alive(control, route->announced)) {
         view->leader = route->announced;
     } else if (!node_shard_view_has(view, control->ctx->self)) {

@@ -79,12 +79,13 @@ node_id node_group_leader(const struct control *control, group_id group)
         return NODE_NONE;
     }
     const node_id leader = route->replica != NULL ? route->replica->raft.leader : NODE_NONE;
-    if (leader != NODE_NONE || route->hint != NODE_NONE) {
-        return leader != NODE_NONE ? leader : route->hint;
+    if (leader != NODE_NONE) {
+        return leader;
     }
+    /* A notice comes from the leader itself. A hint may name a follower that has answered. */
     const bool is_announced = route->announced != NODE_NONE;
     return is_announced && node_may_answer(control, route->announced) ? route->announced
-                                                                      : NODE_NONE;
+                                                                      : route->hint;
 }
 
 bool node_group_lag(const struct control *control, size_t place, node_id member, uint64_t *out_lag)

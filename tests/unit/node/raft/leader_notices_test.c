@@ -103,6 +103,27 @@ TEST(a_leader_that_has_lost_its_majority_is_no_longer_named)
     lose_the_majority(state_, true);
 }
 
+/* A follower serves reads too, and the node that answers a forwarded request becomes the hint. */
+TEST(a_follower_that_has_answered_a_request_is_not_named_as_the_leader)
+{
+    struct world world;
+    open_cluster(&world, NODES, CLUSTER_VERSION_3);
+    const node_id leader = leader_of(&world, GROUP_FIRST);
+    node_id outsider = NODE_NONE;
+    node_id follower = NODE_NONE;
+    for (node_id id = 1; id <= NODES; id++) {
+        if (groups_replica(world.places[id].node->groups, GROUP_FIRST) == NULL) {
+            outsider = id;
+        } else if (id != leader) {
+            follower = id;
+        }
+    }
+    const struct node *node = world.places[outsider].node;
+    groups_route(node->groups, GROUP_FIRST)->hint = follower;
+    EXPECT(node_group_leader(node->control, GROUP_FIRST) == leader);
+    world_close(&world);
+}
+
 static void receive(struct node *node, node_id from, raft_term term, size_t size)
 {
     uint8_t row[sizeof(group_id) + sizeof(raft_term)];
@@ -141,5 +162,6 @@ TEST(none_is_sent_if_all_nodes_have_all_shards_or_before_cluster_version_3)
 
 TEST_MAIN(CASE(leaders_are_known_after_the_start_a_failover_and_a_restart),
           CASE(a_leader_that_has_lost_its_majority_is_no_longer_named),
+          CASE(a_follower_that_has_answered_a_request_is_not_named_as_the_leader),
           CASE(a_notice_of_an_earlier_term_or_one_that_is_cut_off_changes_nothing),
           CASE(none_is_sent_if_all_nodes_have_all_shards_or_before_cluster_version_3))
