@@ -5,6 +5,7 @@
 #include "base/os/heap.h"
 #include "core/hlc/hlc.h"
 #include "node/context/context.h"
+#include "node/leaderless/merging.h"
 #include "node/leaderless/private.h"
 
 struct conflicts {
@@ -26,13 +27,17 @@ void conflicts_look(struct copies *copies,
                     const struct leaderless_record *lost)
 {
     const struct cluster_shard *of = cluster_map_shard(copies->ctx->view.map, shard);
-    if (of == NULL || (won->has_deps && token_has(&won->deps, shard, lost->version.dot))) {
+    if (of == NULL || !merging_record_is_text(won) || !merging_record_is_text(lost) ||
+        (won->has_deps && token_has(&won->deps, shard, lost->version.dot))) {
         return;
     }
     Q_MARK(LEADERLESS_CONFLICT);
     if (copies->conflicts == NULL) {
         copies->conflicts = heap_alloc(sizeof *copies->conflicts);
     }
+    struct cells_view view;
+    merging_view(lost, 0, &view); /* At time 0 no value has expired. */
+    char number[24];
     struct node_conflict *conflict =
         &copies->conflicts->ring[copies->conflicts->total++ % NODE_CONFLICTS_MAX];
     *conflict = (struct node_conflict){
@@ -42,10 +47,10 @@ void conflicts_look(struct copies *copies,
         .won_ms = hlc_to_ms(won->version.dot.hlc),
         .lost_by = lost->version.dot.origin,
         .lost_ms = hlc_to_ms(lost->version.dot.hlc),
-        .was_deletion = lost->version.is_tombstone,
+        .was_deletion = view.kind == CELLS_NOTHING,
     };
     conflict->key_size = keep(conflict->key, sizeof conflict->key, lost->key);
-    conflict->value_size = keep(conflict->value, sizeof conflict->value, lost->value);
+    conflict->value_size = keep(conflict->value, sizeof conflict->value, cells_text(&view, number));
 }
 
 void conflicts_free(struct conflicts *conflicts)

@@ -252,6 +252,15 @@ static void merge(struct copy *copy,
     }
 }
 
+/* Whether a write of another origin arrives for the first time, and finds a later one of this node.
+ */
+static bool loses_to_own_write(const struct copy *copy, struct dot write, struct dot current)
+{
+    return current.origin == copy->core.self && write.origin != copy->core.self &&
+           dot_compare(write, current) < 0 && !vector_covers(copy_had(copy), write) &&
+           copy->ctx->booted;
+}
+
 /* Decides by that, and by what the key is by now. */
 static int store(struct copy *copy, struct copy_entry *entry)
 {
@@ -263,23 +272,21 @@ static int store(struct copy *copy, struct copy_entry *entry)
     if (err != Q_OK) {
         return err;
     }
+    const struct version current = before.record.version;
+    if (entry->kind == COPY_WRITE && loses_to_own_write(copy, record.version.dot, current.dot)) {
+        conflicts_look(copy->copies, copy->group, &before.record, &record);
+    }
     if ((record.is_merged || before.record.is_merged) && entry->kind != COPY_RESTORE) {
         merge(copy, entry, &before.record, &record);
         stored_release(&copy->machine, &before);
         return Q_OK;
     }
-    const struct version current = before.record.version;
     const bool replaces =
         entry->kind == COPY_RESTORE || version_replaces(&current, &record.version, copy_had(copy));
     const struct version *stays = replaces ? &record.version : &current;
-    const bool is_news = entry->kind == COPY_WRITE &&
-                         record.version.dot.origin != copy->core.self &&
-                         !vector_covers(copy_had(copy), record.version.dot);
     if (replaces) {
         stored_write(&copy->machine, &record, &before.record);
         copy_feed_note(copy, &current, &record, &record.version);
-    } else if (is_news && current.dot.origin == copy->core.self && copy->ctx->booted) {
-        conflicts_look(copy->copies, copy->group, &before.record, &record);
     }
     entry->has_replaced = !version_is_gone(&current, copy->copies->clock.hlc.last);
     entry->newest = write_round_newest(stays, copy->copies->stable.time);

@@ -156,6 +156,15 @@ bool merging_is_used(const struct copy *copy)
            copy->merged_until > copy->machine.meta.applied_index;
 }
 
+bool merging_record_is_text(const struct leaderless_record *record)
+{
+    if (!record->is_merged) {
+        return true;
+    }
+    const struct cells cells = read_sound(record->value);
+    return cells_are_text(&cells);
+}
+
 bool merging_record_has_parts(const struct leaderless_record *record)
 {
     if (!record->is_merged) {

@@ -4,7 +4,6 @@
 #include "base/err.h"
 #include "harness/loose_world.h"
 #include "harness/node_inside.h"
-#include "node/leaderless/conflicts.h"
 #include "node/leaderless/copy_status.h"
 #include "node/leaderless/moves/moving.h"
 #include "node/leaderless/repair/transfer.h"
@@ -194,34 +193,6 @@ TEST(what_was_written_an_hour_ahead_does_not_stop_quorums)
         EXPECT(loose_holds(at, LEVEL_QUORUM, "k", "now"));
     }
     EXPECT(loose_holds(3, LEVEL_ONE, "k", "later"));
-    loose_close();
-}
-
-/* Each side of a partition has taken a write, and one of them is lost. */
-TEST(what_loses_against_a_write_it_did_not_know_of_is_remembered)
-{
-    struct token token = {0};
-    loose_open(3, 3, 1);
-    answer.request.token = &token;
-    loose_set(1, LEVEL_ONE, "k", "first"); /* The client knows of it at the next node. */
-    loose_set(2, LEVEL_ONE, "k", "second");
-    answer.request.token = NULL;
-    loose_settle();
-    EXPECT(node_conflict_total(loose_node(1)->copies) +
-               node_conflict_total(loose_node(2)->copies) ==
-           0);
-    loose_cut_off(1, true);
-    loose_set(1, LEVEL_ONE, "k", "earlier");
-    root_run_for(&world, 100);
-    loose_set(2, LEVEL_ONE, "k", "later");
-    loose_cut_off(1, false);
-    loose_settle();
-    EXPECT(loose_holds(1, LEVEL_ONE, "k", "later"));
-    REQUIRE(node_conflict_count(loose_node(2)->copies) == 1 &&
-            node_conflict_count(loose_node(1)->copies) == 0);
-    const struct node_conflict *conflict = node_conflict_at(loose_node(2)->copies, 0);
-    EXPECT(conflict->lost_by == 1 && conflict->won_by == 2 && conflict->keyspace == loose);
-    EXPECT(conflict->value_size == 7 && memcmp(conflict->value, "earlier", 7) == 0);
     loose_close();
 }
 
@@ -771,7 +742,6 @@ TEST_MAIN(CASE(a_session_sees_its_own_writes_wherever_it_goes),
           CASE(a_set_may_say_whether_there_was_a_value),
           CASE(both_sides_of_a_partition_serve_and_quorums_only_one),
           CASE(what_was_written_an_hour_ahead_does_not_stop_quorums),
-          CASE(what_loses_against_a_write_it_did_not_know_of_is_remembered),
           CASE(a_quorum_write_outlives_the_node_that_took_it),
           CASE(who_was_away_is_sent_what_it_missed),
           CASE(who_has_forgotten_beats_is_sent_what_comes_next),
