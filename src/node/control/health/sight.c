@@ -7,6 +7,7 @@
 #include "node/control/state.h"
 #include "node/leaderless/copy_clock.h"
 #include "node/links/cluster_clock.h"
+#include "node/links/peer_health.h"
 #include "node/links/peers.h"
 #include "node/raft/groups.h"
 #include "node/raft/liveness.h"
@@ -82,10 +83,13 @@ node_id node_group_leader(const struct control *control, group_id group)
     if (leader != NODE_NONE) {
         return leader;
     }
-    /* A notice comes from the leader itself. A hint may name a follower that has answered. */
-    const bool is_announced = route->announced != NODE_NONE;
-    return is_announced && node_may_answer(control, route->announced) ? route->announced
-                                                                      : route->hint;
+    const struct peer *announced = links_peer(control->links, route->announced);
+    if (announced == NULL || !node_may_answer(control, route->announced)) {
+        return route->hint;
+    }
+    /* A hint may name a follower that has answered, but is better than a leader that hangs. */
+    const bool trusts_notice = route->hint == NODE_NONE || peer_answers(control->ctx, announced);
+    return trusts_notice ? route->announced : route->hint;
 }
 
 bool node_group_lag(const struct control *control, size_t place, node_id member, uint64_t *out_lag)

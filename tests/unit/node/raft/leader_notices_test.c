@@ -1,7 +1,10 @@
 /* node/raft/leader_notices: with more nodes than replicas, every node knows every leader. */
 #include "harness/root_world.h"
 #include "harness/test.h"
+#include "node/context/context.h"
 #include "node/control/health/sight.h"
+#include "node/links/links.h"
+#include "node/links/peers.h"
 #include "node/raft/group_status.h"
 #include "node/raft/groups.h"
 #include "node/raft/leader_notices.h"
@@ -104,7 +107,7 @@ TEST(a_leader_that_has_lost_its_majority_is_no_longer_named)
 }
 
 /* A follower serves reads too, and the node that answers a forwarded request becomes the hint. */
-TEST(a_follower_that_has_answered_a_request_is_not_named_as_the_leader)
+TEST(the_notice_of_a_leader_that_answers_comes_before_a_hint)
 {
     struct world world;
     open_cluster(&world, NODES, CLUSTER_VERSION_3);
@@ -121,6 +124,9 @@ TEST(a_follower_that_has_answered_a_request_is_not_named_as_the_leader)
     const struct node *node = world.places[outsider].node;
     groups_route(node->groups, GROUP_FIRST)->hint = follower;
     EXPECT(node_group_leader(node->control, GROUP_FIRST) == leader);
+    /* A leader that leaves a request unanswered may hang, and have been replaced. */
+    links_peer(node->links, leader)->asked_at_ms = node->ctx->now_ms - SETTLE_MS / 2;
+    EXPECT(node_group_leader(node->control, GROUP_FIRST) == follower);
     world_close(&world);
 }
 
@@ -162,6 +168,6 @@ TEST(none_is_sent_if_all_nodes_have_all_shards_or_before_cluster_version_3)
 
 TEST_MAIN(CASE(leaders_are_known_after_the_start_a_failover_and_a_restart),
           CASE(a_leader_that_has_lost_its_majority_is_no_longer_named),
-          CASE(a_follower_that_has_answered_a_request_is_not_named_as_the_leader),
+          CASE(the_notice_of_a_leader_that_answers_comes_before_a_hint),
           CASE(a_notice_of_an_earlier_term_or_one_that_is_cut_off_changes_nothing),
           CASE(none_is_sent_if_all_nodes_have_all_shards_or_before_cluster_version_3))
