@@ -162,7 +162,7 @@ bool merging_record_is_text(const struct leaderless_record *record)
         return true;
     }
     const struct cells cells = read_sound(record->value);
-    return cells_are_text(&cells);
+    return dot_compare(cells_text_dot(&cells), record->version.dot) == 0;
 }
 
 bool merging_record_has_parts(const struct leaderless_record *record)

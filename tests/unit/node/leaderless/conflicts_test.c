@@ -11,7 +11,7 @@ static void write_on_both_sides(enum op op, const char *key, const char *value)
     root_run_for(&world, 100);
     loose_set(2, LEVEL_ONE, key, "later");
     loose_cut_off(1, false);
-    loose_settle();
+    root_run_for(&world, 3000); /* The replicas may agree before the lost write arrives. */
 }
 
 static void expect_lost_writes_listed(void **state_)
@@ -58,5 +58,27 @@ TEST(a_shard_with_a_set_lists_lost_strings_too_but_no_additions)
     loose_close();
 }
 
-TEST_MAIN(CASE(what_loses_against_a_write_it_did_not_know_of_is_remembered),
+TEST(a_set_over_a_counter_is_listed_and_one_that_wins_is_not)
+{
+    loose_open(3, 3, 1);
+    REQUIRE(loose_run(1, OP_INCRBY, LEVEL_ALL, "count", NULL)->kind != REPLY_ERROR);
+    loose_cut_off(1, true);
+    (void)loose_run(2, OP_DEL, LEVEL_ONE, "k", NULL);
+    root_run_for(&world, 100);
+    loose_set(1, LEVEL_ONE, "k", "wins");
+    root_run_for(&world, 100);
+    REQUIRE(loose_run(2, OP_SREM, LEVEL_ONE, "k", "member")->kind != REPLY_ERROR);
+    loose_cut_off(1, false);
+    loose_settle();
+    const struct copies *copies = loose_node(2)->copies;
+    EXPECT(loose_holds(2, LEVEL_ONE, "k", "wins") && node_conflict_count(copies) == 0);
+    write_on_both_sides(OP_SET, "count", "earlier");
+    REQUIRE(node_conflict_count(copies) == 1);
+    const struct node_conflict *conflict = node_conflict_at(copies, 0);
+    EXPECT(conflict->value_size == 7 && memcmp(conflict->value, "earlier", 7) == 0);
+    loose_close();
+}
+
+TEST_MAIN(CASE(a_set_over_a_counter_is_listed_and_one_that_wins_is_not),
+          CASE(what_loses_against_a_write_it_did_not_know_of_is_remembered),
           CASE(a_shard_with_a_set_lists_lost_strings_too_but_no_additions))
