@@ -341,8 +341,8 @@ static uint64_t snapshots_awaited(const struct host *host)
     return count;
 }
 
-/* Changes with each version of the map, each piece of keys that a reshard hands over, each snapshot
- * and each step of the last SCAN. */
+/* Changes with each version of the map, each piece of keys that a reshard hands over, each
+ * snapshot, each step of the last SCAN and each of the contenders' last requests. */
 static uint64_t work_done(const struct world *world)
 {
     uint64_t made = world->maps.map->version + world->is_closed + world->tally.steps;
@@ -350,6 +350,9 @@ static uint64_t work_done(const struct world *world)
         const struct node *node = world->hosts[id].node;
         made += node != NULL ? node_resharding_stats(node->control)->pieces : 0;
         made += snapshots_awaited(&world->hosts[id]);
+    }
+    for (uint32_t i = 0; i < world->options.contender_count; i++) {
+        made += world->contenders.all[i].burst_left;
     }
     return made;
 }
