@@ -329,6 +329,45 @@ static uint32_t places_done(struct read_round *round, const struct holders *hold
     return places;
 }
 
+/* Whether a live replica has answered with at least the writes that `wanted` has reported. */
+static bool is_within_reach(struct read_round *round,
+                            const struct holders *holders,
+                            const struct read_place *wanted)
+{
+    for (size_t i = 0; i < holders->count; i++) {
+        const struct read_place *place = place_of(round, holders->members[i].node);
+        if (place != NULL && holders->members[i].is_live && version_exists(&place->version) &&
+            (round->is_merged ? vector_dominates(&place->state, &wanted->state)
+                              : dot_compare(place->version.dot, wanted->version.dot) >= 0)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The only replica that has reported a version may be lost before it sends the value. Any other
+ * sufficient set of answers is as good. All are dropped, because `seen` includes the lost one. */
+static void restart_if_source_is_lost(struct read_round *round, const struct holders *holders)
+{
+    bool is_lost = false;
+    for (size_t i = 0; i < round->place_count && !is_lost; i++) {
+        const struct read_place *place = &round->places[i];
+        is_lost = version_exists(&place->version) && !place->has_value &&
+                  !is_within_reach(round, holders, place);
+    }
+    if (!is_lost) {
+        return;
+    }
+    for (size_t i = 0; i < round->place_count; i++) {
+        struct read_place *place = &round->places[i];
+        *place = (struct read_place){.node = place->node, .asked = place->asked, .is_wanted = true};
+    }
+    round->seen = (struct vector){0};
+    round->lack = (struct vector){0};
+    round->is_split = false;
+    round->is_wide = true;
+}
+
 enum read_outcome read_round_judge(struct read_round *round,
                                    const struct holders *holders,
                                    uint64_t now_ms)
@@ -348,6 +387,7 @@ enum read_outcome read_round_judge(struct read_round *round,
             return is_over ? READ_UNSATISFIED : READ_WAITS;
         }
         if (!choose(round)) {
+            restart_if_source_is_lost(round, holders);
             return is_over ? READ_UNAVAILABLE : READ_WAITS;
         }
     }

@@ -223,6 +223,44 @@ TEST(a_slow_read_gets_the_value_although_one_of_its_holders_dies)
     EXPECT_ASKED(&round, &holders, RETRY, "2+");
 }
 
+/* Node 2 reports the newest version, and is lost before it has sent the value. */
+static struct read_round lose_the_source(const struct token *token, struct holders *holders)
+{
+    struct read_round round = begun(LEADERLESS_QUORUM, token, holders);
+    char said[16];
+    REQUIRE(strcmp(asked(&round, holders, 0, said), "1+2") == 0);
+    answer(&round, 1, 40, 40);
+    answer(&round, 2, 50, 50);
+    REQUIRE(read_round_judge(&round, holders, 0) == READ_WAITS);
+    REQUIRE(strcmp(asked(&round, holders, 0, said), "2+") == 0);
+    holders->members[1].is_live = false;
+    REQUIRE(read_round_judge(&round, holders, RETRY) == READ_WAITS);
+    return round;
+}
+
+TEST(a_read_asks_another_majority_when_the_only_source_of_its_value_is_lost)
+{
+    struct holders holders = live_holders(3);
+    struct read_round round = lose_the_source(&no_token, &holders);
+    EXPECT_ASKED(&round, &holders, RETRY, "1+3");
+    answer(&round, 1, 40, 40);
+    EXPECT(read_round_judge(&round, &holders, RETRY) == READ_WAITS);
+    answer(&round, 3, 40, 40);
+    EXPECT(read_round_judge(&round, &holders, RETRY) == READ_DONE && round.chosen.dot.hlc == 40);
+}
+
+TEST(the_answer_of_a_lost_source_no_longer_covers_the_token)
+{
+    struct token token = {0};
+    token_need(&token, 5, (struct dot){50, 1});
+    struct holders holders = live_holders(3);
+    struct read_round round = lose_the_source(&token, &holders);
+    EXPECT_ASKED(&round, &holders, RETRY, "1+3");
+    answer(&round, 1, 40, 40);
+    answer(&round, 3, 40, 40);
+    EXPECT(read_round_judge(&round, &holders, DEADLINE) == READ_UNSATISFIED);
+}
+
 /* So many replicas were exchanged during one read. */
 TEST(a_read_asks_so_many_replicas_and_no_more)
 {
@@ -309,7 +347,9 @@ TEST(too_few_live_replicas_refuse_a_read)
     EXPECT(read_round_begin(&round, LEADERLESS_ONE, 5, &no_token, &holders, DEADLINE) == Q_OK);
 }
 
-TEST_MAIN(CASE(one_asks_the_nearest_and_returns_what_that_has),
+TEST_MAIN(CASE(a_read_asks_another_majority_when_the_only_source_of_its_value_is_lost),
+          CASE(the_answer_of_a_lost_source_no_longer_covers_the_token),
+          CASE(one_asks_the_nearest_and_returns_what_that_has),
           CASE(a_causal_read_asks_the_others_when_something_is_missing),
           CASE(a_causal_read_says_what_nobody_had),
           CASE(a_quorum_read_writes_back_before_it_returns),
