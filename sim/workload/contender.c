@@ -21,6 +21,10 @@
 #define ROUND_TRIPS_MAX 12
 /* Each step of a request may first wait for a replica that stays broken. */
 #define RETRIES_US (400 * MILLISECOND)
+/* With so short a log, a replica that lags by a few writes needs a state transfer. That is offered
+ * twice a second at most, and a write at `all` waits for it. */
+#define SHORT_LOG_BYTES 1024
+#define TRANSFER_US     (500 * MILLISECOND)
 
 static const char *const KEYS[CONTENDED_KEYS] = {"hot", "hot-deleted", "hot-any-level"};
 static const char *const LEVELS[] = {"one", "causal", "quorum", "all"};
@@ -110,7 +114,8 @@ static void check_progress(const struct actor *actor, const struct resp_reply *r
         return;
     }
     const uint64_t took_us = world->now_us - actor->sent_us;
-    const uint64_t limit_us = ROUND_TRIPS_MAX * watch_round_trip_us(&world->options) + RETRIES_US;
+    const uint64_t limit_us = ROUND_TRIPS_MAX * watch_round_trip_us(&world->options) + RETRIES_US +
+                              (world->options.log_keep_bytes <= SHORT_LOG_BYTES ? TRANSFER_US : 0);
     const bool has_failed = reply == NULL || reply->kind == RESP_ERROR;
     const bool had_time = world->options.request_timeout_ms * MILLISECOND > limit_us;
     if (took_us > limit_us || (has_failed && had_time)) {
