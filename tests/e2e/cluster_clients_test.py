@@ -321,8 +321,11 @@ def share(client, listener, prefix, warm_up):
         changes = cluster.role_changes()
         warm_up()
         before = cluster.counters(listener)
-        whole(client.run(OPERATIONS, prefix), OPERATIONS)
+        result = client.run(OPERATIONS, prefix)
+        whole(result, OPERATIONS)
         found = [b - a for a, b in zip(before, cluster.counters(listener))]
+        # An operation that node-redis has dropped may not have reached any node.
+        expect(found[0] >= 2 * result["done"] > 0, (found, result))
         if found[1] == 0 or cluster.role_changes() == changes:
             break
         note(f"{prefix}: leaders changed during the measurement")
@@ -371,7 +374,6 @@ class Measure:
         def work():
             self.shares.append(
                 share(self.client, self.listener, f"{self.name}-{name}-", self.warm_up))
-            expect(self.shares[-1][0] >= 2 * OPERATIONS, self.shares[-1])
         self.attempt(work)
 
     def judged(self):
