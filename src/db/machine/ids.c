@@ -10,6 +10,7 @@
 #include "base/err.h"
 #include "base/mark.h"
 #include "core/cluster/slot.h"
+#include "db/machine/id_window.h"
 #include "db/machine/machine_private.h"
 #include "db/publication.h"
 #include "db/request_id.h"
@@ -18,6 +19,16 @@
 /* First byte of a row with a fingerprint; no reply begins with it. */
 #define ROW_WITH_FINGERPRINT 'F'
 
+static bool is_timely(uint64_t id_ms, uint64_t now_ms)
+{
+    return id_ms + ID_KEEP_MS >= now_ms && id_ms <= now_ms + ID_AHEAD_MS;
+}
+
+bool id_is_untimely_at(const struct machine *machine, struct bytes id, hlc_time stamp)
+{
+    return !is_timely(id_key_of(0, id).ms, shard_time_at(&machine->time, stamp));
+}
+
 bool ids_window_has(const struct machine *machine, const struct id_key *key)
 {
     const uint64_t ms = key->ms;
@@ -25,8 +36,7 @@ bool ids_window_has(const struct machine *machine, const struct id_key *key)
     const bool well_formed = key->name.size > 0;
     Q_MARK_IF(ID_TOO_OLD, well_formed && ms + ID_KEEP_MS < now);
     Q_MARK_IF(ID_AHEAD, well_formed && ms > now + ID_AHEAD_MS);
-    return well_formed && ms + ID_KEEP_MS >= now && !shard_time_has_evicted(machine, ms) &&
-           ms <= now + ID_AHEAD_MS;
+    return well_formed && is_timely(ms, now) && !shard_time_has_evicted(machine, ms);
 }
 
 bool ids_admit(const struct machine *machine,

@@ -3,6 +3,7 @@
 #include "base/inline.h"
 #include "base/mark.h"
 #include "db/cross_shard/locks.h"
+#include "db/machine/id_window.h"
 #include "db/script/evaluate.h"
 #include "node/context/context.h"
 #include "node/links/peer_health.h"
@@ -32,9 +33,21 @@ bool request_keys_stay(const struct replica *replica)
            replica->machine.meta.applied_index >= replica->requests->handover_index;
 }
 
+/* Whether the write's entry may be refused in a way that a later attempt is not. The next write of
+ * its pipeline must then wait for the answer. */
+static bool may_be_refused(const struct replica *replica,
+                           const struct request *write,
+                           hlc_time stamp)
+{
+    const struct machine *machine = &replica->machine;
+    return !request_keys_stay(replica) || locks_may_stop(machine, write) ||
+           (write->request_id.size > 0 && id_is_untimely_at(machine, write->request_id, stamp));
+}
+
 static void note_proposed(struct router *router,
                           struct replica *replica,
-                          struct node_request *request)
+                          struct node_request *request,
+                          hlc_time stamp)
 {
     if (op_has(request->request.op, COMMAND_MOVES_KEYS)) {
         replica->requests->handover_index = request->index;
@@ -43,8 +56,7 @@ static void note_proposed(struct router *router,
         locks_note_proposed(&replica->machine, &request->request, request->index);
     }
     request->order.term = request->term;
-    request->order.is_chainable =
-        request_keys_stay(replica) && !locks_may_stop(&replica->machine, &request->request);
+    request->order.is_chainable = !may_be_refused(replica, &request->request, stamp);
     (void)attached_reads_add(router, request);
     if (request->order.is_chainable && request_is_remote(request)) {
         forward_note_chainable(router, request);
@@ -98,7 +110,7 @@ Q_FLATTEN Q_NOINLINE static void propose(struct router *router,
     request->index = index;
     request->term = replica->raft.hard.term;
     insert_proposed(replica, request);
-    note_proposed(router, replica, request);
+    note_proposed(router, replica, request, hlc);
 }
 
 /* ---- choosing the node ---- */

@@ -27,11 +27,27 @@ static struct answer *submit(struct client *client, struct request request)
 }
 
 /* Appends one letter to the key "log": 'A' for the client's first request, and so on. */
-static struct answer *append(struct client *client)
+static struct answer *append_as(struct client *client, struct bytes request_id)
 {
     const uint8_t letter = (uint8_t)('A' + client->count);
     const struct bytes args[] = {bytes_of_text("log"), bytes_of(&letter, 1)};
-    return submit(client, (struct request){.op = OP_APPEND, .args = args, .arg_count = 2});
+    return submit(
+        client,
+        (struct request){.op = OP_APPEND, .args = args, .arg_count = 2, .request_id = request_id});
+}
+
+static struct answer *append(struct client *client)
+{
+    return append_as(client, (struct bytes){0});
+}
+
+/* Appends with a request id whose time is that far ahead of the clocks. */
+static struct answer *append_with_id(struct client *client, uint64_t ahead_ms)
+{
+    char id[64];
+    const uint64_t ms = world_wall(&client->world->places[client->node]) + ahead_ms;
+    (void)snprintf(id, sizeof id, "%llu-%zu", (unsigned long long)ms, client->count);
+    return append_as(client, bytes_of_text(id));
 }
 
 static struct answer *read_length(struct client *client)
@@ -167,6 +183,52 @@ TEST(pipelined_writes_at_the_leader_enter_the_log_together)
     }
     wait_for_all(&client);
     EXPECT(log_is(&world, client.node, "ABCDE"));
+    client_close(&client);
+    world_close(&world);
+}
+
+TEST(pipelined_writes_with_request_ids_enter_the_log_together)
+{
+    struct world world;
+    struct client client;
+    const node_id leader = open_at_follower(&world, &client);
+    client.node = leader;
+    for (int i = 0; i < 5; i++) {
+        EXPECT(append_with_id(&client, 0)->request.state == REQUEST_PROPOSED);
+    }
+    wait_for_all(&client);
+    EXPECT(log_is(&world, client.node, "ABCDE"));
+    client_close(&client);
+    world_close(&world);
+}
+
+static enum world_verdict lose_first_refused_id(struct world *world,
+                                                const struct world_message *message)
+{
+    bool *is_lost = world->judge_context;
+    if (*is_lost || world_message_type(message) != PEER_FORWARD_REPLY) {
+        return WORLD_PASS;
+    }
+    *is_lost = memmem(message->body, message->size, "REQIDEXPIRED", 12) != NULL;
+    return *is_lost ? WORLD_DROP : WORLD_PASS;
+}
+
+TEST(a_repeated_write_whose_id_was_refused_does_not_land_after_later_ones)
+{
+    struct world world;
+    struct client client;
+    const node_id leader = open_at_follower(&world, &client);
+    answer_wait(&world, append(&client));
+    bool is_lost = false;
+    world.judge = lose_first_refused_id;
+    world.judge_context = &is_lost;
+    /* The id is too far ahead at first, and within the window when the write is repeated. */
+    append_with_id(&client, ID_AHEAD_MS + 30);
+    append(&client);
+    append_with_id(&client, 0);
+    wait_for_all(&client);
+    EXPECT(is_lost);
+    EXPECT(log_is(&world, leader, "ABCD"));
     client_close(&client);
     world_close(&world);
 }
@@ -487,6 +549,8 @@ TEST_MAIN(CASE(under_full_order_each_part_of_a_request_to_all_shards_has_its_own
           CASE(under_full_order_a_write_in_doubt_does_not_land_after_one_in_another_shard),
           CASE(pipelined_writes_to_one_key_are_forwarded_without_waiting),
           CASE(pipelined_writes_at_the_leader_enter_the_log_together),
+          CASE(pipelined_writes_with_request_ids_enter_the_log_together),
+          CASE(a_repeated_write_whose_id_was_refused_does_not_land_after_later_ones),
           CASE(a_write_does_not_overtake_one_that_the_network_delays),
           CASE(a_write_in_doubt_does_not_land_after_a_later_one),
           CASE(a_write_in_doubt_does_not_land_when_its_leader_leads_again),
