@@ -282,8 +282,14 @@ static bool holds(const struct read_round *round,
            (!version_exists(version) || vector_dominates(&place->state, &round->chosen_state));
 }
 
+static bool is_live(const struct holders *holders, node_id node)
+{
+    const size_t at = holders_place(holders, node);
+    return at < holders->count && holders->members[at].is_live;
+}
+
 /* Takes the newest version there is. False when its value has to be fetched first. */
-static bool choose(struct read_round *round)
+static bool choose(struct read_round *round, const struct holders *holders)
 {
     struct version newest = {0};
     if (!round->is_merged) {
@@ -298,7 +304,7 @@ static bool choose(struct read_round *round)
         place->holds = holds(round, place, &newest);
         if (place->holds && place->has_value) {
             source = place->node;
-        } else if (place->holds) {
+        } else if (place->holds && (to_ask == NULL || is_live(holders, place->node))) {
             to_ask = place;
         }
     }
@@ -364,6 +370,7 @@ static void restart_if_source_is_lost(struct read_round *round, const struct hol
     }
     round->seen = (struct vector){0};
     round->lack = (struct vector){0};
+    round->is_merged = false;
     round->is_split = false;
     round->is_wide = true;
 }
@@ -386,7 +393,7 @@ enum read_outcome read_round_judge(struct read_round *round,
             round->is_short = true;
             return is_over ? READ_UNSATISFIED : READ_WAITS;
         }
-        if (!choose(round)) {
+        if (!choose(round, holders)) {
             restart_if_source_is_lost(round, holders);
             return is_over ? READ_UNAVAILABLE : READ_WAITS;
         }

@@ -261,6 +261,46 @@ TEST(the_answer_of_a_lost_source_no_longer_covers_the_token)
     EXPECT(read_round_judge(&round, &holders, DEADLINE) == READ_UNSATISFIED);
 }
 
+TEST(a_read_finds_nothing_when_the_only_source_of_a_counter_is_lost)
+{
+    struct holders holders = live_holders(3);
+    struct read_round round = begun(LEADERLESS_QUORUM, &no_token, &holders);
+    EXPECT_ASKED(&round, &holders, 0, "1+2");
+    answer(&round, 1, 0, 40);
+    const struct vector state = {.count = 1, .entries = {{50, 2}}};
+    read_round_answered(&round, &(struct read_answer){.node = 2,
+                                                      .number = 1,
+                                                      .map_version = 1,
+                                                      .version.dot = state.entries[0],
+                                                      .applied = &state,
+                                                      .state = &state});
+    holders.members[1].is_live = false;
+    EXPECT(read_round_judge(&round, &holders, 0) == READ_WAITS);
+    EXPECT_ASKED(&round, &holders, 0, "1+3");
+    answer(&round, 1, 0, 40);
+    answer(&round, 3, 0, 40);
+    EXPECT(read_round_judge(&round, &holders, 0) == READ_DONE && !version_exists(&round.chosen));
+}
+
+TEST(a_read_asks_a_second_holder_of_the_value_when_the_first_is_lost)
+{
+    struct holders holders = {.map_version = 1, .count = 5};
+    for (uint32_t i = 0; i < 5; i++) {
+        holders.members[i] =
+            (struct holder){.node = i + 1, .origin = i + 1, .is_now = true, .is_live = true};
+    }
+    struct read_round round = begun(LEADERLESS_QUORUM, &no_token, &holders);
+    EXPECT_ASKED(&round, &holders, 0, "1+23");
+    answer(&round, 1, 40, 40);
+    answer(&round, 2, 50, 50);
+    answer(&round, 3, 50, 50);
+    EXPECT(read_round_judge(&round, &holders, 0) == READ_WAITS);
+    EXPECT_ASKED(&round, &holders, 0, "3+");
+    holders.members[2].is_live = false;
+    EXPECT(read_round_judge(&round, &holders, 1) == READ_WAITS);
+    EXPECT_ASKED(&round, &holders, 1, "2+");
+}
+
 /* So many replicas were exchanged during one read. */
 TEST(a_read_asks_so_many_replicas_and_no_more)
 {
@@ -349,6 +389,8 @@ TEST(too_few_live_replicas_refuse_a_read)
 
 TEST_MAIN(CASE(a_read_asks_another_majority_when_the_only_source_of_its_value_is_lost),
           CASE(the_answer_of_a_lost_source_no_longer_covers_the_token),
+          CASE(a_read_finds_nothing_when_the_only_source_of_a_counter_is_lost),
+          CASE(a_read_asks_a_second_holder_of_the_value_when_the_first_is_lost),
           CASE(one_asks_the_nearest_and_returns_what_that_has),
           CASE(a_causal_read_asks_the_others_when_something_is_missing),
           CASE(a_causal_read_says_what_nobody_had),
