@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { toPercent } from "../src/api/bytes";
 import { linesOf, parseReplies } from "../src/views/commands/replies";
 import { entriesBelow, pathTo, patternOf } from "../src/views/keys/prefixes";
+import { hasFieldTtl } from "../src/views/keys/types";
 import { incidentsOf } from "../src/views/overview/incidents";
 import { align, timesOf } from "../src/views/overview/series";
 
@@ -65,6 +66,15 @@ export function prefixesAreGrouped(): void {
     ["a:", "a::", "a::x%2f", "a::x%2fy"],
   );
   assert.equal(patternOf(toPercent("[*?\\")), toPercent("\\[\\*\\?\\\\*"));
+}
+
+export function unknownFieldTtlsStopAnEdit(): void {
+  assert.equal(hasFieldTtl([5000]), true);
+  assert.equal(hasFieldTtl([-1]), false);
+  assert.equal(hasFieldTtl({ error: "ERR HPTTL needs cluster version 3" }), false);
+  assert.equal(hasFieldTtl({ error: "NOPERM User ann has no permissions" }), false);
+  assert.throws(() => hasFieldTtl({ error: "ERR storage: I/O error" }), /storage/);
+  assert.throws(() => hasFieldTtl({ error: "CLUSTERDOWN no leader" }), /CLUSTERDOWN/);
 }
 
 export function longRepliesAreCut(): void {

@@ -64,6 +64,7 @@ def codecs():
     start().charts_have_gaps()
     start().incidents_are_merged()
     start().prefixes_are_grouped()
+    start().unknown_field_ttls_stop_an_edit()
     start().long_replies_are_cut()
 
 

@@ -1,7 +1,7 @@
 // How each collection type is read in pages, and changed.
 
 import type { Bytes } from "../../api/bytes";
-import { type Command, type Reply, type Target, tryCommands } from "../../api/commands";
+import { type Command, isError, type Reply, type Target, tryCommands } from "../../api/commands";
 
 export const PAGE_SIZE = 50;
 
@@ -48,10 +48,17 @@ function shortestScore(score: Bytes): Bytes {
   return Number.isFinite(Number(score)) ? String(Number(score)) : score;
 }
 
+/** Reads the reply to HPTTL. Throws its error, unless the keyspace, cluster or user lacks it. */
+export function hasFieldTtl(reply: Reply | undefined): boolean {
+  const unsupported = /^(ERR (?!storage:)|NOPERM )/;
+  if (isError(reply) && !unsupported.test(reply.error)) throw new Error(reply.error);
+  return Array.isArray(reply) && Number(reply[0]) >= 0;
+}
+
 /** HSET removes a field's TTL. HSETEX can keep it, but not every cluster or user may run that. */
 async function setField(key: Bytes, [field]: Row, value: Bytes, target: Target): Promise<Command> {
   const [ttls] = await tryCommands(target, [["HPTTL", key, "FIELDS", 1, field]]);
-  return Array.isArray(ttls) && Number(ttls[0]) >= 0
+  return hasFieldTtl(ttls)
     ? ["HSETEX", key, "KEEPTTL", "FIELDS", 1, field, value]
     : ["HSET", key, field, value];
 }
