@@ -21,14 +21,30 @@ static size_t keep(uint8_t *to, size_t room, struct bytes from)
     return from.size;
 }
 
-void conflicts_look(struct copies *copies,
-                    group_id shard,
+/* Whether a SET or DEL of another origin arrives for the first time, and finds a later one of this
+ * node whose client had not seen it. */
+static bool is_conflict(const struct copy *copy,
+                        const struct leaderless_record *stored,
+                        const struct leaderless_record *arrived)
+{
+    const struct dot own = stored->version.dot;
+    const struct dot other = arrived->version.dot;
+    return own.origin == copy->core.self && other.origin != copy->core.self &&
+           dot_compare(other, own) < 0 && !vector_covers(copy_had(copy), other) &&
+           merging_newest_is_set_or_del(stored) && merging_newest_is_set_or_del(arrived) &&
+           !(stored->has_deps && token_has(&stored->deps, copy->group, other));
+}
+
+void conflicts_look(const struct copy *copy,
                     const struct leaderless_record *won,
                     const struct leaderless_record *lost)
 {
-    const struct cluster_shard *of = cluster_map_shard(copies->ctx->view.map, shard);
-    if (of == NULL || !merging_record_is_text(won) || !merging_record_is_text(lost) ||
-        (won->has_deps && token_has(&won->deps, shard, lost->version.dot))) {
+    if (!copy->ctx->booted || !is_conflict(copy, won, lost)) {
+        return;
+    }
+    struct copies *copies = copy->copies;
+    const struct cluster_shard *of = cluster_map_shard(copies->ctx->view.map, copy->group);
+    if (of == NULL) {
         return;
     }
     Q_MARK(LEADERLESS_CONFLICT);

@@ -20,6 +20,7 @@
 #define NODE_CONFLICT_VALUE_SIZE 1024
 
 struct conflicts;
+struct copy;
 
 struct node_conflict {
     keyspace_id keyspace;
@@ -36,9 +37,9 @@ struct node_conflict {
     uint8_t value[NODE_CONFLICT_VALUE_SIZE];
 };
 
-/* `lost` has just come as an operation of another origin, and found `won`, a write of this node. */
-void conflicts_look(struct copies *copies,
-                    group_id shard,
+/* Records a conflict if `lost`, a write that is being applied, loses to `won`, the stored record of
+ * its key. */
+void conflicts_look(const struct copy *copy,
                     const struct leaderless_record *won,
                     const struct leaderless_record *lost);
 void conflicts_free(struct conflicts *conflicts);

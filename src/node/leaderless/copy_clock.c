@@ -234,6 +234,16 @@ static bool is_time_supported(const struct copies *copies, const struct clocks *
     return count > 1 && 2 * count >= copies->stable.count;
 }
 
+/* Nodes that start together may hear different estimates. One that has chosen a time with a lead
+ * cannot go back, so those that have chosen an earlier time must follow it. */
+static void announce_lead(struct copies *copies, const struct clocks *estimates, int64_t median_ms)
+{
+    if (copy_time_lead_of(copies, median_ms) > 0 && is_time_supported(copies, estimates)) {
+        copies->copy_time.is_stepping = true;
+        copies_saw(copies, hlc_from_ms(copies_time_ms(copies))); /* Idle nodes tell no time. */
+    }
+}
+
 /* By those who have a common time; when nobody has, all agree on one. Not before everybody has said
  * what time it is, or nobody will. */
 static void set_clock(struct copies *copies)
@@ -270,18 +280,11 @@ static void set_clock(struct copies *copies)
     copies->time_ahead_ms = median_ms > least_ms ? median_ms : least_ms;
     /* An unfinished step outlives a restart, unless the new time is so far past the logged one
      * that it may come from a wrong wall clock. */
-    const bool resumes_step =
+    copies->copy_time.is_stepping =
         copies->copy_time.saved_is_stepping && median_ms < least_ms + RESTART_MS_MAX;
-    /* Nodes that start together may hear different estimates. One that has chosen a time with a
-     * lead cannot go back, so those that have chosen an earlier time must follow it. */
-    const bool has_chosen_lead = is_confirmed && set.count == 0 &&
-                                 copy_time_lead_of(copies, median_ms) > 0 &&
-                                 is_time_supported(copies, &all);
-    copies->copy_time.is_stepping = resumes_step || has_chosen_lead;
-    if (has_chosen_lead) {
-        copies_saw(copies, hlc_from_ms(copies_time_ms(copies))); /* Idle nodes tell no time. */
-    }
-    if (set.count > 0 && is_confirmed) {
+    if (is_confirmed && set.count == 0) {
+        announce_lead(copies, &all, median_ms);
+    } else if (is_confirmed) {
         /* The others' time comes with the lead that they have built up meanwhile. */
         copies->copy_time.lead_ms = copy_time_lead_of(copies, median_ms);
     }

@@ -252,15 +252,6 @@ static void merge(struct copy *copy,
     }
 }
 
-/* Whether a write of another origin arrives for the first time, and finds a later one of this node.
- */
-static bool loses_to_own_write(const struct copy *copy, struct dot write, struct dot current)
-{
-    return current.origin == copy->core.self && write.origin != copy->core.self &&
-           dot_compare(write, current) < 0 && !vector_covers(copy_had(copy), write) &&
-           copy->ctx->booted;
-}
-
 /* Decides by that, and by what the key is by now. */
 static int store(struct copy *copy, struct copy_entry *entry)
 {
@@ -273,8 +264,8 @@ static int store(struct copy *copy, struct copy_entry *entry)
         return err;
     }
     const struct version current = before.record.version;
-    if (entry->kind == COPY_WRITE && loses_to_own_write(copy, record.version.dot, current.dot)) {
-        conflicts_look(copy->copies, copy->group, &before.record, &record);
+    if (entry->kind == COPY_WRITE) {
+        conflicts_look(copy, &before.record, &record);
     }
     if ((record.is_merged || before.record.is_merged) && entry->kind != COPY_RESTORE) {
         merge(copy, entry, &before.record, &record);

@@ -156,7 +156,7 @@ bool merging_is_used(const struct copy *copy)
            copy->merged_until > copy->machine.meta.applied_index;
 }
 
-bool merging_record_is_text(const struct leaderless_record *record)
+bool merging_newest_is_set_or_del(const struct leaderless_record *record)
 {
     if (!record->is_merged) {
         return true;

@@ -29,7 +29,7 @@ struct dot merging_newest(const struct copy *copy, const struct leaderless_recor
 /* The shard has merged values, in the state or in the log. */
 bool merging_is_used(const struct copy *copy);
 /* The record's newest write is a SET or DEL, of which the last writer wins. */
-bool merging_record_is_text(const struct leaderless_record *record);
+bool merging_newest_is_set_or_del(const struct leaderless_record *record);
 /* As cells_have_parts: of a record, and of what the state has of a key. */
 bool merging_record_has_parts(const struct leaderless_record *record);
 bool merging_has_parts(struct copy *copy, struct bytes key);

@@ -49,13 +49,16 @@ static void fill_leader(const struct control *control, struct node_shard_view *v
     if (route == NULL) {
         return;
     }
-    if (route->replica != NULL && route->replica->raft.leader != NODE_NONE) {
-        view->leader = route->replica->raft.leader;
+    const node_id leader = node_group_leader(control, view->group);
+    const bool replica_knows = route->replica != NULL && route->replica->raft.leader != NODE_NONE;
+    if (replica_knows) {
         view->term = route->replica->raft.hard.term;
-    } else if (route->hint != NODE_NONE) {
-        view->leader = node_group_leader(control, view->group);
-    } else if (route->announced != NODE_NONE && node_is_alive(control, route->announced)) {
-        view->leader = route->announced;
+    }
+    /* Clients are not sent to a node that is known only from a notice and has gone silent. */
+    const bool is_usable = replica_knows || route->hint != NODE_NONE ||
+                           (leader != NODE_NONE && node_is_alive(control, leader));
+    if (is_usable) {
+        view->leader = leader;
     } else if (!node_shard_view_has(view, control->ctx->self)) {
         view->leader = preferred_leader(control, view);
     }
