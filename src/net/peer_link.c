@@ -15,8 +15,10 @@
 #define BACKOFF_FIRST_MS      50
 #define BACKOFF_MAX_MS        500
 #define UNACKNOWLEDGED_MAX_MS 3000
-/* Between failed dials of a loopback address: an empty node there listens for only 250 ms. */
-#define BACKOFF_LOOPBACK_MS 50
+/* An empty node on a loopback address waits only 250 ms for its cluster to dial. These are the
+ * pause between failed dials of such an address, and the longest pause after a short connection. */
+#define BACKOFF_LOOPBACK_MS     50
+#define BACKOFF_LOOPBACK_MAX_MS 100
 /* While dialling fails, a new reason is logged at most this often. */
 #define REASON_EVERY_MS 5000
 /* A connection that ends sooner was refused by the peer (another cluster, a wrong list): dialling
@@ -403,10 +405,12 @@ static void dial_later(struct peer_link *link)
         (void)uv_timer_start(&link->timer, dial, 0, 0);
         return;
     }
-    const bool awaits_local_start = link->failures > 0 && !link->was_turned_down &&
-                                    address_names_loopback(link->options.address.host);
+    const bool is_loopback = address_names_loopback(link->options.address.host);
+    const bool awaits_local_start = is_loopback && link->failures > 0 && !link->was_turned_down;
     const uint32_t wait_ms = awaits_local_start ? BACKOFF_LOOPBACK_MS : link->backoff_ms;
-    link->backoff_ms = wait_ms * 2 < BACKOFF_MAX_MS ? wait_ms * 2 : BACKOFF_MAX_MS;
+    const uint32_t max_ms = is_loopback ? BACKOFF_LOOPBACK_MAX_MS : BACKOFF_MAX_MS;
+    link->backoff_ms = wait_ms * 2 < max_ms ? wait_ms * 2 : max_ms;
+    link->stats.pause_ms = wait_ms;
     /* Jitter keeps nodes that lost each other at the same moment from dialling in step. */
     const uint32_t jitter_ms = (uint32_t)(clock_monotonic_us() % (wait_ms / 4 + 1));
     (void)uv_timer_start(&link->timer, dial, wait_ms - jitter_ms, 0);

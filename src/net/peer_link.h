@@ -62,7 +62,8 @@ struct peer_link_stats {
     uint64_t connects;
     uint64_t messages;
     uint64_t bytes;
-    uint64_t dropped; /* Messages refused because the queue was full. */
+    uint64_t dropped;  /* Messages refused because the queue was full. */
+    uint32_t pause_ms; /* Before the latest redial, without jitter. */
 };
 
 /* Starts dialling. The caller owns the link: peer_link_close. */

@@ -271,6 +271,20 @@ TEST(a_link_comes_back_within_a_second_after_its_peer_does)
     stop(&pair);
 }
 
+TEST(a_link_to_a_loopback_peer_that_keeps_restarting_does_not_miss_its_founding_wait)
+{
+    struct pair pair;
+    start(&pair, 0);
+    for (size_t i = 1; i <= 5; i++) {
+        EXPECT(run_until(&pair, &pair.ups, i) && run_until(&pair, &pair.accepts, i));
+        stop_listening(&pair);
+        listen_again(&pair);
+        EXPECT(run_until(&pair, &pair.ups, i + 1));
+        EXPECT(peer_link_stats(pair.link).pause_ms <= 100);
+    }
+    stop(&pair);
+}
+
 TEST(a_refused_dial_is_reported_and_can_be_repeated_early)
 {
     struct pair pair;
@@ -398,6 +412,7 @@ TEST_MAIN(CASE(frames_are_sent_back_over_the_connection_that_their_receiver_has_
           CASE(a_message_on_the_size_limit_arrives_and_one_past_it_is_not_sent),
           CASE(a_full_queue_loses_messages_instead_of_growing),
           CASE(a_link_comes_back_within_a_second_after_its_peer_does),
+          CASE(a_link_to_a_loopback_peer_that_keeps_restarting_does_not_miss_its_founding_wait),
           CASE(a_refused_dial_is_reported_and_can_be_repeated_early),
           CASE(messages_carry_the_cluster_id_of_the_moment),
           CASE(a_frame_that_is_corrupt_strange_or_for_another_node_ends_its_connection),
