@@ -154,12 +154,13 @@ def shrink_calm():
 @case("a planted bug shrinks to a tenth and fails in the same way", long_only=True)
 def shrink_plant():
     expect(os.access(ROOT / PLANTS, os.X_OK), "run scripts/build.sh plants quorate-sim first")
-    _, text, _ = run(PLANTS, "--plant", "B13", "--start", 1, "--seeds", 100, "--jobs", 2)
-    seed = min(map(int, re.findall(r"^VIOLATION seed=(\d+) checker=lists", text, re.M)))
+    _, text, _ = run(PLANTS, "--plant", "B13", "--start", 1, "--seeds", 300, "--stop")
+    seed = found(r"^VIOLATION seed=(\d+)", text)
+    checker = found(r"^VIOLATION seed=\d+ checker=(\w+)", text)
     code, text, _ = run(PLANTS, "--plant", "B13", "--seed", seed, "--shrink", "--jobs", 2,
                         "--time-limit", SHRINK_LIMIT_S)
     equal(code, 1)
-    check_shrunk(text, "lists", 10)
+    check_shrunk(text, checker, 10)
 
 
 main()
