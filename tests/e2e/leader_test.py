@@ -114,8 +114,10 @@ def cells():
     options = ["--shards", "8", "--cells", "2", "--cell-port-step", "3", "--prefer-leader-ms", "0"]
     with Serve(3, options) as many:
         many.start_all()
-        wait_until(lambda: len(many.status(1)["nodes"]) == 6 and not many.status(1)["moves"],
-                   LIMIT_S, "all cells have their replicas")
+        # A cell is in the map before its listeners are.
+        wait_until(lambda: sum("http" in one["addresses"] for one in many.status(1)["nodes"]) == 6,
+                   LIMIT_S, "all cells have announced their listeners")
+        wait_until(lambda: not many.status(1)["moves"], LIMIT_S, "all cells have their replicas")
         contains(fine("leader", "evict", 1, of=many), "node 1 leads no shard")
         evicted = [node for node in many.status(1)["nodes"] if node.get("evicted")]
         equal(len(evicted), 2)
