@@ -2,10 +2,10 @@
 
 #include "sim/world/world.h"
 
-#define BATCHES 60
+#define BATCHES 80
 
-/* The places of the replies to MOVER_LOOKS. */
-enum { LOOK_SOURCE, LOOK_SELECT, LOOK_TARGET };
+/* The places of the replies to MOVER_READS_TARGET. */
+enum { LOOK_SELECT, LOOK_TARGET };
 
 static bool copies(const struct mover *mover)
 {
@@ -19,6 +19,7 @@ static void act(struct actor *actor)
     if (!actor_has_version_3(actor)) {
         return;
     }
+    mover->sent = mover->step;
     switch (mover->step) {
     case MOVER_SETS: actor_say(actor, "SET moved%u 1", ++mover->key); break;
     case MOVER_MOVES:
@@ -28,11 +29,10 @@ static void act(struct actor *actor)
             actor_say(actor, "MOVE moved%u %u", mover->key, database);
         }
         mover->has_moved = false;
-        mover->has_left_source = false;
-        mover->step = MOVER_LOOKS;
+        mover->step = MOVER_READS_SOURCE;
         break;
-    case MOVER_LOOKS:
-        actor_say(actor, "EXISTS moved%u", mover->key);
+    case MOVER_READS_SOURCE: actor_say(actor, "EXISTS moved%u", mover->key); break;
+    case MOVER_READS_TARGET:
         actor_say(actor, "SELECT %u", database);
         actor_say(actor, "EXISTS moved%u", mover->key);
         actor_say(actor, "SELECT 0");
@@ -43,16 +43,9 @@ static void act(struct actor *actor)
 static void judge(struct actor *actor, int64_t in_target)
 {
     struct mover *mover = &actor->world->mover;
-    /* A MOVE that is still under way writes the target before it deletes. But a pipeline has no
-     * order across keyspaces, so only the next look reads the target later than this source. */
-    if (!copies(mover) && !mover->has_moved && mover->in_source + in_target == 0 &&
-        !mover->has_left_source) {
-        mover->has_left_source = true;
-        return;
-    }
-    const bool is_gone = mover->has_moved || mover->has_left_source;
+    const bool is_gone = mover->has_moved || mover->in_source == 0;
     const bool source_is_right =
-        copies(mover) ? mover->in_source == 1 : !is_gone || mover->in_source == 0;
+        copies(mover) ? mover->in_source == 1 : !mover->has_moved || mover->in_source == 0;
     if (!source_is_right || (is_gone && in_target != 1)) {
         violation_report(&actor->world->violation, "move",
                          "after a %s that %s, EXISTS moved%u is %lld in the source and %lld in "
@@ -67,19 +60,25 @@ static void hear(struct actor *actor, uint32_t at, const struct resp_reply *repl
 {
     struct mover *mover = &actor->world->mover;
     const int64_t number = reply->kind == RESP_INTEGER ? reply->integer : -1;
-    if (actor->reply_count == 1 && mover->step == MOVER_SETS) {
-        mover->step = reply->kind == RESP_STATUS ? MOVER_MOVES : MOVER_SETS;
-    } else if (actor->reply_count == 1) {
+    switch (mover->sent) {
+    case MOVER_SETS: mover->step = reply->kind == RESP_STATUS ? MOVER_MOVES : MOVER_SETS; break;
+    case MOVER_MOVES:
         mover->has_moved = number == 1;
         if (number == 0) {
             actor_complain(actor, reply);
         }
-    } else if (at == LOOK_SOURCE) {
+        break;
+    case MOVER_READS_SOURCE:
         mover->in_source = number;
-    } else if (at == LOOK_SELECT) {
-        mover->has_selected = reply->kind == RESP_STATUS;
-    } else if (at == LOOK_TARGET && mover->has_selected && mover->in_source >= 0 && number >= 0) {
-        judge(actor, number);
+        mover->step = number >= 0 ? MOVER_READS_TARGET : MOVER_READS_SOURCE;
+        break;
+    case MOVER_READS_TARGET:
+        if (at == LOOK_SELECT) {
+            mover->has_selected = reply->kind == RESP_STATUS;
+        } else if (at == LOOK_TARGET && mover->has_selected && number >= 0) {
+            judge(actor, number);
+        }
+        break;
     }
 }
 
