@@ -29,6 +29,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 import slices
+from run_tests import LONG_ENVIRONMENT
 
 ROOT = Path(__file__).resolve().parent.parent
 RECORDS = ROOT / "build" / "long-run"
@@ -216,7 +217,8 @@ class Runner:
     def run_part(self, part: Part) -> None:
         """Shows and logs its output, and records the counts of its last line."""
         record = self.record
-        environment = {**os.environ, "QUORATE_TEST_SEED": record.seed, slices.VARIABLE: part.slice}
+        environment = {**os.environ, **LONG_ENVIRONMENT, "QUORATE_TEST_SEED": record.seed,
+                       slices.VARIABLE: part.slice}
         commit = git(ROOT, "describe", "--always", "--dirty", "--abbrev=8").decode().strip()
         began = time.monotonic()
         with self.lock:

@@ -7,6 +7,7 @@ import re
 import signal
 import sys
 import tempfile
+import unittest.mock
 from collections.abc import Callable
 from pathlib import Path
 
@@ -88,6 +89,11 @@ def keeps_seed(directory: Path) -> bool:
     return first == second
 
 
+def keeps_full_length(directory: Path) -> bool:
+    with unittest.mock.patch.dict("os.environ", QUORATE_CHAOS="short"):
+        return "| a | passed |" in run(directory, a=f'test "$QUORATE_CHAOS" = full && {PASSES}')
+
+
 def shares_seed(directory: Path) -> bool:
     with concurrent.futures.ThreadPoolExecutor(4) as pool:
         records = pool.map(lambda number: Record(directory, lambda: str(number // 4)), range(400))
@@ -143,6 +149,7 @@ CASES: list[tuple[str, Callable[[Path], bool]]] = [
     ("an interrupted run keeps its results, and resumes at that part", is_interrupted),
     ("a resumed run keeps its seed", keeps_seed),
     ("runs that start together agree on the seed", shares_seed),
+    ("the caller's variables do not shorten a part", keeps_full_length),
     ("results go to another checkout and back, and a later failure wins", is_carried_over),
     ("results of another seed or source are refused", refuses_foreign_results),
     ("a large suite is sliced, and small ones are dealt out", is_sliced),
