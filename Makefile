@@ -24,7 +24,7 @@ run: ## set up, build, and run three durable nodes on loopback until Ctrl-C (NOD
 	@scripts/run.sh $(NODES) $(BASE_PORT)
 
 .PHONY: test
-test: ## set up, then the tests of every feature; the last line is "N passed, N failed"
+test: ## set up, then the tests of every feature; the last line is "N passed, N failed, N skipped"
 	@scripts/install_deps.sh test
 	@$(PYTHON) scripts/run_tests.py --all
 
