@@ -10,11 +10,13 @@ QUORATE_DEBIAN_13 names a directory that keeps the system between runs.
 import functools
 import shlex
 
+import node_packages
 from harness import ROOT, case, contains, equal, main, run
 from hosts import ENVIRONMENT, do, minimal_debian
 
 BUILD_LIMIT_S = 1500
-TEST_PACKAGES = "libcmocka-dev python3 python3-redis redis-tools curl openssl iproute2 procps"
+TEST_PACKAGES = ("libcmocka-dev python3 python3-redis redis-server redis-tools curl openssl "
+                 "iproute2 procps")
 UNIT_TESTS = ("unit/store/rocks*", "unit/store/engine*", "unit/net/*", "wire/http*")
 SCRIPTS = ("fixtures", "front_door", "http_inputs", "tls", "send_thread", "damage", "slow_disk")
 
@@ -27,13 +29,14 @@ def command(root, line):
 
 @functools.cache
 def system():
-    """Debian's essential packages, apt and make. The checkout comes with the console's packages."""
+    """Debian's essential packages, apt and make. The checkout comes with its npm packages."""
     root = minimal_debian("trixie", "QUORATE_DEBIAN_13", "--include=make")
     do(ROOT / "scripts" / "console.sh", "install", limit_s=BUILD_LIMIT_S)
     (root / "quorate").mkdir(exist_ok=True)
     do("rm", "-rf", *(path for path in (root / "quorate").iterdir() if path.name != "build"))
     do("cp", "-a", *(path for path in ROOT.iterdir() if path.name not in ("build", ".git")),
        root / "quorate", limit_s=BUILD_LIMIT_S)
+    node_packages.install(root / "quorate" / "build" / "node", node_packages.HERE / "package.json")
     return root
 
 
@@ -54,6 +57,9 @@ def expect_passes(program):
 @case("make release installs what it needs, and builds")
 def release():
     contains(sh("make release; ldd build/release/quorate"), "librocksdb.so.9")
+    policy = system() / "usr" / "sbin" / "policy-rc.d"  # Keeps redis-server from starting.
+    policy.write_text("#!/bin/sh\nexit 101\n")
+    policy.chmod(0o755)
     sh(f"apt-get install --yes --no-install-recommends {TEST_PACKAGES}")
 
 

@@ -19,20 +19,20 @@ def wanted_packages():
     return HERE / name
 
 
-def installed_version(name):
-    path = NODE / "node_modules" / name / "package.json"
+def installed_version(name, directory=NODE):
+    path = directory / "node_modules" / name / "package.json"
     return json.loads(path.read_text())["version"] if path.exists() else None
 
 
-def install():
+def install(directory=NODE, source=None):
     """Skips loudly when the registry is out of reach; anything else wrong is a failure."""
     need("npm")
-    source = wanted_packages()
+    source = source or wanted_packages()
     wanted = json.loads(source.read_text())["dependencies"]
-    if any(installed_version(name) != version for name, version in wanted.items()):
-        NODE.mkdir(parents=True, exist_ok=True)
-        shutil.copy(source, NODE / "package.json")
-        code, out, err = run(["npm", "install", "--prefix", NODE, "--no-audit", "--no-fund",
+    if any(installed_version(name, directory) != version for name, version in wanted.items()):
+        directory.mkdir(parents=True, exist_ok=True)
+        shutil.copy(source, directory / "package.json")
+        code, out, err = run(["npm", "install", "--prefix", directory, "--no-audit", "--no-fund",
                               "--legacy-peer-deps",
                               "--ignore-scripts", "--no-package-lock", "--fetch-retries", "1"],
                              limit_s=120)
@@ -41,7 +41,7 @@ def install():
                 r"EAI_AGAIN|ENOTFOUND|ECONNREFUSED|ENETUNREACH|ETIMEDOUT|network|E40[34]", err)
             expect(offline, f"npm install: {err[-1000:]}")
             raise Skip(f"npm cannot reach its registry ({offline.group(0)})")
-    note(", ".join(f"{name} {installed_version(name)}" for name in wanted))
+    note(", ".join(f"{name} {installed_version(name, directory)}" for name in wanted))
 
 
 if __name__ == "__main__":
