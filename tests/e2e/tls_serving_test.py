@@ -1,6 +1,7 @@
 #!/usr/bin/python3
 """A separate certificate for the client ports, chains, and the handshake that proves a reload."""
 # takes: 6 s
+import re
 import socket
 import ssl
 import textwrap
@@ -61,7 +62,9 @@ def serving_certificate():
             install("second", days=5)
             wait_until(lambda: name_shown(two.resp(1), outside) == "second", 10, "a reload")
             equal(kept.command("GET", "k"), b"v")
-        wait_until(lambda: "certificate=serving days_left=4" in two.log(1), 10, "a warning")
+        # All 5 days are left if the node reloads in the second in which the certificate was made.
+        warning = re.compile(r"certificate=serving days_left=[45]\b")
+        wait_until(lambda: warning.search(two.log(1)), 10, "a warning")
         out = run([QUORATE, "doctor", "--url", f"https://127.0.0.1:{two.http(1)}"],
                   env={"SSL_CERT_FILE": str(public.ca)})[1]
         contains(out, "its serving certificate expires in 4 days")
