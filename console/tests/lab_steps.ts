@@ -1,11 +1,31 @@
 // Faults in the lab, and what the page shows of them.
 
+import assert from "node:assert/strict";
 import { button, card, choose, current, sees, show } from "./browser";
+import { open } from "./view_steps";
 
 export async function setUpLab(): Promise<void> {
   await show("lab");
   await button("Create the lab's keyspaces").click();
   await sees(card("One key at every level").locator("tbody"), "apple");
+}
+
+/** Opens the lab with its list of nodes held back: the buttons that write must wait for it. */
+export async function openLabSlowly(url: string): Promise<void> {
+  let release = () => {};
+  const released = new Promise<void>((resolve) => {
+    release = resolve;
+  });
+  await current().route("**/v1/cluster/lab", (route) => released.then(() => route.continue()));
+  try {
+    await open(`${url}#/lab`);
+    for (const name of ["Start writing", "Write"]) {
+      assert(await button(name).isDisabled(), `"${name}" is enabled before the nodes are known`);
+    }
+  } finally {
+    release();
+    await current().unrouteAll({ behavior: "wait" });
+  }
 }
 
 /** Presses a button of a node, such as "Kill node 1", and waits for its new state. */

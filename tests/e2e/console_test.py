@@ -225,8 +225,8 @@ def failover():
     browser = start()
     browser.look(view="lab", text="Start writing")
     old = browser.leader(None)
-    browser.open(url(old) + "#/lab")
     browser.faults = True
+    browser.open_lab_slowly(url(old))
     browser.press("Start writing")
     browser.counters(Acknowledged=3)
     browser.see_from(old)

@@ -148,7 +148,7 @@ export function Probe({ nodes, cutOff }: { nodes: Member[]; cutOff: number[] }) 
         />
         <Select label="Level" value={level} options={levels} onChange={setLevel} />
         <TextField label="Value" value={value} onInput={setValue} />
-        <Button submits kind="primary" disabled={busy}>
+        <Button submits kind="primary" disabled={busy || !node}>
           Write
         </Button>
       </Form>

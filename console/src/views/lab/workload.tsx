@@ -34,6 +34,7 @@ export function Workload({ nodes }: { nodes: Member[] }) {
           />
           <Button
             kind={isRunning ? undefined : "primary"}
+            disabled={!isRunning && nodes.length === 0}
             onClick={isRunning ? stopWorkload : () => startWorkload(nodes)}
           >
             {isRunning ? "Stop writing" : "Start writing"}
