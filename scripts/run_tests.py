@@ -73,6 +73,7 @@ RECENT_SEEDS = 20
 NEW_SEEDS = 20000
 PLANT_SAMPLE = "a sample of planted bugs"
 LOG_LINES_SHOWN = 120
+SUMMARY_DIAGNOSTIC_LINES = 20
 TERM_GRACE_S = 5
 
 ENVIRONMENT = {
@@ -101,6 +102,7 @@ class Case:
     name: str
     status: str  # passed, failed or skipped
     why: str = ""
+    diagnostics: list[str] = dataclasses.field(default_factory=list)  # TAP's lines after a failure.
 
 
 @dataclasses.dataclass
@@ -159,6 +161,8 @@ def judge_tap(output, code, suite):
             skipped = re.match(r"\s*SKIP\b\s*(.*)", note, re.I)
             status = "skipped" if skipped else "failed" if result.group(1) else "passed"
             cases.append(Case(name.strip(), status, skipped.group(1) if skipped else ""))
+        elif line.startswith("#") and cases and cases[-1].status == "failed":
+            cases[-1].diagnostics.append(line)
     for number in range(len(cases), planned):
         cases.append(Case(f"case {number + 1} never reported", "failed", reason_of(code)))
     if code != 0 and not any(case.status == "failed" for case in cases):
@@ -568,6 +572,8 @@ def summary(suites, seconds):
         for case in suite.cases:
             if case.status == "failed":
                 print(f"failed: {suite.group}: {suite.name}: {case.name}")
+                for line in case.diagnostics[:SUMMARY_DIAGNOSTIC_LINES]:
+                    print(f"     | {line:.300}")
     cases = [case for suite in suites for case in suite.cases]
     count = {status: sum(case.status == status for case in cases)
              for status in ("passed", "failed", "skipped")}

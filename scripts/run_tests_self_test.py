@@ -1,5 +1,7 @@
 #!/usr/bin/python3
 """Shows that run_tests.py counts what must count as failed. TAP output."""
+import contextlib
+import io
 import os
 import pathlib
 import sys
@@ -84,7 +86,19 @@ def skipped_of(mode):
             if "SKIP" in str(suite.command)]
 
 
+def end_of_summary(script):
+    """The summary of a run of this TAP script, from its first failed case on."""
+    suite = Suite("self", "tap", ["bash", "-c", script], judge_tap)
+    outcomes(suite)
+    with contextlib.redirect_stdout(io.StringIO()) as output:
+        run_tests.summary([suite], 0)
+    return output.getvalue().partition("the whole run\n")[2].splitlines()
+
+
 CASES = [
+    ("the summary ends with why each case failed",
+     lambda: end_of_summary("echo not ok 1 - a; echo '# cause'; echo ok 2 - b; echo '# 6 s'"),
+     ["failed: self: tap: a", "     | # cause", "1 passed, 1 failed"]),
     ("a suite waits for the build that it needs", lambda: after_build("true"), ["passed"] * 2),
     ("a suite whose build failed has failed", lambda: after_build("false"), ["failed"] * 2),
     ("nothing runs after a failed set-up",
