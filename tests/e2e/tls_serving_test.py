@@ -1,11 +1,11 @@
 #!/usr/bin/python3
 """A separate certificate for the client ports, chains, and the handshake that proves a reload."""
 # takes: 6 s
-import re
 import socket
 import ssl
 import textwrap
 import threading
+import time
 
 from harness import QUORATE, case, contains, equal, expect, main, new_directory, run, wait_until
 from tls_harness import INTERMEDIATE, NODE, Authority, TlsServe, connect, context, must, replace
@@ -20,9 +20,10 @@ public.openssl("client", "extendedKeyUsage=clientAuth")
 public.openssl("node", NODE)
 
 
-def install(name, **how):
+def install(name, age_s=0, **how):
     """Replaces the serving files with a new certificate of the public CA, and returns the flags."""
     leaf, key = public.openssl(name, SERVER, issuer="lower", **how)
+    time.sleep(age_s)
     chain, private_key = public.pair("serving")
     replace(chain, leaf, public.pair("lower")[0], public.pair("upper")[0])
     replace(private_key, key)
@@ -59,12 +60,10 @@ def serving_certificate():
             wait_until(lambda: "a test handshake" in two.log(1), 10, "a refused reload")
             wait_until(lambda: two.metric(1, "quorate_tls_reload_failing") == 1, 10, "the metric")
             equal(name_shown(two.resp(1), outside), "first")
-            install("second", days=5)
+            install("second", days=5, age_s=1)  # In its first second it has all 5 days left.
             wait_until(lambda: name_shown(two.resp(1), outside) == "second", 10, "a reload")
             equal(kept.command("GET", "k"), b"v")
-        # All 5 days are left if the node reloads in the second in which the certificate was made.
-        warning = re.compile(r"certificate=serving days_left=[45]\b")
-        wait_until(lambda: warning.search(two.log(1)), 10, "a warning")
+        wait_until(lambda: "certificate=serving days_left=4" in two.log(1), 10, "a warning")
         out = run([QUORATE, "doctor", "--url", f"https://127.0.0.1:{two.http(1)}"],
                   env={"SSL_CERT_FILE": str(public.ca)})[1]
         contains(out, "its serving certificate expires in 4 days")
