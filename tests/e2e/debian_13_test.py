@@ -12,7 +12,7 @@ import shlex
 
 import node_packages
 from harness import ROOT, case, contains, equal, main, run
-from hosts import ENVIRONMENT, do, minimal_debian
+from hosts import ENVIRONMENT, do, forbid_service_starts, minimal_debian
 
 BUILD_LIMIT_S = 1500
 TEST_PACKAGES = ("libcmocka-dev python3 python3-redis redis-server redis-tools curl openssl "
@@ -57,9 +57,7 @@ def expect_passes(program):
 @case("make release installs what it needs, and builds")
 def release():
     contains(sh("make release; ldd build/release/quorate"), "librocksdb.so.9")
-    policy = system() / "usr" / "sbin" / "policy-rc.d"  # Keeps redis-server from starting.
-    policy.write_text("#!/bin/sh\nexit 101\n")
-    policy.chmod(0o755)
+    forbid_service_starts(system())
     sh(f"apt-get install --yes --no-install-recommends {TEST_PACKAGES}")
 
 

@@ -53,6 +53,13 @@ def minimal_debian(release, kept_in, *options):
     return root
 
 
+def forbid_service_starts(root):
+    """Packages that are installed below `root` from now on do not start their services."""
+    policy = root / "usr" / "sbin" / "policy-rc.d"
+    policy.write_text("#!/bin/sh\nexit 101\n")
+    policy.chmod(0o755)
+
+
 def children_of(pid):
     return [int(word) for word in
             pathlib.Path(f"/proc/{pid}/task/{pid}/children").read_text().split()]

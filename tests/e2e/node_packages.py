@@ -19,7 +19,7 @@ def wanted_packages():
     return HERE / name
 
 
-def installed_version(name, directory=NODE):
+def installed_version(name, directory):
     path = directory / "node_modules" / name / "package.json"
     return json.loads(path.read_text())["version"] if path.exists() else None
 

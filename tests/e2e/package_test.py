@@ -17,7 +17,7 @@ import signal
 from deployment_guide import HOSTS, follow_guide
 from deployment_recipes import RECIPE_PACKAGES
 from harness import ROOT, at_stop, case, contains, equal, expect, main, need, run, wait_until
-from hosts import Host, Network, Root, do, minimal_debian
+from hosts import Host, Network, Root, do, forbid_service_starts, minimal_debian
 
 BUILD_LIMIT_S = 1200
 SETTLE_S = 60
@@ -162,7 +162,7 @@ def life_cycle():
 def guide():
     with Network(HOSTS, base_system(), SystemdHost) as network:
         # The recipes start the proxies themselves.
-        network.workstation.write("/usr/sbin/policy-rc.d", "#!/bin/sh\nexit 101\n", 0o755)
+        forbid_service_starts(network.workstation.path)
         install(network.workstation, *RECIPE_PACKAGES)
         follow_guide(network, packages()["quorate"])
 
