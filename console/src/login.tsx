@@ -1,6 +1,6 @@
 // The login form.
 
-import { useEffect, useRef } from "preact/hooks";
+import { useLayoutEffect, useRef } from "preact/hooks";
 import { logIn } from "./state/cluster";
 import { useAction } from "./state/poll";
 import { Button, Failure, Form } from "./ui/widgets";
@@ -9,7 +9,7 @@ export function Login() {
   const user = useRef<HTMLInputElement>(null);
   const password = useRef<HTMLInputElement>(null);
   const { busy, error, run } = useAction();
-  useEffect(() => user.current?.focus(), []);
+  useLayoutEffect(() => user.current?.focus(), []);
   const submit = () => run(() => logIn(user.current?.value ?? "", password.current?.value ?? ""));
   return (
     <main class="login">

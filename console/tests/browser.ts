@@ -39,10 +39,18 @@ export function current(): Page {
   return page;
 }
 
+/** The lab polls a new shard before every replica has it, and allows each read only a second. */
+const LAB_POLL =
+  /status of (404|50[34]) .*\/v1\/lab-\w+\/probe\?|status of 404 .*\/cluster\/shards\//;
+
 /** Chromium logs every request that fails, also to a node that a test has killed. */
 export function takeErrors(allowsFailedRequests: boolean): string[] {
   const taken = errors.filter(
-    (text) => !(allowsFailedRequests && text.startsWith("Failed to load resource")),
+    (text) =>
+      !(
+        text.startsWith("Failed to load resource") &&
+        (allowsFailedRequests || LAB_POLL.test(text))
+      ),
   );
   errors = [];
   return taken;

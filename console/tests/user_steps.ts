@@ -19,6 +19,21 @@ export async function logIn({
   else await sees("[role=alert]", error);
 }
 
+/** The login form must take the focus as it appears: any later, the user may be in its password. */
+export async function logOut(user: string): Promise<void> {
+  // Logging out reloads the page.
+  await current().addInitScript(() => {
+    new MutationObserver((_, observer) => {
+      if (!document.querySelector(".login")) return;
+      observer.disconnect();
+      document.body.dataset.firstFocus = document.activeElement?.getAttribute("autocomplete") ?? "";
+    }).observe(document, { childList: true, subtree: true });
+  });
+  await button(`Log out ${user}`).click();
+  const body = current().locator("body[data-first-focus]");
+  assert.equal(await body.getAttribute("data-first-focus"), "username");
+}
+
 /** The open key has no button that changes it, and the page's own login cannot write either. */
 export async function cannotWrite(key: string): Promise<unknown> {
   await sees("main", "read-only user");

@@ -233,6 +233,8 @@ def failover():
     browser.fault(action="Kill", node=old, state="killed")
     new = browser.leader(old)
     browser.look(text=f"Node {old} stopped answering")
+    browser.see_from(old)  # The notice names the chosen node, not the last one that answered.
+    browser.look(text=f"Node {old} stopped answering")
     before = browser.counters(Unknown=1)
     after = browser.counters(Checked=before["Acknowledged"] + 3)
     equal(after["Lost"], 0)
@@ -262,6 +264,7 @@ def partition():
     browser.fault(action="Cut off", node=3, state="cut off")
     browser.see_from(3)
     browser.look(where="[role=alert]", text="No quorum")
+    browser.reads(node=1, answers=["apple"])  # The majority has a leader.
     browser.write_probe(engine="raft", node=1, value="majority")
     browser.reads(node=1, answers=["majority"] * 3)
     browser.reads(node=3, answers=["refused", "refused", "apple stale"])
@@ -320,6 +323,7 @@ def stale():
 @case("users log in, and a read-only user cannot write")
 def users():
     browser = start()
+    browser.faults = True  # Requests without a login are refused.
     with Resp(dev.resp(1)) as client:
         client.ok("ACL", "SETUSER", "root", "on", ">secret", "~*", "+@all")
         client.ok("ACL", "SETUSER", "reader", "on", ">pässword", "~user:*", "+@read")
@@ -337,7 +341,7 @@ def users():
                                               confirms="Delete all keys")
     equal((read, write[0][:14], admin[0][:14]), (["7"], "(error) NOPERM", "(error) NOPERM"))
     browser.look(view="overview", text="No permission")
-    browser.press("Log out reader")
+    browser.log_out("reader")
     browser.log_in(user="root", password="secret")
     browser.every_node_answers(3)
     browser.look(view="keys?key=user:7", where=".value-box", text="^7$")

@@ -87,7 +87,7 @@ async function askAny(): Promise<Partial<Cluster>> {
     const others = members.flatMap((m) => (m.base !== null && m.base !== base ? [m.base] : []));
     const answer = await Promise.any(others.map(ask)).catch(() => Promise.reject(error));
     leftAt = Date.now();
-    return { ...answer, leftNode: status?.self };
+    return { ...answer, leftNode: members.find((m) => m.base === base)?.number ?? status?.self };
   }
 }
 
