@@ -73,7 +73,7 @@ RECENT_SEEDS = 20
 NEW_SEEDS = 20000
 PLANT_SAMPLE = "a sample of planted bugs"
 LOG_LINES_SHOWN = 120
-SUMMARY_DIAGNOSTIC_LINES = 20
+SUMMARY_END_LINES = 10  # The summary has so many of each end of a failed case's diagnostics.
 TERM_GRACE_S = 5
 
 ENVIRONMENT = {
@@ -553,6 +553,13 @@ def run_all(runner, suites):
         run_lanes(runner, suites, {Lane.ALONE: 1})
 
 
+def cause_of(case: Case) -> list[str]:
+    lines = [case.why, *case.diagnostics] if case.why else case.diagnostics
+    if len(lines) <= 2 * SUMMARY_END_LINES:
+        return lines
+    return [*lines[:SUMMARY_END_LINES], "...", *lines[-SUMMARY_END_LINES:]]
+
+
 def summary(suites, seconds):
     print("\nseconds      CPU  cases  suite")
     for suite in sorted(suites, key=lambda suite: -suite.seconds):
@@ -572,7 +579,7 @@ def summary(suites, seconds):
         for case in suite.cases:
             if case.status == "failed":
                 print(f"failed: {suite.group}: {suite.name}: {case.name}")
-                for line in case.diagnostics[:SUMMARY_DIAGNOSTIC_LINES]:
+                for line in cause_of(case):
                     print(f"     | {line:.300}")
     cases = [case for suite in suites for case in suite.cases]
     count = {status: sum(case.status == status for case in cases)
