@@ -9,6 +9,10 @@ export const LIMIT_MS = 30_000;
 export const LAPTOP = { width: 1280, height: 800 };
 export const PHONE = { width: 375, height: 740 };
 
+/** Tolerated in the lab: it polls a shard that is still starting, and allows a read one second. */
+const LAB_POLL =
+  /status of (404|50[34]) .*\/v1\/lab-\w+\/probe\?|status of 404 .*\/cluster\/shards\//;
+
 let browser: Browser | undefined;
 let page: Page | undefined;
 let errors: string[] = [];
@@ -24,9 +28,9 @@ export async function launch(options: { path: string; flags: string[] }): Promis
   page.on("pageerror", (error) => errors.push(String(error)));
   page.on("request", (request) => requested.add(new URL(request.url()).hostname));
   page.on("console", (message) => {
-    if (message.type() === "error" || message.type() === "warning") {
-      errors.push(`${message.text()} ${message.location().url}`);
-    }
+    const text = `${message.text()} ${message.location().url}`;
+    if (current().url().endsWith("#/lab") && LAB_POLL.test(text)) return;
+    if (message.type() === "error" || message.type() === "warning") errors.push(text);
   });
 }
 
@@ -39,18 +43,10 @@ export function current(): Page {
   return page;
 }
 
-/** The lab polls a new shard before every replica has it, and allows each read only a second. */
-const LAB_POLL =
-  /status of (404|50[34]) .*\/v1\/lab-\w+\/probe\?|status of 404 .*\/cluster\/shards\//;
-
 /** Chromium logs every request that fails, also to a node that a test has killed. */
 export function takeErrors(allowsFailedRequests: boolean): string[] {
   const taken = errors.filter(
-    (text) =>
-      !(
-        text.startsWith("Failed to load resource") &&
-        (allowsFailedRequests || LAB_POLL.test(text))
-      ),
+    (text) => !(allowsFailedRequests && text.startsWith("Failed to load resource")),
   );
   errors = [];
   return taken;

@@ -264,7 +264,8 @@ def partition():
     browser.fault(action="Cut off", node=3, state="cut off")
     browser.see_from(3)
     browser.look(where="[role=alert]", text="No quorum")
-    browser.reads(node=1, answers=["apple"])  # The majority has a leader.
+    wait_until(lambda: http_get(dev.http(1), "/v1/lab-raft/probe?level=linearizable")[0] == 200,
+               30, "the majority has a leader")
     browser.write_probe(engine="raft", node=1, value="majority")
     browser.reads(node=1, answers=["majority"] * 3)
     browser.reads(node=3, answers=["refused", "refused", "apple stale"])

@@ -56,6 +56,7 @@ def minimal_debian(release, kept_in, *options):
 def forbid_service_starts(root):
     """Packages that are installed below `root` from now on do not start their services."""
     policy = root / "usr" / "sbin" / "policy-rc.d"
+    policy.unlink(missing_ok=True)  # It may be a link that leads out of this root.
     policy.write_text("#!/bin/sh\nexit 101\n")
     policy.chmod(0o755)
 
