@@ -470,6 +470,8 @@ def limits_case(sentence):
     fail it, so it is left to the long run, and counted as skipped elsewhere."""
     @case(sentence, long_only=True)
     def judge():
+        if "TSAN_OPTIONS" in os.environ:
+            raise Skip("the limits hold for the release build, and TSan is several times slower")
         expect(_limits, "no earlier case has recorded a figure")
         equal([entry for entry in _limits if entry[1] >= entry[2]], [], "past their limits")
 
