@@ -2,6 +2,7 @@
 # takes: 5 s
 """`--send-thread`: many clients at once get their own replies, in order."""
 import contextlib
+import ctypes
 import pathlib
 import signal
 
@@ -26,6 +27,13 @@ def send_together(process, clients, request_of):
     process.child.send_signal(signal.SIGCONT)
 
 
+def stop_after_pause(process):
+    """Just after SIGCONT, Linux may give a SIGTERM to an idle thread of RocksDB. TSan delays the
+    handler until that thread wakes, so the signal goes to the main thread."""
+    equal(ctypes.CDLL(None).tgkill(process.pid, process.pid, signal.SIGTERM), 0)
+    return process.wait()
+
+
 def exercise(nodes, connect):
     nodes.start_all()
     process = nodes.processes[1]
@@ -48,7 +56,7 @@ def exercise(nodes, connect):
         send_together(process, staying, lambda _: 100 * encode("PING"))
         for client in staying[::2]:
             client.close()
-        equal(process.stop(), 0, "the exit code after SIGTERM")
+        equal(stop_after_pause(process), 0, "the exit code after SIGTERM")
 
 
 @case("pipelines, QUIT, clients that vanish and a stop")
