@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
 # Builds `quorate` of a release from the git history for the upgrade tests, and prints its path.
 # Does nothing when it is built already, or when QUORATE_RELEASED_BIN (for 0.1.0) or
-# QUORATE_RELEASED_0_2_BIN names a ready one.
+# QUORATE_RELEASED_0_N_BIN names a ready one.
 #
-# usage: scripts/build_released.sh [0.1.0|0.2.0]        JOBS=n limits the parallel jobs
+# usage: scripts/build_released.sh [0.1.0|0.2.0|0.3.0]        JOBS=n limits the parallel jobs
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -11,6 +11,7 @@ release=${1:-0.1.0}
 case $release in
 0.1.0) commit=8b5f64f5 variable=QUORATE_RELEASED_BIN ;;
 0.2.0) commit=a1e78c2e variable=QUORATE_RELEASED_0_2_BIN ;;
+0.3.0) commit=a401d7c0 variable=QUORATE_RELEASED_0_3_BIN ;;
 *)
     echo "there is no release $release" >&2
     exit 2

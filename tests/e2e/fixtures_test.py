@@ -6,6 +6,7 @@ import tarfile
 
 import released
 import released_0_2
+import released_0_3
 from harness import (QUORATE, Serve, case, contains, equal, expect, http_get, main, run,
                      settled, wait_until)
 
@@ -62,38 +63,43 @@ def backup():
         released.check(server.resp(1))
 
 
-def check_0_2(server):
+def check(server, release):
     released.check(server.resp(1))
     released_0_2.check(server.resp(1))
+    if release >= "0.3.0":
+        released_0_3.check(server.resp(1))
 
 
-@case("a data directory of 0.2.0 opens with all its data, before and after finalizing")
-def data_directory_0_2():
-    with released.Mixed(1) as server:
-        unpack("0.2.0", "data", server.directory).rename(server.data_directory(1))
-        server.start_all()
-        check_0_2(server)
-        equal(server.data_version(1), "quorate-data 2")
-        quorate(server, "upgrade", "finalize")
-        wait_until(lambda: server.data_version(1) == "quorate-data 3", 30, "it is finalized")
-        check_0_2(server)
-        for how in (signal.SIGKILL, signal.SIGTERM):
-            server.processes[1].stop(how)
+def add_cases(release, version):
+    @case(f"a data directory of {release} opens with all its data, before and after finalizing")
+    def opens():
+        with released.Mixed(1) as server:
+            unpack(release, "data", server.directory).rename(server.data_directory(1))
             server.start_all()
-            check_0_2(server)
-        released_0_2.check_script(server.resp(1))
-        released.check_user(server.resp(1))
+            check(server, release)
+            equal(server.data_version(1), f"quorate-data {version}")
+            quorate(server, "upgrade", "finalize")
+            wait_until(lambda: server.data_version(1) == "quorate-data 3", 30, "it is finalized")
+            check(server, release)
+            for how in (signal.SIGKILL, signal.SIGTERM):
+                server.processes[1].stop(how)
+                server.start_all()
+                check(server, release)
+            released_0_2.check_script(server.resp(1))
+            released.check_user(server.resp(1))
+
+    @case(f"a backup of {release} verifies, and restores with all its data")
+    def restores():
+        with Serve(1, ["--shards", "2"]) as server:
+            server.start_all()
+            directory = unpack(release, "backup", server.directory)
+            quorate(server, "restore", directory, "--verify-only")
+            quorate(server, "restore", directory, "--port", server.resp(1))
+            check(server, release)
 
 
-@case("a backup of 0.2.0 verifies, and restores with all its data")
-def backup_0_2():
-    with Serve(1, ["--shards", "2"]) as server:
-        server.start_all()
-        directory = unpack("0.2.0", "backup", server.directory)
-        quorate(server, "restore", directory, "--verify-only")
-        quorate(server, "restore", directory, "--port", server.resp(1))
-        check_0_2(server)
-
+add_cases("0.2.0", 2)
+add_cases("0.3.0", 3)
 
 if __name__ == "__main__":
     main()
