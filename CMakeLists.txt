@@ -1,7 +1,7 @@
 # Quorate's build: one static library per room (ARCHITECTURE.md), two programs, and one executable
 # per test file.
 cmake_minimum_required(VERSION 3.25)
-project(quorate VERSION 0.3.0 LANGUAGES C)
+project(quorate VERSION 0.4.0 LANGUAGES C)
 
 set(CMAKE_C_STANDARD 11)
 set(CMAKE_C_STANDARD_REQUIRED ON)

@@ -76,7 +76,7 @@ spec:
         seccompProfile: {type: RuntimeDefault}
       containers:
         - name: quorate
-          image: quorate:0.3.0
+          image: quorate:0.4.0
           args: [serve]
           env:
             - name: POD
@@ -180,7 +180,7 @@ spec:
             seccompProfile: {type: RuntimeDefault}
           containers:
             - name: backup
-              image: quorate:0.3.0
+              image: quorate:0.4.0
               args: [backup, /var/lib/quorate/backups, --keep, "7"]
               env:
                 - name: NAMESPACE

@@ -48,6 +48,9 @@ enum command_flag {
     COMMAND_MAY_HAVE_SCRIPT = 1 << 30 /* Operations only. */
 };
 
+/* With COMMAND_SINCE_0_3: not in 0.3.0 either; needs version 4. Too large for the enum. */
+#define COMMAND_SINCE_0_4 (1U << 31)
+
 /* More flags of operations. An enum has no room for them. */
 #define COMMAND_UNLOCKS     (UINT64_C(1) << 32) /* It releases the locks of a transaction. */
 #define COMMAND_REPEATABLE  (UINT64_C(1) << 33) /* A write without effect: safe to resend. */
@@ -101,6 +104,9 @@ static inline bool op_adds_data(enum op op)
 static inline uint16_t op_cluster_version(enum op op)
 {
     const uint64_t flags = op_infos[op].flags;
+    if ((flags & COMMAND_SINCE_0_4) != 0) {
+        return CLUSTER_VERSION_4;
+    }
     if ((flags & COMMAND_SINCE_0_3) != 0) {
         return CLUSTER_VERSION_3;
     }

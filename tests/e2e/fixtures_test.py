@@ -44,7 +44,7 @@ def data_directory():
                    "the conversion is done")
         expect(all(new < old for new, old in zip(collection_sizes(server), before)))
         contains(http_get(server.http(1), "/metrics")[2], "\nquorate_converting_shards 0\n")
-        equal(server.data_version(1), "quorate-data 3")
+        equal(server.data_version(1), "quorate-data 4")
         released.check(server.resp(1))
         for how in (signal.SIGKILL, signal.SIGTERM):
             server.processes[1].stop(how)
@@ -79,7 +79,7 @@ def add_cases(release, version):
             check(server, release)
             equal(server.data_version(1), f"quorate-data {version}")
             quorate(server, "upgrade", "finalize")
-            wait_until(lambda: server.data_version(1) == "quorate-data 3", 30, "it is finalized")
+            wait_until(lambda: server.data_version(1) == "quorate-data 4", 30, "it is finalized")
             check(server, release)
             for how in (signal.SIGKILL, signal.SIGTERM):
                 server.processes[1].stop(how)

@@ -37,7 +37,7 @@ def wait_announced(server, node, wanted):
 def wait_finalized(server, nodes):
     for node in nodes:
         wait_until(lambda: versions(server, node).get("finalized"), 30, f"node {node} finalized")
-        equal(server.data_version(node), "quorate-data 3")
+        equal(server.data_version(node), "quorate-data 4")
 
 
 def metric(node, name):

@@ -29,7 +29,7 @@ def rolling_upgrade():
         load.wait_served()
         for node in (1, 2):
             replace(load, node, cluster.start)
-        wait_announced(cluster, 1, [3, 3, 2, 2])
+        wait_announced(cluster, 1, [4, 4, 2, 2])
         expect_refusal(1, [3, 4])
         settled(cluster.resp(1), "HSET", "expiring", "a", "1", "b", "2")
         contains(str(resp(cluster.resp(1), *EXPIRE_FIELD)), "needs cluster version 3")
@@ -44,10 +44,10 @@ def rolling_upgrade():
         released_0_2.check(cluster.resp(1))
         for node in (1, 3, 4):
             replace(load, node, cluster.start)
-        wait_announced(cluster, 2, [3, 3, 3, 3])
+        wait_announced(cluster, 2, [4, 4, 4, 4])
         code, output, errors = quorate(cluster, 2, "upgrade", "finalize")
         equal(code, 0, errors)
-        contains(output, "finalized at version 3")
+        contains(output, "finalized at version 4")
         wait_finalized(cluster, NODES)
         equal(settled(cluster.resp(3), *EXPIRE_FIELD), [1])
         equal(settled(cluster.resp(3), *LOAD), b"a")
@@ -57,16 +57,16 @@ def rolling_upgrade():
     for node in NODES:
         load.check(node)
         expect_same_replicas(node)
-        equal(metric(node, "quorate_cluster_version"), 3)
+        equal(metric(node, "quorate_cluster_version"), 4)
     released_0_2.check(cluster.resp(3))
 
 
-@case("0.2.0 refuses to open a directory of version 3")
+@case("0.2.0 refuses to open a directory of version 4")
 def old_program_on_finalized_directory():
     cluster.processes[2].stop()
     process = cluster.start_released(2)
     expect(process.wait() != 0)
-    contains(process.stderr(), "has format version 'quorate-data 3'")
+    contains(process.stderr(), "has format version 'quorate-data 4'")
     for process in cluster.processes.values():
         process.kill()
 
@@ -82,7 +82,7 @@ def mixed_founders():
         equal([versions(server, node)["cluster_version"] for node in (1, 2, 3)], [1, 1, 1])
         server.processes[3].stop()
         server.start(3)
-        wait_announced(server, 1, [3, 3, 3])
+        wait_announced(server, 1, [4, 4, 4])
         equal(quorate(server, 1, "upgrade", "finalize")[0], 0)
         wait_finalized(server, [1, 2, 3])
 

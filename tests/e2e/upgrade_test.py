@@ -23,7 +23,7 @@ ROUNDS = 5 if os.environ.get("QUORATE_LONG") == "1" else 1
 def upgrade_and_roll_back(load):
     for node in (1, 2):
         replace(load, node, cluster.start)
-    wait_announced(cluster, 1, [3, 3, None, None])
+    wait_announced(cluster, 1, [4, 4, None, None])
     expect_refusal(1, [3, 4])
     contains(quorate(cluster, 1, "status")[1], "not finalized")
     contains(quorate(cluster, 1, "keyspace", "alter", "default", "--order", "full")[2],
@@ -32,7 +32,7 @@ def upgrade_and_roll_back(load):
     equal(metric(1, "quorate_cluster_version"), 1)
     for node in (3, 4):
         replace(load, node, cluster.start)
-    wait_announced(cluster, 1, [3, 3, 3, 3])
+    wait_announced(cluster, 1, [4, 4, 4, 4])
     load.check(3)
 
     # After a kill, the released program replays the log that the current one wrote.
@@ -54,17 +54,17 @@ def rolling_upgrade():
             upgrade_and_roll_back(load)
         for node in NODES:
             replace(load, node, cluster.start)
-        wait_announced(cluster, 2, [3, 3, 3, 3])
+        wait_announced(cluster, 2, [4, 4, 4, 4])
         code, output, errors = quorate(cluster, 2, "upgrade", "finalize")
         equal(code, 0, errors)
-        contains(output, "finalized at version 3")
+        contains(output, "finalized at version 4")
         wait_finalized(cluster, NODES)
         load.wait_served()
         replace(load, 1, cluster.start, signal.SIGKILL)
     for node in NODES:
         load.check(node)
         expect_same_replicas(node)
-        equal(metric(node, "quorate_cluster_version"), 3)
+        equal(metric(node, "quorate_cluster_version"), 4)
     equal(quorate(cluster, 3, "upgrade", "finalize")[0], 0, "finalizing again")
     note("acknowledged rounds of writes: " + ", ".join(
         f"{len(writer.acknowledged)} of {writer.attempted}" for writer in load.writers))
@@ -74,7 +74,7 @@ def rolling_upgrade():
 def old_joiner():
     flags = {"cluster": None, "join": f"127.0.0.1:{cluster.peer(1)}"}
     process = cluster.start_released(SPARE, **flags)
-    wait_until(lambda: "finalized at version 3" in process.stderr(), 30, "the reason is logged")
+    wait_until(lambda: "finalized at version 4" in process.stderr(), 30, "the reason is logged")
     equal(len(cluster.status(1)["nodes"]), len(NODES))
     process.stop()
     cluster.start(SPARE, **flags)
@@ -86,7 +86,7 @@ def old_program_on_finalized_directory():
     cluster.processes[2].stop()
     process = cluster.start_released(2)
     expect(process.wait() != 0)
-    contains(process.stderr(), "has format version 'quorate-data 3'")
+    contains(process.stderr(), "has format version 'quorate-data 4'")
     for process in cluster.processes.values():
         process.kill()
 
@@ -98,13 +98,13 @@ def mixed_founders():
         server.start(2)
         server.start_released(3)
         server.wait_ready()
-        wait_announced(server, 1, [3, 3, None])
+        wait_announced(server, 1, [4, 4, None])
         equal(versions(server, 1)["cluster_version"], 1)
 
         server.processes[3].stop()
         copy = shutil.copytree(server.data_directory(3), server.directory / "copy")
         server.start(3)
-        wait_announced(server, 1, [3, 3, 3])
+        wait_announced(server, 1, [4, 4, 4])
         equal(quorate(server, 1, "upgrade", "finalize")[0], 0)
         wait_finalized(server, [1, 2, 3])
 
@@ -126,7 +126,7 @@ def new_clusters():
         server.start_all()
         wait_finalized(server, [1])
         wait_until(lambda: [one["supported_version"] for one in versions(server, 1)["nodes"]]
-                   == [3, 3], 30, "the second cell has joined")
+                   == [4, 4], 30, "the second cell has joined")
     with released.Mixed(3, ["--shards", "1"]) as server:
         server.start_all()
         wait_finalized(server, [1, 2, 3])
@@ -165,7 +165,7 @@ def profiles():
             for process in processes:
                 expect(process.is_running(), process.stderr)
             found = [(path.parent / "VERSION").read_text() for path in directory.rglob("identity")]
-            return found == ["quorate-data 3\n"] * len(nodes)
+            return found == ["quorate-data 4\n"] * len(nodes)
         wait_until(is_finalized, 30, f"{profile} is finalized")
         for process in processes:
             process.kill()

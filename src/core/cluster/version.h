@@ -18,8 +18,9 @@
 #define CLUSTER_VERSION_1 ((uint16_t)1) /* Release 0.1.0. */
 #define CLUSTER_VERSION_2 ((uint16_t)2) /* Release 0.2.0. */
 #define CLUSTER_VERSION_3 ((uint16_t)3) /* Release 0.3.0. */
+#define CLUSTER_VERSION_4 ((uint16_t)4) /* Release 0.4.0. */
 /* The newest version that this program supports. */
-#define CLUSTER_VERSION_MAX CLUSTER_VERSION_3
+#define CLUSTER_VERSION_MAX CLUSTER_VERSION_4
 
 /* A nonce made from `random` and tagged with `version`, in 1..CLUSTER_VERSION_MAX. Never 0. */
 uint64_t cluster_nonce_new(uint64_t random, uint16_t version);

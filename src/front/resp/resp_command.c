@@ -267,8 +267,9 @@ static void print_docs(struct call *call, const struct command *parent, const st
     resp_print_text(out, "summary");
     resp_print_text(out, c->summary);
     resp_print_text(out, "since");
-    const char *earlier = (c->flags & COMMAND_SINCE_0_2) != 0 ? "0.2.0" : COMMANDS_SINCE;
-    resp_print_text(out, (c->flags & COMMAND_SINCE_0_3) != 0 ? "0.3.0" : earlier);
+    const char *since = (c->flags & COMMAND_SINCE_0_2) != 0 ? "0.2.0" : COMMANDS_SINCE;
+    since = (c->flags & COMMAND_SINCE_0_3) != 0 ? "0.3.0" : since;
+    resp_print_text(out, (c->flags & COMMAND_SINCE_0_4) != 0 ? "0.4.0" : since);
     resp_print_text(out, "group");
     resp_print_text(out, c->group);
     if (has_arguments) {
