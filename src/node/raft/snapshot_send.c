@@ -19,6 +19,7 @@
 #include "node/raft/groups.h"
 #include "node/raft/private.h"
 #include "node/raft/replica.h"
+#include "node/raft/snapshot_status.h"
 
 #define CHUNK_SIZE       ((size_t)256 * 1024)
 #define CHUNKS_IN_FLIGHT 4
@@ -61,6 +62,7 @@ struct snapshot_sender {
     struct throttle throttle;
     uint64_t resend_at_ms;
     uint64_t heard_at_ms;
+    uint64_t began_at_ms;
 };
 
 static struct snapshot_sender *sender_at(struct list *link)
@@ -290,6 +292,7 @@ static bool begin(struct replica *replica, node_id to, bool is_rebuild)
     sender->id = ++groups->last_stream_id;
     sender->index = index;
     sender->index_term = term;
+    sender->began_at_ms = groups->ctx->now_ms;
     sender->is_rebuild = is_rebuild;
     sender->snapshot = groups->ctx->engine->ops->snapshot_new(groups->ctx->engine);
     struct storage_key from;
@@ -455,6 +458,52 @@ void snapshot_send_leave(struct replica *replica)
         next = at->next;
         if (sender_at(at)->replica == replica) {
             stop(sender_at(at));
+        }
+    }
+}
+
+size_t snapshot_transfer_count(const struct groups *groups)
+{
+    size_t count = 0;
+    for (struct list *at = groups->streams.next; at != &groups->streams; at = at->next) {
+        count++;
+    }
+    return count;
+}
+
+struct snapshot_transfer snapshot_transfer_at(const struct groups *groups, size_t place)
+{
+    struct list *at = groups->streams.next;
+    for (size_t i = 0; i < place; i++) {
+        at = at->next;
+    }
+    const struct snapshot_sender *sender = sender_at(at);
+    const uint64_t done = sender->acked * CHUNK_SIZE;
+    return (struct snapshot_transfer){
+        .group = sender->replica->group,
+        .from = groups->ctx->self,
+        .to = sender->to,
+        .phase = SNAPSHOT_PHASE_COPYING,
+        .index = sender->index,
+        .bytes_done = done,
+        .rate = done * 1000 / (groups->ctx->now_ms - sender->began_at_ms + 1),
+        .attempts = 1,
+    };
+}
+
+raft_index snapshot_log_needed_after(const struct replica *replica)
+{
+    return snapshot_send_index(replica);
+}
+
+void snapshot_give_up(struct replica *replica)
+{
+    struct groups *groups = replica->groups;
+    struct list *next = NULL;
+    for (struct list *at = groups->streams.next; at != &groups->streams; at = next) {
+        next = at->next;
+        if (sender_at(at)->replica == replica) {
+            finish(sender_at(at), false);
         }
     }
 }
