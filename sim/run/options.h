@@ -152,6 +152,7 @@
     X(uint64_t, delay_min_us, "delay_min_us", 0, 10000000, 100, "")                                \
     X(uint64_t, delay_mean_us, "delay_mean_us", 0, 10000000, 500,                                  \
       "exponential, above the minimum")                                                            \
+    X(uint64_t, link_rate, "link_rate", 0, 10000000000, 0, "bytes a second each way; 0 = any")     \
     X(uint32_t, tail_ppm, "tail_ppm", 0, 1000000, 0, "frames that take up to tail_max_us")         \
     X(uint64_t, tail_max_us, "tail_max_us", 0, 60000000, 0, "")                                    \
     X(uint32_t, loss_ppm, "loss_ppm", 0, 1000000, 0, "")                                           \

@@ -110,15 +110,24 @@ static enum network_spoil next_spoil(struct network *network, struct network_lin
     return spoil;
 }
 
-/* When the frame has left the sender's queue. */
-static uint64_t pass_cap(struct network_link *link, uint64_t now_us, size_t size)
+/* The link's bytes per second: the lower of link_rate and its cap. 0 = unlimited. */
+static uint64_t rate_of(const struct network *network, const struct network_link *link)
+{
+    const uint64_t lasting = network->options.link_rate;
+    const uint64_t cap = link->bytes_per_second;
+    return cap > 0 && (lasting == 0 || cap < lasting) ? cap : lasting;
+}
+
+/* Returns when the frame has left the sender's queue. */
+static uint64_t enqueue(struct network_link *link, uint64_t rate, uint64_t now_us, size_t size)
 {
     if (link->queue_ends_us < now_us) {
         link->queue_ends_us = now_us;
     }
-    if (link->bytes_per_second > 0) {
-        link->queue_ends_us += (uint64_t)size * 1000000 / link->bytes_per_second;
+    if (rate > 0) {
+        link->queue_ends_us += (uint64_t)size * 1000000 / rate;
     }
+    link->bytes_queued += size;
     return link->queue_ends_us;
 }
 
@@ -149,7 +158,8 @@ void network_carry(struct network *network, uint64_t now_us, const struct networ
         network->lost++;
         return;
     }
-    uint64_t at_us = pass_cap(link, now_us, FRAME_HEADER_SIZE + frame->body.size);
+    uint64_t at_us =
+        enqueue(link, rate_of(network, link), now_us, FRAME_HEADER_SIZE + frame->body.size);
     const uint64_t delay_us = draw_delay(network);
     at_us += delay_us;
     if (delay_us > LATE_US && at_us > network->replays_until_us) {
@@ -174,11 +184,21 @@ void network_carry(struct network *network, uint64_t now_us, const struct networ
 bool network_takes(const struct network *network, uint64_t now_us, node_id from, node_id to)
 {
     const struct network_link *link = &network->links[from][to];
-    if (link->bytes_per_second == 0 || link->queue_ends_us <= now_us) {
+    const uint64_t rate = rate_of(network, link);
+    if (rate == 0 || link->queue_ends_us <= now_us) {
         return true;
     }
-    const uint64_t queued = (link->queue_ends_us - now_us) * link->bytes_per_second / 1000000;
-    return queued < link->queue_max;
+    const uint64_t queued = (link->queue_ends_us - now_us) * rate / 1000000;
+    return queued < (link->bytes_per_second > 0 ? link->queue_max : NETWORK_QUEUE_MAX);
+}
+
+uint64_t network_bytes_to(const struct network *network, node_id to)
+{
+    uint64_t bytes = 0;
+    for (node_id from = 1; from <= SIM_NODES_MAX; from++) {
+        bytes += network->links[from][to].bytes_queued;
+    }
+    return bytes;
 }
 
 int network_arrive(const struct network *network,

@@ -5,6 +5,10 @@
  * noticed. Breaking it kills what is in flight, as TCP does. Blocking is per direction and silent:
  * frames vanish, the connection seems to stand. What arrives is real bytes of wire/frame, so a
  * flipped bit, a missing end or a wrong address is found by the production code or by nobody.
+ *
+ * With the option link_rate, each link has that bandwidth for the whole run. Frames leave the
+ * sender's queue in order, and arrive when their last byte does. A cap is a fault that lowers the
+ * rate for a while.
  */
 #ifndef Q_SIM_WORLD_NETWORK_H
 #define Q_SIM_WORLD_NETWORK_H
@@ -16,6 +20,9 @@
 #include "sim/world/events.h"
 #include "sim/world/limits.h"
 #include "wire/frame.h"
+
+/* The sender's queue of a link without a cap: PEER_QUEUE_SIZE_MAX of net/peer_link.h. */
+#define NETWORK_QUEUE_MAX (UINT64_C(64) << 20)
 
 /* What can be wrong with one frame. */
 enum network_spoil {
@@ -39,6 +46,7 @@ struct network_link {
     uint64_t bytes_per_second;
     uint64_t queue_max;     /* In bytes; past it the sender cannot even begin a frame. */
     uint64_t queue_ends_us; /* When what is in the queue now has left it. */
+    uint64_t bytes_queued;  /* All that has entered the queue, on any connection. */
     enum network_spoil spoil;
     uint32_t spoil_after; /* Frames that go by before the one that is spoilt. */
 };
@@ -74,6 +82,8 @@ struct network_way {
 void network_carry(struct network *network, uint64_t now_us, const struct network_way *way);
 /* False when the sender's queue for that peer is full. */
 bool network_takes(const struct network *network, uint64_t now_us, node_id from, node_id to);
+/* The bytes that all nodes have queued for `to` so far, frame headers included. */
+uint64_t network_bytes_to(const struct network *network, node_id to);
 /* Q_OK and the frame, its body inside event->data, when an EVENT_MESSAGE may be delivered;
  * Q_ENOTFOUND when it was lost on the way; Q_ECORRUPT when its bytes are damaged or it is not for
  * this node: the receiver breaks the connection; Q_EAGAIN when it is not whole and its rest will

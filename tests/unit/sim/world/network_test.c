@@ -243,6 +243,21 @@ TEST(a_narrow_link_delays_by_its_rate_and_takes_no_more_than_its_queue)
     events_deinit(&events);
 }
 
+TEST(the_link_rate_outlasts_healing_and_no_cap_raises_it)
+{
+    struct events events;
+    struct network network;
+    start(&network, &events);
+    network.options.link_rate = 40000; /* 40 bytes a frame: one in a millisecond. */
+    network_heal(&network);
+    network_cap(&network, 1, 2, 4000000, 4000000);
+    EXPECT(run(&network, &events, 100).arrived == 100);
+    const uint64_t last_us = network_last_arrival(&network, 1, 2);
+    EXPECT(last_us >= 100000 && last_us < 120000);
+    EXPECT(network_bytes_to(&network, 2) == 4000 && network_bytes_to(&network, 1) == 0);
+    events_deinit(&events);
+}
+
 TEST(healing_ends_all_of_this)
 {
     struct events events;
@@ -269,4 +284,5 @@ TEST_MAIN(CASE(a_calm_network_delivers_everything_in_order),
           CASE(a_frame_for_another_or_from_nobody_is_refused_and_one_of_another_cluster_names_it),
           CASE(the_frame_to_be_spoilt_is_counted_out_and_the_others_are_whole),
           CASE(a_narrow_link_delays_by_its_rate_and_takes_no_more_than_its_queue),
+          CASE(the_link_rate_outlasts_healing_and_no_cap_raises_it),
           CASE(healing_ends_all_of_this))
