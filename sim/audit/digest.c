@@ -77,6 +77,7 @@ static void add_sum(struct digest *digest,
             continue;
         }
         digest->of[place_of(key)] += sign * hash_pair(key, value.bytes);
+        digest->size += sign * (key.size + value.bytes.size);
         engine_value_release(engine, &value);
     }
 }
@@ -89,6 +90,7 @@ void digest_of(struct engine *engine, struct digest *out)
     while (engine->ops->iterator_next(iterator)) {
         const struct bytes key = engine->ops->iterator_key(iterator);
         out->of[place_of(key)] += hash_pair(key, engine->ops->iterator_value(iterator));
+        out->size += key.size + engine->ops->iterator_value(iterator).size;
     }
     engine->ops->iterator_free(iterator);
 }

@@ -13,6 +13,7 @@
 /* By group, which the first four bytes of a key name; the last one is of all other keys. */
 struct digest {
     uint64_t of[SIM_GROUPS_MAX + 1];
+    uint64_t size; /* Of all keys and values. */
 };
 
 /* Of what the engine holds now. O(n). */

@@ -45,7 +45,7 @@ void footprint_of(const struct sim_options *options,
 {
     const uint64_t entry = load->filler_size / 8 + options->value_padding_max + 64; /* Mean. */
     /* What a snapshot holds: fillers, registers, and elements that only become more. */
-    const uint64_t data = (uint64_t)load->filler_size * load->filler_keys +
+    const uint64_t data = options->data_size + (uint64_t)load->filler_size * load->filler_keys +
                           (uint64_t)options->keys_per_class * 4 * options->value_padding_max +
                           load->operations * 24 + options->model_client_count * MODEL_VALUES_SIZE;
     /* Of all groups together. */
@@ -60,6 +60,9 @@ void footprint_of(const struct sim_options *options,
                          waiting(options, load, batch) + load->filler_size + load->operations * 16 +
                          2 * load->terms * BATCH_ALIGN; /* Two batches: the term, and the vote. */
     out->disk_max = 2 * log + 2 * data + load->held_for_snapshot;
+    if (options->disk_size > 0) {
+        out->disk_max = options->disk_size; /* The log may use the space that is free. */
+    }
     /* The steward reshards to as many as 8 shards (seed 92000403). */
     const uint64_t shards =
         (uint64_t)options->shard_count + (options->steward_every_us > 0 ? 8 : 0);

@@ -43,7 +43,8 @@ static void reset_link(void *context, node_id to)
 void health_watch(struct host *host)
 {
     const struct sim_options *options = &host->world->options;
-    if (options->partition_nodes > 0 || options->benign != BENIGN_OFF || options->seed % 2 == 0) {
+    if (options->partition_nodes > 0 || options->benign != BENIGN_OFF ||
+        options->catch_up != CATCH_UP_OFF || options->seed % 2 == 0) {
         node_watch_links(host->node->control, send_back, reset_link);
     }
 }

@@ -457,7 +457,7 @@ void rescue_judge(struct world *world)
     prng_init(&prng, world->options.seed ^ UINT64_C(0x5245534355450001));
     const uint64_t last_us = world->now_us > MOMENT_FIRST ? world->now_us : MOMENT_FIRST;
     const uint64_t moment_us = prng_between(&prng, MOMENT_FIRST, last_us);
-    if (!prng_chance(&prng, 1, ONE_SEED_IN)) {
+    if (!prng_chance(&prng, 1, ONE_SEED_IN) || world->options.catch_up != CATCH_UP_OFF) {
         return;
     }
     struct sim_options options = world->options;

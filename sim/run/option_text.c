@@ -1,6 +1,7 @@
 #include "sim/run/option_text.h"
 
 #include "base/check.h"
+#include "sim/fault/catch_up.h"
 #include "sim/run/partitions.h"
 
 #include <inttypes.h>
@@ -277,8 +278,12 @@ bool option_changes_resolve(const struct option_changes *changes,
                             const char **out_error)
 {
     const uint32_t nodes = option_changes_partition_nodes(changes);
+    const uint64_t catch_up = changes->values[option_find("catch_up")];
     if (changes->is_plain) {
         sim_options_plain(out, seed);
+    } else if (catch_up != CATCH_UP_OFF) {
+        sim_options_plain(out, seed);
+        catch_up_draw(out, (enum catch_up_mode)catch_up);
     } else if (nodes > 0) {
         out->partition_nodes = nodes;
         partitions_options(out, seed);

@@ -5,6 +5,7 @@
 #include "core/raft/configuration.h"
 #include "db/machine/machine.h"
 #include "sim/fault/benign.h"
+#include "sim/fault/catch_up.h"
 #include "sim/run/partitions.h"
 #include "sim/workload/swapper.h"
 #include "sim/workload/teller.h"
@@ -702,6 +703,8 @@ bool sim_options_fit(const struct sim_options *options, const char **out_error)
         *out_error = "nodes and joiners together are too many";
     } else if (options->benign != BENIGN_OFF && options->node_count < 3) {
         *out_error = "benign needs at least 3 nodes";
+    } else if (catch_up_misfit(options) != NULL) {
+        *out_error = catch_up_misfit(options);
     } else if (!partition_fits(options)) {
         *out_error = "partition_nodes must be 0, 3 or 5 and equal to nodes, with a pattern and a "
                      "leader of these";

@@ -140,6 +140,15 @@
     X(bool, scripts, "scripts", 0, 1, 0, "tellers run Lua scripts")                                \
     X(bool, ids_lag, "ids_lag", 0, 1, 0, "some request ids are of clocks that are wrong")          \
     X(uint32_t, benign, "benign", 0, 2, 0, "errors are violations: 1 link faults, 2 changes")      \
+    X(uint64_t, disk_rate, "disk_rate", 0, 10000000000, 0, "bytes a second; 0 = any")              \
+    X(uint64_t, disk_size, "disk_size", 0, 1000000000000, 0, "for files and state; 0 = any")       \
+    X(uint32_t, catch_up, "catch_up", 0, 4, 0,                                                     \
+      "under writes: 1 restart, 2 replacement, 3 large values, 4 reshard")                         \
+    X(uint64_t, data_size, "data_size", 0, 1073741824, 0, "bytes that are loaded before")          \
+    X(bool, bulk_leaderless, "bulk_leaderless", 0, 1, 0, "... into a leaderless keyspace")         \
+    X(uint32_t, missed_percent, "missed_percent", 0, 400, 0, "of them change before the restart")  \
+    X(uint32_t, interruptions, "interruptions", 0, 7, 0, "sum of 1 cut, 2 handover, 4 restart")    \
+    X(uint32_t, catch_up_skips, "catch_up_skips", 0, 31, 0, "checks left out (not drawn)")         \
     X(bool, permanent, "permanent", 0, 1, 0, "a minority stays broken after the faults")           \
     X(bool, selftest, "selftest", 0, 1, 0, "drop one acknowledged write (not drawn)")              \
     X(uint32_t, partition_nodes, "partition_nodes", 0, 5, 0, "enumerated partition (not drawn)")   \

@@ -236,6 +236,7 @@ static int files_write(void *context, struct file *file, uint64_t offset, struct
         bytes.size = (size_t)prng_below(&disk->prng, (uint64_t)bytes.size + 1);
     }
     disk_image_write(&file->inode->image, offset, bytes);
+    disk->written_bytes += bytes.size;
     if (fails) {
         const int err = disk->faults.write_fails ? Q_EIO : Q_ENOSPC;
         disk->faults.write_fails = false;
@@ -533,6 +534,11 @@ uint64_t disk_sync_count(const struct disk *disk)
 uint64_t disk_open_count(const struct disk *disk)
 {
     return disk->open_count;
+}
+
+uint64_t disk_written_bytes(const struct disk *disk)
+{
+    return disk->written_bytes;
 }
 
 uint64_t disk_used_bytes(const struct disk *disk)

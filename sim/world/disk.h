@@ -108,6 +108,7 @@ bool disk_is_clean(const struct disk *disk, const char *directory);
 uint64_t disk_sync_count(const struct disk *disk);
 /* Open files: a process that has gone must have left none. */
 uint64_t disk_open_count(const struct disk *disk);
+uint64_t disk_written_bytes(const struct disk *disk);
 uint64_t disk_used_bytes(const struct disk *disk);
 
 #endif

@@ -52,6 +52,7 @@ struct disk {
     uint64_t operations_left; /* Until it is down; 0 = it stays up. */
     uint64_t incarnation;     /* Counts processes; open files belong to one. */
     uint64_t sync_count;
+    uint64_t written_bytes;
     uint64_t open_count;
     /* Owned. */
     struct inode *inodes;

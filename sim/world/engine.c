@@ -245,3 +245,8 @@ uint64_t sim_engine_digest(struct engine *engine, group_id group)
     Q_CHECK(group < SIM_GROUPS_MAX);
     return of(engine)->digest.of[group];
 }
+
+uint64_t sim_engine_size(struct engine *engine)
+{
+    return of(engine)->digest.size;
+}

@@ -210,6 +210,7 @@ static void start_log_job(struct host *host)
         }
         takes_us = takes_us > 8 * SECOND ? 8 * SECOND : takes_us;
     }
+    takes_us += host_limits_charge_disk(host);
     if (host->disk_hangs) {
         return; /* It never ends. */
     }
@@ -310,6 +311,7 @@ void host_turn(struct host *host)
     front_turn(&host->front);
     host_follow_links(host);
     damage_look(host);
+    (void)host_limits_charge_disk(host); /* Only the log waits for the disk. */
     if (host->log_wanted) {
         start_log_job(host);
     }

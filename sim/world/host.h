@@ -17,6 +17,7 @@
 #include "sim/world/disk.h"
 #include "sim/world/engine.h"
 #include "sim/world/events.h"
+#include "sim/world/host_limits.h"
 #include "sim/world/limits.h"
 #include "wire/frame.h"
 
@@ -83,6 +84,7 @@ struct host {
     struct disk *disk;
     struct engine *engine;
     struct sim_clock clock;
+    struct host_limits limits;
     uint64_t slow_until_us;
     uint64_t hung_until_us;  /* The disk does not come back before. */
     bool is_hung_till_power; /* And then only by a power cycle. */

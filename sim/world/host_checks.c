@@ -511,7 +511,9 @@ static void sample_group(struct host *host, group_id group)
 
 void host_sample(struct host *host)
 {
-    if (host->node == NULL || !host->has_raft || host_is_paused(host)) {
+    /* Bulk data is too large to hash so often. Digests compare it after each turn. */
+    if (host->node == NULL || !host->has_raft || host_is_paused(host) ||
+        host->world->catch_up.bulk.rate > 0) {
         return;
     }
     for (size_t i = 0; i < host_group_count(host); i++) {

@@ -48,6 +48,9 @@ static uint32_t lease_ms_of(const struct host *host)
 /* Every other start is under a smaller budget than the log was written with. */
 static uint64_t log_memory_max_of(const struct host *host)
 {
+    if (host->world->options.catch_up != CATCH_UP_OFF) {
+        return host->world->options.log_memory_max;
+    }
     return host->world->options.log_memory_max << ((host->id + host->incarnation) % 2 * 4);
 }
 
@@ -205,6 +208,7 @@ static bool start_node(struct host *host)
     if (err == Q_OK) {
         advertise(host);
         health_watch(host);
+        host_limits_watch(host);
         return true;
     }
     host->node = NULL;

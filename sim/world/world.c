@@ -305,6 +305,7 @@ static void step_fire(struct world *world)
         partitions_step(world);
     }
     watch_progress(world);
+    catch_up_step(world);
     /* What stays broken for ever must not begin while a damaged machine hears what it is told. */
     if (world->now_us < world->phase_until_us || damage_needs_calm(world)) {
         return;
@@ -657,6 +658,7 @@ struct world *world_new(const struct sim_options *options)
     map_book_init(&world->maps, &world->violation);
     steward_init(world);
     canaries_init(world);
+    catch_up_init(world);
     copier_init(&world->copier, world);
     cache_init(&world->cache, world);
     onlooker_init(&world->onlooker, world);

@@ -20,6 +20,7 @@
 #include "sim/check/maps.h"
 #include "sim/check/progress.h"
 #include "sim/fault/benign.h"
+#include "sim/fault/catch_up.h"
 #include "sim/fault/silent.h"
 #include "sim/run/coverage.h"
 #include "sim/run/options.h"
@@ -172,6 +173,7 @@ struct world {
     struct copier copier;
     struct onlooker onlooker;
     struct benign benign;
+    struct catch_up catch_up;
     struct canaries canaries;
     struct cache cache;
     struct violation violation;

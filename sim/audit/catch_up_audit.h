@@ -1,0 +1,65 @@
+/* The checks of a run with lasting limits (sim/fault/catch_up.h), made while clients write. */
+#ifndef Q_SIM_AUDIT_CATCH_UP_AUDIT_H
+#define Q_SIM_AUDIT_CATCH_UP_AUDIT_H
+
+#include "base/bytes.h"
+#include "base/ids.h"
+#include "core/raft/log.h"
+#include "sim/world/limits.h"
+
+struct world;
+
+/* The bits of the option catch_up_skips, which lets a run go on to its next violation. */
+enum catch_up_check {
+    CHECK_CATCHES_UP = 1,    /* A refill takes at most 1.5 times what the spare capacity allows. */
+    CHECK_REFILL_BYTES = 2,  /* It costs at most 1.3 times what was missing, plus the writes. */
+    CHECK_LOAD_ELECTION = 4, /* Terms change only right after a fault or a handover. */
+    CHECK_MAY_FAIL = 8,      /* Replicas that count towards "may fail" can acknowledge writes. */
+    CHECK_LOAD_ERROR = 16    /* Writers get errors only right after a fault or a handover. */
+};
+
+/* A node's statement that `spare` nodes may fail, when the shard had committed `index`. */
+struct spare_claim {
+    node_id by; /* NODE_NONE = no claim is open. */
+    int spare;
+    raft_index index;
+    uint64_t at_us;
+};
+
+/* The refill under way, and the counters as they were at its start. */
+struct refill_account {
+    uint64_t missing_bytes;
+    uint64_t began_us;
+    uint64_t written_before;
+    uint64_t received_before;
+    uint64_t outage_us;
+    uint64_t interruption_count;
+};
+
+#define CATCH_UP_RECENT_STEPS 10
+
+struct catch_up_audit {
+    uint64_t excused_until_us;
+    raft_term terms[SIM_GROUPS_MAX];           /* The newest that had a leader. */
+    raft_index commits[CATCH_UP_RECENT_STEPS]; /* A ring of the shard's commit index by step. */
+    uint64_t step_count;
+    struct spare_claim claim;
+    struct refill_account refill;
+};
+
+/* Checks terms and claims of fault tolerance. */
+void catch_up_audit_step(struct world *world);
+/* A fault or handover begins now, and keeps the receiver away for `outage_us`. */
+void catch_up_audit_disturb(struct world *world, uint64_t outage_us);
+/* A request has failed; `asked` is NODE_NONE if the node is unknown. */
+void catch_up_audit_error(struct world *world, node_id asked, struct bytes text);
+/* Whether the node has applied all but the last half second of the writers' shard. */
+bool catch_up_audit_is_current(const struct world *world, node_id id);
+
+void catch_up_audit_begin_refill(struct world *world, uint64_t missing_bytes);
+/* The bytes sent to the receiver since then, in percent of those that it was missing. */
+uint64_t catch_up_audit_percent(const struct world *world);
+/* Checks the time and the bytes that the refill has taken so far. */
+void catch_up_audit_refill(struct world *world, bool is_done);
+
+#endif

@@ -1,0 +1,69 @@
+/* Runs in which links, disks and memory are limited throughout, and writes never stop.
+ *
+ * Clients load far more data than the log keeps in memory, as fast as they can. Then they write at
+ * a third of the capacity, while a replica catches up, a shard is split, or large values are set.
+ * The fire phase ends only when that is done. sim/audit/catch_up_audit.h has the checks.
+ */
+#ifndef Q_SIM_FAULT_CATCH_UP_H
+#define Q_SIM_FAULT_CATCH_UP_H
+
+#include "base/prng.h"
+#include "node/router/map_change.h"
+#include "sim/audit/catch_up_audit.h"
+#include "sim/run/options.h"
+#include "sim/workload/bulk.h"
+
+/* The values of the option catch_up. */
+enum catch_up_mode {
+    CATCH_UP_OFF,
+    CATCH_UP_RESTART, /* A follower is down while missed_percent of the data is overwritten. */
+    CATCH_UP_REPLACE, /* A replica moves to a node that has none. */
+    CATCH_UP_LARGE,   /* Single values occupy a link for longer than an election timeout. */
+    CATCH_UP_RESHARD  /* The shard is split in two. */
+};
+
+/* The bits of the option interruptions, in the order in which they hit a refill. */
+enum catch_up_interruption {
+    INTERRUPT_CUT = 1,     /* The receiver is isolated for over 10 s. */
+    INTERRUPT_LEADER = 2,  /* The leader hands over. */
+    INTERRUPT_RESTART = 4, /* The receiver is killed and restarted. */
+    INTERRUPT_ALL = 7
+};
+
+enum catch_up_stage {
+    CATCH_UP_FORMING,
+    CATCH_UP_LOADING,
+    CATCH_UP_SETTLING, /* All replicas catch up with the load. */
+    CATCH_UP_ABSENT,
+    CATCH_UP_REFILLING,
+    CATCH_UP_SETTING_LARGE,
+    CATCH_UP_RESHARDING,
+    CATCH_UP_DRAINING /* The writers wait for their last replies. */
+};
+
+struct catch_up {
+    struct bulk bulk;
+    struct catch_up_audit audit;
+    struct prng prng;
+    enum catch_up_stage stage;
+    uint64_t stage_began_us;
+    uint64_t stage_began_bytes; /* The value of bulk.sent_bytes then. */
+    group_id group;             /* The shard that the writers use. */
+    node_id receiver;           /* The node that has to catch up. */
+    uint32_t interruptions;     /* Those that are still to come. */
+    uint32_t step_count;        /* Interruptions or large values so far. */
+    uint64_t next_step_us;      /* The earliest time for the next of them. */
+    struct map_change change;
+};
+
+/* Draws such a run from plain options. With CATCH_UP_OFF, the mode is drawn too. */
+void catch_up_draw(struct sim_options *out, enum catch_up_mode mode);
+/* Why the options of such a run contradict each other; NULL if they do not. */
+const char *catch_up_misfit(const struct sim_options *options);
+/* The bytes a second that a replica's link and disk can both take. */
+uint64_t catch_up_capacity(const struct sim_options *options);
+void catch_up_init(struct world *world);
+/* Advances the run. Called every 50 ms of the fire phase, whose end it sets. */
+void catch_up_step(struct world *world);
+
+#endif
