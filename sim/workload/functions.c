@@ -5,7 +5,7 @@
 #define CHANGES 12
 #define CALLS   24
 /* Longer than a lease on the catalog lasts with the slowest clock. */
-#define LEASE_US (250 * MILLISECOND)
+#define LEASE_US (1500 * MILLISECOND)
 
 /* ---- changes ---- */
 

@@ -3,6 +3,7 @@
 #include "db/publication.h"
 #include "front/pubsub/audience.h"
 #include "front/resp/resp_client_admin.h"
+#include "front/resp/script_caches.h"
 #include "front/resp/swap_gate.h"
 #include "front/session.h"
 #include "front/tracking/tracking.h"
@@ -21,6 +22,8 @@ static void receive(void *context, struct bytes message, size_t room, struct buf
         audience_receive(front, message, answer);
     } else if (message.size > 0 && message.data[0] == AUDIENCE_QUESTION_TAG) {
         audience_answer(front, message, answer);
+    } else if (message.size > 0 && message.data[0] == REVOCATION_TAG) {
+        revocation_receive(front, answer);
     } else {
         pubsub_receive(front, message, room, answer);
     }

@@ -9,8 +9,8 @@
 #include "front/http/http_session.h"
 #include "front/http/long_poll.h"
 #include "front/resp/resp_observe.h"
-#include "front/resp/resp_scripts.h"
 #include "front/resp/resp_session.h"
+#include "front/resp/script_caches.h"
 #include "front/session_private.h"
 #include "front/tracking/tracking.h"
 #include "node/context/causal.h"
@@ -121,7 +121,7 @@ void session_free(struct session *session)
     session->front->session_count--;
     if (session->front->session_count == 0) {
         buf_deinit(&session->front->spare_input);
-        resp_scripts_forget(session->front);
+        script_caches_release(session->front);
         tracking_free(session->front);
     }
     heap_free(session);

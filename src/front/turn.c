@@ -9,6 +9,7 @@
 #include "front/resp/resp_pause.h"
 #include "front/resp/resp_swap.h"
 #include "front/resp/resp_transfer.h"
+#include "front/resp/script_caches.h"
 #include "front/resp/swap_gate.h"
 #include "front/tracking/tracking.h"
 
@@ -27,6 +28,7 @@ void front_turn(struct front *front)
     failover_turn(front, now_ms);
     pause_turn(front, now_ms);
     resp_functions_turn(front, now_ms);
+    script_caches_turn(front, now_ms);
     tracking_turn(front, now_ms);
     if (front->metrics != NULL) {
         command_rate_sample(&front->metrics->commands.rate, front->commands_processed, now_ms);
@@ -41,6 +43,8 @@ uint64_t front_deadline(const struct front *front)
     const uint64_t functions_ms = resp_functions_deadline(front);
     uint64_t at_ms = failover_ms < pause_ms ? failover_ms : pause_ms;
     at_ms = functions_ms < at_ms ? functions_ms : at_ms;
+    const uint64_t caches_ms = script_caches_deadline(front);
+    at_ms = caches_ms < at_ms ? caches_ms : at_ms;
     const uint64_t swap_ms = swap_deadline(front);
     const uint64_t transfers_ms = transfers_deadline(front);
     at_ms = swap_ms < at_ms ? swap_ms : at_ms;
@@ -54,4 +58,5 @@ void front_stop(struct front *front)
     swap_stop(front);
     transfers_stop(front);
     audience_stop(front);
+    script_caches_stop(front);
 }

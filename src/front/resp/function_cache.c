@@ -13,15 +13,29 @@ bool function_cache_is_fresh(const struct function_cache *cache, bool is_local, 
     if (is_local) {
         return cache->generation != 0 && now_ms < cache->local_check_at_ms;
     }
-    return now_ms < cache->leased_until_ms && now_ms < cache->renew_at_ms;
+    return now_ms < cache->leased_until_ms;
 }
 
-struct request function_cache_ask(struct function_cache *cache, bool is_local, uint64_t now_ms)
+struct request function_cache_ask(struct function_cache *cache,
+                                  bool is_local,
+                                  uint64_t now_ms,
+                                  uint32_t lease_ms)
 {
-    *(is_local ? &cache->local_check_at_ms : &cache->renew_at_ms) = now_ms + FUNCTION_LEASE_MS / 2;
+    if (is_local) {
+        cache->local_check_at_ms = now_ms + FUNCTION_LEASE_MS / 2;
+    } else if (lease_ms != cache->lease_ms) {
+        cache->lease_ms = lease_ms;
+        cache->leases_from_ms = now_ms > cache->leases_from_ms ? now_ms : cache->leases_from_ms;
+    }
     return (struct request){.op = OP_FUNCTION_FETCH,
                             .level = is_local ? LEVEL_LOCAL : LEVEL_LINEARIZABLE,
                             .a = (int64_t)cache->generation};
+}
+
+void function_cache_revoke(struct function_cache *cache, uint64_t now_ms)
+{
+    cache->leased_until_ms = 0;
+    cache->leases_from_ms = now_ms + 1;
 }
 
 void function_cache_answer(struct function_cache *cache,
@@ -45,7 +59,8 @@ void function_cache_answer(struct function_cache *cache,
         function_index_init(&cache->index, buf_bytes(&cache->catalog));
         cache->generation = generation;
     }
-    if (is_leased && asked_ms + FUNCTION_LEASE_MS > cache->leased_until_ms) {
-        cache->leased_until_ms = asked_ms + FUNCTION_LEASE_MS;
+    if (is_leased && asked_ms >= cache->leases_from_ms &&
+        asked_ms + cache->lease_ms > cache->leased_until_ms) {
+        cache->leased_until_ms = asked_ms + cache->lease_ms;
     }
 }

@@ -7,9 +7,9 @@
 #include "db/script/function_store.h"
 #include "front/acl/directory.h"
 #include "front/memory_limit.h"
-#include "front/resp/function_cache.h"
 #include "front/resp/resp_handlers.h"
 #include "front/resp/resp_session.h"
+#include "front/resp/script_caches.h"
 #include "node/links/upgrade.h"
 
 #define QUOTED_MAX 128
@@ -25,12 +25,13 @@ struct function_errand {
     struct buf name;    /* The library that LOAD names, or the pattern of LIST. */
     bool has_pattern;
     struct list link; /* In front->function_changes, while it waits for the leases. */
-    uint64_t until_ms;
-    uint64_t generation; /* Of the catalog after the change. */
+    struct revocation revocation;
+    uint64_t generation; /* Of the catalog after the change; 0 until it waits. */
 };
 
 static void free_errand(struct function_errand *errand)
 {
+    revocation_end(&errand->revocation, errand->front);
     heap_free(errand->args);
     buf_deinit(&errand->texts);
     buf_deinit(&errand->name);
@@ -184,7 +185,7 @@ static void wait_for_leases(struct function_errand *errand)
     if (front->function_changes.next == NULL) {
         list_init(&front->function_changes);
     }
-    errand->until_ms = front->env->monotonic_ms(front->env->context) + FUNCTION_LEASE_WAIT_MS;
+    revocation_begin(&errand->revocation, front);
     list_append(&front->function_changes, &errand->link);
 }
 
@@ -225,7 +226,7 @@ static void run(struct resp_errand *base)
 static void abandon(struct resp_errand *base)
 {
     struct function_errand *errand = LIST_ITEM(base, struct function_errand, base);
-    if (errand->until_ms != 0) {
+    if (errand->generation != 0) {
         list_remove(&errand->link);
     } else {
         router_cancel(errand->front->node->router, &errand->request);
@@ -255,7 +256,7 @@ void resp_functions_turn(struct front *front, uint64_t now_ms)
 uint64_t resp_functions_deadline(const struct front *front)
 {
     const struct function_errand *errand = first_waiting(front);
-    return errand != NULL ? errand->until_ms : UINT64_MAX;
+    return errand != NULL ? revocation_deadline(&errand->revocation, front) : UINT64_MAX;
 }
 
 /* ---- arguments; each function returns false after appending an error ---- */

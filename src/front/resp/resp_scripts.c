@@ -10,28 +10,19 @@
 #include "front/acl/directory.h"
 #include "front/acl/rules.h"
 #include "front/memory_limit.h"
-#include "front/resp/function_cache.h"
 #include "front/resp/resp_handlers.h"
 #include "front/resp/resp_observe.h"
 #include "front/resp/resp_options.h"
 #include "front/resp/resp_session.h"
+#include "front/resp/script_caches.h"
 #include "node/links/upgrade.h"
 
-/* For so long a front trusts its cache without asking whether the registry was flushed. */
+/* For so long after a call has asked the registry, the next one does not. */
 #define TRUST_MS 250
 /* ... and for so long when the registry has not answered. */
 #define TRUST_IN_OUTAGE_MS 5000
 /* A script whose text is at hand runs even if the registry does not answer within this time. */
 #define OPTIONAL_TIMEOUT_MS 1000
-#define RECENT_COUNT        64
-
-struct front_scripts {
-    struct script_cache bodies;
-    struct script_sha recent[RECENT_COUNT]; /* Of texts that EVAL was given, by their hashes. */
-    uint64_t generation;
-    uint64_t trusted_until_ms;
-    struct function_cache functions;
-};
 
 /* Of the command that is being served. */
 struct script_call {
@@ -71,25 +62,11 @@ static uint64_t now_ms(const struct front *front)
     return front->env->monotonic_ms(front->env->context);
 }
 
-static struct front_scripts *scripts_of(struct front *front)
-{
-    if (front->scripts == NULL) {
-        front->scripts = heap_alloc(sizeof *front->scripts);
-        script_cache_init(&front->scripts->bodies);
-    }
-    return front->scripts;
-}
-
-struct function_cache *front_function_cache(struct front *front)
-{
-    return &scripts_of(front)->functions;
-}
-
 /* Comparing the text with a cached one is many times faster than SHA-1. */
 static struct script_sha sha_of_text(struct front *front, struct bytes text)
 {
-    struct front_scripts *scripts = scripts_of(front);
-    struct script_sha *recent = &scripts->recent[hash_bytes(text) % RECENT_COUNT];
+    struct front_scripts *scripts = script_caches_of(front);
+    struct script_sha *recent = &scripts->recent[hash_bytes(text) % RECENT_SCRIPT_COUNT];
     struct bytes cached;
     if (!script_cache_get(&scripts->bodies, recent, &cached) || !bytes_equal(cached, text)) {
         *recent = script_sha_of(text);
@@ -116,7 +93,7 @@ static bool read_answer(const struct script_call *script,
 static void on_answer(struct node_request *question, struct bytes reply)
 {
     struct script_call *script = question->owner;
-    struct front_scripts *scripts = scripts_of(script->resp->session->front);
+    struct front_scripts *scripts = script_caches_of(script->resp->session->front);
     struct reader r;
     uint64_t generation = 0;
     script->is_waiting = false;
@@ -139,7 +116,9 @@ static void ask(struct script_call *script, struct request request, uint32_t tim
     buf_clear(&script->answer);
     script->question = (struct node_request){
         .request = request, .timeout_ms = timeout_ms, .done = on_answer, .owner = script};
-    scripts_of(front)->trusted_until_ms = now_ms(front) + TRUST_MS;
+    if (script_caches_of(front)->trusted_until_ms < now_ms(front) + TRUST_MS) {
+        script_caches_of(front)->trusted_until_ms = now_ms(front) + TRUST_MS;
+    }
     router_submit(front->node->router, &script->question);
 }
 
@@ -153,7 +132,7 @@ static void store(struct script_call *script, struct bytes body, enum script_que
 /* Caches the script that the registry has just confirmed, unless it was flushed since. */
 static void remember(const struct script_call *script)
 {
-    struct front_scripts *scripts = scripts_of(script->resp->session->front);
+    struct front_scripts *scripts = script_caches_of(script->resp->session->front);
     struct reader r;
     uint64_t generation = 0;
     if (script->has_body && read_answer(script, &r, &generation) &&
@@ -166,7 +145,7 @@ static void remember(const struct script_call *script)
 static void ask_for_script(struct script_call *script, const struct call *call)
 {
     struct front *front = call->resp->session->front;
-    struct front_scripts *scripts = scripts_of(front);
+    struct front_scripts *scripts = script_caches_of(front);
     const struct bytes sha = script_sha_bytes(&script->sha);
     struct bytes cached;
     if (script_cache_get(&scripts->bodies, &script->sha, &cached)) {
@@ -194,7 +173,7 @@ static void find_body(struct script_call *script, const struct call *call)
         script->has_body = item.kind == REPLY_BULK;
         script->body = item.bytes;
     } else {
-        script->has_body = script_cache_get(&scripts_of(call->resp->session->front)->bodies,
+        script->has_body = script_cache_get(&script_caches_of(call->resp->session->front)->bodies,
                                             &script->sha, &script->body);
     }
     remember(script);
@@ -205,7 +184,7 @@ static void find_body(struct script_call *script, const struct call *call)
 static void on_catalog(struct node_request *question, struct bytes reply)
 {
     struct script_call *script = question->owner;
-    struct function_cache *cache = &scripts_of(script->resp->session->front)->functions;
+    struct function_cache *cache = &script_caches_of(script->resp->session->front)->functions;
     script->is_waiting = false;
     function_cache_answer(cache, &question->request, script->asked_ms, reply);
     const bool may_use_old = question->request.level == LEVEL_LOCAL && cache->generation != 0;
@@ -233,7 +212,7 @@ static bool is_local_read(const struct call *call)
 static bool find_function(struct script_call *script, const struct call *call)
 {
     struct front *front = call->resp->session->front;
-    struct function_cache *cache = &scripts_of(front)->functions;
+    struct function_cache *cache = &script_caches_of(front)->functions;
     if (!script->has_asked) {
         script->has_asked = true;
         script->asked_ms = now_ms(front);
@@ -242,7 +221,8 @@ static bool find_function(struct script_call *script, const struct call *call)
         if (!is_leased && !function_cache_is_fresh(cache, is_local, script->asked_ms)) {
             script->is_waiting = true;
             script->question = (struct node_request){
-                .request = function_cache_ask(cache, is_local, script->asked_ms),
+                .request = function_cache_ask(cache, is_local, script->asked_ms,
+                                              script_caches_lease_ms(front)),
                 .timeout_ms = is_local && cache->generation != 0 ? TRUST_MS : 0,
                 .done = on_catalog,
                 .owner = script};
@@ -371,16 +351,6 @@ size_t resp_scripts_cached(const struct front *front)
     return front->scripts != NULL ? front->scripts->bodies.count : 0;
 }
 
-void resp_scripts_forget(struct front *front)
-{
-    if (front->scripts != NULL) {
-        script_cache_clear(&front->scripts->bodies);
-        function_cache_deinit(&front->scripts->functions);
-        heap_free(front->scripts);
-        front->scripts = NULL;
-    }
-}
-
 /* ---- replies ---- */
 
 static void reply_help(struct buf *out)
@@ -422,6 +392,9 @@ static void reply_subcommand(struct call *call, enum command_id id, struct buf *
         reply_array(out, call->arg_count - 2);
         buf_append(out, read_bytes(&r, reader_left(&r)));
     } else {
+        struct revocation revocation = {0};
+        revocation_begin(&revocation, call->resp->session->front);
+        revocation_end(&revocation, call->resp->session->front);
         reply_status(out, "OK");
     }
 }
@@ -553,7 +526,8 @@ static int64_t options_of(const struct call *call)
                (is_read_only ? SCRIPT_NO_WRITES : 0);
     }
     const bool is_by_hash = names_sha(call->command) && call->request.level != LEVEL_LOCAL;
-    const int64_t generation = (int64_t)(scripts_of(front)->generation << SCRIPT_GENERATION_SHIFT);
+    const int64_t generation =
+        (int64_t)(script_caches_of(front)->generation << SCRIPT_GENERATION_SHIFT);
     return (is_by_hash ? SCRIPT_BY_HASH | generation : 0) | common;
 }
 

@@ -20,8 +20,6 @@ bool resp_scripts_hold(struct call *call);
 void resp_scripts_release(struct resp_session *resp);
 /* How many scripts the front has in its cache. */
 size_t resp_scripts_cached(const struct front *front);
-/* When the front's last session has ended. */
-void resp_scripts_forget(struct front *front);
 
 /* For a command that was not held. True: it ends with the reply that was appended to `out`. False:
  * it is a script that is to be run, or another command. */
