@@ -50,7 +50,7 @@
     X(RAFT_SNAPSHOT_DONE, "a follower has installed a snapshot and is probed behind it")           \
     X(RAFT_SNAPSHOT_FAILED, "a snapshot failed and the follower is probed again")                  \
     X(RAFT_WINDOW_FULL, "an append waits because the window is full")                              \
-    X(RAFT_WINDOW_REOPENED, "a heartbeat reply opens a full window by one")                        \
+    X(RAFT_WINDOW_QUERIED, "an empty append follows a full window")                                \
     X(RAFT_APPEND_CUT, "an append is cut at its size limit")                                       \
     X(RAFT_COMMIT_AHEAD_OF_DISK, "entries are committed elsewhere before they are durable here")   \
     X(RAFT_SAVES_OVERLAP, "a save is emitted while another one is in flight")                      \

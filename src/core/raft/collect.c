@@ -178,7 +178,7 @@ static bool append_is_due(const struct raft *raft, const struct raft_progress *p
     switch (progress->state) {
     case RAFT_PROBE: return !progress->probe_sent;
     case RAFT_REPLICATE:
-        if (raft_window_is_full(progress, &raft->config.window)) {
+        if (!raft_may_send_entries(progress, &raft->config.window) && !progress->append_wanted) {
             Q_MARK(RAFT_WINDOW_FULL);
             return false;
         }
@@ -217,8 +217,10 @@ static void collect_append(struct raft *raft, struct raft_progress *progress, st
         return;
     }
     size_t bytes = 0;
-    const raft_index last = batch_end(raft, prev_index + 1, raft->log.last_index,
-                                      raft->config.append_bytes_max, &bytes);
+    const raft_index end =
+        raft_may_send_entries(progress, &raft->config.window) ? raft->log.last_index : prev_index;
+    const raft_index last =
+        batch_end(raft, prev_index + 1, end, raft->config.append_bytes_max, &bytes);
     Q_MARK_IF(RAFT_APPEND_CUT, last < raft->log.last_index);
     const struct raft_message append = {
         .kind = RAFT_MSG_APPEND,
@@ -240,6 +242,7 @@ static void collect_append(struct raft *raft, struct raft_progress *progress, st
     progress->commit_sent = raft->commit_index < last ? raft->commit_index : last;
     if (progress->state == RAFT_PROBE) {
         progress->probe_sent = true;
+        progress->probe_is_unacknowledged |= last > prev_index;
     } else if (last > prev_index) {
         raft_window_add(progress, &raft->config.window, last, bytes);
         progress->next_index = last + 1;

@@ -52,7 +52,7 @@ void raft_window_add(struct raft_progress *progress,
     progress->inflight_bytes += (uint32_t)bytes;
 }
 
-void raft_window_free_first(struct raft_progress *progress)
+static void free_first(struct raft_progress *progress)
 {
     Q_CHECK(progress->flight_count > 0);
     const struct raft_flight *oldest = flight_at(progress, 0);
@@ -65,6 +65,16 @@ void raft_window_free_first(struct raft_progress *progress)
 void raft_window_free_to(struct raft_progress *progress, raft_index index)
 {
     while (progress->flight_count > 0 && flight_at(progress, 0)->last_index <= index) {
-        raft_window_free_first(progress);
+        free_first(progress);
     }
+}
+
+bool raft_may_send_entries(const struct raft_progress *progress, const struct raft_window *window)
+{
+    if (!progress->probe_is_unacknowledged) {
+        return !raft_window_is_full(progress, window);
+    }
+    /* A follower that has answered only an empty probe may be declining entries, so it gets one
+     * append and not a whole window. */
+    return progress->state == RAFT_REPLICATE && progress->inflight_count == 0;
 }

@@ -57,14 +57,15 @@ struct raft_progress {
     uint8_t flight_first;
     uint8_t flight_count;
     bool probe_sent;
-    bool is_released : 1;   /* The next append does not linger. */
-    bool is_spare : 1;      /* What it acknowledged last had been committed without it. */
-    bool is_read_spare : 1; /* The last ReadIndex round was confirmed without it. */
-    bool recently_active;   /* Heard since the last CheckQuorum. */
-    bool heartbeat_due;     /* Collect sends it a heartbeat. */
-    bool append_wanted;     /* Collect sends it an append even when there is nothing new. */
-    bool snapshot_due;      /* Collect emits the SNAPSHOT effect. */
-    bool vote_granted;      /* While (pre-)candidate. */
+    bool is_released : 1;             /* The next append does not linger. */
+    bool is_spare : 1;                /* What it acknowledged last had been committed without it. */
+    bool is_read_spare : 1;           /* The last ReadIndex round was confirmed without it. */
+    bool probe_is_unacknowledged : 1; /* The entries of a probe may still be under way. */
+    bool recently_active;             /* Heard since the last CheckQuorum. */
+    bool heartbeat_due;               /* Collect sends it a heartbeat. */
+    bool append_wanted; /* Collect sends it an append even when there is nothing new. */
+    bool snapshot_due;  /* Collect emits the SNAPSHOT effect. */
+    bool vote_granted;  /* While (pre-)candidate. */
     bool vote_rejected;
 };
 
@@ -77,7 +78,8 @@ void raft_window_add(struct raft_progress *progress,
                      size_t bytes);
 /* Frees what is acknowledged by an acknowledgement of `index`. */
 void raft_window_free_to(struct raft_progress *progress, raft_index index);
-/* Frees the oldest record, acknowledged or not. There must be one. */
-void raft_window_free_first(struct raft_progress *progress);
+/* Whether the next append may carry entries. If not, an empty one is sent instead. It follows the
+ * earlier appends on their link, so its answer shows whether they were lost or only slow. */
+bool raft_may_send_entries(const struct raft_progress *progress, const struct raft_window *window);
 
 #endif

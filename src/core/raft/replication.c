@@ -21,6 +21,7 @@ void raft_become_probe(struct raft *raft, struct raft_progress *progress)
     Q_CHECK(progress->id != raft->config.self);
     enter_state(progress, RAFT_PROBE);
     progress->commit_sent = 0;
+    progress->probe_is_unacknowledged = false;
 }
 
 void raft_peer_unreachable(struct raft *raft, node_id peer)
@@ -35,6 +36,7 @@ void raft_peer_unreachable(struct raft *raft, node_id peer)
         raft_become_probe(raft, progress);
     }
     progress->probe_sent = false;
+    progress->probe_is_unacknowledged = false;
 }
 
 void raft_want_heartbeats(struct raft *raft)
@@ -194,6 +196,7 @@ static void on_rejection(struct raft *raft,
             next = progress->match_index + 1;
         }
         progress->next_index = next;
+        progress->probe_is_unacknowledged = false;
         progress->probe_sent = false;
         break;
     }
@@ -212,6 +215,9 @@ static void on_acknowledgement(struct raft *raft,
     }
     if (index == progress->match_index && progress->state != RAFT_PROBE) {
         return; /* No news. */
+    }
+    if (progress->state != RAFT_PROBE || index >= progress->next_index) {
+        progress->probe_is_unacknowledged = false;
     }
     progress->match_index = index;
     progress->is_spare = index <= raft->commit_index;
@@ -257,14 +263,11 @@ void raft_on_heartbeat_reply(struct raft *raft, const struct raft_message *messa
         return; /* It is no member any more. */
     }
     progress->recently_active = true;
-    /* It is alive but behind: whatever we sent last may be lost. A probe goes out again, a full
-     * window opens by one, and an append (if only an empty one) asks what it holds. */
+    /* The follower is behind. What was sent may be lost, or the heartbeat may have overtaken it,
+     * so an append (if only an empty one) asks what the follower holds. */
     progress->probe_sent = false;
     if (progress->state == RAFT_REPLICATE && progress->match_index < raft->log.last_index) {
-        if (raft_window_is_full(progress, &raft->config.window) && progress->inflight_count > 0) {
-            Q_MARK(RAFT_WINDOW_REOPENED);
-            raft_window_free_first(progress);
-        }
+        Q_MARK_IF(RAFT_WINDOW_QUERIED, raft_window_is_full(progress, &raft->config.window));
         progress->append_wanted = true;
     }
     raft_reads_acked(raft, progress, message->context);

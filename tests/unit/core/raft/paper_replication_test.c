@@ -491,7 +491,37 @@ TEST(the_window_stops_at_its_limit_of_bytes)
     }
 }
 
-TEST(a_full_window_that_was_lost_opens_by_one_per_heartbeat)
+/* Returns the number of entries in the one append that the reply causes. */
+static uint32_t answer_heartbeat(void)
+{
+    one_receive(&one,
+                (struct raft_message){.kind = RAFT_MSG_HEARTBEAT_REPLY, .from = 2, .term = 1});
+    one_collect(&one);
+    REQUIRE(one_sent(&one, RAFT_MSG_APPEND, 2, 0) != NULL);
+    REQUIRE(one_sent(&one, RAFT_MSG_APPEND, 2, 1) == NULL);
+    return one_sent(&one, RAFT_MSG_APPEND, 2, 0)->message.entry_count;
+}
+
+TEST(a_probe_is_repeated_without_entries_until_it_is_known_to_be_lost)
+{
+    one_start_empty(&one, 3);
+    one_win_and_settle(&one);
+    raft_peer_unreachable(&one.raft, 2);
+    for (int i = 0; i < 4; i++) {
+        (void)one_propose(&one, 980);
+    }
+    EXPECT(answer_heartbeat() == 1);
+    EXPECT(answer_heartbeat() == 0 && answer_heartbeat() == 0);
+    one_ack(&one, 2, 1);
+    one_ack(&one, 2, 1);
+    EXPECT(answer_heartbeat() == 1);
+    EXPECT(answer_heartbeat() == 0);
+    one_ack(&one, 2, 2);
+    one_collect(&one);
+    EXPECT(one_sent(&one, RAFT_MSG_APPEND, 2, 2)->last == 5);
+}
+
+TEST(heartbeats_that_overtake_a_full_window_do_not_open_it)
 {
     one_start_empty(&one, 3);
     one_win_and_settle(&one);
@@ -499,11 +529,10 @@ TEST(a_full_window_that_was_lost_opens_by_one_per_heartbeat)
         (void)one_propose(&one, 980);
         one_collect(&one);
     }
-    one_receive(&one,
-                (struct raft_message){.kind = RAFT_MSG_HEARTBEAT_REPLY, .from = 2, .term = 1});
-    one_collect(&one);
-    EXPECT(one_sent(&one, RAFT_MSG_APPEND, 2, 0)->first == 6);
-    EXPECT(one_sent(&one, RAFT_MSG_APPEND, 2, 1) == NULL);
+    for (int i = 0; i < 3; i++) {
+        EXPECT(answer_heartbeat() == 0);
+        EXPECT(one_sent(&one, RAFT_MSG_APPEND, 2, 0)->message.prev_index == 5);
+    }
 }
 
 /* B41: what was in flight when probing began is forgotten, its bytes too. */
@@ -612,7 +641,8 @@ TEST_MAIN(CASE(an_append_that_does_not_fit_is_refused_with_a_hint),
           CASE(a_lost_append_is_noticed_by_the_next_heartbeat),
           CASE(the_window_stops_at_its_limit_and_opens_by_acknowledgement),
           CASE(the_window_stops_at_its_limit_of_bytes),
-          CASE(a_full_window_that_was_lost_opens_by_one_per_heartbeat),
+          CASE(a_probe_is_repeated_without_entries_until_it_is_known_to_be_lost),
+          CASE(heartbeats_that_overtake_a_full_window_do_not_open_it),
           CASE(a_rejection_empties_the_window),
           CASE(an_entry_larger_than_a_message_travels_alone),
           CASE(uncommitted_bytes_are_bounded),
