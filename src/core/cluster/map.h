@@ -18,7 +18,7 @@
  *
  * OWNERSHIP
  *
- * A struct cluster_map is about 1 MiB, of which an empty one touches little: keep it on the heap,
+ * A struct cluster_map is about 2 MiB, of which an empty one touches little: keep it on the heap,
  * zeroed (version 0 = there is no map). Nothing here allocates. Copy with cluster_map_copy, which
  * copies only what is used. Pointers into a map are good until it is changed.
  */
@@ -27,6 +27,7 @@
 
 #include "core/cluster/choices.h"
 #include "core/cluster/genesis.h"
+#include "core/cluster/import_record.h"
 #include "core/cluster/user.h"
 #include "core/cluster/version.h"
 
@@ -131,6 +132,7 @@ struct cluster_keyspace {
     uint64_t filled;
     hlc_time since;
     uint64_t quota; /* Stored bytes from which writes that add data are refused; 0 = none. */
+    struct import_record import;
 };
 
 struct cluster_split {
@@ -206,7 +208,7 @@ struct cluster_map {
 };
 
 /* The whole of the largest map, encoded. A delta of one change is some 100 bytes to 2 KiB. */
-#define CLUSTER_MAP_ENCODED_MAX ((size_t)1248 * 1024)
+#define CLUSTER_MAP_ENCODED_MAX ((size_t)2212 * 1024)
 
 /* The initial map of a cluster: the nodes of `genesis`, all normal, and keyspace `default`, number
  * 0, in `shard_count` equal ranges of slots with min(replication, nodes) replicas each. The same on

@@ -83,6 +83,7 @@ static void write_node(struct writer *w, const struct cluster_node *node)
 #define PLACEMENT_CROSS_SLOT  0x40U
 #define PLACEMENT_QUOTA       0x20U /* A quota follows that byte. */
 #define PLACEMENT_ONE_SLOT    0x10U /* Since cluster version 3. */
+#define PLACEMENT_IMPORT      0x08U /* An import record follows. Since cluster version 4. */
 
 void map_write_keyspace(struct writer *w, const struct cluster_keyspace *keyspace)
 {
@@ -97,9 +98,13 @@ void map_write_keyspace(struct writer *w, const struct cluster_keyspace *keyspac
                           (keyspace->is_provisional ? PLACEMENT_PROVISIONAL : 0) |
                           (keyspace->has_cross_slot ? PLACEMENT_CROSS_SLOT : 0) |
                           (keyspace->refuses_cross_shard ? PLACEMENT_ONE_SLOT : 0) |
+                          (keyspace->import.state != IMPORT_NONE ? PLACEMENT_IMPORT : 0) |
                           (keyspace->quota > 0 ? PLACEMENT_QUOTA : 0)));
     if (keyspace->quota > 0) {
         write_u64(w, keyspace->quota);
+    }
+    if (keyspace->import.state != IMPORT_NONE) {
+        import_record_write(w, &keyspace->import);
     }
     write_u8(w, (uint8_t)keyspace->level);
     write_u8(w, (uint8_t)keyspace->floor);
@@ -314,7 +319,7 @@ static void read_placement(struct reader *r, struct cluster_keyspace *out_keyspa
 {
     const unsigned byte = read_u8(r);
     const unsigned placement = byte & ~(PLACEMENT_PROVISIONAL | PLACEMENT_CROSS_SLOT |
-                                        PLACEMENT_ONE_SLOT | PLACEMENT_QUOTA);
+                                        PLACEMENT_ONE_SLOT | PLACEMENT_QUOTA | PLACEMENT_IMPORT);
     r->failed = r->failed || placement < 1 || placement > CLUSTER_PLACEMENT_RENDEZVOUS;
     out_keyspace->placement = (enum cluster_placement)(r->failed ? 1 : placement);
     out_keyspace->is_provisional = (byte & PLACEMENT_PROVISIONAL) != 0;
@@ -323,6 +328,10 @@ static void read_placement(struct reader *r, struct cluster_keyspace *out_keyspa
     if ((byte & PLACEMENT_QUOTA) != 0) {
         out_keyspace->quota = read_u64(r);
         r->failed = r->failed || out_keyspace->quota == 0;
+    }
+    if ((byte & PLACEMENT_IMPORT) != 0) {
+        out_keyspace->import = import_record_read(r);
+        r->failed = r->failed || out_keyspace->import.state == IMPORT_NONE;
     }
 }
 

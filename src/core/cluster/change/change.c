@@ -258,6 +258,7 @@ static int apply(struct change *change)
     case CLUSTER_COMMAND_ALTER: return change_alter(change);
     case CLUSTER_COMMAND_DROP: return change_drop(change);
     case CLUSTER_COMMAND_USE: return change_use(change);
+    case CLUSTER_COMMAND_IMPORT: return change_import(change);
     case CLUSTER_COMMAND_SWAP: return change_swap(change);
     case CLUSTER_COMMAND_TARGET: return change_target(change);
     case CLUSTER_COMMAND_PLACED: return change_placed(change);

@@ -69,7 +69,9 @@ enum cluster_command_kind {
     CLUSTER_COMMAND_EVICT_LEADERS,
     /* Likewise. keyspace.id and `partner` exchange their numbers and names; keyspace.number is the
      * one that the first gets. Made for the later of their two versions. */
-    CLUSTER_COMMAND_SWAP
+    CLUSTER_COMMAND_SWAP,
+    /* Since cluster version 4. keyspace.id gets the record keyspace.import. */
+    CLUSTER_COMMAND_IMPORT
 };
 
 /* Only the fields of its kind count; the rest is zero. */
@@ -111,7 +113,7 @@ struct cluster_command {
 #define CLUSTER_COMMAND_SEATS_SIZE (1 + 4 * (size_t)CLUSTER_REPLICAS_MAX)
 #define CLUSTER_COMMAND_SEATS_MAX  (CLUSTER_COMMAND_SEATS_SIZE * CLUSTER_SHARDS_MAX)
 /* Without splits and seats. */
-#define CLUSTER_COMMAND_HEAD_MAX 4096
+#define CLUSTER_COMMAND_HEAD_MAX (4096 + 2 * (size_t)USER_RULES_SIZE)
 #define CLUSTER_COMMAND_ENCODED_MAX                                                                \
     (CLUSTER_COMMAND_SPLITS_MAX + CLUSTER_COMMAND_SEATS_MAX + CLUSTER_COMMAND_HEAD_MAX)
 

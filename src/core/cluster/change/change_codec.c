@@ -35,6 +35,12 @@ static void write_create(struct writer *w, const struct cluster_command *command
     }
 }
 
+static void write_import(struct writer *w, const struct cluster_command *command)
+{
+    write_u32(w, command->keyspace.id);
+    import_record_write(w, &command->keyspace.import);
+}
+
 void cluster_command_write(struct writer *w, const struct cluster_command *command)
 {
     write_u8(w, COMMAND_FORMAT);
@@ -85,6 +91,7 @@ void cluster_command_write(struct writer *w, const struct cluster_command *comma
         write_u32(w, command->partner);
         write_u16(w, command->keyspace.number);
         break;
+    case CLUSTER_COMMAND_IMPORT: write_import(w, command); break;
     case CLUSTER_COMMAND_UNSEAL: write_u32(w, command->keyspace.id); break;
     case CLUSTER_COMMAND_USE:
         write_u32(w, command->keyspace.id);
@@ -180,7 +187,7 @@ static void read_shard(struct reader *r, struct cluster_command *out_command)
 
 static enum cluster_command_kind read_kind(struct reader *r)
 {
-    const int kind = map_read_choice(r, CLUSTER_COMMAND_SWAP);
+    const int kind = map_read_choice(r, CLUSTER_COMMAND_IMPORT);
     r->failed = r->failed || (kind > CLUSTER_COMMAND_USE && kind < CLUSTER_COMMAND_PIN_LEADER);
     return (enum cluster_command_kind)kind;
 }
@@ -207,6 +214,10 @@ int cluster_command_read(struct bytes bytes, struct cluster_command *out_command
     case CLUSTER_COMMAND_CREATE: read_create(&r, out_command); break;
     case CLUSTER_COMMAND_SWAP: read_swap(&r, out_command); break;
     case CLUSTER_COMMAND_ALTER: map_read_keyspace(&r, &out_command->keyspace); break;
+    case CLUSTER_COMMAND_IMPORT:
+        out_command->keyspace.id = read_u32(&r);
+        out_command->keyspace.import = import_record_read(&r);
+        break;
     case CLUSTER_COMMAND_DROP: read_drop(&r, out_command); break;
     case CLUSTER_COMMAND_TARGET:
     case CLUSTER_COMMAND_PLACED: read_shard(&r, out_command); break;

@@ -372,6 +372,7 @@ int change_create(struct change *change)
         return change_none(change, there->id);
     }
     wanted.has_cross_slot = false;
+    wanted.import = (struct import_record){0};
     wanted.first_count =
         wanted.placement == CLUSTER_PLACEMENT_SLOTS ? wanted.shard_count : (uint16_t)0;
     wanted.next_count = 0;
@@ -542,6 +543,30 @@ int change_use(struct change *change)
     keyspace->changed = change_begin(change, keyspace->id);
     keyspace->is_provisional = false;
     keyspace->has_cross_slot = has_cross_slot;
+    return Q_OK;
+}
+
+int change_import(struct change *change)
+{
+    const struct import_record *wanted = &change->command->keyspace.import;
+    int result = Q_OK;
+    struct cluster_keyspace *keyspace = change_find_keyspace(change, &result);
+    if (keyspace == NULL) {
+        return result;
+    }
+    if (change->map->cluster_version < CLUSTER_VERSION_4) {
+        return change_refuse(change, "an import record needs cluster version 4");
+    }
+    if (keyspace->import.state == wanted->state && keyspace->import.database == wanted->database &&
+        keyspace->import.is_all == wanted->is_all) {
+        return change_none(change, keyspace->id);
+    }
+    if (keyspace->changed != change->command->made_for) {
+        return change_stale(change, "keyspace", keyspace->id, keyspace->changed);
+    }
+    keyspace->changed = change_begin(change, keyspace->id);
+    keyspace->is_provisional = false;
+    keyspace->import = *wanted;
     return Q_OK;
 }
 

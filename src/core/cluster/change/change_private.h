@@ -71,6 +71,7 @@ int change_create(struct change *change);
 int change_alter(struct change *change);
 int change_drop(struct change *change);
 int change_use(struct change *change);
+int change_import(struct change *change);
 int change_swap(struct change *change);
 int change_reshard(struct change *change);
 int change_passed(struct change *change);

@@ -153,6 +153,12 @@ json_t *http_keyspace_json(const struct control *control,
     if (keyspace->is_provisional) {
         (void)json_object_set_new(json, "provisional", json_true());
     }
+    if (keyspace->import.state != IMPORT_NONE) {
+        (void)json_object_set_new(
+            json, "import",
+            json_pack("{ss si sb}", "state", import_state_text(keyspace->import.state), "database",
+                      keyspace->import.database, "all", keyspace->import.is_all));
+    }
     if (keyspace->refuses_cross_shard) {
         (void)json_object_set_new(json, "cross_shard", json_string("refuse"));
     }

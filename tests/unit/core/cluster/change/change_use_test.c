@@ -94,7 +94,27 @@ TEST(a_claimed_keyspace_keeps_its_number_and_its_cross_slot_mark)
     EXPECT(keyspace->has_cross_slot && !keyspace->is_provisional);
 }
 
+TEST(an_import_record_needs_version_4_and_a_late_command_cannot_undo_it)
+{
+    found();
+    struct cluster_command begin = {
+        .kind = CLUSTER_COMMAND_IMPORT,
+        .made_for = map.keyspaces[0].changed,
+        .keyspace = {.id = map.keyspaces[0].id, .import = {300, IMPORT_UNFINISHED, true}}};
+    EXPECT(apply(&begin) == Q_EINVAL);
+    map.cluster_version = CLUSTER_VERSION_4;
+    EXPECT(apply(&begin) == Q_OK && answer.changed);
+    EXPECT(apply(&begin) == Q_OK && !answer.changed);
+    struct cluster_command end = begin;
+    end.made_for = map.keyspaces[0].changed;
+    end.keyspace.import.state = IMPORT_CUT_OVER;
+    EXPECT(apply(&end) == Q_OK && apply(&begin) == Q_ESTALE);
+    const struct import_record *record = &follower.keyspaces[0].import;
+    EXPECT(record->state == IMPORT_CUT_OVER && record->database == 300 && record->is_all);
+}
+
 TEST_MAIN(CASE(a_second_select_finds_the_keyspace_of_the_first),
+          CASE(an_import_record_needs_version_4_and_a_late_command_cannot_undo_it),
           CASE(a_provisional_keyspace_gives_up_its_name_and_number_and_cannot_be_claimed_then),
           CASE(alter_takes_the_number_of_a_provisional_keyspace),
           CASE(a_claimed_keyspace_keeps_its_number_and_its_cross_slot_mark))
