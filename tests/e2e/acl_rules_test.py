@@ -96,8 +96,9 @@ def shown():
             equal(ours.ok("ACL", "GETUSER", "shown"), user, line)
         malformed = ("(on)", "(keyspace=a)", "%~a", "%X~a", "((+get))", "(~a\t~*)", "(~a\0)")
         for rules, cause in ((["(+get", ">secret", "~a)"], "'(+get': Unmatched"),
-                             (["(~" + "a" * 505 + ")"], "511 bytes"),
-                             (["%R~" + "a" * 5000], "511 bytes"),
+                             (["(~" + "a" * 8185 + ")"], "8191 bytes"),
+                             ([f"(~{n})" for n in range(65)], "64 selectors"),
+                             (["%R~" + "a" * 50000], "8191 bytes"),
                              *(([rule], "Syntax") for rule in malformed)):
             contains(str(ours.command("ACL", "SETUSER", "shown", *rules)), cause)
 

@@ -13,6 +13,9 @@ USERS = {
     "ann@example.com": "on ~ann:* &news +@read +@pubsub",
     "split": "on %R~r:* %W~w:* %R~b:* %W~b:* +@all",
     "selective": "on %R~* +@read (~w:* +set)",
+    "monitor": "on -@all +info +config|get +slowlog|len +client|list",
+    "deploy": "on ~* +function +fcall",
+    "roaming": "on ~* +@all (~w:* -@all +set)",
     "retired": "off ~* +@all",
 }
 
@@ -41,13 +44,16 @@ def digest(password):
 def from_server():
     with Serve(3, ["--shards", 1]) as cluster, start_peer("redis-server") as redis:
         cluster.start_all()
+        commands = [name.decode() for name in redis.ok("ACL", "CAT", "slow")[::2]]
+        USERS["long"] = " ".join(["on", *(f"~service:{n}:cache:*" for n in range(200)), "~r:*",
+                                  *("+" + name for name in commands)])
         for name, rules in USERS.items():
             redis.ok("ACL", "SETUSER", name, *rules.split(), ">" + password_of(name))
         redis.ok("ACL", "SETUSER", "app", ">second")
         url = f"redis://127.0.0.1:{redis.socket.getpeername()[1]}"
         contains(quorate(cluster, "import", "users", url, code=1)[1], "REDISCLI_AUTH")
         out, _ = quorate(cluster, "import", "users", url, env={"REDISCLI_AUTH": "root secret"})
-        contains(out, "imported 6 users")
+        contains(out, "imported 10 users")
         port = cluster.resp(1)
         equal({name for name in USERS if not logged_in(port, name)}, {"retired"})
         expect(logged_in(port, "app", "second") and not logged_in(port, "app", "wrong"))
@@ -60,7 +66,8 @@ def from_server():
 
         for name in USERS:
             for line in ("GET r:k", "SET r:k v", "SET w:k v", "GET w:k", "INCR b:k", "GET ann:1",
-                         "PUBLISH news x", "PUBLISH other x", "SLOWLOG LEN"):
+                         "PUBLISH news x", "PUBLISH other x", "SLOWLOG LEN", "CONFIG GET maxmemory",
+                         "CLIENT LIST", "FUNCTION DELETE l", "SELECT 1"):
                 theirs, ours = (server.command("ACL", "DRYRUN", name, *line.split()) == "OK"
                                 for server in (redis, root))
                 equal(ours, theirs, f"{name}: {line}")
@@ -110,6 +117,25 @@ def from_file():
         path.write_text("user kept off\n")
         quorate(cluster, "import", "users", path, "--replace")
         expect(not logged_in(port, "kept", "x"))
+
+
+@case("Valkey's rules for databases, also in selectors, never grant more than they did")
+def databases():
+    path = new_directory() / "users.acl"
+    path.write_text("user all on nopass alldbs -@all +select (~a alldbs -@all +get)\n"
+                    "user one on nopass ~* db=1 +@all (~a +@all db=1)\n"
+                    "user stuck on nopass ~* db=1 +get\n"
+                    "user mixed on nopass alldbs +select (~a db=1 +get)\n")
+    with Serve(1) as cluster:
+        cluster.start_all()
+        contains(quorate(cluster, "import", "users", path, code=1)[1],
+                 "mixed is not imported: a selector has other databases")
+        for name, line, is_allowed in [
+                ("all", "GET a", True), ("all", "GET b", False), ("all", "SELECT 2", True),
+                ("one", "SELECT 1", True), ("one", "SLOWLOG LEN", True), ("one", "GET a", False),
+                ("one", "FLUSHALL", False), ("stuck", "GET a", False)]:
+            reply = logged_in(cluster.resp(1), name).command(*line.split())
+            equal("NOPERM" not in str(reply), is_allowed, f"{name}: {line}: {reply}")
 
 
 main()

@@ -46,6 +46,7 @@ static void print_user(const struct cluster_client *client, const json_t *user)
         buf_append_format(&keys, " keyspace=%s", name != NULL ? name : "");
     }
     buf_append_text(&keys, has_no_keyspace(user) ? " resetkeyspaces" : "");
+    buf_append_text(&keys, cluster_truth(user, "cluster_commands") ? " clustercommands" : "");
     buf_append(&keys, bytes_of("", 1));
     struct buf commands = {0};
     append_commands(&commands, user);

@@ -7,8 +7,9 @@
 #include "cli/terminal.h"
 #include "cli/text_file.h"
 
-#define USERS_PATH    "/v1/cluster/users"
-#define FILE_SIZE_MAX ((size_t)4 * 1024 * 1024)
+#define USERS_PATH       "/v1/cluster/users"
+#define CLUSTER_COMMANDS "clustercommands"
+#define FILE_SIZE_MAX    ((size_t)4 * 1024 * 1024)
 
 /* ---- reading ---- */
 
@@ -35,22 +36,14 @@ static bool add_rule(json_t *rules, const char *prefix, struct bytes rule)
                rules, json_sprintf("%s%.*s", prefix, (int)rule.size, (const char *)rule.data)) == 0;
 }
 
-/* Valkey's rules for databases become those for keyspaces. False as above. */
-static bool translate_rule(json_t *rules, struct bytes rule)
+static void add_text(json_t *rules, const char *rule)
 {
-    const bool lists_databases = rule.size > 3 && bytes_equal_word(bytes_of(rule.data, 3), "DB=");
-    if (bytes_equal_word(rule, "ALLDBS")) {
-        return add_rule(rules, "", bytes_of_text("allkeyspaces"));
-    }
-    if (!lists_databases && !bytes_equal_word(rule, "RESETDBS")) {
-        return add_rule(rules, "", rule);
-    }
-    bool is_sound = add_rule(rules, "", bytes_of_text("resetkeyspaces"));
-    for (struct bytes list = bytes_of(rule.data + 3, rule.size - 3);
-         lists_databases && list.size > 0;) {
-        is_sound = add_rule(rules, "keyspace=", resp_info_take(&list, ',')) && is_sound;
-    }
-    return is_sound;
+    (void)json_array_append_new(rules, json_string(rule));
+}
+
+static bool is_rule_at(const json_t *rules, size_t index, const char *rule)
+{
+    return strcmp(json_string_value(json_array_get(rules, index)), rule) == 0;
 }
 
 /* Whether the user may run SELECT after this rule. `before`: whether it could until now. */
@@ -65,6 +58,111 @@ static bool may_select_after(struct bytes rule, bool before)
     }
     const bool clears = bytes_equal_word(rule, "NOCOMMANDS") || bytes_equal_word(rule, "RESET");
     return bytes_equal_word(rule, "ALLCOMMANDS") || (before && !clears);
+}
+
+/* The user's own rules, or those of one selector. */
+struct rule_set {
+    json_t *databases; /* Owned: the translated rules for databases; empty = all. */
+    bool may_select;
+};
+
+/* False: the rule is not UTF-8. */
+static bool take_rule(struct rule_set *set, json_t *rules, struct bytes rule)
+{
+    const bool lists_databases = rule.size > 3 && bytes_equal_word(bytes_of(rule.data, 3), "DB=");
+    const bool limits = lists_databases || bytes_equal_word(rule, "RESETDBS");
+    const bool resets = bytes_equal_word(rule, "RESET");
+    set->may_select = may_select_after(rule, set->may_select);
+    if (!limits && !resets && !bytes_equal_word(rule, "ALLDBS")) {
+        return add_rule(rules, "", rule);
+    }
+    (void)json_array_clear(set->databases);
+    if (resets) {
+        add_text(rules, "reset");
+        add_text(rules, "resetchannels");
+    } else if (limits) {
+        add_text(set->databases, "resetkeyspaces");
+    }
+    bool is_text = true;
+    for (struct bytes list = bytes_of(rule.data + 3, rule.size - 3);
+         lists_databases && list.size > 0;) {
+        is_text = add_rule(set->databases, "keyspace=", resp_info_take(&list, ',')) && is_text;
+    }
+    return is_text;
+}
+
+/* Valkey denies these commands to whoever lacks a database. */
+static void end_set(const struct rule_set *set, json_t *rules)
+{
+    if (json_array_size(set->databases) > 0) {
+        add_text(rules, "-flushall");
+        add_text(rules, "-swapdb");
+    }
+}
+
+/* Takes the selector that begins with `word` from the line. False: it is not UTF-8. */
+static bool take_selector(struct rule_set *set,
+                          json_t *rules,
+                          struct bytes word,
+                          struct bytes *line)
+{
+    bool is_text = true;
+    add_text(rules, "(");
+    for (size_t start = 1; word.size > 0; start = 0, word = take_word(line)) {
+        const bool is_last = word.data[word.size - 1] == ')';
+        const struct bytes rule = bytes_of(word.data + start, word.size - start - is_last);
+        is_text = (rule.size == 0 || take_rule(set, rules, rule)) && is_text;
+        if (is_last) {
+            end_set(set, rules);
+            add_text(rules, ")");
+            break;
+        }
+    }
+    return is_text;
+}
+
+/* Fills user.rules. Keyspace rules also apply to selectors: user.gains or user.loses is set if that
+ * changes a selector's databases. False: the line is not UTF-8. */
+static bool translate_rules(struct bytes line, json_t *user)
+{
+    json_t *rules = json_object_get(user, "rules");
+    json_t *of_selectors = json_array();
+    struct rule_set own = {.databases = json_array()};
+    bool may_select = false;
+    bool is_text = true;
+    for (struct bytes word = take_word(&line); word.size > 0; word = take_word(&line)) {
+        if (word.data[0] != '(') {
+            is_text = take_rule(&own, rules, word) && is_text;
+            continue;
+        }
+        struct rule_set selector = {.databases = json_array()};
+        is_text = take_selector(&selector, rules, word, &line) && is_text;
+        may_select = may_select || selector.may_select;
+        (void)json_array_append_new(of_selectors, selector.databases);
+    }
+    for (size_t i = 0; i < json_array_size(of_selectors); i++) {
+        const json_t *databases = json_array_get(of_selectors, i);
+        if (!json_equal(databases, own.databases)) {
+            (void)json_object_set_new(user, json_array_size(databases) > 0 ? "gains" : "loses",
+                                      json_true());
+        }
+    }
+    end_set(&own, rules);
+    if (!may_select && !own.may_select) {
+        /* In Redis it reaches at most database 0. HTTP names a keyspace without SELECT. */
+        bool has_zero = json_array_size(own.databases) == 0;
+        for (size_t i = 0; i < json_array_size(own.databases); i++) {
+            has_zero = has_zero || is_rule_at(own.databases, i, "keyspace=0");
+        }
+        (void)take_rule(&own, rules, bytes_of_text(has_zero ? "db=0" : "resetdbs"));
+    }
+    if (json_array_size(own.databases) > 0) {
+        (void)json_array_extend(rules, own.databases);
+        add_text(rules, CLUSTER_COMMANDS);
+    }
+    json_decref(own.databases);
+    json_decref(of_selectors);
+    return is_text;
 }
 
 /* Adds {"rules": [...]} to `users` under the user's name. NULL, or what is wrong with the line. */
@@ -82,22 +180,10 @@ static const char *read_line(struct bytes line, json_t *users)
         return "an earlier line has the same user";
     }
     /* A new user of Redis 7 has no channels, and one of Quorate has all. */
-    json_t *rules = json_pack("[ss]", "reset", "resetchannels");
-    bool is_text = json_object_setn_new(users, (const char *)name.data, name.size,
-                                        json_pack("{sO}", "rules", rules)) == 0;
-    bool may_select = false;
-    for (struct bytes rule = take_word(&line); rule.size > 0; rule = take_word(&line)) {
-        is_text = translate_rule(rules, rule) && is_text;
-        may_select = may_select_after(rule, may_select);
-        if (bytes_equal_word(rule, "RESET")) {
-            (void)add_rule(rules, "", bytes_of_text("resetchannels"));
-        }
-    }
-    if (!may_select) {
-        /* In Redis it reaches database 0 alone. HTTP names a keyspace without SELECT. */
-        (void)translate_rule(rules, bytes_of_text("db=0"));
-    }
-    json_decref(rules);
+    json_t *user = json_pack("{s[ss]}", "rules", "reset", "resetchannels");
+    const bool is_text = translate_rules(line, user) &&
+                         json_object_setn(users, (const char *)name.data, name.size, user) == 0;
+    json_decref(user);
     return is_text ? NULL : "it is not UTF-8";
 }
 
@@ -165,6 +251,46 @@ static bool names_channels(const json_t *rules)
     return false;
 }
 
+/* As cluster_ask. A cluster before version 4 gets the user without CLUSTER_COMMANDS. */
+static int send_rules(const struct cluster_client *client,
+                      const char *path,
+                      const char *name,
+                      json_t *body,
+                      json_t **out_answer)
+{
+    json_t *rules = json_object_get(body, "rules");
+    const size_t last = json_array_size(rules) - 1;
+    char unused[24];
+    if (cluster_truth(body, "gains")) {
+        *out_answer = json_pack(
+            "{ss}", "message",
+            "a selector has other databases than the user, and keyspace rules apply to both");
+        return 400;
+    }
+    if (json_object_del(body, "loses") == 0) {
+        cluster_complain(
+            client,
+            "warning: the selectors of user %s had all databases, and now have only the user's",
+            name);
+    }
+    int status = cluster_ask(client, "PATCH", path, json_incref(body), out_answer);
+    if (status != 409 || !is_rule_at(rules, last, CLUSTER_COMMANDS) ||
+        strstr(cluster_field(*out_answer, "detail", unused), CLUSTER_COMMANDS) == NULL) {
+        return status;
+    }
+    json_decref(*out_answer);
+    (void)json_array_remove(rules, last);
+    status = cluster_ask(client, "PATCH", path, json_incref(body), out_answer);
+    if (status == 200) {
+        cluster_complain(
+            client,
+            "warning: before cluster version 4, user %s cannot run @admin commands, FLUSHALL, "
+            "SWAPDB or changes of functions. Import it again after `quorate upgrade finalize`",
+            name);
+    }
+    return status;
+}
+
 static bool set_user(const struct cluster_client *client, const char *name, json_t *body)
 {
     struct buf path = {0};
@@ -177,9 +303,9 @@ static bool set_user(const struct cluster_client *client, const char *name, json
     }
     buf_append_uint(&path, 0, 1);
     json_t *answer = NULL;
-    const int status = cluster_ask(client, "PATCH", (const char *)buf_bytes(&path).data,
-                                   json_incref(body), &answer);
     import_print_key(bytes_of_text(name), printed);
+    const int status =
+        send_rules(client, (const char *)buf_bytes(&path).data, printed, body, &answer);
     if (status != 200) {
         const bool has_detail = json_string_length(json_object_get(answer, "detail")) > 0;
         buf_append_format(

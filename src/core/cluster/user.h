@@ -15,7 +15,9 @@
 #define USER_PASSWORDS_MAX 4
 /* These two with their terminators. */
 #define USER_NAME_SIZE  64
-#define USER_RULES_SIZE 512
+#define USER_RULES_SIZE 8192
+/* The same before cluster version 4. */
+#define USER_RULES_SIZE_3 512
 
 struct password_salt {
     uint8_t bytes[16];

@@ -78,6 +78,9 @@ static json_t *make_user(const struct cluster_user *user)
     set_permissions(json, user);
     (void)json_object_set_new(json, "selectors", make_selectors(user));
     (void)json_object_set_new(json, "keyspaces", make_keyspaces(user));
+    if (rules_keep_cluster_commands(user)) {
+        (void)json_object_set_new(json, "cluster_commands", json_true());
+    }
     return json;
 }
 
@@ -163,7 +166,7 @@ void http_users_set(struct http_session *http, const struct http_words *words)
         start(http, user_change_new_set(http->session, words->at[0], rules, count));
     } else {
         http_answer_error(http, 400, "bad_field",
-                          "the body must be {\"rules\": [...]}: at most 256 rules of ACL SETUSER",
+                          "the body must be {\"rules\": [...]}: at most 1024 rules of ACL SETUSER",
                           bytes_of_text("rules"));
     }
     json_decref(json);

@@ -72,6 +72,7 @@ static void print_rules(struct buf *out, const struct cluster_user *user)
         buf_append_text(&text, name.size > 0 ? " keyspace=" : "");
         buf_append(&text, name);
     }
+    buf_append_text(&text, rules_keep_cluster_commands(user) ? " clustercommands" : "");
     if (user->level != 0) {
         buf_append_format(&text, " level=%s", cluster_level_text(user->level));
     }
@@ -147,10 +148,15 @@ static void print_fields(struct buf *out, int protocol, const struct cluster_use
     resp_print_map(out, protocol,
                    (user->level != 0 ? 7U : 6U) + (rules_limit_keyspaces(user) ? 1U : 0U));
     resp_print_text(out, "flags");
-    resp_print_set(out, protocol, user->takes_any_password ? 2 : 1);
+    resp_print_set(out, protocol,
+                   (user->takes_any_password ? 2U : 1U) +
+                       (rules_keep_cluster_commands(user) ? 1U : 0U));
     resp_print_text(out, user->is_enabled ? "on" : "off");
     if (user->takes_any_password) {
         resp_print_text(out, "nopass");
+    }
+    if (rules_keep_cluster_commands(user)) {
+        resp_print_text(out, "clustercommands");
     }
     resp_print_text(out, "passwords");
     resp_print_array(out, user->password_count);

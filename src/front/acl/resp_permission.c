@@ -252,7 +252,7 @@ static void append_cause(struct buf *out,
 {
     const struct command *parent = NULL;
     const struct command *command = row_of(call, &parent);
-    const bool is_beyond = !user->has_all_keyspaces &&
+    const bool is_beyond = !user->has_cluster_commands &&
                            ((command->flags & COMMAND_ADMIN) != 0 || command->id == CMD_FLUSHALL);
     switch (denial->reason) {
     case DENIED_NOTHING: break;

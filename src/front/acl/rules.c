@@ -6,13 +6,14 @@
 #include "db/access_rules.h"
 #include "front/acl/absent_commands.h"
 #include "front/acl/category.h"
+#include "front/acl/selectors.h"
 
 #include <stdio.h>
 
 static const char level_prefix[] = "level=";
 static const char keyspace_prefix[] = "keyspace=";
 static const char too_long[] =
-    "The rules of a user may have 511 bytes for keys, channels, keyspaces and selectors and as "
+    "The rules of a user may have 8191 bytes for keys, channels, keyspaces and selectors and as "
     "many for commands; use wider patterns, or categories";
 
 /* ---- texts of rules ---- */
@@ -264,8 +265,11 @@ static const char *add_selector(struct cluster_user *user, const struct cluster_
     for (char *space = strchr(word, ' '); space != NULL; space = strchr(space, ' ')) {
         *space = '\t';
     }
-    return rules_have(user->keys, bytes_of_text(word)) ? NULL
-                                                       : append(user->keys, bytes_of_text(word));
+    if (rules_have(user->keys, bytes_of_text(word))) {
+        return NULL;
+    }
+    return selectors_count(user) < SELECTORS_MAX ? append(user->keys, bytes_of_text(word))
+                                                 : "A user may have 64 selectors";
 }
 
 /* "(+get ~a:*)". A selector begins without commands, keys and channels. */
@@ -306,6 +310,10 @@ static const char *apply_word(struct cluster_user *user, struct bytes rule)
         user->salt = salt;
     } else if (bytes_equal_word(rule, "CLEARSELECTORS")) {
         remove_patterns(user, '(');
+    } else if (bytes_equal_word(rule, "CLUSTERCOMMANDS")) {
+        return add_pattern(user, bytes_of_text("!"));
+    } else if (bytes_equal_word(rule, "NOCLUSTERCOMMANDS")) {
+        remove_patterns(user, '!');
     } else if (bytes_equal_word(rule, "ALLKEYSPACES")) {
         remove_patterns(user, '=');
     } else if (bytes_equal_word(rule, "RESETKEYSPACES")) {
@@ -426,6 +434,17 @@ bool rules_need_version_3(const struct cluster_user *user)
     struct bytes unused;
     return rules_take_pattern(&patterns, '%', &unused) ||
            rules_take_pattern(&selectors, '(', &unused);
+}
+
+bool rules_keep_cluster_commands(const struct cluster_user *user)
+{
+    return rules_have(user->keys, bytes_of_text("!"));
+}
+
+bool rules_need_version_4(const struct cluster_user *user)
+{
+    return rules_keep_cluster_commands(user) || strlen(user->keys) >= USER_RULES_SIZE_3 ||
+           strlen(user->commands) >= USER_RULES_SIZE_3;
 }
 
 bool rules_take_selector(const struct cluster_user *user,

@@ -32,6 +32,10 @@ bool rules_limit_channels(const struct cluster_user *user);
 bool rules_limit_keyspaces(const struct cluster_user *user);
 /* It has a selector, or a pattern for reading or writing alone. */
 bool rules_need_version_3(const struct cluster_user *user);
+/* The user has the rule `clustercommands`, which is stored as "!". */
+bool rules_keep_cluster_commands(const struct cluster_user *user);
+/* The user has that rule, or longer rules than cluster version 3 stores. */
+bool rules_need_version_4(const struct cluster_user *user);
 /* Takes the next selector off `text`, which begins as user->keys. The result is the user with the
  * selector's commands, keys and channels in place of its own. */
 bool rules_take_selector(const struct cluster_user *user,

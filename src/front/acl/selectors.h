@@ -9,6 +9,9 @@
 #include "db/key_access.h"
 #include "front/acl/user.h"
 
+/* Of one user. A compiled selector takes as much memory as a user. */
+#define SELECTORS_MAX 64
+
 size_t selectors_count(const struct cluster_user *record);
 /* Compiles the user's selectors into `room`, and links them. Returns their count. */
 size_t selectors_init(struct user *user, struct user *room);

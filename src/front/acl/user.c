@@ -49,8 +49,9 @@ void user_init(struct user *user, const struct cluster_user *record)
     }
     user->is_admin = user_may_run(user, "@admin");
     user->may_back_up = user->is_admin && (user->has_all_keyspaces || user->has_all_keys);
-    if (!user->has_all_keyspaces) {
-        user->is_admin = false;
+    user->is_admin = user->is_admin && user->has_all_keyspaces;
+    user->has_cluster_commands = user->has_all_keyspaces || rules_keep_cluster_commands(record);
+    if (!user->has_cluster_commands) {
         remove_cluster_commands(&user->commands);
     }
 }

@@ -12,8 +12,9 @@ struct user {
     struct command_set commands;
     bool has_all_keys;
     bool has_all_channels;
-    /* Without it, `commands` lacks those that reach beyond a keyspace, whatever the rules say. */
     bool has_all_keyspaces;
+    /* Without it, `commands` lacks those that reach beyond a keyspace, whatever the rules say. */
+    bool has_cluster_commands;
     bool is_admin;    /* Has all commands of @admin. */
     bool may_back_up; /* Its keyspaces: it is an administrator, or would be with all of them. */
     /* Borrowed; NULL = none. The next further set of permissions (selectors.h). The functions

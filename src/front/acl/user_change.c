@@ -165,6 +165,12 @@ static void propose(struct user_change *change, const struct cluster_user *recor
             "first");
         return;
     }
+    if (rules_need_version_4(record) && !node_has_version(node->ctx, CLUSTER_VERSION_4)) {
+        end(change, Q_EINVAL,
+            "clustercommands and rules of over 511 bytes need cluster version 4: run `quorate "
+            "upgrade finalize` first");
+        return;
+    }
     if (locks_out(change->directory, record)) {
         end(change, Q_EINVAL,
             "nobody would be left who can log in and run ACL SETUSER: make such a user first");
@@ -385,7 +391,7 @@ static struct user_change *change_new(struct session *session,
     change->directory = session->front->directory;
     audit_append_actor(&change->actor, session);
     if (count > USER_CHANGE_WORDS_MAX) {
-        change->refusal = "at most 256 rules or users can be named at once";
+        change->refusal = "at most 1024 rules or users can be named at once";
         return change;
     }
     for (size_t i = 0; i < count; i++) {

@@ -11,7 +11,7 @@
 #include "front/acl/directory.h"
 
 /* Rules, or names, of one change. */
-#define USER_CHANGE_WORDS_MAX 256
+#define USER_CHANGE_WORDS_MAX 1024
 
 struct user_change_outcome {
     int result;       /* Q_OK, Q_EINVAL, Q_EUNAVAILABLE or Q_EUNKNOWN, as of a struct map_change. */

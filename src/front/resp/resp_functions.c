@@ -386,7 +386,7 @@ static bool take_arguments(struct function_errand *errand,
     }
     const struct session *session = call->resp->session;
     if (errand->id == CMD_FUNCTION_FLUSH && session->front->checks_access &&
-        !session_user(session)->has_all_keyspaces) {
+        !session_user(session)->has_cluster_commands) {
         /* It only checks that there is nothing to delete: test suites send it before every test. */
         errand->base.runs_alone = false;
         request->op = OP_FUNCTION_FETCH;

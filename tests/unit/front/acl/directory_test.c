@@ -316,16 +316,17 @@ TEST(what_is_unsupported_or_too_much_is_refused_and_changes_nothing)
            says("ACL SETUSER u (+get)", "need cluster version 3"));
     EXPECT(says("ACL SETUSER u <secret", "'<...'") && says("ACL SETUSER u \"\"", "Syntax"));
     EXPECT(says("ACL SETUSER u \"~a ~*\"", "Syntax") && says("ACL SETUSER u level=x", "level"));
+    EXPECT(says("ACL SETUSER u clustercommands", "need cluster version 4"));
     EXPECT(says("ACL SETUSER u >1 >2 >3 >4 >5", "4 passwords"));
     EXPECT(says("ACL SETUSER u >1 >1 >1 >1 >1 >1 >1 >1 >1", "8 passwords"));
     EXPECT(says_long("ACL SETUSER u >", PASSWORD_SIZE_MAX + 1, "512 bytes"));
-    EXPECT(says_long("ACL SETUSER u ~", USER_RULES_SIZE - 1, "511 bytes"));
+    EXPECT(says_long("ACL SETUSER u ~", USER_RULES_SIZE_3 - 1, "511 bytes"));
     EXPECT(says_long("ACL SETUSER ", USER_NAME_SIZE, "1 to 63"));
     EXPECT(says("ACL DELUSER root", "nobody would") &&
            says("ACL SETUSER root -acl", "nobody would"));
     EXPECT(bench->node.map->version == version);
     EXPECT(says_long("ACL SETUSER ", USER_NAME_SIZE - 1, "+OK"));
-    EXPECT(says_long("ACL SETUSER u ~", USER_RULES_SIZE - 2, "+OK"));
+    EXPECT(says_long("ACL SETUSER u ~", USER_RULES_SIZE_3 - 2, "+OK"));
     EXPECT(says_long("ACL SETUSER u on >1 >2 >3 >", PASSWORD_SIZE_MAX, "+OK"));
     EXPECT(says_long("AUTH u ", PASSWORD_SIZE_MAX + 1, "-WRONGPASS"));
     EXPECT(says_long("AUTH u ", PASSWORD_SIZE_MAX, "+OK"));
