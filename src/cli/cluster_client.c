@@ -4,12 +4,14 @@
 #include "base/os/clock.h"
 #include "cli/credentials.h"
 #include "cli/http_client.h"
-#include "cli/locator.h"
+#include "cli/member_addresses.h"
+#include "cli/retry.h"
 
 #include <poll.h>
 #include <stdarg.h>
 
-#define CLUSTER_PATH "/v1/cluster"
+#define STATUS_OTHER_CLUSTER 421
+#define CLUSTER_PATH         "/v1/cluster"
 /* A map that was just made is everywhere within a message or two. */
 #define VERSION_WAIT_MS 1000
 #define VERSION_POLL_MS 20
@@ -125,35 +127,89 @@ static void complain_of_answer(const struct cluster_client *client, int status, 
                      has_detail ? detail : "", has_detail ? ")" : "", credentials_hint(status));
 }
 
+/* NULL if the client is bound to one node. */
+static struct locator *followed_locator(const struct cluster_client *client)
+{
+    const bool follows = client->locator != NULL && client->http == client->locator->address;
+    return follows ? client->locator : NULL;
+}
+
+/* One request to one node. As cluster_ask, but it replaces *answer. */
+static int call_node(const struct cluster_client *client, struct http_call call, json_t **answer)
+{
+    struct locator *locator = followed_locator(client);
+    struct http_answer raw;
+    char error[500];
+    call.address = client->http;
+    call.timeout_ms = client->timeout_ms;
+    /* `doctor` reads from nodes of other clusters on purpose. */
+    if (client->locator != NULL && (locator != NULL || strcmp(call.method, "GET") != 0)) {
+        call.cluster_id = client->locator->cluster_id;
+    }
+    json_decref(*answer);
+    int status = http_call(&call, &raw, error, sizeof error);
+    if (status == Q_OK) {
+        *answer = take_object(&raw);
+        const char *id = json_string_value(json_object_get(*answer, "cluster"));
+        if (locator == NULL || id == NULL || strcmp(call.path, CLUSTER_PATH) != 0 ||
+            locator_check_cluster(locator, id, error, sizeof error) == Q_OK) {
+            return raw.status;
+        }
+        json_decref(*answer);
+        status = STATUS_OTHER_CLUSTER;
+    }
+    *answer = json_pack("{s:o}", "message", json_string_nocheck(error));
+    return status;
+}
+
+/* A GET, at one node after the other until one of the cluster answers. As call_node. */
+static int read_any_node(const struct cluster_client *client, const char *path, json_t **answer)
+{
+    struct locator *locator = followed_locator(client);
+    size_t left = locator != NULL ? locator_node_count(locator) : 1;
+    int status = 0;
+    do {
+        status = call_node(client, (struct http_call){.method = "GET", .path = path}, answer);
+    } while ((status < 0 || status == STATUS_OTHER_CLUSTER) && --left > 0 &&
+             locator_fail_over(locator));
+    return status;
+}
+
 /* `errors` NULL: silent. */
 static json_t *fetch(const struct cluster_client *client,
                      const char *path,
                      const char *array,
                      FILE *errors)
 {
-    struct http_answer answer;
-    char error[400];
-    int result = http_get(client->http, path, client->timeout_ms, &answer, error, sizeof error);
-    const bool follows = client->locator != NULL && client->http == client->locator->address;
-    if (result != Q_OK && follows && locator_fail_over(client->locator)) {
-        result = http_get(client->http, path, client->timeout_ms, &answer, error, sizeof error);
-    }
-    if (result != Q_OK) {
-        if (errors != NULL) {
-            cluster_complain(client, "%s%s", error,
-                             result != Q_EINVAL ? "; --url names another node" : "");
-        }
-        return NULL;
-    }
-    json_t *json = take_object(&answer);
-    if (answer.status == 200 && json_is_array(json_object_get(json, array))) {
+    char unused[24];
+    json_t *json = NULL;
+    const int status = read_any_node(client, path, &json);
+    if (status == 200 && json_is_array(json_object_get(json, array))) {
         return json;
     }
-    if (errors != NULL) {
-        complain_of_answer(client, answer.status, json);
+    if (errors != NULL && status < 0) {
+        cluster_complain(client, "%s%s", cluster_field(json, "message", unused),
+                         status != Q_EINVAL ? "; --url names another node" : "");
+    } else if (errors != NULL) {
+        complain_of_answer(client, status, json);
     }
     json_decref(json);
     return NULL;
+}
+
+void cluster_learn_members(const struct cluster_client *client)
+{
+    json_t *status =
+        followed_locator(client) != NULL ? fetch(client, "/status", "nodes", NULL) : NULL;
+    const json_t *self = cluster_node(status, cluster_number(status, "self"));
+    const json_t *nodes = json_object_get(status, "nodes");
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        if (json_array_get(nodes, i) != self) {
+            locator_learn(client->locator, member_address(self),
+                          member_address(json_array_get(nodes, i)));
+        }
+    }
+    json_decref(status);
 }
 
 json_t *cluster_get(const struct cluster_client *client, const char *path, const char *array)
@@ -224,21 +280,42 @@ int cluster_ask(const struct cluster_client *client,
         (void)json_dump_callback(body, append_json, &text, JSON_COMPACT);
         json_decref(body);
     }
-    const struct http_call call = {.address = client->http,
-                                   .method = method,
-                                   .path = path,
-                                   .body = buf_bytes(&text),
-                                   .timeout_ms = client->timeout_ms};
-    struct http_answer answer;
-    char error[400];
-    const int result = http_call(&call, &answer, error, sizeof error);
-    buf_deinit(&text);
-    if (result != Q_OK) {
-        *out_answer = json_pack("{s:o}", "message", json_string_nocheck(error));
-        return result;
+    const struct locator *locator = followed_locator(client);
+    const bool is_read = strcmp(method, "GET") == 0;
+    int status = 200;
+    *out_answer = NULL;
+    /* A change is sent only once. A read before it finds a live node, and also recognises another
+     * cluster of a release that ignores the header Quorate-Cluster. */
+    if (is_read || (locator != NULL && locator->cluster_id[0] != '\0')) {
+        status = read_any_node(client, is_read ? path : CLUSTER_PATH, out_answer);
+        status = status < 0 && !is_read ? Q_EUNAVAILABLE : status;
     }
-    *out_answer = take_object(&answer);
-    return answer.status;
+    if (!is_read && status == 200) {
+        const struct http_call call = {.method = method, .path = path, .body = buf_bytes(&text)};
+        status = call_node(client, call, out_answer);
+    }
+    buf_deinit(&text);
+    return status;
+}
+
+int cluster_ask_until_served(const struct cluster_client *client,
+                             const char *method,
+                             const char *path,
+                             json_t *body,
+                             json_t **out_answer,
+                             bool *out_was_in_doubt)
+{
+    struct retry retry = retry_begin(followed_locator(client), client->timeout_ms);
+    *out_was_in_doubt = false;
+    for (;;) {
+        const int status = cluster_ask(client, method, path, json_incref(body), out_answer);
+        const bool is_in_doubt = status == Q_EUNKNOWN || status == 504;
+        *out_was_in_doubt |= is_in_doubt;
+        if (!(is_in_doubt || status == Q_EUNAVAILABLE || status == 503) || !retry_again(&retry)) {
+            return status;
+        }
+        json_decref(*out_answer);
+    }
 }
 
 enum cli_exit cluster_complain_of(const struct cluster_client *client,

@@ -15,8 +15,8 @@ struct locator;
 struct cluster_client {
     const char *command; /* "member drain": begins every message. */
     const char *http;    /* host:port of any node. */
-    /* The nodes that the user has named; may be NULL. While `http` points to its address, a GET
-     * that gets no answer is repeated at another of them. */
+    /* The nodes that the user has named; may be NULL. While `http` points to its address, requests
+     * go to another node when that one fails, and never to another cluster. */
     struct locator *locator;
     int timeout_ms; /* Of one request. */
     enum cli_output output;
@@ -33,6 +33,9 @@ json_t *cluster_fetch(const struct cluster_client *client, FILE *errors);
 /* As cluster_fetch, but waits, for a second, until the node knows this version. */
 json_t *cluster_fetch_version(const struct cluster_client *client, uint64_t version);
 
+/* Lets a long command fail over to members that the user did not list. */
+void cluster_learn_members(const struct cluster_client *client);
+
 #define KEYSPACE_NAME_SIZE 128
 
 /* The name of the keyspace that `text` names or numbers. A name wins; a text that is neither is
@@ -48,6 +51,14 @@ int cluster_ask(const struct cluster_client *client,
                 const char *path,
                 json_t *body,
                 json_t **out_answer);
+/* The same for a request that is safe to repeat, through elections and failovers. Borrows `body`.
+ * *out_was_in_doubt: an attempt may have taken effect without saying so. */
+int cluster_ask_until_served(const struct cluster_client *client,
+                             const char *method,
+                             const char *path,
+                             json_t *body,
+                             json_t **out_answer,
+                             bool *out_was_in_doubt);
 /* Says why that has failed, and returns the exit code for a change that has. */
 enum cli_exit cluster_complain_of(const struct cluster_client *client,
                                   int status,

@@ -8,7 +8,6 @@
 #include "cli/resp_connection.h"
 
 #define LOCAL_HOST     "127.0.0.1"
-#define NO_CLUSTER     "0000000000000000"
 #define CANDIDATES_MAX 12
 
 enum source { SOURCE_GUESSED, SOURCE_KNOWN };
@@ -27,8 +26,7 @@ static void join(char out[ENDPOINT_SIZE], const char *host, uint16_t port)
     address_format(&address, out);
 }
 
-/* Port 0 when `text` is NULL or no address. */
-static struct address split(const char *text)
+struct address endpoints_split(const char *text)
 {
     struct address address = {0};
     if (text != NULL) {
@@ -118,15 +116,13 @@ int endpoints_identify(const char *resp,
         return result;
     }
     const struct bytes words[] = {bytes_of_text("INFO"), bytes_of_text("quorate")};
-    const bool is_answered = resp_connection_negotiate_options(connection, timeout_ms) == Q_OK &&
-                             resp_connection_ask(connection, words, 2, timeout_ms) == Q_OK;
+    const bool is_answered = resp_connection_ask(connection, words, 2, timeout_ms) == Q_OK;
     const struct bytes info = is_answered ? connection->items[0].bytes : bytes_of_text("");
     if (resp_info_cluster_id(info, out_endpoints->cluster_id)) {
         const struct bytes http = resp_info_field(info, "http_address");
         (void)snprintf(out_endpoints->http, ENDPOINT_SIZE, "%.*s", (int)http.size,
                        (const char *)http.data);
         (void)snprintf(out_endpoints->resp, ENDPOINT_SIZE, "%s", resp);
-        out_endpoints->has_option_prefix = connection->has_option_prefix;
         /* A node without a replica of the first shard is in no term, and forwards. */
         out_endpoints->has_leader =
             !is_zero(info, "booted") && (!is_zero(info, "leader") || is_zero(info, "term"));
@@ -178,17 +174,18 @@ static void list_resp_candidates(const json_t *status,
                                  const struct endpoint_flags *flags,
                                  struct candidates *out)
 {
-    const struct address given = split(http);
+    const struct address given = endpoints_split(http);
     const char *host = flags->host != NULL ? flags->host : given.host;
     const json_t *listeners = json_object_get(status, "listeners");
     const json_t *node = cluster_node(status, cluster_number(status, "self"));
     const json_t *addresses = json_object_get(node, "addresses");
-    const struct address own = split(json_string_value(json_object_get(addresses, "http")));
+    const struct address own =
+        endpoints_split(json_string_value(json_object_get(addresses, "http")));
     add_candidate(out, host, flags->port, SOURCE_KNOWN);
     for (size_t i = 0; i < json_array_size(listeners) && flags->port == 0; i++) {
         char name[24];
         const json_t *listener = json_array_get(listeners, i);
-        const struct address advertised = split(
+        const struct address advertised = endpoints_split(
             json_string_value(json_object_get(addresses, cluster_field(listener, "name", name))));
         const bool is_elsewhere = flags->host != NULL && strcmp(host, advertised.host) != 0;
         add_candidate(out, host, cluster_number(listener, "port"), SOURCE_GUESSED);
@@ -254,8 +251,9 @@ static bool is_own_resp_port(const char *resp, int timeout_ms)
     }
     char own[24];
     char shared[24];
-    (void)snprintf(own, sizeof own, ",port=%u,", (unsigned)split(resp).port);
-    (void)snprintf(shared, sizeof shared, ",shared_port=%u\r", (unsigned)split(resp).port);
+    (void)snprintf(own, sizeof own, ",port=%u,", (unsigned)endpoints_split(resp).port);
+    (void)snprintf(shared, sizeof shared, ",shared_port=%u\r",
+                   (unsigned)endpoints_split(resp).port);
     const struct bytes words[] = {bytes_of_text("INFO"), bytes_of_text("listeners")};
     const bool is_answered = resp_connection_ask(connection, words, 2, timeout_ms) == Q_OK;
     const struct bytes info = is_answered ? connection->items[0].bytes : bytes_of_text("");
@@ -271,8 +269,8 @@ static void list_http_candidates(const struct endpoints *endpoints,
                                  int timeout_ms,
                                  struct candidates *out)
 {
-    const struct address given = split(endpoints->resp);
-    const struct address advertised = split(endpoints->http);
+    const struct address given = endpoints_split(endpoints->resp);
+    const struct address advertised = endpoints_split(endpoints->http);
     const bool is_own_port = has_unprotected_login() && address_names_loopback(advertised.host) &&
                              is_own_resp_port(endpoints->resp, timeout_ms);
     add_candidate(out, given.host, advertised.port, SOURCE_GUESSED);

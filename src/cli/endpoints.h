@@ -9,6 +9,7 @@
 #ifndef Q_CLI_ENDPOINTS_H
 #define Q_CLI_ENDPOINTS_H
 
+#include "base/address.h"
 #include "cli/cluster_client.h"
 #include "cli/resp_info.h"
 
@@ -27,9 +28,11 @@ struct endpoints {
     char http[ENDPOINT_SIZE];
     char resp[ENDPOINT_SIZE];
     char cluster_id[CLUSTER_ID_TEXT_SIZE];
-    bool has_option_prefix; /* The node at `resp` knows Q.WITH, */
-    bool has_leader;        /* ... and knows a leader. */
+    bool has_leader; /* The node at `resp` knows a leader. */
 };
+
+/* Port 0 when `text` is NULL or no address. */
+struct address endpoints_split(const char *text);
 
 /* Asks the node at `resp` about itself; `http` is what it advertises, unverified and maybe empty.
  * Q_OK; Q_EINVAL: it refuses the login or the question; Q_EUNAVAILABLE. */

@@ -112,6 +112,11 @@ static CURLcode perform(CURL *handle, const struct http_call *call, struct buf *
     char url[600];
     (void)snprintf(url, sizeof url, "%s://%s/", cli_tls_is_on() ? "https" : "http", call->address);
     struct curl_slist *headers = headers_of(call);
+    if (call->cluster_id != NULL && call->cluster_id[0] != '\0') {
+        char line[40];
+        (void)snprintf(line, sizeof line, "Quorate-Cluster: %.16s", call->cluster_id);
+        headers = curl.slist_append(headers, line);
+    }
     (void)curl.easy_setopt(handle, CURLOPT_URL, url);
     (void)curl.easy_setopt(handle, CURLOPT_REQUEST_TARGET, call->path);
     (void)curl.easy_setopt(handle, CURLOPT_PROXY, ""); /* Whatever the environment says. */

@@ -21,6 +21,7 @@ struct http_call {
     const char *headers; /* More of them, each a whole line with its CR LF; NULL = none. */
     struct bytes body;   /* JSON; not for GET. */
     int timeout_ms;
+    const char *cluster_id; /* Nodes of any other answer 421; NULL or empty = any cluster. */
 };
 
 /* Q_OK whatever the status; Q_EINVAL (bad address), Q_EUNAVAILABLE

@@ -29,8 +29,8 @@ static enum url_protocol other_than(enum url_protocol protocol)
 static int probe_ms(const struct locator *locator)
 {
     const int share_ms = locator->timeout_ms / 10 > PROBE_MS ? locator->timeout_ms / 10 : PROBE_MS;
-    return locator->url.count > 1 && share_ms < locator->timeout_ms ? share_ms
-                                                                    : locator->timeout_ms;
+    return locator_node_count(locator) > 1 && share_ms < locator->timeout_ms ? share_ms
+                                                                             : locator->timeout_ms;
 }
 
 static void format_entry(const struct cluster_url_node *node,
@@ -145,8 +145,8 @@ static bool choose(struct locator *locator, size_t first, size_t count, char *er
     enum verdict best = VERDICT_NONE;
     error[0] = '\0';
     for (size_t i = 0; i < count && best != VERDICT_READY; i++) {
-        const size_t place = (first + i) % locator->url.count;
-        const struct probe probe = probe_entry(locator, place, locator->url.count == 1);
+        const size_t place = (first + i) % locator_node_count(locator);
+        const struct probe probe = probe_entry(locator, place, locator_node_count(locator) == 1);
         if (probe.verdict > best) {
             best = probe.verdict;
             locator->chosen = place;
@@ -163,10 +163,70 @@ bool locator_find(struct locator *locator, char error[LOCATOR_ERROR_SIZE])
     return choose(locator, 0, locator->url.count, error);
 }
 
+/* Returns the entry of that address. A full list stays as it is. */
+static size_t add_entry(struct locator *locator, const struct address *address)
+{
+    const size_t count = locator_node_count(locator);
+    for (size_t i = 0; i < count; i++) {
+        const struct address *known = &locator->url.nodes[i].address;
+        if (known->port == address->port && strcmp(known->host, address->host) == 0) {
+            return i;
+        }
+    }
+    if (count == CLUSTER_NODES_MAX) {
+        return locator->chosen;
+    }
+    locator->url.nodes[count] = (struct cluster_url_node){locator->protocol, *address};
+    locator->learned_count++;
+    return count;
+}
+
+void locator_start_at(struct locator *locator, const char *address, const char *cluster_id)
+{
+    const struct address parsed = endpoints_split(address);
+    locator->chosen = add_entry(locator, &parsed);
+    (void)snprintf(locator->address, sizeof locator->address, "%s", address);
+    (void)snprintf(locator->cluster_id, sizeof locator->cluster_id, "%s", cluster_id);
+}
+
+int locator_check_cluster(struct locator *locator, const char *id, char *error, size_t error_size)
+{
+    const bool is_told = id[0] != '\0' && strcmp(id, NO_CLUSTER) != 0;
+    if (locator->cluster_id[0] == '\0' || strcmp(id, locator->cluster_id) == 0) {
+        (void)snprintf(locator->cluster_id, sizeof locator->cluster_id, "%s", is_told ? id : "");
+        return Q_OK;
+    }
+    (void)snprintf(error, error_size, "%s is no longer a node of cluster %s: %s", locator->address,
+                   locator->cluster_id,
+                   is_told ? "it leads to another cluster, which was left alone"
+                           : "it tells no cluster id");
+    return is_told ? Q_EINVAL : Q_EUNAVAILABLE;
+}
+
+void locator_learn(struct locator *locator, const char *own, const char *other)
+{
+    const struct address used = endpoints_split(locator->address);
+    const struct address member = endpoints_split(other);
+    if (member.port != 0 && endpoints_split(own).port == used.port &&
+        (address_names_loopback(used.host) || !address_names_loopback(member.host))) {
+        (void)add_entry(locator, &member);
+    }
+}
+
+size_t locator_node_count(const struct locator *locator)
+{
+    return locator->url.count + locator->learned_count;
+}
+
 bool locator_fail_over(struct locator *locator)
 {
     char error[LOCATOR_ERROR_SIZE];
-    return locator != NULL && choose(locator, locator->chosen + 1, locator->url.count - 1, error);
+    if (locator == NULL ||
+        !choose(locator, locator->chosen + 1, locator_node_count(locator) - 1, error)) {
+        return false;
+    }
+    locator->move_count++;
+    return true;
 }
 
 bool locator_find_all(struct locator *locator,

@@ -1,4 +1,4 @@
-/* Chooses the node of a cluster URL that a command talks to.
+/* The cluster that a command works on: its id, its nodes, and the node in use.
  *
  * Entries are tried in their order. The first node that is ready is taken; when none is, the first
  * that answers. An entry of the other protocol is asked for the address that the command needs
@@ -26,6 +26,9 @@ struct locator {
     int timeout_ms;              /* Of the command; a node gets a part of it to answer. */
     char address[ENDPOINT_SIZE]; /* HOST:PORT of the chosen node; changes on failover. */
     size_t chosen;               /* Its entry. */
+    size_t learned_count;        /* Entries behind those of `url`, which the cluster has named. */
+    uint64_t move_count;         /* Failovers so far. */
+    char cluster_id[CLUSTER_ID_TEXT_SIZE]; /* Of the first node that told it; empty until then. */
     bool has_surveyed;
     struct located_node surveyed[CLUSTER_NODES_MAX];
 };
@@ -33,7 +36,19 @@ struct locator {
 /* Sets `address`. False: `error` says why each entry is of no use. */
 bool locator_find(struct locator *locator, char error[LOCATOR_ERROR_SIZE]);
 
-/* Moves `address` to another listed node. False: no other answers, and it stays. NULL is fine. */
+/* Instead of locator_find: uses that node of that cluster, whether it is listed or not. */
+void locator_start_at(struct locator *locator, const char *address, const char *cluster_id);
+
+/* Checks the id that the node in use reports, which is empty if it tells none. Q_EINVAL: the node
+ * is of another cluster; Q_EUNAVAILABLE: it cannot show that it is of this one. */
+int locator_check_cluster(struct locator *locator, const char *id, char *error, size_t error_size);
+
+/* Adds the member that advertises `other`; the node in use advertises `own`. Behind a tunnel or a
+ * port mapping such addresses may lead anywhere, so they are not added, and get no login. */
+void locator_learn(struct locator *locator, const char *own, const char *other);
+size_t locator_node_count(const struct locator *locator);
+
+/* Moves `address` to another node. False: no other answers, and it stays. NULL is fine. */
 bool locator_fail_over(struct locator *locator);
 
 /* Appends the addresses of the listed nodes, with commas between and a terminator. Those that do

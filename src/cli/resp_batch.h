@@ -1,10 +1,4 @@
-/* Writes that are sent together and repeated until each is done: what `quorate restore` needs of
- * RESP.
- *
- * Nobody else writes these keys, and commands of one batch are for different keys: so it does not
- * matter in which order they take effect, nor how often, as long as each is safe to repeat. One
- * that is not (RPUSH) carries a REQID, by which the cluster does it once.
- */
+/* RESP commands, encoded to be sent together. */
 #ifndef Q_CLI_RESP_BATCH_H
 #define Q_CLI_RESP_BATCH_H
 
@@ -18,10 +12,6 @@ struct resp_batch {
     size_t count;
     size_t room;
 };
-
-/* A command that the cluster will never do, as resp_command wrote it, and what was answered. False:
- * the batch fails. */
-typedef bool (*resp_refused_fn)(void *context, struct bytes command, const char *reply);
 
 void resp_batch_deinit(struct resp_batch *batch);
 /* Adds a command. */
@@ -46,38 +36,5 @@ void resp_command(struct buf *out, const struct bytes *words, size_t count);
 bool resp_is_like_option(struct bytes word);
 /* The word at `place` of a command that was written so; it has that many. */
 struct bytes resp_word_of(struct bytes command, size_t place);
-
-struct locator;
-
-/* A connection that comes back. */
-struct resp_target {
-    const char *address;       /* host:port */
-    struct locator *locator;   /* Borrowed; may be NULL. Moves `address` to another node. */
-    uint16_t keyspace;         /* Its number, */
-    const char *keyspace_name; /* ... unless this names it. */
-    int timeout_ms;            /* So long without any progress, and it is given up. */
-    struct resp_connection *connection; /* Owned; NULL = not connected. */
-    const char *level;       /* Of the connection, where the keyspace has it; NULL = its own. */
-    resp_refused_fn refused; /* NULL: the first refusal ends the batch. */
-    void *refused_context;
-    const char *cluster_id; /* Checked on every new connection; NULL = any cluster. */
-    bool has_option_prefix; /* The node knows Q.WITH, and trailing options are turned off. */
-};
-
-void resp_target_deinit(struct resp_target *target);
-/* Connects to another keyspace from now on. */
-void resp_target_select(struct resp_target *target, uint16_t keyspace);
-/* Has all of it done, and empties the batch. Q_OK; else `error` says what the node said: Q_EINVAL:
- * it never will; Q_EUNAVAILABLE: not within the time. */
-int resp_batch_run(struct resp_batch *batch,
-                   struct resp_target *target,
-                   char *error,
-                   size_t error_size);
-/* One command whose answer is a number. As resp_batch_run. */
-int resp_ask_number(struct resp_target *target,
-                    const char *command,
-                    int64_t *out_number,
-                    char *error,
-                    size_t error_size);
 
 #endif

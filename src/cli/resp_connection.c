@@ -145,35 +145,23 @@ bool resp_connection_may_retry(const struct resp_connection *connection)
            !resp_connection_failed(connection, "MOVED");
 }
 
-/* A command that is to be answered with a status. Q_OK; Q_EINVAL: it was not; Q_EUNKNOWN. */
-static int expect_status(struct resp_connection *connection,
-                         const struct bytes *words,
-                         size_t count,
-                         int timeout_ms)
+static bool is_denied(const struct resp_connection *connection)
 {
-    if (resp_connection_ask(connection, words, count, timeout_ms) != Q_OK) {
-        return Q_EUNKNOWN;
-    }
-    return connection->items[0].type == RESP_TYPE_STATUS ? Q_OK : Q_EINVAL;
+    return resp_connection_failed(connection, "NOAUTH") ||
+           resp_connection_failed(connection, "NOPERM");
 }
 
-/* Logs in, and selects the keyspace. */
-static int enter(struct resp_connection *connection,
-                 const char *address,
-                 const char *keyspace,
-                 int timeout_ms,
-                 char *error,
-                 size_t error_size)
+int resp_connection_prepare(struct resp_connection *connection,
+                            const struct bytes *words,
+                            size_t count,
+                            int timeout_ms,
+                            char *error,
+                            size_t error_size)
 {
-    const struct bytes words[] = {bytes_of_text("SELECT"), bytes_of_text(keyspace)};
-    struct bytes login[3];
+    const char *address = connection->address;
     errno = 0;
-    int result =
-        credentials_command(login) ? expect_status(connection, login, 3, timeout_ms) : Q_OK;
-    if (result == Q_OK) {
-        result = expect_status(connection, words, 2, timeout_ms);
-    }
-    if (result == Q_EUNKNOWN && errno == EPROTO) { /* TLS 1.3 refuses a client only now. */
+    const int result = resp_connection_ask(connection, words, count, timeout_ms);
+    if (result != Q_OK && errno == EPROTO) { /* TLS 1.3 refuses a client only now. */
         (void)snprintf(error, error_size, "no TLS connection to %s: %s", address,
                        transport_failure(&connection->transport, EPROTO));
         return Q_EUNAVAILABLE;
@@ -182,25 +170,36 @@ static int enter(struct resp_connection *connection,
         (void)snprintf(error, error_size, "%s requires TLS" CLI_TLS_HINT, address);
         return Q_EUNAVAILABLE;
     }
-    if (result == Q_EUNKNOWN) {
+    if (result != Q_OK) {
         (void)snprintf(error, error_size, "%s does not answer as a Redis server would", address);
         return Q_EUNAVAILABLE;
     }
-    const bool may_not_select = resp_connection_failed(connection, "NOAUTH") ||
-                                resp_connection_failed(connection, "NOPERM");
-    if (result == Q_OK || (may_not_select && strcmp(keyspace, "0") == 0)) {
-        return Q_OK; /* That is where it begins. */
-    }
-    if (resp_connection_failed(connection, "ERR value is not an integer")) {
-        (void)snprintf(error, error_size,
-                       "there is no keyspace '%.100s': see quorate keyspace list", keyspace);
-        return Q_EINVAL;
+    if (connection->items[0].type != RESP_TYPE_ERROR) {
+        return Q_OK;
     }
     const struct bytes answer = connection->items[0].bytes;
-    const bool is_about_user = may_not_select || resp_connection_failed(connection, "WRONGPASS");
+    const bool is_about_user =
+        is_denied(connection) || resp_connection_failed(connection, "WRONGPASS");
     (void)snprintf(error, error_size, "%.*s%s", (int)answer.size, (const char *)answer.data,
                    is_about_user ? CREDENTIALS_HINT : "");
-    return Q_EINVAL;
+    return resp_connection_may_retry(connection) ? Q_EUNAVAILABLE : Q_EINVAL;
+}
+
+int resp_connection_select(struct resp_connection *connection,
+                           const char *keyspace,
+                           int timeout_ms,
+                           char *error,
+                           size_t error_size)
+{
+    const struct bytes words[] = {bytes_of_text("SELECT"), bytes_of_text(keyspace)};
+    const int result = resp_connection_prepare(connection, words, 2, timeout_ms, error, error_size);
+    if (result == Q_EINVAL && resp_connection_failed(connection, "ERR value is not an integer")) {
+        (void)snprintf(error, error_size,
+                       "there is no keyspace '%.100s': see quorate keyspace list", keyspace);
+    }
+    /* A connection begins in keyspace 0. */
+    return result == Q_EINVAL && is_denied(connection) && strcmp(keyspace, "0") == 0 ? Q_OK
+                                                                                     : result;
 }
 
 int resp_connection_dial(const char *address,
@@ -233,6 +232,7 @@ int resp_connection_dial_with(const char *address,
     }
     struct resp_connection *connection = heap_alloc(sizeof *connection);
     connection->transport = transport;
+    (void)snprintf(connection->address, sizeof connection->address, "%s", address);
     *out_connection = connection;
     return Q_OK;
 }
@@ -248,7 +248,13 @@ int resp_connection_open(const char *address,
     if (result != Q_OK) {
         return result;
     }
-    result = enter(*out_connection, address, keyspace, timeout_ms, error, error_size);
+    struct bytes login[3];
+    if (credentials_command(login)) {
+        result = resp_connection_prepare(*out_connection, login, 3, timeout_ms, error, error_size);
+    }
+    if (result == Q_OK && keyspace != NULL) {
+        result = resp_connection_select(*out_connection, keyspace, timeout_ms, error, error_size);
+    }
     if (result != Q_OK) {
         resp_connection_free(*out_connection);
         *out_connection = NULL;

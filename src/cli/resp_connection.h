@@ -19,6 +19,7 @@
 
 struct resp_connection {
     struct transport transport;
+    char address[300];             /* For messages. */
     struct buf in;                 /* Owned: the last reply, and what came behind it. */
     size_t reply_size;             /* Of the last reply. */
     struct resp_reply_item *items; /* Owned; their bytes are borrowed until the next reply. */
@@ -28,9 +29,9 @@ struct resp_connection {
 };
 
 /* Connects to `address` (host:port), logs in (cli/credentials) and chooses the keyspace of that
- * name or number. Q_OK: the caller owns *out_connection: resp_connection_free. Else it is NULL, and
- * `error` says why: Q_EUNAVAILABLE, nobody answers there; Q_EINVAL, there is no such address, or no
- * such keyspace yet. */
+ * name or number, unless that is NULL. Q_OK: the caller owns *out_connection: resp_connection_free.
+ * Else it is NULL, and `error` says why: Q_EUNAVAILABLE, nobody answers there; Q_EINVAL, there is
+ * no such address, or no such keyspace yet. */
 int resp_connection_open(const char *address,
                          const char *keyspace,
                          int timeout_ms,
@@ -60,6 +61,21 @@ int resp_connection_ask(struct resp_connection *connection,
                         const struct bytes *words,
                         size_t count,
                         int timeout_ms);
+
+/* Has a command answered that sets a new connection up. An error reply fails it too; results and
+ * `error` as of resp_connection_open. */
+int resp_connection_prepare(struct resp_connection *connection,
+                            const struct bytes *words,
+                            size_t count,
+                            int timeout_ms,
+                            char *error,
+                            size_t error_size);
+/* The same for SELECT. */
+int resp_connection_select(struct resp_connection *connection,
+                           const char *keyspace,
+                           int timeout_ms,
+                           char *error,
+                           size_t error_size);
 
 /* Sends commands that resp_command has written; each then has its reply by resp_connection_next, in
  * their order. Replies that were not taken before are dropped. Q_OK or Q_EUNKNOWN. */

@@ -6,6 +6,8 @@
 
 /* A cluster id as text: 16 hex digits and a NUL. */
 #define CLUSTER_ID_TEXT_SIZE 17
+/* The id that a node reports until it knows its cluster. */
+#define NO_CLUSTER "0000000000000000"
 
 /* Takes everything up to `separator`, or all that is left, from the front of `rest`. */
 struct bytes resp_info_take(struct bytes *rest, char separator);

@@ -97,6 +97,13 @@ def leaderless():
     equal(verb("delete", "a", *loose), "1\n")
 
 
+def greet(connection):
+    """Answers Q.IDENTITY and SELECT."""
+    for reply in b"*2\r\n$16\r\n000000000000000a\r\n$0\r\n\r\n", b"+OK\r\n":
+        if connection.recv(4096):
+            connection.sendall(reply)
+
+
 class Forgetful(threading.Thread):
     """A server that drops the connection when it is asked to write, so many times; then it says
     OK."""
@@ -112,8 +119,7 @@ class Forgetful(threading.Thread):
         while len(self.ids) <= self.times:
             connection, _ = self.socket.accept()
             with connection:
-                connection.recv(4096)
-                connection.sendall(b"+OK\r\n")  # SELECT
+                greet(connection)
                 asked = re.search(rb"REQID\r\n\$\d+\r\n(\S+)\r\n", connection.recv(4096))
                 if asked is None:
                     continue  # The client's time was up.
@@ -129,8 +135,7 @@ class Leaderless(Forgetful):
         while True:
             connection, _ = self.socket.accept()
             with connection:
-                connection.recv(4096)
-                connection.sendall(b"+OK\r\n")  # SELECT
+                greet(connection)
                 while b"REQID" in connection.recv(4096):
                     connection.sendall(b"-ERR REQID needs a raft keyspace\r\n")
                 self.ids.append(b"")

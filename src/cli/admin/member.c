@@ -333,6 +333,7 @@ static enum cli_exit carry_out(const struct member_request *request,
         (void)snprintf(path, sizeof path, "/v1/cluster/nodes/%lld/%s", (long long)request->node,
                        step->verb);
     }
+    cluster_learn_members(&request->client);
     (void)fflush(request->client.out); /* The forecast comes before the progress, also in a pipe. */
     uint64_t id = 0;
     uint64_t version = 0;

@@ -79,6 +79,7 @@ static enum cli_exit follow(const struct reshard_request *request, uint64_t vers
     const struct cluster_client *client = &request->client;
     const uint64_t since_ms = clock_monotonic_ms();
     uint64_t heard_ms = since_ms;
+    cluster_learn_members(client);
     json_t *cluster = cluster_fetch_version(client, version);
     for (;;) {
         const json_t *keyspace = find_keyspace(cluster, request->keyspace);

@@ -5,9 +5,9 @@
 #include "base/glob.h"
 #include "base/os/clock.h"
 #include "cli/cluster_client.h"
+#include "cli/cluster_session.h"
 #include "cli/credentials.h"
-#include "cli/locator.h"
-#include "cli/resp_connection.h"
+#include "cli/retry.h"
 #include "cli/terminal.h"
 
 #include <stdarg.h>
@@ -15,18 +15,16 @@
 #include <unistd.h>
 
 #define WORDS_MAX  256
-#define RETRY_US   100000
 #define SCAN_COUNT 1000
 
 struct request {
     const struct verb *verb;
     struct bytes words[WORDS_MAX];
     size_t count;
-    bool has_id;                        /* Leaderless keyspaces refuse one. */
-    bool lacks_prefix;                  /* The connection is to a node of 0.1.0. */
-    char id[64];                        /* Of a write. */
-    bool is_write;                      /* It may have happened when its answer is lost. */
-    struct resp_connection *connection; /* Owned; NULL = none. */
+    bool has_id;   /* Leaderless keyspaces refuse one. */
+    char id[64];   /* Of a write. */
+    bool is_write; /* It may have happened when its answer is lost. */
+    struct cluster_session session;
 };
 
 __attribute__((format(printf, 2, 3))) static void complain(const struct verb *verb,
@@ -54,19 +52,12 @@ static void add(struct request *request, const char *word)
     add_bytes(request, bytes_of_text(word));
 }
 
-static void hang_up(struct request *request)
-{
-    resp_connection_free(request->connection);
-    request->connection = NULL;
-    request->lacks_prefix = false;
-}
-
 /* ---- asking ---- */
 
 static const struct resp_reply_item *answer_to(const struct request *request)
 {
-    Q_CHECK(request->connection != NULL);
-    return &request->connection->items[0];
+    Q_CHECK(request->session.connection != NULL);
+    return &request->session.connection->items[0];
 }
 
 /* CLI_OK; else the answer is an error, which is said. */
@@ -77,12 +68,12 @@ static enum cli_exit judge(const struct request *request)
         return CLI_OK;
     }
     complain(request->verb, "%.*s%s", (int)answer->bytes.size, (const char *)answer->bytes.data,
-             resp_connection_failed(request->connection, "NOAUTH") ? CREDENTIALS_HINT : "");
+             resp_connection_failed(request->session.connection, "NOAUTH") ? CREDENTIALS_HINT : "");
     return CLI_ERROR;
 }
 
 /* Sends the words with their options, and takes the reply. */
-static int exchange(struct request *request, int timeout_ms)
+static int exchange(struct request *request, bool has_option_prefix)
 {
     struct bytes options[4];
     size_t count = 0;
@@ -95,40 +86,11 @@ static int exchange(struct request *request, int timeout_ms)
         options[count++] = bytes_of_text(request->id);
     }
     struct buf command = {0};
-    resp_command_with_options(&command, !request->lacks_prefix, options, count, request->words,
+    resp_command_with_options(&command, has_option_prefix, options, count, request->words,
                               request->count);
-    const int result = resp_connection_send(request->connection, buf_bytes(&command), timeout_ms);
+    const int result = cluster_session_send(&request->session, buf_bytes(&command));
     buf_deinit(&command);
-    return result == Q_OK ? resp_connection_next(request->connection, timeout_ms) : result;
-}
-
-/* Has the words answered, over a new connection if there is none. Q_OK: by whatever.
- * Q_EUNKNOWN: the answer is lost. Else nothing was done, and `error` says why. */
-static int try_once(struct request *request, uint64_t until_ms, char *error, size_t error_size)
-{
-    const struct verb *verb = request->verb;
-    const uint64_t now_ms = clock_monotonic_ms();
-    const int left_ms = now_ms < until_ms ? (int)(until_ms - now_ms) : 1;
-    int result = Q_OK;
-    if (request->connection == NULL) {
-        result = resp_connection_open(verb->address, verb->keyspace, left_ms, &request->connection,
-                                      error, error_size);
-    }
-    if (result != Q_OK) {
-        return result;
-    }
-    result = exchange(request, left_ms);
-    if (result == Q_OK &&
-        resp_connection_failed(request->connection, "ERR unknown command 'Q.WITH'")) {
-        request->lacks_prefix = true;
-        result = exchange(request, left_ms);
-    }
-    if (result != Q_OK) {
-        (void)snprintf(error, error_size, "%s has not answered: %s", verb->address,
-                       err_text(result));
-        hang_up(request);
-    }
-    return result;
+    return result == Q_OK ? cluster_session_next(&request->session) : result;
 }
 
 enum outcome {
@@ -138,15 +100,35 @@ enum outcome {
     OUTCOME_UNREACHABLE
 };
 
-static enum outcome outcome_of(const struct request *request, int result)
+static enum outcome try_once(struct request *request, uint64_t until_ms)
 {
-    if (result != Q_OK) {
-        return result == Q_EUNKNOWN ? OUTCOME_LOST : OUTCOME_UNREACHABLE;
+    struct cluster_session *session = &request->session;
+    const uint64_t now_ms = clock_monotonic_ms();
+    session->timeout_ms = now_ms < until_ms ? (int)(until_ms - now_ms) : 1;
+    if (cluster_session_open(session) != Q_OK) {
+        return OUTCOME_UNREACHABLE;
     }
-    if (resp_connection_outcome(request->connection) == REPLY_OUTCOME_IN_DOUBT) {
+    bool has_option_prefix = true;
+    int result = exchange(request, has_option_prefix);
+    if (result == Q_OK &&
+        resp_connection_failed(session->connection, "ERR unknown command 'Q.WITH'")) {
+        has_option_prefix = false; /* A node of 0.1.0. */
+        result = exchange(request, has_option_prefix);
+    }
+    if (result == Q_OK && resp_connection_failed(session->connection, "ERR REQID needs")) {
+        request->has_id = false; /* A leaderless keyspace; nothing was done. */
+        result = exchange(request, has_option_prefix);
+    }
+    if (result != Q_OK) {
+        (void)snprintf(session->error, sizeof session->error, "%s has not answered",
+                       session->locator->address);
         return OUTCOME_LOST;
     }
-    return resp_connection_may_retry(request->connection) ? OUTCOME_NOTHING_DONE : OUTCOME_ANSWERED;
+    if (resp_connection_outcome(request->session.connection) == REPLY_OUTCOME_IN_DOUBT) {
+        return OUTCOME_LOST;
+    }
+    return resp_connection_may_retry(request->session.connection) ? OUTCOME_NOTHING_DONE
+                                                                  : OUTCOME_ANSWERED;
 }
 
 static void make_id(struct request *request)
@@ -162,20 +144,18 @@ static void make_id(struct request *request)
 /* CLI_OK: the answer is there, and is no error. Else a sentence was printed. */
 static enum cli_exit ask(struct request *request)
 {
-    const uint64_t until_ms = clock_monotonic_ms() + (uint64_t)request->verb->timeout_ms;
-    char error[400] = "";
+    struct cluster_session *session = &request->session;
+    session->locator = request->verb->locator;
+    (void)snprintf(session->label, sizeof session->label, "%s", request->verb->keyspace);
+    struct retry retry = retry_begin(session->locator, request->verb->timeout_ms);
+    retry.is_deadline_final = !session->learns_members;
     make_id(request);
     bool is_in_doubt = false; /* Until an answer settles it: a later try knows nothing of it. */
     bool may_repeat = true;
     while (may_repeat) {
-        const int result = try_once(request, until_ms, error, sizeof error);
-        if (result == Q_OK && resp_connection_failed(request->connection, "ERR REQID needs")) {
-            request->has_id = false; /* A leaderless keyspace; nothing was done. */
-            continue;
-        }
-        const enum outcome outcome = outcome_of(request, result);
-        if (is_in_doubt && result == Q_OK &&
-            resp_connection_failed(request->connection, "NOSPACE")) {
+        const enum outcome outcome = try_once(request, retry.until_ms);
+        if (is_in_doubt && session->connection != NULL &&
+            resp_connection_failed(request->session.connection, "NOSPACE")) {
             break; /* It was refused before its id was looked at. */
         }
         if (outcome == OUTCOME_ANSWERED) {
@@ -183,16 +163,13 @@ static enum cli_exit ask(struct request *request)
         }
         is_in_doubt = is_in_doubt || (outcome == OUTCOME_LOST && request->is_write);
         const bool is_harmless = !is_in_doubt || request->has_id;
-        const bool has_moved = is_harmless && request->connection == NULL && result != Q_EINVAL &&
-                               locator_fail_over(request->verb->locator);
-        may_repeat = is_harmless && (outcome != OUTCOME_UNREACHABLE || is_in_doubt || has_moved) &&
-                     clock_monotonic_ms() < until_ms;
-        (void)usleep(may_repeat ? RETRY_US : 0);
+        may_repeat = is_harmless && !session->is_refused &&
+                     (outcome != OUTCOME_UNREACHABLE || is_in_doubt) && retry_again(&retry);
     }
-    if (request->connection != NULL) {
+    if (request->session.connection != NULL) {
         (void)judge(request);
     } else {
-        complain(request->verb, "%s", error);
+        complain(request->verb, "%s", session->error);
     }
     if (is_in_doubt) {
         complain(request->verb, "it may have been done or not: look before you repeat it");
@@ -245,7 +222,7 @@ enum cli_exit verb_get(const struct verb *verb, struct bytes key)
     } else if (code == CLI_OK) {
         code = print_value(verb, key, answer_to(&request)->bytes);
     }
-    hang_up(&request);
+    cluster_session_close(&request.session);
     return code;
 }
 
@@ -280,7 +257,7 @@ enum cli_exit verb_put(const struct verb *verb,
         complain(verb, "nothing was written: the condition does not hold");
         code = CLI_CONDITION_FAILED;
     }
-    hang_up(&request);
+    cluster_session_close(&request.session);
     return code;
 }
 
@@ -293,7 +270,7 @@ static enum cli_exit ask_number(struct request *request, int64_t *out_number)
         *out_number = answer_to(request)->number;
         (void)fprintf(verb->out, "%lld\n", (long long)*out_number);
     }
-    hang_up(request);
+    cluster_session_close(&request->session);
     return code;
 }
 
@@ -324,7 +301,7 @@ enum cli_exit verb_delete(const struct verb *verb, const char *const *keys, size
 static enum cli_exit print_keys(const struct request *request, json_t *all)
 {
     const struct verb *verb = request->verb;
-    const struct resp_connection *connection = request->connection;
+    const struct resp_connection *connection = request->session.connection;
     for (size_t i = 3; i < connection->item_count; i++) {
         const struct bytes key = connection->items[i].bytes;
         json_t *text = verb->output == CLI_JSON ? json_text(verb, key) : NULL;
@@ -347,7 +324,7 @@ enum cli_exit verb_scan(const struct verb *verb, struct bytes prefix)
     char cursor[32] = "0";
     char count[24];
     json_t *all = json_array();
-    struct request request = {.verb = verb};
+    struct request request = {.verb = verb, .session.learns_members = true};
     enum cli_exit code = CLI_OK;
     buf_added(&pattern, glob_quote(prefix, buf_reserve(&pattern, 2 * prefix.size + 1)));
     buf_append_text(&pattern, "*");
@@ -362,7 +339,7 @@ enum cli_exit verb_scan(const struct verb *verb, struct bytes prefix)
         add(&request, count);
         code = ask(&request);
         if (code == CLI_OK) {
-            const struct bytes next = request.connection->items[1].bytes;
+            const struct bytes next = request.session.connection->items[1].bytes;
             (void)snprintf(cursor, sizeof cursor, "%.*s", (int)next.size, (const char *)next.data);
             code = print_keys(&request, all);
         }
@@ -372,6 +349,6 @@ enum cli_exit verb_scan(const struct verb *verb, struct bytes prefix)
     }
     json_decref(all);
     buf_deinit(&pattern);
-    hang_up(&request);
+    cluster_session_close(&request.session);
     return code;
 }

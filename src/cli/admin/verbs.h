@@ -17,10 +17,9 @@ struct locator;
 
 struct verb {
     const char *command;     /* "get": begins every message. */
-    const char *address;     /* host:port of any node, for Redis clients. */
     const char *level;       /* Empty: the keyspace's. */
     const char *keyspace;    /* Its name or number. */
-    struct locator *locator; /* Changes `address` when that node fails; may be NULL. */
+    struct locator *locator; /* Borrowed. */
     int timeout_ms;          /* Of all of it; for scan, of each answer. */
     enum cli_output output;
     FILE *out;

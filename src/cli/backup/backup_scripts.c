@@ -87,34 +87,34 @@ bool backup_scripts_are_sound(const json_t *manifest)
 }
 
 bool backup_scripts_restore(const struct cluster_client *client,
-                            struct resp_target *target,
+                            struct cluster_session *session,
                             const json_t *manifest)
 {
     const json_t *scripts = json_object_get(manifest, "scripts");
     struct resp_batch batch = {0};
     struct buf decoded = {0};
-    char error[400] = "";
     bool is_done = true;
-    resp_target_select(target, 0);
+    cluster_session_select(session, "0");
     if (decode(json_object_get(manifest, "functions"), &decoded)) {
         const struct bytes words[] = {bytes_of_text("FUNCTION"), bytes_of_text("RESTORE"),
                                       buf_bytes(&decoded), bytes_of_text("REPLACE")};
         resp_batch_add(&batch, words, 4);
-        is_done = resp_batch_run(&batch, target, error, sizeof error) == Q_OK;
+        is_done = cluster_session_write(session, &batch, NULL, NULL) == Q_OK;
     }
     if (!is_done) {
         cluster_complain(client,
                          "the functions could not be restored: %s. Repeat the command when that is "
                          "put right",
-                         error);
+                         session->error);
     }
     for (size_t i = 0; is_done && decode(json_array_get(scripts, i), &decoded); i++) {
         const struct bytes words[] = {bytes_of_text("SCRIPT"), bytes_of_text("LOAD"),
                                       buf_bytes(&decoded)};
         resp_batch_add(&batch, words, 3);
     }
-    if (is_done && batch.count > 0 && resp_batch_run(&batch, target, error, sizeof error) != Q_OK) {
-        cluster_complain(client, "warning: not all stored scripts were restored: %s", error);
+    if (is_done && cluster_session_write(session, &batch, NULL, NULL) != Q_OK) {
+        cluster_complain(client, "warning: not all stored scripts were restored: %s",
+                         session->error);
     }
     resp_batch_deinit(&batch);
     buf_deinit(&decoded);

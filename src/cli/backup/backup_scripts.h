@@ -4,7 +4,7 @@
 #define Q_CLI_BACKUP_BACKUP_SCRIPTS_H
 
 #include "cli/cluster_client.h"
-#include "cli/resp_batch.h"
+#include "cli/cluster_session.h"
 
 /* Adds those that the cluster has to an object, as members of a manifest. False after a message. */
 bool backup_scripts_fetch(const struct cluster_client *client, json_t *manifest);
@@ -13,7 +13,7 @@ bool backup_scripts_are_sound(const json_t *manifest);
 /* Loads them; a library replaces one of the same name. Scripts are only a cache, so a refusal of
  * them is a warning. False after a message. */
 bool backup_scripts_restore(const struct cluster_client *client,
-                            struct resp_target *target,
+                            struct cluster_session *session,
                             const json_t *manifest);
 
 #endif

@@ -35,7 +35,11 @@ static bool add(const struct cluster_client *client,
     char unused[24];
     const char *name = cluster_field(user, "name", unused);
     json_t *answer = NULL;
-    const int status = cluster_ask(client, "POST", RECORDS_PATH, json_deep_copy(user), &answer);
+    json_t *body = json_deep_copy(user);
+    bool was_in_doubt = false;
+    const int status =
+        cluster_ask_until_served(client, "POST", RECORDS_PATH, body, &answer, &was_in_doubt);
+    json_decref(body);
     if (status != 200) {
         (void)cluster_complain_of(client, status, answer);
         cluster_complain(client,

@@ -55,7 +55,10 @@ bool cut_client_init(struct cut_client *cuts, const struct cluster_client *clien
         return false;
     }
     cuts->home = cluster_number(cuts->cluster, "self");
-    note_addresses(cuts, client->http);
+    (void)snprintf(cuts->home_address, sizeof cuts->home_address, "%s", client->http);
+    cuts->client.http = cuts->home_address;
+    note_addresses(cuts, cuts->home_address);
+    cluster_learn_members(client);
     return true;
 }
 
@@ -141,9 +144,11 @@ bool cut_client_refresh(struct cut_client *cuts)
 static int ask(const struct cut_client *cuts, struct http_call call, struct buf *out_body)
 {
     call.timeout_ms = cuts->client.timeout_ms < ANSWER_MS ? cuts->client.timeout_ms : ANSWER_MS;
+    call.cluster_id = json_string_value(json_object_get(cuts->cluster, "cluster"));
     struct http_answer answer;
     char error[400];
     if (http_call(&call, &answer, error, sizeof error) != Q_OK) {
+        (void)json_object_del(cuts->checked, call.address); /* Another node may come up there. */
         return 0;
     }
     *out_body = answer.body;

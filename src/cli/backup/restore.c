@@ -96,7 +96,8 @@ static int take(void *context, const struct record *record)
 static void select_keyspace(struct restore *restore, const json_t *keyspace, uint16_t number)
 {
     char scratch[24];
-    resp_target_select(&restore->target, number);
+    (void)snprintf(scratch, sizeof scratch, "%u", number);
+    cluster_session_select(&restore->session, scratch);
     restore->writer.merges = cut_record_format(restore->cluster, keyspace) == RECORD_FORMAT_2;
     restore->writer.keeps_siblings =
         strcmp(cluster_field(keyspace, "conflicts", scratch), "siblings") == 0;
@@ -121,8 +122,9 @@ static bool fill(struct restore *restore)
             cluster_complain(&restore->request->client,
                              "writing to %s failed: %s. Repeat the command when that is over: it "
                              "begins anew, and nothing will be there twice",
-                             restore->target.address,
-                             restore->writer.error[0] != '\0' ? restore->writer.error : error);
+                             restore->session.locator->address,
+                             result == Q_EUNAVAILABLE || result == Q_EINVAL ? restore->session.error
+                                                                            : error);
             return false;
         }
     }
@@ -137,17 +139,21 @@ static bool restore_all(struct restore *restore)
     (void)snprintf(restore->marker, sizeof restore->marker, "restoring-%016llx",
                    (unsigned long long)restore->id);
     restore->numbers = heap_alloc((json_array_size(keyspaces) + 1) * sizeof *restore->numbers);
-    restore->target =
-        (struct resp_target){.address = restore->endpoints.resp,
-                             .timeout_ms = request->client.timeout_ms,
-                             .level = "quorum",
-                             .cluster_id = restore->endpoints.cluster_id,
-                             .has_option_prefix = restore->endpoints.has_option_prefix};
-    restore->cluster = restore_fetch_cluster(&request->client);
+    struct locator *resp_nodes = heap_alloc(sizeof *resp_nodes);
+    *resp_nodes = *request->client.locator;
+    resp_nodes->protocol = URL_RESP;
+    locator_start_at(resp_nodes, restore->endpoints.resp, restore->endpoints.cluster_id);
+    cluster_learn_members(&request->client);
+    restore->session = cluster_session_for(resp_nodes, "0");
+    if (cluster_session_open(&restore->session) == Q_OK) {
+        restore->cluster = restore_fetch_cluster(&request->client);
+    } else {
+        cluster_complain(&request->client, "%s", restore->session.error);
+    }
     bool is_done = restore->cluster != NULL && restore_is_supported(restore) &&
                    (is_single ? restore_single_may_begin(restore) : restore_may_begin(restore)) &&
                    restore_make_keyspaces(restore);
-    restore->writer = (struct restore_writer){.target = &restore->target,
+    restore->writer = (struct restore_writer){.session = &restore->session,
                                               .is_repeated = restore->is_repeated,
                                               .now_ms = clock_wall_ms(),
                                               .id = restore->id};
@@ -156,10 +162,11 @@ static bool restore_all(struct restore *restore)
     progress_end(&restore->progress);
     is_done = is_done && restore_check(restore) && restore_mark_cross_slot(restore) &&
               (is_single ||
-               backup_scripts_restore(&request->client, &restore->target, restore->manifest)) &&
+               backup_scripts_restore(&request->client, &restore->session, restore->manifest)) &&
               (is_single ? restore_single_name(restore) : restore_name_keyspaces(restore));
     restore_writer_deinit(&restore->writer);
-    resp_target_deinit(&restore->target);
+    cluster_session_close(&restore->session);
+    heap_free(resp_nodes);
     heap_free(restore->numbers);
     json_decref(restore->cluster);
     return is_done;
@@ -235,8 +242,7 @@ static bool read_backup(struct restore *restore)
 
 enum cli_exit restore_run(const struct restore_request *request)
 {
-    struct restore_request resolved = *request; /* Gets the HTTP address that was found. */
-    struct restore restore = {.request = &resolved};
+    struct restore restore = {.request = request};
     const struct cluster_client *client = &request->client;
     char error[600];
     restore.manifest =
@@ -247,11 +253,11 @@ enum cli_exit restore_run(const struct restore_request *request)
     }
     restore.backup_keyspaces = json_incref(json_object_get(restore.manifest, "keyspaces"));
     progress_begin(&restore.progress, client->errors, "restore");
-    bool is_done = read_backup(&restore);
+    bool is_done =
+        read_backup(&restore) && (request->verify_only || connect_to_cluster(&restore, client));
     if (is_done && !request->verify_only) {
-        resolved.client.http = restore.endpoints.http;
-        is_done = connect_to_cluster(&restore, client) &&
-                  (request->only_users || restore_all(&restore)) && restore_users(&restore);
+        locator_start_at(client->locator, restore.endpoints.http, restore.endpoints.cluster_id);
+        is_done = (request->only_users || restore_all(&restore)) && restore_users(&restore);
     }
     if (is_done) {
         print_result(&restore, !request->verify_only);

@@ -45,7 +45,7 @@ struct restore {
     uint64_t id;
     char marker[40]; /* The first keyspace's name until all is done. */
     bool is_repeated;
-    struct resp_target target;
+    struct cluster_session session;
     struct restore_writer writer;
     struct progress progress;
     uint64_t total_keys;

@@ -60,9 +60,24 @@ static bool change(const struct restore *restore,
                    const char *path,
                    json_t *body)
 {
-    uint64_t id = 0;
-    uint64_t version = 0;
-    return cluster_change(&restore->request->client, method, path, body, &id, &version) == CLI_OK;
+    const struct cluster_client *client = &restore->request->client;
+    json_t *answer = NULL;
+    bool was_in_doubt = false;
+    const int status = cluster_ask_until_served(client, method, path, body, &answer, &was_in_doubt);
+    bool is_done = status == 200;
+    if (was_in_doubt && (status == 404 || (status == 409 && strcmp(method, "POST") == 0))) {
+        /* An earlier attempt may have renamed or created the keyspace. */
+        json_t *cluster = restore_fetch_cluster(client);
+        is_done = restore_find_keyspace(json_object_get(cluster, "keyspaces"), "name",
+                                        json_object_get(body, "name")) != NULL;
+        json_decref(cluster);
+    }
+    if (!is_done) {
+        (void)cluster_complain_of(client, status, answer);
+    }
+    json_decref(answer);
+    json_decref(body);
+    return is_done;
 }
 
 bool restore_alter(const struct restore *restore, const char *name, json_t *body)
@@ -77,15 +92,14 @@ bool restore_alter(const struct restore *restore, const char *name, json_t *body
 bool restore_first_is_empty(struct restore *restore, const char *name)
 {
     int64_t keys = 0;
-    char error[400];
     const struct cluster_client *client = &restore->request->client;
-    const char *question = restore->target.has_option_prefix ? "Q.WITH LEVEL linearizable DBSIZE"
-                                                             : "DBSIZE LEVEL linearizable";
-    if (resp_ask_number(&restore->target, question, &keys, error, sizeof error) != Q_OK) {
+    const char *question = restore->session.has_option_prefix ? "Q.WITH LEVEL linearizable DBSIZE"
+                                                              : "DBSIZE LEVEL linearizable";
+    if (cluster_session_ask_number(&restore->session, question, &keys) != Q_OK) {
         cluster_complain(client,
                          "%s does not say whether the cluster is empty: %s; --host and "
                          "--port name another node's address for Redis clients",
-                         restore->target.address, error);
+                         restore->session.locator->address, restore->session.error);
         return false;
     }
     if (keys > 0 && restore->name[0] != '\0') {

@@ -35,7 +35,7 @@ void restore_writer_deinit(struct restore_writer *writer)
 
 static int run(struct restore_writer *writer, struct resp_batch *batch)
 {
-    return resp_batch_run(batch, writer->target, writer->error, sizeof writer->error);
+    return cluster_session_write(writer->session, batch, writer->refused, writer->refused_context);
 }
 
 static void push_strings(struct restore_writer *writer)
@@ -135,7 +135,7 @@ static void push_list(struct restore_writer *writer, struct resp_pieces pieces)
     /* 0.1.0 takes each option once: an element that reads like one of these stays an element. */
     const struct bytes last[] = {bytes_of_text("LEVEL"), bytes_of_text("linearizable"),
                                  bytes_of_text("REQID"), bytes_of_text(id)};
-    const bool has_prefix = writer->target->has_option_prefix;
+    const bool has_prefix = writer->session->has_option_prefix;
     pieces.first = has_prefix ? first : first + PREFIX_COUNT;
     pieces.first_count = has_prefix ? PREFIX_COUNT + 2 : 2;
     pieces.last = last;
@@ -178,7 +178,7 @@ static int push_and_go_on(struct restore_writer *writer)
 static int take_element(struct restore_writer *writer, const struct record_part *part, bool is_last)
 {
     const bool has_name = part_has_name(part->kind);
-    const bool is_ambiguous = !writer->target->has_option_prefix &&
+    const bool is_ambiguous = !writer->session->has_option_prefix &&
                               resp_is_like_option(has_name ? part->name : part->value);
     const size_t size = buf_size(&writer->elements) + part->name.size + part->value.size;
     const bool begins_command = part->kind != writer->kind || size > ELEMENTS_SIZE ||

@@ -17,15 +17,17 @@
 #define Q_CLI_BACKUP_RESTORE_WRITER_H
 
 #include "cli/backup/part_reader.h"
-#include "cli/resp_batch.h"
+#include "cli/cluster_session.h"
 
 struct restore_writer {
-    struct resp_target *target; /* Borrowed. */
-    bool is_repeated;           /* Lists may be there already. */
-    bool replaces_sets;         /* Then sets, too, are not what is there and what comes. */
-    uint64_t now_ms;            /* What expires up to then is left out. */
-    uint64_t id;                /* Of the backup; makes REQIDs unique. */
-    bool merges;                /* The keyspace is leaderless and has Q.RESTORE. */
+    struct cluster_session *session; /* Borrowed. Has the error after a failure. */
+    session_refusal_fn refused;      /* May be NULL. */
+    void *refused_context;
+    bool is_repeated;   /* Lists may be there already. */
+    bool replaces_sets; /* Then sets, too, are not what is there and what comes. */
+    uint64_t now_ms;    /* What expires up to then is left out. */
+    uint64_t id;        /* Of the backup; makes REQIDs unique. */
+    bool merges;        /* The keyspace is leaderless and has Q.RESTORE. */
     bool keeps_siblings;
     bool joins_strings; /* Small strings that do not expire are sent together, as MSET. */
     /* Out. */
@@ -33,7 +35,6 @@ struct restore_writer {
     uint64_t skipped;  /* Keys that were over. */
     uint64_t expiring; /* Keys, siblings and fields that have an expiry time. */
     uint64_t bytes;
-    char error[600]; /* What the node said when it failed. */
     /* Private: run one after the other, each when the one before is done. */
     struct resp_batch removals;
     struct resp_batch writes;
@@ -53,7 +54,7 @@ struct restore_writer {
     size_t element_count;
 };
 
-/* Visits a record; `context` is the writer. Q_OK; Q_EUNAVAILABLE or Q_EINVAL with `error`. */
+/* Visits a record; `context` is the writer. Q_OK; Q_EUNAVAILABLE or Q_EINVAL. */
 int restore_writer_take(void *context, const struct record *record);
 /* Instead of records, for a source that does not know a key's last part in advance. `kind` is that
  * of its parts, and the part of a string repeats `expires_ms`. Results as above. */

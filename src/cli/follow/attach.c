@@ -26,10 +26,10 @@ static int ask_keyspace(struct follower *follower,
 {
     char scratch[16];
     struct target *target = &follower->target;
-    struct import_reader reader = target_reader(
+    struct cluster_session reader = target_reader(
         target, checkpoint_keyspace(&follower->checkpoint, target, database, scratch));
     const int result = target_ask_number(target, &reader, command, out_number);
-    import_reader_deinit(&reader);
+    cluster_session_close(&reader);
     return result;
 }
 

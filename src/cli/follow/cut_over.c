@@ -170,7 +170,7 @@ static int check_holds(struct cut_over *cut_over)
     struct target *target = &cut_over->observer->target;
     int result = open_keyspaces(cut_over);
     for (size_t i = 0; i < cut_over->lanes.space_count && result == Q_OK; i++) {
-        struct import_reader *reader = &cut_over->lanes.spaces[i].reader;
+        struct cluster_session *reader = &cut_over->lanes.spaces[i].reader;
         int64_t shards = 0;
         result = target_ask_number(target, reader, "Q.HOLDEXPIRY", &shards);
         if (result == Q_OK && shards > 0) {

@@ -104,10 +104,10 @@ void lanes_clear(struct lanes *lanes)
             buf_deinit(&space->lanes[i].units);
         }
         heap_free(space->lanes);
-        import_reader_deinit(&space->reader);
+        cluster_session_close(&space->reader);
     }
     for (size_t i = 0; i < LANE_CONNECTIONS; i++) {
-        import_reader_deinit(&lanes->connections[i]);
+        cluster_session_close(&lanes->connections[i]);
     }
     buf_deinit(&lanes->waiting);
     heap_free(lanes->tags);

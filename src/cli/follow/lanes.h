@@ -10,6 +10,7 @@
 #define Q_CLI_FOLLOW_LANES_H
 
 #include "cli/follow/checkpoint.h"
+#include "cli/retry.h"
 
 #define LANE_CONNECTIONS 256
 
@@ -18,7 +19,7 @@ struct lane;
 /* A keyspace of the import. */
 struct space {
     unsigned database;
-    struct import_reader reader;
+    struct cluster_session reader;
     bool is_sharded;
     struct lane *lanes; /* Owned: by slot if it is sharded, else by stream. */
     size_t lane_count;
@@ -43,9 +44,10 @@ struct lanes {
     bool has_shards;                /* Some keyspace is sharded. */
     bool has_flush; /* A waiting FLUSHDB will rewrite the head, which must not change meanwhile. */
     /* Private. */
-    uint64_t stalled_at_ms; /* Since when no lane has finished; 0 = the last wave finished one. */
-    struct buf waiting;     /* Pointers to the lanes that have any. */
-    struct import_reader connections[LANE_CONNECTIONS];
+    bool is_stalled; /* The last wave finished no lane. */
+    struct retry retry;
+    struct buf waiting; /* Pointers to the lanes that have any. */
+    struct cluster_session connections[LANE_CONNECTIONS];
     uint32_t *tags; /* Owned: by slot, a number that hashes to it. */
 };
 

@@ -1,17 +1,12 @@
 /* Commits the waiting commands of lanes, in waves of one transaction for each connection. */
 #include "base/err.h"
-#include "base/os/clock.h"
 #include "cli/follow/lanes_private.h"
-#include "cli/locator.h"
-
-/* After so long without progress, another node is tried. */
-#define FAIL_OVER_MS 2000
 
 /* One lane's transaction in a wave. */
 struct attempt {
     struct lanes *lanes;
     struct lane *lane;
-    struct import_reader *reader;
+    struct cluster_session *reader;
     bool is_active;     /* False once it has to wait for another wave, or is done. */
     size_t reply_count; /* That are expected. */
 };
@@ -59,19 +54,19 @@ static void advance(struct attempt *attempt, size_t end)
 
 static void break_off(struct attempt *attempt, const char *problem)
 {
-    (void)target_fail(attempt->lanes->target, Q_EUNAVAILABLE, "%s: %s", attempt->reader->address,
-                      problem);
-    import_reader_deinit(attempt->reader);
+    (void)target_fail(attempt->lanes->target, Q_EUNAVAILABLE, "%s: %s",
+                      attempt->reader->locator->address, problem);
+    cluster_session_close(attempt->reader);
     attempt->is_active = false;
 }
 
 /* Takes over `commands`. */
 static void send_commands(struct attempt *attempt, struct buf *commands, size_t count)
 {
-    struct import_reader *reader = attempt->reader;
+    struct cluster_session *reader = attempt->reader;
     attempt->reply_count = count;
-    if (resp_connection_send(reader->connection, buf_bytes(commands), reader->timeout_ms) != Q_OK) {
-        break_off(attempt, "the connection broke");
+    if (cluster_session_send(reader, buf_bytes(commands)) != Q_OK) {
+        break_off(attempt, reader->error);
     }
     buf_deinit(commands);
 }
@@ -79,9 +74,9 @@ static void send_commands(struct attempt *attempt, struct buf *commands, size_t 
 /* NULL after break_off. */
 static const struct resp_connection *next_reply(struct attempt *attempt)
 {
-    struct import_reader *reader = attempt->reader;
-    if (resp_connection_next(reader->connection, reader->timeout_ms) != Q_OK) {
-        break_off(attempt, "the connection broke");
+    struct cluster_session *reader = attempt->reader;
+    if (cluster_session_next(reader) != Q_OK) {
+        break_off(attempt, reader->error);
     }
     return reader->connection;
 }
@@ -96,13 +91,13 @@ static void describe(const struct resp_reply_item *error, char out[IMPORT_ERROR_
 
 static void send_watch(struct attempt *attempt)
 {
-    struct import_reader *reader = attempt->reader;
+    struct cluster_session *reader = attempt->reader;
     if (reader->connection == NULL) {
         *reader = target_reader(attempt->lanes->target, attempt->lane->space->reader.label);
-        if (import_reader_open(reader) != Q_OK) {
-            break_off(attempt, reader->error);
-            return;
-        }
+    }
+    if (cluster_session_open(reader) != Q_OK) {
+        break_off(attempt, reader->error);
+        return;
     }
     char key[LANE_TEXT_SIZE];
     struct buf commands = {0};
@@ -311,33 +306,24 @@ static bool end_wave(struct lanes *lanes, const struct attempt *attempts, size_t
     return has_finished;
 }
 
-static void fail_over(struct lanes *lanes)
-{
-    if (locator_fail_over(lanes->target->client->locator)) {
-        for (size_t i = 0; i < LANE_CONNECTIONS; i++) {
-            import_reader_deinit(&lanes->connections[i]);
-        }
-    }
-}
-
 int lanes_commit_some(struct lanes *lanes)
 {
     struct attempt attempts[LANE_CONNECTIONS];
-    const uint64_t began_ms = clock_monotonic_ms();
+    if (!lanes->is_stalled) {
+        lanes->retry =
+            retry_begin(lanes->target->client->locator, lanes->target->client->timeout_ms);
+    }
     const size_t count = begin_wave(lanes, attempts);
     const int result = run_wave(attempts, count);
     if (result != Q_OK) {
         return result;
     }
-    if (count == 0 || end_wave(lanes, attempts, count)) {
-        lanes->stalled_at_ms = 0;
-    } else {
-        lanes->stalled_at_ms = lanes->stalled_at_ms != 0 ? lanes->stalled_at_ms : began_ms;
-        const bool is_unreachable = attempts[0].reply_count == 0;
-        if (is_unreachable || clock_monotonic_ms() > lanes->stalled_at_ms + FAIL_OVER_MS) {
-            fail_over(lanes);
-            lanes->stalled_at_ms = 0;
-        }
+    lanes->is_stalled = count > 0 && !end_wave(lanes, attempts, count);
+    if (lanes->is_stalled && attempts[0].reader->is_refused) {
+        return Q_EINVAL;
+    }
+    if (lanes->is_stalled) {
+        (void)retry_fail_over(&lanes->retry);
         lanes->target->wait(lanes->target->context);
     }
     if (buf_size(&lanes->waiting) == 0) {

@@ -160,7 +160,7 @@ static int migrate_key(struct replay *replay)
 static int add_restore(const struct replay *replay, struct space *to, struct bytes name)
 {
     struct target *target = &replay->follower->target;
-    struct import_reader *reader = &replay->space->reader;
+    struct cluster_session *reader = &replay->space->reader;
     const struct bytes expiry[] = {bytes_of_text("PEXPIRETIME"), replay->words[1]};
     const struct bytes dump[] = {bytes_of_text("DUMP"), replay->words[1]};
     struct buf command = {0};

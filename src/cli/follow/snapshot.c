@@ -91,9 +91,7 @@ int snapshot_load(struct follower *follower, struct stream *stream)
     snapshot.loader = (struct rdb_loader){.read = read_bytes_of_file,
                                           .keyspace_of = keyspace_of,
                                           .context = &snapshot,
-                                          .target = {.address = follower->target.first.address,
-                                                     .locator = client->locator,
-                                                     .timeout_ms = client->timeout_ms},
+                                          .locator = client->locator,
                                           .keeps_expired = true};
     follower_say(follower, "loading a snapshot of %s", address);
     follower->reported_at_ms = clock_monotonic_ms();

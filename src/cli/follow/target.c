@@ -1,17 +1,12 @@
 #include "cli/follow/target.h"
 
 #include "base/err.h"
-#include "cli/locator.h"
 
 #include <stdarg.h>
 
-struct import_reader target_reader(const struct target *target, const char *keyspace)
+struct cluster_session target_reader(const struct target *target, const char *keyspace)
 {
-    struct import_reader reader = {.address = target->client->locator->address,
-                                   .locator = target->client->locator,
-                                   .timeout_ms = target->client->timeout_ms};
-    (void)snprintf(reader.label, sizeof reader.label, "%s", keyspace);
-    return reader;
+    return cluster_session_for(target->client->locator, keyspace);
 }
 
 void target_init(struct target *target, const struct cluster_client *client, const char *keyspace)
@@ -22,7 +17,7 @@ void target_init(struct target *target, const struct cluster_client *client, con
 
 void target_deinit(struct target *target)
 {
-    import_reader_deinit(&target->first);
+    cluster_session_close(&target->first);
 }
 
 int target_fail(struct target *target, int result, const char *format, ...)
@@ -42,7 +37,7 @@ struct asking {
     int result;
 };
 
-/* An import_answer_fn. A full disk can be cured while the importer waits. */
+/* A session_reply_fn. A full disk can be cured while the importer waits. */
 static bool note_error(void *context, size_t place, const struct resp_connection *connection)
 {
     struct asking *asking = context;
@@ -57,29 +52,27 @@ static bool note_error(void *context, size_t place, const struct resp_connection
 }
 
 int target_ask(struct target *target,
-               struct import_reader *reader,
+               struct cluster_session *reader,
                struct bytes commands,
                size_t count)
 {
     struct asking asking = {.target = target, .keyspace = reader->label};
     for (;;) {
-        const int result = import_reader_ask(reader, commands, count, note_error, &asking);
+        const int result = cluster_session_ask(reader, commands, count, note_error, &asking);
         if (result == Q_OK) {
             return asking.result;
         }
-        (void)target_fail(target, result, "%s, keyspace %s: %s", reader->address, reader->label,
-                          reader->error);
+        (void)target_fail(target, result, "%s, keyspace %s: %s", reader->locator->address,
+                          reader->label, reader->error);
         if (result == Q_EINVAL || target->wait == NULL) {
-            return result == Q_EINVAL ? Q_EINVAL : Q_EUNAVAILABLE;
+            return result;
         }
-        import_reader_deinit(reader);
-        (void)locator_fail_over(reader->locator); /* This node may be cut off from the others. */
         target->wait(target->context);
     }
 }
 
 int target_ask_number(struct target *target,
-                      struct import_reader *reader,
+                      struct cluster_session *reader,
                       const char *command,
                       int64_t *out_number)
 {

@@ -3,13 +3,13 @@
 #define Q_CLI_FOLLOW_TARGET_H
 
 #include "cli/cluster_client.h"
-#include "cli/import/import_reader.h"
+#include "cli/cluster_session.h"
 
 #define TARGET_ERROR_SIZE 1200
 
 struct target {
     const struct cluster_client *client; /* Borrowed. */
-    struct import_reader first;          /* The keyspace of --keyspace. */
+    struct cluster_session first;        /* The keyspace of --keyspace. */
     /* Called while the cluster does not serve; `error` says why. It may block for a moment. NULL:
      * commands fail after client->timeout_ms. Otherwise they are repeated without end. */
     void (*wait)(void *context);
@@ -19,18 +19,18 @@ struct target {
 
 void target_init(struct target *target, const struct cluster_client *client, const char *keyspace);
 void target_deinit(struct target *target);
-/* A reader for that keyspace, not connected yet. The caller calls import_reader_deinit. */
-struct import_reader target_reader(const struct target *target, const char *keyspace);
+/* A reader for that keyspace, not connected yet. The caller calls cluster_session_close. */
+struct cluster_session target_reader(const struct target *target, const char *keyspace);
 
 /* Has `count` commands answered; the last reply stays in reader->connection. Q_OK; Q_EINVAL: the
  * keyspace does not exist, or a reply is an error, with which `error` ends; Q_EUNAVAILABLE. */
 int target_ask(struct target *target,
-               struct import_reader *reader,
+               struct cluster_session *reader,
                struct bytes commands,
                size_t count);
 /* The same for one command without arguments whose reply is a number. */
 int target_ask_number(struct target *target,
-                      struct import_reader *reader,
+                      struct cluster_session *reader,
                       const char *command,
                       int64_t *out_number);
 /* Sets `error`, and returns `result`. */

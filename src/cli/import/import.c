@@ -34,18 +34,11 @@ static bool pass(struct import *import,
 
 /* ---- the target ---- */
 
-/* An import_answer_fn. */
-static bool take_size(void *context, size_t place, const struct resp_connection *connection)
-{
-    (void)place;
-    *(uint64_t *)context = (uint64_t)connection->items[0].number;
-    return connection->items[0].type == RESP_TYPE_INTEGER;
-}
-
 static bool ask_size(struct import *import, uint64_t *out_count)
 {
-    const int result =
-        import_reader_ask(&import->reader, bytes_of_text("DBSIZE\r\n"), 1, take_size, out_count);
+    int64_t count = 0;
+    const int result = cluster_session_ask_number(&import->reader, "DBSIZE", &count);
+    *out_count = (uint64_t)count;
     if (result != Q_OK) {
         cluster_complain(&import->request->client, "%s: %s", import->request->resp,
                          import->reader.error);
@@ -53,7 +46,7 @@ static bool ask_size(struct import *import, uint64_t *out_count)
     return result == Q_OK;
 }
 
-/* An import_answer_fn: leaderless keyspaces do not know SMISMEMBER. */
+/* A session_reply_fn: leaderless keyspaces do not know SMISMEMBER. */
 static bool take_ability(void *context, size_t place, const struct resp_connection *connection)
 {
     (void)place;
@@ -62,27 +55,19 @@ static bool take_ability(void *context, size_t place, const struct resp_connecti
     return true;
 }
 
-/* An import_answer_fn: INFO. */
-static bool take_cluster_id(void *context, size_t place, const struct resp_connection *connection)
-{
-    (void)place;
-    return resp_info_cluster_id(connection->items[0].bytes, context);
-}
-
 /* An import deletes a collection before it writes it, and reads a large one in parts: a keyspace
  * that is its own source would lose data. */
 static bool is_source_distinct(struct import *import)
 {
     const struct import_request *request = import->request;
     const struct import_source *source = import->source;
-    char id[CLUSTER_ID_TEXT_SIZE] = "";
-    if (source->cluster_id[0] == '\0' || source->keyspace != import->reader.keyspace) {
+    const char *id = request->client.locator->cluster_id;
+    if (source->cluster_id[0] == '\0' || source->keyspace != import->keyspace) {
         return true;
     }
-    if (import_reader_ask(&import->reader, bytes_of_text("INFO quorate\r\n"), 1, take_cluster_id,
-                          id) != Q_OK) {
-        cluster_complain(&request->client, "%s does not tell its cluster id: %s", request->resp,
-                         import->reader.error);
+    if (id[0] == '\0') {
+        cluster_complain(&request->client, "%s does not tell its cluster id: the user needs +info",
+                         request->resp);
         return false;
     }
     if (strcmp(id, source->cluster_id) != 0) {
@@ -91,7 +76,7 @@ static bool is_source_distinct(struct import *import)
     cluster_complain(&request->client,
                      "source and target are both keyspace %u of cluster %s, and nothing was done. "
                      "--url and --keyspace name the target",
-                     import->reader.keyspace, id);
+                     import->keyspace, id);
     return false;
 }
 
@@ -100,7 +85,7 @@ static enum cli_exit may_begin(struct import *import)
 {
     const struct import_request *request = import->request;
     uint64_t count = 0;
-    if (import_reader_open(&import->reader) != Q_OK) {
+    if (cluster_session_open(&import->reader) != Q_OK) {
         cluster_complain(&request->client, "%s: %s", request->resp, import->reader.error);
         return CLI_ERROR;
     }
@@ -142,7 +127,7 @@ static bool write_all(struct import *import)
                                      .take = import_writer_take,
                                      .end_page = import_writer_end_page,
                                      .progress = &import->progress};
-    if (pass(import, "import", &sink, writer->error)) {
+    if (pass(import, "import", &sink, import->reader.error)) {
         return true;
     }
     cluster_complain(&request->client,
@@ -161,8 +146,8 @@ static bool compare_all(struct import *import)
                                      .take = import_check_take,
                                      .end_page = import_check_end_page,
                                      .progress = &import->progress};
-    (void)import_reader_ask(&import->reader, bytes_of_text("SMISMEMBER a a\r\n"), 1, take_ability,
-                            &check->has_whole_sets); /* In trouble the next question tells. */
+    (void)cluster_session_ask(&import->reader, bytes_of_text("SMISMEMBER a a\r\n"), 1, take_ability,
+                              &check->has_whole_sets); /* In trouble the next question tells. */
     return pass(import, "verify", &sink, import->reader.error) && ask_size(import, &import->others);
 }
 
@@ -177,7 +162,7 @@ static bool find_all_extra(struct import *imports, size_t count, enum extra_acti
     for (size_t i = 0; i < count && looks_both_ways(imports); i++) {
         bool is_first = true;
         for (size_t k = 0; k < i; k++) {
-            is_first = is_first && imports[k].reader.keyspace != imports[i].reader.keyspace;
+            is_first = is_first && imports[k].keyspace != imports[i].keyspace;
         }
         if (is_first && !import_find_extra(imports + i, count - i, action)) {
             return false;
@@ -192,7 +177,7 @@ static void count_others(struct import *imports, size_t count)
     for (struct import *import = imports; import < imports + count; import++) {
         uint64_t known = 0;
         for (size_t i = 0; i < count; i++) {
-            if (imports[i].reader.keyspace == import->reader.keyspace) {
+            if (imports[i].keyspace == import->keyspace) {
                 known += imports[i].check.same + imports[i].check.different.count;
             }
         }
@@ -288,25 +273,21 @@ static enum cli_exit report_all(const struct import_request *request,
     return code;
 }
 
-/* A connection whose last reply lists the keyspaces; the caller owns it. NULL after a message. */
-static struct resp_connection *ask_keyspaces(const struct cluster_client *client, const char *resp)
+/* Opens a session whose last reply lists the keyspaces. False after a message. */
+static bool ask_keyspaces(const struct cluster_client *client, struct cluster_session *out_session)
 {
-    char error[IMPORT_READER_ERROR_SIZE] = "INFO keyspace was not answered";
-    struct resp_connection *connection = NULL;
-    const struct bytes words[] = {bytes_of_text("INFO"), bytes_of_text("keyspace"),
-                                  bytes_of_text("keyspaces")};
-    if (resp_connection_open(resp, "0", client->timeout_ms, &connection, error, sizeof error) ==
-            Q_OK &&
-        resp_connection_ask(connection, words, 3, client->timeout_ms) == Q_OK) {
-        return connection;
+    *out_session = cluster_session_for(client->locator, "0");
+    if (cluster_session_open(out_session) == Q_OK &&
+        cluster_session_ask(out_session, bytes_of_text("INFO keyspace keyspaces\r\n"), 1, NULL,
+                            NULL) == Q_OK) {
+        return true;
     }
-    resp_connection_free(connection);
-    cluster_complain(client, "%s: %s", resp, error);
-    return NULL;
+    cluster_session_close(out_session);
+    cluster_complain(client, "%s: %s", client->locator->address, out_session->error);
+    return false;
 }
 
 bool import_keyspace_number(const struct cluster_client *client,
-                            const char *resp,
                             const char *text,
                             uint16_t *out_number)
 {
@@ -318,11 +299,11 @@ bool import_keyspace_number(const struct cluster_client *client,
         *out_number = (uint16_t)number;
         return number < IMPORT_UNNUMBERED;
     }
-    struct resp_connection *connection = ask_keyspaces(client, resp);
-    if (connection == NULL) {
+    struct cluster_session session;
+    if (!ask_keyspaces(client, &session)) {
         return false;
     }
-    struct bytes info = connection->items[0].bytes;
+    struct bytes info = session.connection->items[0].bytes;
     struct bytes listed;
     struct bytes name;
     while (shell_next_keyspace(&info, &listed, &name)) {
@@ -330,37 +311,36 @@ bool import_keyspace_number(const struct cluster_client *client,
             (void)bytes_to_int64(listed, &number);
         }
     }
-    resp_connection_free(connection);
+    cluster_session_close(&session);
     *out_number = (uint16_t)number;
     return true;
 }
 
-json_t *import_filled_keyspaces(const struct cluster_client *client, const char *resp)
+json_t *import_filled_keyspaces(const struct cluster_client *client)
 {
-    struct resp_connection *connection = ask_keyspaces(client, resp);
-    if (connection == NULL) {
+    struct cluster_session session;
+    if (!ask_keyspaces(client, &session)) {
         return NULL;
     }
     json_t *numbers = json_array();
-    struct bytes info = connection->items[0].bytes;
+    struct bytes info = session.connection->items[0].bytes;
     struct bytes listed;
     struct bytes name;
     while (shell_next_keyspace(&info, &listed, &name)) {
-        struct import_reader reader = {.address = resp, .timeout_ms = client->timeout_ms};
+        struct cluster_session reader = cluster_session_for(client->locator, "");
         int64_t number = 0;
-        uint64_t size = 0;
+        int64_t size = 0;
         (void)bytes_to_int64(listed, &number);
         (void)snprintf(reader.label, sizeof reader.label, "%lld", (long long)number);
-        /* If it cannot be counted, the comparison will say why. */
-        const bool is_open = import_reader_open(&reader) == Q_OK;
-        if (is_open &&
-            (import_reader_ask(&reader, bytes_of_text("DBSIZE\r\n"), 1, take_size, &size) != Q_OK ||
-             size > 0)) {
+        /* A keyspace that the user lacks is left out. After other errors the comparison says why.
+         */
+        if (cluster_session_ask_number(&reader, "DBSIZE", &size) == Q_OK ? size > 0
+                                                                         : !reader.is_refused) {
             (void)json_array_append_new(numbers, json_integer(number));
         }
-        import_reader_deinit(&reader);
+        cluster_session_close(&reader);
     }
-    resp_connection_free(connection);
+    cluster_session_close(&session);
     return numbers;
 }
 
@@ -373,9 +353,8 @@ enum cli_exit import_run(const struct import_request *request,
     for (size_t i = 0; i < count; i++) {
         imports[i].request = request;
         imports[i].source = jobs[i].source;
-        imports[i].reader = (struct import_reader){.address = request->resp,
-                                                   .keyspace = jobs[i].keyspace,
-                                                   .timeout_ms = request->client.timeout_ms};
+        imports[i].reader = cluster_session_for(request->client.locator, "");
+        imports[i].keyspace = jobs[i].keyspace;
         char *label = imports[i].reader.label;
         if (jobs[i].keyspace == IMPORT_UNNUMBERED) {
             (void)snprintf(label, sizeof imports[i].reader.label, "%s", request->keyspace_name);
@@ -391,7 +370,7 @@ enum cli_exit import_run(const struct import_request *request,
         import_check_deinit(&imports[i].check);
         import_found_deinit(&imports[i].extra);
         import_found_deinit(&imports[i].changing);
-        import_reader_deinit(&imports[i].reader);
+        cluster_session_close(&imports[i].reader);
         jobs[i].source->close(jobs[i].source);
     }
     heap_free(imports);

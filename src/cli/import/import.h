@@ -12,6 +12,8 @@
 #include "cli/import/import_writer.h"
 
 struct import_redis_options;
+#define IMPORT_UNNUMBERED UINT16_MAX
+
 struct observer;
 
 struct import_request {
@@ -39,12 +41,11 @@ struct import_job {
 /* The number of the keyspace that `text` names or numbers; IMPORT_UNNUMBERED for a name that the
  * node does not list, which may be that of a keyspace without a number. False after a message. */
 bool import_keyspace_number(const struct cluster_client *client,
-                            const char *resp,
                             const char *text,
                             uint16_t *out_number);
 
 /* The numbers of the keyspaces that have keys. NULL after a message. The caller owns the array. */
-json_t *import_filled_keyspaces(const struct cluster_client *client, const char *resp);
+json_t *import_filled_keyspaces(const struct cluster_client *client);
 
 /* Writes nothing unless every job may begin. Takes over the sources. */
 enum cli_exit import_run(const struct import_request *request,
@@ -56,7 +57,8 @@ enum cli_exit import_run(const struct import_request *request,
 struct import {
     const struct import_request *request;
     struct import_source *source;
-    struct import_reader reader; /* Has the number of the keyspace. */
+    struct cluster_session reader;
+    uint16_t keyspace; /* Its number, or IMPORT_UNNUMBERED. */
     struct import_writer writer;
     struct import_check check;
     uint64_t others;              /* Keys of the keyspace that no source has. */

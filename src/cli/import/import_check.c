@@ -134,7 +134,7 @@ static enum verdict judge(struct import_check *check,
     return bytes_equal(got, wanted) ? SAME : DIFFERENT;
 }
 
-/* An import_answer_fn. */
+/* A session_reply_fn. */
 static bool take_answer(void *context, size_t place, const struct resp_connection *connection)
 {
     struct import_check *check = context;
@@ -194,8 +194,8 @@ static void count_keys(struct import_check *check)
 /* Asks all that waits. Q_OK, or another result with the reader's error. */
 static int ask_all(struct import_check *check)
 {
-    const int result = import_reader_ask(check->reader, buf_bytes(&check->commands),
-                                         check->question_count, take_answer, check);
+    const int result = cluster_session_ask(check->reader, buf_bytes(&check->commands),
+                                           check->question_count, take_answer, check);
     buf_clear(&check->commands);
     buf_clear(&check->answers);
     check->question_count = 0;
@@ -419,15 +419,6 @@ static int take_element(struct import_check *check, const struct record *record)
     return ask_if_full(check);
 }
 
-/* An import_answer_fn: the answer stays in the connection. */
-static bool keep_answer(void *context, size_t place, const struct resp_connection *connection)
-{
-    (void)context;
-    (void)place;
-    (void)connection;
-    return true;
-}
-
 static int ask_target(void *context,
                       const struct bytes *words,
                       size_t count,
@@ -436,7 +427,7 @@ static int ask_target(void *context,
     struct import_check *check = ((struct stream_sum *)context)->check;
     resp_command(&check->commands, words, count);
     const int result =
-        import_reader_ask(check->reader, buf_bytes(&check->commands), 1, keep_answer, NULL);
+        cluster_session_ask(check->reader, buf_bytes(&check->commands), 1, NULL, NULL);
     buf_clear(&check->commands);
     const struct resp_connection *connection = check->reader->connection;
     *out_answer =

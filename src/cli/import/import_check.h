@@ -7,7 +7,7 @@
 #ifndef Q_CLI_IMPORT_IMPORT_CHECK_H
 #define Q_CLI_IMPORT_IMPORT_CHECK_H
 
-#include "cli/import/import_reader.h"
+#include "cli/cluster_session.h"
 #include "cli/import/import_source.h"
 
 #define IMPORT_EXAMPLES_MAX 5
@@ -25,7 +25,7 @@ struct import_question;
 struct import_asked;
 
 struct import_check {
-    struct import_reader *reader; /* Borrowed. */
+    struct cluster_session *reader; /* Borrowed. */
     uint64_t expiry_slack_ms;
     bool
         has_whole_sets; /* The keyspace is leaderless: sets are small there, and asked for whole. */

@@ -20,7 +20,7 @@ static bool is_checkpoint(struct bytes key)
     return key.size >= prefix.size && memcmp(key.data, prefix.data, prefix.size) == 0;
 }
 
-/* An import_answer_fn: SCAN. */
+/* A session_reply_fn: SCAN. */
 static bool take_page(void *context, size_t place, const struct resp_connection *connection)
 {
     (void)place;
@@ -45,7 +45,7 @@ static int scan(struct import *import, struct page *page)
     char command[64];
     (void)snprintf(command, sizeof command, "SCAN %s COUNT 1000\r\n", page->cursor);
     const int result =
-        import_reader_ask(&import->reader, bytes_of_text(command), 1, take_page, page);
+        cluster_session_ask(&import->reader, bytes_of_text(command), 1, take_page, page);
     const size_t count = page->names.count;
     struct reader names = reader_of(buf_bytes(&page->names.names));
     page->keys = heap_realloc(page->keys, (count + 1) * sizeof *page->keys);
@@ -57,7 +57,7 @@ static int scan(struct import *import, struct page *page)
     return result;
 }
 
-/* An import_answer_fn. */
+/* A session_reply_fn. */
 static bool is_number(void *context, size_t place, const struct resp_connection *connection)
 {
     (void)context;
@@ -88,7 +88,7 @@ static int settle_page(struct import *import, struct page *page, enum extra_acti
         }
     }
     if (result == Q_OK && count > 0) {
-        result = import_reader_ask(&import->reader, buf_bytes(&commands), count, is_number, NULL);
+        result = cluster_session_ask(&import->reader, buf_bytes(&commands), count, is_number, NULL);
         import->pruned += count;
     }
     buf_deinit(&commands);
@@ -107,7 +107,7 @@ bool import_find_extra(struct import *imports, size_t count, enum extra_action a
         result = scan(imports, &page);
         imports->scanned += page.names.count;
         for (size_t i = 0; i < count && result == Q_OK; i++) {
-            if (imports[i].reader.keyspace == imports->reader.keyspace) {
+            if (imports[i].keyspace == imports->keyspace) {
                 failed = &imports[i];
                 result = settle_page(&imports[i], &page, action);
             }
@@ -118,7 +118,7 @@ bool import_find_extra(struct import *imports, size_t count, enum extra_action a
     } while (result == Q_OK && strcmp(page.cursor, "0") != 0);
     imports->absent = page.absent;
     for (size_t i = 0; i < count; i++) {
-        if (imports[i].reader.keyspace == imports->reader.keyspace) {
+        if (imports[i].keyspace == imports->keyspace) {
             imports[i].others = foreign;
         }
     }

@@ -122,7 +122,7 @@ static int end_page(void *context)
     return import_check_end_page(&((struct recheck *)context)->check);
 }
 
-/* An import_answer_fn: PEXPIRETIME of each suspect of a page. The source shows an overdue key as
+/* A session_reply_fn: PEXPIRETIME of each suspect of a page. The source shows an overdue key as
  * absent before it sends the DEL. */
 static bool take_expiry(void *context, size_t place, const struct resp_connection *connection)
 {
@@ -159,7 +159,8 @@ static int compare_page(struct recheck *recheck, struct suspect *page, size_t co
     }
     int result = import->source->read_keys(import->source, keys, count, &sink);
     if (result == Q_OK) {
-        result = import_reader_ask(&import->reader, buf_bytes(&commands), count, take_expiry, page);
+        result =
+            cluster_session_ask(&import->reader, buf_bytes(&commands), count, take_expiry, page);
     }
     buf_deinit(&commands);
     take_findings(recheck, &recheck->check.different, FINDING_DIFFERENT);

@@ -122,8 +122,8 @@ static json_t *make_json(const struct import *import, const char *verdict)
     (void)json_object_set_new(json, "verdict", json_string(verdict));
     (void)json_object_set_new(json, "source", json_string(source->name));
     (void)json_object_set_new(json, "keyspace",
-                              import->reader.keyspace != IMPORT_UNNUMBERED
-                                  ? json_integer(import->reader.keyspace)
+                              import->keyspace != IMPORT_UNNUMBERED
+                                  ? json_integer(import->keyspace)
                                   : json_string(import->reader.label));
     set_number(json, "keys", key_count(import));
     if (!import->request->verify_only) {

@@ -14,7 +14,7 @@ static void note_refusal(struct import_writer *writer, struct bytes key, const c
     }
 }
 
-/* A resp_refused_fn. */
+/* A session_refusal_fn. */
 static bool take_refusal(void *context, struct bytes command, const char *reply)
 {
     struct import_writer *writer = context;
@@ -28,18 +28,13 @@ static bool take_refusal(void *context, struct bytes command, const char *reply)
     return writer->refused < IMPORT_REFUSED_MAX;
 }
 
-void import_writer_init(struct import_writer *writer, struct import_reader *reader)
+void import_writer_init(struct import_writer *writer, struct cluster_session *reader)
 {
-    *writer = (struct import_writer){.target = {.address = reader->address,
-                                                .keyspace_name = reader->label,
-                                                .timeout_ms = reader->timeout_ms,
-                                                .level = "quorum",
-                                                .refused = take_refusal,
-                                                .refused_context = writer,
-                                                .has_option_prefix = reader->has_option_prefix},
-                                     .reader = reader};
+    *writer = (struct import_writer){.reader = reader};
     /* SCAN names a key twice at times: a collection begins anew each time. */
-    writer->writer = (struct restore_writer){.target = &writer->target,
+    writer->writer = (struct restore_writer){.session = reader,
+                                             .refused = take_refusal,
+                                             .refused_context = writer,
                                              .is_repeated = true,
                                              .replaces_sets = true,
                                              .id = clock_monotonic_us() ^ (uint64_t)getpid() << 44};
@@ -48,10 +43,9 @@ void import_writer_init(struct import_writer *writer, struct import_reader *read
 void import_writer_deinit(struct import_writer *writer)
 {
     restore_writer_deinit(&writer->writer);
-    resp_target_deinit(&writer->target);
 }
 
-/* An import_answer_fn: EXISTS. */
+/* A session_reply_fn: EXISTS. */
 static bool take_existence(void *context, size_t place, const struct resp_connection *connection)
 {
     struct import_writer *writer = context;
@@ -77,22 +71,10 @@ int import_writer_choose(void *context, struct import_key *keys, size_t count)
     }
     writer->choices = keys;
     const int result =
-        import_reader_ask(writer->reader, buf_bytes(&commands), count, take_existence, writer);
+        cluster_session_ask(writer->reader, buf_bytes(&commands), count, take_existence, writer);
     buf_deinit(&commands);
     for (size_t i = 0; i < count && result == Q_OK; i++) {
         writer->kept += keys[i].is_wanted ? 0 : 1;
-    }
-    if (result != Q_OK) {
-        (void)snprintf(writer->error, sizeof writer->error, "%s", writer->reader->error);
-    }
-    return result;
-}
-
-/* A failure, with the words of the node. */
-static int told(struct import_writer *writer, int result)
-{
-    if (result != Q_OK) {
-        (void)snprintf(writer->error, sizeof writer->error, "%s", writer->writer.error);
     }
     return result;
 }
@@ -103,7 +85,7 @@ int import_writer_take(void *context, const struct record *record)
     struct restore_writer *restore = &writer->writer;
     const char *limits = "a key may have 16 KiB, and a value 16 MiB";
     if (record->value.size <= VALUE_SIZE_MAX && record->key.size <= KEY_SIZE_MAX) {
-        return told(writer, restore_writer_take(restore, record));
+        return restore_writer_take(restore, record);
     }
     if (record->kind != RECORD_ELEMENT) {
         note_refusal(writer, record->key, limits);
@@ -118,5 +100,5 @@ int import_writer_take(void *context, const struct record *record)
 int import_writer_end_page(void *context)
 {
     struct import_writer *writer = context;
-    return told(writer, restore_writer_flush(&writer->writer));
+    return restore_writer_flush(&writer->writer);
 }

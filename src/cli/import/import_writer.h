@@ -7,27 +7,25 @@
 #define Q_CLI_IMPORT_IMPORT_WRITER_H
 
 #include "cli/backup/restore_writer.h"
-#include "cli/import/import_reader.h"
+#include "cli/cluster_session.h"
 #include "cli/import/import_source.h"
 
 /* So many refusals, and something is wrong with more than single keys. */
 #define IMPORT_REFUSED_MAX 1000
 
 struct import_writer {
-    struct resp_target target;
     struct restore_writer writer;
-    struct import_reader *reader; /* Borrowed. */
-    bool skips;                   /* Keys that are there stay as they are. */
-    struct import_key *choices;   /* Borrowed: those that are asked for just now. */
-    uint64_t kept;                /* Keys that were there, and stayed. */
+    struct cluster_session *reader; /* Borrowed. */
+    bool skips;                     /* Keys that are there stay as they are. */
+    struct import_key *choices;     /* Borrowed: those that are asked for just now. */
+    uint64_t kept;                  /* Keys that were there, and stayed. */
     uint64_t refused;
     char refused_key[IMPORT_EXAMPLE_SIZE]; /* The first one, ... */
     char refusal[IMPORT_ERROR_SIZE];       /* ... and why. */
-    char error[IMPORT_ERROR_SIZE];
 };
 
 /* Writes where `reader`, which is borrowed, reads. */
-void import_writer_init(struct import_writer *writer, struct import_reader *reader);
+void import_writer_init(struct import_writer *writer, struct cluster_session *reader);
 void import_writer_deinit(struct import_writer *writer);
 
 /* For struct import_sink; `context` is the writer. */

@@ -1,7 +1,6 @@
 #include "cli/rdb/rdb_import.h"
 
 #include "base/err.h"
-#include "cli/endpoints.h"
 #include "cli/import/import.h"
 #include "cli/progress.h"
 #include "cli/rdb/rdb_loader.h"
@@ -16,7 +15,6 @@
 
 struct importing {
     const struct rdb_import_request *request;
-    struct endpoints endpoints;
     FILE *file;
     uint64_t file_size; /* 0: it is a pipe. */
     uint64_t offset;
@@ -83,20 +81,16 @@ static enum cli_exit check_keyspace(const struct importing *importing,
                          request->database, database, keyspace);
         return CLI_USAGE;
     }
-    char error[RDB_ERROR_SIZE];
-    struct resp_target target = {
-        .address = request->resp, .keyspace_name = keyspace, .timeout_ms = client->timeout_ms};
+    struct cluster_session session = cluster_session_for(client->locator, keyspace);
     int64_t count = 0;
-    /* Unlike a resp_target, this does not wait for a keyspace that is missing. */
-    int err = resp_connection_open(request->resp, keyspace, client->timeout_ms, &target.connection,
-                                   error, sizeof error);
+    int err = cluster_session_open(&session); /* It does not wait for a missing keyspace. */
     if (err == Q_OK && !request->replaces) {
-        err = resp_ask_number(&target, "DBSIZE", &count, error, sizeof error);
+        err = cluster_session_ask_number(&session, "DBSIZE", &count);
     }
-    resp_target_deinit(&target);
+    cluster_session_close(&session);
     if (err != Q_OK) {
         cluster_complain(client, "keyspace %s cannot take database %" PRIu64 ": %s", keyspace,
-                         database, error);
+                         database, session.error);
         return CLI_ERROR;
     }
     if (count > 0) {
@@ -135,9 +129,7 @@ static enum cli_exit run_pass(struct importing *importing, bool is_dry)
                                   .take_aux = take_aux,
                                   .take_key = request->prunes ? take_key : NULL,
                                   .context = importing,
-                                  .target = {.address = request->resp,
-                                             .timeout_ms = request->client.timeout_ms,
-                                             .cluster_id = importing->endpoints.cluster_id},
+                                  .locator = request->client.locator,
                                   .replaces = request->replaces,
                                   .skips_modules = request->skips_modules,
                                   .skips_functions = request->skips_functions,
@@ -235,14 +227,14 @@ static enum cli_exit import_file(struct importing *importing)
 {
     const struct rdb_import_request *request = importing->request;
     const struct cluster_client *client = &request->client;
-    char error[ENDPOINT_ERROR_SIZE];
-    if (endpoints_identify(request->resp, client->timeout_ms, &importing->endpoints, error) !=
-        Q_OK) {
-        cluster_complain(client, "%s", error);
+    struct cluster_session session = cluster_session_for(client->locator, "0");
+    const int err = cluster_session_open(&session);
+    cluster_session_close(&session);
+    if (err != Q_OK) {
+        cluster_complain(client, "%s", session.error);
         return CLI_ERROR;
     }
-    if (!import_keyspace_number(client, request->resp, request->keyspace,
-                                &importing->first_number)) {
+    if (!import_keyspace_number(client, request->keyspace, &importing->first_number)) {
         return CLI_ERROR;
     }
     importing->pruning = (struct rdb_pruning){.request = request,

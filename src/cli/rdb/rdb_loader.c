@@ -17,6 +17,7 @@ struct loading {
     struct rdb_loader *loader;
     struct rdb_input input;
     struct rdb_parts parts;
+    struct cluster_session session;
     struct restore_writer writer;
     uint64_t key_count; /* Read so far. */
     uint64_t database;
@@ -34,7 +35,7 @@ static int fail_here(struct loading *loading, int err, const char *problem)
 
 /* ---- the cluster ---- */
 
-/* A resp_refused_fn. Commands are sent long after their keys were read, so the key is taken from
+/* A session_refusal_fn. Commands are sent long after their keys were read, so the key is taken from
  * the command. */
 static bool note_refusal(void *context, struct bytes command, const char *reply)
 {
@@ -65,7 +66,7 @@ static int after_writing(struct loading *loading, int err)
     struct rdb_loader *loader = loading->loader;
     if (err != Q_OK && loader->error[0] == '\0') {
         (void)snprintf(loader->error, RDB_ERROR_SIZE, "writing to %.200s failed: %s",
-                       loader->target.address, loading->writer.error);
+                       loader->locator->address, loading->session.error);
     }
     return err;
 }
@@ -81,8 +82,7 @@ static int select_database(struct loading *loading, uint64_t database)
     loading->database = database;
     (void)snprintf(loading->keyspace, sizeof loading->keyspace, "%s",
                    keyspace != NULL ? keyspace : "");
-    resp_target_select(&loader->target, 0);
-    loader->target.keyspace_name = keyspace != NULL ? loading->keyspace : NULL;
+    cluster_session_select(&loading->session, keyspace != NULL ? keyspace : "0");
     return Q_OK;
 }
 
@@ -97,8 +97,7 @@ static int load_function(struct loading *loading, struct bytes code)
                                   bytes_of_text("REPLACE"), code};
     struct resp_batch batch = {0};
     resp_batch_add(&batch, words, 4);
-    const int err = resp_batch_run(&batch, &loader->target, loading->writer.error,
-                                   sizeof loading->writer.error);
+    const int err = cluster_session_write(&loading->session, &batch, note_refusal, loading);
     resp_batch_deinit(&batch);
     return after_writing(loading, err);
 }
@@ -222,16 +221,17 @@ int rdb_loader_run(struct rdb_loader *loader)
     struct loading loading = {
         .loader = loader,
         .input = {.read = read_input, .visit = take_item, .context = &loading},
-        .writer = {.target = &loader->target,
+        .writer = {.session = &loading.session,
+                   .refused = note_refusal,
+                   .refused_context = &loading,
                    .is_repeated = loader->replaces,
                    .replaces_sets = true,
                    .joins_strings = true,
                    .id = clock_monotonic_us() ^ (uint64_t)getpid() << 44}};
-    const struct resp_target given = loader->target;
-    loader->target.level = "quorum"; /* Only leaderless keyspaces have it. */
-    loader->target.has_option_prefix = true;
-    loader->target.refused = note_refusal;
-    loader->target.refused_context = &loading;
+    if (!loader->is_dry) {
+        loading.session = cluster_session_for(loader->locator, "0");
+        loading.session.has_option_prefix = true;
+    }
     loader->error[0] = '\0';
     struct rdb_record record = {0};
     int err = Q_OK;
@@ -242,9 +242,7 @@ int rdb_loader_run(struct rdb_loader *loader)
     if (err != Q_OK && loader->error[0] == '\0') {
         err = rdb_input_explain(&loading.input, err, loader->error);
     }
-    resp_target_deinit(&loader->target);
-    loader->target = given;
-    loader->target.connection = NULL;
+    cluster_session_close(&loading.session);
     restore_writer_deinit(&loading.writer);
     rdb_parts_deinit(&loading.parts);
     rdb_input_deinit(&loading.input);

@@ -8,8 +8,8 @@
 #ifndef Q_CLI_RDB_RDB_LOADER_H
 #define Q_CLI_RDB_RDB_LOADER_H
 
+#include "cli/cluster_session.h"
 #include "cli/rdb/rdb_input.h"
-#include "cli/resp_batch.h"
 
 struct rdb_loader {
     /* Fills `out` with exactly `size` bytes, and may block. It is called for a few bytes at a time,
@@ -24,13 +24,12 @@ struct rdb_loader {
     /* May be NULL. A key that is written, or would be in a dry run. */
     void (*take_key)(void *context, uint64_t database, struct bytes key);
     void *context;
-    /* The caller sets `address`, `timeout_ms`, and `cluster_id` if it knows it. */
-    struct resp_target target;
-    bool replaces;        /* Keys may exist already, so each collection is deleted first. */
-    bool skips_modules;   /* Keys of modules are counted and left out. Otherwise they fail. */
-    bool skips_functions; /* They are counted and left out. */
-    bool keeps_expired;   /* Keys and fields whose time has passed are written, too. */
-    bool is_dry;          /* Reads, checks and counts, and connects to nothing. */
+    struct locator *locator; /* Borrowed. */
+    bool replaces;           /* Keys may exist already, so each collection is deleted first. */
+    bool skips_modules;      /* Keys of modules are counted and left out. Otherwise they fail. */
+    bool skips_functions;    /* They are counted and left out. */
+    bool keeps_expired;      /* Keys and fields whose time has passed are written, too. */
+    bool is_dry;             /* Reads, checks and counts, and connects to nothing. */
     /* Out; also current during a callback. */
     uint64_t keys;    /* Written. */
     uint64_t expired; /* Left out because their time had passed. */

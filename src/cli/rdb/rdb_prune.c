@@ -126,10 +126,9 @@ static enum cli_exit prune_keyspace(struct rdb_pruning *pruning, uint64_t databa
     const struct import_request target = {.client = request->client, .resp = request->resp};
     struct file_source file = {
         .source = {.find_keys = find_keys}, .pruning = pruning, .database = database};
-    struct import import = {
-        .request = &target,
-        .source = &file.source,
-        .reader = {.address = request->resp, .timeout_ms = request->client.timeout_ms}};
+    struct import import = {.request = &target,
+                            .source = &file.source,
+                            .reader = cluster_session_for(request->client.locator, "")};
     (void)snprintf(file.source.name, sizeof file.source.name, "%.300s (database %llu)",
                    request->path, (unsigned long long)database);
     if (database == request->database) {
@@ -139,7 +138,7 @@ static enum cli_exit prune_keyspace(struct rdb_pruning *pruning, uint64_t databa
                        (unsigned long long)database);
     }
     enum cli_exit code = CLI_OK;
-    if (import_reader_open(&import.reader) != Q_OK) {
+    if (cluster_session_open(&import.reader) != Q_OK) {
         import_complain(&import, import.reader.error);
         code = CLI_ERROR;
     } else if (!import_find_extra(&import, 1, is_dry ? EXTRA_COUNT : EXTRA_DELETE)) {
@@ -158,7 +157,7 @@ static enum cli_exit prune_keyspace(struct rdb_pruning *pruning, uint64_t databa
         code = import_may_prune(&import) ? CLI_OK : CLI_CONDITION_FAILED;
     }
     pruning->pruned += import.pruned;
-    import_reader_deinit(&import.reader);
+    cluster_session_close(&import.reader);
     return code;
 }
 
@@ -168,8 +167,7 @@ enum cli_exit rdb_prune(struct rdb_pruning *pruning, bool is_dry)
     if (!choose_slots(pruning)) {
         return CLI_USAGE;
     }
-    json_t *filled =
-        request->is_all ? import_filled_keyspaces(&request->client, request->resp) : json_array();
+    json_t *filled = request->is_all ? import_filled_keyspaces(&request->client) : json_array();
     if (filled == NULL) {
         return CLI_ERROR;
     }

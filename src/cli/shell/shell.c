@@ -6,10 +6,8 @@
 #include "base/limits.h"
 #include "base/os/clock.h"
 #include "base/os/heap.h"
+#include "cli/cluster_session.h"
 #include "cli/credentials.h"
-#include "cli/locator.h"
-#include "cli/resp_batch.h"
-#include "cli/resp_connection.h"
 #include "cli/terminal.h"
 #include "cli/text_file.h"
 
@@ -17,16 +15,13 @@
 #include <strings.h>
 
 #define PROMPT_SIZE 400
-#define LEVEL_SIZE  24
 /* The largest value, with every byte escaped. */
 #define LINE_SIZE_MAX (5 * (size_t)VALUE_SIZE_MAX)
 
 struct talk {
     const struct shell *shell;
-    struct resp_connection *connection; /* Owned; NULL = none. */
-    char keyspace[KEYSPACE_NAME_SIZE];  /* Its name or number. */
-    char level[LEVEL_SIZE];             /* Empty: none was chosen. */
-    char number[8];                     /* Of a keyspace that was named; a word may borrow it. */
+    struct cluster_session session;
+    char number[8]; /* Of a keyspace that was named; a word may borrow it. */
     bool tells_time;
     bool is_in_multi;          /* Also when the connection that knew of it is gone. */
     struct text_reader script; /* When it is no terminal. */
@@ -62,7 +57,7 @@ static void complain(const struct talk *talk, const char *reason)
 /* Prints the last reply. False: it is an error, or has one in it, as that of EXEC may. */
 static bool show_reply(const struct talk *talk, bool is_page)
 {
-    const struct resp_connection *connection = talk->connection;
+    const struct resp_connection *connection = talk->session.connection;
     shell_print(connection, talk->shell->is_terminal, is_page, talk->shell->out);
     for (size_t i = 0; i < connection->item_count; i++) {
         if (connection->items[i].type == RESP_TYPE_ERROR) {
@@ -75,50 +70,14 @@ static bool show_reply(const struct talk *talk, bool is_page)
 
 /* ---- asking ---- */
 
-static void hang_up(struct talk *talk)
+/* False after saying why not. Inside MULTI, the connection stays as it is. */
+static bool open_session(struct talk *talk)
 {
-    resp_connection_free(talk->connection);
-    talk->connection = NULL;
-}
-
-/* The one that was chosen. False after saying why not. */
-static bool ask_level(struct talk *talk)
-{
-    const struct bytes words[] = {bytes_of_text("CLIENT"), bytes_of_text("LEVEL"),
-                                  bytes_of_text(talk->level)};
-    const int result = resp_connection_ask(talk->connection, words, 3, talk->shell->timeout_ms);
-    if (result == Q_OK && talk->connection->items[0].type == RESP_TYPE_STATUS) {
+    if (talk->is_in_multi || cluster_session_open(&talk->session) == Q_OK) {
         return true;
     }
-    if (result == Q_OK) {
-        (void)show_reply(talk, false); /* It is the refusal. */
-    } else {
-        char reason[100];
-        (void)snprintf(reason, sizeof reason, "no answer (%s)", err_text(result));
-        complain(talk, reason);
-    }
-    hang_up(talk);
+    complain(talk, talk->session.error);
     return false;
-}
-
-/* In the keyspace and at the level that were chosen. False after saying why not. */
-static bool connect_again(struct talk *talk)
-{
-    const struct shell *shell = talk->shell;
-    char error[300];
-    struct resp_connection *connection = NULL;
-    int result = resp_connection_open(shell->address, talk->keyspace, shell->timeout_ms,
-                                      &connection, error, sizeof error);
-    if (result == Q_EUNAVAILABLE && locator_fail_over(shell->locator)) {
-        result = resp_connection_open(shell->address, talk->keyspace, shell->timeout_ms,
-                                      &connection, error, sizeof error);
-    }
-    talk->connection = connection;
-    if (result != Q_OK) {
-        complain(talk, error);
-        return false;
-    }
-    return talk->level[0] == '\0' || ask_level(talk);
 }
 
 /* What the prompt and the next connection go by. */
@@ -129,7 +88,7 @@ static void note_choice(struct talk *talk)
         (is_word(words->words[0], "EXEC") || is_word(words->words[0], "DISCARD"))) {
         talk->is_in_multi = false;
     }
-    if (talk->connection->items[0].type != RESP_TYPE_STATUS) {
+    if (talk->session.connection->items[0].type != RESP_TYPE_STATUS) {
         return;
     }
     if (is_word(words->words[0], "MULTI")) {
@@ -137,8 +96,8 @@ static void note_choice(struct talk *talk)
     }
     if (is_word(words->words[0], "RESET")) {
         talk->is_in_multi = false;
-        (void)snprintf(talk->keyspace, sizeof talk->keyspace, "0");
-        talk->level[0] = '\0';
+        (void)snprintf(talk->session.label, sizeof talk->session.label, "0");
+        talk->session.level[0] = '\0';
         credentials_replace(bytes_of(NULL, 0), bytes_of(NULL, 0));
     }
     if (is_word(words->words[0], "AUTH")) {
@@ -146,14 +105,14 @@ static void note_choice(struct talk *talk)
                             words->words[words->count - 1]);
     }
     if (words->count == 2 && is_word(words->words[0], "SELECT") && !talk->is_in_multi) {
-        (void)snprintf(talk->keyspace, sizeof talk->keyspace, "%.*s", (int)words->words[1].size,
-                       (const char *)words->words[1].data);
+        (void)snprintf(talk->session.label, sizeof talk->session.label, "%.*s",
+                       (int)words->words[1].size, (const char *)words->words[1].data);
     }
     if (words->count == 3 && is_word(words->words[0], "CLIENT") &&
         is_word(words->words[1], "LEVEL")) {
         const struct bytes level =
             is_word(words->words[2], "default") ? bytes_of_text("") : words->words[2];
-        (void)snprintf(talk->level, sizeof talk->level, "%.*s", (int)level.size,
+        (void)snprintf(talk->session.level, sizeof talk->session.level, "%.*s", (int)level.size,
                        (const char *)level.data);
     }
 }
@@ -180,21 +139,22 @@ static int send_words(struct talk *talk)
 {
     const int timeout_ms = talk->shell->timeout_ms;
     if (!subscribes(talk)) {
-        return resp_connection_ask(talk->connection, talk->words.words, talk->words.count,
+        return resp_connection_ask(talk->session.connection, talk->words.words, talk->words.count,
                                    timeout_ms);
     }
     struct buf command = {0};
     resp_command(&command, talk->words.words, talk->words.count);
-    const int result = resp_connection_send(talk->connection, buf_bytes(&command), timeout_ms);
+    const int result =
+        resp_connection_send(talk->session.connection, buf_bytes(&command), timeout_ms);
     buf_deinit(&command);
-    return result == Q_OK ? resp_connection_next(talk->connection, timeout_ms) : result;
+    return result == Q_OK ? resp_connection_next(talk->session.connection, timeout_ms) : result;
 }
 
 /* Closing the connection ends the subscriptions; the next command opens another. */
 static enum cli_exit listen_until_interrupted(struct talk *talk)
 {
-    const bool was_interrupted = shell_listen(talk->shell, talk->connection);
-    hang_up(talk);
+    const bool was_interrupted = shell_listen(talk->shell, talk->session.connection);
+    cluster_session_close(&talk->session);
     if (!was_interrupted) {
         complain(talk, "the connection broke, and the subscription has ended");
     }
@@ -204,7 +164,7 @@ static enum cli_exit listen_until_interrupted(struct talk *talk)
 static enum cli_exit ask(struct talk *talk)
 {
     const struct shell *shell = talk->shell;
-    if (talk->connection == NULL && talk->is_in_multi) {
+    if (talk->session.connection == NULL && talk->is_in_multi) {
         /* What was queued went with the connection; the rest must not be done alone. */
         talk->is_in_multi =
             !is_word(talk->words.words[0], "DISCARD") && !is_word(talk->words.words[0], "EXEC");
@@ -212,13 +172,13 @@ static enum cli_exit ask(struct talk *talk)
                        "EXEC or DISCARD");
         return CLI_ERROR;
     }
-    if (talk->connection == NULL && !connect_again(talk)) {
+    if (!open_session(talk)) {
         return CLI_ERROR;
     }
     const uint64_t began_us = clock_monotonic_us();
     const int result = send_words(talk);
     if (result != Q_OK) {
-        hang_up(talk);
+        cluster_session_close(&talk->session);
         char reason[200];
         (void)snprintf(reason, sizeof reason,
                        "no answer (%s): if that was a write, it may have been done",
@@ -246,15 +206,15 @@ static struct bytes ask_keyspaces(struct talk *talk)
 {
     const struct bytes words[] = {bytes_of_text("INFO"), bytes_of_text("keyspace"),
                                   bytes_of_text("keyspaces")};
-    if (talk->is_in_multi || (talk->connection == NULL && !connect_again(talk))) {
+    if (talk->is_in_multi || !open_session(talk)) {
         return bytes_of(NULL, 0);
     }
-    Q_CHECK(talk->connection != NULL);
-    if (resp_connection_ask(talk->connection, words, 3, talk->shell->timeout_ms) != Q_OK) {
-        hang_up(talk);
+    Q_CHECK(talk->session.connection != NULL);
+    if (resp_connection_ask(talk->session.connection, words, 3, talk->shell->timeout_ms) != Q_OK) {
+        cluster_session_close(&talk->session);
         return bytes_of(NULL, 0);
     }
-    const struct resp_reply_item *answer = &talk->connection->items[0];
+    const struct resp_reply_item *answer = &talk->session.connection->items[0];
     return answer->type == RESP_TYPE_BULK ? answer->bytes : bytes_of(NULL, 0);
 }
 
@@ -278,10 +238,11 @@ static bool resolve_keyspace(struct talk *talk, struct bytes *word)
     }
     /* One without a number is not listed. */
     const struct bytes words[] = {bytes_of_text("SELECT"), *word};
-    if (talk->connection != NULL && !talk->is_in_multi) {
-        if (resp_connection_ask(talk->connection, words, 2, talk->shell->timeout_ms) != Q_OK) {
-            hang_up(talk);
-        } else if (!resp_connection_failed(talk->connection, "ERR")) {
+    if (talk->session.connection != NULL && !talk->is_in_multi) {
+        if (resp_connection_ask(talk->session.connection, words, 2, talk->shell->timeout_ms) !=
+            Q_OK) {
+            cluster_session_close(&talk->session);
+        } else if (!resp_connection_failed(talk->session.connection, "ERR")) {
             return true;
         }
     }
@@ -370,11 +331,11 @@ static bool serve_here(struct talk *talk, enum cli_exit *out_code)
 static void print_prompt(const struct talk *talk, char out[PROMPT_SIZE])
 {
     char number[48] = "";
-    if (strcmp(talk->keyspace, "0") != 0) {
-        (void)snprintf(number, sizeof number, "[%.40s]", talk->keyspace);
+    if (strcmp(talk->session.label, "0") != 0) {
+        (void)snprintf(number, sizeof number, "[%.40s]", talk->session.label);
     }
-    (void)snprintf(out, PROMPT_SIZE, "%.300s%s%s%s> ", talk->shell->address, number,
-                   talk->level[0] != '\0' ? " " : "", talk->level);
+    (void)snprintf(out, PROMPT_SIZE, "%.300s%s%s%s> ", talk->shell->locator->address, number,
+                   talk->session.level[0] != '\0' ? " " : "", talk->session.level);
 }
 
 /* One more line behind those in `out`. False at the end of the input. */
@@ -486,10 +447,12 @@ static bool step(struct talk *talk, enum cli_exit *code)
 
 enum cli_exit shell_run(const struct shell *shell)
 {
-    struct talk talk = {.shell = shell, .script = {.file = shell->in}};
+    struct talk talk = {.shell = shell,
+                        .session = {.locator = shell->locator, .timeout_ms = shell->timeout_ms},
+                        .script = {.file = shell->in}};
     enum cli_exit code = CLI_OK;
-    (void)snprintf(talk.keyspace, sizeof talk.keyspace, "%s", shell->keyspace);
-    (void)snprintf(talk.level, sizeof talk.level, "%s", shell->level);
+    (void)snprintf(talk.session.label, sizeof talk.session.label, "%s", shell->keyspace);
+    (void)snprintf(talk.session.level, sizeof talk.session.level, "%s", shell->level);
     if (shell->is_terminal) {
         shell_line_begin(list_choices, &talk);
         (void)fputs("`help` says what there is.\n", shell->out);
@@ -501,7 +464,7 @@ enum cli_exit shell_run(const struct shell *shell)
     if (shell->is_terminal) {
         shell_line_end();
     }
-    hang_up(&talk);
+    cluster_session_close(&talk.session);
     buf_deinit(&talk.words.memory);
     return code;
 }

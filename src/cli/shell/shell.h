@@ -14,8 +14,7 @@
 struct locator;
 
 struct shell {
-    const char *address;     /* host:port of any node, for Redis clients. */
-    struct locator *locator; /* Changes `address` when that node fails; may be NULL. */
+    struct locator *locator; /* Borrowed. */
     const char *keyspace;    /* Its name or number. */
     const char *level;       /* Empty: the keyspace's. */
     int timeout_ms;          /* Of each command. */

@@ -43,6 +43,7 @@ static const struct bytes general_headers[] = {
     TEXT("Origin"),
     TEXT("Pragma"),
     TEXT("Priority"),
+    TEXT("Quorate-Cluster"),
     TEXT("Referer"),
     TEXT("Sec-"),
     TEXT("TE"),

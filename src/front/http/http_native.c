@@ -25,6 +25,8 @@
 #include "front/metrics.h"
 #include "node/control/health/sight.h"
 
+#include <stdio.h>
+
 static void serve_livez(struct http_session *http, const struct http_words *words)
 {
     (void)words;
@@ -254,9 +256,33 @@ static bool awaits_swap(struct http_session *http,
                             node_keyspace_by_name(http->session->front->node->ctx, words->at[0]));
 }
 
+/* Refuses a request whose header Quorate-Cluster names another cluster. */
+static bool is_for_this_cluster(struct http_session *http)
+{
+    struct bytes wanted;
+    if (!http_header_find(&http->request, "QUORATE-CLUSTER", &wanted)) {
+        return true;
+    }
+    char own[17];
+    const uint64_t id = session_cluster(http->session);
+    (void)snprintf(own, sizeof own, "%016llX", (unsigned long long)id);
+    if (id == 0) {
+        http_answer_error(http, 503, "not_ready", "this node does not know its cluster yet",
+                          bytes_of(NULL, 0));
+        return false;
+    }
+    if (!bytes_equal_word(wanted, own)) {
+        http_answer_error(
+            http, 421, "other_cluster",
+            "nothing was done: this address leads to another cluster than the one named", wanted);
+        return false;
+    }
+    return true;
+}
+
 static void serve(struct http_session *http)
 {
-    if (!http_origin_share(http)) {
+    if (!http_origin_share(http) || !is_for_this_cluster(http)) {
         return;
     }
     const struct http_request *request = &http->request;

@@ -101,15 +101,11 @@ static enum cli_exit run_backup(const struct options *options, const struct clus
         !cluster_keyspace_name(client, options_text(options, "keyspace"), name)) {
         return CLI_ERROR;
     }
-    /* A copy, which stays: a backup moves to other nodes by itself. */
-    char http[ENDPOINT_SIZE];
-    memcpy(http, client->locator->address, sizeof http);
-    struct backup_request request = {.client = *client,
-                                     .directory = options->operands[0],
-                                     .since = text_or_null(options, "since"),
-                                     .skips_users = options_switch(options, "no-users"),
-                                     .keyspace = name[0] != '\0' ? name : NULL};
-    request.client.http = http;
+    const struct backup_request request = {.client = *client,
+                                           .directory = options->operands[0],
+                                           .since = text_or_null(options, "since"),
+                                           .skips_users = options_switch(options, "no-users"),
+                                           .keyspace = name[0] != '\0' ? name : NULL};
     return keeps ? backup_series_add(&request, options_number(options, "keep"))
                  : backup_run(&request);
 }

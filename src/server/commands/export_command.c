@@ -58,11 +58,8 @@ static const struct option_table redis_options = {
     .operands_max = 1,
 };
 
-/* `http` receives a copy of the node's address, which stays: a backup moves to other nodes by
- * itself. CLI_OK, or a message was printed. */
 static enum cli_exit read_request(const struct options *options,
                                   const struct cluster_client *client,
-                                  char http[ENDPOINT_SIZE],
                                   struct export_request *out_request)
 {
     const bool is_all = options_switch(options, "all");
@@ -75,14 +72,12 @@ static enum cli_exit read_request(const struct options *options,
     if (!has_backup && !cluster_options_locate(options, client->locator)) {
         return CLI_ERROR;
     }
-    memcpy(http, client->locator->address, ENDPOINT_SIZE);
     *out_request = (struct export_request){
         .client = *client,
         .backup = has_backup ? options_text(options, "backup") : NULL,
         .keyspace = is_all ? NULL : options_text(options, "keyspace"),
         .database = has_database ? (int64_t)options_number(options, "db") : -1,
         .skips_functions = options_switch(options, "skip-functions")};
-    out_request->client.http = http;
     return CLI_OK;
 }
 
@@ -95,9 +90,8 @@ static enum cli_exit run_rdb(const struct options *options, const struct cluster
                                  "redis-7.4 or valkey-9.1");
         return CLI_USAGE;
     }
-    char http[ENDPOINT_SIZE];
     struct export_request request;
-    const enum cli_exit code = read_request(options, client, http, &request);
+    const enum cli_exit code = read_request(options, client, &request);
     return code != CLI_OK ? code
                           : export_rdb(&request, options->operands[0], &server,
                                        options_switch(options, "replace"));
@@ -128,9 +122,8 @@ static enum cli_exit run_redis(const struct options *options, const struct clust
     if (!redis_peer_options_read(options, client, "target", &peer)) {
         return CLI_USAGE;
     }
-    char http[ENDPOINT_SIZE];
     struct export_request request;
-    enum cli_exit code = read_request(options, client, http, &request);
+    enum cli_exit code = read_request(options, client, &request);
     if (code == CLI_OK) {
         code = take_database(&peer.url, &request)
                    ? export_redis(&request, &peer.options, options_switch(options, "flush"))

@@ -93,8 +93,7 @@ static struct import_request request_of(const struct options *options,
 
 static bool find_keyspace(const struct import_request *request, uint16_t *out_number)
 {
-    return import_keyspace_number(&request->client, request->resp, request->keyspace_name,
-                                  out_number);
+    return import_keyspace_number(&request->client, request->keyspace_name, out_number);
 }
 
 /* `source` is NULL when it cannot be read; then `error` says why. */
@@ -124,8 +123,7 @@ static enum cli_exit run_all(const struct import_request *request)
     }
     /* A database that is empty at the source may have keys here. */
     const bool looks_both_ways = request->replaces || request->verify_only;
-    json_t *filled =
-        looks_both_ways ? import_filled_keyspaces(&request->client, request->resp) : json_array();
+    json_t *filled = looks_both_ways ? import_filled_keyspaces(&request->client) : json_array();
     if (filled == NULL) {
         return CLI_ERROR;
     }

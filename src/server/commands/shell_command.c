@@ -106,8 +106,7 @@ static enum cli_exit run_redis(struct options *options)
     if (locator == NULL) {
         return CLI_USAGE;
     }
-    const struct shell shell = {.address = locator->address,
-                                .locator = locator,
+    const struct shell shell = {.locator = locator,
                                 .keyspace = options_text(options, "keyspace"),
                                 .level = options_text(options, "level"),
                                 .timeout_ms = (int)options_number(options, "timeout-ms"),

@@ -24,7 +24,7 @@
 static struct verb verb_of(const struct options *options, const struct cluster_client *client)
 {
     return (struct verb){.command = client->command,
-                         .address = client->locator->address,
+
                          .locator = client->locator,
                          .level = options_text(options, "level"),
                          .keyspace = options_text(options, "keyspace"),
@@ -197,8 +197,7 @@ const struct option_table scan_options = {
 
 static enum cli_exit run_scan(const struct options *options, const struct cluster_client *client)
 {
-    struct verb verb = verb_of(options, client);
-    verb.locator = NULL; /* A cursor belongs to its node. */
+    const struct verb verb = verb_of(options, client);
     return verb_scan(&verb, bytes_of_text(options->operand_count > 0 ? options->operands[0] : ""));
 }
 

@@ -132,8 +132,8 @@ TEST(no_command_but_four_is_served_without_login_or_permission)
     for (size_t i = 0; i < CMD_FIRST_SUBCOMMAND; i++) {
         const struct command *row = &command_rows[i];
         const bool is_open = (row->flags & COMMAND_NO_AUTH) != 0;
-        const bool is_token =
-            strcmp(row->name, "q.token") == 0 || strcmp(row->name, "q.after") == 0;
+        const bool is_token = strcmp(row->name, "q.token") == 0 ||
+                              strcmp(row->name, "q.after") == 0 || row->id == CMD_Q_IDENTITY;
         open_count += is_open ? 1 : 0;
         for (size_t j = 0; !is_open && j <= row->subcommand_count; j++) {
             char line[64];

@@ -1,9 +1,8 @@
-/* cli/resp_batch, resp_connection and http_client against a server that says what it is told: what
- * is in doubt is repeated as it was, and half an answer is none. */
+/* cli/cluster_session, resp_connection and http_client against a server that says what it is told:
+ * what is in doubt is repeated as it was, and half an answer is none. */
 #include "base/err.h"
+#include "cli/cluster_session.h"
 #include "cli/http_client.h"
-#include "cli/resp_batch.h"
-#include "cli/resp_connection.h"
 #include "harness/test.h"
 
 #include <arpa/inet.h>
@@ -107,45 +106,104 @@ static void add_del(struct resp_batch *batch, const char *key)
     resp_batch_add(batch, words, 2);
 }
 
+#define IDENTITY       "*1\r\n$10\r\nQ.IDENTITY\r\n"
+#define CLUSTER(digit) "*2\r\n$16\r\n000000000000000" digit "\r\n$0\r\n\r\n"
+#define INFO           "*2\r\n$4\r\nINFO\r\n$7\r\nquorate\r\n"
+#define SELECT         "*2\r\n$6\r\nSELECT\r\n$1\r\n1\r\n"
+
+static struct cluster_session session_at(const struct canned *canned, int timeout_ms)
+{
+    static struct locator locator;
+    locator = (struct locator){.protocol = URL_RESP, .timeout_ms = timeout_ms};
+    locator_start_at(&locator, canned->address, "");
+    return (struct cluster_session){.locator = &locator, .label = "1", .timeout_ms = timeout_ms};
+}
+
 static int run(const struct canned *canned, int timeout_ms, char *error, size_t error_size)
 {
     struct resp_batch batch = {0};
-    struct resp_target target = {
-        .address = canned->address, .keyspace = 7, .timeout_ms = timeout_ms};
+    struct cluster_session session = session_at(canned, timeout_ms);
     add_del(&batch, "a");
     add_del(&batch, "b");
     add_del(&batch, "c");
-    const int result = resp_batch_run(&batch, &target, error, error_size);
+    const int result = cluster_session_write(&session, &batch, NULL, NULL);
+    (void)snprintf(error, error_size, "%s", session.error);
     REQUIRE(result != Q_OK || batch.count == 0);
     resp_batch_deinit(&batch);
-    resp_target_deinit(&target);
+    cluster_session_close(&session);
     return result;
 }
 
 TEST(what_is_in_doubt_is_sent_again_and_nothing_else)
 {
     static const struct turn turns[] = {
-        {"SELECT 7\r\n", "+OK\r\n"},
+        {IDENTITY, CLUSTER("a")},
+        {SELECT, "+OK\r\n"},
         {DEL("a") DEL("b") DEL("c"), ":1\r\n-OUTCOMEUNKNOWN 1.2.3 it may\r\n-BUSY too much\r\n"},
         {DEL("b") DEL("c"), NULL}, /* The connection breaks: nobody knows of either. */
-        {"SELECT 7\r\n", "+OK\r\n"},
+        {IDENTITY, CLUSTER("a")},
+        {SELECT, "+OK\r\n"},
         {DEL("b") DEL("c"), ":0\r\n:1\r\n"}};
     struct canned canned;
     char error[200] = "";
-    start(&canned, turns, 5);
+    start(&canned, turns, 7);
     EXPECT(run(&canned, 5000, error, sizeof error) == Q_OK);
     stop(&canned);
-    EXPECT(canned.served == 5);
+    EXPECT(canned.served == 7);
+}
+
+TEST(another_cluster_is_sent_nothing_even_if_its_release_is_older)
+{
+    static const struct turn turns[] = {{IDENTITY, CLUSTER("a")},
+                                        {SELECT, "+OK\r\n"},
+                                        {DEL("a") DEL("b") DEL("c"), NULL},
+                                        {IDENTITY, "-ERR unknown command\r\n"},
+                                        {INFO, "$29\r\ncluster_id:000000000000000b\r\n\r\n"},
+                                        {"*", NULL}};
+    struct canned canned;
+    char error[200] = "";
+    start(&canned, turns, 6);
+    EXPECT(run(&canned, 5000, error, sizeof error) == Q_EINVAL);
+    stop(&canned);
+    EXPECT(canned.served == 5 && strstr(error, "another cluster") != NULL);
+}
+
+TEST(a_node_that_does_not_tell_its_cluster_is_not_taken_for_the_same)
+{
+    static const struct turn turns[] = {
+        {IDENTITY, CLUSTER("a")},           {SELECT, "+OK\r\n"},
+        {DEL("a") DEL("b") DEL("c"), NULL}, {IDENTITY, "-ERR unknown command\r\n"},
+        {INFO, "-NOPERM no\r\n"},           {"*", NULL}};
+    struct canned canned;
+    char error[200] = "";
+    start(&canned, turns, 6);
+    EXPECT(run(&canned, 500, error, sizeof error) == Q_EUNAVAILABLE);
+    stop(&canned);
+    EXPECT(canned.served < 6);
+}
+
+TEST(members_are_learned_only_where_their_addresses_mean_the_same_here)
+{
+    static struct locator locator = {.protocol = URL_RESP};
+    locator_start_at(&locator, "db1:7480", "");
+    locator_learn(&locator, "db1:9000", "db2:9000");
+    locator_learn(&locator, "db1:7480", "127.0.0.1:7490");
+    locator_learn(&locator, "db1:7480", "");
+    EXPECT(locator_node_count(&locator) == 1);
+    locator_learn(&locator, "db1:7480", "db2:7480");
+    locator_learn(&locator, "db1:7480", "db2:7480");
+    EXPECT(locator_node_count(&locator) == 2);
 }
 
 TEST(a_refusal_that_stays_one_ends_the_batch_with_its_words)
 {
     static const struct turn turns[] = {
-        {"SELECT 7\r\n", "+OK\r\n"},
+        {IDENTITY, CLUSTER("a")},
+        {SELECT, "+OK\r\n"},
         {DEL("a") DEL("b") DEL("c"), ":1\r\n-TOOBIG a value may have at most 5 bytes\r\n:1\r\n"}};
     struct canned canned;
     char error[200] = "";
-    start(&canned, turns, 2);
+    start(&canned, turns, 3);
     EXPECT(run(&canned, 5000, error, sizeof error) == Q_EINVAL);
     EXPECT(strcmp(error, "TOOBIG a value may have at most 5 bytes") == 0);
     stop(&canned);
@@ -154,11 +212,12 @@ TEST(a_refusal_that_stays_one_ends_the_batch_with_its_words)
 TEST(a_redirected_command_is_not_sent_to_the_same_node_again)
 {
     static const struct turn turns[] = {
-        {"SELECT 7\r\n", "+OK\r\n"},
+        {IDENTITY, CLUSTER("a")},
+        {SELECT, "+OK\r\n"},
         {DEL("a") DEL("b") DEL("c"), ":1\r\n-MOVED 3300 127.0.0.1:1\r\n:1\r\n"}};
     struct canned canned;
     char error[200] = "";
-    start(&canned, turns, 2);
+    start(&canned, turns, 3);
     EXPECT(run(&canned, 5000, error, sizeof error) == Q_EINVAL);
     stop(&canned);
 }
@@ -175,42 +234,37 @@ static bool note_refusal(void *context, struct bytes command, const char *reply)
 TEST(where_refusals_are_heard_the_batch_goes_on)
 {
     static const struct turn turns[] = {
-        {"SELECT 7\r\nCLIENT LEVEL quorum\r\n", "+OK\r\n+OK\r\n"},
+        {IDENTITY, CLUSTER("a")},
+        {SELECT, "+OK\r\n"},
         {DEL("a") DEL("b") DEL("c"), ":1\r\n-TOOBIG no\r\n-BUSY too much\r\n"},
         {DEL("c"), ":1\r\n"}};
     struct canned canned;
     struct resp_batch batch = {0};
     char noted[100] = "";
-    char error[200] = "";
-    start(&canned, turns, 3);
-    struct resp_target target = {.address = canned.address,
-                                 .keyspace = 7,
-                                 .timeout_ms = 5000,
-                                 .level = "quorum",
-                                 .refused = note_refusal,
-                                 .refused_context = noted};
+    start(&canned, turns, 4);
+    struct cluster_session session = session_at(&canned, 5000);
     add_del(&batch, "a");
     add_del(&batch, "b");
     add_del(&batch, "c");
-    EXPECT(resp_batch_run(&batch, &target, error, sizeof error) == Q_OK && batch.count == 0);
+    EXPECT(cluster_session_write(&session, &batch, note_refusal, noted) == Q_OK &&
+           batch.count == 0);
     EXPECT(strcmp(noted, "b: TOOBIG no") == 0);
     resp_batch_deinit(&batch);
-    resp_target_deinit(&target);
+    cluster_session_close(&session);
     stop(&canned);
-    EXPECT(canned.served == 3);
+    EXPECT(canned.served == 4);
 }
 
 TEST(without_any_progress_it_is_given_up)
 {
-    static const struct turn turns[] = {{"SELECT 7\r\n", "-ERR DB index is out of range\r\n"}};
+    static const struct turn turns[] = {{IDENTITY, CLUSTER("a")},
+                                        {SELECT, "-ERR DB index is out of range\r\n"}};
     struct canned canned;
     char error[200] = "";
-    start(&canned, turns, 1);
+    start(&canned, turns, 2);
     EXPECT(run(&canned, 200, error, sizeof error) == Q_EUNAVAILABLE && error[0] != '\0');
     stop(&canned);
 }
-
-#define SELECT "*2\r\n$6\r\nSELECT\r\n$1\r\n1\r\n"
 
 static int ask(struct resp_connection *connection, const char *word)
 {
@@ -311,6 +365,9 @@ TEST(half_an_http_answer_is_no_answer)
 }
 
 TEST_MAIN(CASE(what_is_in_doubt_is_sent_again_and_nothing_else),
+          CASE(another_cluster_is_sent_nothing_even_if_its_release_is_older),
+          CASE(a_node_that_does_not_tell_its_cluster_is_not_taken_for_the_same),
+          CASE(members_are_learned_only_where_their_addresses_mean_the_same_here),
           CASE(a_refusal_that_stays_one_ends_the_batch_with_its_words),
           CASE(a_redirected_command_is_not_sent_to_the_same_node_again),
           CASE(where_refusals_are_heard_the_batch_goes_on),
