@@ -397,6 +397,7 @@ static void draw_budget(struct sim_options *out, uint64_t seed)
     prng_init(&prng, hash_bytes_seeded(bytes_of_text("budget"), seed));
     if (prng_chance(&prng, 1, 6)) {
         out->log_memory_max = draw_log_uniform(&prng, 16384, 131072);
+        out->command_memory = prng_chance(&prng, 1, 3) ? prng_between(&prng, 600000, 800000) : 0;
     }
 }
 

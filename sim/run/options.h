@@ -87,6 +87,7 @@
       "clients that overwrite the same keys in the rovers' keyspace")                              \
     X(bool, functions, "functions", 0, 1, 0, "clients that load and call a function")              \
     X(bool, expiry_hold, "expiry_hold", 0, 1, 0, "a client that holds and resumes expiry")         \
+    X(uint64_t, command_memory, "command_memory", 0, 1073741824, 0, "lowest limit; 0 = none")      \
     X(bool, cachers, "cachers", 0, 1, 0, "clients that cache keys under CLIENT TRACKING")          \
     X(bool, mover, "mover", 0, 1, 0, "a client that MOVEs keys to `database`")                     \
     X(bool, swapper, "swapper", 0, 1, 0, "clients that swap databases 14 and 15, and read one")    \

@@ -54,6 +54,12 @@ static uint64_t log_memory_max_of(const struct host *host)
     return host->world->options.log_memory_max << ((host->id + host->incarnation) % 2 * 4);
 }
 
+/* One, two or three times the lowest limit, or none. It changes with each start. */
+static uint64_t command_memory_of(const struct host *host)
+{
+    return host->world->options.command_memory * ((host->id + host->incarnation) % 4);
+}
+
 /* An operator names members of the moment: founders may have left (seed 4221315). */
 static void set_contacts(const struct host *host, struct node_options *out)
 {
@@ -81,6 +87,7 @@ static void set_node_options(struct host *host, struct node_options *out)
                                  .log_keep_bytes = options->log_keep_bytes << keep_shift(host),
                                  .hint_bytes_max = options->hints ? LOG_KEEP_BYTES : 0,
                                  .log_memory_max = log_memory_max_of(host),
+                                 .command_memory_max = command_memory_of(host),
                                  .wal_segment_size = options->wal_segment_size,
                                  .append_size_max = options->append_size_max,
                                  .apply_size_max = options->apply_size_max,

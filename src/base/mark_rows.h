@@ -191,6 +191,8 @@
     X(MACHINE_NOT_A_NUMBER, "an increment meets a string that is no number")                       \
     X(MACHINE_CONDITION_FAILED, "a conditional SET does not write")                                \
     X(MACHINE_COMMIT_TO_PURGE, "a batch is cut because keys are to be removed at their time")      \
+    X(METER_UNDOES, "a command passes its memory limit and is undone")                             \
+    X(COLLECTION_SPILLS, "a new collection writes its pages before its entry ends")                \
     X(MACHINE_EXPIRED_MET, "an operation meets a key whose time has come")                         \
     X(LAYOUT_COUNTS_LATER, "an entry leaves keys of an upgraded shard to be counted")              \
     X(LAYOUT_SWEEPS, "pages are deleted by an entry of their own")                                 \

@@ -31,6 +31,7 @@
 #include "node/raft/groups.h"
 #include "node/raft/leader_notices.h"
 #include "node/raft/liveness.h"
+#include "node/raft/memory_limits.h"
 #include "node/raft/replica.h"
 #include "node/raft/resume_driver.h"
 #include "node/router/blocking/blocking.h"
@@ -170,6 +171,9 @@ static void receive_by_type(struct node *node,
     case PEER_ALIVE: liveness_heard(node->groups, from, r); return;
     case PEER_LINKS: reachability_receive(node->control, from, header, r); return;
     case PEER_SPACE: disk_space_receive(node->groups, from, r); return;
+    case PEER_MEMORY:
+        memory_limits_receive(node->groups, from, header->from_incarnation, r);
+        return;
     case PEER_LEADERS: leader_notices_receive(node->groups, from, r); return;
     case PEER_BUSY: busy_receive(node->groups, from); return;
     case PEER_CLOCK: cluster_clock_receive(node->links, from, r); return;

@@ -56,6 +56,9 @@ struct env {
     /* Messages and a job that would wait for the end of the turn leave now. It may call
      * node_peer_changed. */
     void (*flush)(void *context);
+    /* Shrinks the caches for a command that takes so many bytes; 0 restores them. It may wait for a
+     * flush. May be NULL. */
+    void (*lend_memory)(void *context, uint64_t bytes);
 };
 
 #endif

@@ -35,6 +35,7 @@
 #include "node/raft/linger.h"
 #include "node/raft/liveness.h"
 #include "node/raft/maintenance.h"
+#include "node/raft/memory_limits.h"
 #include "node/raft/replica.h"
 #include "node/raft/resume_driver.h"
 #include "node/router/blocking/blocking.h"
@@ -77,6 +78,7 @@ static void start_groups(struct node *node)
     X(control, sight_tick, sight_deadline)                                                         \
     X(control, reachability_tick, reachability_deadline)                                           \
     X(groups, disk_space_tick, disk_space_deadline)                                                \
+    X(groups, memory_limits_tick, memory_limits_deadline)                                          \
     X(groups, leader_notices_tick, leader_notices_deadline)                                        \
     X(groups, schedule_tick, schedule_deadline)                                                    \
     X(groups, snapshot_receive_tick, snapshot_receive_deadline)                                    \

@@ -63,7 +63,7 @@ static void look(uv_check_t *check)
     if (trimmer->trim_above == 0) {
         control_arena(trimmer->arena, "decay", NULL); /* Else only allocations advance it. */
     } else if (allocator_resident_size() > trimmer->trim_above) {
-        control_arena(MALLCTL_ARENAS_ALL, "purge", NULL);
+        allocator_trim();
     }
 }
 
@@ -112,6 +112,11 @@ void allocator_trimmer_free(struct allocator_trimmer *trimmer)
     if (trimmer != NULL) {
         uv_close((uv_handle_t *)&trimmer->check, closed);
     }
+}
+
+void allocator_trim(void)
+{
+    control_arena(MALLCTL_ARENAS_ALL, "purge", NULL);
 }
 
 uint64_t allocator_resident_size(void)

@@ -27,6 +27,9 @@ struct allocator_trimmer *allocator_trimmer_new(struct loop *loop, uint64_t budg
 /* Before loop_free. NULL is fine. */
 void allocator_trimmer_free(struct allocator_trimmer *trimmer);
 
+/* Returns all free pages to the kernel. */
+void allocator_trim(void);
+
 /* Bytes of the process that are in memory; 0 when the kernel does not tell. */
 uint64_t allocator_resident_size(void);
 /* For INFO. */

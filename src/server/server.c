@@ -8,6 +8,7 @@
 #include "cli/admin/doctor.h"
 #include "compat/common/node/rescue_alone.h"
 #include "core/cluster/processes.h"
+#include "db/machine/meter.h"
 #include "front/acl/directory.h"
 #include "front/history.h"
 #include "front/http/http_overflow.h"
@@ -289,6 +290,17 @@ static int open_engines(struct server *server, uint64_t hash_seed, char *error, 
     return result;
 }
 
+/* The write-back cache shares the memory for commands, and keeps at least a quarter of its size. */
+static void lend_memory(void *context, uint64_t bytes)
+{
+    struct server *server = context;
+    const uint64_t usual = server->config.table_memory;
+    const uint64_t limit = server->config.memory.command;
+    const uint64_t left = bytes + usual / 4 < limit ? limit - bytes : usual / 4;
+    table_resize(server->table, bytes > 0 && left < usual ? left : usual);
+    allocator_trim();
+}
+
 int server_start_node(struct server *server, char *error, size_t error_size)
 {
     uint64_t seeds[2];
@@ -301,6 +313,9 @@ int server_start_node(struct server *server, char *error, size_t error_size)
     options->seed = seeds[0];
     options->log_memory_max = server->config.memory.log;
     options->waiting_bytes_max = server->config.memory.requests;
+    options->command_memory_max = server->config.memory.command;
+    options->entry_memory_max =
+        meter_ceiling_of_limit(meter_limit_of_budget(server->config.memory.size));
     options->log_pending_max = server->config.memory.log_pending;
     options->changes_bytes_max = server->config.memory.changes;
     int result = open_engines(server, seeds[1], error, error_size);
@@ -320,6 +335,7 @@ int server_start_node(struct server *server, char *error, size_t error_size)
         .peer_end = server_peer_end,
         .log_start = log_start,
         .flush = flush,
+        .lend_memory = lend_memory,
     };
     const struct rescue_disk disk = {server->files, server->table, options->wal_segment_size};
     result = rescue_alone_finish(&disk, error, error_size);

@@ -614,6 +614,17 @@ void table_poll(struct engine *engine)
     evict(table_of(engine), 0);
 }
 
+void table_resize(struct engine *engine, size_t memory_max)
+{
+    struct table *table = table_of(engine);
+    const bool shrinks = memory_max < table->options.memory_max;
+    table->options.memory_max = memory_max;
+    if (shrinks && unflushed_memory(table) > memory_max) {
+        (void)table_flush(engine, true); /* A failure stays, for the next write. */
+    }
+    evict(table, 0);
+}
+
 bool table_is_stalled(struct engine *engine)
 {
     struct table *table = table_of(engine);

@@ -61,6 +61,8 @@ struct engine *table_new(struct engine *below, const struct table_options *optio
 struct table_stats table_stats(const struct engine *engine);
 /* Takes note of a flush that has ended and starts the next, as a write would. */
 void table_poll(struct engine *engine);
+/* Changes `memory_max`. Frees what is above it at once, for which it may wait for a flush. */
+void table_resize(struct engine *engine, size_t memory_max);
 /* True when a write would wait for the flusher, which is hurried then. */
 bool table_is_stalled(struct engine *engine);
 /* Approximate bytes of the keys [from, to) and their values that are not flushed yet. */

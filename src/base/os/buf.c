@@ -3,11 +3,14 @@
 #include "base/check.h"
 #include "base/inline.h"
 #include "base/os/heap.h"
+#include "base/os/pages.h"
 
 #include <stdarg.h>
 #include <stdio.h>
 
 #define CAPACITY_FIRST 256
+/* Under a memory budget, a buffer of this size grows without holding its contents twice. */
+#define MOVE_SIZE_MIN ((size_t)3 * 1024 * 1024)
 
 void buf_deinit(struct buf *buf)
 {
@@ -41,7 +44,12 @@ void buf_limit_kept(size_t capacity_max)
 static void grow(struct buf *buf, size_t capacity)
 {
     const size_t used = buf_size(buf);
-    if (buf->start == 0 && used > buf->capacity / 2) {
+    if (used > kept_max && used >= MOVE_SIZE_MIN) {
+        uint8_t *data = heap_alloc_raw(capacity);
+        pages_move(data, buf->data + buf->start, used);
+        heap_free(buf->data);
+        buf->data = data;
+    } else if (buf->start == 0 && used > buf->capacity / 2) {
         /* A large allocation often grows in place, which saves the copy and its page faults. */
         buf->data = heap_realloc(buf->data, capacity);
     } else {

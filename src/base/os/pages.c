@@ -1,8 +1,13 @@
 #include "base/os/pages.h"
 
+#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/mman.h>
+
+/* A multiple of the page size of any system. */
+#define MOVE_STEP ((size_t)256 * 1024)
 
 void *pages_new(size_t size)
 {
@@ -19,6 +24,20 @@ void *pages_new(size_t size)
 void pages_discard(void *pages, size_t offset, size_t size)
 {
     (void)madvise((char *)pages + offset, size, MADV_DONTNEED); /* Else they stay in use. */
+}
+
+void pages_move(void *to, void *from, size_t size)
+{
+    for (size_t done = 0; done < size;) {
+        char *source = (char *)from + done;
+        const size_t to_boundary = MOVE_STEP - (uintptr_t)source % MOVE_STEP;
+        const size_t step = to_boundary < size - done ? to_boundary : size - done;
+        memcpy((char *)to + done, source, step);
+        if (step == MOVE_STEP) {
+            pages_discard(source, 0, step);
+        }
+        done += step;
+    }
 }
 
 void pages_free(void *pages, size_t size)

@@ -9,6 +9,10 @@
 #define ONE_BYTE_NUMBER_MAX   ((UINT64_C(1) << 7) - 1)
 #define THREE_BYTE_NUMBER_MIN (UINT64_C(1) << 14)
 
+/* What the memory meter counts for a loaded page, besides its cells. */
+#define LEAF_COST  1100
+#define INNER_COST 3400
+
 static void fail(struct collection *collection, int err)
 {
     collection->err = collection->err == Q_OK ? err : collection->err;
@@ -20,6 +24,8 @@ static struct page *adopt(struct collection *collection, struct page *page)
 {
     list_init(&page->link);
     list_append(&collection->pages, &page->link);
+    page->charged = (uint32_t)page->bytes.size + (page->level == 0 ? LEAF_COST : INNER_COST);
+    collection_charge(collection, page->charged);
     return page;
 }
 
@@ -40,6 +46,7 @@ static void release_row(struct collection *collection, struct engine_value *row,
 void collection_drop_page(struct collection *collection, struct page *page)
 {
     release_row(collection, &page->row, page->is_pinned);
+    collection_refund(collection, page->charged);
     list_remove(&page->link);
     page_free(page);
 }
@@ -112,6 +119,7 @@ struct page *collection_child(struct collection *collection, struct page *parent
         return child->page;
     }
     const uint64_t number = page_child_number(parent, index);
+    collection->load_count++;
     struct page *page = collection->machine != NULL && collection->err == Q_OK
                             ? page_cache_take(collection->machine, collection->id, number)
                             : NULL;
@@ -167,6 +175,7 @@ void collection_open_new(struct collection *collection,
 {
     init(collection, machine->engine, machine->group);
     collection->machine = machine;
+    collection->meter = machine->meter.limit != 0 ? &machine->meter : NULL;
     collection->key = key;
     collection->tag = tag;
     collection->replaces = true;
@@ -254,6 +263,7 @@ int collection_close(struct collection *collection)
             collection_drop_page(collection, page);
         }
     }
+    collection_refund(collection, collection->charged);
     buf_deinit(&collection->freed);
     if (collection->machine != NULL) {
         value_release(collection->machine, &collection->row);
@@ -279,7 +289,11 @@ static void write_page(struct collection *collection, struct page *page)
     const struct bytes key =
         storage_key_page(room, collection->group, collection->id, page->number);
     Q_CHECK(page->count > 0 && page->count <= PAGE_CELLS_MAX);
-    overlay_put(&machine->overlay, key, page->bytes);
+    if (collection->spill_count > 0) {
+        collection_write_spilled(collection, key, page->bytes);
+    } else if (meter_fits(machine, page->bytes.size)) {
+        overlay_put(&machine->overlay, key, page->bytes);
+    }
     page->is_dirty = false;
     page->mark = overlay_mark(&machine->overlay);
 }
@@ -333,17 +347,23 @@ static size_t trees_in_use(const struct collection *collection)
     return count;
 }
 
+void collection_write_trees(struct collection *collection)
+{
+    for (size_t i = 0; i < COLLECTION_TREES_MAX; i++) {
+        if (collection->trees[i].root != NULL) {
+            write_below(collection, collection->trees[i].root);
+        }
+    }
+}
+
 void collection_write_pages(struct collection *collection, struct buf *out_contents)
 {
     struct machine *machine = collection->machine;
     const size_t trees = trees_in_use(collection);
     Q_CHECK(collection->err == Q_OK);
     machine->meta.layout.is_on = true;
-    for (size_t i = 0; i < trees; i++) {
-        if (collection->trees[i].root != NULL) {
-            write_below(collection, collection->trees[i].root);
-        }
-    }
+    collection_write_trees(collection);
+    machine->meter.has_saved_spill |= collection->spill_count > 0;
     if (buf_size(&collection->freed) > 0) {
         garbage_add(machine, collection->id, buf_bytes(&collection->freed));
         buf_clear(&collection->freed);

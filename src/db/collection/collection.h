@@ -4,7 +4,7 @@
  * an id, and are only read by point gets. An inner page counts the entries below each child, so
  * lookups by key and by rank both take logarithmic time. To iterate, step through the ranks.
  *
- * A command opens a collection, changes it in memory, and saves it. Nothing is written before that,
+ * A command opens a collection, changes it in memory, and saves it. Nothing is visible before that,
  * so closing without saving abandons the changes. Errors are sticky: after one, every tree is
  * empty, changes do nothing, and collection_close returns it.
  */
@@ -51,11 +51,15 @@ struct collection {
     struct engine_snapshot *snapshot;
     struct bytes key;
     struct value row;
-    uint64_t id;        /* 0 = it never had a page outside the key's row. */
-    uint64_t last_page; /* Page numbers are not reused. */
-    uint64_t changes;   /* How many were begun since it was opened. */
-    struct list pages;  /* Owned: those that are loaded. */
-    struct buf freed;   /* Owned: page references, to be deleted once it is saved. */
+    uint64_t id;         /* 0 = it never had a page outside the key's row. */
+    uint64_t last_page;  /* Page numbers are not reused. */
+    uint64_t changes;    /* How many were begun since it was opened. */
+    struct list pages;   /* Owned: those that are loaded. */
+    struct buf freed;    /* Owned: page references, to be deleted once it is saved. */
+    struct meter *meter; /* Of the running command; NULL = it is not metered. */
+    uint64_t charged;    /* To that meter. */
+    uint64_t load_count; /* Of pages. */
+    uint32_t spill_count;
     group_id group;
 };
 
@@ -84,6 +88,9 @@ void collection_open_stored(struct collection *collection,
                             struct engine_snapshot *snapshot,
                             group_id group,
                             struct bytes contents);
+/* For a new one that may grow large, between two changes: it may write its pages to the engine and
+ * free them (spill.c). Entries that it has lent become invalid. */
+void collection_spill(struct collection *collection);
 /* Writes the changed pages and the key's row, which gets a new version. Removes the key if there
  * are no entries. Of several collections that are open on one key, only one may be saved. */
 void collection_save(struct collection *collection);

@@ -42,6 +42,7 @@ struct page {
     uint64_t entries;         /* In it or below it, when it was last read or saved. */
     struct overlay_mark mark; /* When its row was last read or written. */
     uint64_t saved_changes;   /* The changes of its collection when it was last saved. */
+    uint32_t charged;         /* To the memory meter, when its collection took it. */
     uint8_t level;            /* 0 = a leaf. */
     uint8_t loaded_from;      /* No child before this one is loaded, ... */
     uint8_t loaded_end;       /* ... and none from this one on. */

@@ -2,6 +2,7 @@
 #ifndef Q_DB_COLLECTION_PRIVATE_H
 #define Q_DB_COLLECTION_PRIVATE_H
 
+#include "base/err.h"
 #include "db/collection/page.h"
 #include "db/collection/rows.h"
 
@@ -21,6 +22,36 @@ struct page *collection_new_page(struct collection *collection, uint8_t level);
 void collection_drop_page(struct collection *collection, struct page *page);
 /* Loads it if need be. NULL after an error. */
 struct page *collection_child(struct collection *collection, struct page *parent, size_t index);
+
+/* Writes the changed pages below the roots. */
+void collection_write_trees(struct collection *collection);
+void collection_write_spilled(struct collection *collection, struct bytes key, struct bytes page);
+
+static inline void collection_charge(struct collection *collection, uint64_t bytes)
+{
+    if (collection->meter != NULL) {
+        collection->charged += bytes;
+        collection->meter->pages += bytes;
+    }
+}
+
+static inline void collection_refund(struct collection *collection, uint64_t bytes)
+{
+    if (collection->meter != NULL) {
+        collection->charged -= bytes;
+        collection->meter->pages -= bytes;
+    }
+}
+
+/* False after an error. Passing the command's memory limit is one. */
+static inline bool collection_fits(struct collection *collection)
+{
+    if (collection->meter != NULL && collection->err == Q_OK &&
+        !meter_check(collection->machine, 0)) {
+        collection->err = Q_ENOMEM;
+    }
+    return collection->err == Q_OK;
+}
 
 /* The caller owns the result. NULL: it has to be read. */
 struct page *page_cache_take(struct machine *machine, uint64_t id, uint64_t number);

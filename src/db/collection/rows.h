@@ -30,6 +30,11 @@ uint64_t tree_visit_pages(struct tree *tree, uint64_t rank, page_visit_fn visit,
 /* Frees the pages that commands have left decoded, before the overlay is written or dropped. */
 void page_cache_clear(struct machine *machine);
 
+/* Deletes the spilled pages of a collection that is not kept. Q_OK or the engine's error. */
+int collection_delete_spilled(struct machine *machine, uint64_t id);
+/* After the state is loaded: deletes those of an entry that a crash has interrupted. */
+void collection_recover_spill(struct machine *machine);
+
 /* ---- background deletion (garbage.c) ---- */
 
 /* `references` are page references (page.h), u64 each. */

@@ -22,7 +22,7 @@ static bool begin_change(struct tree *tree)
     tree->leaf = NULL;
     tree->passing = NULL;
     tree->collection->changes++;
-    return tree->collection->err == Q_OK;
+    return collection_fits(tree->collection);
 }
 
 /* The page at the end of the path has gained entries, or lost them. */
@@ -92,6 +92,7 @@ static void split_in_two(struct tree *tree, struct page *parent, size_t index)
     } else {
         (void)page_insert_child(parent, index + 1, page_key(left, at), child);
     }
+    collection_charge(tree->collection, page_key(parent, index + 1).size);
     page_remove(left, at, right->count);
     parent->children[index].count -= child.count;
 }
@@ -139,11 +140,13 @@ static void begin_leaf(struct tree *tree, struct path *path, struct bytes key, s
     page_insert(child.page, 0, key, value);
     if (full.index > 0) {
         insert_between(parent, child, page_key(full.page, full.index - 1), key, true);
+        collection_charge(tree->collection, page_key(parent.page, parent.index + 1).size);
         return;
     }
     /* It takes over the cell of the full one, which gets a new cell behind it. */
     insert_between(parent, parent.page->children[parent.index], key, page_key(full.page, 0), false);
     parent.page->children[parent.index] = child;
+    collection_charge(tree->collection, page_key(parent.page, parent.index + 1).size);
 }
 
 static void insert(struct tree *tree, struct path *path, struct bytes key, struct bytes value)
@@ -156,6 +159,7 @@ static void insert(struct tree *tree, struct path *path, struct bytes key, struc
     } else {
         page_insert(leaf, last->index, key, value);
     }
+    collection_charge(tree->collection, entry_weight(key, value));
     note_change(tree, path, 1);
     split_upwards(tree, path);
 }
@@ -324,6 +328,7 @@ static void replace(struct tree *tree, const struct path *path, struct bytes val
         return;
     }
     page_set_value(last->page, last->index, value);
+    collection_charge(tree->collection, value.size);
     if (value.size > before.size) {
         split_upwards(tree, path);
     } else if (value.size < before.size) {

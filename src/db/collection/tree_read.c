@@ -1,5 +1,6 @@
 /* Finding entries in a tree, by key or by rank. */
 #include "base/err.h"
+#include "base/inline.h"
 #include "db/collection/private.h"
 
 #define RANK_UNKNOWN (UINT64_C(1) << 62) /* Far above all ranks. */
@@ -84,6 +85,39 @@ bool path_has_key(const struct path *path, struct bytes key)
     return step->index < step->page->count && bytes_equal(page_key(step->page, step->index), key);
 }
 
+/* Frees a loaded child, and the loaded pages below it. */
+static void unload_child(struct collection *collection, struct child *child)
+{
+    struct step steps[PAGE_LEVELS_MAX] = {{child->page, 0}};
+    child->page = NULL;
+    for (size_t depth = 1; depth > 0;) {
+        struct step *step = &steps[depth - 1];
+        if (step->page->level == 0 || step->index == step->page->count) {
+            collection_drop_page(collection, step->page);
+            depth--;
+        } else if (step->page->children[step->index++].page != NULL) {
+            steps[depth++] = (struct step){step->page->children[step->index - 1].page, 0};
+        }
+    }
+}
+
+/* The inner pages that a walk leaves loaded take a tenth of the data's size. Which pages are loaded
+ * shows in the rows of a later removal, so this goes by a limit that all replicas share. */
+Q_NOINLINE static void unload_beside(struct collection *collection, const struct path *path)
+{
+    const uint64_t limit = collection->meter->shared_limit;
+    if (limit == 0 || collection->changes > 0 || collection->charged <= limit / METER_BATCH_PART) {
+        return;
+    }
+    for (const struct step *step = path->steps; step + 1 < path->steps + path->depth; step++) {
+        for (size_t i = 0; i < step->page->count; i++) {
+            if (i != step->index && step->page->children[i].page != NULL) {
+                unload_child(collection, &step->page->children[i]);
+            }
+        }
+    }
+}
+
 /* Reads keep one leaf that nobody has changed, so that a long walk takes little memory. */
 static void note_read(struct tree *tree, const struct path *path, uint64_t rank)
 {
@@ -100,6 +134,9 @@ static void note_read(struct tree *tree, const struct path *path, uint64_t rank)
     }
     const struct step *parent = &path->steps[path->depth - 2];
     tree->passing = &parent->page->children[parent->index];
+    if (tree->collection->meter != NULL) {
+        unload_beside(tree->collection, path);
+    }
 }
 
 uint64_t tree_count(const struct tree *tree)
@@ -109,7 +146,7 @@ uint64_t tree_count(const struct tree *tree)
 
 bool tree_at(struct tree *tree, uint64_t rank, struct tree_entry *out_entry)
 {
-    if (rank >= tree_count(tree)) {
+    if (rank >= tree->count || !collection_fits(tree->collection)) {
         return false;
     }
     if (tree->leaf == NULL || rank - tree->leaf_rank >= tree->leaf->count) {
@@ -129,7 +166,8 @@ bool tree_find(struct tree *tree,
                struct tree_entry *out_entry)
 {
     struct path path;
-    const bool has_path = tree_count(tree) > 0 && path_to_key(&path, tree, key);
+    const bool has_path =
+        tree->count > 0 && collection_fits(tree->collection) && path_to_key(&path, tree, key);
     if (out_rank != NULL) {
         *out_rank = has_path ? path_rank(&path) : 0;
     }

@@ -184,10 +184,12 @@ int cross_shard_read_pages(struct machine *machine,
     }
     const bool is_same = value_is_tree(value.type) && value.hlc == (hlc_time)request->b;
     const size_t start = answer_begin(reply, is_same ? ANSWER_OK : ANSWER_CHANGED);
+    const size_t asked = (size_t)request->a % CROSS_SHARD_MESSAGE_MAX;
+    const size_t part = machine->meta.layout.memory_limit / METER_BATCH_PART;
     struct page_walk walk = {.machine = machine,
                              .id = is_same ? collection_id(value.contents) : 0,
                              .out = reply,
-                             .end = start + (size_t)request->a % CROSS_SHARD_MESSAGE_MAX,
+                             .end = start + (part != 0 && part < asked ? part : asked),
                              .must_add_next = true};
     for (size_t end = numbers.size; is_same && end > 0; end -= sizeof(uint64_t)) {
         buf_append(&walk.stack, bytes_of(numbers.data + end - sizeof(uint64_t), sizeof(uint64_t)));
@@ -304,6 +306,10 @@ int answer_rows(struct machine *machine,
         if (is_too_big(reply, start)) {
             buf_chop_to(reply, row > first_row ? row : buf_size(reply));
             break;
+        }
+        if (layout->memory_limit != 0 &&
+            buf_size(reply) - start > layout->memory_limit / METER_BATCH_PART) {
+            break; /* The coordinator asks for the rest. */
         }
     }
     answer_end(reply, start);

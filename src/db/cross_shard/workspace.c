@@ -11,6 +11,8 @@
 #define BLOCK_SIZE ((size_t)2048)
 /* A script may loop for as long as a key seems absent. */
 #define MISSED_READS_MAX 65536
+/* A write set is collected, encoded, logged and stored in the decision, and logged again. */
+#define WRITE_SET_COPIES 8
 /* Read-ahead grows by so much with each miss in a collection, and doubles with each one in a
  * scan. */
 #define READ_AHEAD_STEP          ((size_t)1024)
@@ -66,9 +68,26 @@ size_t workspace_bytes(const struct workspace *workspace)
     return bytes;
 }
 
+static uint64_t own_limit(const struct workspace *workspace)
+{
+    return workspace->memory != NULL ? workspace->memory->limit : 0;
+}
+
+size_t workspace_bytes_max(const struct workspace *workspace)
+{
+    return meter_lower(own_limit(workspace) / 4 * 3, WORKSPACE_BYTES_MAX);
+}
+
+size_t workspace_writes_max(const struct workspace *workspace)
+{
+    return meter_lower(meter_lower(own_limit(workspace), workspace->shards_memory_max) /
+                           WRITE_SET_COPIES,
+                       CROSS_SHARD_MESSAGE_MAX);
+}
+
 bool workspace_is_too_big(const struct workspace *workspace)
 {
-    return workspace_bytes(workspace) > WORKSPACE_BYTES_MAX ||
+    return workspace_bytes(workspace) > workspace_bytes_max(workspace) ||
            workspace->key_count > REQUEST_ARGS_MAX;
 }
 
@@ -327,12 +346,13 @@ struct workspace_shard *workspace_ask_pages(struct workspace *workspace,
     const size_t bytes = READ_AHEAD_STEP * (key->miss_count + ((size_t)1 << key->scan_count));
     args[0] = key->name;
     args[1] = buf_bytes(room);
-    *out_request =
-        (struct request){.op = OP_READ_PAGES,
-                         .a = (int64_t)(bytes < REQUEST_SIZE_MAX ? bytes : REQUEST_SIZE_MAX),
-                         .b = (int64_t)key->header.hlc,
-                         .args = args,
-                         .arg_count = 2};
+    *out_request = (struct request){
+        .op = OP_READ_PAGES,
+        .a = (int64_t)meter_lower(
+            bytes, meter_lower(own_limit(workspace) / METER_BATCH_PART, REQUEST_SIZE_MAX)),
+        .b = (int64_t)key->header.hlc,
+        .args = args,
+        .arg_count = 2};
     return key->shard;
 }
 

@@ -51,8 +51,10 @@ struct workspace {
     struct bytes *args;   /* Scratch of REQUEST_ARGS_MAX, good within one call. */
     group_id (*locate)(void *context, struct bytes key);
     void *context;
-    uint64_t seed;       /* For the hashes of keys; clients must not know it. */
-    bool has_all_shards; /* They are locked as wholes. */
+    uint64_t seed;                 /* For the hashes of keys; clients must not know it. */
+    struct command_memory *memory; /* Of the node, borrowed; NULL = it has no budget. */
+    uint64_t shards_memory_max;    /* The lowest limit of its shards' replicas; 0 = none. */
+    bool has_all_shards;           /* They are locked as wholes. */
     bool has_watch_failed;
 
     /* Out. The first shard is that of the request's first key. */
@@ -107,6 +109,9 @@ void workspace_unload(struct workspace *workspace, struct workspace_shard *shard
 
 /* Of its rows, pages and listings. */
 size_t workspace_bytes(const struct workspace *workspace);
+/* The limits on those, and on its write sets. Memory budgets lower both. */
+size_t workspace_bytes_max(const struct workspace *workspace);
+size_t workspace_writes_max(const struct workspace *workspace);
 bool workspace_is_too_big(const struct workspace *workspace);
 
 /* Memory that runs share. Zeroed at first. */

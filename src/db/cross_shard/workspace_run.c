@@ -292,19 +292,21 @@ static void machine_begin(struct machine *machine,
                           const struct workspace *workspace,
                           struct engine *engine)
 {
-    *machine = (struct machine){.engine = engine,
-                                .group = WORKSPACE_GROUP,
-                                .args = workspace->args,
-                                .is_speculative = true,
-                                .follows_version_3 = true,
-                                .entry_hlc = workspace->shards[0]->state.stamp,
-                                .ids = {.is_loaded = true, .rows_end_ms = UINT64_MAX},
-                                .meta = {.expiring_count = MANY,
-                                         .layout = {.is_on = true,
-                                                    .key_count = MANY,
-                                                    .field_expiry_rows = MANY / 2,
-                                                    .counted_to = KEY_PLACE_END,
-                                                    .last_id = WORKSPACE_NEW_IDS}}};
+    *machine =
+        (struct machine){.engine = engine,
+                         .group = WORKSPACE_GROUP,
+                         .args = workspace->args,
+                         .is_speculative = true,
+                         .meter = {.node = workspace->memory, .held = workspace_bytes(workspace)},
+                         .follows_version_3 = true,
+                         .entry_hlc = workspace->shards[0]->state.stamp,
+                         .ids = {.is_loaded = true, .rows_end_ms = UINT64_MAX},
+                         .meta = {.expiring_count = MANY,
+                                  .layout = {.is_on = true,
+                                             .key_count = MANY,
+                                             .field_expiry_rows = MANY / 2,
+                                             .counted_to = KEY_PLACE_END,
+                                             .last_id = WORKSPACE_NEW_IDS}}};
     for (size_t i = 0; i < workspace->shard_count; i++) {
         if (!workspace->shards[i]->state.admits_id) {
             machine->meta.id_evicted_ms = UINT64_MAX;

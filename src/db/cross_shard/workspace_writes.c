@@ -125,17 +125,18 @@ static void gather_written_pages(struct collector *collector, uint64_t id)
 
 static int gather_all_pages(struct collector *collector, struct bytes contents)
 {
+    const size_t size_max = workspace_writes_max(collector->workspace);
     struct collection collection;
     collection_open_contents(&collection, collector->machine, contents);
     for (size_t i = 0; i < COLLECTION_TREES_MAX; i++) {
         struct tree *tree = &collection.trees[i];
         for (uint64_t rank = 0;
-             rank < tree_count(tree) && buf_size(&collector->pages) <= CROSS_SHARD_MESSAGE_MAX;) {
+             rank < tree_count(tree) && buf_size(&collector->pages) <= size_max;) {
             rank = tree_visit_pages(tree, rank, append_page, &collector->pages);
         }
     }
     const int err = collection_close(&collection);
-    return buf_size(&collector->pages) > CROSS_SHARD_MESSAGE_MAX ? Q_ETOOBIG : err;
+    return buf_size(&collector->pages) > size_max ? Q_ETOOBIG : err;
 }
 
 static int add_change(struct collector *collector,
@@ -240,14 +241,32 @@ static int encode_sets(struct workspace *workspace, struct write_set set)
         buf_clear(&shard->writes);
         write_set_write(&shard->writes, &set);
         size += buf_size(&shard->writes);
+        buf_deinit(&shard->changes);
     }
-    return size > CROSS_SHARD_MESSAGE_MAX ? Q_ETOOBIG : Q_OK;
+    return size > workspace_writes_max(workspace) ? Q_ETOOBIG : Q_OK;
+}
+
+/* Of the values that the operations from `first` on leave. */
+static size_t final_size(const struct overlay *overlay, size_t first)
+{
+    size_t size = 0;
+    for (size_t i = first; i < overlay->operation_count; i++) {
+        size += overlay->notes[i].is_replaced ? 0 : overlay->operations[i].value.size;
+    }
+    return size;
 }
 
 int workspace_collect(struct workspace *workspace, struct machine *machine, uint64_t held_ms)
 {
     const struct overlay *overlay = &machine->overlay;
     const size_t flushed = overlay->hidden[0]; /* What was written before a FLUSHDB is gone. */
+    if (workspace->memory != NULL) {
+        const size_t size = final_size(overlay, flushed);
+        if (size > workspace_writes_max(workspace)) {
+            return Q_ETOOBIG; /* Before it is copied. */
+        }
+        meter_borrow(workspace->memory, workspace_bytes(workspace) + METER_ENTRY_COPIES * size);
+    }
     struct collector collector = {
         .workspace = workspace,
         .machine = machine,

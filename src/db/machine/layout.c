@@ -23,17 +23,21 @@ void layout_write(const struct layout *layout, struct writer *w)
     write_u64(w, layout->convert_place);
     write_u64(w, layout->taken_job);
     write_u8(w, layout->is_converting);
-    const bool has_transactions = layout->lock_rows > 0 || layout->aborted_to > 0;
-    if (layout->field_expiry_rows > 0 || layout->expiry_held_ms > 0 || has_transactions) {
+    const bool has_later_fields =
+        layout->lock_rows > 0 || layout->aborted_to > 0 || layout->memory_limit > 0;
+    if (layout->field_expiry_rows > 0 || layout->expiry_held_ms > 0 || has_later_fields) {
         write_u64(w, layout->field_expiry_rows);
     }
-    if (layout->expiry_held_ms > 0 || has_transactions) {
+    if (layout->expiry_held_ms > 0 || has_later_fields) {
         write_u64(w, layout->expiry_held_ms);
     }
-    if (has_transactions) {
+    if (has_later_fields) {
         write_u64(w, layout->lock_rows);
         write_u64(w, layout->aborted_to);
         write_u64(w, layout->forgotten_to);
+    }
+    if (layout->memory_limit > 0) {
+        write_u64(w, layout->memory_limit);
     }
 }
 
@@ -57,6 +61,7 @@ void layout_read(struct reader *r, struct layout *out_layout)
         out_layout->aborted_to = read_u64(r);
         out_layout->forgotten_to = read_u64(r);
     }
+    out_layout->memory_limit = reader_left(r) > 0 ? read_u64(r) : 0;
     r->failed = r->failed || out_layout->counted_to > KEY_PLACE_END ||
                 out_layout->convert_place >= KEY_PLACE_END;
 }
@@ -306,6 +311,7 @@ void machine_remove_all_keys(struct machine *machine)
                                    .lock_rows = meta->layout.lock_rows,
                                    .aborted_to = meta->layout.aborted_to,
                                    .forgotten_to = meta->layout.forgotten_to,
+                                   .memory_limit = meta->layout.memory_limit,
                                    .is_on = true};
     machine->met_key.is_known = false;
 }

@@ -30,11 +30,12 @@ struct layout {
     uint64_t lock_rows;
     uint64_t aborted_to;   /* No attempt with a number up to this one can begin here. */
     uint64_t forgotten_to; /* Up to this number, one may have committed though it has no row. */
+    uint64_t memory_limit; /* Of one entry (db/machine/meter.h); 0 = none. Cluster version 4. */
     bool is_converting;    /* A key at that place is partly converted. */
     bool is_on;
 };
 
-#define LAYOUT_SIZE (11 * 8 + 1)
+#define LAYOUT_SIZE (12 * 8 + 1)
 
 struct machine;
 struct request;

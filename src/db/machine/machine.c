@@ -13,6 +13,10 @@
 /* An SPOP behind more operations has its batch written first. */
 #define POP_OPERATIONS_MAX 500
 
+/* Under a memory budget, larger scratch memory is freed after its batch. */
+#define KEPT_OPERATIONS_MAX 32768
+#define KEPT_VALUE_MAX      ((size_t)1024 * 1024)
+
 /* Longer storage keys are built in a struct storage_key, which takes pages of stack. */
 #define SHORT_KEY_SIZE_MAX 256
 
@@ -101,8 +105,13 @@ int machine_init_with(struct machine *machine,
                                 .group = group,
                                 .args = shared->args,
                                 .tables = &shared->tables,
-                                .history = shared->history};
-    return load(machine);
+                                .history = shared->history,
+                                .meter.node = shared->memory.limit != 0 ? &shared->memory : NULL};
+    const int err = load(machine);
+    if (err == Q_OK) {
+        collection_recover_spill(machine);
+    }
+    return err;
 }
 
 int machine_init(struct machine *machine, struct engine *engine, group_id group)
@@ -149,6 +158,11 @@ void machine_borrow(struct machine *machine, struct machine_scratch *scratch)
 void machine_give_back(struct machine *machine, struct machine_scratch *scratch)
 {
     Q_CHECK(machine->overlay.operation_count == 0 && machine->pages == NULL);
+    if (machine->meter.node != NULL && (machine->overlay.operation_capacity > KEPT_OPERATIONS_MAX ||
+                                        machine->value.capacity > KEPT_VALUE_MAX)) {
+        overlay_deinit(&machine->overlay);
+        buf_deinit(&machine->value);
+    }
     scratch->overlay = machine->overlay;
     scratch->value = machine->value;
     machine->overlay = (struct overlay){0};
@@ -175,6 +189,7 @@ int row_read_stored(struct machine *machine, struct bytes storage_key, struct va
         return Q_OK;
     }
     if (err != Q_OK) {
+        machine->meter.engine_err = err;
         return err;
     }
     out_value->exists = true;
@@ -214,6 +229,10 @@ Q_NOINLINE static int read_long_key(struct machine *machine,
 
 int value_read_stored(struct machine *machine, struct bytes key, struct value *out_value)
 {
+    if (!meter_fits(machine, 0)) {
+        *out_value = (struct value){0};
+        return Q_ENOMEM;
+    }
     uint8_t room[SHORT_KEY_SIZE_MAX];
     const uint64_t place = machine_key_place(machine, key);
     const int err =
@@ -300,19 +319,25 @@ static const operation_fn operations[OP_LIMIT] = {
 #include "db/ops.def"
 };
 
+static int run_operation(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    const operation_fn operation = operations[request->op];
+    Q_CHECK(operation != NULL && operation != served_by_node);
+    return (request->flags & (REQUEST_IF_VERSION | REQUEST_SAY_VERSION)) != 0
+               ? condition_operate(machine, operation, request, reply)
+               : operation(machine, request, reply);
+}
+
 Q_FLATTEN int machine_operate(struct machine *machine,
                               const struct request *request,
                               struct buf *reply)
 {
-    const operation_fn operation = operations[request->op];
-    Q_CHECK(operation != NULL && operation != served_by_node);
     machine->overlay.tag = (uint16_t)request->op;
-    const uint32_t about_version = REQUEST_IF_VERSION | REQUEST_SAY_VERSION;
     const size_t begun = notify_begin(machine);
     machine->met_key.is_known = false;
-    const int err = (request->flags & about_version) != 0
-                        ? condition_operate(machine, operation, request, reply)
-                        : operation(machine, request, reply);
+    const int err = machine->meter.node != NULL || machine->meta.layout.memory_limit != 0
+                        ? meter_operate(machine, run_operation, request, reply)
+                        : run_operation(machine, request, reply);
     machine->met_key.is_known = false;
     notify_end(machine, request, begun);
     return err;
@@ -340,7 +365,8 @@ static int apply_request(struct machine *machine, const struct request *request,
 static bool begins_layout(const struct machine *machine, const struct request *request)
 {
     return !machine_has_trees(machine) &&
-           ((request->flags & REQUEST_USE_TREES) != 0 || request->op == OP_MAINTAIN);
+           ((request->flags & REQUEST_USE_TREES) != 0 || request->op == OP_MAINTAIN ||
+            request->op == OP_MEMORY_LIMIT);
 }
 
 /* Whether the entry walks the keys, or may walk rows that the batch has flushed. */
@@ -369,6 +395,12 @@ static int prepare(struct machine *machine, const struct request *request, bool 
     if (forgets || cleans || pops || (purges && machine->overlay_has_expiry)) {
         Q_MARK_IF(MACHINE_COMMIT_BETWEEN, forgets);
         Q_MARK_IF(MACHINE_COMMIT_TO_PURGE, purges);
+        const int err = machine_commit(machine);
+        if (err != Q_OK) {
+            return err;
+        }
+    }
+    if (machine->meta.layout.memory_limit != 0 && request != NULL && meter_may_spill(request)) {
         const int err = machine_commit(machine);
         if (err != Q_OK) {
             return err;
@@ -441,7 +473,11 @@ Q_FLATTEN int machine_apply(struct machine *machine,
         past_keep(machine, request.token);
     }
     machine->is_applying = true;
+    machine->meter.is_in_entry = true;
+    machine->meter.held = entry->payload.size;
     machine_fail(machine, apply_request(machine, &request, reply));
+    machine->meter.held = 0;
+    machine->meter.is_in_entry = false;
     machine->is_applying = false;
     if (machine->meta.layout.garbage_rows > 0) {
         machine_fail(machine, garbage_sweep(machine, machine_step_limit(machine, SWEEP_PER_ENTRY)));

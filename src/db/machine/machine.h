@@ -24,6 +24,7 @@
 #include "db/machine/id_store.h"
 #include "db/machine/keys.h"
 #include "db/machine/layout.h"
+#include "db/machine/meter.h"
 #include "db/machine/overlay.h"
 #include "db/machine/shard_time.h"
 #include "db/reply.h"
@@ -100,6 +101,7 @@ struct machine_shared {
     struct bytes *args; /* REQUEST_ARGS_MAX, for decoding: holds nothing between two calls. */
     struct list tables; /* Of reshards: struct handover_tables. */
     const struct key_history *history; /* Borrowed; may be NULL. */
+    struct command_memory memory;
 };
 
 /* The first rows of ID_ORDER, read ahead (ids_evict.c). */
@@ -162,6 +164,7 @@ struct machine {
     /* Cache of machine_next_expiry, good for one applied index. */
     raft_index next_expiry_index;
     uint64_t next_expiry_ms;
+    struct meter meter;
 };
 
 /* The stored keys that expire. */
@@ -201,7 +204,8 @@ void machine_scratch_deinit(struct machine_scratch *scratch);
 
 /* Applies one entry into the overlay; the reply is appended to `reply`. Returns Q_OK;
  * Q_EPROTO when this program cannot decode the entry: nothing has changed, and no later entry may
- * be applied; or the engine's error, after which the state is not to be trusted. */
+ * be applied; Q_ENOMEM (meter.h) or the engine's error, after which the state is not to be trusted.
+ */
 int machine_apply(struct machine *machine,
                   raft_index index,
                   const struct raft_entry *entry,

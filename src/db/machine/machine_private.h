@@ -35,6 +35,26 @@ static inline size_t machine_step_limit(const struct machine *machine, size_t us
     return machine->purge_max > 0 ? machine->purge_max : usual;
 }
 
+/* Whether the running command is within its memory limit (meter.h) with `extra` bytes more. Once it
+ * is not, its reads fail, and its writes and its reply are discarded. */
+static inline bool meter_fits(struct machine *machine, uint64_t extra)
+{
+    return machine->meter.limit == 0 || meter_check(machine, extra);
+}
+
+/* The same for a part of the reply that is being collected in a buffer of its own. */
+static inline bool meter_fits_reply(struct machine *machine, uint64_t size)
+{
+    return meter_fits(machine, METER_REPLY_COPIES * size);
+}
+
+/* The same for scratch memory, which counts until the command ends. */
+static inline bool meter_take(struct machine *machine, uint64_t size)
+{
+    machine->meter.scratch += size;
+    return meter_fits(machine, 0);
+}
+
 /* Every write of a key's row goes through these, which count keys (layout.c). True: the key is new;
  * never while the layout is off. */
 bool key_row_put(struct machine *machine,

@@ -188,10 +188,14 @@ static bool operate(struct calls *calls,
     const uint64_t held_ms = machine->meta.layout.expiry_held_ms;
     /* A read is not repeated by the entry, so it must not remove the expired keys that it meets. */
     machine->is_applying = op_writes(request->op);
+    const uint64_t held = machine->meter.held;
+    machine->meter.held += calls_memory_max(calls) != 0 ? calls_memory_held(calls) : 0;
+    machine->meter.is_exceeded = false;
     calls->err = machine_operate_placed(machine, request, key, reply);
+    machine->meter.held = held;
     calls->err = calls->err == Q_OK ? machine->failure : calls->err;
     machine->is_applying = false;
-    if (calls->err != Q_OK) {
+    if (calls->err != Q_OK || machine->meter.is_exceeded) {
         return false;
     }
     const struct bytes own = bytes_of(buf_bytes(reply).data + before, buf_size(reply) - before);
@@ -202,15 +206,15 @@ static bool operate(struct calls *calls,
         calls->has_written = true;
         overlay_recycle(&machine->overlay, 0);
     }
-    if (buf_size(&evaluation->writes) > REQUEST_SIZE_MAX || own.size > REPLY_SIZE_MAX ||
-        machine->overlay.bytes > TRANSACTION_WRITES_MAX) {
+    if (buf_size(&evaluation->writes) + buf_size(&calls->publications) > REQUEST_SIZE_MAX ||
+        own.size > REPLY_SIZE_MAX || machine->overlay.bytes > TRANSACTION_WRITES_MAX) {
         buf_chop_to(reply, before);
         reply_error(reply, "TOOBIG",
-                    "a script or its transaction reads or writes too much; "
+                    "a script or its transaction reads, writes or publishes too much; "
                     "nothing was done");
         return false;
     }
-    return true;
+    return calls_fit_memory(calls, 0, reply, before);
 }
 
 /* Queue libraries delete several keys for each job, most of which do not exist. Only those that do

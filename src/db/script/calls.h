@@ -37,6 +37,14 @@ struct script_reply calls_check(void *context, struct bytes *args, size_t arg_co
  * written: calls->err is set, or the reply is the error. */
 bool calls_operate(struct calls *calls, const struct request *request, struct buf *reply);
 
+/* call_memory.c: the memory of a whole request (db/machine/meter.h). Its limit; 0 = none. */
+uint64_t calls_memory_max(const struct calls *calls);
+/* What it holds between two commands. */
+uint64_t calls_memory_held(const struct calls *calls);
+/* Whether its writes, its publications and `reply_size` more bytes can be logged and applied. If
+ * not, the refusal replaces what `reply` has from `start` on. */
+bool calls_fit_memory(struct calls *calls, size_t reply_size, struct buf *reply, size_t start);
+
 /* rights.c: NULL if the ACL that came with the script allows the command, else why not. */
 const char *script_rights_refusal(const struct request *script,
                                   const struct command *command,

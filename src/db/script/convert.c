@@ -1,6 +1,7 @@
 /* Replies as Lua values and Lua values as replies, by the rules of Redis 7.0. */
 #include "base/limits.h"
 #include "db/double.h"
+#include "db/machine/meter.h"
 #include "db/script/sandbox_private.h"
 
 #define ITEM_STEPS 8
@@ -281,7 +282,15 @@ static bool next_item(lua_State *lua, struct level *level, struct buf *out)
 
 static void check_size(struct sandbox *sandbox)
 {
-    if (buf_size(sandbox->reply) - sandbox->reply_start > REQUEST_SIZE_MAX) {
+    const size_t size = buf_size(sandbox->reply) - sandbox->reply_start;
+    const uint64_t limit = sandbox->run->memory_max;
+    if (limit != 0 &&
+        (METER_REPLY_COPIES * size > limit || sandbox_memory_used(sandbox) + size > limit)) {
+        buf_chop_to(sandbox->reply, sandbox->reply_start);
+        meter_refuse(sandbox->reply, limit);
+        sandbox_stop(sandbox, STOP_REPLIED);
+    }
+    if (size > REQUEST_SIZE_MAX) {
         buf_chop_to(sandbox->reply, sandbox->reply_start);
         reply_error(sandbox->reply, "TOOBIG",
                     "a script's reply may have at most 32 MiB; it wrote nothing");

@@ -185,8 +185,10 @@ static bool run_script(struct calls *calls, const struct request *script, struct
 {
     struct evaluation *evaluation = calls->evaluation;
     const struct script_host host = {calls_run, calls_check, log_line, calls};
-    struct script_run run = {
-        .seed = (uint64_t)script->b, .host = &host, .usage = &evaluation->usage};
+    struct script_run run = {.seed = (uint64_t)script->b,
+                             .memory_max = calls_memory_max(calls),
+                             .host = &host,
+                             .usage = &evaluation->usage};
     const size_t start = buf_size(reply);
     calls->script = script;
     prng_init(&calls->random, ~run.seed);
@@ -350,6 +352,7 @@ int evaluate_write(struct evaluation *evaluation,
         buf_clear(reply);
         reply_error(reply, "TOOBIG", "the writes and the reply exceed 32 MiB; nothing was done");
     }
+    is_kept = is_kept && calls_fit_memory(&calls, buf_size(reply), reply, 0);
     if (!is_kept) {
         effects_clear(&evaluation->writes);
     }

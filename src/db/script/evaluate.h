@@ -51,7 +51,8 @@ struct evaluation_host {
     uint16_t cluster_version; /* A script cannot call commands that need a later one. */
     bool has_several_shards;
     uint64_t value_size_max;
-    bool is_only_database;                   /* The cluster has no other keyspace. */
+    uint64_t memory_max;   /* The lowest limit for a command among the replicas; 0 = none. */
+    bool is_only_database; /* The cluster has no other keyspace. */
     const struct cluster_keyspace *keyspace; /* NULL = it was dropped. */
 };
 

@@ -385,6 +385,11 @@ void sandbox_free(struct sandbox *sandbox)
     heap_free(sandbox);
 }
 
+size_t sandbox_memory_used(const struct sandbox *sandbox)
+{
+    return sandbox->arena.block_bytes;
+}
+
 bool sandbox_run(struct sandbox *sandbox, const struct script_run *run, struct buf *reply)
 {
     Q_CHECK(sandbox->run == NULL && run->key_count <= run->arg_count);

@@ -72,6 +72,7 @@ struct script_run {
     size_t arg_count;
     size_t key_count;
     uint64_t seed;
+    uint64_t memory_max;            /* Of its request (db/machine/meter.h); 0 = any. */
     const struct script_host *host; /* NULL = compile it only, and reply nothing on success. */
     struct script_usage *usage;
 };
@@ -80,6 +81,8 @@ struct script_run {
 struct sandbox *sandbox_new(const struct script_limits *limits);
 /* NULL is fine. */
 void sandbox_free(struct sandbox *sandbox);
+/* Bytes that the running script has in Lua. */
+size_t sandbox_memory_used(const struct sandbox *sandbox);
 /* Appends the script's reply, which may be an error that it raised. False: it did not compile or
  * was ended, the reply says why, and its writes are to be undone. */
 bool sandbox_run(struct sandbox *sandbox, const struct script_run *run, struct buf *reply);

@@ -83,15 +83,18 @@ void calls_list_keys(struct calls *calls, struct bytes pattern)
 {
     struct engine *engine = begin_walk(calls, 0);
     struct request scan = {.op = OP_SCAN, .b = PAGE_KEYS, .args = &pattern, .arg_count = 1};
+    const uint64_t limit = calls_memory_max(calls);
+    const uint64_t size_max = meter_lower(limit / METER_REPLY_COPIES, REPLY_SIZE_MAX);
     struct buf keys = {0};
     size_t count = 0;
     size_t pages = 0;
     do {
         count += read_page(calls, &scan, &keys);
-    } while (scan.a != 0 && ++pages < WALK_KEYS_MAX / PAGE_KEYS &&
-             buf_size(&keys) <= REPLY_SIZE_MAX);
+    } while (scan.a != 0 && ++pages < WALK_KEYS_MAX / PAGE_KEYS && buf_size(&keys) <= size_max);
     end_walk(calls, engine);
-    if (scan.a != 0) {
+    if (size_max < REPLY_SIZE_MAX && buf_size(&keys) > size_max) {
+        meter_refuse(&calls->reply, limit);
+    } else if (scan.a != 0) {
         reply_error(&calls->reply, "TOOBIG",
                     "KEYS in a script looks at %d keys at most; use SCAN over several scripts",
                     WALK_KEYS_MAX);

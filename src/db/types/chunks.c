@@ -56,6 +56,7 @@ static uint8_t *edit_chunk(struct chunks *chunks, size_t index)
         return chunk;
     }
     const struct bytes stored = chunk_at(chunks, index);
+    (void)meter_take(chunks->collection.machine, CHUNK_SIZE); /* Saving checks. */
     chunk = heap_alloc(CHUNK_SIZE);
     if (stored.size > 0) {
         memcpy(chunk, stored.data, stored.size);

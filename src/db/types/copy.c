@@ -24,6 +24,7 @@ static void copy_tree(struct copy *copy, struct tree *from, struct tree *to)
         } else {
             (void)tree_put(to, entry.key, entry.value);
         }
+        collection_spill(to->collection);
     }
 }
 
@@ -63,6 +64,7 @@ static int copy_list_rows(struct copy *copy, struct buf *reply)
          work_write(&copy->work, element.size);
          i++) {
         tree_insert_at(&target.trees[0], i, element);
+        collection_spill(&target);
     }
     const int source_err = list_store_close(&source);
     if (source_err == Q_OK && !work_is_spent(&copy->work)) {
@@ -76,6 +78,7 @@ static bool copy_field(void *context, struct bytes name, struct bytes value)
 {
     struct copy *copy = context;
     (void)fields_put(&copy->target, name, value);
+    collection_spill(&copy->target.collection);
     return work_write(&copy->work, name.size + value.size);
 }
 

@@ -29,6 +29,9 @@ int element_read(struct machine *machine,
     struct storage_key row;
     storage_key_element(&row, machine->group, key, number);
     *out_element = (struct value){0};
+    if (!meter_fits(machine, 0)) {
+        return Q_ENOMEM;
+    }
     switch (
         overlay_get_member(&machine->overlay, storage_key_bytes(&row), &out_element->contents)) {
     case OVERLAY_VALUE: out_element->exists = true; return Q_OK;
@@ -144,6 +147,9 @@ static void end_stored(struct element_walk *walk)
     const struct engine_ops *ops = walk->machine->engine->ops;
     if (walk->stored != NULL) {
         walk->err = ops->iterator_error(walk->stored);
+        if (walk->err != Q_OK) {
+            walk->machine->meter.engine_err = walk->err;
+        }
         ops->iterator_free(walk->stored);
         walk->stored = NULL;
     }
@@ -152,6 +158,10 @@ static void end_stored(struct element_walk *walk)
 bool element_walk_next(struct element_walk *walk, uint64_t *out_number, struct bytes *out_value)
 {
     const struct engine_ops *ops = walk->machine->engine->ops;
+    if (!meter_fits(walk->machine, 0)) {
+        end_stored(walk);
+        walk->err = Q_ENOMEM;
+    }
     for (;;) {
         if (!walk->has_stored && walk->stored != NULL) {
             walk->has_stored = ops->iterator_next(walk->stored);

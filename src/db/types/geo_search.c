@@ -9,6 +9,8 @@
 
 /* Steps of work for computing one distance. */
 #define WORK_DISTANCE 32
+/* What the memory meter counts for a hit and the room to sort it. */
+#define HIT_COST 32
 
 struct hit {
     double distance; /* In meters. */
@@ -40,6 +42,7 @@ static void search_range(struct search *search, struct geo_range range)
         if (geo_shape_contains(&search->query.shape, geohash_point(member.score), &hit.distance)) {
             buf_append(&search->hits, bytes_of(&hit, sizeof hit));
             search->count++;
+            (void)meter_take(search->work.machine, HIT_COST); /* The next read checks. */
         }
     }
 }
@@ -131,6 +134,7 @@ static int store_hits(struct search *search, const char *event, struct buf *repl
             member.score = hits_of(search)[i].distance / query->unit;
         }
         zset_add(&target, member);
+        collection_spill(&target.collection);
     }
     if (work_is_spent(&search->work)) {
         work_refuse(&search->work, reply);

@@ -179,6 +179,9 @@ static int compare(struct string *a,
     if (err != Q_OK) {
         return err;
     }
+    if (!meter_take(a->machine, (a->size + BYTE_VALUES) * (b->size + 64) / 8)) {
+        return Q_ENOMEM;
+    }
     table_fill(&table);
     work_add(a->machine, 0, (a->size + BYTE_VALUES) * table.width * sizeof *table.rows);
     if (options->wants_matches) {

@@ -95,7 +95,9 @@ static void reply_positions(struct search *search,
     uint64_t matches = 0;
     uint64_t found = 0;
     uint64_t index = 0;
-    while (found < wanted && buf_size(&indexes) <= REPLY_SIZE_MAX && search_next(search, &index)) {
+    while (found < wanted && buf_size(&indexes) <= REPLY_SIZE_MAX &&
+           meter_fits_reply(search->work.machine, buf_size(&indexes)) &&
+           search_next(search, &index)) {
         if (++matches >= magnitude(options->rank)) {
             reply_integer(&indexes, (int64_t)index);
             found++;

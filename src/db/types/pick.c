@@ -95,6 +95,9 @@ void pick_ranks(struct prng *prng, uint64_t total, bool repeats, uint64_t *ranks
 static void pick_from_ranks(const struct pick_source *source, uint64_t seed, struct pick *pick)
 {
     const size_t count = (size_t)pick->left;
+    if (!meter_take(source->machine, count * sizeof(uint64_t))) {
+        return;
+    }
     struct prng prng;
     prng_init(&prng, seed);
     uint64_t *slots = heap_alloc_raw(count * sizeof *slots);
@@ -102,7 +105,7 @@ static void pick_from_ranks(const struct pick_source *source, uint64_t seed, str
     struct buf items = {0};
     size_t read = 0;
     uint64_t offset = 0;
-    while (read < count && offset <= REPLY_SIZE_MAX &&
+    while (read < count && offset <= REPLY_SIZE_MAX && meter_fits_reply(source->machine, offset) &&
            source->append(source->context, slots[read], pick->has_values, &items)) {
         /* From now on the slot says where the items are: offset << 32 | size. */
         slots[read++] = offset << 32 | (buf_size(&items) - offset);
@@ -192,7 +195,8 @@ bool pick_read_options(const struct request *request,
 void pick_reply(
     struct fields *fields, uint64_t seed, int64_t wanted, bool has_values, struct buf *reply)
 {
-    const struct pick_source source = {.total = fields_count(fields),
+    const struct pick_source source = {.machine = fields->machine,
+                                       .total = fields_count(fields),
                                        .noun = fields->type == &type_hash ? "fields" : "members",
                                        .append = append_field,
                                        .context = fields};

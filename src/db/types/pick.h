@@ -28,6 +28,7 @@ void pick_reply(
 
 /* Anything that has ranks. */
 struct pick_source {
+    struct machine *machine;
     uint64_t total;
     const char *noun; /* What it holds, for errors. */
     /* Appends the name at a rank, and its value if wanted. False after a storage error. */

@@ -23,7 +23,8 @@ struct dumping {
 
 static bool has_room(const struct dumping *dumping)
 {
-    return !dumping->is_too_big && buf_size(&dumping->payload) < REPLY_SIZE_MAX;
+    return !dumping->is_too_big && buf_size(&dumping->payload) < REPLY_SIZE_MAX &&
+           meter_fits_reply(dumping->machine, buf_size(&dumping->payload));
 }
 
 static void append(void *context, struct bytes bytes)
@@ -126,6 +127,7 @@ static void write_node(struct dumping *dumping, struct stream *stream, uint64_t 
     struct stream_entry entry;
     size_t count = 0;
     for (; count < RDB_NODE_ENTRIES && buf_size(&fields) < REPLY_SIZE_MAX &&
+           meter_fits_reply(dumping->machine, buf_size(&dumping->payload) + buf_size(&fields)) &&
            stream_entry_at(stream, rank + count, &entry);
          count++) {
         entries[count] = (struct rdb_entry){id_of(entry.id), {.size = entry.fields.size}};

@@ -54,7 +54,8 @@ static int read_input(void *context, uint8_t *out, size_t size)
 static uint8_t *lend_room(void *context, size_t room, size_t size)
 {
     struct restoring *restoring = context;
-    const bool fits = size <= ROOM_MAX && work_read(&restoring->work, WORK_READ, size);
+    const bool fits = size <= ROOM_MAX && work_read(&restoring->work, WORK_READ, size) &&
+                      meter_fits(restoring->work.machine, size);
     return fits ? scratch_lend(&restoring->rooms, room, size) : NULL;
 }
 

@@ -10,6 +10,9 @@
 #include "db/types/set_order.h"
 #include "db/types/work.h"
 
+/* What the memory meter counts for an open set, besides its pages. */
+#define OPERAND_COST 768
+
 struct algebra {
     struct work work;
     struct fields result;
@@ -46,6 +49,7 @@ static bool add_member(void *context, struct bytes member, struct bytes value)
 {
     struct algebra *algebra = context;
     (void)fields_put(&algebra->result, member, value);
+    collection_spill(&algebra->result.collection);
     return work_write(&algebra->work, member.size);
 }
 
@@ -54,6 +58,7 @@ static bool remove_member(void *context, struct bytes member, struct bytes value
     struct algebra *algebra = context;
     (void)value;
     (void)fields_remove(&algebra->result, member);
+    collection_spill(&algebra->result.collection);
     return work_read(&algebra->work, WORK_LOOKUP, member.size);
 }
 
@@ -78,6 +83,9 @@ static bool intersect(struct algebra *algebra, struct buf *reply)
 {
     const size_t room = work_steps_max(algebra->work.machine) / WORK_OPEN + 1;
     const size_t count = algebra->key_count < room ? algebra->key_count : room;
+    if (!meter_take(algebra->work.machine, count * OPERAND_COST)) {
+        return false;
+    }
     algebra->operands = heap_alloc_raw(count * sizeof *algebra->operands);
     algebra->smallest = algebra->operands;
     size_t opened = 0;
@@ -113,6 +121,7 @@ static void subtract(struct algebra *algebra, struct fields *set)
         const bool is_gone =
             is_member(algebra, set, member.key) && fields_remove(&algebra->result, member.key);
         rank += is_gone ? 0 : 1;
+        collection_spill(&algebra->result.collection);
     }
 }
 

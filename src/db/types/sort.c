@@ -15,6 +15,9 @@
 
 /* Steps of the work limit for each of copying, comparing and printing an element. */
 #define WORK_SORT 8
+/* What the memory meter counts for the head of a copied element, and for a struct item. */
+#define COPY_COST 5
+#define ITEM_COST 40
 /* Sorted elements are scattered, so they are prefetched this many items ahead. */
 #define PREFETCH_DISTANCE 16
 
@@ -106,7 +109,8 @@ static bool read_options(const struct request *request,
 
 static bool goes_on(const struct sort *sort)
 {
-    return sort->err == Q_OK && sort->refusal == NULL && !work_is_spent(&sort->work);
+    return sort->err == Q_OK && sort->refusal == NULL && !work_is_spent(&sort->work) &&
+           meter_fits(sort->work.machine, 0);
 }
 
 /* What LIMIT keeps of `total` positions. */
@@ -180,7 +184,8 @@ static bool take_element(void *context, struct bytes element, struct bytes value
     struct sort *sort = context;
     (void)value;
     reply_bulk(&sort->elements, element);
-    return work_read(&sort->work, WORK_SORT + element.size / 4, 0);
+    return work_read(&sort->work, WORK_SORT + element.size / 4, 0) &&
+           meter_take(sort->work.machine, COPY_COST + ITEM_COST + element.size);
 }
 
 static bool take_from_list(struct sort *sort, void *source, uint64_t index)
@@ -296,6 +301,7 @@ static void take_weights(struct sort *sort)
     while (goes_on(sort) && reply_read(&r, &element)) {
         const struct reply_item weight = look_up(sort, *sort->options.by, element.bytes);
         reply_write(&sort->weights, weight);
+        (void)meter_take(sort->work.machine, COPY_COST + weight.bytes.size); /* The loop checks. */
         (void)work_read(&sort->work, weight.bytes.size / 4, 0);
     }
 }
@@ -339,7 +345,8 @@ static uint64_t print_items(struct sort *sort, struct buf *out)
     const size_t total = buf_size(&sort->items) / sizeof(struct item);
     struct item *items = (void *)sort->items.data;
     const struct bytes *gets = (void *)sort->gets.data;
-    if (!options->keeps_order && total > 1 && goes_on(sort)) {
+    if (!options->keeps_order && total > 1 && goes_on(sort) &&
+        meter_fits(sort->work.machine, ITEM_COST * total)) {
         if (options->is_alpha) {
             prefix_weights(items, total);
         }
@@ -356,6 +363,8 @@ static uint64_t print_items(struct sort *sort, struct buf *out)
             const struct reply_item item =
                 look_up(sort, options->get_count > 0 ? gets[k] : bytes_of_text("#"), element);
             reply_write(out, item);
+            (void)meter_take(sort->work.machine,
+                             COPY_COST + item.bytes.size); /* The loops check. */
             (void)work_read(&sort->work, WORK_SORT + item.bytes.size / 4, 0);
         }
     }
@@ -370,6 +379,7 @@ static int store_items(struct machine *machine, struct bytes key, struct bytes i
     struct reply_item item;
     for (uint64_t i = 0; reply_read(&r, &item); i++) {
         tree_insert_at(&list.trees[0], i, item.kind == REPLY_BULK ? item.bytes : bytes_of_text(""));
+        collection_spill(&list);
     }
     collection_save(&list);
     return collection_close(&list);
@@ -390,7 +400,7 @@ static void finish(struct sort *sort, struct buf *reply)
         reply_integer(reply, (int64_t)count);
     } else if (machine->is_applying && buf_size(&result) > WRITE_REPLY_SIZE_MAX) {
         reply_error(reply, "TOOBIG", "the reply would exceed 32 MiB; use LIMIT or SORT_RO");
-    } else {
+    } else if (meter_fits(machine, buf_size(&result))) {
         reply_array(reply, count);
         buf_append(reply, buf_bytes(&result));
     }

@@ -204,7 +204,8 @@ static void claim_ids(struct stream *stream, struct claim *claim, struct buf *re
         stream_group_put(stream, &claim->group);
     }
     stream_id id = 0;
-    for (size_t i = 0; i < claim->id_count && buf_size(&claim->claimed) <= WRITE_REPLY_SIZE_MAX;
+    for (size_t i = 0; i < claim->id_count && buf_size(&claim->claimed) <= WRITE_REPLY_SIZE_MAX &&
+                       meter_fits_reply(stream->machine, buf_size(&claim->claimed));
          i++) {
         if (stream_id_from_text(claim->ids[i], &id)) {
             claim_id(stream, claim, id);

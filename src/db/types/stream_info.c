@@ -151,6 +151,7 @@ static void list_pending(struct report *report)
     int64_t count = 0;
     struct stream_pending pending;
     for (uint64_t i = 0; count < report->count_max && buf_size(&listed) <= REPLY_SIZE_MAX &&
+                         meter_fits_reply(report->stream.machine, buf_size(&listed)) &&
                          stream_pending_at(&report->stream, &run, i, &pending);
          i++) {
         if (i == STREAM_SCAN_MAX) {

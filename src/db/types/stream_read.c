@@ -12,6 +12,7 @@ struct reading {
     const struct bytes *keys; /* Their ids follow them. */
     size_t key_count;
     int64_t count_max; /* For each stream; 0 or less = any number. */
+    struct machine *machine;
     struct buf served; /* The reply for each stream that has one. */
     size_t served_count;
     size_t delivered; /* To the group, from all streams. */
@@ -124,6 +125,9 @@ static bool has_room(const struct reading *reading, const struct batch *batch)
 {
     const size_t size = buf_size(&reading->served) + buf_size(&batch->entries);
     if (reading->count_max > 0 && batch->count >= (uint64_t)reading->count_max) {
+        return false;
+    }
+    if (!meter_fits_reply(reading->machine, size)) {
         return false;
     }
     if (!reading->reads_batches) {
@@ -267,7 +271,8 @@ static int visit_streams(struct machine *machine,
 
 int stream_read(struct machine *machine, const struct request *request, struct buf *reply)
 {
-    struct reading reading = {.is_for_group = op_writes(request->op),
+    struct reading reading = {.machine = machine,
+                              .is_for_group = op_writes(request->op),
                               .reads_batches = !machine->follows_version_3};
     if (!parse_reading(request, &reading, reply)) {
         return Q_OK;

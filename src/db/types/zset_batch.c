@@ -70,5 +70,6 @@ void zset_batch_fill(const struct zset_batch *batch,
             prefetch_memory(batch->items[i + PREFETCH_DISTANCE].member.name.data, 1);
         }
         add(zset, batch->items[i].member);
+        collection_spill(&zset->collection);
     }
 }

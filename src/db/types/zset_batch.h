@@ -8,6 +8,9 @@
 
 #include "db/types/zset.h"
 
+/* What the memory meter counts for an item and the room to sort it, besides its name. */
+#define ZSET_ITEM_COST 65
+
 struct zset_item {
     uint64_t prefix; /* The member's hash; after zset_batch_sort_by_score, its encoded score. */
     struct zset_member member; /* Its name has data once the batch is sorted by hash. */

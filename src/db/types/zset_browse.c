@@ -116,7 +116,8 @@ int zset_zrandmember(struct machine *machine, const struct request *request, str
     }
     struct zset zset;
     if (zset_open(&zset, machine, request->args[0], reply)) {
-        const struct pick_source source = {.total = zset_count(&zset),
+        const struct pick_source source = {.machine = machine,
+                                           .total = zset_count(&zset),
                                            .noun = "members",
                                            .append = append_member,
                                            .context = &zset};

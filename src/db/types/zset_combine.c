@@ -168,6 +168,7 @@ static bool load_item(void *context, struct zset_member member)
 {
     struct combination *c = context;
     if (c->batch.count == c->batch.capacity ||
+        !meter_take(c->machine, ZSET_ITEM_COST + member.name.size) ||
         !work_read(&c->work, ZSET_WORK_MEMBER, COPY_WEIGHT * member.name.size)) {
         c->is_cut_short = true;
         return false;
@@ -278,7 +279,7 @@ static int compute_up_to_limit(struct combination *c)
     for (c->sample_size = SAMPLE_SIZE_FIRST;; c->sample_size *= SAMPLE_GROWTH) {
         const int err = compute(c);
         if (err != Q_OK || !c->is_cut_short || work_is_spent(&c->work) ||
-            c->batch.count >= (uint64_t)c->limit) {
+            !meter_fits(c->machine, 0) || c->batch.count >= (uint64_t)c->limit) {
             return err;
         }
     }
@@ -323,7 +324,7 @@ static int deliver(struct combination *c, const struct request *request, struct 
     }
     zset_batch_sort_by_score(&c->batch);
     zset_reply_head(reply, c->batch.count, c->with_scores);
-    for (size_t i = 0; i < c->batch.count; i++) {
+    for (size_t i = 0; i < c->batch.count && meter_fits(c->machine, 0); i++) {
         zset_reply_member(reply, c->batch.items[i].member, c->with_scores);
     }
     return Q_OK;

@@ -250,9 +250,11 @@ static int store_span(struct zset *source,
          rank++) {
         fits = zset_work_store(&work, member.name);
         if (sorts_index) {
+            fits = meter_take(source->machine, ZSET_ITEM_COST + member.name.size) && fits;
             zset_batch_add(&batch, member);
         }
         (sorts_index ? zset_add_to_order : zset_add)(&target, member);
+        collection_spill(&target.collection);
     }
     if (!fits) {
         work_refuse(&work, reply);

@@ -2,11 +2,13 @@
 #include "base/check.h"
 #include "base/os/heap.h"
 #include "base/prng.h"
+#include "db/machine/meter.h"
 #include "db/reply.h"
 #include "front/resp/resp_causal.h"
 #include "front/resp/resp_errand.h"
 #include "front/resp/resp_handlers.h"
 #include "front/resp/resp_session.h"
+#include "node/context/facts.h"
 #include "node/control/health/routing.h"
 
 /* Looked at by one request; other clients are served between two. */
@@ -32,7 +34,8 @@ struct key_walk {
     struct buf found; /* Printed. */
     size_t count;
     size_t pages;
-    bool is_asking; /* An answer that comes meanwhile is looked at afterwards. */
+    uint64_t memory_max; /* 0 = any. */
+    bool is_asking;      /* An answer that comes meanwhile is looked at afterwards. */
     struct buf answer;
     /* Of RANDOMKEY. `found` is the pick among the first SAMPLE_COUNT keys that it met. */
     struct prng prng;
@@ -81,6 +84,7 @@ static void end_with_keys(struct key_walk *walk)
         resp_print_nil(&out, walk->protocol);
     }
     buf_append(&out, buf_bytes(&walk->found));
+    buf_deinit(&walk->found);
     end(walk, buf_bytes(&out));
     buf_deinit(&out);
 }
@@ -141,6 +145,11 @@ static bool take_page(struct key_walk *walk)
         return false;
     }
     walk->pages++;
+    if (walk->memory_max != 0 && METER_REPLY_COPIES * buf_size(&walk->found) > walk->memory_max) {
+        end_with_error(
+            walk, bytes_of_text("TOOBIG the keys that match exceed the memory budget; use SCAN"));
+        return false;
+    }
     if (buf_size(&walk->found) > ALL_KEYS_SIZE_MAX) {
         end_with_error(walk, bytes_of_text("TOOBIG the keys that match exceed 64 MiB; use SCAN"));
         return false;
@@ -197,6 +206,7 @@ static struct key_walk *begin(struct call *call)
     struct key_walk *walk = heap_alloc(sizeof *walk);
     walk->base = (struct resp_errand){.run = run, .abandon = abandon};
     walk->router = call->resp->session->front->node->router;
+    walk->memory_max = node_command_memory(call->resp->session->front->node->ctx);
     walk->keyspace = call->keyspace->id;
     walk->token = resp_causal_token(call->resp);
     walk->protocol = call->protocol;

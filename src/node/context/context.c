@@ -23,6 +23,10 @@ struct node_context *node_context_new(const struct node_options *options, const 
     prng_init(&ctx->prng, options->seed);
     ctx->args = pages_new(REQUEST_ARGS_MAX * sizeof *ctx->args);
     ctx->shared.args = ctx->args;
+    ctx->shared.memory = (struct command_memory){.limit = options->command_memory_max,
+                                                 .ceiling = options->entry_memory_max,
+                                                 .lend = env->lend_memory,
+                                                 .context = env->context};
     list_init(&ctx->shared.tables);
     ctx->started_at_ms = ctx->now_ms;
     view_init(&ctx->view);
@@ -85,6 +89,11 @@ uint64_t node_cluster_id(const struct node_context *ctx)
 uint32_t node_request_timeout_ms(const struct node_context *ctx)
 {
     return ctx->options.request_timeout_ms;
+}
+
+uint64_t node_command_memory(const struct node_context *ctx)
+{
+    return ctx->options.command_memory_max;
 }
 
 node_id node_self(const struct node_context *ctx)

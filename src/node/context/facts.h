@@ -14,6 +14,8 @@ uint64_t node_cluster_id(const struct node_context *ctx);
 node_id node_self(const struct node_context *ctx);
 /* How long a request without a time-out of its own may take. */
 uint32_t node_request_timeout_ms(const struct node_context *ctx);
+/* The memory that one command may take on this node (db/machine/meter.h); 0 = any. */
+uint64_t node_command_memory(const struct node_context *ctx);
 /* The newest cluster map this node knows; NULL before it knows its cluster. Borrowed until the next
  * event or turn. */
 const struct cluster_map *node_map(const struct node_context *ctx);

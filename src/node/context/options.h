@@ -52,6 +52,9 @@ struct node_options {
     uint64_t log_keep_bytes;
     /* Hard limit, also in recovery (node/context/log_memory.h); 0 = none. */
     uint64_t log_memory_max;
+    /* The limit and the ceiling of db/machine/meter.h; 0 = none. */
+    uint64_t command_memory_max;
+    uint64_t entry_memory_max;
     uint64_t wal_segment_size;
     size_t append_size_max;   /* Of one AppendEntries message; 0 = APPEND_SIZE_MAX. */
     size_t apply_size_max;    /* Applied in one go; 0 = APPLY_BYTES_MAX. */

@@ -74,6 +74,7 @@ enum peer_message_type {
     PEER_BROADCAST = 63, /* node/links/broadcast.h */
     PEER_BROADCAST_ACK = 64,
     PEER_SPACE = 68,   /* node/raft/disk_space.h */
+    PEER_MEMORY = 96,  /* node/raft/memory_limits.h */
     PEER_BUSY = 69,    /* node/raft/busy.h */
     PEER_CLAIM = 75,   /* core/cluster/boot/claim.h */
     PEER_LEADERS = 76, /* node/raft/leader_notices.h */

@@ -16,7 +16,7 @@ bool peer_message_is_sign_of_life(enum peer_message_type type)
            type != PEER_RESUME_ANSWER && type != PEER_MAP_ASK && type != PEER_MAP &&
            type != PEER_CLAIM && type != PEER_PROBE && type != PEER_PROBE_ANSWER &&
            type != PEER_LINKS && type != PEER_BROADCAST && type != PEER_BROADCAST_ACK &&
-           type != PEER_VERSION && type != PEER_LEADERS && type != PEER_ECHO;
+           type != PEER_VERSION && type != PEER_LEADERS && type != PEER_ECHO && type != PEER_MEMORY;
 }
 
 void links_write_header(const struct links *links,

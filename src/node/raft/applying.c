@@ -18,6 +18,12 @@ static bool is_large(const struct replica *replica, raft_index first, raft_index
     return size >= APPLY_LARGE;
 }
 
+/* A memory budget lowers what a batch may hold. */
+static uint64_t batch_max(const struct groups *groups, uint64_t usual)
+{
+    return meter_lower(groups->ctx->shared.memory.limit / METER_BATCH_PART, usual);
+}
+
 /* Makes what was applied up to `last` one batch of the engine and delivers its replies. */
 static bool finish_batch(struct replica *replica, raft_index last, uint64_t began_us)
 {
@@ -30,7 +36,7 @@ static bool finish_batch(struct replica *replica, raft_index last, uint64_t bega
     apply_timer_end(&groups->ctx->apply_timer, began_us);
     raft_applied(&replica->raft, last);
     groups->events.batch_committed(groups->events.owner, replica);
-    if (buf_size(&groups->replies) > APPLY_REPLIES_MAX) {
+    if (buf_size(&groups->replies) > batch_max(groups, APPLY_REPLIES_MAX)) {
         buf_deinit(&groups->replies); /* Too much to keep for what hardly ever happens. */
     }
     buf_clear(&groups->replies);
@@ -69,7 +75,7 @@ static bool serve_reads_before(struct replica *replica,
     struct groups *groups = replica->groups;
     while (
         groups->events.entry_due(groups->events.owner, replica, index, entry, &groups->replies)) {
-        if (buf_size(&groups->replies) > APPLY_REPLIES_MAX ||
+        if (buf_size(&groups->replies) > batch_max(groups, APPLY_REPLIES_MAX) ||
             groups->ctx->env->monotonic_ms(groups->ctx->env->context) > until_ms) {
             return false;
         }
@@ -104,6 +110,10 @@ static bool apply_entries(struct replica *replica, raft_index first, raft_index 
             fail_undecodable(replica, i, entry.payload);
             return false;
         }
+        if (err == Q_ENOMEM) {
+            memory_limits_fail(groups->ctx, &replica->machine);
+            return false;
+        }
         if (err != Q_OK) {
             node_fail_storage(groups->ctx, err, "reading db/ to apply an entry failed");
             return false;
@@ -113,8 +123,8 @@ static bool apply_entries(struct replica *replica, raft_index first, raft_index 
         outcomes_note(replica, i, &entry, time_before,
                       bytes_of(replies.data + start, replies.size - start));
         groups->events.entry_applied(groups->events.owner, replica, i, entry.term, start);
-        const bool is_full = buf_size(&groups->replies) > APPLY_REPLIES_MAX ||
-                             replica->machine.overlay.bytes > APPLY_WRITES_MAX;
+        const bool is_full = buf_size(&groups->replies) > batch_max(groups, APPLY_REPLIES_MAX) ||
+                             replica->machine.overlay.bytes > batch_max(groups, APPLY_WRITES_MAX);
         const bool is_checksum = checksum_is_entry(&entry);
         last = i < last && groups->ctx->env->monotonic_ms(groups->ctx->env->context) > until_ms
                    ? i

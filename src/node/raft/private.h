@@ -23,6 +23,9 @@ struct raft_peer {
 
     struct linger_peer linger;
 
+    uint64_t memory_limit;       /* As it has reported (memory_limits.h), ... */
+    uint64_t memory_incarnation; /* ... in this incarnation; 0 = it has not. */
+
     /* The rollback check (resume_driver.h). */
     struct witness witness;     /* The peer's starts; each replica records its promises. */
     struct buf resume_rows;     /* Queries that are sent as one message. */
@@ -51,6 +54,7 @@ struct groups {
     struct linger linger;
     struct leader_notices leader_notices;
     struct gathering gathering;
+    struct memory_limits memory_limits;
     struct list lives;                  /* Peers that quiet replicas monitor. */
     uint64_t lives_at_ms;               /* When `lives` is checked next. */
     uint64_t was_busy_at_ms;            /* When the event loop last resumed after a stall. */

@@ -14,6 +14,7 @@
 #include "node/raft/fence.h"
 #include "node/raft/liveness.h"
 #include "node/raft/maintenance.h"
+#include "node/raft/memory_limits.h"
 #include "node/raft/outcomes.h"
 #include "node/raft/role_history.h"
 #include "node/raft/shard_clock.h"
@@ -55,6 +56,7 @@ struct replica {
     struct hlc clock;
     struct shard_clock shard_clock;
     struct maintenance maintenance;
+    struct logged_limit logged_limit;
     struct save_ticket saves[RAFT_SAVES_MAX];
     size_t save_first;
     size_t save_count;

@@ -12,6 +12,8 @@
 #define KEEP_FACTOR      4
 #define KEEP_BYTES       ((size_t)16 * 1024 * 1024)
 #define CLOCK_EVERY      64
+/* Its rows may take this part of the node's limit for one command. */
+#define MEMORY_PART 8
 
 int speculation_new(const struct replica *replica, struct speculation **out_speculation)
 {
@@ -51,6 +53,9 @@ bool speculation_is_usable(const struct speculation *speculation, const struct r
         return false;
     }
     const raft_index applied = replica->machine.meta.applied_index;
+    if (speculation->awaited_index != 0) {
+        return applied < speculation->awaited_index;
+    }
     const raft_index reached = speculation->machine.meta.applied_index;
     if (applied > reached) {
         return false;
@@ -62,6 +67,24 @@ bool speculation_is_usable(const struct speculation *speculation, const struct r
                : settled < KEEP_ENTRIES_MIN + KEEP_FACTOR * pending;
 }
 
+/* As machine_apply, with another ceiling of memory. */
+static int apply_within(struct machine *machine,
+                        const struct raft_entry *entry,
+                        uint64_t ceiling,
+                        struct buf *reply)
+{
+    struct command_memory *node = machine->meter.node;
+    struct command_memory lowered = node != NULL ? *node : (struct command_memory){0};
+    lowered.ceiling = ceiling;
+    machine->meter.node = ceiling != 0 ? &lowered : NULL;
+    const int err = machine_apply(machine, machine->meta.applied_index + 1, entry, reply);
+    machine->meter.node = node;
+    if (node != NULL) {
+        node->lent = lowered.lent;
+    }
+    return err;
+}
+
 int speculation_catch_up(struct speculation *speculation,
                          const struct replica *replica,
                          uint64_t until_ms)
@@ -69,20 +92,44 @@ int speculation_catch_up(struct speculation *speculation,
     const struct env *env = replica->ctx->env;
     struct machine *machine = &speculation->machine;
     struct buf reply = {0};
-    int err = Q_OK;
+    const uint64_t share = replica->ctx->shared.memory.limit / MEMORY_PART;
+    int err = speculation->awaited_index != 0 ? Q_EAGAIN : Q_OK;
     for (size_t count = 1;
          err == Q_OK && machine->meta.applied_index < replica->raft.log.last_index; count++) {
         const raft_index index = machine->meta.applied_index + 1;
         buf_clear(&reply);
         layered_set_label(machine->engine, index);
-        err = machine_apply(machine, index, raft_log_at(&replica->raft.log, index), &reply);
+        err = apply_within(machine, raft_log_at(&replica->raft.log, index), share, &reply);
         err = err == Q_OK ? machine_commit(machine) : err;
+        if (err == Q_ENOMEM ||
+            (err == Q_OK && share != 0 && layered_size(machine->engine) > share)) {
+            speculation->awaited_index = index;
+            err = Q_EAGAIN;
+        }
         if (err == Q_OK && count % CLOCK_EVERY == 0 && env->monotonic_ms(env->context) > until_ms) {
             err = Q_EAGAIN;
         }
     }
     buf_deinit(&reply);
     return err;
+}
+
+bool speculation_fits(const struct replica *replica, struct bytes write, uint64_t limit)
+{
+    struct speculation *speculation = NULL;
+    if (speculation_new(replica, &speculation) != Q_OK) {
+        return true; /* The real machine reports storage errors. */
+    }
+    struct machine *machine = &speculation->machine;
+    const struct raft_entry entry = {.term = speculation->term,
+                                     .hlc = machine->meta.shard_time + 1,
+                                     .kind = RAFT_ENTRY_COMMAND,
+                                     .payload = write};
+    struct buf reply = {0};
+    const int err = apply_within(machine, &entry, limit, &reply);
+    buf_deinit(&reply);
+    speculation_free(speculation);
+    return err != Q_ENOMEM;
 }
 
 bool speculation_has_changed(const struct speculation *speculation,

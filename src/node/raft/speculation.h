@@ -18,6 +18,8 @@ struct speculation {
     struct machine machine;
     raft_term term;
     raft_index base_index; /* That the real machine had applied when it was made. */
+    /* An entry too large to be held twice, which the real machine must apply first; 0 = none. */
+    raft_index awaited_index;
 };
 
 /* Begins at the replica's applied state. The caller owns the result. Q_OK or the engine's error. */
@@ -26,11 +28,13 @@ void speculation_free(struct speculation *speculation);
 /* False when it is outdated, or holds mostly what the real machine has by now. `replica` may be
  * NULL. */
 bool speculation_is_usable(const struct speculation *speculation, const struct replica *replica);
-/* Applies the rest of the log. Q_OK; Q_EAGAIN when the node's clock passed `until_ms` first; or an
- * error of machine_apply, after which it is to be freed. */
+/* Applies the rest of the log. Q_OK; Q_EAGAIN when the node's clock passed `until_ms` first, or an
+ * entry is awaited; or an error of machine_apply, after which it is to be freed. */
 int speculation_catch_up(struct speculation *speculation,
                          const struct replica *replica,
                          uint64_t until_ms);
+/* Whether an encoded write would stay within `limit` bytes of memory, on the applied state. */
+bool speculation_fits(const struct replica *replica, struct bytes write, uint64_t limit);
 /* Whether an entry that it has applied, later than `index`, has written or removed the key. */
 bool speculation_has_changed(const struct speculation *speculation,
                              struct bytes key,

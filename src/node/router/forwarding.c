@@ -502,11 +502,16 @@ static void remote_done(struct node_request *request, struct bytes reply)
     struct remote_request *remote = remote_of(request);
     struct router *router = request->owner;
     struct buf too_big = {0};
+    const uint64_t limit = memory_limit_of_node(router->groups, remote->origin);
     if (reply.size > FORWARD_REPLY_MAX && !goes_in_pieces(router, remote, reply.size)) {
         /* Only reads have such replies (WRITE_REPLY_SIZE_MAX). */
         reply_error(&too_big, "TOOBIG",
                     "the reply is too large to be passed on by another node; ask for a smaller "
                     "range, or the leader");
+        reply = buf_bytes(&too_big);
+    } else if (limit != 0 && METER_REPLY_COPIES * reply.size > limit &&
+               !request_is_write(request) && meter_may_refuse(&request->request)) {
+        meter_refuse(&too_big, limit);
         reply = buf_bytes(&too_big);
     }
     send_reply(router, remote, request->refused ? FORWARD_REFUSED : done_status(remote), reply);

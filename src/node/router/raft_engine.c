@@ -63,6 +63,19 @@ static void note_proposed(struct router *router,
     }
 }
 
+/* False after refusing the write. */
+static bool fits_in_memory(struct router *router,
+                           struct replica *replica,
+                           struct node_request *request)
+{
+    char refusal[METER_REFUSAL_SIZE];
+    if (memory_limits_admit(replica, &request->request, payload_bytes(request->payload), refusal)) {
+        return true;
+    }
+    request_refuse(router, request, "TOOBIG", refusal);
+    return false;
+}
+
 Q_FLATTEN Q_NOINLINE static void propose(struct router *router,
                                          struct replica *replica,
                                          struct node_request *request)
@@ -73,7 +86,7 @@ Q_FLATTEN Q_NOINLINE static void propose(struct router *router,
         request_refuse(router, request, "ERR", "this request is malformed; nothing was done");
         return;
     }
-    if (!admission_takes_write(router, request)) {
+    if (!admission_takes_write(router, request) || !fits_in_memory(router, replica, request)) {
         return;
     }
     replica_make_room(replica, 1);

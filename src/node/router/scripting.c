@@ -273,6 +273,9 @@ static struct evaluation_host host_of(struct asking *asking, const struct reques
     }
     struct evaluation_host host = host_in(asking, keyspace);
     host.has_watch_failed = has_watch_failed;
+    host.memory_max = op_writes(request->op)
+                          ? memory_limit_of_shard(asking->router->groups, asking->replica->group)
+                          : 0;
     host.term = asking->replica->raft.hard.term;
     /* The client's node may have learnt of the cluster version before this one, or after it. */
     const bool may_span =

@@ -1,6 +1,7 @@
 #include "server/config/memory_budget.h"
 
 #include "base/limits.h"
+#include "db/machine/meter.h"
 #include "net/peer_link.h"
 #include "node/raft/changes.h"
 #include "server/config/options_private.h"
@@ -31,7 +32,7 @@
 /* Of the whole budget, for the largest value: it is copied about ten times between the client's
  * socket and a compaction. */
 #define VALUE_PART 32
-/* A script may use this part besides the budget, and at least so much. */
+/* Lua may use this part of the budget, and at least so much if a command may. */
 #define SCRIPT_PART 8
 #define SCRIPT_MIN  (64 * MIB)
 /* The hard limit of the log, in multiples of log-keep-bytes: as far as it grows for a snapshot. */
@@ -131,7 +132,9 @@ bool memory_budget_plan(struct options *options,
         return false;
     }
     const uint64_t unit = (size - cells * CELL_RESERVE) / SHARES / KIB * KIB;
-    const uint64_t for_script = size / SCRIPT_PART > SCRIPT_MIN ? size / SCRIPT_PART : SCRIPT_MIN;
+    const uint64_t for_script = size / SCRIPT_PART > SCRIPT_MIN
+                                    ? size / SCRIPT_PART
+                                    : lower(SCRIPT_MIN, meter_limit_of_budget(size));
     const struct setting_share settings[] = {
         {"table-memory", SHARE_TABLE * unit, GIB},
         {"log-keep-bytes", SHARE_LOG * unit / LOG_PER_KEPT, GIB},
@@ -153,6 +156,7 @@ bool memory_budget_plan(struct options *options,
         .block_cache = lower(SHARE_BLOCK_CACHE * unit,
                              is_explicit(options) ? size : cells * BLOCK_CACHE_DEFAULT),
         .log = for_kept > SHARE_LOG * unit ? for_kept : SHARE_LOG * unit,
+        .command = meter_limit_of_budget(size),
         .requests = lower(SHARE_REQUESTS * unit, cells * WAITING_BYTES_MAX),
         .log_pending = lower(SHARE_LOG_PENDING * unit, cells * LOG_PENDING_MAX),
         .changes = lower(SHARE_CHANGES * unit, cells * CHANGES_BYTES_MAX),
@@ -165,6 +169,7 @@ void memory_budget_divide(struct memory_budget *budget, size_t cell_count)
 {
     budget->block_cache /= cell_count;
     budget->log /= cell_count;
+    budget->command /= cell_count;
     budget->requests /= cell_count;
     budget->log_pending /= cell_count;
     budget->changes /= cell_count;

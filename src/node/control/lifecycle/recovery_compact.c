@@ -4,6 +4,7 @@
 #include "node/control/lifecycle/recovery_log.h"
 #include "node/control/state.h"
 #include "node/raft/groups.h"
+#include "node/raft/memory_limits.h"
 
 /* ---- batches: one machine at a time has one ---- */
 
@@ -78,6 +79,9 @@ static bool apply_raft(struct recovery *recovery,
     }
     const int err = machine_apply(stream->machine, entry->index, &raft, replies);
     buf_clear(replies);
+    if (err == Q_ENOMEM) {
+        memory_limits_fail(recovery->control->ctx, stream->machine);
+    }
     recovery->failure = err == Q_EPROTO ? Q_OK : err;
     return err == Q_OK;
 }

@@ -224,6 +224,10 @@ static int load_entries(struct recovery *recovery, char *error, size_t error_siz
     }
     const int err = wal_replay(ctx->wal, revisit_entry, recovery, error, error_size);
     recovery_compact_finish(recovery);
+    if (err == Q_OK && ctx->failure != Q_OK) {
+        (void)snprintf(error, error_size, "%s", ctx->failure_text);
+        return ctx->failure;
+    }
     if (err == Q_OK && recovery->failure != Q_OK) {
         (void)snprintf(error, error_size, "applying the log to db/ failed: %s (%s)%s",
                        err_text(recovery->failure), ctx->engine->ops->error_text(ctx->engine),

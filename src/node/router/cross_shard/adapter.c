@@ -163,6 +163,11 @@ static bool run(void *context, keyspace_id id, struct workspace *workspace, enum
 {
     struct router *router = context;
     struct workspace_scratch *scratch = &router->cross_shard->scratch;
+    for (size_t i = 0; i < workspace->shard_count; i++) {
+        workspace->shards_memory_max =
+            meter_lower(workspace->shards_memory_max,
+                        memory_limit_of_shard(router->groups, workspace->shards[i]->group));
+    }
     if (workspace->has_script) {
         return scripting_run_in(router, id, workspace, scratch, out);
     }
@@ -220,25 +225,26 @@ struct cross_shard *cross_shard_new(struct router *router)
 {
     struct cross_shard *cross_shard = heap_alloc(sizeof *cross_shard);
     cross_shard->router = router;
-    cross_shard->host =
-        (struct cross_shard_host){.context = router,
-                                  .args = router->ctx->args,
-                                  .patience_ms = 2 * router->ctx->options.election_max_ms,
-                                  .decision_keep_ms = 2 * router->ctx->options.request_timeout_ms,
-                                  .run_ms_max = 4 * scripting_time_limit_ms(router->ctx),
-                                  .now_ms = now_ms,
-                                  .wall_ms = wall_ms,
-                                  .process = process,
-                                  .send = send,
-                                  .map_version = map_version,
-                                  .keyspace = keyspace,
-                                  .locate = locate,
-                                  .next_shard = next_shard,
-                                  .is_gone = is_gone,
-                                  .learn = learn,
-                                  .run = run,
-                                  .next_led = next_led,
-                                  .led = led};
+    cross_shard->host = (struct cross_shard_host){
+        .context = router,
+        .args = router->ctx->args,
+        .memory = router->ctx->shared.memory.limit != 0 ? &router->ctx->shared.memory : NULL,
+        .patience_ms = 2 * router->ctx->options.election_max_ms,
+        .decision_keep_ms = 2 * router->ctx->options.request_timeout_ms,
+        .run_ms_max = 4 * scripting_time_limit_ms(router->ctx),
+        .now_ms = now_ms,
+        .wall_ms = wall_ms,
+        .process = process,
+        .send = send,
+        .map_version = map_version,
+        .keyspace = keyspace,
+        .locate = locate,
+        .next_shard = next_shard,
+        .is_gone = is_gone,
+        .learn = learn,
+        .run = run,
+        .next_led = next_led,
+        .led = led};
     cross_shard->history = (struct key_history){may_have_changed, router};
     router->ctx->shared.history = &cross_shard->history;
     cross_shard->coordinator = coordinator_new(&cross_shard->host);

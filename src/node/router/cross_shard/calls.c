@@ -1,6 +1,8 @@
 /* The requests that a transaction sends to its shards, and what their answers mean for it. */
 #include "node/router/cross_shard/coordination.h"
 
+#include <stdio.h>
+
 typedef void (*answer_fn)(void *owner, void *detail, const struct call_result *result);
 
 static void conclude(struct coordination *transaction, enum verdict verdict)
@@ -17,6 +19,17 @@ void coordination_fail(struct coordination *transaction, const char *prefix, con
 
 void coordination_fail_too_big(struct coordination *transaction)
 {
+    const struct workspace *workspace = &transaction->workspace;
+    if (workspace_writes_max(workspace) < CROSS_SHARD_MESSAGE_MAX) {
+        char text[METER_REFUSAL_SIZE];
+        (void)snprintf(text, sizeof text,
+                       "within the memory budget a transaction across shards may read %zu KiB and "
+                       "write %zu KiB",
+                       workspace_bytes_max(workspace) / 1024,
+                       workspace_writes_max(workspace) / 1024);
+        coordination_fail(transaction, "TOOBIG", text);
+        return;
+    }
     coordination_fail(transaction, "TOOBIG",
                       "a transaction across shards may read 128 MiB, write 36 MiB and reply with "
                       "64 MiB");

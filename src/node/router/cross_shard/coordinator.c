@@ -72,7 +72,9 @@ static void count_rows(struct coordination *transaction, size_t bytes)
 bool coordination_has_room(const struct coordination *transaction, size_t size)
 {
     const struct coordinator *coordinator = transaction->coordinator;
-    return coordinator->row_bytes + size <= WAITING_BYTES_MAX || size <= SMALL_ANSWER_MAX ||
+    const struct command_memory *memory = coordinator->host->memory;
+    const size_t most = meter_lower(memory != NULL ? memory->limit / 4 : 0, WAITING_BYTES_MAX);
+    return coordinator->row_bytes + size <= most || size <= SMALL_ANSWER_MAX ||
            coordinator->all.next == &transaction->link;
 }
 

@@ -192,6 +192,7 @@ static void begin_attempt(struct coordination *transaction)
     }
     *workspace = (struct workspace){.request = buf_bytes(&transaction->request),
                                     .args = host->args,
+                                    .memory = host->memory,
                                     .locate = locate,
                                     .context = transaction,
                                     .seed = transaction->head.age ^ host->process(host->context)};

@@ -1,0 +1,108 @@
+/* Builds a large collection in bounded memory, by writing its pages to the engine early.
+ *
+ * The pages are under a new id, to which no key refers until the entry is committed. The engine
+ * holds all earlier entries, so after a crash the same entry is the next one, and writes the same
+ * pages again. The moments of spilling decide the page numbers, and are part of what an entry does.
+ */
+#include "base/err.h"
+#include "base/mark.h"
+#include "db/collection/private.h"
+
+/* Pages are spilled from this size on, or from this part of the limit. */
+#define SPILL_BYTES ((uint64_t)8 * 1024 * 1024)
+#define SPILL_PART  8
+/* A collection that is filled in order reads only a path of each tree again after a spill. */
+#define ORDERED_LOADS_MAX 32
+/* Bounds the time that a collection takes which is filled in random order. */
+#define LOADS_MAX ((uint64_t)1 << 21)
+
+static bool is_due(const struct collection *collection)
+{
+    const uint64_t limit = collection->meter->shared_limit;
+    const bool is_ordered = collection->load_count <= ORDERED_LOADS_MAX * collection->spill_count;
+    return collection->charged > meter_lower(SPILL_BYTES, limit / SPILL_PART) &&
+           (is_ordered || meter_used(collection->machine) > limit / 4 * 3);
+}
+
+static bool is_root(const struct collection *collection, const struct page *page)
+{
+    bool is_found = false;
+    for (size_t i = 0; i < COLLECTION_TREES_MAX; i++) {
+        is_found |= collection->trees[i].root == page;
+    }
+    return is_found;
+}
+
+static void keep_only_roots(struct collection *collection)
+{
+    uint64_t kept = 0;
+    for (struct list *link = collection->pages.next; link != &collection->pages;) {
+        struct page *page = LIST_ITEM(link, struct page, link);
+        link = link->next;
+        if (is_root(collection, page)) {
+            page_end_use(page);
+            kept += page->charged;
+        } else {
+            collection_drop_page(collection, page);
+        }
+    }
+    for (size_t i = 0; i < COLLECTION_TREES_MAX; i++) {
+        collection->trees[i].leaf = NULL;
+        collection->trees[i].passing = NULL;
+    }
+    collection_refund(collection, collection->charged - kept);
+}
+
+void collection_spill(struct collection *collection)
+{
+    struct meter *meter = collection->meter;
+    if (meter == NULL || !meter->may_spill || !collection->replaces || !is_due(collection)) {
+        return;
+    }
+    /* The engine of a speculation is memory too. */
+    if (collection->machine->is_speculative) {
+        meter->engine_err = Q_ENOMEM;
+    }
+    meter->is_exceeded |= collection->machine->is_speculative || collection->load_count > LOADS_MAX;
+    if (collection_fits(collection)) {
+        Q_MARK(COLLECTION_SPILLS);
+        collection->spill_count++;
+        collection_write_trees(collection);
+        keep_only_roots(collection);
+    }
+}
+
+void collection_write_spilled(struct collection *collection, struct bytes key, struct bytes page)
+{
+    const struct engine_operation put = {ENGINE_PUT, key, page};
+    const int err = collection->engine->ops->write(collection->engine, &put, 1);
+    collection->meter->spilled_id = collection->id;
+    if (err != Q_OK) {
+        collection->meter->engine_err = err;
+        collection->meter->is_exceeded = true;
+    }
+}
+
+int collection_delete_spilled(struct machine *machine, uint64_t id)
+{
+    uint8_t rooms[2][STORAGE_KEY_PAGE_SIZE];
+    const struct engine_operation deletion = {
+        ENGINE_DELETE_RANGE, storage_key_page(rooms[0], machine->group, id, 0),
+        storage_key_page(rooms[1], machine->group, id, UINT64_MAX)};
+    page_cache_clear(machine);
+    return machine->engine->ops->write(machine->engine, &deletion, 1);
+}
+
+void collection_recover_spill(struct machine *machine)
+{
+    const uint64_t id = machine->meta.layout.last_id + 1;
+    uint8_t room[STORAGE_KEY_PAGE_SIZE];
+    struct engine_value first;
+    if (machine->meta.layout.memory_limit != 0 &&
+        engine_get(machine->engine, storage_key_page(room, machine->group, id, 1), &first) ==
+            Q_OK) {
+        engine_value_release(machine->engine, &first);
+        /* If the engine takes no writes, the pages stay until their entry overwrites them. */
+        (void)collection_delete_spilled(machine, id);
+    }
+}

@@ -1,0 +1,254 @@
+#include "db/machine/meter.h"
+
+#include "base/err.h"
+#include "base/inline.h"
+#include "base/mark.h"
+#include "db/collection/rows.h"
+#include "db/command.h"
+#include "db/transaction.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#define KIB ((uint64_t)1024)
+#define MIB (1024 * KIB)
+
+/* Of a budget, this much and a quarter of the rest stay with the program, the log and RocksDB. */
+#define BUDGET_RESERVE (16 * MIB)
+/* A row in the overlay or the write-back cache, besides its key and value. */
+#define ROW_COST 96
+/* The node makes room in steps of an eighth of its limit, once a command has taken two. */
+#define LEND_PART       8
+#define LEND_STEPS_FREE 2
+
+uint64_t meter_limit_of_budget(uint64_t budget)
+{
+    return budget > BUDGET_RESERVE ? (budget - BUDGET_RESERVE) / 4 * 3 : 0;
+}
+
+uint64_t meter_ceiling_of_limit(uint64_t limit)
+{
+    return limit + limit / 8;
+}
+
+uint64_t meter_budget_of_limit(uint64_t limit)
+{
+    return (limit + 2) / 3 * 4 + BUDGET_RESERVE;
+}
+
+/* ---- counting ---- */
+
+uint64_t meter_written(const struct overlay *overlay)
+{
+    return overlay->bytes + ROW_COST * overlay->operation_count;
+}
+
+/* The larger of two phases: while the command runs, and when its rows and its reply are copied. */
+uint64_t meter_used(const struct machine *machine)
+{
+    const struct meter *meter = &machine->meter;
+    const uint64_t written = meter_written(&machine->overlay) - meter->written_before;
+    const uint64_t reply = buf_size(meter->reply) - meter->reply_start;
+    const uint64_t running = meter->pages + meter->scratch + written + reply;
+    const uint64_t ending = 2 * written + meter->reply_copies * reply;
+    return meter->held + (running > ending ? running : ending);
+}
+
+/* What a command may take before the node has to make more room. */
+static uint64_t room_of(const struct command_memory *node)
+{
+    if (node == NULL || node->lend == NULL || node->limit == 0) {
+        return UINT64_MAX;
+    }
+    return node->lent > 0 ? node->lent : node->limit / LEND_PART * LEND_STEPS_FREE;
+}
+
+void meter_borrow(struct command_memory *node, uint64_t bytes)
+{
+    if (node != NULL && bytes > room_of(node)) {
+        node->lent = bytes + node->limit / LEND_PART;
+        node->lend(node->context, node->lent);
+    }
+}
+
+Q_NOINLINE bool meter_check(struct machine *machine, uint64_t extra)
+{
+    struct meter *meter = &machine->meter;
+    const uint64_t used = meter_used(machine) + extra;
+    meter->is_exceeded |= used > meter->limit;
+    if (used > meter->check_above && !meter->is_exceeded) {
+        meter_borrow(meter->node, used);
+        meter->check_above = room_of(meter->node);
+    }
+    return !meter->is_exceeded;
+}
+
+void meter_describe(uint64_t limit, char out_text[METER_REFUSAL_SIZE])
+{
+    (void)snprintf(out_text, METER_REFUSAL_SIZE,
+                   "the request needs more than the %" PRIu64 " KiB that the memory budget allows: "
+                   "split it, or raise --memory; nothing was done",
+                   limit / KIB);
+}
+
+void meter_refuse(struct buf *reply, uint64_t limit)
+{
+    char text[METER_REFUSAL_SIZE];
+    meter_describe(limit, text);
+    reply_error(reply, "TOOBIG", "%s", text);
+}
+
+/* ---- which operations ---- */
+
+bool meter_may_refuse(const struct request *request)
+{
+    const enum op op = request->op;
+    return transaction_takes(op) || op == OP_EXEC || op == OP_KEY_EXPORT || op == OP_KEY_IMPORT ||
+           op == OP_MOVE_TO;
+}
+
+bool meter_may_spill(const struct request *request)
+{
+    static const enum command_id STORES[] = {
+        CMD_COPY,        CMD_SORT,           CMD_SDIFFSTORE,  CMD_SINTERSTORE,
+        CMD_SUNIONSTORE, CMD_ZDIFFSTORE,     CMD_ZINTERSTORE, CMD_ZUNIONSTORE,
+        CMD_ZRANGESTORE, CMD_GEOSEARCHSTORE, CMD_GEORADIUS,   CMD_GEORADIUSBYMEMBER};
+    for (size_t i = 0; request->op >= OP_FIRST_COMMAND && i < sizeof STORES / sizeof *STORES; i++) {
+        if (command_rows[STORES[i]].op == request->op) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* ---- running ---- */
+
+/* Estimates the need of the command at which an entry has passed the node's ceiling. */
+static void note_need(struct machine *machine, const struct request *command, uint64_t others)
+{
+    struct meter *meter = &machine->meter;
+    const uint64_t limit = meter->limit;
+    if (meter->needed == 0 && !machine->is_speculative) {
+        meter->limit = 0;
+        const uint64_t estimate = meter->held + others + meter_estimate(machine, command);
+        meter->needed = estimate > 2 * limit ? estimate : 2 * limit;
+        meter->limit = limit;
+    }
+}
+
+/* A command inside a transaction or the effects of a script. */
+static int operate_inside(struct machine *machine,
+                          operation_fn operation,
+                          const struct request *request,
+                          struct buf *reply)
+{
+    struct meter *meter = &machine->meter;
+    const uint64_t scratch = meter->scratch;
+    const int err = operation(machine, request, reply);
+    meter->scratch = scratch;
+    if (meter_check(machine, 0)) {
+        return err;
+    }
+    if (meter->is_in_entry && meter->limit != meter->shared_limit) {
+        note_need(machine, request, 3 * TRANSACTION_WRITES_MAX);
+    }
+    return Q_ENOMEM;
+}
+
+/* Sets the meter up. Returns the limit past which the request is refused; 0 = there is none. */
+static uint64_t begin(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    static const struct command_memory NO_BUDGET = {0};
+    struct meter *meter = &machine->meter;
+    const struct command_memory *node = meter->node != NULL ? meter->node : &NO_BUDGET;
+    const uint64_t logged = machine->meta.layout.memory_limit;
+    meter->shared_limit = machine->is_applying ? logged : node->limit;
+    uint64_t refusing = meter_lower(meter->shared_limit, node->limit);
+    meter->limit = refusing;
+    if (meter->is_in_entry) {
+        /* The leader has judged a script's effects, and may apply them without the commands. */
+        refusing = request->op == OP_EFFECTS ? 0 : logged;
+        meter->limit = meter_lower(meter_lower(refusing, node->ceiling), UINT64_MAX);
+    }
+    meter->may_spill = meter->is_in_entry && logged != 0 && meter_may_spill(request);
+    meter->check_above = room_of(node);
+    meter->written_before = meter_written(&machine->overlay);
+    meter->reply = reply;
+    meter->reply_start = buf_size(reply);
+    /* The reply to a request with an id is also a row. */
+    meter->reply_copies = METER_REPLY_COPIES + (request->request_id.size > 0 ? 2 : 0);
+    meter->pages = 0;
+    meter->scratch = 0;
+    meter->needed = 0;
+    meter->spilled_id = 0;
+    meter->has_saved_spill = false;
+    meter->is_exceeded = false;
+    meter->engine_err = Q_OK;
+    return refusing;
+}
+
+static int operate_outermost(struct machine *machine,
+                             operation_fn operation,
+                             const struct request *request,
+                             struct buf *reply)
+{
+    struct meter *meter = &machine->meter;
+    const uint64_t refusing = begin(machine, request, reply);
+    const struct shard_meta meta = machine->meta;
+    const size_t operations = machine->overlay.operation_count;
+    const int failure = machine->failure;
+    const int err = operation(machine, request, reply);
+    meter->scratch = 0;
+    if (meter_fits(machine, 0)) {
+        return err;
+    }
+    /* The command's own result may be any consequence of its failed reads. */
+    machine->failure = failure;
+    if (meter->engine_err != Q_OK) {
+        return meter->engine_err;
+    }
+    page_cache_clear(machine);
+    machine->meta = meta;
+    overlay_rewind(&machine->overlay, operations);
+    buf_chop_to(reply, meter->reply_start);
+    if (meter->limit != refusing) {
+        note_need(machine, request, 0);
+        meter->needed = meter_lower(meter->needed, refusing);
+        return Q_ENOMEM;
+    }
+    Q_MARK(METER_UNDOES);
+    meter_refuse(reply, refusing);
+    return Q_OK;
+}
+
+Q_NOINLINE int meter_operate(struct machine *machine,
+                             operation_fn operation,
+                             const struct request *request,
+                             struct buf *reply)
+{
+    struct meter *meter = &machine->meter;
+    if (meter->limit != 0) {
+        return operate_inside(machine, operation, request, reply);
+    }
+    if (!meter_may_refuse(request) && request->op != OP_EFFECTS) {
+        return operation(machine, request, reply);
+    }
+    const uint64_t lent = meter->node != NULL ? meter->node->lent : 0;
+    int err = operate_outermost(machine, operation, request, reply);
+    meter->limit = 0;
+    if (err == Q_OK && meter->spilled_id != 0 && (meter->is_exceeded || !meter->has_saved_spill)) {
+        err = collection_delete_spilled(machine, meter->spilled_id);
+    }
+    if (meter->node != NULL && meter->node->lent > lent) {
+        /* The command's freed memory makes room for the copies of its results. */
+        meter->node->lend(meter->node->context, meter->node->lent);
+    }
+    return err;
+}
+
+int meter_set_limit(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    machine->meta.layout.memory_limit = (uint64_t)request->a;
+    reply_status(reply, "OK");
+    return Q_OK;
+}

@@ -1,0 +1,106 @@
+/* The memory meter: counts what a command holds, and stops the command at a limit.
+ *
+ * DESIGN (docs/decisions/0118-command-memory.md)
+ *
+ * The count is a model of the command's pages, scratch memory, writes and reply. It depends only on
+ * the request and the stored state, so its weights are part of the meaning of a log entry. Past the
+ * limit every read of the command fails with Q_ENOMEM, and the command is undone.
+ *
+ *   a log entry               the limit in the shard's state     TOOBIG, on every replica
+ *   a read                    the node's limit                   TOOBIG
+ *   a script, on the leader   the limit in the shard's state     TOOBIG, before it is proposed
+ *   any log entry             the node's ceiling                 the node stops
+ */
+#ifndef Q_DB_MACHINE_METER_H
+#define Q_DB_MACHINE_METER_H
+
+#include "db/machine/overlay.h"
+
+struct machine;
+struct request;
+
+/* Copies of a log entry at its leader: the client's input, the entry, the log's buffer, and a
+ * message to each of two followers. */
+#define METER_ENTRY_COPIES 5
+/* A reply is printed for its client, or copied into a message. */
+#define METER_REPLY_COPIES 2
+/* A batch of entries, or an answer between shards, takes about this part of a limit. */
+#define METER_BATCH_PART 16
+
+/* What a node gives to commands, in bytes. Zeroed = it has no memory budget. */
+struct command_memory {
+    uint64_t limit;
+    uint64_t ceiling; /* For committed entries, which cannot be refused. At least `limit`. */
+    uint64_t lent;    /* The last argument of `lend`. */
+    /* Shrinks the node's caches for a command of that size; 0 restores them. May be NULL. */
+    void (*lend)(void *context, uint64_t bytes);
+    void *context;
+};
+
+struct meter {
+    /* Set by the machine's owner. */
+    struct command_memory *node; /* Borrowed; may be NULL. */
+    uint64_t held;               /* By the caller of machine_operate, for the same request. */
+    bool is_in_entry;
+
+    /* Results of the last command. */
+    bool is_exceeded;
+    uint64_t needed; /* After Q_ENOMEM from machine_apply: an estimate of a sufficient limit. */
+
+    /* Of the running command. */
+    uint64_t limit; /* 0 = no command is being metered. */
+    uint64_t
+        shared_limit; /* The limit that may shape results: the same on all replicas. 0 = none. */
+    uint64_t check_above;
+    uint64_t pages;
+    uint64_t scratch;
+    uint64_t written_before;
+    const struct buf *reply;
+    size_t reply_start;
+    uint64_t reply_copies;
+    int engine_err;
+    bool may_spill;      /* See collection_spill. */
+    uint64_t spilled_id; /* Of the collection whose pages went to the engine; 0 = none. */
+    bool has_saved_spill;
+};
+
+/* The limit and the ceiling under a memory budget, and the budget that gives a limit. */
+uint64_t meter_limit_of_budget(uint64_t budget);
+uint64_t meter_ceiling_of_limit(uint64_t limit);
+uint64_t meter_budget_of_limit(uint64_t limit);
+
+/* The lower of two limits, of which 0 means none. */
+static inline uint64_t meter_lower(uint64_t a, uint64_t b)
+{
+    return a != 0 && (b == 0 || a < b) ? a : b;
+}
+
+/* The memory of an overlay's rows. */
+uint64_t meter_written(const struct overlay *overlay);
+/* What the running command holds now. */
+uint64_t meter_used(const struct machine *machine);
+/* For meter_fits (machine_private.h). */
+bool meter_check(struct machine *machine, uint64_t extra);
+/* Lets the node make room for a request that holds so much. `node` may be NULL. */
+void meter_borrow(struct command_memory *node, uint64_t bytes);
+
+/* The refusal: its text, and the TOOBIG reply with it. */
+#define METER_REFUSAL_SIZE 192
+void meter_describe(uint64_t limit, char out_text[METER_REFUSAL_SIZE]);
+void meter_refuse(struct buf *reply, uint64_t limit);
+
+/* Whether it is a client's command or transaction. Other operations bound their own memory. */
+bool meter_may_refuse(const struct request *request);
+/* Whether it builds a collection from others. The engine must then hold all earlier entries. */
+bool meter_may_spill(const struct request *request);
+/* Runs an operation under the meter. Q_OK, the engine's error, or Q_ENOMEM: the ceiling is passed,
+ * or the enclosing command is to be undone. */
+int meter_operate(struct machine *machine,
+                  int (*operation)(struct machine *, const struct request *, struct buf *),
+                  const struct request *request,
+                  struct buf *reply);
+
+/* meter_estimate.c: a limit within which a command would run. The meter is off. */
+uint64_t meter_estimate(struct machine *machine, const struct request *command);
+
+#endif

@@ -1,0 +1,38 @@
+/* The memory of a request with scripts. The meter counts each command. This adds what stays
+ * between them, and what the log entry will take on each replica. */
+#include "db/script/calls.h"
+
+uint64_t calls_memory_max(const struct calls *calls)
+{
+    const struct machine *machine = calls->evaluation->machine;
+    const uint64_t own = machine->meter.node != NULL ? machine->meter.node->limit : 0;
+    const uint64_t logged = machine->is_speculative ? machine->meta.layout.memory_limit : 0;
+    return meter_lower(meter_lower(own, logged), calls->evaluation->host->memory_max);
+}
+
+uint64_t calls_memory_held(const struct calls *calls)
+{
+    const struct evaluation *evaluation = calls->evaluation;
+    return (evaluation->sandbox != NULL ? sandbox_memory_used(evaluation->sandbox) : 0) +
+           meter_written(&evaluation->machine->overlay) + buf_size(&evaluation->writes) +
+           buf_size(&evaluation->reply) + buf_size(&calls->publications);
+}
+
+bool calls_fit_memory(struct calls *calls, size_t reply_size, struct buf *reply, size_t start)
+{
+    const uint64_t limit = calls_memory_max(calls);
+    if (limit == 0) {
+        return true;
+    }
+    struct machine *machine = calls->evaluation->machine;
+    const uint64_t entry =
+        buf_size(&calls->evaluation->writes) + buf_size(&calls->publications) + reply_size;
+    if (METER_ENTRY_COPIES * entry > limit ||
+        entry + 2 * meter_written(&machine->overlay) > limit) {
+        buf_chop_to(reply, start);
+        meter_refuse(reply, limit);
+        return false;
+    }
+    meter_borrow(machine->meter.node, METER_ENTRY_COPIES * entry);
+    return true;
+}
