@@ -54,7 +54,8 @@ struct event {
     uint64_t a;
     uint64_t b;
     bool is_sent_back; /* A message that travels on the connection that `node` has dialled. */
-    void *data;        /* Owned by the event; whoever pops it frees it. */
+    bool is_partial; /* A message without data: a large frame is arriving, and is not whole yet. */
+    void *data;      /* Owned by the event; whoever pops it frees it. */
     size_t size;
 };
 

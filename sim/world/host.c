@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "base/hash.h"
 #include "front/turn.h"
+#include "node/links/channels.h"
 #include "node/links/peer_message.h"
 #include "node/raft/groups.h"
 #include "sim/world/draw.h"
@@ -91,9 +92,8 @@ static uint64_t env_wall_ms(void *context)
     return ms;
 }
 
-static struct buf *env_peer_begin(void *context, node_id to)
+static struct buf *begin_message(struct host *host, node_id to, bool is_control)
 {
-    struct host *host = context;
     if (host->node == NULL && !host->is_in_start) {
         return NULL; /* The process is being torn down. */
     }
@@ -106,14 +106,25 @@ static struct buf *env_peer_begin(void *context, node_id to)
     if (!network_is_connected(network, host->id, to)) {
         return NULL;
     }
-    if (!network_takes(network, host->world->now_us, host->id, to)) {
+    if (!network_takes(network, host->world->now_us, host->id, to, is_control)) {
         host_note_sent(host, to);
         return NULL;
     }
     Q_CHECK(host->sending_to == NODE_NONE);
     host->sending_to = to;
+    host->sends_control = is_control;
     buf_clear(&host->outgoing);
     return &host->outgoing;
+}
+
+static struct buf *env_peer_begin(void *context, node_id to)
+{
+    return begin_message(context, to, false);
+}
+
+static struct buf *env_peer_begin_control(void *context, node_id to)
+{
+    return begin_message(context, to, true);
 }
 
 static void env_peer_end(void *context, node_id to)
@@ -125,7 +136,8 @@ static void env_peer_end(void *context, node_id to)
     /* Until it knows its cluster a process has no number, and strangers have none (net/peer_link).
      */
     const bool has_number = host_has_booted(host);
-    const struct frame frame = {.from = has_number ? node_self(host->node->ctx) : NODE_NONE,
+    const struct frame frame = {.flags = host->sends_control ? FRAME_CONTROL : 0,
+                                .from = has_number ? node_self(host->node->ctx) : NODE_NONE,
                                 .to = has_number && !is_stranger ? to : NODE_NONE,
                                 .cluster_id =
                                     host->node == NULL ? 0 : node_cluster_id(host->node->ctx),
@@ -164,6 +176,7 @@ void host_env_init(struct host *host)
                              .monotonic_ms = env_monotonic_ms,
                              .wall_ms = env_wall_ms,
                              .peer_begin = env_peer_begin,
+                             .peer_begin_control = env_peer_begin_control,
                              .peer_end = env_peer_end,
                              .log_start = env_log_start,
                              .flush = env_flush};
@@ -361,6 +374,10 @@ void host_message(struct host *host, struct event *event)
                     err == Q_EAGAIN ? "it ended within a frame" : "a frame is wrong");
         faults_break(world, event->is_sent_back ? host->id : from,
                      event->is_sent_back ? from : host->id);
+    }
+    if (err == Q_EBUSY ||
+        (err == Q_OK && (frame.flags & FRAME_CONTROL) == 0 && !event->is_sent_back)) {
+        link_channels_note_data(host->node->links, from, event->is_partial);
     }
     if (err != Q_OK || readiness_audit_drops(world, frame.body)) {
         return;

@@ -123,6 +123,7 @@ struct host {
     bool has_raft;                            /* The process has recovered its log. */
     struct host_group groups[SIM_GROUPS_MAX]; /* By id. */
     node_id sending_to;
+    bool sends_control;
     struct buf outgoing;
     uint64_t said_at_us[SIM_NODES_MAX + 1]; /* Last message to it, or its connection. */
     uint64_t heard_at_us[SIM_NODES_MAX + 1];

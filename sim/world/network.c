@@ -131,6 +131,38 @@ static uint64_t enqueue(struct network_link *link, uint64_t rate, uint64_t now_u
     return link->queue_ends_us;
 }
 
+/* As enqueue. Beside data, the control connection gets half of the rate. Arrivals that are already
+ * scheduled stay, so later data frames pay for the bandwidth. */
+static uint64_t enqueue_control(struct network_link *link,
+                                uint64_t rate,
+                                uint64_t now_us,
+                                size_t size)
+{
+    const uint64_t start_us = link->control_ends_us > now_us ? link->control_ends_us : now_us;
+    const uint64_t sharers = link->queue_ends_us > start_us ? 2 : 1;
+    link->control_ends_us = start_us + (rate > 0 ? sharers * size * 1000000 / rate : 0);
+    (void)enqueue(link, rate, now_us, size); /* Only charges the bandwidth. */
+    return link->control_ends_us;
+}
+
+/* The time between two reads of a frame that is still arriving. */
+#define PARTIAL_EVERY_US 100000
+
+static void launch_partials(struct network *network,
+                            const struct network_way *way,
+                            uint64_t whole_at_us,
+                            uint64_t takes_us)
+{
+    for (uint64_t left_us = PARTIAL_EVERY_US; left_us < takes_us; left_us += PARTIAL_EVERY_US) {
+        events_push(network->events, (struct event){.at_us = whole_at_us - left_us,
+                                                    .kind = EVENT_MESSAGE,
+                                                    .node = way->to,
+                                                    .a = way->from,
+                                                    .b = link_of(network, way)->epoch,
+                                                    .is_partial = true});
+    }
+}
+
 void network_send(struct network *network, uint64_t now_us, const struct frame *frame)
 {
     const struct network_way way = {.from = frame->from, .to = frame->to, .frame = frame};
@@ -158,17 +190,24 @@ void network_carry(struct network *network, uint64_t now_us, const struct networ
         network->lost++;
         return;
     }
+    const bool is_control = (frame->flags & FRAME_CONTROL) != 0;
+    const uint64_t rate = rate_of(network, link);
+    const size_t size = FRAME_HEADER_SIZE + frame->body.size;
     uint64_t at_us =
-        enqueue(link, rate_of(network, link), now_us, FRAME_HEADER_SIZE + frame->body.size);
+        is_control ? enqueue_control(link, rate, now_us, size) : enqueue(link, rate, now_us, size);
     const uint64_t delay_us = draw_delay(network);
     at_us += delay_us;
     if (delay_us > LATE_US && at_us > network->replays_until_us) {
         network->replays_until_us = at_us;
     }
-    if (!options->reorder && at_us < link->last_at_us) {
-        at_us = link->last_at_us;
+    uint64_t *last_at_us = is_control ? &link->control_last_at_us : &link->last_at_us;
+    if (!options->reorder && at_us < *last_at_us) {
+        at_us = *last_at_us;
     }
-    link->last_at_us = at_us;
+    *last_at_us = at_us;
+    if (!is_control && !way->is_sent_back && rate > 0) {
+        launch_partials(network, way, at_us, size * 1000000 / rate);
+    }
     launch(network, at_us, way, next_spoil(network, link));
     if (draw_ppm(&network->prng, options->duplicate_ppm)) {
         launch(network, at_us + draw_delay(network), way, SPOIL_NONE);
@@ -181,14 +220,16 @@ void network_carry(struct network *network, uint64_t now_us, const struct networ
     }
 }
 
-bool network_takes(const struct network *network, uint64_t now_us, node_id from, node_id to)
+bool network_takes(
+    const struct network *network, uint64_t now_us, node_id from, node_id to, bool is_control)
 {
     const struct network_link *link = &network->links[from][to];
     const uint64_t rate = rate_of(network, link);
-    if (rate == 0 || link->queue_ends_us <= now_us) {
+    const uint64_t ends_us = is_control ? link->control_ends_us : link->queue_ends_us;
+    if (rate == 0 || ends_us <= now_us) {
         return true;
     }
-    const uint64_t queued = (link->queue_ends_us - now_us) * rate / 1000000;
+    const uint64_t queued = (ends_us - now_us) * rate / 1000000;
     return queued < (link->bytes_per_second > 0 ? link->queue_max : NETWORK_QUEUE_MAX);
 }
 
@@ -210,6 +251,9 @@ int network_arrive(const struct network *network,
                                                           : &network->links[from][event->node];
     if (link->blocks > 0 || link->epoch != event->b) {
         return Q_ENOTFOUND;
+    }
+    if (event->is_partial) {
+        return Q_EBUSY;
     }
     struct frame frame;
     size_t consumed = 0;
@@ -266,6 +310,8 @@ void network_break(struct network *network, node_id from, node_id to)
     link->epoch++;
     link->last_at_us = 0;
     link->queue_ends_us = 0;
+    link->control_last_at_us = 0;
+    link->control_ends_us = 0;
 }
 
 void network_half_open(struct network *network, node_id from, node_id to)
@@ -300,7 +346,9 @@ void network_spoil(
 
 uint64_t network_last_arrival(const struct network *network, node_id from, node_id to)
 {
-    return network->links[from][to].last_at_us;
+    const struct network_link *link = &network->links[from][to];
+    return link->last_at_us > link->control_last_at_us ? link->last_at_us
+                                                       : link->control_last_at_us;
 }
 
 static void take_faults_away(struct network_options *options)

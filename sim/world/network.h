@@ -9,6 +9,9 @@
  * With the option link_rate, each link has that bandwidth for the whole run. Frames leave the
  * sender's queue in order, and arrive when their last byte does. A cap is a fault that lowers the
  * rate for a while.
+ *
+ * Frames flagged FRAME_CONTROL have their own queue and order, like the server's control connection
+ * (net/control_link). The two queues share the link's bandwidth and its faults.
  */
 #ifndef Q_SIM_WORLD_NETWORK_H
 #define Q_SIM_WORLD_NETWORK_H
@@ -44,9 +47,11 @@ struct network_link {
     uint64_t clogged_until_us;
     /* A cap on bytes per second: what is too much waits in the sender's queue. 0 = none. */
     uint64_t bytes_per_second;
-    uint64_t queue_max;     /* In bytes; past it the sender cannot even begin a frame. */
-    uint64_t queue_ends_us; /* When what is in the queue now has left it. */
-    uint64_t bytes_queued;  /* All that has entered the queue, on any connection. */
+    uint64_t queue_max;       /* In bytes; past it the sender cannot even begin a frame. */
+    uint64_t queue_ends_us;   /* When what is in the queue now has left it. */
+    uint64_t bytes_queued;    /* All that has entered the queue, on any connection. */
+    uint64_t control_ends_us; /* As queue_ends_us and last_at_us, for the control connection. */
+    uint64_t control_last_at_us;
     enum network_spoil spoil;
     uint32_t spoil_after; /* Frames that go by before the one that is spoilt. */
 };
@@ -81,13 +86,14 @@ struct network_way {
 };
 void network_carry(struct network *network, uint64_t now_us, const struct network_way *way);
 /* False when the sender's queue for that peer is full. */
-bool network_takes(const struct network *network, uint64_t now_us, node_id from, node_id to);
+bool network_takes(
+    const struct network *network, uint64_t now_us, node_id from, node_id to, bool is_control);
 /* The bytes that all nodes have queued for `to` so far, frame headers included. */
 uint64_t network_bytes_to(const struct network *network, node_id to);
 /* Q_OK and the frame, its body inside event->data, when an EVENT_MESSAGE may be delivered;
  * Q_ENOTFOUND when it was lost on the way; Q_ECORRUPT when its bytes are damaged or it is not for
  * this node: the receiver breaks the connection; Q_EAGAIN when it is not whole and its rest will
- * not come: the connection has broken.
+ * not come: the connection has broken; Q_EBUSY when the event is a part of a frame that goes on.
  */
 int network_arrive(const struct network *network,
                    const struct event *event,

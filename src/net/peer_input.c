@@ -11,8 +11,8 @@
 
 #include <stdio.h>
 
-/* One per peer and a few that the peer has given up but we have not noticed yet. */
-#define CONNECTIONS_MAX ((size_t)2 * CLUSTER_NODES_MAX)
+/* Two per peer and a few that the peer has given up but we have not noticed yet. */
+#define CONNECTIONS_MAX ((size_t)4 * CLUSTER_NODES_MAX)
 /* Appends come in runs of megabytes; small reads would cut them into hundreds of calls. */
 #define READ_SIZE ((size_t)256 * 1024)
 /* Buffers that grew for a large frame are given back when empty. */
@@ -98,12 +98,25 @@ static bool judge(struct source *source, const struct frame *frame)
     return true;
 }
 
+static void report_arrival(const struct source *source)
+{
+    const struct peer_input_options *options = &source->input->options;
+    const struct bytes in = buf_bytes(&source->in);
+    struct frame header;
+    if (options->data_arrived != NULL && frame_peek(in, &header) &&
+        (header.flags & FRAME_CONTROL) == 0) {
+        options->data_arrived(options->context, &header,
+                              in.size > READ_SIZE && frame_announced_size(in) > in.size);
+    }
+}
+
 static void added(void *session, size_t size)
 {
     struct source *source = session;
     struct peer_input *input = source->input;
     buf_added(&source->in, size);
     input->stats.bytes += size;
+    report_arrival(source);
     while (!source->is_bad) {
         struct frame frame;
         size_t consumed = 0;

@@ -26,6 +26,9 @@ struct peer_input_options {
     /* A message, borrowed during the call. Its cluster id is the receiver's to judge: a node of
      * another cluster, or of none yet, may have to be answered. */
     void (*receive)(void *context, const struct frame *frame);
+    /* Bytes of the frame with this unverified header have arrived on a data connection. Called once
+     * for each read. May be NULL. */
+    void (*data_arrived)(void *context, const struct frame *header, bool is_in_large_frame);
     /* Somebody has connected. May be NULL. */
     void (*accepted)(void *context);
 };

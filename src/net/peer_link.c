@@ -43,6 +43,7 @@ struct peer_link {
     struct buf queue;   /* Owned. Sealed frames, and at its end maybe one being made. */
     struct buf writing; /* Owned. What uv_write has in hand while is_writing. */
     size_t message_at;  /* Size of `queue` when the current message began. */
+    bool is_control;
     bool is_writing;
     bool in_message;
     bool is_closing;
@@ -106,7 +107,7 @@ static void note_failure(struct peer_link *link, const char *reason)
     const uint64_t now_ms = clock_monotonic_ms();
     const bool is_news =
         strcmp(reason, link->reason) != 0 && now_ms >= link->reason_at_ms + REASON_EVERY_MS;
-    if (link->failures++ == 0 || is_news) {
+    if ((link->failures++ == 0 || is_news) && !link->is_control) {
         (void)snprintf(link->reason, sizeof link->reason, "%s", reason);
         link->reason_at_ms = now_ms;
         log_event(LOG_WARN, "peer_unreachable", "peer=%u address=\"%s:%u\" reason=\"%s\"",
@@ -140,7 +141,7 @@ static void break_off(struct peer_link *link, const char *reason)
     if (link->state != LINK_CONNECTED) {
         return;
     }
-    if (!link->is_closing && link->short_lives == 0) {
+    if (!link->is_closing && link->short_lives == 0 && !link->is_control) {
         log_event(LOG_WARN, "peer_lost", "peer=%u address=\"%s:%u\" reason=\"%s\"",
                   link->options.peer, link->options.address.host, link->options.address.port,
                   reason);
@@ -155,6 +156,12 @@ static void break_off(struct peer_link *link, const char *reason)
     if (!link->is_closing) {
         link->options.changed(link->options.context, link->options.peer, false);
     }
+}
+
+static void break_with_error(struct peer_link *link, int error)
+{
+    link->stats.timeouts += error == UV_ETIMEDOUT;
+    break_off(link, error == UV_EOF ? "closed by the peer" : uv_strerror(error));
 }
 
 static void reserve(uv_handle_t *handle, size_t suggested, uv_buf_t *out)
@@ -197,7 +204,7 @@ static void on_written(uv_write_t *request, int status)
     link->is_writing = false;
     buf_recycle(&link->writing, KEEP_SIZE);
     if (status != 0) {
-        break_off(link, uv_strerror(status));
+        break_with_error(link, status);
     } else if (!link->is_closing) {
         loop_mark(link->loop, LOOP_PEERS, &link->work);
     }
@@ -214,7 +221,7 @@ static void write_all(struct peer_link *link, struct buf *output)
     uv_buf_t piece = {.base = (char *)(uintptr_t)all.data, .len = all.size};
     const int written = uv_try_write((uv_stream_t *)&link->socket, &piece, 1);
     if (written < 0 && written != UV_EAGAIN) {
-        break_off(link, uv_strerror(written));
+        break_with_error(link, written);
         return;
     }
     buf_trim(output, written > 0 ? (size_t)written : 0);
@@ -275,7 +282,7 @@ static void become_connected(struct peer_link *link)
     link->input_size = 0;
     link->ignores_input = false;
     link->stats.connects++;
-    if (link->short_lives == 0) {
+    if (link->short_lives == 0 && !link->is_control) {
         log_event(LOG_INFO, "peer_connected", "peer=%u address=\"%s:%u\" tls=%d",
                   link->options.peer, link->options.address.host, link->options.address.port,
                   link->tls != NULL);
@@ -315,7 +322,7 @@ static void on_read(uv_stream_t *stream, ssize_t size, const uv_buf_t *room)
         link->tries_plain = link->options.tls->allows_plain;
         break_off(link, "it hung up without an answer; does it run without TLS?");
     } else if (size < 0) {
-        break_off(link, size == UV_EOF ? "closed by the peer" : uv_strerror((int)size));
+        break_with_error(link, (int)size);
     } else if (link->tls == NULL) {
         link->input_size += (size_t)size;
         take_frames(link);
@@ -430,7 +437,9 @@ struct peer_link *peer_link_new(struct loop *loop, const struct peer_link_option
                                        .failed = on_dial_failed,
                                        .is_in_doubt = is_in_doubt,
                                        .moved = on_moved};
-    link->dialer = dialer_new(loop, &options->address, &owner);
+    link->is_control = options->control_address != NULL;
+    link->dialer =
+        dialer_new(loop, link->is_control ? options->control_address : &options->address, &owner);
     loop_work_init(&link->work, flush);
     (void)uv_timer_init(loop_uv(loop), &link->timer);
     link->timer.data = link;
@@ -506,6 +515,7 @@ void peer_link_end(struct peer_link *link)
     const node_id self = link->options.self(link->options.context);
     const bool knows_peer = self != NODE_NONE && link->options.peer < LINK_STRANGER_FIRST;
     const struct frame frame = {
+        .flags = link->is_control ? FRAME_CONTROL : 0,
         .cluster_id = link->options.cluster_id(link->options.context),
         .from = self,
         .to = knows_peer ? link->options.peer : NODE_NONE,
@@ -541,4 +551,9 @@ const char *peer_link_tls_host(const struct peer_link *link)
 struct peer_link_stats peer_link_stats(const struct peer_link *link)
 {
     return link->stats;
+}
+
+const struct peer_link_options *peer_link_options(const struct peer_link *link)
+{
+    return &link->options;
 }

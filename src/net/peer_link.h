@@ -1,4 +1,4 @@
-/* The outgoing half of the talk between nodes: one TCP connection per peer, dialled by us.
+/* The outgoing half of the talk between nodes: one TCP connection to a peer, dialled by us.
  *
  * DESIGN
  *
@@ -46,6 +46,9 @@ struct peer_link_options {
     struct address address;       /* Looked up anew for every dial: its numbers may change. */
     size_t queue_size_max;        /* 0 = PEER_QUEUE_SIZE_MAX. */
     const struct tls_policy *tls; /* Borrowed; NULL = plain. */
+    /* Set for a control connection (net/control_link.h), which dials this numeric address and logs
+     * nothing. `address` still names the host of the certificate. Read by peer_link_new only. */
+    const struct address *control_address;
     void *context;
     /* Go into each frame; NODE_NONE and 0 while this node has no number or cluster yet: then it
      * does not know others' numbers either, and speaks to whoever is there. */
@@ -63,6 +66,7 @@ struct peer_link_stats {
     uint64_t messages;
     uint64_t bytes;
     uint64_t dropped;  /* Messages refused because the queue was full. */
+    uint64_t timeouts; /* Connections that ended because TCP gave up. */
     uint32_t pause_ms; /* Before the latest redial, without jitter. */
 };
 
@@ -87,5 +91,7 @@ bool peer_link_remote(const struct peer_link *link, struct sockaddr_storage *out
 /* The host that the peer's certificate names; "" if the connection is plain. Borrowed. */
 const char *peer_link_tls_host(const struct peer_link *link);
 struct peer_link_stats peer_link_stats(const struct peer_link *link);
+/* Borrowed until the link is closed. */
+const struct peer_link_options *peer_link_options(const struct peer_link *link);
 
 #endif

@@ -3,6 +3,7 @@
 #include "node/context/context.h"
 #include "node/control/disaster/rescued.h"
 #include "node/control/health/reachability.h"
+#include "node/control/health/replica_health.h"
 #include "node/control/health/sight.h"
 #include "node/control/map/map_exchange.h"
 #include "node/control/membership/about.h"
@@ -178,6 +179,8 @@ static void receive_by_type(struct node *node,
     case PEER_BUSY: busy_receive(node->groups, from); return;
     case PEER_CLOCK: cluster_clock_receive(node->links, from, r); return;
     case PEER_ECHO: resend_receive_echo(node->links, from, r); return;
+    case PEER_CHANNELS: link_channels_receive(node->links, from, r); return;
+    case PEER_HEALTH: replica_health_receive(node->control, from, header, r); return;
     case PEER_MAP_ASK: map_asked(node->control, from, r); return;
     case PEER_MAP: map_answered(node->control, r); return;
     case PEER_FORWARD_REPLY:
@@ -296,6 +299,7 @@ void node_peer_changed(struct node *node, node_id id, bool connected)
         return;
     }
     peer->connected = connected;
+    peer->channels.failed_checks = 0;
     peer->may_have_restarted = true;
     about_tell(node->ctx, peer, false);
     if (!node->ctx->booted) {

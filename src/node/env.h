@@ -50,6 +50,8 @@ struct env {
      * peer cannot take it now (not connected, queue full): the message is lost, as in any network.
      */
     struct buf *(*peer_begin)(void *context, node_id to);
+    /* As peer_begin, on a connection of its own (node/links/channels.h). May be NULL. */
+    struct buf *(*peer_begin_control)(void *context, node_id to);
     void (*peer_end)(void *context, node_id to);
     /* wal_job_begin succeeded: have the job written and synced, then call node_log_done. */
     void (*log_start)(void *context);

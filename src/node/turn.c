@@ -4,6 +4,7 @@
 #include "node/context/context.h"
 #include "node/control/backup/cut.h"
 #include "node/control/health/reachability.h"
+#include "node/control/health/replica_health.h"
 #include "node/control/health/sight.h"
 #include "node/control/lifecycle/lifecycle.h"
 #include "node/control/map/map_exchange.h"
@@ -77,6 +78,7 @@ static void start_groups(struct node *node)
     X(groups, liveness_tick, liveness_deadline)                                                    \
     X(control, sight_tick, sight_deadline)                                                         \
     X(control, reachability_tick, reachability_deadline)                                           \
+    X(control, replica_health_tick, replica_health_deadline)                                       \
     X(groups, disk_space_tick, disk_space_deadline)                                                \
     X(groups, memory_limits_tick, memory_limits_deadline)                                          \
     X(groups, leader_notices_tick, leader_notices_deadline)                                        \

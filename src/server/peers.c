@@ -5,6 +5,7 @@
 #include "base/os/heap.h"
 #include "base/os/log.h"
 #include "node/control/health/reachability.h"
+#include "node/links/channels.h"
 #include "server/config/cell_config.h"
 #include "server/server_private.h"
 
@@ -22,12 +23,6 @@ static node_id self(void *context)
 {
     const struct server *server = context;
     return node_cluster_id(server->node->ctx) != 0 ? node_self(server->node->ctx) : NODE_NONE;
-}
-
-static void changed(void *context, node_id peer, bool connected)
-{
-    struct server *server = context;
-    node_peer_changed(server->node, peer, connected);
 }
 
 static void refused(void *context, node_id peer)
@@ -57,6 +52,14 @@ static void receive(void *context, const struct frame *frame)
     node_receive(server->node, frame->from, frame->cluster_id, frame->body);
 }
 
+static void data_arrived(void *context, const struct frame *header, bool is_in_large_frame)
+{
+    struct server *server = context;
+    if (header->cluster_id == cluster_id(server)) {
+        link_channels_note_data(server->node->links, header->from, is_in_large_frame);
+    }
+}
+
 static void receive_local(void *context, const struct frame *frame)
 {
     if (frame_is_for(frame, self(context))) {
@@ -81,20 +84,45 @@ static struct server_link *find_link(const struct server *server, node_id id)
     return low < server->link_count && server->links[low].id == id ? &server->links[low] : NULL;
 }
 
+static void changed(void *context, node_id peer, bool connected)
+{
+    struct server *server = context;
+    struct server_link *link = find_link(server, peer);
+    if (!connected && link != NULL && link->link != NULL) {
+        control_link_follow_break(&link->control, link->link);
+    }
+    node_peer_changed(server->node, peer, connected);
+}
+
 struct peer_link *server_link_to(const struct server *server, node_id id)
 {
     const struct server_link *link = find_link(server, id);
     return link != NULL ? link->link : NULL;
 }
 
-struct buf *server_peer_begin(void *context, node_id to)
+static struct buf *begin_message(struct server *server, node_id to, enum channel channel)
 {
-    struct server *server = context;
-    const struct server_link *link = find_link(server, to);
+    struct server_link *link = find_link(server, to);
     if (link != NULL && link->is_local) {
         return endpoint_begin(server->endpoint, link->cell);
     }
-    return link != NULL && link->link != NULL ? peer_link_begin(link->link) : NULL;
+    if (link == NULL || link->link == NULL) {
+        return NULL;
+    }
+    link->sending = channel == CHANNEL_CONTROL
+                        ? control_link_choose(&link->control, server->loop, link->link)
+                        : link->link;
+    return peer_link_begin(link->sending);
+}
+
+struct buf *server_peer_begin(void *context, node_id to)
+{
+    return begin_message(context, to, CHANNEL_DATA);
+}
+
+struct buf *server_peer_begin_control(void *context, node_id to)
+{
+    return begin_message(context, to, CHANNEL_CONTROL);
 }
 
 void server_peer_end(void *context, node_id to)
@@ -103,7 +131,7 @@ void server_peer_end(void *context, node_id to)
     const struct server_link *link = find_link(server, to);
     Q_CHECK(link != NULL);
     if (!link->is_local) {
-        peer_link_end(link->link);
+        peer_link_end(link->sending);
         return;
     }
     const node_id from = self(server);
@@ -201,6 +229,7 @@ static void make_link(struct server *server,
     if (old != NULL && old->is_cut == out->is_cut && strcmp(old->address, wanted->address) == 0) {
         *out = *old;
         old->link = NULL;
+        old->control.link = NULL;
         old->is_local = false;
         return;
     }
@@ -248,6 +277,7 @@ void server_follow_peers(struct server *server)
     server->link_count = count;
     for (size_t i = 0; i < old_count; i++) {
         const bool was_connected = is_connected(&old[i]);
+        control_link_close(&old[i].control);
         peer_link_close(old[i].link);
         if (was_connected) {
             node_peer_changed(server->node, old[i].id, false);
@@ -279,6 +309,7 @@ int server_open_peers(struct server *server, char *error, size_t error_size)
         .self = self,
         .cluster_id = cluster_id,
         .receive = receive,
+        .data_arrived = data_arrived,
         .accepted = accepted,
     };
     const int result =
@@ -294,6 +325,7 @@ void server_close_peers(struct server *server)
     endpoint_close(server->endpoint);
     peer_input_close(server->peer_input);
     for (size_t i = 0; i < server->link_count; i++) {
+        control_link_close(&server->links[i].control);
         peer_link_close(server->links[i].link);
     }
     heap_free(server->links);

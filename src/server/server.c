@@ -332,6 +332,7 @@ int server_start_node(struct server *server, char *error, size_t error_size)
         .wall_ms = wall_ms,
         .cpu_ms = cpu_ms,
         .peer_begin = server_peer_begin,
+        .peer_begin_control = server_peer_begin_control,
         .peer_end = server_peer_end,
         .log_start = log_start,
         .flush = flush,

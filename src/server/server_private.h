@@ -4,6 +4,7 @@
 
 #include "front/metrics.h"
 #include "front/session.h"
+#include "net/control_link.h"
 #include "net/keepalive.h"
 #include "net/listener.h"
 #include "net/loop.h"
@@ -40,7 +41,9 @@ struct door {
 /* A link that the node wants (node_link_at). */
 struct server_link {
     node_id id;
-    struct peer_link *link;              /* NULL = it is local, or its address cannot be dialled. */
+    struct peer_link *link; /* NULL = it is local, or its address cannot be dialled. */
+    struct control_link control;
+    struct peer_link *sending;           /* The connection of the message being written. */
     bool is_cut;                         /* By a partition of the lab: it is not dialled. */
     bool is_local;                       /* To a cell of this process ... */
     size_t cell;                         /* ... which is this one. */
@@ -139,6 +142,7 @@ struct peer_link *server_link_to(const struct server *server, node_id id);
 /* Once per turn: a link to each peer the node knows now, at the address it has now. */
 void server_follow_peers(struct server *server);
 struct buf *server_peer_begin(void *context, node_id to);
+struct buf *server_peer_begin_control(void *context, node_id to);
 void server_peer_end(void *context, node_id to);
 
 /* keepalives.c: before each turn, and after it with the time by which the next one is due. */

@@ -111,3 +111,10 @@ size_t frame_announced_size(struct bytes in)
     }
     return FRAME_HEADER_SIZE + body_size;
 }
+
+bool frame_peek(struct bytes in, struct frame *out_header)
+{
+    size_t body_size = 0;
+    uint64_t checksum = 0;
+    return parse_header(in, out_header, &body_size, &checksum) == Q_OK;
+}

@@ -32,9 +32,11 @@
 #define FRAME_MAGIC       0x31465251U /* "QRF1" as bytes. */
 #define FRAME_VERSION     1U
 #define FRAME_BODY_MAX    (FRAME_SIZE_MAX - FRAME_HEADER_SIZE)
+/* A flag: the frame travels on a control connection. */
+#define FRAME_CONTROL 0x01U
 
 struct frame {
-    uint8_t flags; /* For the transport; 0 = a message body for the node. */
+    uint8_t flags; /* For the transport. */
     uint64_t cluster_id;
     node_id from;
     node_id to;
@@ -64,5 +66,8 @@ bool frame_is_for(const struct frame *frame, node_id self);
 /* Size of the frame at the front of `in` as its header announces it, so that a reader can make room
  * in one step; 0 when the header is not complete or not acceptable. */
 size_t frame_announced_size(struct bytes in);
+/* Reads the header of a frame whose body may still be arriving, so without its checksum. False
+ * when the header is not complete or not acceptable. */
+bool frame_peek(struct bytes in, struct frame *out_header);
 
 #endif

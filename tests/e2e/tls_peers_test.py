@@ -193,7 +193,7 @@ def rolling_move():
         wait_until(lambda: all(http_get(cluster.http(node), "/readyz")[0] == 200
                                for node in cluster.all_nodes()), 30, "the plain cluster")
         restart(1, "optional")
-        wait_until(lambda: cluster.metric(1, PLAIN_PEERS) == 2, 10, "two plain peers")
+        wait_until(lambda: cluster.metric(1, PLAIN_PEERS) == 4, 10, "two for each peer")
         restart(2, "optional")
         restart(3, "optional")
         wait_until(lambda: all(cluster.metric(node, PLAIN_PEERS) == 0

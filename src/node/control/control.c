@@ -106,5 +106,6 @@ void control_peer_added(struct peer *peer)
 void control_peer_freed(struct peer *peer)
 {
     buf_deinit(&peer->control->about.list);
+    heap_free(peer->control->health.report.rows);
     heap_free(peer->control);
 }

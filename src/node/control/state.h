@@ -13,9 +13,26 @@ struct about_peer {
     uint64_t again_at_ms;
 };
 
+/* The last report of one node (health/replica_health.h). */
+struct health_report {
+    struct replica_health *rows; /* Owned, sorted. */
+    size_t count;
+    uint64_t incarnation;
+    uint64_t sequence;
+    uint64_t map_version;
+    uint64_t valid_until_ms;
+};
+
+struct health_peer {
+    struct health_report report;
+    uint64_t met_incarnation; /* The peer's process at the last survey. */
+    uint64_t met_at_ms;       /* Since when that process has been connected. */
+};
+
 /* What the control plane keeps of a peer. */
 struct control_peer {
     struct about_peer about;
+    struct health_peer health;
     uint64_t invite_at_ms; /* Of a reserved seat: when its address is asked next. */
 };
 

@@ -23,7 +23,8 @@ void peer_header_write(struct writer *w, const struct peer_header *header)
 
 static bool is_known(uint8_t type)
 {
-    if (type >= PEER_FORWARD_CHECK && type <= PEER_OUTCOMES) {
+    if ((type >= PEER_FORWARD_CHECK && type <= PEER_OUTCOMES) || type == PEER_CHANNELS ||
+        type == PEER_HEALTH) {
         return true;
     }
     return type == PEER_CLOCK || (type >= PEER_HELLO && type <= PEER_ALIVE) ||

@@ -64,7 +64,9 @@ enum peer_message_type {
     PEER_RELAY = 71,         /* node/links/relay.h */
     PEER_OUTCOMES = 72,      /* node/router/outcome_message.h */
     PEER_VERSION = 34,
-    PEER_PROBE = 45, /* compat/common/node/roll_call_message.h */
+    PEER_CHANNELS = 85, /* node/links/channels.h */
+    PEER_HEALTH = 86,   /* node/control/health/health_report.h */
+    PEER_PROBE = 45,    /* compat/common/node/roll_call_message.h */
     PEER_PROBE_ANSWER = 46,
     PEER_HINTS = 49, /* A batch: core/leaderless/hint.h */
     PEER_HINTS_ACK = 50,

@@ -9,6 +9,7 @@
 #include "base/list.h"
 #include "base/os/buf.h"
 #include "core/cluster/genesis.h"
+#include "node/links/channels.h"
 #include "node/links/cluster_clock.h"
 #include "node/links/events.h"
 #include "node/links/links.h"
@@ -29,11 +30,12 @@ struct peer {
     uint64_t map_version;           /* The newest that its messages have shown. */
     struct peer_clock clock;
     struct peer_resend resend;
+    struct peer_channels channels;
 
     /* Evidence of its health (node/links/peer_health.h). */
     uint64_t known_at_ms;   /* When it became a peer. */
     uint64_t heard_at_ms;   /* Its last sign of life; 0 = none. */
-    uint64_t sent_at_ms;    /* This node's last sign of life to it. */
+    uint64_t sent_at_ms;    /* This node's last sign of life to it that bulk data cannot delay. */
     uint64_t refused_at_ms; /* When a connection to it was last refused; 0 = never. */
     uint64_t asked_at_ms;   /* First FORWARD since its last reply; 0 = none. */
     uint64_t busy_until_ms; /* See node/raft/busy.h. */
@@ -80,6 +82,11 @@ void links_free(struct links *links);
 /* Begins a message to a peer with its header; NULL = cannot be sent now, or there is no such peer.
  * End with links_send_end. */
 struct buf *links_send_begin(struct links *links, node_id to, enum peer_message_type type);
+/* As links_send_begin, for a type that may use either channel. */
+struct buf *links_send_begin_on(struct links *links,
+                                node_id to,
+                                enum peer_message_type type,
+                                enum channel channel);
 void links_send_end(struct links *links, node_id to);
 /* Writes the header of a message to a non-member. */
 void links_write_header(const struct links *links,

@@ -16,7 +16,8 @@ bool peer_message_is_sign_of_life(enum peer_message_type type)
            type != PEER_RESUME_ANSWER && type != PEER_MAP_ASK && type != PEER_MAP &&
            type != PEER_CLAIM && type != PEER_PROBE && type != PEER_PROBE_ANSWER &&
            type != PEER_LINKS && type != PEER_BROADCAST && type != PEER_BROADCAST_ACK &&
-           type != PEER_VERSION && type != PEER_LEADERS && type != PEER_ECHO && type != PEER_MEMORY;
+           type != PEER_VERSION && type != PEER_LEADERS && type != PEER_ECHO &&
+           type != PEER_CHANNELS && type != PEER_HEALTH && type != PEER_MEMORY;
 }
 
 void links_write_header(const struct links *links,
@@ -39,14 +40,28 @@ void links_write_header(const struct links *links,
 
 struct buf *links_send_begin(struct links *links, node_id to, enum peer_message_type type)
 {
+    return links_send_begin_on(links, to, type, channel_of_type(type));
+}
+
+struct buf *links_send_begin_on(struct links *links,
+                                node_id to,
+                                enum peer_message_type type,
+                                enum channel channel)
+{
     struct peer *peer = links_peer(links, to);
-    struct buf *out =
-        peer != NULL ? links->ctx->env->peer_begin(links->ctx->env->context, to) : NULL;
+    if (peer == NULL) {
+        return NULL;
+    }
+    const struct env *env = links->ctx->env;
+    const bool has_control = link_channels_are_separate(links->ctx);
+    struct buf *out = has_control && channel == CHANNEL_CONTROL
+                          ? env->peer_begin_control(env->context, to)
+                          : env->peer_begin(env->context, to);
     if (out == NULL) {
         return NULL;
     }
     links_write_header(links, out, type, peer->incarnation);
-    if (peer_message_is_sign_of_life(type)) {
+    if ((!has_control || channel == CHANNEL_CONTROL) && peer_message_is_sign_of_life(type)) {
         peer->sent_at_ms = links->ctx->now_ms;
     }
     return out;

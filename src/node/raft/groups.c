@@ -305,7 +305,8 @@ void groups_peer_freed(struct peer *peer)
     Q_CHECK(list_is_empty(&peer->raft->watched));
     list_remove(&peer->raft->batch_link);
     list_remove(&peer->raft->linger.link);
-    buf_deinit(&peer->raft->batch);
+    buf_deinit(&peer->raft->batches[CHANNEL_DATA].messages);
+    buf_deinit(&peer->raft->batches[CHANNEL_CONTROL].messages);
     buf_deinit(&peer->raft->resume_rows);
     heap_free(peer->raft);
 }

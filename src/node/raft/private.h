@@ -8,17 +8,20 @@
 #include "node/raft/leader_notices.h"
 #include "node/raft/linger.h"
 
+/* Messages of Raft that leave together at the end of the turn (raft_batch.c). */
+struct raft_batch {
+    struct buf messages;
+    group_id group; /* Of the first message. */
+    bool is_mixed;  /* Some messages are of other groups. */
+};
+
 /* What the Raft shards keep of a peer. */
 struct raft_peer {
     struct peer *peer;     /* Borrowed. */
     struct list watched;   /* Watches of quiet replicas that depend on it (liveness.h). */
     struct list life_link; /* In groups->lives when `watched` is not empty. */
 
-    /* Messages of Raft that leave together at the end of the turn (raft_batch.c). */
-    struct buf batch;
-    size_t batch_count;
-    group_id batch_group;   /* Of the first message. */
-    bool batch_is_mixed;    /* Some messages are of other groups. */
+    struct raft_batch batches[CHANNEL_COUNT];
     struct list batch_link; /* In groups->batches. */
 
     struct linger_peer linger;
@@ -91,7 +94,7 @@ void replica_apply(struct replica *replica, raft_index first, raft_index last);
 /* raft_batch.c */
 /* Queues a copy of a Raft message that has no entries and begins with its group id.
  * raft_batches_send sends each peer's queue as one message. */
-void raft_batch_add(struct groups *groups, node_id to, struct bytes message);
+void raft_batch_add(struct groups *groups, node_id to, enum channel channel, struct bytes message);
 
 /* snapshot_send.c */
 void snapshot_send_start(struct replica *replica, node_id to);

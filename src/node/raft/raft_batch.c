@@ -15,27 +15,28 @@ static group_id group_of(struct bytes message)
     return read_u32(&r);
 }
 
-void raft_batch_add(struct groups *groups, node_id to, struct bytes message)
+void raft_batch_add(struct groups *groups, node_id to, enum channel channel, struct bytes message)
 {
     struct peer *peer = links_peer(groups->links, to);
     if (peer == NULL) {
         return; /* It has left the cluster. */
     }
-    if (peer->raft->batch_count == 0) {
+    if (list_is_empty(&peer->raft->batch_link)) {
         list_append(&groups->batches, &peer->raft->batch_link);
-        peer->raft->batch_group = group_of(message);
-        peer->raft->batch_is_mixed = false;
     }
-    peer->raft->batch_is_mixed =
-        peer->raft->batch_is_mixed || group_of(message) != peer->raft->batch_group;
-    peer->raft->batch_count++;
-    buf_append_uint(&peer->raft->batch, message.size, 4);
-    buf_append(&peer->raft->batch, message);
+    struct raft_batch *batch = &peer->raft->batches[channel];
+    if (buf_size(&batch->messages) == 0) {
+        batch->group = group_of(message);
+        batch->is_mixed = false;
+    }
+    batch->is_mixed = batch->is_mixed || group_of(message) != batch->group;
+    buf_append_uint(&batch->messages, message.size, 4);
+    buf_append(&batch->messages, message);
 }
 
-static void send_mixed(struct groups *groups, node_id to, struct bytes batch)
+static void send_mixed(struct groups *groups, node_id to, enum channel channel, struct bytes batch)
 {
-    struct buf *out = links_send_begin(groups->links, to, PEER_RAFT_BATCH);
+    struct buf *out = links_send_begin_on(groups->links, to, PEER_RAFT_BATCH, channel);
     if (out != NULL) {
         Q_MARK(RAFT_BATCH_SENT);
         buf_append(out, batch);
@@ -43,12 +44,12 @@ static void send_mixed(struct groups *groups, node_id to, struct bytes batch)
     }
 }
 
-static void send_each(struct groups *groups, node_id to, struct bytes batch)
+static void send_each(struct groups *groups, node_id to, enum channel channel, struct bytes batch)
 {
     struct reader r = reader_of(batch);
     while (reader_left(&r) > 0) {
         const struct bytes message = read_sized(&r);
-        struct buf *out = links_send_begin(groups->links, to, PEER_RAFT);
+        struct buf *out = links_send_begin_on(groups->links, to, PEER_RAFT, channel);
         if (out != NULL) {
             buf_append(out, message);
             links_send_end(groups->links, to);
@@ -56,20 +57,28 @@ static void send_each(struct groups *groups, node_id to, struct bytes batch)
     }
 }
 
+static void send_batch(struct groups *groups, const struct peer *peer, enum channel channel)
+{
+    struct raft_batch *batch = &peer->raft->batches[channel];
+    if (buf_size(&batch->messages) == 0) {
+        return;
+    }
+    if (batch->is_mixed) {
+        send_mixed(groups, peer->id, channel, buf_bytes(&batch->messages));
+    } else {
+        send_each(groups, peer->id, channel, buf_bytes(&batch->messages));
+    }
+    buf_clear(&batch->messages);
+}
+
 void raft_batches_send(struct groups *groups)
 {
     struct list *link = list_first(&groups->batches);
     while (link != NULL) {
-        struct peer *peer = LIST_ITEM(link, struct raft_peer, batch_link)->peer;
-        const node_id to = peer->id;
+        const struct peer *peer = LIST_ITEM(link, struct raft_peer, batch_link)->peer;
         list_remove(link);
-        if (peer->raft->batch_is_mixed) {
-            send_mixed(groups, to, buf_bytes(&peer->raft->batch));
-        } else {
-            send_each(groups, to, buf_bytes(&peer->raft->batch));
-        }
-        buf_clear(&peer->raft->batch);
-        peer->raft->batch_count = 0;
+        send_batch(groups, peer, CHANNEL_CONTROL);
+        send_batch(groups, peer, CHANNEL_DATA);
         link = list_first(&groups->batches);
     }
 }

@@ -11,6 +11,7 @@
 #include "node/raft/disk_space.h"
 #include "node/raft/groups.h"
 #include "node/raft/private.h"
+#include "node/raft/raft_channel.h"
 #include "node/raft/resume_driver.h"
 
 #define RING_FIRST         16 /* Most groups of a node have little to do; a power of two. */
@@ -404,6 +405,7 @@ static void gate_message(struct replica *replica, const struct raft_effect *effe
     struct gated_message *gated = heap_alloc_raw(sizeof *gated + body.size);
     gated->save = effect->after_save;
     gated->to = effect->to;
+    gated->channel = raft_channel_of(replica, &effect->message);
     gated->size = body.size;
     memcpy(gated->body, body.data, body.size);
     list_init(&gated->link);
@@ -430,10 +432,12 @@ static void do_send(struct replica *replica, const struct raft_effect *effect)
     if (effect->message.entry_count == 0) {
         buf_clear(&groups->ctx->scratch);
         write_raft_message(replica, effect, &groups->ctx->scratch);
-        raft_batch_add(groups, effect->to, buf_bytes(&groups->ctx->scratch));
+        raft_batch_add(groups, effect->to, raft_channel_of(replica, &effect->message),
+                       buf_bytes(&groups->ctx->scratch));
         return;
     }
-    struct buf *out = links_send_begin(groups->links, effect->to, PEER_RAFT);
+    struct buf *out = links_send_begin_on(groups->links, effect->to, PEER_RAFT,
+                                          raft_channel_of(replica, &effect->message));
     if (out != NULL) {
         write_raft_message(replica, effect, out);
         links_send_end(groups->links, effect->to);
@@ -552,7 +556,7 @@ void replica_log_done(struct replica *replica)
             Q_MARK(REPLICA_GATE_WAITS);
             break;
         }
-        raft_batch_add(groups, gated->to, bytes_of(gated->body, gated->size));
+        raft_batch_add(groups, gated->to, gated->channel, bytes_of(gated->body, gated->size));
         drop_gated(replica, gated);
         link = list_first(&replica->gated);
     }

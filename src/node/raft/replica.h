@@ -8,6 +8,7 @@
 #include "core/raft/raft.h"
 #include "db/machine/machine.h"
 #include "node/context/payload.h"
+#include "node/links/channels.h"
 #include "node/parts.h"
 #include "node/raft/changes.h"
 #include "node/raft/checksum.h"
@@ -31,6 +32,7 @@ struct gated_message {
     struct list link;
     uint64_t save;
     node_id to;
+    enum channel channel;
     size_t size;
     uint8_t body[];
 };

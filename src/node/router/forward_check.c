@@ -60,18 +60,27 @@ void forward_check_path(struct router *router, struct peer *peer)
     forward_check_arm(router);
 }
 
+/* How long probes have gone unanswered. On the direct path they may be queued behind bulk data, so
+ * the time in which that was moving does not count. */
+static uint64_t unanswered_ms(const struct node_context *ctx, const struct peer *peer)
+{
+    const struct peer_path *path = &peer->router->path;
+    const uint64_t flowing_ms = path->via == NODE_NONE ? peer->channels.flowing_at_ms : 0;
+    const uint64_t since_ms = flowing_ms > path->asked_at_ms ? flowing_ms : path->asked_at_ms;
+    return path->asked_at_ms != 0 ? ctx->now_ms - since_ms : 0;
+}
+
 static bool is_silent(const struct node_context *ctx, const struct peer *peer)
 {
     const struct peer_path *path = &peer->router->path;
     return (!peer->connected && ctx->now_ms >= path->works_until_ms) ||
-           (path->asked_at_ms != 0 && ctx->now_ms >= path->asked_at_ms + patience_ms(ctx) / 2);
+           unanswered_ms(ctx, peer) >= patience_ms(ctx) / 2;
 }
 
 /* No probe has been answered for a whole election timeout, directly or through a relay. */
 static bool is_unreachable(const struct node_context *ctx, const struct peer *peer)
 {
-    const uint64_t asked_ms = peer->router->path.asked_at_ms;
-    return asked_ms != 0 && ctx->now_ms >= asked_ms + patience_ms(ctx);
+    return unanswered_ms(ctx, peer) >= patience_ms(ctx);
 }
 
 static void ask_through_others(struct router *router,
@@ -97,6 +106,7 @@ static void probe(struct router *router, struct peer *peer)
                                            .asked_ms = router->ctx->now_ms,
                                            .last_id = router->last_request_id};
     send(router, peer->id, NODE_NONE, &question);
+    link_channels_query(router->links, peer->id);
     if (path->via != NODE_NONE) {
         send(router, peer->id, path->via, &question);
     }
@@ -308,6 +318,19 @@ void forward_check_receive(struct router *router,
     }
 }
 
+/* When the wait for an answer begins: a large request or reply first has to cross the links. */
+static uint64_t waiting_since_ms(const struct node_context *ctx,
+                                 const struct node_request *request,
+                                 const struct peer *peer)
+{
+    if (peer == NULL || is_unreachable(ctx, peer)) {
+        return request->attempt.sent_ms;
+    }
+    const uint64_t delivered_ms = request->attempt.sent_ms + request_transfer_ms(request);
+    const uint64_t arriving_ms = peer->channels.large_frame_at_ms;
+    return arriving_ms > delivered_ms ? arriving_ms : delivered_ms;
+}
+
 /* A peer may also hold a request for good: it is deposed without knowing it, or paused. A node
  * without a replica hears of no election that would tell it so. */
 static bool has_waited_too_long(const struct router *router,
@@ -318,8 +341,8 @@ static bool has_waited_too_long(const struct router *router,
     if (!is_repeatable(request)) {
         return false;
     }
-    const uint64_t sent_ms = request->attempt.sent_ms;
     const struct peer *peer = links_peer(router->links, request->forwarded_to);
+    const uint64_t sent_ms = waiting_since_ms(router->ctx, request, peer);
     const bool is_command =
         request->pipeline != NULL && (request_is_write(request) || request->order.is_queued);
     /* Other requests, such as polls and counts, may take long at a peer that works. */

@@ -17,6 +17,13 @@
 
 #include "node/router/requests.h"
 
+/* The time that a request is allowed for its size: a second for each 2 MiB. At 100 Mbit/s that
+ * covers a forward, and a leader that shares its link between four followers. */
+static inline uint64_t request_transfer_ms(const struct node_request *request)
+{
+    return (uint64_t)request->body_size * 1000 / ((uint64_t)2 * 1024 * 1024);
+}
+
 /* Schedules forward_check_tick, because a request now waits for a leader or a reply. */
 void forward_check_arm(struct router *router);
 /* A request needs another path to the peer than the direct one, or uses one. */

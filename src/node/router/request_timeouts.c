@@ -64,6 +64,18 @@ static bool waits_for_busy_node(struct router *router, struct node_request *requ
     return true;
 }
 
+/* A large write that is on its way gets time to cross slow links. A caller's own timeout stays. */
+static bool waits_for_transfer(struct router *router, struct node_request *request)
+{
+    if ((request->timeout_ms > 0 && !request_is_remote(request)) ||
+        !request_may_be_logged(request) ||
+        request->extended_ms + EXTENSION_MS > request_transfer_ms(request)) {
+        return false;
+    }
+    extend_deadline(router, request);
+    return true;
+}
+
 static void expire(struct router *router, struct node_request *request)
 {
     if (request->state == REQUEST_COORDINATED) {
@@ -73,7 +85,7 @@ static void expire(struct router *router, struct node_request *request)
     if (request->state == REQUEST_HELD && lanes_extend_deadline(router, request)) {
         return;
     }
-    if (waits_for_busy_node(router, request)) {
+    if (waits_for_busy_node(router, request) || waits_for_transfer(router, request)) {
         return;
     }
     doubt_hint(router->groups, request);

@@ -2,6 +2,9 @@
 #ifndef Q_NODE_CONTROL_HEALTH_PRIVATE_H
 #define Q_NODE_CONTROL_HEALTH_PRIVATE_H
 
+#include "node/control/health/survey.h"
+#include "node/control/state.h"
+
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -15,6 +18,10 @@ struct health {
     uint64_t watch_at_ms; /* The next look at who is silent (node/control/health/sight). */
     struct reachability *reachability; /* Owned; NULL = links are not watched. */
     struct readiness readiness;
+    struct survey survey;
+    struct health_report report; /* This node's. */
+    uint64_t survey_at_ms;
+    uint64_t report_at_ms;
 };
 
 #endif

@@ -134,9 +134,10 @@ static void note_return(const struct node_context *ctx,
     member->heard_at_ms = peer->heard_at_ms;
 }
 
-static void redial_if_stuck(struct control *control, struct member *member, const struct peer *peer)
+static void redial_if_stuck(struct control *control, struct member *member, struct peer *peer)
 {
-    const bool is_stuck = member->unanswered == UNANSWERED_MAX ||
+    const bool is_stuck = link_channels_check_stuck(control->links, peer) ||
+                          member->unanswered == UNANSWERED_MAX ||
                           (said_of(control->ctx, member, control->ctx->self) & LINK_SILENT) != 0;
     if (!is_stuck) {
         member->redials = 0;
@@ -151,7 +152,7 @@ static void redial_if_stuck(struct control *control, struct member *member, cons
 }
 
 /* Returns the faults of the links with that peer. */
-static uint8_t check_link(struct control *control, struct member *member, const struct peer *peer)
+static uint8_t check_link(struct control *control, struct member *member, struct peer *peer)
 {
     note_return(control->ctx, member, peer);
     if (peer->connected) {

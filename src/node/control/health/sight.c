@@ -176,5 +176,7 @@ void health_init(struct control *control)
 void health_deinit(struct control *control)
 {
     reachability_stop(control);
+    survey_deinit(&control->health->survey);
+    heap_free(control->health->report.rows);
     heap_free(control->health);
 }

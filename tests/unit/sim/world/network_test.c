@@ -230,16 +230,16 @@ TEST(a_narrow_link_delays_by_its_rate_and_takes_no_more_than_its_queue)
     start(&network, &events);
     network_cap(&network, 1, 2, 40000, 400); /* 40 bytes a frame: one in a millisecond. */
     uint32_t taken = 0;
-    while (network_takes(&network, 0, 1, 2)) {
+    while (network_takes(&network, 0, 1, 2, false)) {
         const struct frame frame = {.from = 1, .to = 2, .body = bytes_of(&taken, sizeof taken)};
         network_send(&network, 0, &frame);
         taken++;
     }
     EXPECT(taken == 10);
-    EXPECT(!network_takes(&network, 0, 1, 2) && network_takes(&network, 1000, 1, 2));
+    EXPECT(!network_takes(&network, 0, 1, 2, false) && network_takes(&network, 1000, 1, 2, false));
     EXPECT(network_last_arrival(&network, 1, 2) >= 10000);
     network_cap(&network, 1, 2, 0, 0);
-    EXPECT(network_takes(&network, 0, 1, 2));
+    EXPECT(network_takes(&network, 0, 1, 2, false));
     events_deinit(&events);
 }
 

@@ -1,0 +1,40 @@
+/* Whether a replica can acknowledge writes, and how far its refill is, as any node can tell.
+ *
+ * Each node that watches its links sends its survey (survey.h) to all members: every second, and
+ * when a replica's state or the cluster map changes. A replica is current if its own node has a
+ * recent report, and no report of the shard's nodes lists it. So a missing report never raises the
+ * fault tolerance that is shown.
+ *
+ * Reports go to every peer that supports cluster version 4, finalized or not, because a rolling
+ * upgrade needs them. A node of an older release sends none, and only the others' reports judge it.
+ * No protocol depends on any of this.
+ */
+#ifndef Q_NODE_CONTROL_HEALTH_REPLICA_HEALTH_H
+#define Q_NODE_CONTROL_HEALTH_REPLICA_HEALTH_H
+
+#include "core/cluster/map.h"
+#include "node/control/health/health_report.h"
+#include "node/parts.h"
+
+struct peer_header;
+
+/* A report counts for so long. It bounds the time for which a change can go unnoticed. */
+#define HEALTH_REPORT_VALID_MS 2500
+
+/* `id` is one of the shard's replicas or targets. */
+struct replica_health node_replica_health(const struct control *control,
+                                          const struct cluster_shard *shard,
+                                          node_id id);
+/* The node runs a release that sends no reports. */
+bool node_predates_health_reports(const struct control *control, node_id id);
+/* A static phrase for health->failure; NULL = there is none. */
+const char *replica_health_failure_text(const struct replica_health *health);
+
+void replica_health_receive(struct control *control,
+                            node_id from,
+                            const struct peer_header *header,
+                            struct reader *r);
+void replica_health_tick(struct control *control);
+uint64_t replica_health_deadline(const struct control *control);
+
+#endif
