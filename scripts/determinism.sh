@@ -15,6 +15,7 @@ cd "$(dirname "$0")/.."
 # what `allowed` names.
 #   base/os/heap*, log, clock  memory; the log on stderr, with the time; the time
 #   base/os/pages, cpu_clock   memory; the CPU time of a thread
+#   base/os/fiber              a second stack
 #   store/os_files, rocks*,
 #   store/dead_bytes           the real disk and engine: the simulator brings its own
 #   sim/main, arguments        the command line
@@ -23,7 +24,7 @@ cd "$(dirname "$0")/.."
 #   sim/run/shrink                 a campaign of its own
 #   sim/run/seeds_file             reads tests/seeds.txt
 #   sim/audit/heap_count             counts the heap for a bound; no hash depends on it
-outside='base/os/(heap|heap_try|log|clock|pages|cpu_clock)'
+outside='base/os/(heap|heap_try|log|clock|pages|cpu_clock|fiber)'
 outside+='|store/(os_files|rocks|rocks_filter|rocks_load|rocks_reclaim|dead_bytes|disk_speed)'
 outside+='|sim/(main|run/(arguments|campaign|attempt|shrink|seeds_file)|crash/campaign)'
 outside+='|sim/audit/heap_count'
@@ -32,7 +33,7 @@ outside+='|sim/audit/heap_count'
 allowed='mem(cpy|move|set|cmp|chr|mem)|__mem[a-z]*_chk|bcmp'
 allowed+='|str(chr|cmp|cspn|len|ncmp|pbrk|rchr|spn|str)'
 allowed+='|heap_(alloc|alloc_raw|realloc|free)|heap_count_(begin|live|peak)'
-allowed+='|pages_(new|free|discard)'
+allowed+='|pages_(new|free|discard)|fiber_(new|free|resume|yield)'
 # Texts: made, and printed where nothing reads them back.
 allowed+='|v?snprintf|v?f?printf|__v?s?n?f?printf_chk|f?puts|f?putc|putchar|fwrite|stdout|stderr'
 allowed+='|log_event'

@@ -133,6 +133,9 @@ static void draw_functions_and_mover(struct sim_options *out, uint64_t seed)
     out->cachers = prng_chance(&prng, 1, 6);
     out->swapper =
         prng_chance(&prng, 2, 3) && out->database != 0 && out->database < SWAPPER_DATABASE;
+    if (prng_chance(&prng, 1, 6)) {
+        out->script_slice_steps = (uint32_t)draw_log_uniform(&prng, 200, 2000);
+    }
 }
 
 /* Order is most at risk where requests are forwarded, and where shards move. */

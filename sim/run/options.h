@@ -85,6 +85,8 @@
     X(uint32_t, rover_count, "rovers", 0, 4, 0, "clients of a leaderless keyspace")                \
     X(uint32_t, contender_count, "contenders", 0, CONTENDERS_MAX, 0,                               \
       "clients that overwrite the same keys in the rovers' keyspace")                              \
+    X(uint32_t, script_slice_steps, "script_slice", 0, 100000, 0,                                  \
+      "steps after which a script is suspended; adds clients that kill long ones")                 \
     X(bool, functions, "functions", 0, 1, 0, "clients that load and call a function")              \
     X(bool, expiry_hold, "expiry_hold", 0, 1, 0, "a client that holds and resumes expiry")         \
     X(uint64_t, command_memory, "command_memory", 0, 1073741824, 0, "lowest limit; 0 = none")      \

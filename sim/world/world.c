@@ -691,6 +691,7 @@ struct world *world_new(const struct sim_options *options)
     crossers_init(world);
     contenders_init(world);
     functions_init(world);
+    killer_init(world);
     cachers_init(world);
     large_commands_init(world);
     mover_init(world);

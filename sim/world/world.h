@@ -38,6 +38,7 @@
 #include "sim/workload/expiring.h"
 #include "sim/workload/expiry_hold.h"
 #include "sim/workload/functions.h"
+#include "sim/workload/killer.h"
 #include "sim/workload/large_commands.h"
 #include "sim/workload/model_client.h"
 #include "sim/workload/mover.h"
@@ -128,6 +129,7 @@ struct world {
     struct pubsub pubsub;
     struct contenders contenders;
     struct functions functions;
+    struct killer killer;
     struct cacher cachers[CACHERS];
     struct large_commands large_commands;
     struct mover mover;

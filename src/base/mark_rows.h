@@ -99,6 +99,9 @@
     X(EXPIRING_TICK, "a leader proposes a tick because a key is due")                              \
     X(FETCH_FOR_SCAN, "a scan misses the cache and waits for the disk")                            \
     X(FETCH_FOLLOWED, "a read waits behind one of its pipeline that waits for the disk")           \
+    X(SCRIPT_SUSPENDED, "a long script is suspended")                                              \
+    X(SCRIPT_DISCARDED, "the run of a suspended script is discarded")                              \
+    X(SCRIPT_KILLED, "SCRIPT KILL has ended a script")                                             \
     X(EXPIRING_READ_WAITS, "a read meets a key due by the clock and waits for shard time")         \
     X(FORWARD_NOT_SENT, "a request is not forwarded to a peer that may have restarted")            \
     X(FORWARD_HOP_REFUSED, "a forwarded request is not forwarded again")                           \

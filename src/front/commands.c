@@ -22,6 +22,11 @@ static bool names_database(const struct call *call)
     return transfer_names_database(call, &database);
 }
 
+static bool names_kill(const struct call *call)
+{
+    return call->arg_count == 2 && bytes_equal_word(call->args[1], "KILL");
+}
+
 /* Errands whose rows in the command table name no `start`. */
 static const struct errand {
     start_fn start;
@@ -34,6 +39,7 @@ static const struct errand {
     [CMD_INFO] = {start_info, info_counts_keys},
     [CMD_MOVE] = {.start = start_transfer},
     [CMD_PUBLISH] = {.start = start_publish},
+    [CMD_SCRIPT] = {start_script_kill, names_kill},
     [CMD_SPUBLISH] = {.start = start_publish},
 };
 

@@ -40,6 +40,7 @@
 #include "node/raft/replica.h"
 #include "node/raft/resume_driver.h"
 #include "node/router/blocking/blocking.h"
+#include "node/router/long_scripts/long_scripts.h"
 #include "node/router/map_change.h"
 #include "node/router/pipeline_lanes.h"
 #include "node/router/requests.h"
@@ -108,6 +109,7 @@ static void start_groups(struct node *node)
     X(control, policy_turn, policy_deadline)                                                       \
     X(router, elsewhere_turn, elsewhere_deadline)                                                  \
     X(router, blocking_turn, blocking_deadline)                                                    \
+    X(router, long_scripts_turn, long_scripts_deadline)                                            \
     X(router, requests_tick, requests_deadline)
 
 #define RUN(part, work, deadline)           work(node->part);

@@ -1,10 +1,11 @@
 #!/usr/bin/python3
-"""A long script causes no election and no timeouts, and only CPU time counts against it."""
-# takes: 8 s
+"""A long script causes no election or timeout, can be killed, and holds up no other shard."""
+# takes: 12 s
+import select
 import signal
 import time
 
-from harness import Resp, Serve, case, contains, encode, equal, main
+from harness import Resp, Serve, case, contains, encode, equal, main, wait_until
 
 WAIT_S = 120
 cluster = Serve(3, options=["--shards", "1", "--script-time-ms", "2500",
@@ -46,6 +47,93 @@ def stopped():
                 time.sleep(0.3)
                 alone.processes[1].send_signal(signal.SIGCONT)
             equal(client.read(), 1)
+
+
+LOOP = "while true do end"
+# More nodes than replicas. No script reaches its limit, so only KILL ends a loop.
+wide = Serve(4, options=["--shards", "4", "--script-time-ms", "600000", "--prefer-leader-ms", "0",
+                         "--election-min-ms", "1200", "--election-max-ms", "1500"])
+
+
+def ask(node, *words):
+    with Resp(wide.resp(node), WAIT_S) as client:
+        return client.command(*words)
+
+
+def start(node, *words, other="FUNCTION"):
+    """Sends a script, and waits until the KILL for the other kind finds it."""
+    if not wide.processes:
+        wide.start_all()
+    client = Resp(wide.resp(node), WAIT_S)
+    client.send(encode(*words))
+    wait_until(lambda: str(ask(node, other, "KILL")).startswith("BUSY"), 30, "a long script")
+    return client
+
+
+def kill(node, client, kind="SCRIPT"):
+    with client:
+        equal(ask(node, kind, "KILL"), "OK")
+        contains(str(client.read()), "Script killed")
+    contains(str(ask(node, kind, "KILL")), "NOTBUSY")
+
+
+@case("SCRIPT KILL at any node ends a loop, whose shard alone took no writes meanwhile")
+def killed():
+    for node in wide.all_nodes():
+        looping = start(node, "EVAL", "redis.call('set', KEYS[1], 100) " + LOOP, 1, "a")
+        with Resp(wide.resp(node), WAIT_S) as writer:
+            writer.send(encode("INCR", "a"))
+            for other in wide.all_nodes():
+                equal([ask(other, "PING"), ask(other, "SET", "b", 1), ask(other, "SET", "c", 1)],
+                      ["PONG", "OK", "OK"])
+                equal(wide.is_ready(other), True)
+            equal(int(ask(node, "GET", "a") or 0), node - 1)
+            equal(select.select([writer.socket], [], [], 0)[0], [])
+            kill(node % 4 + 1, looping)
+            equal(writer.read(), node)
+
+
+@case("KILL ends functions, scripts across shards, and loops inside pcall, sort and patterns")
+def kinds():
+    both = "redis.call('mset', '{a}x', 1, '{b}x', 1) "
+    for code in (LOOP, "while true do pcall(coroutine.wrap(function() %s end)) end" % LOOP,
+                 "table.sort({1, 2}, function() %s end)" % LOOP,
+                 "string.find(string.rep('a', 1e4), '.-.-.-.-b')"):
+        kill(2, start(1, "EVAL", both + code, 0))
+    ask(1, "FUNCTION", "LOAD", "#!lua name=l\nredis.register_function('f', function(k) "
+        "redis.call('set', k[1], 1) %s end)" % LOOP)
+    kill(3, start(2, "FCALL", "f", 1, "{a}x", other="SCRIPT"), "FUNCTION")
+    equal(ask(4, "EXISTS", "{a}x", "{b}x"), 0)
+
+
+@case("a long read-only script holds up no write, and does not see it")
+def snapshot():
+    reader = start(1, "EVAL_RO", "while not redis.call('get', KEYS[1]) do end", 1, "late")
+    for node in wide.all_nodes():
+        equal(ask(node, "INCR", "late"), node)
+    kill(2, reader)
+
+
+@case("long scripts finish beside a loop, also across shards, and log their lines once")
+def beside():
+    looping = start(1, "EVAL", LOOP, 1, "a")
+    work = "for i = 1, 3e7 do end return redis.call('incr', KEYS[1]) + redis.call('incr', KEYS[2])"
+    equal(ask(2, "EVAL", "redis.log(redis.LOG_WARNING, 'once') " + work, 2, "{b}1", "{b}2"), 2)
+    equal(ask(3, "EVAL", work, 2, "{b}1", "{c}2"), 3)
+    kill(4, looping)
+    equal(sum(p.stderr().count("script_log") for p in wide.processes.values()), 1)
+
+
+@case("a user cannot kill the scripts of a keyspace that it may not use")
+def foreign():
+    looping = start(1, "EVAL", LOOP, 1, "a")
+    with Resp(wide.resp(2), WAIT_S) as client:
+        client.ok("SELECT", 1)
+        client.ok("SET", "claimed", 1)
+        client.ok("ACL", "SETUSER", "tenant", "on", ">secret", "~*", "+@all", "keyspace=1")
+        client.ok("AUTH", "tenant", "secret")
+        contains(str(client.command("SCRIPT", "KILL")), "NOTBUSY")
+    kill(2, looping)
 
 
 if __name__ == "__main__":

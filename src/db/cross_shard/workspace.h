@@ -67,6 +67,11 @@ struct workspace {
     bool adds_data;
     bool has_script;
 
+    /* For the node (node/router/long_scripts/long_scripts.h). */
+    struct long_script *long_script; /* The run that is under way, or NULL. */
+    bool is_long;                    /* The last run was interrupted. */
+    bool is_killed;
+
     /* Private. */
     struct workspace_key **keys; /* Owned. */
     size_t key_count;

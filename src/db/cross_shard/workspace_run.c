@@ -381,7 +381,8 @@ enum run_result workspace_run(struct workspace *workspace,
     machine_fail(&machine, execute(workspace, evaluation, &request));
     workspace->version =
         op_writes(request.op) ? workspace->shards[0]->state.stamp : machine.met_hlc;
-    const enum run_result result = finish(workspace, evaluation, held_ms);
+    const enum run_result result =
+        evaluation->usage.is_interrupted ? RUN_IS_STALE : finish(workspace, evaluation, held_ms);
     (void)notifications_take(&machine); /* Leaves them empty for the next run. */
     page_cache_clear(&machine);
     overlay_clear(&machine.overlay);

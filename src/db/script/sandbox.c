@@ -72,6 +72,38 @@ static void count_time(struct sandbox *sandbox)
     sandbox->checked_ms = now_ms;
 }
 
+static uint64_t read_cpu(const struct sandbox *sandbox)
+{
+    const struct script_limits *limits = &sandbox->limits;
+    return limits->cpu_ms != NULL ? limits->cpu_ms(limits->clock_context) : 0;
+}
+
+static void begin_slice(struct sandbox *sandbox)
+{
+    const struct script_slice *slice = sandbox->run->usage->slice;
+    const size_t memory = sandbox->limits.memory;
+    sandbox->check_at_memory = slice != NULL && slice->memory < memory ? slice->memory : memory;
+    sandbox->checked_ms = read_clock(sandbox);
+}
+
+/* The time of a suspension is not charged to the script. */
+Q_NOINLINE static void end_slice(struct sandbox *sandbox, size_t memory)
+{
+    struct script_usage *usage = sandbox->run->usage;
+    if (sandbox->stop != STOP_NONE) {
+        return; /* A deferred stop is under way. */
+    }
+    const uint64_t cpu_ms = read_cpu(sandbox);
+    const bool goes_on =
+        usage->slice->extend != NULL && usage->slice->extend(usage->slice->context, memory);
+    usage->cpu_start_ms += read_cpu(sandbox) - cpu_ms;
+    begin_slice(sandbox);
+    if (!goes_on) {
+        usage->is_interrupted = true;
+        pass_limit(sandbox, STOP_INTERRUPTED);
+    }
+}
+
 Q_NOINLINE static void check_time(struct sandbox *sandbox)
 {
     const struct script_usage *usage = sandbox->run->usage;
@@ -79,6 +111,9 @@ Q_NOINLINE static void check_time(struct sandbox *sandbox)
     sandbox->check_at_steps = usage->steps + CHECK_STEPS;
     if (usage->cpu_ms > sandbox->time_ms || usage->steps > sandbox->time_ms * SCRIPT_STEPS_PER_MS) {
         pass_limit(sandbox, STOP_TIME);
+    } else if (usage->slice != NULL &&
+               (usage->ms >= usage->slice->until_ms || usage->steps >= usage->slice->until_steps)) {
+        end_slice(sandbox, 0);
     }
 }
 
@@ -90,11 +125,21 @@ void sandbox_charge(struct sandbox *sandbox, uint64_t steps)
     }
 }
 
-void sandbox_need(struct sandbox *sandbox, size_t size)
+Q_NOINLINE static void check_memory(struct sandbox *sandbox, size_t size)
 {
     const size_t memory = sandbox->limits.memory;
     if (size > memory || arena_size(&sandbox->arena) > memory - size) {
         pass_limit(sandbox, STOP_MEMORY);
+    } else {
+        end_slice(sandbox, arena_size(&sandbox->arena) + size);
+    }
+}
+
+void sandbox_need(struct sandbox *sandbox, size_t size)
+{
+    const size_t memory = sandbox->check_at_memory;
+    if (size > memory || arena_size(&sandbox->arena) > memory - size) {
+        check_memory(sandbox, size);
     }
 }
 
@@ -361,6 +406,7 @@ struct sandbox *sandbox_new(const struct script_limits *limits)
 {
     struct sandbox *sandbox = heap_alloc(sizeof *sandbox);
     sandbox->limits = *limits;
+    sandbox->check_at_memory = limits->memory;
     arena_init(&sandbox->arena);
     script_cache_init(&sandbox->compiled);
     sandbox->lua = lua_newstate(allocate, sandbox);
@@ -398,7 +444,7 @@ bool sandbox_run(struct sandbox *sandbox, const struct script_run *run, struct b
     sandbox->reply_start = buf_size(reply);
     sandbox->time_ms = sandbox->limits.time_ms;
     sandbox->check_at_steps = 0;
-    sandbox->checked_ms = read_clock(sandbox);
+    begin_slice(sandbox);
     sandbox->stop = STOP_NONE;
     sandbox->protocol = 2;
     sandbox->is_registering = false;
@@ -410,7 +456,10 @@ bool sandbox_run(struct sandbox *sandbox, const struct script_run *run, struct b
     sandbox->run = NULL;
     arena_discard(&sandbox->arena);
     buf_recycle(&sandbox->scratch, SCRATCH_KEEP);
-    if (sandbox->stop == STOP_TIME && run->kind == SCRIPT_LISTS_FUNCTIONS) {
+    if (run->usage->is_interrupted) {
+        buf_chop_to(reply, sandbox->reply_start);
+        reply_error(reply, "ERR", SCRIPT_KILLED_TEXT);
+    } else if (sandbox->stop == STOP_TIME && run->kind == SCRIPT_LISTS_FUNCTIONS) {
         buf_chop_to(reply, sandbox->reply_start);
         reply_error(reply, "ERR", "Error registering functions: ERR FUNCTION LOAD timeout");
     } else if (sandbox->stop == STOP_TIME) {

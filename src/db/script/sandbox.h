@@ -31,12 +31,29 @@ struct script_limits {
     void *clock_context;
 };
 
+#define SCRIPT_KILLED_TEXT                                                                         \
+    "Script killed by user with SCRIPT KILL or FUNCTION KILL; it wrote nothing"
+
+/* How far a request's scripts may get before the node must be asked. They are never stopped inside
+ * a command. */
+struct script_slice {
+    uint64_t until_ms; /* Compared with the fields of struct script_usage. */
+    uint64_t until_steps;
+    size_t memory;
+    /* Suspends the script, and returns true when the slice has been extended. `memory` is what the
+     * script is about to hold, or 0 if its time is up. False or NULL interrupts the script. */
+    bool (*extend)(void *context, size_t memory);
+    void *context;
+};
+
 /* What one request has used. All scripts of a transaction share it. Zeroed at first. */
 struct script_usage {
     uint64_t steps;
-    uint64_t ms;           /* By the monotonic clock. */
+    uint64_t ms;           /* By the monotonic clock, without suspensions. */
     uint64_t cpu_start_ms; /* The thread's CPU time when `ms` first became positive, ... */
     uint64_t cpu_ms;       /* ... and what it has used since. */
+    const struct script_slice *slice; /* In, borrowed; NULL = only the limits apply. */
+    bool is_interrupted;              /* The slice was not extended. */
 };
 
 /* The result of a command. */

@@ -20,7 +20,7 @@
 /* In the Lua registry: the table behind the read-only globals. */
 #define REGISTRY_GLOBALS "globals"
 
-enum stop { STOP_NONE, STOP_TIME, STOP_MEMORY, STOP_REPLIED };
+enum stop { STOP_NONE, STOP_TIME, STOP_MEMORY, STOP_INTERRUPTED, STOP_REPLIED };
 
 struct sandbox {
     struct script_limits limits;
@@ -37,6 +37,7 @@ struct sandbox {
     struct prng random;
     uint64_t time_ms; /* The limit on `usage`. */
     uint64_t check_at_steps;
+    size_t check_at_memory;
     uint64_t checked_ms;
     size_t largest; /* Allocation. */
     jmp_buf exit;

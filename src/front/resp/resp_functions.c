@@ -414,6 +414,9 @@ struct resp_errand *start_function(struct call *call)
         call_answer(call);
         return NULL;
     }
+    if (call->command->id == CMD_FUNCTION_KILL) {
+        return start_script_kill(call);
+    }
     const bool adds_code =
         call->command->id == CMD_FUNCTION_LOAD || call->command->id == CMD_FUNCTION_RESTORE;
     if (adds_code && memory_limit_is_reached(call->resp->session->front)) {
@@ -435,9 +438,4 @@ struct resp_errand *start_function(struct call *call)
     buf_deinit(&error);
     free_errand(errand);
     return NULL;
-}
-
-void answer_function_kill(struct call *call)
-{
-    resp_print_error_format(call->out, "NOTBUSY", "No scripts in execution right now.");
 }

@@ -375,6 +375,7 @@ static void reply_subcommand(struct call *call, enum command_id id, struct buf *
     if (id == CMD_SCRIPT_HELP) {
         reply_help(out);
     } else if (id == CMD_SCRIPT_KILL) {
+        /* Only inside MULTI, where it ends nothing, as in Redis. */
         reply_error(out, "NOTBUSY", "No scripts in execution right now.");
     } else if (id == CMD_SCRIPT_FLUSH && !is_flush_valid(call)) {
         reply_error(out, "ERR", "SCRIPT FLUSH only support SYNC|ASYNC option");

@@ -25,6 +25,17 @@ void busy_note_own(struct node_context *ctx)
     ctx->busy_until_ms = ctx->env->monotonic_ms(ctx->env->context) + AFTERMATH_MS;
 }
 
+void busy_announce(struct groups *groups)
+{
+    busy_note_own(groups->ctx);
+    for (size_t i = 0; i < links_peer_count(groups->links) && groups_take_part(groups); i++) {
+        const node_id to = links_peer_at(groups->links, i)->id;
+        if (links_send_begin(groups->links, to, PEER_BUSY) != NULL) {
+            links_send_end(groups->links, to);
+        }
+    }
+}
+
 bool peer_was_silent_before_busy(const struct groups *groups, const struct peer *peer)
 {
     return groups->was_busy_before_ms >= peer->heard_at_ms + groups->ctx->options.election_min_ms;

@@ -277,7 +277,8 @@ void checksum_propose(struct replica *replica)
     replica_wake(replica);
     raft_index index = 0;
     const hlc_time hlc = shard_clock_stamp(replica);
-    if (raft_propose(&replica->raft, hlc, payload_bytes(payload), &index) != Q_OK) {
+    if (replica->is_log_held ||
+        raft_propose(&replica->raft, hlc, payload_bytes(payload), &index) != Q_OK) {
         payload_unref(payload);
         return;
     }

@@ -73,8 +73,9 @@ struct replica {
     uint64_t fresh_wanted_at_ms;
     /* The latest requested flush persists the state up to this index; 0 = none was needed. */
     raft_index flush_index;
-    bool is_stalled;         /* Applying waits for the engine to flush. */
-    bool state_durable;      /* A STATE record is on disk, so recovery can detect a lost log. */
+    bool is_log_held;   /* A long script runs at the end of the log: any entry would discard it. */
+    bool is_stalled;    /* Applying waits for the engine to flush. */
+    bool state_durable; /* A STATE record is on disk, so recovery can detect a lost log. */
     raft_index noted_commit; /* The commit index in the last STATE record. */
     uint64_t noted_at_ms;    /* When that record was written. */
 

@@ -28,6 +28,9 @@ hlc_time shard_clock_stamp(struct replica *replica)
 
 Q_NOINLINE bool shard_clock_propose(struct replica *replica, const struct request *request)
 {
+    if (replica->is_log_held) {
+        return false;
+    }
     struct payload *payload = payload_new(request_encoded_size(request));
     struct writer w = writer_of(payload->data, payload->size);
     request_encode(request, &w);

@@ -343,6 +343,11 @@ static bool has_waited_too_long(const struct router *router,
     }
     const struct peer *peer = links_peer(router->links, request->forwarded_to);
     const uint64_t sent_ms = waiting_since_ms(router->ctx, request, peer);
+    if (peer != NULL && router->ctx->now_ms < peer->busy_until_ms &&
+        !is_unreachable(router->ctx, peer) &&
+        op_has(request->request.op, COMMAND_MAY_HAVE_SCRIPT)) {
+        return false; /* The peer may be running this script. */
+    }
     const bool is_command =
         request->pipeline != NULL && (request_is_write(request) || request->order.is_queued);
     /* Other requests, such as polls and counts, may take long at a peer that works. */

@@ -23,7 +23,7 @@ Q_NOINLINE static void keep_lease(struct replica *replica, uint64_t now_ms)
     struct raft *raft = &replica->raft;
     const uint64_t pause_ms = now_ms - replica->requests->read_at_ms;
     replica->requests->read_at_ms = now_ms;
-    if (!raft_lease_needs_renewal(raft, now_ms) ||
+    if (!raft_lease_needs_renewal(raft, now_ms) || replica->is_log_held ||
         pause_ms >= raft_lease_read_ms(raft->config.lease_ms)) {
         return;
     }

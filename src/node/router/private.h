@@ -5,6 +5,7 @@
 
 #include "node/router/attached_reads.h"
 #include "node/router/fetching.h"
+#include "node/router/long_scripts/long_scripts.h"
 #include "node/router/map_change.h"
 #include "node/router/pipeline_lanes.h"
 #include "node/router/requests.h"
@@ -53,6 +54,7 @@ struct router {
     uint64_t check_at_ms;            /* When forward_check_tick is due; 0 = never. */
     struct cross_shard *cross_shard; /* Owned. */
     struct scripting *scripting;     /* Owned; NULL until it is needed. */
+    struct long_scripts long_scripts;
 };
 
 /* The request that a link of a state's list belongs to. */
@@ -85,6 +87,13 @@ void requests_route_all(struct router *router, struct list *from);
  * state. If not, it may be sent on to another shard when it is applied, and a write that followed
  * it would come first. */
 bool request_keys_stay(const struct replica *replica);
+/* Proposes a write's entry, and takes the reference to it. `request` is NULL if nobody waits.
+ * Returns false after refusing the request or putting it off. */
+bool request_append(struct router *router,
+                    struct replica *replica,
+                    struct node_request *request,
+                    struct payload *entry,
+                    hlc_time hlc);
 
 /* request_timeouts.c */
 /* Extends the deadline of a request whose whole shard is locked, by up to one request timeout,

@@ -58,7 +58,8 @@ static void note_proposed(struct router *router,
     request->order.term = request->term;
     request->order.is_chainable = !may_be_refused(replica, &request->request, stamp);
     (void)attached_reads_add(router, request);
-    if (request->order.is_chainable && request_is_remote(request)) {
+    /* The forward of a long script may be older than what is remembered of its node. */
+    if (request->order.is_chainable && request_is_remote(request) && !replica->is_log_held) {
         forward_note_chainable(router, request);
     }
 }
@@ -76,6 +77,49 @@ static bool fits_in_memory(struct router *router,
     return false;
 }
 
+static void turn_down(struct router *router,
+                      const struct replica *replica,
+                      struct node_request *request,
+                      int err)
+{
+    if (err == Q_EBUSY && replica->raft.transfer_target != NODE_NONE) {
+        Q_MARK(REQUEST_PARKED_IN_TRANSFER);
+        (forward_is_ordered(request) ? forward_reply_retry : request_park)(router, request);
+        return;
+    }
+    request_refuse(router, request, "BUSY", "too many writes are waiting to be committed");
+}
+
+bool request_append(struct router *router,
+                    struct replica *replica,
+                    struct node_request *request,
+                    struct payload *entry,
+                    hlc_time hlc)
+{
+    replica_make_room(replica, 1);
+    replica_wake(replica);
+    raft_index index = 0;
+    const int err = raft_propose(&replica->raft, hlc, payload_bytes(entry), &index);
+    if (err != Q_OK) {
+        payload_unref(entry);
+        if (request != NULL) {
+            turn_down(router, replica, request, err);
+        }
+        return false;
+    }
+    replica_touch(replica);
+    replica_sync_payloads(replica);
+    replica_set_payload(replica, index, entry);
+    if (request == NULL) {
+        return true;
+    }
+    request->index = index;
+    request->term = replica->raft.hard.term;
+    insert_proposed(replica, request);
+    note_proposed(router, replica, request, hlc);
+    return true;
+}
+
 Q_FLATTEN Q_NOINLINE static void propose(struct router *router,
                                          struct replica *replica,
                                          struct node_request *request)
@@ -89,9 +133,6 @@ Q_FLATTEN Q_NOINLINE static void propose(struct router *router,
     if (!admission_takes_write(router, request) || !fits_in_memory(router, replica, request)) {
         return;
     }
-    replica_make_room(replica, 1);
-    replica_wake(replica);
-    raft_index index = 0;
     if (request->request.op == OP_TAKE) {
         /* Keys that have expired where they come from must not come back here. */
         shard_clock_observe_giver(replica, &request->request);
@@ -101,29 +142,9 @@ Q_FLATTEN Q_NOINLINE static void propose(struct router *router,
                                     request_needs_evaluation(&request->request)
                                 ? scripting_evaluate(router, replica, request, &hlc)
                                 : maintenance_entry(replica, &request->request, request->payload);
-    if (entry == NULL) {
-        return;
+    if (entry != NULL) {
+        (void)request_append(router, replica, request, entry, hlc);
     }
-    const int err = raft_propose(&replica->raft, hlc, payload_bytes(entry), &index);
-    if (err != Q_OK) {
-        payload_unref(entry);
-    }
-    if (err == Q_EBUSY && replica->raft.transfer_target != NODE_NONE) {
-        Q_MARK(REQUEST_PARKED_IN_TRANSFER);
-        (forward_is_ordered(request) ? forward_reply_retry : request_park)(router, request);
-        return;
-    }
-    if (err != Q_OK) {
-        request_refuse(router, request, "BUSY", "too many writes are waiting to be committed");
-        return;
-    }
-    replica_touch(replica);
-    replica_sync_payloads(replica);
-    replica_set_payload(replica, index, entry);
-    request->index = index;
-    request->term = replica->raft.hard.term;
-    insert_proposed(replica, request);
-    note_proposed(router, replica, request, hlc);
 }
 
 /* ---- choosing the node ---- */
@@ -150,6 +171,9 @@ static void take_as_leader(struct router *router,
         request_park(router, request);
     } else if (elsewhere_turns_away(router, replica, request)) {
         return;
+    } else if (replica->is_log_held && request_is_write(request)) {
+        replica->requests->has_sent_back |= forward_is_ordered(request);
+        (forward_is_ordered(request) ? forward_reply_retry : request_park)(router, request);
     } else if (!shard_clock_admits(replica, &request->request) ||
                (request_is_write(request) && is_being_removed(replica))) {
         (forward_is_ordered(request) ? forward_reply_retry : request_park)(router, request);

@@ -10,6 +10,9 @@
 
 void requests_applied(struct replica *replica, raft_index index, raft_term term, size_t reply_start)
 {
+    if (replica->is_log_held) {
+        long_scripts_note_applied(replica, index, reply_start);
+    }
     struct list *link = list_first(&replica->requests->proposed);
     /* Terms in a log never decrease: no entry of an earlier one can follow this. */
     while (link != NULL && (request_at(link)->index <= index || request_at(link)->term < term)) {

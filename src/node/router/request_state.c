@@ -28,8 +28,9 @@ static const uint32_t SOURCES[] = {
     [REQUEST_RESOLVING] = IN(FORWARDED) | IN(PROPOSED),
     [REQUEST_COMPLETING] = IN(PROPOSED) | IN(ATTACHED),
     [REQUEST_READING] = IN(SUBMITTED),
-    [REQUEST_READY] = IN(SUBMITTED) | IN(READING),
-    [REQUEST_DUE] = SERVING,
+    [REQUEST_READY] = IN(SUBMITTED) | IN(READING) | IN(RUNNING),
+    [REQUEST_DUE] = SERVING | IN(RUNNING),
+    [REQUEST_RUNNING] = SERVING,
     [REQUEST_FETCHING] = SERVING,
     [REQUEST_COUNTING] = SERVING,
     [REQUEST_COORDINATED] = IN(SUBMITTED),
@@ -71,7 +72,8 @@ void request_scatter(struct node_request *whole, void *parts, request_cancel_fn 
 bool request_may_be_logged(const struct node_request *request)
 {
     return request_is_write(request) &&
-           is_in(request, IN(FORWARDED) | IN(PROPOSED) | IN(RESOLVING) | IN(COMPLETING));
+           is_in(request,
+                 IN(FORWARDED) | IN(PROPOSED) | IN(RESOLVING) | IN(COMPLETING) | IN(RUNNING));
 }
 
 /* ---- invariants ---- */

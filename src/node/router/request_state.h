@@ -20,6 +20,7 @@
  * DUE          shard time, a change or followers  expiring_wait, polls  replica.due_reads
  * FETCHING     the disk                           fetching_end_read     a fetch's
  * COUNTING     its count of keys to end           counting_begin        counting
+ * RUNNING      its long script to end             long_scripts/runs.c   the script's
  * COORDINATED  leaderless replicas                round_new             none
  *
  * "shard" and "replica" are struct router_shard and struct router_replica (state.h).
@@ -51,6 +52,7 @@ enum request_state {
     REQUEST_DUE,
     REQUEST_FETCHING,
     REQUEST_COUNTING,
+    REQUEST_RUNNING,
     REQUEST_COORDINATED,
     REQUEST_BLOCKED,   /* A blocking command: its waiter submits requests (blocking/waiters.c). */
     REQUEST_SCATTERED, /* Done by requests to several shards (scatter.c, scan.c, cross_shard/). */
@@ -66,7 +68,7 @@ void request_wait(struct node_request *request, enum request_state to, struct li
 typedef void (*request_cancel_fn)(void *parts, struct node_request *whole);
 /* Moves it to SCATTERED. */
 void request_scatter(struct node_request *whole, void *parts, request_cancel_fn cancel_parts);
-/* Whether the request is a write that may be in a log, and so must not be refused. */
+/* Whether the request is a write that may be in a log or get there, and so must not be refused. */
 bool request_may_be_logged(const struct node_request *request);
 /* Asserts the invariants of all requests in flight. They hold between two turns. */
 void requests_check(const struct router *router);

@@ -111,6 +111,8 @@ static void expire(struct router *router, struct node_request *request)
     } else if (request->state == REQUEST_FETCHING) {
         request_refuse(router, request, "TRYAGAIN",
                        "reading from the disk took longer than the request may");
+    } else if (request->state == REQUEST_RUNNING) {
+        request_refuse(router, request, "TRYAGAIN", "the script took longer than the request may");
     } else if (request->state == REQUEST_COUNTING) {
         request_refuse(router, request, "TRYAGAIN",
                        "counting the keys took longer than the request may");
@@ -172,7 +174,7 @@ void requests_stop(struct router *router)
     while (link != NULL) {
         struct node_request *request = LIST_ITEM(link, struct node_request, deadline_link);
         /* COMPLETING here: committed, and then storage failed. */
-        if (request_may_be_logged(request)) {
+        if (request_may_be_logged(request) && request->state != REQUEST_RUNNING) {
             Q_MARK(REQUEST_STOPPED_IN_DOUBT);
             request_say_unknown(router, request);
         } else if (request_is_remote(request) &&
@@ -185,6 +187,7 @@ void requests_stop(struct router *router)
         link = list_first(&router->deadlines);
     }
     cross_shard_stop(router->cross_shard);
+    long_scripts_deinit(router);
     resolver_deinit(router);
     blocking_stop(router);
 }

@@ -38,14 +38,14 @@ void request_set_deadline(struct router *router, struct node_request *request, u
     list_append(before, &request->deadline_link);
 }
 
-/* A lone request is never too large. Steps that release locks have a reserve: the requests that
- * fill the node may be waiting for those locks. Long polls count only against other polls,
+/* A lone request is never too large. Steps that release locks, and SCRIPT KILL, have a reserve: the
+ * requests that fill the node may be waiting for them. Long polls count only against other polls,
  * because a change feed keeps one waiting for each shard all the time. */
 static bool is_full(const struct router *router, const struct node_request *request)
 {
     const size_t count = router->request_count -
                          (op_has(request->request.op, COMMAND_POLLS) ? 0 : router->poll_count);
-    if (op_has(request->request.op, COMMAND_UNLOCKS)) {
+    if (op_has(request->request.op, COMMAND_UNLOCKS) || request->request.op == OP_KILL_SCRIPTS) {
         return count > router->ctx->options.parked_max + RELEASES_RESERVE;
     }
     const size_t bytes_max = router->ctx->options.waiting_bytes_max > 0

@@ -65,6 +65,10 @@ Q_NOINLINE static void ask_one_replica(struct router *router, struct node_reques
         }
         return;
     }
+    if (request->request.op == OP_KILL_SCRIPTS) {
+        long_scripts_kill(router, request);
+        return;
+    }
     struct route *route = groups_route(router->groups, request->group);
     const enum local_replica here =
         route != NULL ? engine_of(router, route)->local_replica(route) : LOCAL_REPLICA_NONE;

@@ -39,14 +39,6 @@ struct scripting {
     bool was_spent;           /* The budget was already spent when this turn began. */
 };
 
-/* The context of an evaluation's host. */
-struct asking {
-    struct router *router;
-    const struct replica *replica; /* NULL in a transaction across shards. */
-    const struct speculation *speculation;
-    keyspace_id keyspace;
-};
-
 static struct scripting *scripting_of(struct router *router)
 {
     if (router->scripting == NULL) {
@@ -62,17 +54,22 @@ uint32_t scripting_time_limit_ms(const struct node_context *ctx)
     return ctx->options.script_time_ms > 0 ? ctx->options.script_time_ms : SCRIPT_TIME_DEFAULT_MS;
 }
 
+struct script_limits script_limits_of(const struct node_context *ctx)
+{
+    const size_t memory = ctx->options.script_memory_max;
+    return (struct script_limits){.time_ms = scripting_time_limit_ms(ctx),
+                                  .memory = memory > 0 ? memory : SCRIPT_MEMORY_DEFAULT,
+                                  .clock_ms = ctx->env->monotonic_ms,
+                                  .cpu_ms = ctx->env->cpu_ms,
+                                  .clock_context = ctx->env->context};
+}
+
 static struct sandbox *sandbox_for(struct router *router)
 {
     struct scripting *scripting = scripting_of(router);
     if (scripting->sandbox == NULL) {
-        const size_t memory = router->ctx->options.script_memory_max;
-        scripting->sandbox = sandbox_new(
-            &(struct script_limits){.time_ms = scripting_time_limit_ms(router->ctx),
-                                    .memory = memory > 0 ? memory : SCRIPT_MEMORY_DEFAULT,
-                                    .clock_ms = router->ctx->env->monotonic_ms,
-                                    .cpu_ms = router->ctx->env->cpu_ms,
-                                    .clock_context = router->ctx->env->context});
+        const struct script_limits limits = script_limits_of(router->ctx);
+        scripting->sandbox = sandbox_new(&limits);
     }
     return scripting->sandbox;
 }
@@ -170,7 +167,7 @@ void scripting_end_turn(struct router *router)
 
 static bool are_together(void *context, struct bytes key, struct bytes other)
 {
-    const struct asking *asking = context;
+    const struct script_context *asking = context;
     const struct node_context *ctx = asking->router->ctx;
     return asking->keyspace != KEYSPACE_NONE &&
            (!keyspace_has_slot_rule(ctx, node_keyspace(ctx, asking->keyspace)) ||
@@ -180,7 +177,7 @@ static bool are_together(void *context, struct bytes key, struct bytes other)
 
 static bool is_in_shard(void *context, struct bytes key)
 {
-    const struct asking *asking = context;
+    const struct script_context *asking = context;
     return node_group_of_key(asking->router->ctx, asking->keyspace, key) == asking->replica->group;
 }
 
@@ -188,7 +185,7 @@ static bool is_in_shard(void *context, struct bytes key)
  * changes do not reach back far enough, the watch fails. */
 static bool has_watch_failed(void *context, const struct request *exec)
 {
-    const struct asking *asking = context;
+    const struct script_context *asking = context;
     const struct replica *replica = asking->replica;
     struct absent_key *keys = heap_alloc_raw(((size_t)exec->a + 1) * sizeof *keys);
     size_t count = 0;
@@ -207,22 +204,36 @@ static bool has_watch_failed(void *context, const struct request *exec)
     return has_failed;
 }
 
-static bool find_text(void *context, const struct script_sha *sha, struct bytes *out_text)
+bool script_find_text(void *context, const struct script_sha *sha, struct bytes *out_text)
 {
-    const struct asking *asking = context;
-    return script_texts_find(asking->router->scripting->texts, sha, out_text);
+    const struct script_context *asking = context;
+    if (asking->texts == NULL) {
+        return script_texts_find(asking->router->scripting->texts, sha, out_text);
+    }
+    for (struct reader r = reader_of(buf_bytes(asking->texts)); reader_left(&r) > 0;) {
+        const bool is_wanted = bytes_equal(read_bytes(&r, SCRIPT_SHA_SIZE), script_sha_bytes(sha));
+        const struct bytes text = read_sized(&r);
+        if (is_wanted) {
+            *out_text = text;
+            return true;
+        }
+    }
+    return false;
 }
 
 static void ask_audience(void *context, struct bytes question, struct buf *reply)
 {
-    const struct asking *asking = context;
+    const struct script_context *asking = context;
     const struct links *links = asking->router->links;
     links_ask_receiver(links, question, reply);
 }
 
 static void log_line(void *context, int level, struct bytes text)
 {
-    (void)context;
+    struct script_context *asking = context;
+    if (asking != NULL && ++asking->line_count <= asking->lines_to_skip) {
+        return;
+    }
     char line[LOG_TEXT_MAX];
     const size_t size = text.size < sizeof line ? text.size : sizeof line;
     for (size_t i = 0; i < size; i++) {
@@ -239,11 +250,12 @@ static void log_line(void *context, int level, struct bytes text)
 }
 
 /* The parts of a host that do not depend on a shard. `keyspace` may be NULL. */
-static struct evaluation_host host_in(struct asking *asking,
+static struct evaluation_host host_in(struct script_context *asking,
                                       const struct cluster_keyspace *keyspace)
 {
     const struct node_context *ctx = asking->router->ctx;
-    struct evaluation_host host = {.find_text = find_text,
+    asking->keyspace = KEYSPACE_NONE;
+    struct evaluation_host host = {.find_text = script_find_text,
                                    .ask_audience = ask_audience,
                                    .log = log_line,
                                    .context = asking,
@@ -262,9 +274,12 @@ static struct evaluation_host host_in(struct asking *asking,
     return host;
 }
 
-static struct evaluation_host host_of(struct asking *asking, const struct request *request)
+struct evaluation_host script_host_of(struct script_context *asking, const struct request *request)
 {
     const struct node_context *ctx = asking->router->ctx;
+    if (asking->replica == NULL) {
+        return host_in(asking, node_keyspace(ctx, asking->keyspace));
+    }
     const struct cluster_shard *shard = cluster_map_shard(ctx->view.map, asking->replica->group);
     const struct cluster_keyspace *keyspace =
         shard != NULL ? cluster_map_keyspace(ctx->view.map, shard->keyspace) : NULL;
@@ -405,6 +420,10 @@ bool scripting_submit(struct router *router, struct node_request *request)
         return true;
     }
     const enum op op = request->request.op;
+    if (op == OP_KILL_SCRIPTS) {
+        request_submit(router, request, CLUSTER_GROUP_ROOT);
+        return true;
+    }
     if (!op_is_of_script_registry(op) && !op_is_of_function_store(op)) {
         return false;
     }
@@ -486,14 +505,55 @@ static struct payload *encode_entry(struct node_context *ctx, const struct reque
 
 static void note_evaluation(struct router *router, const struct evaluation *evaluation)
 {
-    const struct asking *asking = evaluation->host->context;
     note_usage(router, &evaluation->usage);
     if (evaluation->usage.ms > router->ctx->options.election_min_ms) {
         busy_note_own(router->ctx);
     }
+}
+
+void script_note_keys(struct router *router, const struct evaluation *evaluation)
+{
+    const struct script_context *asking = evaluation->host->context;
     if (evaluation->is_cross_slot && !evaluation->host->has_several_shards) {
         keyspace_note_cross_slot(router, asking->keyspace);
     }
+}
+
+/* Q_OK stands for an entry that is malformed. */
+static void fail_write(struct router *router, struct node_request *request, int err)
+{
+    if (err == Q_EAGAIN) {
+        put_off(router, request);
+        return;
+    }
+    if (err == Q_ECORRUPT && request_is_remote(request)) {
+        forward_reply_retry(router, request); /* This node stops; the next leader can run it. */
+    } else {
+        request_refuse(router, request, "ERR",
+                       err == Q_OK ? "this request is malformed; nothing was done"
+                                   : "storage: a read failed; nothing was done");
+    }
+    node_judge_read(router->ctx, err);
+}
+
+struct payload *script_conclude_write(struct router *router,
+                                      struct node_request *request,
+                                      const struct evaluation *evaluation,
+                                      const struct request *entry,
+                                      int err)
+{
+    const bool is_turned_away = err == Q_OK && evaluation->is_turned_away;
+    struct payload *payload =
+        err == Q_OK && !is_turned_away ? encode_entry(router->ctx, entry) : NULL;
+    script_note_keys(router, evaluation);
+    if (request == NULL) {
+        node_judge_read(router->ctx, err);
+    } else if (is_turned_away) {
+        request_finish(router, request, buf_bytes(&evaluation->reply));
+    } else if (payload == NULL) {
+        fail_write(router, request, err);
+    }
+    return payload;
 }
 
 Q_NOINLINE struct payload *scripting_evaluate(struct router *router,
@@ -508,37 +568,28 @@ Q_NOINLINE struct payload *scripting_evaluate(struct router *router,
     struct sandbox *sandbox = request_has_script(decoded) ? sandbox_for(router) : NULL;
     struct speculation *speculation = NULL;
     int err = speculate(router, replica, &speculation);
+    if (err != Q_OK) {
+        fail_write(router, request, err);
+        return NULL;
+    }
+    struct script_context asking = {
+        .router = router, .replica = replica, .speculation = speculation};
+    const struct evaluation_host host = script_host_of(&asking, decoded);
+    const struct script_slice slice = long_scripts_direct_slice(router, decoded);
+    struct evaluation evaluation = {
+        .sandbox = sandbox, .machine = &speculation->machine, .host = &host, .usage.slice = &slice};
+    struct request entry;
     struct payload *payload = NULL;
-    if (err == Q_OK) {
-        struct asking asking = {.router = router, .replica = replica, .speculation = speculation};
-        const struct evaluation_host host = host_of(&asking, &request->request);
-        struct evaluation evaluation = {
-            .sandbox = sandbox, .machine = &speculation->machine, .host = &host};
-        struct request entry;
-        *stamp = *stamp > replica->raft.last_hlc ? *stamp : replica->raft.last_hlc + 1;
-        err = evaluate_write(&evaluation, decoded, *stamp, &entry);
-        const bool is_turned_away = err == Q_OK && evaluation.is_turned_away;
-        payload = err == Q_OK && !is_turned_away ? encode_entry(router->ctx, &entry) : NULL;
-        note_evaluation(router, &evaluation);
-        if (is_turned_away) {
-            request_finish(router, request, buf_bytes(&evaluation.reply));
-        }
-        evaluation_deinit(&evaluation);
-        if (is_turned_away) {
-            return NULL;
-        }
+    *stamp = *stamp > replica->raft.last_hlc ? *stamp : replica->raft.last_hlc + 1;
+    err = evaluate_write(&evaluation, decoded, *stamp, &entry);
+    note_evaluation(router, &evaluation);
+    if (err != Q_OK || !evaluation.usage.is_interrupted) {
+        payload = script_conclude_write(router, request, &evaluation, &entry, err);
+    } else if (!long_scripts_take_write(router, &(struct overrun){replica, request, &evaluation},
+                                        speculation, *stamp)) {
+        try_later(router, request);
     }
-    if (err == Q_EAGAIN) {
-        put_off(router, request);
-    } else if (err == Q_ECORRUPT && request_is_remote(request)) {
-        forward_reply_retry(router, request); /* This node stops; the next leader can run it. */
-        node_judge_read(router->ctx, err);
-    } else if (payload == NULL) {
-        request_refuse(router, request, "ERR",
-                       err == Q_OK ? "this request is malformed; nothing was done"
-                                   : "storage: a read failed; nothing was done");
-        node_judge_read(router->ctx, err);
-    }
+    evaluation_deinit(&evaluation);
     return payload;
 }
 
@@ -550,17 +601,24 @@ Q_NOINLINE void scripting_read(struct router *router,
     if (!may_run(router, request, decoded)) {
         return;
     }
-    struct asking asking = {.router = router, .replica = replica};
-    const struct evaluation_host host = host_of(&asking, &request->request);
-    struct evaluation evaluation = {
-        .sandbox = sandbox_for(router), .machine = &replica->machine, .host = &host};
+    struct script_context asking = {.router = router, .replica = replica};
+    const struct evaluation_host host = script_host_of(&asking, &request->request);
+    const struct script_slice slice = long_scripts_direct_slice(router, decoded);
+    struct evaluation evaluation = {.sandbox = sandbox_for(router),
+                                    .machine = &replica->machine,
+                                    .host = &host,
+                                    .usage.slice = &slice};
     uint64_t due_ms = 0;
     fetching_begin_read(router, request);
     const int err = evaluate_read(&evaluation, decoded, request->read_now_ms, &due_ms);
     note_evaluation(router, &evaluation);
     router->read_bytes += buf_size(&evaluation.reply);
-    if (!fetching_end_read(router, replica, request) &&
-        (err != Q_OK || !expiring_wait(replica, request, due_ms))) {
+    script_note_keys(router, &evaluation);
+    const bool waits = fetching_end_read(router, replica, request) ||
+                       (err == Q_OK && expiring_wait(replica, request, due_ms));
+    if (!waits && err == Q_OK && evaluation.usage.is_interrupted) {
+        long_scripts_take_read(router, &(struct overrun){replica, request, &evaluation});
+    } else if (!waits) {
         request_finish(router, request, buf_bytes(&evaluation.reply));
     }
     evaluation_deinit(&evaluation);
@@ -573,6 +631,9 @@ bool scripting_run_in(struct router *router,
                       struct workspace_scratch *scratch,
                       enum run_result *out_result)
 {
+    if (workspace->long_script != NULL) {
+        return long_scripts_collect(workspace, out_result);
+    }
     struct request decoded;
     const int err = request_decode(workspace->request, &decoded, router->ctx->args);
     Q_CHECK(err == Q_OK);
@@ -580,11 +641,19 @@ bool scripting_run_in(struct router *router,
     if (is_spent(router) || !script_texts_are_ready(texts, &decoded)) {
         return false;
     }
-    struct asking asking = {.router = router};
-    const struct evaluation_host host = host_in(&asking, node_keyspace(router->ctx, keyspace));
-    struct evaluation evaluation = {.sandbox = sandbox_for(router), .host = &host};
+    if (workspace->is_long) {
+        long_scripts_take_workspace(router, keyspace, workspace);
+        return false;
+    }
+    struct script_context asking = {.router = router, .keyspace = keyspace};
+    const struct evaluation_host host = script_host_of(&asking, &decoded);
+    const struct script_slice slice = long_scripts_direct_slice(router, &decoded);
+    struct evaluation evaluation = {
+        .sandbox = sandbox_for(router), .host = &host, .usage.slice = &slice};
     *out_result = workspace_run(workspace, &evaluation, scratch);
+    workspace->is_long = evaluation.usage.is_interrupted;
     note_evaluation(router, &evaluation);
+    script_note_keys(router, &evaluation);
     evaluation_deinit(&evaluation);
-    return true;
+    return !workspace->is_long;
 }

@@ -22,7 +22,8 @@ void scripting_end_turn(struct router *router);
 /* Takes a request for the script registry or the function libraries; false for any other. */
 bool scripting_submit(struct router *router, struct node_request *request);
 /* The entry for a write that needs evaluation, to be proposed at once with *stamp, which
- * may be raised. The caller owns it. NULL: the request was refused, or will be tried again. */
+ * may be raised. The caller owns it. NULL: the request was refused, will be tried again, or goes on
+ * as a long script. */
 struct payload *scripting_evaluate(struct router *router,
                                    struct replica *replica,
                                    struct node_request *request,

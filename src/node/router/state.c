@@ -23,6 +23,7 @@ struct router *router_new(struct node_context *ctx, struct links *links, struct 
     attached_reads_init(router);
     elsewhere_init(router);
     fetching_init(router);
+    long_scripts_init(router);
     list_init(&router->map_retries);
     router->cross_shard = cross_shard_new(router);
     return router;

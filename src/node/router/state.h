@@ -62,6 +62,10 @@ struct router_replica {
      * that time has all keys that moved here up to that version (causality.c). */
     uint64_t confirmed_for;
     hlc_time confirmed_time;
+
+    struct long_script *long_script; /* The write that holds the log, or NULL. */
+    bool has_sent_back;              /* Forwarded writes were sent back because of it. */
+    uint64_t long_script_at_ms;      /* The next one does not start before. */
 };
 
 #endif

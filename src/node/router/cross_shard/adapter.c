@@ -243,6 +243,7 @@ struct cross_shard *cross_shard_new(struct router *router)
         .is_gone = is_gone,
         .learn = learn,
         .run = run,
+        .abandon = long_scripts_abandon,
         .next_led = next_led,
         .led = led};
     cross_shard->history = (struct key_history){may_have_changed, router};

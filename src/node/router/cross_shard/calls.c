@@ -177,6 +177,35 @@ void call_for_rows(struct coordination *transaction, struct workspace_shard *sha
          rows_answered);
 }
 
+static void renewal_answered(void *owner, void *detail, const struct call_result *result)
+{
+    struct workspace_shard *shard = detail;
+    if (is_ok(result)) {
+        struct reader r = reader_of(result->rest);
+        shard->state.stamp = shard_state_read(&r).stamp;
+    } else if (result->outcome == CALL_ANSWERED && result->answer == ANSWER_WAIT) {
+        conclude(owner, VERDICT_RESTART); /* An older transaction has taken the keys. */
+    } else {
+        take_setback(owner, shard, result);
+    }
+    coordination_answered(owner);
+}
+
+void call_to_renew(struct coordination *transaction, struct workspace_shard *shard)
+{
+    struct buf *head = begin_head(transaction);
+    lock_head_write(head, &transaction->head);
+    const struct bytes args[] = {buf_bytes(head), bytes_of_text("")};
+    if (shard->is_loaded) {
+        send(transaction, shard,
+             &(struct request){.op = OP_LOCK_TO_FREE,
+                               .a = transaction->workspace.detail,
+                               .args = args,
+                               .arg_count = 2},
+             renewal_answered);
+    }
+}
+
 static void pages_answered(void *owner, void *shard, const struct call_result *result)
 {
     take_answer(owner, shard, result, workspace_load_pages);

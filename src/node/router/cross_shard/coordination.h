@@ -13,7 +13,7 @@ enum phase {
     PHASE_QUEUED, /* The time to ask for its locks again. */
     PHASE_FETCHING,
     PHASE_WATCHING,
-    PHASE_RUNNABLE, /* Its script's text, or its turn. */
+    PHASE_RUNNABLE, /* Its script's text, its turn, or the end of a long run. */
     PHASE_VALIDATING,
     PHASE_PAUSING, /* coordinator_resume. */
     PHASE_DECIDING,
@@ -53,6 +53,7 @@ struct coordination {
     uint32_t idle_count; /* Rounds in which that has not changed. */
     uint32_t key_rounds; /* Runs of this attempt that found new keys; each wait halves it. */
     uint32_t run_ms;
+    uint64_t polled_ms;     /* When its long script was last asked for the result. */
     uint32_t renewed_round; /* The last round that asked all shards. */
     uint64_t renewed_ms;    /* When that round began. */
     uint64_t moved_ms;      /* When its place in the queue last changed; 0 = it is not queued. */
@@ -105,6 +106,8 @@ void coordination_stop(struct coordination *transaction);
 /* ---- calls.c: each sends one request, and notes its answer in the transaction ---- */
 
 void call_for_rows(struct coordination *transaction, struct workspace_shard *shard);
+/* Renews the locks without touching the rows, which a long script is reading. */
+void call_to_renew(struct coordination *transaction, struct workspace_shard *shard);
 void call_for_pages(struct coordination *transaction);
 void call_for_listing(struct coordination *transaction, struct workspace_shard *shard);
 void call_to_validate(struct coordination *transaction, struct workspace_shard *shard);

@@ -294,6 +294,7 @@ void coordination_free(struct coordination *transaction)
     count_rows(transaction, 0);
     list_remove(&transaction->link);
     list_remove(&transaction->due_link);
+    transaction->coordinator->host->abandon(&transaction->workspace);
     workspace_deinit(&transaction->workspace);
     buf_deinit(&transaction->request);
     buf_deinit(&transaction->request_id);

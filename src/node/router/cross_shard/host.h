@@ -54,11 +54,14 @@ struct cross_shard_host {
     bool (*is_gone)(void *context, group_id group, uint64_t map_version);
     void (*learn)(void *context, group_id group, uint64_t reshard, uint16_t passed);
 
-    /* workspace_run, with what a script needs. False: it cannot run just now. */
+    /* workspace_run, with what a script needs. False: it cannot run just now, or has not ended yet.
+     */
     bool (*run)(void *context,
                 keyspace_id id,
                 struct workspace *workspace,
                 enum run_result *out_result);
+    /* Discards the run of a long script, if the workspace has one. */
+    void (*abandon)(struct workspace *workspace);
 
     /* The shards that this node leads. The first returns NULL when there are no more. */
     struct machine *(*next_led)(void *context, size_t *at);

@@ -216,6 +216,7 @@ static void begin_attempt(struct coordination *transaction)
 static void restart(struct coordination *transaction)
 {
     release(transaction);
+    transaction->coordinator->host->abandon(&transaction->workspace);
     workspace_deinit(&transaction->workspace);
     const uint32_t count = transaction->attempt_count++;
     transaction->coordinator->stats.restarts++;
@@ -333,20 +334,33 @@ static void run(struct coordination *transaction)
     const struct cross_shard_host *host = transaction->coordinator->host;
     const uint64_t began_ms = now_ms_of(transaction);
     enum run_result result = RUN_COMPLETE;
-    if (!host->run(host->context, transaction->order.keyspace, &transaction->workspace, &result)) {
-        coordination_wait(transaction, PHASE_RUNNABLE, 1);
-        return;
-    }
+    const uint64_t from_ms =
+        transaction->workspace.long_script != NULL ? transaction->polled_ms : began_ms;
+    const bool has_ended =
+        host->run(host->context, transaction->order.keyspace, &transaction->workspace, &result);
+    transaction->polled_ms = now_ms_of(transaction);
     /* The time of a long script is not that of its shards. */
-    const uint64_t took_ms = now_ms_of(transaction) - began_ms;
+    const uint64_t took_ms = transaction->polled_ms - from_ms;
     if (transaction->run_ms + took_ms <= host->run_ms_max) {
         transaction->run_ms += (uint32_t)took_ms;
         transaction->order.deadline_ms += took_ms;
     }
-    if (took_ms > transaction->head.patience_ms / 4) {
-        transaction->head.patience_ms += 4 * (uint32_t)took_ms;
+    const uint64_t blocked_ms = transaction->polled_ms - began_ms;
+    if (blocked_ms > transaction->head.patience_ms / 4) {
+        transaction->head.patience_ms += 4 * (uint32_t)blocked_ms;
     }
-    act_on(transaction, result);
+    if (has_ended) {
+        act_on(transaction, result);
+    } else {
+        coordination_wait(transaction, PHASE_RUNNABLE, 1);
+    }
+}
+
+static void renew_for_script(struct coordination *transaction)
+{
+    transaction->renewed_round = ++transaction->head.round;
+    transaction->renewed_ms = now_ms_of(transaction);
+    call_each(transaction, call_to_renew, PHASE_LOCKING);
 }
 
 static void hold_pause(struct coordination *transaction)
@@ -381,6 +395,8 @@ static void go_on(struct coordination *transaction)
     } else if (transaction->phase == PHASE_PAUSING) {
         transaction->has_paused = true;
         decide(transaction); /* It commits only if no shard has let go of its lock. */
+    } else if (workspace->long_script != NULL) {
+        (needs_renewal(transaction) ? renew_for_script : run)(transaction);
     } else if (needs_renewal(transaction)) {
         ask_for_rows(transaction, true);
     } else if (!is_loaded) {
@@ -396,6 +412,10 @@ static void advance_undecided(struct coordination *transaction, enum verdict ver
     const bool is_valid = transaction->phase == PHASE_VALIDATING && verdict == VERDICT_GO_ON;
     if (host->keyspace(host->context, transaction->order.keyspace) == NULL) {
         coordination_fail(transaction, "ERR", "the keyspace was dropped");
+        refuse(transaction);
+    } else if (transaction->workspace.is_killed) {
+        buf_clear(&transaction->error);
+        reply_error(&transaction->error, "ERR", SCRIPT_KILLED_TEXT);
         refuse(transaction);
     } else if (verdict == VERDICT_FAIL) {
         refuse(transaction);
