@@ -16,6 +16,11 @@ bool node_has_version(const struct node_context *ctx, uint16_t cluster_version)
     return node_cluster_version(ctx) >= cluster_version;
 }
 
+uint16_t upgrade_required_version(const struct links *links)
+{
+    return node_cluster_version(fake_parts_of(links)->ctx);
+}
+
 uint16_t node_supported_version(const struct links *links, node_id id)
 {
     (void)links;
