@@ -282,6 +282,12 @@ bool node_shard_view_of(const struct control *control,
     return true;
 }
 
+uint64_t node_command_memory(const struct node_context *ctx)
+{
+    (void)ctx;
+    return 0;
+}
+
 uint32_t node_request_timeout_ms(const struct node_context *ctx)
 {
     (void)ctx;

@@ -169,6 +169,12 @@ void node_status(const struct node *node, struct node_status *out_status)
     *out_status = fake->status;
 }
 
+uint64_t node_command_memory(const struct node_context *ctx)
+{
+    (void)ctx;
+    return 0;
+}
+
 uint32_t node_request_timeout_ms(const struct node_context *ctx)
 {
     (void)ctx;
