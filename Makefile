@@ -156,6 +156,12 @@ bench-away: ## what a leaderless replica has missed in ten minutes, and how soon
 	@scripts/build.sh release quorate
 	@$(PYTHON) tests/bench/away.py
 
+.PHONY: bench-catch-up
+bench-catch-up: ## restarts, refills, reshards and restores on limited links (needs root; ARGS=--help)
+	@scripts/install_deps.sh test
+	@scripts/build.sh release quorate
+	@$(PYTHON) tests/bench/catch_up.py $(ARGS)
+
 .PHONY: bench-churn
 bench-churn: ## CPU time of collections under churn, mass expiry and large deletes, beside Redis
 	@scripts/install_deps.sh test
