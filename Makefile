@@ -157,7 +157,7 @@ bench-away: ## what a leaderless replica has missed in ten minutes, and how soon
 	@$(PYTHON) tests/bench/away.py
 
 .PHONY: bench-catch-up
-bench-catch-up: ## restarts, refills, reshards and restores on limited links (needs root; ARGS=--help)
+bench-catch-up: ## restarts, refills, reshards and restores on limited links (needs root)
 	@scripts/install_deps.sh test
 	@scripts/build.sh release quorate
 	@$(PYTHON) tests/bench/catch_up.py $(ARGS)

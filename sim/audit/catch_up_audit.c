@@ -1,7 +1,7 @@
 #include "sim/audit/catch_up_audit.h"
 
 #include "core/hlc/hlc.h"
-#include "node/control/health/reachability.h"
+#include "node/control/health/tolerance.h"
 #include "sim/world/world.h"
 
 #include <stdio.h>
@@ -42,28 +42,43 @@ static void check_terms(struct world *world, group_id group)
     }
 }
 
-/* How many more nodes may fail, as `quorate status` on that node says of the shard. */
-static int claimed_spare(const struct host *host, const struct cluster_shard *shard)
+/* Whether the node's replica has what the shard had when the claim was made. */
+static bool has_reached(const struct world *world, node_id id, const struct spare_claim *claim)
 {
-    int up = 0;
-    for (size_t i = 0; i < shard->replicas.count; i++) {
-        up += node_is_up(host->node->control, shard->replicas.nodes[i]);
+    const group_id group = world->catch_up.group;
+    if (!world->options.bulk_leaderless) {
+        const struct mirror *mirror = &world->oracles[group].mirrors[id];
+        return mirror->is_up && mirror->durable_last >= claim->index;
     }
-    return up - ((int)shard->replicas.count / 2 + 1);
+    struct copy_status status;
+    return host_copy(&world->hosts[id], group, &status) &&
+           vector_dominates(&status.applied, &claim->writes);
 }
 
-/* How many replicas beyond a majority have the entry on their disks. */
-static int true_spare(const struct world *world,
-                      const struct cluster_shard *shard,
-                      raft_index index)
+static bool is_borne_out(const struct world *world,
+                         const struct cluster_members *replicas,
+                         const struct spare_claim *claim)
 {
     int count = 0;
-    for (size_t i = 0; i < shard->replicas.count; i++) {
-        const struct mirror *mirror =
-            &world->oracles[shard->group].mirrors[shard->replicas.nodes[i]];
-        count += mirror->is_up && mirror->durable_last >= index;
+    for (size_t i = 0; i < replicas->count; i++) {
+        count += has_reached(world, replicas->nodes[i], claim);
     }
-    return count - ((int)shard->replicas.count / 2 + 1);
+    return count - claim->spare > (int)replicas->count / 2;
+}
+
+/* The last write of each origin that any running replica of a leaderless shard has. */
+static struct vector newest_writes(const struct world *world)
+{
+    struct vector writes = {0};
+    for (node_id id = 1; id <= world->options.node_count; id++) {
+        struct copy_status status;
+        const bool has_copy = host_copy(&world->hosts[id], world->catch_up.group, &status);
+        for (size_t i = 0; has_copy && i < status.applied.count; i++) {
+            const struct dot last = {status.last_writes[i], status.applied.entries[i].origin};
+            (void)vector_raise(&writes, last); /* It has room for all simulated nodes. */
+        }
+    }
+    return writes;
 }
 
 /* A claim is judged in hindsight. A replica that still lacks what was committed then, a request
@@ -71,24 +86,25 @@ static int true_spare(const struct world *world,
 static void check_claims(struct world *world, const struct cluster_shard *shard)
 {
     struct spare_claim *claim = &world->catch_up.audit.claim;
-    if (is_excused(world) || true_spare(world, shard, claim->index) >= claim->spare) {
+    if (is_excused(world) || is_borne_out(world, &shard->replicas, claim)) {
         *claim = (struct spare_claim){0};
     }
     const uint64_t age_ms = (world->now_us - claim->at_us) / MILLISECOND;
     if (claim->by != NODE_NONE && age_ms > world->options.request_timeout_ms) {
         violation_report(&world->violation, "may_fail",
                          "node %u said that %d more may fail, but %llu ms later too few replicas "
-                         "have entry %llu, which was committed then",
-                         claim->by, claim->spare, (unsigned long long)age_ms,
-                         (unsigned long long)claim->index);
+                         "have the writes from before",
+                         claim->by, claim->spare, (unsigned long long)age_ms);
     }
     for (node_id id = 1; id <= world->options.node_count && !is_excused(world); id++) {
         const struct host *host = &world->hosts[id];
-        const int spare = host_has_booted(host) ? claimed_spare(host, shard) : 0;
+        const int spare =
+            host_has_booted(host) ? node_fault_tolerance(host->node->control).may_fail : 0;
         if (spare > claim->spare) {
             *claim = (struct spare_claim){.by = id,
                                           .spare = spare,
                                           .index = world->oracles[shard->group].committed_last,
+                                          .writes = newest_writes(world),
                                           .at_us = world->now_us};
         }
     }
@@ -100,9 +116,8 @@ void catch_up_audit_step(struct world *world)
     for (group_id group = CLUSTER_GROUP_ROOT; group < world->group_end; group++) {
         check_terms(world, group);
     }
-    /* A leaderless replica acknowledges a write however far behind it is. */
     const struct cluster_shard *shard = cluster_map_shard(world->maps.map, world->catch_up.group);
-    if (shard == NULL || world->options.bulk_leaderless) {
+    if (shard == NULL) {
         return;
     }
     audit->commits[audit->step_count++ % CATCH_UP_RECENT_STEPS] =

@@ -4,6 +4,7 @@
 
 #include "base/bytes.h"
 #include "base/ids.h"
+#include "core/leaderless/vector.h"
 #include "core/raft/log.h"
 #include "sim/world/limits.h"
 
@@ -23,6 +24,7 @@ struct spare_claim {
     node_id by; /* NODE_NONE = no claim is open. */
     int spare;
     raft_index index;
+    struct vector writes; /* Instead, of a leaderless shard. */
     uint64_t at_us;
 };
 

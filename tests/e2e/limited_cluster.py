@@ -136,25 +136,25 @@ class LimitedCluster:
         wait_until(lambda: time.sleep(0.1) or self.get(node, "/readyz")[0] == 200, limit_s,
                    f"node {node} is ready")
 
-    def _applied(self, node):
+    def _applied(self, node, member="applied"):
         """How far the node has applied each log or stream of the keyspace."""
         status = self.status(node)
         shards = [shard for shard in status["shards"] if shard["keyspace"] == KEYSPACE]
         if self.engine == "raft":
             return {shard["id"]: shard["applied"] or 0 for shard in shards}
         vectors = (status["leaderless"] or {})["vectors"]
-        return {(shard["id"], origin): int(vectors[str(shard["id"])]["applied"].get(str(origin), 0))
-                for shard in shards for origin in shard["replicas"] if origin != node}
+        return {(shard["id"], origin): int(vectors[str(shard["id"])][member].get(str(origin), 0))
+                for shard in shards for origin in shard["replicas"]}
 
     def wait_caught_up(self, node, limit_s=LIMIT_S):
-        """Waits until the node is less than half a second behind another member."""
-        other = next(member for member in self.running() if member != node)
-
+        """Waits until the node is less than half a second behind the other members."""
         def has_caught_up():
-            wanted = self._applied(other)
+            wanted = [self._applied(other, "last_write")
+                      for other in self.running() if other != node]
             time.sleep(0.5)
             applied = self._applied(node)
-            return applied and all(value >= wanted.get(key, 0) for key, value in applied.items())
+            return applied and all(value >= other.get(key, 0)
+                                   for key, value in applied.items() for other in wanted)
         wait_until(has_caught_up, limit_s, f"node {node} catches up")
         self.wait_ready(node, limit_s)
 

@@ -18,6 +18,8 @@
  *   APPLIED    receipts: time 8, flags 1 (1: the newest dot follows, 2: the key has parts) each
  *
  * A STRETCH with `asks` has the kind byte 14.
+ * A FETCH or STATE with `since` has the kind byte 15 or 16, and before its other fields:
+ * request 8, sequence 4, asks 1, since as a V.
  * A dot is origin 4, hlc 8; V is its floor 8, count 1 and as many dots.
  */
 #include "core/leaderless/message.h"
@@ -26,6 +28,8 @@
 #include "base/err.h"
 
 #define KIND_STRETCH_ASKS 14
+#define KIND_FETCH_SINCE  15
+#define KIND_STATE_SINCE  16
 
 enum receipt_flag { RECEIPT_NEWEST = 1, RECEIPT_PARTS = 2 };
 
@@ -66,6 +70,25 @@ static void read_vector(struct reader *r, struct vector *out_vector)
     }
 }
 
+struct bytes leaderless_since_encode(const struct vector *since,
+                                     uint8_t room[LEADERLESS_SINCE_SIZE_MAX])
+{
+    struct writer w = writer_of(room, LEADERLESS_SINCE_SIZE_MAX);
+    write_vector(&w, since);
+    return bytes_of(room, writer_size(&w));
+}
+
+struct vector leaderless_since_decode(struct bytes since)
+{
+    struct vector vector = {0};
+    if (since.size > 0) {
+        struct reader r = reader_of(since);
+        read_vector(&r, &vector);
+        Q_CHECK(reader_is_done(&r));
+    }
+    return vector;
+}
+
 /* COMPARE. */
 static void write_question(const struct leaderless_message *message, struct writer *w)
 {
@@ -87,16 +110,26 @@ static void write_comparison(const struct leaderless_message *message, struct wr
     write_u32(w, (uint32_t)message->record_count);
 }
 
-static uint8_t kind_byte_of(const struct leaderless_message *message)
+static void write_head(const struct leaderless_message *message, struct writer *w)
 {
-    const bool is_asking_stretch = message->kind == LEADERLESS_MSG_STRETCH && message->asks;
-    return is_asking_stretch ? KIND_STRETCH_ASKS : (uint8_t)message->kind;
+    if (message->since.size == 0) {
+        const bool is_asking_stretch = message->kind == LEADERLESS_MSG_STRETCH && message->asks;
+        write_u8(w, is_asking_stretch ? KIND_STRETCH_ASKS : (uint8_t)message->kind);
+        write_u64(w, message->map_version);
+        return;
+    }
+    Q_CHECK(message->kind == LEADERLESS_MSG_FETCH || message->kind == LEADERLESS_MSG_STATE);
+    write_u8(w, message->kind == LEADERLESS_MSG_FETCH ? KIND_FETCH_SINCE : KIND_STATE_SINCE);
+    write_u64(w, message->map_version);
+    write_u64(w, message->request);
+    write_u32(w, message->sequence);
+    write_u8(w, message->asks);
+    write_bytes(w, message->since);
 }
 
 void leaderless_message_encode(const struct leaderless_message *message, struct writer *w)
 {
-    write_u8(w, kind_byte_of(message));
-    write_u64(w, message->map_version);
+    write_head(message, w);
     switch (message->kind) {
     case LEADERLESS_MSG_STRETCH:
         write_u32(w, message->stretch.origin);
@@ -376,13 +409,42 @@ static void read_fields(struct reader *r, struct leaderless_message *message)
     Q_CHECK(false);
 }
 
+static void read_since(struct reader *r, struct leaderless_message *message)
+{
+    message->request = read_u64(r);
+    message->sequence = read_u32(r);
+    message->asks = read_flag(r);
+    const uint8_t *start = r->at;
+    struct vector since = {0};
+    read_vector(r, &since);
+    message->since = bytes_of(start, (size_t)(r->at - start));
+}
+
+/* False if the kind is unknown. */
+static bool read_head(struct reader *r, struct leaderless_message *message)
+{
+    const unsigned kind = read_u8(r);
+    message->map_version = read_u64(r);
+    if (kind == KIND_FETCH_SINCE || kind == KIND_STATE_SINCE) {
+        message->kind = kind == KIND_FETCH_SINCE ? LEADERLESS_MSG_FETCH : LEADERLESS_MSG_STATE;
+        read_since(r, message);
+        return true;
+    }
+    if (kind < LEADERLESS_MSG_STRETCH || kind > KIND_STRETCH_ASKS) {
+        return false;
+    }
+    message->asks = kind == KIND_STRETCH_ASKS;
+    message->kind = message->asks ? LEADERLESS_MSG_STRETCH : (enum leaderless_message_kind)kind;
+    return true;
+}
+
 bool leaderless_message_peek_state(struct bytes start, struct leaderless_message *out_message)
 {
     struct reader r = reader_of(start);
-    if (read_u8(&r) != LEADERLESS_MSG_STATE) {
+    struct leaderless_message message = {0};
+    if (!read_head(&r, &message) || message.kind != LEADERLESS_MSG_STATE) {
         return false;
     }
-    struct leaderless_message message = {.kind = LEADERLESS_MSG_STATE, .map_version = read_u64(&r)};
     read_fields(&r, &message);
     if (!r.failed) {
         *out_message = message;
@@ -396,14 +458,10 @@ int leaderless_message_decode(struct bytes in,
                               size_t operations_max)
 {
     struct reader r = reader_of(in);
-    const unsigned kind_byte = read_u8(&r);
-    const bool asks = kind_byte == KIND_STRETCH_ASKS;
-    const unsigned kind = asks ? LEADERLESS_MSG_STRETCH : kind_byte;
-    if (kind < LEADERLESS_MSG_STRETCH || kind > LEADERLESS_MSG_APPLIED) {
+    struct leaderless_message message = {0};
+    if (!read_head(&r, &message)) {
         return Q_EPROTO;
     }
-    struct leaderless_message message = {.kind = (enum leaderless_message_kind)kind, .asks = asks};
-    message.map_version = read_u64(&r);
     if (message.kind == LEADERLESS_MSG_STRETCH) {
         const int err = read_stretch(&r, &message.stretch, out_operations, operations_max);
         if (err != Q_OK) {

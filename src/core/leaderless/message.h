@@ -25,7 +25,13 @@ enum leaderless_message_kind {
     /* State transfer, for who is too far behind for streams. GONE: what you lack of my stream is
      * not here any more. FETCH: what do you have from `place` on that is not in `applied`? STATE:
      * this, up to `next` (0 = the end); `applied` is V as of before it was read. With `other`, the
-     * successor of the shard (docs/internals/leaderless.md) asks, and gets what goes there. */
+     * successor of the shard (docs/internals/leaderless.md) asks, and gets what goes there.
+     *
+     * From cluster version 4, both have `since`: what the receiver has of the keys before `place`.
+     * STATE then includes newer writes to those keys, and `applied` is what the receiver has of the
+     * keys before `next`. Without `other`, pages are sent ahead: a FETCH acknowledges those before
+     * `sequence`, or with `asks` starts again from there, and `is_done` says that `applied` is the
+     * sender's V. `request` is the receiver's incarnation. */
     LEADERLESS_MSG_GONE = 8,
     LEADERLESS_MSG_FETCH = 9,
     LEADERLESS_MSG_STATE = 10,
@@ -61,6 +67,7 @@ struct leaderless_message {
     bool has_parts;    /* CONFIRMED: of the key (cells_have_parts). From cluster version 2 on. */
     bool are_all_live; /* STATE: the sender hears all replicas of its shard. */
     group_id other; /* FETCH: of the shard that asks; STATE: of the one that answers; 0 = same. */
+    uint32_t sequence; /* FETCH, STATE with `since`: the number of the page, from 0. */
     struct stretch stretch;
     struct vector applied; /* REPORT, ANSWER, FETCH, STATE. */
     uint64_t place;        /* FETCH, STATE: in the order of keys; the answer repeats it. */
@@ -76,9 +83,17 @@ struct leaderless_message {
     struct bytes key;
     struct bytes record;   /* Empty = none. Decoded messages have valid ones only. */
     struct bytes receipts; /* APPLIED: one or more. */
+    struct bytes since;    /* FETCH, STATE: empty, or from leaderless_since_encode. */
 };
 
-/* Without key, record, receipts and operations. */
+/* The vector `since` is kept encoded, so that other messages need not clear room for it. */
+#define LEADERLESS_SINCE_SIZE_MAX (9 + 12 * VECTOR_MAX)
+struct bytes leaderless_since_encode(const struct vector *since,
+                                     uint8_t room[LEADERLESS_SINCE_SIZE_MAX]);
+/* Cannot fail for the field of a decoded message. An empty one gives an empty vector. */
+struct vector leaderless_since_decode(struct bytes since);
+
+/* Without key, record, receipts, since and operations. */
 #define LEADERLESS_MESSAGE_HEAD_MAX (80 + 12 * VECTOR_MAX)
 void leaderless_message_encode(const struct leaderless_message *message, struct writer *w);
 /* The operations of a STRETCH, or records of a STATE or COMPARED, follow in order: size 4 | record.

@@ -83,6 +83,21 @@ bool vector_merge(struct vector *vector, const struct vector *other)
     return fits;
 }
 
+bool vector_includes(const struct vector *a, const struct vector *b)
+{
+    return a->floor >= b->floor && vector_dominates(a, b);
+}
+
+void vector_lower(struct vector *vector, const struct vector *other)
+{
+    vector->floor = other->floor < vector->floor ? other->floor : vector->floor;
+    for (size_t i = 0; i < vector->count; i++) {
+        struct dot *entry = &vector->entries[i];
+        const hlc_time time = vector_time(other, entry->origin);
+        entry->hlc = time < entry->hlc ? time : entry->hlc;
+    }
+}
+
 bool vector_dominates(const struct vector *a, const struct vector *b)
 {
     size_t covered = 0;

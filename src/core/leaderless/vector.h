@@ -56,6 +56,10 @@ bool vector_add(struct vector *vector, struct dot dot);
 void vector_compact(struct vector *vector);
 /* The larger of both, entry by entry. Compacts when it is full. False as vector_raise. */
 bool vector_merge(struct vector *vector, const struct vector *other);
+/* As vector_dominates, also for the origins that only the floors cover. */
+bool vector_includes(const struct vector *a, const struct vector *b);
+/* Lowers the floor and each entry to what `other` covers too. The entries keep their places. */
+void vector_lower(struct vector *vector, const struct vector *other);
 /* a has everything that b has. Neither may: then they are concurrent. */
 bool vector_dominates(const struct vector *a, const struct vector *b);
 

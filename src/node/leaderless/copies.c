@@ -46,6 +46,7 @@ struct copies *copies_new(struct node_context *ctx,
     list_init(&copies->news);
     list_init(&copies->talking);
     copies->fill_at_ms = UINT64_MAX;
+    copies->apply_at_ms = UINT64_MAX;
     copies->scrubs.look_at_ms = UINT64_MAX;
     origin_clock_init(&copies->clock, 0, ORIGIN_CLOCK_DRIFT_MS);
     copies->merging = merging_new();
@@ -340,6 +341,7 @@ static struct copy *copy_new(struct copies *copies, group_id group)
     list_init(&copy->log_link);
     list_init(&copy->news_link);
     list_init(&copy->held);
+    list_init(&copy->senders);
     copy_feed_init(copy);
     return copy;
 }
@@ -391,6 +393,7 @@ static void take_state(struct copy *copy, const struct copy_state *state)
     copy->is_new = state->is_new;
     copy->is_apart = state->is_apart;
     copy->filled = state->filled;
+    copy->resume.current = state->resume;
 }
 
 int copy_start(struct copies *copies,
@@ -457,6 +460,7 @@ void copy_free(struct copy *copy)
     struct copies *copies = copy->copies;
     struct route *route = groups_route(copies->groups, copy->group);
     transfer_stop(copy);
+    transfer_stop_sending(copy);
     moving_stop(copy);
     successor_stop(copy);
     scrub_leave(copy);
@@ -545,6 +549,9 @@ void copies_turn(struct copies *copies)
         copies_flush(copies); /* That there is nothing here is an answer, too. */
         return;
     }
+    if (copies->ctx->now_ms >= copies->apply_at_ms) {
+        copies_log_done(copies);
+    }
     const uint32_t pace_ms = copies_pace_ms(copies);
     copies_reserve(copies);
     copies_watch_wall(copies);
@@ -598,6 +605,7 @@ uint64_t copies_deadline(const struct copies *copies)
     } else if (copies->clean_at_ms != 0 && clean_at_ms < at_ms) {
         at_ms = clean_at_ms;
     }
+    at_ms = copies->apply_at_ms < at_ms ? copies->apply_at_ms : at_ms;
     at_ms = copies->fill_at_ms < at_ms ? copies->fill_at_ms : at_ms;
     return copies->life_at_ms < at_ms ? copies->life_at_ms : at_ms;
 }

@@ -34,6 +34,7 @@
 #include "node/leaderless/copy_entry.h"
 #include "node/leaderless/copy_feed.h"
 #include "node/leaderless/moves/parting.h"
+#include "node/leaderless/repair/scan_position.h"
 #include "node/leaderless/repair/scrub.h"
 #include "node/parts.h"
 #include "store/wal.h"
@@ -56,14 +57,6 @@ struct copy_low {
     hlc_time reported;
     hlc_time next;       /* Is reported when ... */
     hlc_time next_after; /* ... all peers have the own writes up to here. */
-};
-
-/* Of a transfer, over all its attempts. */
-struct transfer_progress {
-    uint64_t place;       /* The furthest that was reached, ... */
-    size_t arrived;       /* ... the most bytes of that page that came in pieces, ... */
-    uint64_t moved_at_ms; /* ... and when. */
-    uint64_t tried_at_ms; /* The last question; 0 = the transfer has ended. */
 };
 
 struct copy {
@@ -119,6 +112,9 @@ struct copy {
     hlc_time found_logged;
     struct copy_low low;
     struct transfer_progress progress;
+    struct transfer_resume resume;
+    uint64_t transfer_at_ms; /* Peers cannot start another transfer before. */
+    struct list senders;     /* Owned: transfers from this copy (transfer_send.c). */
     struct parting parting;
     struct copy_checks checks;
     struct copy_feed feed;
@@ -167,20 +163,23 @@ bool copy_is_member(const struct copy *copy);
 
 /* What the log's STATE record of a copy says. */
 struct copy_state {
-    raft_index released; /* Entries up to here are gone, ... */
-    struct vector gone;  /* ... and these are the last operations among them. */
-    bool is_new;         /* As copy->is_new, unless a JUMP comes behind it. */
-    bool is_retired;     /* The copy has gone; its rows may be there still. */
-    bool is_apart;       /* As copy->is_apart. */
-    uint64_t filled;     /* As copy->filled. */
+    raft_index released;         /* Entries up to here are gone, ... */
+    struct vector gone;          /* ... and these are the last operations among them. */
+    bool is_new;                 /* As copy->is_new, unless a JUMP comes behind it. */
+    bool is_retired;             /* The copy has gone; its rows may be there still. */
+    bool is_apart;               /* As copy->is_apart. */
+    uint64_t filled;             /* As copy->filled. */
+    struct scan_position resume; /* Of an unfinished transfer, from cluster version 4. */
 };
-#define COPY_STATE_SIZE_MAX (27 + 12 * VECTOR_MAX)
+#define COPY_STATE_SIZE_MAX (44 + 24 * VECTOR_MAX)
 void copy_state_write(struct writer *w, const struct copy_state *state);
 /* False when the bytes are none, as those of Raft groups are. */
 bool copy_state_read(struct bytes in, struct copy_state *out_state);
 struct copy_state copy_state_of(const struct copy *copy);
 /* Writes it to the log. */
 void copy_save_state(struct copy *copy);
+/* Writes it, and lets the log forget the entries that the copy has dropped. */
+void copy_release(struct copy *copy);
 /* Sets copy->drained_ticket. No start will use this copy again. */
 void copy_save_drained(struct copy *copy);
 /* See copy->is_apart. */
@@ -210,6 +209,8 @@ bool copy_next_record(const struct copy *copy,
                       struct leaderless_record *out_record);
 /* Something in the log that is not applied yet may change the key. */
 bool copy_is_writing(const struct copy *copy, struct bytes key);
+/* The disk has to catch up before the copy asks for more pages of a state. */
+bool copy_is_backlogged(const struct copy *copy);
 /* V, as far as others may go by it, and versions are held against it: a new copy has had nothing,
  * not even what its node wrote as an earlier replica. */
 const struct vector *copy_had(const struct copy *copy);

@@ -14,6 +14,7 @@
 #include "node/leaderless/merging.h"
 #include "node/leaderless/private.h"
 #include "node/leaderless/rounds/rounds.h"
+#include "node/raft/disk_space.h"
 
 #define RING_FIRST     16
 #define STATE_FORMAT   0x83 /* Group states (replica.c) begin with small numbers. */
@@ -22,25 +23,53 @@
 #define RELEASE_MS 1000
 /* ... and as often the engine is asked to flush for it. */
 #define FLUSH_MS 1000
+/* How often a stalled engine is tried again. */
+#define STALLED_POLL_MS 2
+/* The flag of a STATE that ends with the position of a transfer. */
+#define STATE_HAS_RESUME 8
+/* The unsynced bytes of a copy at which it stops asking for pages. */
+#define BACKLOG_SIZE_MAX ((uint64_t)8 << 20)
 
 /* ---- the STATE record ---- */
 
+static void write_vector(struct writer *w, const struct vector *vector)
+{
+    write_u64(w, vector->floor);
+    write_u8(w, (uint8_t)vector->count);
+    for (size_t i = 0; i < vector->count; i++) {
+        write_u32(w, vector->entries[i].origin);
+        write_u64(w, vector->entries[i].hlc);
+    }
+}
+
+static void read_vector(struct reader *r, struct vector *out_vector)
+{
+    out_vector->floor = read_u64(r);
+    const size_t count = read_u8(r);
+    for (size_t i = 0; i < count && !r->failed; i++) {
+        const origin_id origin = read_u32(r);
+        r->failed = !vector_add(out_vector, (struct dot){read_u64(r), origin}) || r->failed;
+    }
+}
+
 void copy_state_write(struct writer *w, const struct copy_state *state)
 {
+    const bool has_resume = state->resume.place != 0;
     write_u8(w, STATE_FORMAT);
     write_u64(w, state->released);
-    write_u8(w, (uint8_t)(state->is_new | state->is_retired << 1 | state->is_apart << 2));
+    write_u8(w, (uint8_t)(state->is_new | state->is_retired << 1 | state->is_apart << 2 |
+                          (has_resume ? STATE_HAS_RESUME : 0)));
     write_u64(w, state->filled);
-    write_u64(w, state->gone.floor);
-    write_u8(w, (uint8_t)state->gone.count);
-    for (size_t i = 0; i < state->gone.count; i++) {
-        write_u32(w, state->gone.entries[i].origin);
-        write_u64(w, state->gone.entries[i].hlc);
+    write_vector(w, &state->gone);
+    if (has_resume) {
+        write_u64(w, state->resume.place);
+        write_vector(w, &state->resume.upto);
     }
 }
 
 struct copy_state copy_state_of(const struct copy *copy)
 {
+    const struct transfer_resume *resume = &copy->resume;
     return (struct copy_state){
         .released = copy->first - 1,
         .gone = copy->gone,
@@ -48,6 +77,7 @@ struct copy_state copy_state_of(const struct copy *copy)
         .is_retired = copy->drained_ticket != 0,
         .is_apart = copy->is_apart,
         .filled = copy->filled,
+        .resume = resume->earlier.place > resume->current.place ? resume->earlier : resume->current,
     };
 }
 
@@ -97,13 +127,12 @@ bool copy_state_read(struct bytes in, struct copy_state *out_state)
     out_state->is_retired = (flags & 2) != 0;
     out_state->is_apart = (flags & 4) != 0;
     out_state->filled = read_u64(&r);
-    out_state->gone.floor = read_u64(&r);
-    const size_t count = read_u8(&r);
-    for (size_t i = 0; i < count && !r.failed; i++) {
-        const origin_id origin = read_u32(&r);
-        r.failed = !vector_add(&out_state->gone, (struct dot){read_u64(&r), origin}) || r.failed;
+    read_vector(&r, &out_state->gone);
+    if ((flags & STATE_HAS_RESUME) != 0) {
+        out_state->resume.place = read_u64(&r);
+        read_vector(&r, &out_state->resume.upto);
     }
-    return flags <= 7 && reader_is_done(&r);
+    return flags < 2 * STATE_HAS_RESUME && reader_is_done(&r);
 }
 
 /* ---- entries ---- */
@@ -369,6 +398,17 @@ bool copy_is_writing(const struct copy *copy, struct bytes key)
     return copy_next_record(copy, key, &at, &record);
 }
 
+bool copy_is_backlogged(const struct copy *copy)
+{
+    const struct node_context *ctx = copy->ctx;
+    if (log_is_behind(ctx) || copies_are_stalled(copy->copies)) {
+        return true;
+    }
+    return copy->first <= copy->last &&
+           (log_is_over_memory(ctx) ||
+            copy_entry_at(copy, copy->last)->ticket > wal_durable(ctx->wal) + BACKLOG_SIZE_MAX);
+}
+
 /* Each entry reads its key's version first: the cache misses of the next few overlap. */
 static void prefetch_entries(const struct copy *copy,
                              raft_index first,
@@ -443,6 +483,11 @@ static void apply_durable(struct copy *copy)
 {
     struct node_context *ctx = copy->ctx;
     while (ctx->failure == Q_OK && is_durable(copy, copy->machine.meta.applied_index + 1)) {
+        if (disk_is_stalled(copy->copies->groups)) {
+            /* A write to the engine would hold up the event loop until a flush ends. */
+            copy->copies->apply_at_ms = ctx->now_ms + STALLED_POLL_MS;
+            return;
+        }
         const raft_index first = copy->machine.meta.applied_index + 1;
         raft_index last = first;
         const uint64_t began_us = apply_timer_begin(&ctx->apply_timer);
@@ -460,6 +505,7 @@ static void apply_durable(struct copy *copy)
 void copies_log_done(struct copies *copies)
 {
     copies_reserved(copies);
+    copies->apply_at_ms = UINT64_MAX;
     struct list waiting;
     list_init(&waiting);
     struct list *link = list_first(&copies->logging);
@@ -597,7 +643,7 @@ static void drop_entries(struct copy *copy, uint64_t keep, raft_index wanted)
     }
 }
 
-static void release(struct copy *copy)
+void copy_release(struct copy *copy)
 {
     copy_save_state(copy);
     wal_release(copy->ctx->wal, copy->group, copy->released);
@@ -611,7 +657,7 @@ void copy_trim(struct copy *copy, uint64_t keep_bytes)
     drop_entries(copy, keep_bytes / copies->count, 0);
     shrink_rings(copy);
     if (copy->released < copy->first - 1 && copies->ctx->now_ms >= copy->release_at_ms) {
-        release(copy);
+        copy_release(copy);
     }
 }
 
@@ -628,6 +674,6 @@ void copy_let_go(struct copy *copy, raft_index index)
 {
     drop_entries(copy, UINT64_MAX, index);
     if (copy->released < copy->first - 1) {
-        release(copy);
+        copy_release(copy);
     }
 }

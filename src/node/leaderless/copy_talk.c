@@ -83,7 +83,8 @@ static struct pieces_name name_of(enum leaderless_message_kind kind,
             {kind, (uint64_t)group << 32 | message->stretch.origin, message->stretch.prev}};
     }
     if (kind == LEADERLESS_MSG_STATE || kind == LEADERLESS_MSG_COMPARED) {
-        return (struct pieces_name){{kind, message->number, message->place}};
+        return (struct pieces_name){
+            {kind, (uint64_t)message->sequence << 32 | message->number, message->place}};
     }
     return (struct pieces_name){{kind, message->request, message->dot.hlc}};
 }
@@ -95,7 +96,7 @@ struct buf *copy_send(struct copies *copies,
                       size_t tail_size)
 {
     const size_t most = LEADERLESS_MESSAGE_HEAD_MAX + message->key.size + message->record.size +
-                        message->receipts.size;
+                        message->receipts.size + message->since.size;
     struct buf *out =
         pieces_are_needed(copies, most + tail_size)
             ? pieces_begin(copies, to, PEER_LEADERLESS, name_of(message->kind, group, message),
@@ -443,7 +444,8 @@ static void take_stretch(struct copy *copy,
         .node = message->asks && from == stretch->origin ? from : NODE_NONE};
     const bool has_no_room =
         stretch->count > 0 &&
-        (log_is_behind(copies->ctx) || disk_space_declines(copies->groups, copy->group));
+        (log_is_behind(copies->ctx) || disk_space_declines(copies->groups, copy->group) ||
+         (copies_are_stalled(copies) && log_is_over_memory(copies->ctx)));
     /* A new copy first gets what there is: streams do not say what was deleted before. */
     if (copy->is_new || knows(copy, stretch) || has_no_room || is_held_back(copies, from) ||
         !meet_origin(copy, stretch->origin)) {

@@ -66,8 +66,9 @@ struct copies {
     uint64_t spares_at_ms;     /* Until then spare peers are not sent quorum writes. */
     uint64_t spares_served_ms; /* When they last were. */
     uint64_t beat_at_ms;
-    uint64_t fill_at_ms; /* A successor here can go on. */
-    size_t own_pages;    /* Read for successors here, in this turn. */
+    uint64_t apply_at_ms; /* When to try a stalled engine again; UINT64_MAX = it is not stalled. */
+    uint64_t fill_at_ms;  /* A successor here can go on. */
+    size_t own_pages;     /* Read for successors here, in this turn. */
     uint64_t report_at_ms;
     uint64_t flush_at_ms;
     uint64_t life_at_ms;
@@ -83,6 +84,12 @@ struct copies {
     struct copy_time copy_time;
     struct conflicts *conflicts; /* Owned; NULL = there was none. */
 };
+
+/* Durable entries wait for the engine to finish a flush. */
+static inline bool copies_are_stalled(const struct copies *copies)
+{
+    return copies->apply_at_ms != UINT64_MAX;
+}
 
 /* An entry that the copy's log holds. Borrowed until the next one is logged. */
 static inline struct copy_entry *copy_entry_at(const struct copy *copy, raft_index index)

@@ -1,10 +1,10 @@
 #include "node/leaderless/moves/predecessor.h"
 
+#include "base/err.h"
 #include "base/mark.h"
-#include "db/machine/versions.h"
 #include "node/context/context.h"
 #include "node/leaderless/private.h"
-#include "node/leaderless/repair/page.h"
+#include "node/leaderless/repair/page_reader.h"
 
 /* Looked at for one page. Fewer than for a transfer: a successor on the same node takes them in
  * before anybody else is heard. */
@@ -86,14 +86,21 @@ static bool add_news(const struct copy *copy, struct page *page, struct vector *
     return true;
 }
 
-/* Versions in the order of keys, from message->next on; the vector is that of before. */
+/* The next page of a scan. Before cluster version 4, only the vector of the first one counts. */
 static int add_stored(struct copy *copy,
                       struct page *page,
-                      const struct vector *known,
+                      const struct leaderless_message *question,
                       struct leaderless_message *message)
 {
-    message->applied = copy->core.applied;
-    return stored_walk(&copy->machine, &message->next, known, KEYS_MAX, page_add, page);
+    struct scan_position position = {.place = question->place, .upto = copy->core.applied};
+    if (question->since.size > 0) {
+        position.upto = leaderless_since_decode(question->since);
+    }
+    const int err = page_read_next(copy, page, &question->applied, KEYS_MAX, &position);
+    message->next = position.place;
+    message->applied = position.upto;
+    message->since = question->since;
+    return err;
 }
 
 void predecessor_asked(struct copy *copy, node_id from, const struct leaderless_message *question)
@@ -115,8 +122,7 @@ void predecessor_asked(struct copy *copy, node_id from, const struct leaderless_
         Q_MARK_IF(SUCCESSOR_WALKS_AGAIN, question->place == 0 && knows_some);
         buf_clear(&page.records);
         page.count = 0;
-        message.next = question->place;
-        err = add_stored(copy, &page, &question->applied, &message);
+        err = add_stored(copy, &page, question, &message);
     }
     message.is_done =
         has_everything(copy, &holders) && vector_dominates(&message.applied, &copy->core.applied);

@@ -5,7 +5,6 @@
 #include "base/os/heap.h"
 #include "base/os/log.h"
 #include "node/context/context.h"
-#include "node/context/log_memory.h"
 #include "node/leaderless/copy_clock.h"
 #include "node/leaderless/moves/predecessor.h"
 #include "node/leaderless/pieces.h"
@@ -13,6 +12,7 @@
 #include "node/leaderless/repair/page.h"
 #include "node/links/peers.h"
 #include "node/links/resend.h"
+#include "node/links/upgrade.h"
 #include "node/raft/groups.h"
 #include "node/router/map_change.h"
 
@@ -38,7 +38,7 @@
 struct source {
     group_id group;
     uint64_t epoch;     /* Of the shard, when the first page was asked for. */
-    node_id from;       /* Which of its replicas is asked: one for all pages. */
+    node_id from;       /* Which of its replicas is asked. */
     uint32_t number;    /* Of the question, whatever times it was asked. */
     bool is_asked;      /* There is no answer yet. */
     uint64_t since_ms;  /* Of the question, ... */
@@ -185,10 +185,11 @@ static void ask(struct copy *copy, struct source *source)
         copies->ctx->now_ms >= source->since_ms + GIVE_UP_MS &&
         copies->ctx->now_ms >= pieces_heard_at_ms(copies, source->from) + GIVE_UP_MS;
     const bool gives_up = source->is_asked && (has_left || is_silent);
+    const bool is_resumable = node_has_version(copy->ctx, CLUSTER_VERSION_4);
     if (gives_up || has_left) {
-        /* Another one may be behind what the first has said at the beginning. */
+        /* Another replica may be behind `will`. Before cluster version 4 it cannot say so. */
         source->from = choose_replica(copy, source);
-        source->place = 0;
+        source->place = is_resumable ? source->place : 0;
     }
     if (gives_up || !source->is_asked) {
         source->number = ++copies->fetches;
@@ -196,6 +197,7 @@ static void ask(struct copy *copy, struct source *source)
         source->is_asked = true;
     }
     source->asked_ms = copies->ctx->now_ms;
+    uint8_t since[LEADERLESS_SINCE_SIZE_MAX];
     const struct leaderless_message message = {
         .kind = LEADERLESS_MSG_FETCH,
         .map_version = copies->ctx->view.map->version,
@@ -203,6 +205,7 @@ static void ask(struct copy *copy, struct source *source)
         .other = copy->group,
         .place = source->place,
         .applied = source->has,
+        .since = is_resumable ? leaderless_since_encode(&source->will, since) : (struct bytes){0},
     };
     if (source->from == copies->ctx->self) {
         ask_here(copy, source, &message);
@@ -239,7 +242,7 @@ static void ask_what_is_due(struct copy *copy)
 {
     struct filling *filling = copy->filling;
     size_t open = 0;
-    if (log_is_behind(copy->ctx)) {
+    if (copy_is_backlogged(copy)) {
         return; /* What comes would only wait in memory. */
     }
     for (size_t i = 0; i < filling->count; i++) {
@@ -268,10 +271,10 @@ static struct source *find_source(const struct copy *copy, group_id group)
     return NULL;
 }
 
-/* Of a page only the first one says what there is when the last one has come. */
+/* Before cluster version 4, only the first page says what there is when the last one has come. */
 static void note(struct source *source, const struct leaderless_message *answer, uint64_t sealed)
 {
-    if (answer->place == 0) {
+    if (answer->place == 0 || answer->since.size > 0) {
         source->will = answer->applied;
         source->will_be_last = answer->is_done && answer->map_version >= sealed && sealed != 0;
     }
@@ -290,8 +293,9 @@ void successor_answered(struct copy *copy,
 {
     struct copies *copies = copy->copies;
     struct source *source = find_source(copy, answer->other);
+    const struct vector since = leaderless_since_decode(answer->since);
     if (source == NULL || !source->is_asked || source->number != answer->number ||
-        source->place != answer->place) {
+        source->place != answer->place || !vector_includes(&source->will, &since)) {
         return; /* A second answer, or one that came too late. */
     }
     for (size_t i = 0; i < answer->record_count; i++) {

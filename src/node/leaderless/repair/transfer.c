@@ -1,19 +1,20 @@
 /* State transfer: a copy that is new, or was away for longer than streams reach back, is sent every
  * version that it does not have.
  *
- * It asks one other replica for a page after the other. Pages are read at different times, and that
- * does no harm: each has at least what was there when the first one was read, and the vector of
- * that moment is what the copy has when the last one is in its log (COPY_JUMP). What is written
- * meanwhile comes by the streams, as ever.
+ * This is the receiver. It logs the pages of one other replica's scan (page_reader.h), and then
+ * adopts a vector that this replica had (COPY_JUMP). That is the vector of the last page if the
+ * pages have kept up with the writes, and otherwise that of the first.
+ *
+ * From cluster version 4, a scan resumes at any replica, also after a restart. If it has missed
+ * writes meanwhile, it goes back to the first key, and fetches only those writes up to where it
+ * was.
  */
 #include "node/leaderless/repair/transfer.h"
 
 #include "base/check.h"
-#include "base/err.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
 #include "core/cluster/epoch.h"
-#include "db/machine/versions.h"
 #include "node/context/context.h"
 #include "node/leaderless/copy_clock.h"
 #include "node/leaderless/moves/moving.h"
@@ -22,37 +23,68 @@
 #include "node/leaderless/private.h"
 #include "node/leaderless/repair/page.h"
 #include "node/links/resend.h"
+#include "node/links/upgrade.h"
 #include "node/raft/groups.h"
 
 #define ASK_AGAIN_MS 500
-/* Without an answer another replica is asked, from the beginning. */
+/* Without an answer another replica is asked. */
 #define GIVE_UP_MS 5000
+/* After a scan, peers may say for this long that the copy is behind, from its earlier reports. */
+#define SETTLE_MS 1000
+/* A scan that falls behind the writes more often goes on without them, so that it ends. */
+#define REWINDS_MAX 2
 
 struct transfer {
     node_id from;
-    uint32_t number;     /* Of this transfer, in questions and answers. */
-    uint64_t place;      /* Of the page that is asked for. */
-    struct vector known; /* What the copy had when it began. */
-    struct vector upto;  /* What it will have. */
-    bool has_upto;
+    uint32_t number; /* Of this transfer, in questions and answers. */
+    bool is_resumable;
+    struct scan_position position;
+    struct vector first; /* The sender's V at the first page, ... */
+    bool has_first;      /* ... unless the scan was resumed. */
+    uint32_t rewind_count;
+    uint32_t page_count;
+    bool owes_acknowledgement;
     uint64_t asked_at_ms;
     uint64_t heard_at_ms;
     uint64_t count; /* Versions that have come. */
 };
 
+/* Acknowledges the pages so far; with none to acknowledge, asks for the following ones again. */
 static void ask(struct copy *copy)
 {
     struct transfer *transfer = copy->transfer;
-    const struct leaderless_message message = {
+    uint8_t since[LEADERLESS_SINCE_SIZE_MAX];
+    struct leaderless_message message = {
         .kind = LEADERLESS_MSG_FETCH,
         .map_version = copy->ctx->view.map->version,
         .number = transfer->number,
-        .place = transfer->place,
-        .applied = transfer->known,
+        .place = transfer->position.place,
+        .applied = *copy_had(copy),
     };
+    if (transfer->position.place < copy->resume.earlier.place) {
+        /* A full vector says less, which is safe. */
+        (void)vector_merge(&message.applied, &copy->resume.earlier.upto);
+    }
+    if (transfer->is_resumable) {
+        message.since = leaderless_since_encode(&transfer->position.upto, since);
+        message.request = copy->ctx->identity.incarnation;
+        message.sequence = transfer->page_count;
+        message.asks = !transfer->owes_acknowledgement;
+    }
+    transfer->owes_acknowledgement = false;
     transfer->asked_at_ms = copy->ctx->now_ms;
     copy->progress.tried_at_ms = copy->ctx->now_ms;
     (void)copy_send(copy->copies, transfer->from, copy->group, &message, 0);
+}
+
+/* Holding the acknowledgement back paces the sender by this node's disk. */
+static void acknowledge(struct copy *copy)
+{
+    copy->transfer->owes_acknowledgement = true;
+    copy->transfer->heard_at_ms = copy->ctx->now_ms;
+    if (!copy_is_backlogged(copy)) {
+        ask(copy);
+    }
 }
 
 static void begin(struct copy *copy, node_id from)
@@ -66,7 +98,10 @@ static void begin(struct copy *copy, node_id from)
     copies_are_busy(copies);
     copy->transfer->from = from;
     copy->transfer->number = ++copies->fetches;
-    copy->transfer->known = copy->is_new ? (struct vector){0} : copy->core.applied;
+    copy->transfer->is_resumable = node_has_version(copy->ctx, CLUSTER_VERSION_4);
+    if (copy->transfer->is_resumable) {
+        copy->transfer->position = copy->resume.current;
+    }
     copy->transfer->heard_at_ms = copies->ctx->now_ms;
     if (copy->progress.tried_at_ms == 0 ||
         copies->ctx->now_ms > copy->progress.tried_at_ms + GIVE_UP_MS) {
@@ -89,7 +124,8 @@ static bool is_end_pending(const struct copy *copy)
 
 void transfer_start(struct copy *copy, node_id from)
 {
-    if (copy->transfer == NULL && !is_end_pending(copy)) {
+    if (copy->transfer == NULL && copy->ctx->now_ms >= copy->transfer_at_ms &&
+        !is_end_pending(copy)) {
         begin(copy, from);
     }
 }
@@ -206,6 +242,8 @@ void transfer_turn(struct copy *copy)
         (ctx->now_ms >= or_last_piece(copy, transfer->heard_at_ms) + GIVE_UP_MS ||
          cluster_node_is_lost(cluster_map_node(ctx->view.map, transfer->from)))) {
         give_up(copy);
+    } else if (transfer != NULL && transfer->owes_acknowledgement) {
+        acknowledge(copy);
     } else if (transfer != NULL && ctx->now_ms >= transfer->asked_at_ms + ASK_AGAIN_MS &&
                resend_admit(copy->copies->links, transfer->from, transfer->asked_at_ms,
                             PAGE_SIZE)) {
@@ -222,43 +260,83 @@ void transfer_turn(struct copy *copy)
     }
 }
 
-/* ---- the replica that is asked ---- */
+/* ---- pages ---- */
 
-void transfer_asked(struct copy *copy, node_id from, const struct leaderless_message *question)
+/* Has the sender start again at that place. The pages that are on their way are ignored. */
+static void continue_at(struct copy *copy, uint64_t place)
 {
-    /* Under an older map deletions might still be forgotten without regard to who asks. */
-    const bool is_map_old = question->map_version > copy->ctx->view.map->version;
-    if (copy->is_new || is_map_old || copies_await_ceiling(copy->copies)) {
-        return;
-    }
-    struct page page = {.copies = copy->copies};
-    struct leaderless_message message = {
-        .number = question->number,
-        .place = question->place,
-        .next = question->place,
-        .applied = copy->core.applied,
-    };
-    const int err = stored_walk(&copy->machine, &message.next, &question->applied, PAGE_KEYS_MAX,
-                                page_add, &page);
-    if (err == Q_OK) {
-        page_send(&page, copy->copies, from, copy->group, &message);
-    }
-    buf_deinit(&page.records);
-    node_judge_read(copy->ctx, err);
+    struct transfer *transfer = copy->transfer;
+    transfer->number = ++copy->copies->fetches;
+    transfer->position.place = place;
+    transfer->owes_acknowledgement = false;
+    transfer->heard_at_ms = copy->ctx->now_ms;
+    copy->resume.current = transfer->position;
+    ask(copy);
 }
 
-/* ---- and the one that asks ---- */
-
-static void finish(struct copy *copy)
+/* The sender's streams no longer hold all writes to the keys that the scan has passed. */
+static void rewind_scan(struct copy *copy)
 {
+    struct transfer *transfer = copy->transfer;
+    if (transfer->position.place == 0) {
+        transfer->position.place = UINT64_MAX; /* It was the last page. */
+    }
+    if (transfer->position.place >= copy->resume.earlier.place) {
+        copy->resume.earlier = transfer->position;
+    }
+    transfer->rewind_count++;
+    copy->progress.place = 0;
+    continue_at(copy, 0);
+}
+
+static void finish(struct copy *copy, const struct vector *upto)
+{
+    const struct transfer *transfer = copy->transfer;
     log_event(LOG_INFO, "transfer_ends", "shard=%u from=%u versions=%llu", copy->group,
-              copy->transfer->from, (unsigned long long)copy->transfer->count);
-    copy_log_jump(copy, &copy->transfer->upto);
+              transfer->from, (unsigned long long)transfer->count);
+    copy_log_jump(copy, upto);
     copy->progress.tried_at_ms = 0;
-    if (copy->is_apart && copy->asked_count < REPLICAS_MAX) {
-        copy->asked[copy->asked_count++] = copy->transfer->from;
+    /* Only a whole scan of one replica brings its versions that no vector covers. */
+    if (copy->is_apart && transfer->has_first && copy->asked_count < REPLICAS_MAX) {
+        copy->asked[copy->asked_count++] = transfer->from;
+    }
+    if (copy->resume.current.place != 0 || copy->resume.earlier.place != 0) {
+        copy->resume = (struct transfer_resume){0};
+        copy->transfer_at_ms = copy->ctx->now_ms + SETTLE_MS;
+        copy_release(copy);
     }
     transfer_stop(copy);
+}
+
+static bool is_next_page(const struct copy *copy,
+                         node_id from,
+                         const struct leaderless_message *page)
+{
+    const struct transfer *transfer = copy->transfer;
+    if (transfer == NULL || transfer->from != from || transfer->number != page->number ||
+        transfer->position.place != page->place ||
+        transfer->is_resumable != (page->since.size > 0)) {
+        return false;
+    }
+    const struct vector since = leaderless_since_decode(page->since);
+    return !transfer->is_resumable || (page->request == copy->ctx->identity.incarnation &&
+                                       page->sequence == transfer->page_count &&
+                                       vector_includes(&transfer->position.upto, &since));
+}
+
+static void note_position(struct copy *copy)
+{
+    struct transfer *transfer = copy->transfer;
+    const uint64_t now_ms = copy->ctx->now_ms;
+    if (transfer->position.place > copy->progress.place) {
+        copy->progress.place = transfer->position.place;
+        copy->progress.arrived = 0;
+        copy->progress.moved_at_ms = now_ms;
+    }
+    if (transfer->is_resumable) {
+        copy->resume.current = transfer->position;
+        copy_release(copy); /* The position follows its pages in the log. */
+    }
 }
 
 /* False when some of it could not be taken: the page has to come again. */
@@ -278,30 +356,29 @@ void transfer_answered(struct copy *copy,
                        const struct leaderless_message *message,
                        const struct origin_operation *records)
 {
-    struct node_context *ctx = copy->ctx;
+    if (!is_next_page(copy, from, message) || !take_page(copy, message, records)) {
+        return;
+    }
     struct transfer *transfer = copy->transfer;
-    if (transfer == NULL || transfer->from != from || transfer->number != message->number ||
-        transfer->place != message->place || (transfer->has_upto && message->place == 0)) {
-        return; /* A copy of an answer, or of one to an earlier try. */
-    }
-    if (!take_page(copy, message, records)) {
-        return;
-    }
     if (message->place == 0) {
-        transfer->upto = message->applied;
-        transfer->has_upto = true;
+        transfer->first = message->applied;
+        transfer->has_first = true;
     }
+    transfer->position = (struct scan_position){.place = message->next, .upto = message->applied};
+    transfer->page_count++;
     transfer->count += message->record_count;
-    transfer->heard_at_ms = ctx->now_ms;
-    if (message->next == 0) {
-        finish(copy);
-        return;
+    const uint64_t earlier = copy->resume.earlier.place;
+    const bool is_current = transfer->is_resumable && message->is_done;
+    const bool is_behind = transfer->is_resumable && !is_current && message->next != message->place;
+    if (message->place < earlier && (message->next == 0 || message->next >= earlier)) {
+        /* The sender leaves out what the earlier scan has brought, which ends within this page. */
+        continue_at(copy, earlier);
+    } else if (is_behind && (!transfer->has_first || transfer->rewind_count < REWINDS_MAX)) {
+        rewind_scan(copy);
+    } else if (message->next == 0) {
+        finish(copy, is_current ? &message->applied : &transfer->first);
+    } else {
+        note_position(copy);
+        acknowledge(copy);
     }
-    if (message->next > copy->progress.place) {
-        copy->progress.place = message->next;
-        copy->progress.arrived = 0;
-        copy->progress.moved_at_ms = ctx->now_ms;
-    }
-    transfer->place = message->next;
-    ask(copy);
 }

@@ -17,6 +17,9 @@ void transfer_note_piece(struct copies *copies, node_id from, struct bytes incom
 void transfer_turn(struct copy *copy);
 /* For how long the transfer that is under way has got no further, over all its attempts. */
 uint64_t transfer_stalled_ms(const struct copy *copy);
+/* Ends the transfer to this copy; the next one resumes it. */
 void transfer_stop(struct copy *copy);
+/* Ends the transfers from this copy. */
+void transfer_stop_sending(struct copy *copy);
 
 #endif

@@ -13,6 +13,9 @@
 #include "node/raft/gathering.h"
 #include "node/router/requests.h"
 
+/* How long a write tries to do without a joining replica. */
+#define JOINER_SPARED_MS 300
+
 /* The record of the write, its token settled: what is stable needs no name. NULL: the key is of
  * another type, and the round over. */
 static struct payload *make_record(struct round *round, struct copy *copy, hlc_time time)
@@ -174,6 +177,22 @@ static void ask_to_confirm(struct round *round, const struct holder *holder, uin
     (void)copy_send(round->copies, holder->node, round->request->group, &message, 0);
 }
 
+/* A joining replica gets the write with its state transfer. Its link need not carry the record a
+ * second time while the other replicas make the quorum. */
+static bool spares_joiner(const struct round *round, const struct holders *holders, size_t place)
+{
+    const struct holder *holder = &holders->members[place];
+    if (holder->is_now || !holder->is_next || !node_peer_is_spare(round->copies, holder->node)) {
+        return false;
+    }
+    uint32_t others = 0;
+    for (size_t i = 0; i < holders->count; i++) {
+        others |= (uint32_t)(holders->members[i].is_now && holders->members[i].is_live) << i;
+    }
+    return holders_suffice(holders, round->level, others) &&
+           copies_time_ms(round->copies) < hlc_to_ms(round->write.dot.hlc) + JOINER_SPARED_MS;
+}
+
 /* The first time, replicas in force send receipts unasked, if the stream asks for them. Later the
  * stream or a receipt may have been lost, so every replica that is missing is asked. */
 static void call_on_peers(struct round *round, struct copy *copy, const struct holders *holders)
@@ -183,7 +202,7 @@ static void call_on_peers(struct round *round, struct copy *copy, const struct h
     for (size_t i = 0; i < holders->count; i++) {
         const struct holder *holder = &holders->members[i];
         if (!(expects_receipts && holder->is_now) && holder->node != round->copies->ctx->self &&
-            !write_round_has(&round->write, holder->node)) {
+            !write_round_has(&round->write, holder->node) && !spares_joiner(round, holders, i)) {
             ask_to_confirm(round, holder, sent_ms);
         }
     }

@@ -146,6 +146,38 @@ TEST(every_message_survives_its_bytes_and_no_part_of_it_does)
     }
 }
 
+TEST(a_fetch_and_a_page_keep_their_position_and_any_damage_to_it_is_harmless)
+{
+    struct prng prng;
+    prng_init(&prng, 6);
+    for (int i = 0; i < 3000; i++) {
+        uint8_t record[64];
+        uint8_t room[LEADERLESS_SINCE_SIZE_MAX];
+        struct vector since = {.floor = prng_below(&prng, 9)};
+        for (origin_id origin = (origin_id)prng_below(&prng, 4); origin > 0; origin--) {
+            REQUIRE(vector_add(&since, (struct dot){prng_next(&prng), origin}));
+        }
+        struct leaderless_message message =
+            message_of(i % 2 == 0 ? LEADERLESS_MSG_FETCH : LEADERLESS_MSG_STATE, record);
+        message.since = leaderless_since_encode(&since, room);
+        message.request = prng_next(&prng);
+        message.sequence = (uint32_t)prng_next(&prng);
+        message.asks = prng_chance(&prng, 1, 2);
+        struct sample sample = encode(&message, 4);
+        struct leaderless_message back;
+        REQUIRE(sample.bytes[0] == 15 + i % 2 && decode(&sample, sample.size, &back) == Q_OK);
+        const struct vector decoded = leaderless_since_decode(back.since);
+        EXPECT(vector_includes(&decoded, &since) && vector_includes(&since, &decoded));
+        EXPECT(back.kind == message.kind && back.request == message.request && back.place == 77 &&
+               back.sequence == message.sequence && back.asks == message.asks);
+        EXPECT(decode(&sample, prng_below(&prng, sample.size), &back) == Q_EPROTO);
+        sample.bytes[prng_below(&prng, sample.size)] = (uint8_t)prng_next(&prng);
+        if (decode(&sample, sample.size, &back) == Q_OK) {
+            EXPECT(leaderless_since_decode(back.since).count <= VECTOR_MAX);
+        }
+    }
+}
+
 TEST(a_stretch_has_operations_of_its_origin_in_their_order)
 {
     uint8_t record[64];
@@ -308,6 +340,7 @@ TEST(random_changes_of_bytes_do_no_harm)
 }
 
 TEST_MAIN(CASE(every_message_survives_its_bytes_and_no_part_of_it_does),
+          CASE(a_fetch_and_a_page_keep_their_position_and_any_damage_to_it_is_harmless),
           CASE(a_stretch_has_operations_of_its_origin_in_their_order),
           CASE(operations_of_a_stretch_are_whole_records),
           CASE(a_stretch_that_asks_for_receipts_has_a_kind_byte_of_its_own),

@@ -1,0 +1,28 @@
+/* Reads a leaderless shard page by page while it is written to.
+ *
+ * A scan that takes longer than the streams reach back would leave its receiver too far behind
+ * again. So each page first carries the new writes to the keys that were already scanned, and then
+ * the next keys. After the last page, the receiver has everything that the sender has then.
+ */
+#ifndef Q_NODE_LEADERLESS_REPAIR_PAGE_READER_H
+#define Q_NODE_LEADERLESS_REPAIR_PAGE_READER_H
+
+#include "node/leaderless/repair/page.h"
+
+/* Adds the stored versions from *place on that `known` does not cover, until the page is full or
+ * `keys_max` keys were examined. *place becomes the next one to read, or 0 at the end. */
+int page_read_stored(struct copy *copy,
+                     struct page *page,
+                     const struct vector *known,
+                     size_t keys_max,
+                     uint64_t *place);
+/* Adds the page that follows `position`, which any replica may have produced, and advances it. Its
+ * vector becomes the copy's own, unless the streams do not reach back to it or hold more than one
+ * page of new writes. */
+int page_read_next(struct copy *copy,
+                   struct page *page,
+                   const struct vector *known,
+                   size_t keys_max,
+                   struct scan_position *position);
+
+#endif

@@ -1,0 +1,206 @@
+/* State transfer, at the replica that is asked.
+ *
+ * From cluster version 4 it sends pages ahead of the receiver's acknowledgements. The window grows
+ * until pages begin to queue, so a long link stays full and other traffic waits little.
+ */
+#include "base/err.h"
+#include "base/os/heap.h"
+#include "node/context/context.h"
+#include "node/leaderless/copy_clock.h"
+#include "node/leaderless/pieces.h"
+#include "node/leaderless/private.h"
+#include "node/leaderless/repair/page_reader.h"
+#include "node/leaderless/repair/transfer.h"
+
+/* In pages. The largest window fills 1 Gbit/s at a round trip of 60 ms. */
+#define WINDOW_MIN 2
+#define WINDOW_MAX 32
+/* The pages that are read in one go. */
+#define BURST_MAX 4
+/* The window shrinks while a round trip exceeds the shortest one by this much. */
+#define QUEUE_DELAY_MS 50
+#define IDLE_MS        10000
+
+struct sent_page {
+    uint64_t at_ms;
+    size_t size;
+};
+
+struct transfer_sender {
+    struct list link; /* In copy->senders. */
+    node_id to;
+    uint32_t number;
+    struct scan_position position; /* After the last page that was sent. */
+    uint32_t sent_count;
+    uint32_t acknowledged_count;
+    uint32_t window;
+    uint64_t round_trip_min_ms;
+    uint64_t heard_at_ms;
+    struct sent_page pages[WINDOW_MAX]; /* A ring, by sequence number. */
+};
+
+static void sender_free(struct transfer_sender *sender)
+{
+    list_remove(&sender->link);
+    heap_free(sender);
+}
+
+/* Also frees the senders whose receivers have gone silent. */
+static struct transfer_sender *find_sender(struct copy *copy, node_id to)
+{
+    struct transfer_sender *found = NULL;
+    for (struct list *link = copy->senders.next; link != &copy->senders;) {
+        struct transfer_sender *sender = LIST_ITEM(link, struct transfer_sender, link);
+        link = link->next;
+        if (sender->to == to) {
+            found = sender;
+        } else if (copy->ctx->now_ms > sender->heard_at_ms + IDLE_MS) {
+            sender_free(sender);
+        }
+    }
+    return found;
+}
+
+static struct transfer_sender *restart_sender(struct copy *copy,
+                                              node_id to,
+                                              const struct leaderless_message *question)
+{
+    struct transfer_sender *sender = find_sender(copy, to);
+    if (sender != NULL) {
+        sender_free(sender);
+    }
+    sender = heap_alloc(sizeof *sender);
+    *sender = (struct transfer_sender){
+        .to = to,
+        .number = question->number,
+        .position = {.place = question->place, .upto = leaderless_since_decode(question->since)},
+        .sent_count = question->sequence,
+        .acknowledged_count = question->sequence,
+        .window = WINDOW_MIN,
+        .round_trip_min_ms = UINT64_MAX};
+    list_init(&sender->link);
+    list_append(&copy->senders, &sender->link);
+    return sender;
+}
+
+/* Returns the sender whose pages it acknowledges; NULL if it is stale. */
+static struct transfer_sender *take_acknowledgement(struct copy *copy,
+                                                    node_id from,
+                                                    const struct leaderless_message *question)
+{
+    struct transfer_sender *sender = find_sender(copy, from);
+    if (sender == NULL || sender->number != question->number ||
+        question->sequence <= sender->acknowledged_count ||
+        question->sequence > sender->sent_count) {
+        return NULL;
+    }
+    sender->acknowledged_count = question->sequence;
+    const uint64_t round_trip_ms =
+        copy->ctx->now_ms - sender->pages[(question->sequence - 1) % WINDOW_MAX].at_ms;
+    if (round_trip_ms < sender->round_trip_min_ms) {
+        sender->round_trip_min_ms = round_trip_ms;
+    }
+    if (round_trip_ms > sender->round_trip_min_ms + QUEUE_DELAY_MS) {
+        sender->window -= sender->window > WINDOW_MIN;
+    } else {
+        sender->window += sender->window < WINDOW_MAX;
+    }
+    return sender;
+}
+
+static bool has_room(const struct copy *copy, const struct transfer_sender *sender)
+{
+    size_t size = 0;
+    for (uint32_t i = sender->acknowledged_count; i != sender->sent_count; i++) {
+        size += sender->pages[i % WINDOW_MAX].size;
+    }
+    /* A page that travels in pieces would be overtaken by the next one. */
+    return sender->sent_count - sender->acknowledged_count < sender->window &&
+           size < WINDOW_MAX * PAGE_SIZE && !pieces_are_needed(copy->copies, size);
+}
+
+/* False after the last page, or if the state cannot be read. */
+static bool send_next_page(struct copy *copy,
+                           struct transfer_sender *sender,
+                           const struct leaderless_message *question)
+{
+    struct scan_position *position = &sender->position;
+    uint8_t since[LEADERLESS_SINCE_SIZE_MAX];
+    struct page page = {.copies = copy->copies};
+    struct leaderless_message message = {.number = sender->number,
+                                         .request = question->request,
+                                         .sequence = sender->sent_count++,
+                                         .place = position->place,
+                                         .since = leaderless_since_encode(&position->upto, since)};
+    const int err = page_read_next(copy, &page, &question->applied, PAGE_KEYS_MAX, position);
+    if (err == Q_OK) {
+        message.next = position->place;
+        message.is_done = vector_includes(&position->upto, &copy->core.applied);
+        message.applied = message.is_done ? copy->core.applied : position->upto;
+        sender->pages[message.sequence % WINDOW_MAX] =
+            (struct sent_page){.at_ms = copy->ctx->now_ms, .size = buf_size(&page.records)};
+        page_send(&page, copy->copies, sender->to, copy->group, &message);
+        copies_flush(copy->copies); /* Pages that share a frame would be acknowledged together. */
+    }
+    buf_deinit(&page.records);
+    node_judge_read(copy->ctx, err);
+    return err == Q_OK && position->place != 0;
+}
+
+static void send_pages(struct copy *copy, node_id to, const struct leaderless_message *question)
+{
+    struct transfer_sender *sender = question->asks ? restart_sender(copy, to, question)
+                                                    : take_acknowledgement(copy, to, question);
+    if (sender == NULL) {
+        return;
+    }
+    sender->heard_at_ms = copy->ctx->now_ms;
+    for (int i = 0; i < BURST_MAX && has_room(copy, sender); i++) {
+        if (!send_next_page(copy, sender, question)) {
+            sender_free(sender);
+            return;
+        }
+    }
+}
+
+/* Before cluster version 4, each question gets one page, without new writes. */
+static void send_one_page(struct copy *copy, node_id to, const struct leaderless_message *question)
+{
+    struct page page = {.copies = copy->copies};
+    struct leaderless_message message = {
+        .number = question->number,
+        .place = question->place,
+        .next = question->place,
+        .applied = copy->core.applied,
+    };
+    const int err = page_read_stored(copy, &page, &question->applied, PAGE_KEYS_MAX, &message.next);
+    if (err == Q_OK) {
+        page_send(&page, copy->copies, to, copy->group, &message);
+    }
+    buf_deinit(&page.records);
+    node_judge_read(copy->ctx, err);
+}
+
+void transfer_asked(struct copy *copy, node_id from, const struct leaderless_message *question)
+{
+    /* Under an older map deletions might still be forgotten without regard to who asks. */
+    const bool is_map_old = question->map_version > copy->ctx->view.map->version;
+    if (copy->is_new || is_map_old || copies_await_ceiling(copy->copies)) {
+        return;
+    }
+    if (question->since.size > 0) {
+        send_pages(copy, from, question);
+    } else {
+        send_one_page(copy, from, question);
+    }
+}
+
+void transfer_stop_sending(struct copy *copy)
+{
+    for (struct list *link = copy->senders.next; link != &copy->senders;) {
+        struct transfer_sender *sender = LIST_ITEM(link, struct transfer_sender, link);
+        link = link->next;
+        heap_free(sender);
+    }
+    list_init(&copy->senders);
+}

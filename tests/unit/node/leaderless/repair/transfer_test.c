@@ -1,0 +1,233 @@
+/* State transfers of many pages, while the shard is written to. */
+#include "harness/loose_world.h"
+#include "harness/node_inside.h"
+#include "harness/seeds.h"
+#include "node/raft/disk_space.h"
+
+#include <stdio.h>
+
+#define LARGE_KEYS  100
+#define LARGE_SIZE  24000
+#define STATE_SIZE  ((uint64_t)LARGE_KEYS * LARGE_SIZE)
+#define SMALL_KEYS  40
+#define PAGE_GAP_MS 40
+
+static uint64_t page_bytes;
+static uint64_t link_free_at_ms;
+static int64_t counters[SMALL_KEYS];
+static struct prng prng;
+
+/* Counts the pages for node 3, and lets them arrive one by one. */
+static enum world_verdict pace_pages(struct world *of, const struct world_message *message)
+{
+    if (message->to != 3 || message->size < LARGE_SIZE || of->cut[message->from][3]) {
+        return WORLD_PASS;
+    }
+    page_bytes += message->size;
+    link_free_at_ms = (link_free_at_ms > of->now_ms ? link_free_at_ms : of->now_ms) + PAGE_GAP_MS;
+    world_post(of, message, link_free_at_ms);
+    return WORLD_DROP;
+}
+
+static void keep_little(const struct world_place *place, struct node_options *options)
+{
+    (void)place;
+    options->log_keep_bytes = 16384;
+    options->value_size_max = LARGE_SIZE;
+    options->checksum_every_ms = 0; /* Anti-entropy would repair what a transfer leaves out. */
+}
+
+static struct copy *receiver(void)
+{
+    return groups_copy(loose_node(3)->groups, loose_shard());
+}
+
+static void write_one(void)
+{
+    static const enum op OPS[] = {OP_SET, OP_DEL, OP_SADD, OP_SREM};
+    const node_id at = (node_id)prng_between(&prng, 1, 2);
+    const size_t kind = prng_below(&prng, 5);
+    const size_t number = prng_below(&prng, SMALL_KEYS);
+    const char value[] = {(char)('a' + prng_below(&prng, 3)), '\0'};
+    char key[32];
+    (void)snprintf(key, sizeof key, "%zu:%zu", kind / 2, number);
+    if (kind < 4) {
+        const char *argument = OPS[kind] == OP_DEL ? NULL : value;
+        REQUIRE(loose_run(at, OPS[kind], LEVEL_ONE, key, argument)->kind != REPLY_ERROR);
+    } else {
+        const struct bytes name = bytes_of_text(key);
+        const struct request increment = {.op = OP_INCRBY,
+                                          .level = LEVEL_ONE,
+                                          .keyspace = loose,
+                                          .args = &name,
+                                          .arg_count = 1,
+                                          .a = 1};
+        answer_ask(&world, at, &answer, increment, 1000);
+        while (answer.count == 0) {
+            root_step(&world);
+        }
+        REQUIRE(answer.item.kind == REPLY_INTEGER);
+        counters[number]++;
+    }
+    root_run_for(&world, 5);
+}
+
+static void write_for(uint64_t ms)
+{
+    for (const uint64_t until_ms = world.now_ms + ms; world.now_ms < until_ms;) {
+        write_one();
+    }
+}
+
+static void write_until_sent(uint64_t bytes)
+{
+    for (int i = 0; page_bytes < bytes; i++) {
+        REQUIRE(i < 3000);
+        write_one();
+    }
+}
+
+/* Node 3 has missed more than the streams hold, and is reachable again. */
+static void open_behind(uint64_t seed)
+{
+    static char large[LARGE_SIZE + 1];
+    memset(large, 'v', LARGE_SIZE);
+    memset(counters, 0, sizeof counters);
+    prng_init(&prng, seed);
+    page_bytes = 0;
+    link_free_at_ms = 0;
+    loose_open_tweaked(3, 3, keep_little);
+    struct cluster_command alter = {.kind = CLUSTER_COMMAND_ALTER,
+                                    .keyspace = *cluster_map_keyspace(root_map(&world), loose)};
+    alter.made_for = alter.keyspace.changed;
+    alter.keyspace.value_size_max = LARGE_SIZE;
+    REQUIRE(root_change(&world, 1, &alter) == Q_OK);
+    loose_set(1, LEVEL_ALL, "k", "the clocks are set");
+    write_for(300);
+    loose_cut_off(3, true);
+    for (int i = 0; i < LARGE_KEYS; i++) {
+        char key[32];
+        (void)snprintf(key, sizeof key, "large:%d", i);
+        loose_set((node_id)(1 + i % 2), LEVEL_ONE, key, large);
+    }
+    root_run_for(&world, 2500);
+    world.judge = pace_pages;
+    loose_cut_off(3, false);
+}
+
+static void finish_and_compare(void)
+{
+    for (int i = 0; receiver()->transfer != NULL || receiver()->resume.current.place != 0; i++) {
+        REQUIRE(i < 3000);
+        write_one();
+    }
+    root_run_for(&world, 3000);
+    REQUIRE(loose_agrees());
+    for (size_t i = 0; i < SMALL_KEYS; i++) {
+        char key[32];
+        char sum[32];
+        (void)snprintf(key, sizeof key, "2:%zu", i);
+        (void)snprintf(sum, sizeof sum, "%lld", (long long)counters[i]);
+        REQUIRE(loose_holds(3, LEVEL_ONE, key, counters[i] > 0 ? sum : NULL));
+    }
+    loose_close();
+}
+
+TEST(one_scan_brings_the_writes_that_are_made_during_it)
+{
+    open_behind(1);
+    write_until_sent(STATE_SIZE / 2);
+    const uint32_t scans = loose_node(3)->copies->fetches;
+    write_for(2000);
+    EXPECT(receiver()->transfer == NULL && loose_node(3)->copies->fetches == scans);
+    EXPECT(page_bytes < STATE_SIZE * 11 / 10);
+    finish_and_compare();
+}
+
+TEST(a_transfer_resumes_after_a_long_cut)
+{
+    open_behind(2);
+    write_until_sent(STATE_SIZE * 9 / 10);
+    loose_cut_off(3, true);
+    write_for(6000);
+    page_bytes = 0;
+    loose_cut_off(3, false);
+    write_until_sent(1);
+    finish_and_compare();
+    EXPECT(page_bytes < STATE_SIZE * 8 / 10);
+}
+
+TEST(a_transfer_resumes_after_its_receiver_has_lost_power)
+{
+    open_behind(3);
+    write_until_sent(STATE_SIZE * 9 / 10);
+    world_crash(&world, 3, 0);
+    page_bytes = 0;
+    root_start(&world, 3);
+    EXPECT(receiver()->resume.current.place > 0);
+    finish_and_compare();
+    EXPECT(page_bytes < STATE_SIZE * 8 / 10);
+}
+
+TEST(replicas_agree_whatever_interrupts_a_transfer)
+{
+    for (uint64_t seed = 0; seed < seeds_count(2, 40); seed++) {
+        open_behind(100 + seed);
+        world.twice_percent = 10;
+        world.delay_max_ms = 4;
+        /* The senders differ in what they have. */
+        world_cut(&world, 1, 2, seed % 2 == 1);
+        write_until_sent(1);
+        for (int i = 0; i < 3; i++) {
+            write_for(prng_between(&prng, 40, 200));
+            const node_id sender = (node_id)prng_between(&prng, 0, 2);
+            if (sender == NODE_NONE) {
+                world_crash(&world, 3, prng_below(&prng, 3));
+                root_start(&world, 3);
+            } else {
+                world_cut(&world, sender, 3, true);
+                write_for(prng_chance(&prng, 1, 2) ? 5100 : prng_below(&prng, 2000));
+                world_cut(&world, sender, 3, false);
+            }
+        }
+        world_cut(&world, 1, 2, false);
+        write_for(1000);
+        finish_and_compare();
+        EXPECT(page_bytes >= STATE_SIZE);
+    }
+}
+
+static struct disk_usage measure(void *context)
+{
+    (void)context;
+    return (struct disk_usage){.free = UINT32_MAX};
+}
+
+static bool is_stalled(void *context)
+{
+    return *(const bool *)context;
+}
+
+TEST(a_stalled_engine_is_not_written_to_and_holds_the_sender_back)
+{
+    static bool stalls;
+    const struct disk_probe probe = {.context = &stalls,
+                                     .measure = measure,
+                                     .is_stalled = is_stalled,
+                                     .log_shrink_min = UINT32_MAX};
+    stalls = true;
+    open_behind(4);
+    node_watch_disk(loose_node(3)->groups, &probe);
+    const raft_index applied = receiver()->machine.meta.applied_index;
+    write_until_sent(1);
+    root_run_for(&world, 1000);
+    EXPECT(receiver()->machine.meta.applied_index == applied && page_bytes < STATE_SIZE / 2);
+    stalls = false;
+    finish_and_compare();
+}
+
+TEST_MAIN(CASE(one_scan_brings_the_writes_that_are_made_during_it),
+          CASE(a_transfer_resumes_after_a_long_cut),
+          CASE(a_transfer_resumes_after_its_receiver_has_lost_power),
+          CASE(replicas_agree_whatever_interrupts_a_transfer),
+          CASE(a_stalled_engine_is_not_written_to_and_holds_the_sender_back))
