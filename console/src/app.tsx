@@ -7,6 +7,7 @@ import type { Session } from "./api/types";
 import { Login } from "./login";
 import { type Cluster, cluster, connect, showLogin } from "./state/cluster";
 import { healthOf } from "./state/health";
+import { forgetKeyspace } from "./state/keyspace";
 import { href, route } from "./state/route";
 import { useStore } from "./state/store";
 import { theme, toggleTheme } from "./state/theme";
@@ -42,6 +43,7 @@ function titlesFor(session: Session | undefined): Map<string, string> {
 /** Reloads, so that nothing that the user has seen stays in the page. */
 function logOut(): void {
   setLogin(null);
+  forgetKeyspace();
   location.reload();
 }
 

@@ -1,7 +1,7 @@
 // The command line.
 
 import assert from "node:assert/strict";
-import { button, current, save, sees, show } from "./browser";
+import { button, choose, current, save, sees, show } from "./browser";
 
 function prompt() {
   return current().getByRole("textbox", { name: "Command" });
@@ -39,4 +39,19 @@ export async function recalls(line: string): Promise<void> {
     (wanted) => document.querySelector("textarea")?.value === wanted,
     line,
   );
+}
+
+/** Chooses a keyspace in one view, goes to the overview, and reloads the page there. */
+export async function chooseAndLeave({ view, keyspace }: { view: string; keyspace: string }) {
+  await show(view);
+  await choose("Keyspace", keyspace);
+  await current().waitForURL(new RegExp(`keyspace=${keyspace}`));
+  await current().getByRole("link", { name: "Overview" }).click();
+  await current().reload();
+}
+
+export async function asksFirst({ line, question }: { line: string; question: string }) {
+  await enter(line);
+  await sees("dialog", new RegExp(question));
+  await save("Cancel");
 }

@@ -196,6 +196,28 @@ def flush_behind_options():
     equal(browser.run_commands(lines=["Q.WITH LEVEL local GET FLUSHDB"]), [["(nil)"]])
 
 
+@case("the chosen keyspace lasts, and a flush or swap first names its keyspaces and their sizes")
+def chosen_keyspace():
+    browser = start()
+    size = ask("DBSIZE")
+    equal(http_get(dev.http(1), "/v1/cluster/keyspaces", "POST",
+                   {"Content-Type": "application/json"},
+                   json.dumps({"name": "staging", "number": 7, "shards": 1}))[0], 200)
+    wait_until(lambda: http_get(dev.http(1), "/v1/staging/a", "PUT", body="1")[0] < 300, 30,
+               "the keyspace takes writes")
+    browser.open(url(1))
+    browser.choose_and_leave(view="keys", keyspace="staging")
+    browser.asks_first(line="FLUSHDB", question="undone.Keyspace staging: 1 keyCancel")
+    for line in "FLUSHALL", "SWAPDB 0 7":
+        browser.asks_first(line=line, question=f"default: {size} keys.*staging: 1 key")
+    browser.run_commands(lines=["FLUSHDB"], confirms="Delete all keys")
+    equal((ask("DBSIZE"), http_get(dev.http(1), "/v1/staging/a")[0]), (size, 404))
+    equal(http_get(dev.http(1), "/v1/cluster/keyspaces/staging", "DELETE")[0], 200)
+    browser.open(url(1))
+    browser.look(view="keys", text="No such keyspace")
+    browser.look(view="commands?keyspace=default", text="Command in default")
+
+
 @case("a score is shown and edited in its shortest form, and the keyboard can skip to its key")
 def scores():
     browser = start()

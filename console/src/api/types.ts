@@ -4,6 +4,7 @@ export type Engine = "raft" | "leaderless";
 
 export interface SessionKeyspace {
   name: string;
+  number?: number | null; // Nodes before 0.4.0 do not tell it.
   engine: Engine;
   siblings: boolean;
 }

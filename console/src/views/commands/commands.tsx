@@ -1,19 +1,14 @@
 // The command line: Redis commands with the rights of the logged-in user.
 
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import { chooseKeyspace } from "../../state/keyspace";
 import { useAction } from "../../state/poll";
 import { navigate } from "../../state/route";
 import { useStore } from "../../state/store";
-import { Dialog } from "../../ui/dialog";
 import { Button, Card, Data, Empty, Failure, Form, Scroll, Select } from "../../ui/widgets";
 import type { ViewProps } from "../view";
-import { type Exchange, execute, nameOf, parseInput, type Typed, transcript } from "./transcript";
-
-/** These are confirmed first, with what they delete. */
-const FLUSHES: Record<string, string | undefined> = {
-  FLUSHALL: "every keyspace",
-  FLUSHDB: "this keyspace",
-};
+import { Confirmation, effectsOf } from "./confirmation";
+import { type Exchange, execute, parseInput, type Typed, transcript } from "./transcript";
 
 function Transcript({ exchanges }: { exchanges: Exchange[] }) {
   const log = useRef<HTMLDivElement>(null);
@@ -49,6 +44,7 @@ function Transcript({ exchanges }: { exchanges: Exchange[] }) {
 
 /** Enter submits. In a single line, the arrow keys recall `earlier` lines. */
 function Prompt(props: {
+  keyspace: string;
   text: string;
   earlier: string[];
   busy: boolean;
@@ -81,7 +77,7 @@ function Prompt(props: {
   return (
     <Form class="toolbar prompt" onSubmit={submit}>
       <label class="field">
-        <span>Command</span>
+        <span>Command in {props.keyspace}</span>
         <textarea
           ref={field}
           rows={Math.min(text.split("\n").length, 8)}
@@ -107,8 +103,7 @@ export function Commands({ session, base, params }: Omit<ViewProps, "status">) {
   const [unconfirmed, setUnconfirmed] = useState<Typed[]>();
   const action = useAction();
   const names = session.keyspaces.map(({ name }) => name);
-  // A keyspace that is gone stays selected, so that no command goes to another by surprise.
-  const keyspace = params.keyspace ?? names[0];
+  const keyspace = chooseKeyspace(session, params);
   if (keyspace === undefined) {
     return <Empty title="No keyspaces">User {session.user} can use none.</Empty>;
   }
@@ -116,15 +111,13 @@ export function Commands({ session, base, params }: Omit<ViewProps, "status">) {
     await execute(base, keyspace, commands);
     setText("");
   };
+  const effects = (commands: Typed[]) =>
+    commands.flatMap((command) => effectsOf(command, keyspace, session.keyspaces));
   const submit = async () => {
     const commands = parseInput(text);
-    if (commands.some((command) => FLUSHES[nameOf(command)])) setUnconfirmed(commands);
+    if (effects(commands).length > 0) setUnconfirmed(commands);
     else if (commands.length > 0) await send(commands);
   };
-  const flush = unconfirmed
-    ?.map(nameOf)
-    .filter((name) => FLUSHES[name])
-    .sort()[0];
   return (
     <Card
       title="Command line"
@@ -143,6 +136,7 @@ export function Commands({ session, base, params }: Omit<ViewProps, "status">) {
       <Transcript exchanges={exchanges} />
       <Failure error={action.error} />
       <Prompt
+        keyspace={keyspace}
         text={text}
         earlier={exchanges.map(({ line }) => line)}
         busy={action.busy}
@@ -153,16 +147,13 @@ export function Commands({ session, base, params }: Omit<ViewProps, "status">) {
         Commands run as user {session.user}, and are quoted as in redis-cli. Shift+Enter adds a
         line, and ↑ recalls one. Blocking commands, MULTI, SELECT and SUBSCRIBE need a Redis client.
       </p>
-      {unconfirmed && flush && (
-        <Dialog
-          title={`Run ${flush}?`}
-          action="Delete all keys"
-          isDangerous
+      {unconfirmed && (
+        <Confirmation
+          base={base}
+          effects={effects(unconfirmed)}
           onClose={() => setUnconfirmed(undefined)}
           onSubmit={() => send(unconfirmed)}
-        >
-          <p>All keys of {FLUSHES[flush]} will be deleted. This cannot be undone.</p>
-        </Dialog>
+        />
       )}
     </Card>
   );

@@ -76,6 +76,7 @@ export function Detail(props: KeyProps & { members: Member[] }) {
   });
   const type = about.data?.type ?? "none";
   const collection = COLLECTIONS[type];
+  const amount = (n: number) => (collection ? plural(n, ...collection.unit) : size(n));
   const hasTtl = keyspace.engine === "raft" || (type === "string" && !keyspace.siblings);
   const box = useRef<HTMLDivElement>(null);
   const wasDeletedHere = useRef(false);
@@ -116,9 +117,7 @@ export function Detail(props: KeyProps & { members: Member[] }) {
                 <Facts
                   of={{
                     Type: type,
-                    Size: optional(length, (n) =>
-                      collection ? plural(n, ...collection.unit) : size(n),
-                    ),
+                    Size: optional(length, amount),
                     TTL: optional(ttlMs, (ms) => (ms < 0 ? "no expiry" : duration(ms))),
                   }}
                 />
@@ -151,7 +150,9 @@ export function Detail(props: KeyProps & { members: Member[] }) {
           onSubmit={remove}
         >
           <p>
-            <Data of={name} /> will be deleted from {keyspace.name}. This cannot be undone.
+            <Data of={name} />
+            {about.data?.length !== undefined && ` (${amount(about.data.length)})`} will be deleted
+            from keyspace {keyspace.name}. This cannot be undone.
           </p>
         </Dialog>
       )}

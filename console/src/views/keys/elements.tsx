@@ -125,6 +125,9 @@ function ChangeDialog(
       onSubmit={() => apply(collection.remove(name, row))}
     >
       {subject}
+      <p>
+        It will be removed from <Data of={name} /> in keyspace {props.scope.keyspace.name}.
+      </p>
     </Dialog>
   );
 }

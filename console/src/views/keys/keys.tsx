@@ -3,6 +3,7 @@
 import { useRef, useState } from "preact/hooks";
 import { fromPercent, toPercent } from "../../api/bytes";
 import { READ_LEVELS } from "../../api/commands";
+import { chooseKeyspace } from "../../state/keyspace";
 import { navigate } from "../../state/route";
 import { Badge, Button, Empty, Select } from "../../ui/widgets";
 import type { ViewProps } from "../view";
@@ -17,9 +18,29 @@ export function Keys({ session, members, base, params }: Omit<ViewProps, "status
   const [chosenLevel, setLevel] = useState("");
   const [isCreating, setIsCreating] = useState(false);
   const browser = useRef<HTMLDivElement>(null);
-  const keyspace =
-    session.keyspaces.find(({ name }) => name === params.keyspace) ?? session.keyspaces[0];
-  if (!keyspace) return <Empty title="No keyspaces">User {session.user} can use none.</Empty>;
+  const chosen = chooseKeyspace(session, params);
+  if (chosen === undefined) {
+    return <Empty title="No keyspaces">User {session.user} can use none.</Empty>;
+  }
+  const keyspace = session.keyspaces.find(({ name }) => name === chosen);
+  const selector = (
+    <Select
+      label="Keyspace"
+      value={chosen}
+      options={[...new Set([...session.keyspaces.map(({ name }) => name), chosen])]}
+      onChange={(next) => navigate("keys", { keyspace: next })}
+    />
+  );
+  if (!keyspace) {
+    return (
+      <>
+        <div class="toolbar">{selector}</div>
+        <Empty title="No such keyspace">
+          User {session.user} has no keyspace {chosen}. Choose another.
+        </Empty>
+      </>
+    );
+  }
   const levels = READ_LEVELS[keyspace.engine];
   const level = levels.includes(chosenLevel) ? chosenLevel : "";
   const scope: Scope = {
@@ -37,18 +58,12 @@ export function Keys({ session, members, base, params }: Omit<ViewProps, "status
     setSearches(searches + 1);
   };
   const focusDetail = () => browser.current?.querySelector<HTMLElement>(".detail")?.focus();
-  // A link to a keyspace that is gone must not open the same key of another.
-  const selected = (params.keyspace ?? keyspace.name) === keyspace.name ? params.key : undefined;
+  const selected = params.key;
   const name = selected === undefined ? undefined : fromPercent(selected);
   return (
     <>
       <div class="toolbar">
-        <Select
-          label="Keyspace"
-          value={keyspace.name}
-          options={session.keyspaces.map((one) => one.name)}
-          onChange={(chosen) => navigate("keys", { keyspace: chosen })}
-        />
+        {selector}
         <Select
           label="Read level"
           value={level}
