@@ -129,6 +129,10 @@ def add_instead_of_replace():
         shutil.rmtree(cluster.data_directory(3))
         cluster.await_invite(3)
         wait_until(lambda: not cluster.document()["nodes"][2]["alive"], 30, "node 3 is missed")
+        for node, wanted in (1, 200), (2, 200), (3, 409):
+            equal(http_get(cluster.http(2), "/v1/cluster/nodes", "POST",
+                           {"Content-Type": "application/json"},
+                           json.dumps({"address": cluster.address(node)}), 30)[0], wanted)
         code, out, err = run([QUORATE, "member", "add", cluster.address(3),
                               "--http", f"127.0.0.1:{cluster.http(2)}"])
         equal((code, out), (1, ""), err)

@@ -166,7 +166,7 @@ static bool check_no_other_replacement(const struct member_request *request, con
 
 enum wait_for {
     WAIT_NOTHING,
-    WAIT_NORMAL, /* The node has joined. */
+    WAIT_NORMAL, /* The node has joined, and answers. */
     WAIT_EMPTY,  /* It holds nothing. */
     WAIT_GONE    /* It is no member any more. */
 };
@@ -176,7 +176,8 @@ static bool is_reached(const json_t *node, enum wait_for what)
     char scratch[24];
     switch (what) {
     case WAIT_NOTHING: return true;
-    case WAIT_NORMAL: return node != NULL && *cluster_field(node, "state", scratch) == 'n';
+    case WAIT_NORMAL:
+        return cluster_truth(node, "alive") && *cluster_field(node, "state", scratch) == 'n';
     case WAIT_EMPTY: return node == NULL || cluster_number(node, "load") == 0;
     case WAIT_GONE: return node == NULL;
     }
@@ -218,7 +219,10 @@ static bool warn_of_dead_replacement(const struct cluster_client *client,
 }
 
 /* False when it takes too long: said so. */
-static bool wait_for(const struct member_request *request, int64_t number, enum wait_for what)
+static bool wait_for(const struct member_request *request,
+                     int64_t number,
+                     enum wait_for what,
+                     uint64_t version)
 {
     const struct cluster_client *client = &request->client;
     const uint64_t began_ms = clock_monotonic_ms();
@@ -230,7 +234,7 @@ static bool wait_for(const struct member_request *request, int64_t number, enum 
         const uint64_t took_ms = clock_monotonic_ms() - began_ms;
         const json_t *node = cluster_node(cluster, number);
         bool is_done = false;
-        if (cluster != NULL) {
+        if (cluster != NULL && (uint64_t)cluster_number(cluster, "version") >= version) {
             char scratch[24];
             const int64_t load = node != NULL ? cluster_number(node, "load") : 0;
             const char *text = node != NULL ? cluster_field(node, "state", scratch) : "";
@@ -259,27 +263,6 @@ static bool wait_for(const struct member_request *request, int64_t number, enum 
         }
         (void)poll(NULL, 0, request->poll_ms);
     }
-}
-
-/* The cluster accepts a repeated `add` by the address alone, also where an empty node waits in the
- * place of member `number`. False, with a message, if that member does not answer. */
-static bool check_member_answers(const struct member_request *request, int64_t number)
-{
-    const uint64_t until_ms = clock_monotonic_ms() + FIRST_CONTACT_MS;
-    do {
-        json_t *cluster = cluster_fetch(&request->client, NULL);
-        const bool is_alive = cluster_truth(cluster_node(cluster, number), "alive");
-        json_decref(cluster);
-        if (is_alive) {
-            return true;
-        }
-        (void)poll(NULL, 0, request->poll_ms);
-    } while (clock_monotonic_ms() < until_ms);
-    cluster_complain(&request->client,
-                     "nothing was added: node %lld has that address, and does not answer. If its "
-                     "data directory is lost, run quorate member replace %lld %s",
-                     (long long)number, (long long)number, request->address);
-    return false;
 }
 
 /* --- Changes ---------------------------------------------------------------------------------- */
@@ -316,10 +299,9 @@ static void print_result(const struct member_request *request,
     }
 }
 
-/* Asks for the change, prints, and waits. `before` is the cluster until then, or NULL. */
+/* Asks for the change, prints, and waits. */
 static enum cli_exit carry_out(const struct member_request *request,
                                const struct step *step,
-                               const json_t *before,
                                const struct quorum *quorum)
 {
     char path[PATH_SIZE];
@@ -342,15 +324,12 @@ static enum cli_exit carry_out(const struct member_request *request,
     if (result != CLI_OK) {
         return result;
     }
-    if (step->change == QUORUM_JOINS && cluster_node(before, (int64_t)id) != NULL &&
-        !check_member_answers(request, (int64_t)id)) {
-        return CLI_ERROR;
-    }
     print_result(request, step, quorum, (int64_t)id, version);
     /* Of a replacement, the old node's end is the end. */
     const int64_t waited = step->wait == WAIT_GONE ? request->node : (int64_t)id;
     json_decref(cluster_fetch_version(&request->client, version));
-    if (request->waits && step->wait != WAIT_NOTHING && !wait_for(request, waited, step->wait)) {
+    if (request->waits && step->wait != WAIT_NOTHING &&
+        !wait_for(request, waited, step->wait, version)) {
         return CLI_ERROR;
     }
     return CLI_OK;
@@ -411,7 +390,7 @@ static enum cli_exit change_members(const struct member_request *request, const 
     if ((!names_node || check_node(request, cluster, step->wait == WAIT_GONE)) &&
         (step->change != QUORUM_REPLACED || check_no_other_replacement(request, cluster)) &&
         (is_repeat || check_quorum(request, cluster, step->change, &quorum))) {
-        result = carry_out(request, step, cluster, &quorum);
+        result = carry_out(request, step, &quorum);
     }
     quorum_deinit(&quorum);
     json_decref(cluster);
@@ -445,5 +424,5 @@ enum cli_exit member_drain(const struct member_request *request)
     /* Nothing leaves: there is no quorum to be lost by it. */
     const struct step resume = {"resume", "is normal again", QUORUM_LEAVES, WAIT_NOTHING};
     const struct quorum none = {0};
-    return carry_out(request, &resume, NULL, &none);
+    return carry_out(request, &resume, &none);
 }

@@ -118,8 +118,10 @@ static void on_invited(struct node_invitation *invitation)
 static void invite(struct http_change *change, struct control *control)
 {
     change->is_inviting = true;
-    change->invitation =
-        (struct node_invitation){.replaces = change->node, .done = on_invited, .owner = change};
+    change->invitation = (struct node_invitation){.replaces = change->node,
+                                                  .needs_answer = change->node == NODE_NONE,
+                                                  .done = on_invited,
+                                                  .owner = change};
     node_invite(control, &change->invitation, change->address.text);
 }
 

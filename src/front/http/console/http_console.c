@@ -124,10 +124,13 @@ static json_t *make_keyspaces(const struct http_session *http)
         const struct cluster_keyspace *keyspace = node_keyspace_at(ctx, i);
         if (!keyspace->is_provisional && session_has_keyspace(http->session, keyspace)) {
             (void)json_array_append_new(
-                keyspaces, json_pack("{s:o,s:s,s:b,s:o}", "name",
-                                     http_json_of_bytes(cluster_name_bytes(&keyspace->name)),
-                                     "engine", cluster_engine_text(keyspace->engine), "siblings",
-                                     keyspace->keeps_siblings, "number", keyspace->number != CLUSTER_NUMBER_NONE ? json_integer(keyspace->number) : json_null()));
+                keyspaces,
+                json_pack("{s:o,s:s,s:b,s:o}", "name",
+                          http_json_of_bytes(cluster_name_bytes(&keyspace->name)), "engine",
+                          cluster_engine_text(keyspace->engine), "siblings",
+                          keyspace->keeps_siblings, "number",
+                          keyspace->number != CLUSTER_NUMBER_NONE ? json_integer(keyspace->number)
+                                                                  : json_null()));
         }
     }
     return keyspaces;

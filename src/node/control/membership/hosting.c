@@ -13,9 +13,11 @@
 #include "node/control/membership/private.h"
 #include "node/control/state.h"
 #include "node/links/join_message.h"
+#include "node/links/peer_health.h"
 #include "node/links/peers.h"
 #include "node/links/strangers.h"
 #include "node/links/upgrade.h"
+#include "node/raft/liveness.h"
 #include "node/router/map_change.h"
 
 #include <stdio.h>
@@ -158,10 +160,32 @@ static const struct cluster_node *newcomer_at(const struct node_context *ctx,
     return NULL;
 }
 
+/* The member may have lost its data directory, and an empty node may wait at its address. */
+static void await_answer(struct control *control, struct node_invitation *invitation, node_id id)
+{
+    const uint64_t now_ms = control->ctx->now_ms;
+    const uint64_t waited_ms = now_ms + NODE_INVITE_MS - invitation->until_ms;
+    if (links_silent_ms(control->links, id) <= waited_ms) {
+        finish(invitation, Q_OK, id, "");
+    } else if (waited_ms >= NODE_INVITE_MS / 2) {
+        char text[sizeof invitation->text];
+        (void)snprintf(text, sizeof text,
+                       "nothing was added: node %u has that address, and does not answer. If its "
+                       "data directory is lost, run quorate member replace %u %s",
+                       id, id, invitation->address);
+        finish(invitation, Q_EINVAL, NODE_NONE, text);
+    } else if (now_ms >= invitation->ask_at_ms) {
+        invitation->ask_at_ms = now_ms + INVITE_ASK_EVERY_MS;
+        liveness_ask(control->groups, id);
+    }
+}
+
 static void tick_invitation(struct control *control, struct node_invitation *invitation)
 {
     const struct cluster_node *member = newcomer_at(control->ctx, invitation);
-    if (member != NULL) {
+    if (member != NULL && invitation->needs_answer && !invitation->has_asked_who) {
+        await_answer(control, invitation, member->id);
+    } else if (member != NULL) {
         finish(invitation, Q_OK, member->id, "");
     } else if (control->ctx->now_ms >= invitation->until_ms) {
         char text[JOIN_TEXT_MAX];
@@ -173,6 +197,7 @@ static void tick_invitation(struct control *control, struct node_invitation *inv
         finish(invitation, Q_EUNAVAILABLE, NODE_NONE, text);
     } else if (control->ctx->now_ms >= invitation->ask_at_ms) {
         invitation->ask_at_ms = control->ctx->now_ms + INVITE_ASK_EVERY_MS;
+        invitation->has_asked_who = true;
         ask_who(control, invitation);
     }
 }

@@ -14,7 +14,8 @@
 /* A node that is to become a member. The caller owns it, zeroed, and keeps it until `done` or
  * node_invite_cancel. */
 struct node_invitation {
-    node_id replaces; /* In: the member whose place it takes; NODE_NONE = it is one more. */
+    node_id replaces;  /* In: the member whose place it takes; NODE_NONE = it is one more. */
+    bool needs_answer; /* In: a member that has the address already counts only if it answers. */
     void (*done)(struct node_invitation *invitation); /* In: called once, maybe from node_invite. */
     void *owner;                                      /* In: for the caller. */
     /* Out. Q_OK: it has its number, or had it already; Q_EINVAL: refused; Q_EUNAVAILABLE: it does
@@ -27,6 +28,7 @@ struct node_invitation {
     struct control *control; /* Borrowed; NULL = it is not under way. */
     struct list link;
     char address[CLUSTER_ADDRESS_SIZE_MAX];
+    bool has_asked_who;
     uint64_t ask_at_ms;
     uint64_t until_ms;
 };
