@@ -160,7 +160,7 @@ static bool choose(struct locator *locator, size_t first, size_t count, char *er
 
 bool locator_find(struct locator *locator, char error[LOCATOR_ERROR_SIZE])
 {
-    return choose(locator, 0, locator->url.count, error);
+    return choose(locator, locator->chosen, locator_node_count(locator), error);
 }
 
 /* Returns the entry of that address. A full list stays as it is. */

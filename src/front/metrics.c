@@ -1,6 +1,7 @@
 #include "front/metrics.h"
 
 #include "db/reply.h"
+#include "front/http/admin/outdated_backup.h"
 #include "front/metrics_time.h"
 #include "front/session.h"
 #include "node/control/backup/cut.h"
@@ -424,6 +425,7 @@ void metrics_print(struct buf *out, const struct front *front)
     print_copies(out, front);
     if (front->metrics != NULL) {
         print_requests(out, front->metrics);
+        outdated_backup_print_metrics(out, front->metrics);
         front->metrics->print_process(front->metrics->context, out);
     }
 }

@@ -2,6 +2,7 @@
 
 #include "base/err.h"
 #include "base/os/clock.h"
+#include "cli/admin/doctor_backup.h"
 #include "cli/admin/doctor_expiry.h"
 #include "cli/admin/doctor_founding.h"
 #include "cli/admin/doctor_time.h"
@@ -40,6 +41,7 @@ struct doctor {
     const struct cluster_client *client; /* NULL inside a node, which asks nobody. */
     json_t *findings;                    /* Owned: objects {node, check, severity, text}. */
     json_t *held;                        /* Owned: see doctor_expiry_collect. */
+    struct doctor_backups backups;
     size_t wrong;
     size_t at_risk;
 };
@@ -404,6 +406,7 @@ static void check_page(struct doctor *doctor,
     check_replicas(doctor, number, page);
     check_transfers(doctor, number, page);
     check_lag(doctor, nodes, number, page);
+    doctor_backup_collect(text_on(page), &doctor->backups);
     doctor_expiry_collect(text_on(page), doctor->held);
 }
 
@@ -759,6 +762,9 @@ enum cli_exit doctor_run(const struct cluster_client *client)
     check_access(&doctor, user_default_is_open(client));
     for (size_t i = 0; i < json_array_size(nodes); i++) {
         check_node(&doctor, nodes, json_array_get(nodes, i));
+    }
+    if (doctor_backup_problem(&doctor.backups) != NULL) {
+        find(&doctor, 0, "backup", WRONG, "%s", doctor_backup_problem(&doctor.backups));
     }
     doctor_expiry_check(client, status, doctor.held, found_hold, &doctor);
     json_decref(doctor.held);

@@ -1,8 +1,11 @@
 #include "cli/admin/keyspace.h"
 
+#include "base/err.h"
+
 #include <string.h>
 
 #define PATH_SIZE 256
+#define COUNT_MS  2000
 
 static const struct {
     const char *field;
@@ -149,11 +152,35 @@ enum cli_exit keyspace_alter(const struct keyspace_request *request)
     return result == CLI_OK ? show(&request->client, id, version) : result;
 }
 
+/* A forced drop also works without a majority of the keyspace, and then nobody can count. */
+static void announce_drop(const struct keyspace_request *request)
+{
+    char path[PATH_SIZE];
+    char amount[48] = "its keys, which could not be counted";
+    json_t *answer = NULL;
+    struct cluster_client client = request->client;
+    client.timeout_ms = client.timeout_ms < COUNT_MS ? client.timeout_ms : COUNT_MS;
+    (void)make_path(request, "/commands", path); /* The name was checked. */
+    const int status = cluster_ask(&client, "POST", path, json_pack("[[s]]", "DBSIZE"), &answer);
+    const json_t *count = json_array_get(json_object_get(answer, "results"), 0);
+    if (json_is_integer(count)) {
+        (void)snprintf(amount, sizeof amount, "%lld keys", (long long)json_integer_value(count));
+    }
+    if (status != 404 && status != 401 && status != Q_EUNAVAILABLE) {
+        cluster_complain(&client, "dropping keyspace %s at %s with %s", request->name, client.http,
+                         amount);
+    }
+    json_decref(answer);
+}
+
 enum cli_exit keyspace_drop(const struct keyspace_request *request)
 {
     char path[PATH_SIZE];
     if (!make_path(request, request->is_forced ? "?force=true" : "", path)) {
         return CLI_USAGE;
+    }
+    if (request->is_forced) {
+        announce_drop(request);
     }
     uint64_t id = 0;
     uint64_t version = 0;

@@ -221,5 +221,8 @@ bool user_default_is_open(const struct cluster_client *client)
     const int status = cluster_ask(client, "GET", "/status", NULL, &answer);
     credentials_suspend(false);
     json_decref(answer);
-    return status == 200 || status == 403; /* 403: it is admitted, and lacks INFO. */
+    if (status != 200 && status != 401 && status != 403) { /* 403: admitted, but without INFO. */
+        cluster_complain(client, "no node says whether it needs a login, so it counts as open");
+    }
+    return status != 401;
 }

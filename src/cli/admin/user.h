@@ -14,7 +14,7 @@ enum cli_exit user_set(const struct cluster_client *client,
                        FILE *passwords);
 enum cli_exit user_delete(const struct cluster_client *client, const char *name);
 
-/* True when the node at client->http serves a client that does not log in. */
+/* False only when the node at client->http refuses a client that does not log in. */
 bool user_default_is_open(const struct cluster_client *client);
 
 #endif

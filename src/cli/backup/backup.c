@@ -6,6 +6,7 @@
 #include "cli/backup/backup_scripts.h"
 #include "cli/backup/backup_target.h"
 #include "cli/backup/backup_users.h"
+#include "cli/locator.h"
 
 #include <errno.h>
 #include <poll.h>
@@ -174,6 +175,22 @@ static bool copy_shards(struct backup *backup)
     return false;
 }
 
+void backup_warn_of_imports(const struct cluster_client *client, const json_t *manifest)
+{
+    const json_t *keyspaces = json_object_get(manifest, "keyspaces");
+    for (size_t i = 0; i < json_array_size(keyspaces); i++) {
+        char unused[24];
+        const json_t *keyspace = json_array_get(keyspaces, i);
+        const char *state = cluster_field(json_object_get(keyspace, "import"), "state", unused);
+        if (strcmp(state, "unfinished") == 0) {
+            cluster_complain(
+                client,
+                "warning: keyspace %s holds an unfinished import, and may lack keys of its source",
+                cluster_field(keyspace, "name", unused));
+        }
+    }
+}
+
 static bool copy_all(struct backup *backup)
 {
     const struct backup_request *request = backup->request;
@@ -187,6 +204,7 @@ static bool copy_all(struct backup *backup)
     }
     json_t *manifest = make_manifest(backup);
     (void)json_object_update_new(manifest, scripts);
+    backup_warn_of_imports(&request->client, manifest);
     const int result = manifest_store(backup->directory_fd, manifest);
     json_decref(manifest);
     if (result != Q_OK) {
@@ -207,12 +225,27 @@ static bool open_old(struct backup *backup)
     return false;
 }
 
+/* A node that is cut off may not know the newest keyspaces, users and functions. */
+static bool connect_to_ready_node(struct backup *backup)
+{
+    const struct cluster_client *client = &backup->request->client;
+    char error[LOCATOR_ERROR_SIZE];
+    json_t *cluster = cluster_fetch(client, client->errors); /* It sets the cluster id. */
+    if (cluster == NULL) {
+        return false;
+    }
+    json_decref(cluster);
+    cluster_learn_members(client);
+    (void)locator_find(client->locator, error); /* Else the next request says why. */
+    return cut_client_init(&backup->cuts, client);
+}
+
 bool backup_take(const struct backup_request *request, struct backup_result *out_result)
 {
     struct backup backup = {.request = request};
     struct backup_target target = BACKUP_TARGET_CLOSED;
     bool is_complete = false;
-    if (open_old(&backup) && cut_client_init(&backup.cuts, &request->client) &&
+    if (open_old(&backup) && connect_to_ready_node(&backup) &&
         backup_target_open(&target, &request->client, request->directory)) {
         backup.directory_fd = target.fd;
         progress_begin(&backup.progress, request->client.errors, "backup");
@@ -234,9 +267,12 @@ bool backup_take(const struct backup_request *request, struct backup_result *out
 void backup_report(const struct backup_request *request)
 {
     json_t *answer = NULL;
-    if (request->keyspace == NULL) {
-        /* Older nodes lack the route, and a user of some keyspaces the permission. */
-        (void)cluster_ask(&request->client, "POST", "/v1/cluster/backups", NULL, &answer);
+    const int status = request->keyspace == NULL ? cluster_ask(&request->client, "POST",
+                                                               "/v1/cluster/backups", NULL, &answer)
+                                                 : 200;
+    if (status != 200 && status != 404) { /* Releases before 0.3.0 lack the route. */
+        cluster_complain(&request->client,
+                         "warning: no node has noted this backup for its metrics");
     }
     json_decref(answer);
 }

@@ -81,4 +81,7 @@ int backup_cut_again(struct backup *backup, struct backup_shard *shard);
 /* Copies one shard, whatever becomes of the node that holds its cut, a bounded number of times. */
 int backup_copy_shard(struct backup *backup, struct backup_shard *shard);
 
+/* Names the keyspaces of a manifest whose import was not finished. */
+void backup_warn_of_imports(const struct cluster_client *client, const json_t *manifest);
+
 #endif

@@ -50,7 +50,8 @@ static void take_file(struct backup_old *old, uint32_t number)
     }
     for (size_t i = 0; i < table.count; i++) {
         const struct shard_slot *slot = &table.slots[i];
-        old->slots[slot->slot] = (struct old_slot){.sums = *slot, .file = number, .offset = offset};
+        old->slots[slot->slot] = (struct old_slot){
+            .sums = *slot, .file = number, .format = table.format, .offset = offset};
         offset += slot->size;
     }
     shard_table_deinit(&table);
@@ -129,7 +130,8 @@ int backup_old_copy(struct backup_old *old,
 
 bool backup_old_find_file(const struct backup_old *old,
                           const struct shard_table *table,
-                          struct shard_file *out_file)
+                          struct shard_file *out_file,
+                          unsigned *out_format)
 {
     const struct old_slot *first = table->count > 0 ? backup_old_find(old, &table->slots[0]) : NULL;
     for (size_t i = 0; i < table->count && first != NULL; i++) {
@@ -145,6 +147,7 @@ bool backup_old_find_file(const struct backup_old *old,
             char error[400];
             manifest_file(json_array_get(data, j), out_file);
             if (out_file->number == first->file) {
+                *out_format = first->format;
                 /* It may have slots that are empty by now. */
                 return out_file->keys == table->keys && out_file->digest == table->digest &&
                        shard_file_read(old->directory_fd, out_file, NULL, NULL, error,

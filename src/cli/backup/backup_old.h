@@ -6,6 +6,7 @@
 
 /* Where a hash slot lies in it. */
 struct old_slot {
+    unsigned format;        /* Of its file. */
     struct shard_slot sums; /* No keys = there is none. */
     uint32_t file;
     uint64_t offset;
@@ -39,6 +40,7 @@ int backup_old_copy(struct backup_old *old,
 /* The file that has exactly what the table says and is sound: false when there is none. */
 bool backup_old_find_file(const struct backup_old *old,
                           const struct shard_table *table,
-                          struct shard_file *out_file);
+                          struct shard_file *out_file,
+                          unsigned *out_format);
 
 #endif

@@ -179,6 +179,7 @@ static bool prune(const struct cluster_client *client,
         } else if (strcmp(summary.cluster, cluster) != 0) {
             cluster_complain(client, "note: %s is of another cluster, and is not deleted", path);
         } else if (++kept > keep) {
+            cluster_complain(client, "deleting %s, which is not among the newest %zu", path, keep);
             is_done = delete_backup(client, path) && is_done;
         }
     }

@@ -150,6 +150,11 @@ static void set_data(struct backup_shard *shard, const struct shard_file *file)
     shard->data = data;
 }
 
+static void need_format(struct backup *backup, unsigned format)
+{
+    backup->format = format > backup->format ? format : backup->format;
+}
+
 /* Nothing has changed: the old file gets another name, where the file system can do that. */
 static bool link_old(struct backup *backup,
                      struct backup_shard *shard,
@@ -158,8 +163,10 @@ static bool link_old(struct backup *backup,
     struct shard_file file;
     char from[SHARD_FILE_NAME_SIZE];
     char to[SHARD_FILE_NAME_SIZE];
-    if (cluster_number(backup->old.manifest, "format") > backup->format ||
-        !backup_old_find_file(&backup->old, table, &file)) {
+    unsigned format = 0;
+    /* Before cluster version 2, a backup must stay readable by 0.1.0. */
+    if (!backup_old_find_file(&backup->old, table, &file, &format) ||
+        (format > RECORD_FORMAT_1 && cluster_number(backup->map, "cluster_version") < 2)) {
         return false;
     }
     shard_file_name(file.number, from);
@@ -168,13 +175,17 @@ static bool link_old(struct backup *backup,
         return false;
     }
     file.number = backup->next_file++;
+    need_format(backup, format);
     backup->reused += table->size;
     set_data(shard, &file);
     return true;
 }
 
-/* Q_EAGAIN: the shard has a record of a later format, which the table now has. */
-static int write_file(struct backup *backup, struct backup_shard *shard, struct shard_table *table)
+/* A shard is written in format 1, which release 0.1.0 can restore, unless it turns out to hold
+ * records of a later one. */
+static int write_file(struct backup *backup,
+                      struct backup_shard *shard,
+                      const struct shard_table *table)
 {
     struct shard_writer writer;
     const uint32_t number = backup->next_file++;
@@ -189,32 +200,15 @@ static int write_file(struct backup *backup, struct backup_shard *shard, struct 
                                         .keys = table->keys,
                                         .digest = table->digest};
         set_data(shard, &file);
+        need_format(backup, writer.scan.needed_format);
     } else {
         char name[SHARD_FILE_NAME_SIZE];
         const int reason = errno;
         shard_file_name(number, name);
         (void)unlinkat(backup->directory_fd, name, 0);
         errno = reason;
-        if (writer.scan.needed_format > 0) {
-            table->format = writer.scan.needed_format;
-            result = Q_EAGAIN;
-        }
     }
     shard_writer_deinit(&writer);
-    return result;
-}
-
-/* A shard is written in format 1, which release 0.1.0 can restore, unless it turns out to hold
- * records of a later one. */
-static int store_shard(struct backup *backup, struct backup_shard *shard, struct shard_table *table)
-{
-    const uint64_t reused = backup->reused;
-    int result = Q_EAGAIN;
-    for (unsigned tries = 0; tries < RECORD_FORMAT_3 && result == Q_EAGAIN; tries++) {
-        backup->format = table->format > backup->format ? table->format : backup->format;
-        backup->reused = reused;
-        result = link_old(backup, shard, table) ? Q_OK : write_file(backup, shard, table);
-    }
     return result;
 }
 
@@ -228,7 +222,8 @@ static int try_copy(struct backup *backup, struct backup_shard *shard)
         return result;
     }
     backup_old_turn_to(&backup->old, shard->keyspace, shard->index);
-    result = store_shard(backup, shard, &table);
+    need_format(backup, table.format);
+    result = link_old(backup, shard, &table) ? Q_OK : write_file(backup, shard, &table);
     shard_table_deinit(&table);
     return result;
 }

@@ -58,7 +58,6 @@ bool cut_client_init(struct cut_client *cuts, const struct cluster_client *clien
     (void)snprintf(cuts->home_address, sizeof cuts->home_address, "%s", client->http);
     cuts->client.http = cuts->home_address;
     note_addresses(cuts, cuts->home_address);
-    cluster_learn_members(client);
     return true;
 }
 
@@ -305,8 +304,9 @@ int cut_open_share(struct cut_client *cuts, int64_t shard, struct bytes share, s
                          "during a reshard: wait until that is over",
                          shard);
     } else if (result == Q_EINVAL) {
-        cluster_complain(&cuts->client,
-                         "this needs a user with @admin and this keyspace" CREDENTIALS_HINT);
+        cluster_complain(
+            &cuts->client,
+            "this needs a user with +@backup or @admin, and this keyspace" CREDENTIALS_HINT);
     } else if (result != Q_OK && result != Q_EGONE) {
         const char *address = address_of(cuts, node);
         cluster_complain(

@@ -4,6 +4,7 @@
 #include "base/os/clock.h"
 #include "base/os/heap.h"
 #include "cli/admin/user.h"
+#include "cli/backup/backup.h"
 #include "cli/backup/backup_scripts.h"
 #include "cli/credentials.h"
 
@@ -103,6 +104,23 @@ static void select_keyspace(struct restore *restore, const json_t *keyspace, uin
         strcmp(cluster_field(keyspace, "conflicts", scratch), "siblings") == 0;
 }
 
+/* `quorate export` must still know whether it may replace the source with this keyspace. */
+static int restore_import_state(struct restore *restore, const json_t *import)
+{
+    if (import == NULL || cluster_number(restore->cluster, "cluster_version") < 4) {
+        return Q_OK;
+    }
+    char scratch[24];
+    struct resp_batch batch = {0};
+    const struct bytes words[] = {
+        bytes_of_text("Q.IMPORT"), bytes_of_text(cluster_field(import, "state", scratch)),
+        bytes_of_text(cluster_field(import, "database", scratch)), bytes_of_text("ALL")};
+    resp_batch_add(&batch, words, cluster_truth(import, "all") ? 4 : 3);
+    const int result = cluster_session_write(&restore->session, &batch, NULL, NULL);
+    resp_batch_deinit(&batch);
+    return result;
+}
+
 static bool fill(struct restore *restore)
 {
     const json_t *keyspaces = json_object_get(restore->manifest, "keyspaces");
@@ -118,6 +136,8 @@ static bool fill(struct restore *restore)
                 shard_file_read(restore->directory_fd, &file, take, restore, error, sizeof error);
         }
         result = result == Q_OK ? restore_writer_flush(&restore->writer) : result;
+        const json_t *import = json_object_get(json_array_get(keyspaces, i), "import");
+        result = result == Q_OK ? restore_import_state(restore, import) : result;
         if (result != Q_OK) {
             cluster_complain(&restore->request->client,
                              "writing to %s failed: %s. Repeat the command when that is over: it "
@@ -129,6 +149,21 @@ static bool fill(struct restore *restore)
         }
     }
     return true;
+}
+
+/* The data is verified at the leaders, and needs only a majority. */
+static void warn_of_lagging_replicas(const struct cluster_client *client)
+{
+    json_t *status = cluster_get(client, "/status", "nodes");
+    const json_t *refills = json_object_get(status, "refills");
+    for (size_t i = 0; i < json_array_size(refills); i++) {
+        char scratch[24];
+        const json_t *refill = json_array_get(refills, i);
+        cluster_complain(client, "warning: shard %lld is not on all its replicas yet: %s",
+                         (long long)cluster_number(refill, "shard"),
+                         cluster_field(refill, "text", scratch));
+    }
+    json_decref(status);
 }
 
 static bool restore_all(struct restore *restore)
@@ -164,6 +199,9 @@ static bool restore_all(struct restore *restore)
               (is_single ||
                backup_scripts_restore(&request->client, &restore->session, restore->manifest)) &&
               (is_single ? restore_single_name(restore) : restore_name_keyspaces(restore));
+    if (is_done) {
+        warn_of_lagging_replicas(&request->client);
+    }
     restore_writer_deinit(&restore->writer);
     cluster_session_close(&restore->session);
     heap_free(resp_nodes);
@@ -251,6 +289,7 @@ enum cli_exit restore_run(const struct restore_request *request)
         cluster_complain(client, "%s", error);
         return CLI_ERROR;
     }
+    backup_warn_of_imports(client, restore.manifest);
     restore.backup_keyspaces = json_incref(json_object_get(restore.manifest, "keyspaces"));
     progress_begin(&restore.progress, client->errors, "restore");
     bool is_done =

@@ -97,6 +97,13 @@ const json_t *restore_find_first(const json_t *keyspaces);
 bool restore_number_is_used(const struct restore *restore, const json_t *keyspaces, int64_t number);
 /* The settings that a keyspace other than the first gets when it is filled. The caller owns it. */
 json_t *restore_final_settings(const json_t *keyspace);
+/* Creates or alters a keyspace, through failovers, and takes over `body`. Returns the HTTP status,
+ * and reports any but 200 and `expected`. */
+int restore_change(const struct restore *restore,
+                   const char *method,
+                   const char *path,
+                   json_t *body,
+                   int expected);
 /* Takes over `body`. */
 bool restore_alter(const struct restore *restore, const char *name, json_t *body);
 

@@ -55,10 +55,8 @@ json_t *restore_fetch_cluster(const struct cluster_client *client)
     return cluster;
 }
 
-static bool change(const struct restore *restore,
-                   const char *method,
-                   const char *path,
-                   json_t *body)
+int restore_change(
+    const struct restore *restore, const char *method, const char *path, json_t *body, int expected)
 {
     const struct cluster_client *client = &restore->request->client;
     json_t *answer = NULL;
@@ -72,19 +70,19 @@ static bool change(const struct restore *restore,
                                         json_object_get(body, "name")) != NULL;
         json_decref(cluster);
     }
-    if (!is_done) {
+    if (!is_done && status != expected) {
         (void)cluster_complain_of(client, status, answer);
     }
     json_decref(answer);
     json_decref(body);
-    return is_done;
+    return is_done ? 200 : status;
 }
 
 bool restore_alter(const struct restore *restore, const char *name, json_t *body)
 {
     char path[PATH_SIZE];
     (void)snprintf(path, sizeof path, "/v1/cluster/keyspaces/%s", name);
-    return change(restore, "PATCH", path, body);
+    return restore_change(restore, "PATCH", path, body, 200) == 200;
 }
 
 /* ---- may it begin? ---- */
@@ -270,7 +268,7 @@ static bool create(struct restore *restore,
     (void)json_object_set_new(body, "rf", choose_rf(restore, keyspace, processes));
     (void)json_object_set_new(body, "number", json_integer(number));
     (void)json_object_set_new(body, "value_size_max", json_integer(VALUE_SIZE_ANY));
-    return change(restore, "POST", "/v1/cluster/keyspaces", body);
+    return restore_change(restore, "POST", "/v1/cluster/keyspaces", body, 200) == 200;
 }
 
 /* Finds or makes one of the others. */

@@ -167,16 +167,12 @@ static json_t *final_settings(const struct restore *restore)
 }
 
 /* Only the cluster knows whether the number is free: a database that was selected and never written
- * to gives way. */
-static bool try_own_number(const struct restore *restore)
+ * to gives way. Returns the HTTP status: 409 if it is taken. Other failures are reported. */
+static int try_own_number(const struct restore *restore)
 {
     char path[100];
-    json_t *answer = NULL;
     (void)snprintf(path, sizeof path, "/v1/cluster/keyspaces/%s", restore->marker);
-    const int status =
-        cluster_ask(&restore->request->client, "PATCH", path, final_settings(restore), &answer);
-    json_decref(answer);
-    return status == 200;
+    return restore_change(restore, "PATCH", path, final_settings(restore), 409);
 }
 
 /* A client that reconnects after a drop makes a new keyspace with SELECT and its next write. */
@@ -204,8 +200,9 @@ bool restore_single_name(struct restore *restore)
     }
     /* A copy must not get the clients of the original. */
     const int64_t own = restore->request->name == NULL ? restore->number : -1;
-    if (own > 0 && try_own_number(restore)) {
-        return true;
+    const int status = own > 0 ? try_own_number(restore) : 409;
+    if (status != 409) {
+        return status == 200;
     }
     const json_t *keyspaces = json_object_get(restore->cluster, "keyspaces");
     if (restore->number >= 0) {

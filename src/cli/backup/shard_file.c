@@ -91,8 +91,10 @@ int shard_scan_add(struct shard_scan *scan, struct bytes bytes)
         }
         const unsigned format = record_format_of(record.kind);
         if (format > RECORD_FORMAT_1 && format > scan->table->format) {
-            scan->needed_format = format;
-            return Q_ECORRUPT;
+            if (!scan->takes_any_format) {
+                return Q_ECORRUPT;
+            }
+            scan->needed_format = format > scan->needed_format ? format : scan->needed_format;
         }
         result = count_record(scan, &record, size);
         if (result == Q_OK && scan->visit != NULL) {
@@ -170,9 +172,9 @@ int shard_writer_open(struct shard_writer *writer,
 {
     char name[SHARD_FILE_NAME_SIZE];
     shard_file_name(number, name);
-    *writer = (struct shard_writer){.scan = {.table = table}};
+    *writer = (struct shard_writer){.scan = {.table = table, .takes_any_format = true}};
     writer->fd =
-        openat(directory_fd, name, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
+        openat(directory_fd, name, O_RDWR | O_CREAT | O_TRUNC | O_CLOEXEC | O_NOFOLLOW, 0600);
     return writer->fd >= 0 ? put_table(writer, table) : Q_EIO;
 }
 
@@ -182,13 +184,36 @@ int shard_writer_add(struct shard_writer *writer, struct bytes records)
     return result == Q_OK ? put(writer, records) : result;
 }
 
+/* The records turned out to need a later format than the head names. The checksum begins with the
+ * head, so the file is read once more. */
+static int raise_format(struct shard_writer *writer)
+{
+    uint8_t *block = buf_reserve(&writer->block, BLOCK_SIZE);
+    struct writer w = writer_of(block, 2);
+    write_u16(&w, (uint16_t)writer->scan.needed_format);
+    if (pwrite(writer->fd, block, 2, sizeof magic) != 2) {
+        return Q_EIO;
+    }
+    writer->checksum = 0;
+    for (uint64_t at = 0; at < writer->size; at += BLOCK_SIZE) {
+        const size_t size =
+            writer->size - at < BLOCK_SIZE ? (size_t)(writer->size - at) : BLOCK_SIZE;
+        if (pread(writer->fd, block, size, (off_t)at) != (ssize_t)size) {
+            return Q_EIO;
+        }
+        writer->checksum = hash_bytes_seeded(bytes_of(block, size), writer->checksum);
+    }
+    return Q_OK;
+}
+
 int shard_writer_finish(struct shard_writer *writer)
 {
     if (!shard_scan_is_done(&writer->scan)) {
         return Q_ECORRUPT;
     }
     const size_t left = buf_size(&writer->block);
-    const int result = left > 0 ? write_block(writer, left) : Q_OK;
+    int result = left > 0 ? write_block(writer, left) : Q_OK;
+    result = result == Q_OK && writer->scan.needed_format > 0 ? raise_format(writer) : result;
     return result == Q_OK && fsync(writer->fd) != 0 ? Q_EIO : result;
 }
 

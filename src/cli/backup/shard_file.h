@@ -45,7 +45,8 @@ struct shard_scan {
     /* Called for each record, if not NULL; not Q_OK ends the scan with that. */
     int (*visit)(void *context, const struct record *record);
     void *context;
-    unsigned needed_format; /* Out: of a record that the table's format lacks; else 0. */
+    bool takes_any_format;
+    unsigned needed_format; /* Out: the newest of records that the table's format lacks; else 0. */
     /* Private. */
     struct buf bytes;
     struct record_reader reader;

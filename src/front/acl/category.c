@@ -61,6 +61,9 @@ static bool is_in(const char *category, const struct command *row, const struct 
     if (is(category, "fast") || is(category, "slow")) {
         return ((command->flags & COMMAND_FAST) != 0) == is(category, "fast");
     }
+    if (is(category, "backup")) {
+        return is(row->name, "info"); /* For the HTTP address; user.c grants the routes. */
+    }
     if (is(category, "blocking")) {
         return (command->flags & COMMAND_BLOCKING) != 0;
     }
@@ -76,7 +79,7 @@ static uint32_t bit_of(const struct command *parent, const struct command *comma
     return parent == NULL ? 1 : UINT32_C(2) << (command - parent->subcommands);
 }
 
-/* `category` is one of ours, or "all". */
+/* `category` is one of ours, "all" or "backup". */
 static uint32_t members_of(const char *category, const struct command *row)
 {
     Q_CHECK(row->subcommand_count < 32);
@@ -135,6 +138,7 @@ bool command_set_named(struct bytes name, struct command_set *out_set)
 bool command_set_of_category(struct bytes name, struct command_set *out_set)
 {
     const char *category = bytes_equal_word(name, "ALL") ? "all" : NULL;
+    category = bytes_equal_word(name, "BACKUP") ? "backup" : category;
     for (size_t i = 0; i < category_count(); i++) {
         if (glob_matches(bytes_of_text(categories[i]), name, GLOB_IGNORE_CASE)) {
             category = categories[i];

@@ -143,7 +143,8 @@ static bool admits(struct http_session *http, enum http_need need)
         return refuse_anonymous(http);
     }
     if ((need == HTTP_NEED_ADMIN && !user->is_admin) ||
-        (need == HTTP_NEED_BACKUP && !user->may_back_up)) {
+        (need == HTTP_NEED_BACKUP && !user->may_back_up) ||
+        (need == HTTP_NEED_FULL_BACKUP && !(user->may_back_up && user->has_all_keyspaces))) {
         return forbid_administration(http, user);
     }
     return need != HTTP_NEED_INFO || user->may_back_up || may_run(http, "info");
@@ -167,7 +168,8 @@ bool http_access_admits(struct http_session *http, enum http_need need)
     if (!admits(http, need)) {
         return false;
     }
-    if (need == HTTP_NEED_ADMIN && !is_reading(http) && !is_about_users(http)) {
+    if ((need == HTTP_NEED_ADMIN || need == HTTP_NEED_FULL_BACKUP) && !is_reading(http) &&
+        !is_about_users(http)) {
         audit_request_begin(http, AUDIT_ADMIN_REQUEST);
     } else if (need == HTTP_NEED_BACKUP && http->request.method == HTTP_METHOD_POST) {
         audit_request_begin(http, AUDIT_BACKUP_REQUEST);

@@ -29,6 +29,20 @@ static void remove_cluster_commands(struct command_set *commands)
     }
 }
 
+/* Whether +@backup is in force. Denying a category that includes administration revokes it. */
+static bool grants_backups(const char *rules)
+{
+    bool is_granted = false;
+    struct bytes rule;
+    while (rules_take(&rules, &rule)) {
+        const bool revokes =
+            bytes_equal_word(rule, "-@BACKUP") || bytes_equal_word(rule, "-@ADMIN") ||
+            bytes_equal_word(rule, "-@DANGEROUS") || bytes_equal_word(rule, "-@ALL");
+        is_granted = (is_granted && !revokes) || bytes_equal_word(rule, "+@BACKUP");
+    }
+    return is_granted;
+}
+
 void user_init(struct user *user, const struct cluster_user *record)
 {
     *user = (struct user){.record = *record,
@@ -48,7 +62,8 @@ void user_init(struct user *user, const struct cluster_user *record)
         }
     }
     user->is_admin = user_may_run(user, "@admin");
-    user->may_back_up = user->is_admin && (user->has_all_keyspaces || user->has_all_keys);
+    user->may_back_up = (user->is_admin || grants_backups(record->commands)) &&
+                        (user->has_all_keyspaces || user->has_all_keys);
     user->is_admin = user->is_admin && user->has_all_keyspaces;
     user->has_cluster_commands = user->has_all_keyspaces || rules_keep_cluster_commands(record);
     if (!user->has_cluster_commands) {
@@ -141,7 +156,8 @@ bool user_includes(const struct user *user, const struct user *other)
             return false;
         }
     }
-    return includes_channels(user, other) && includes_keyspaces(user, other) &&
+    return (user->may_back_up || !other->may_back_up) && includes_channels(user, other) &&
+           includes_keyspaces(user, other) &&
            command_set_includes(&user->commands, &other->commands);
 }
 

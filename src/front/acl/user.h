@@ -16,7 +16,7 @@ struct user {
     /* Without it, `commands` lacks those that reach beyond a keyspace, whatever the rules say. */
     bool has_cluster_commands;
     bool is_admin;    /* Has all commands of @admin. */
-    bool may_back_up; /* Its keyspaces: it is an administrator, or would be with all of them. */
+    bool may_back_up; /* Its keyspaces: by +@backup, or all commands of @admin. */
     /* Borrowed; NULL = none. The next further set of permissions (selectors.h). The functions
      * of this file look at one set only. */
     const struct user *selector;

@@ -80,8 +80,22 @@ static const char *text_or_null(const struct options *options, const char *name)
     return options_is_set(options, name) ? options_text(options, name) : NULL;
 }
 
+/* False after a message. */
+static bool is_directory_name(const struct cluster_client *client, const char *name)
+{
+    if (strstr(name, "://") != NULL) {
+        cluster_complain(client, "a backup is a directory on this machine, not a URL: mount the "
+                                 "storage, or copy the directory with its own tool");
+        return false;
+    }
+    return true;
+}
+
 static enum cli_exit run_backup(const struct options *options, const struct cluster_client *client)
 {
+    if (!is_directory_name(client, options->operands[0])) {
+        return CLI_ERROR;
+    }
     const bool keeps = options_is_set(options, "keep");
     const bool verifies = options_switch(options, "verify");
     if ((int)keeps + (int)verifies + (int)options_is_set(options, "since") > 1) {
@@ -182,6 +196,9 @@ static const char *check_restore(const struct restore_request *request)
 
 static enum cli_exit run_restore(const struct options *options, const struct cluster_client *client)
 {
+    if (!is_directory_name(client, options->operands[0])) {
+        return CLI_ERROR;
+    }
     struct endpoint_flags flags = {0};
     struct address resp;
     if (!options_switch(options, "verify-only") &&

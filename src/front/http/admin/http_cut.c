@@ -6,6 +6,7 @@
 #include "base/record.h"
 #include "base/text.h"
 #include "front/acl/http_access.h"
+#include "front/http/admin/outdated_backup.h"
 #include "front/http/http_answer.h"
 #include "front/http/http_routes.h"
 #include "front/http/json_text.h"
@@ -227,7 +228,7 @@ void http_cut_close(struct http_session *http, struct bytes id)
         return;
     }
     if (node_cut_close(http->session->front->node->control, number)) {
-        http_answer(http, 200, bytes_of_text("{\"closed\":true}\n"));
+        outdated_backup_answer_close(http);
     } else {
         answer_gone(http);
     }

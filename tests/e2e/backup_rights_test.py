@@ -1,0 +1,109 @@
+#!/usr/bin/python3
+# takes: 5 s
+"""Who may take a backup, and which backups count as complete."""
+import base64
+import json
+import re
+
+import released
+from harness import (QUORATE, Resp, Serve, case, contains, equal, expect, http_get, main,
+                     new_directory, resp, run, settled, wait_until)
+
+LIBRARY = "#!lua name=one\nredis.register_function('one', function() return 1 end)"
+
+
+def quorate(cluster, *words, code=0, login="", node=1):
+    got, out, err = run([QUORATE, *words, "--url",
+                         f"redis://{login}127.0.0.1:{cluster.resp(node)}"])
+    equal(got, code, out + err)
+    return out + err
+
+
+def has_good_backup(cluster):
+    return b"\nquorate_backup_timestamp_seconds 0\n" not in http_get(cluster.http(1), "/metrics")[2]
+
+
+@case("+@backup alone takes a whole backup, and permits no route or command that changes anything")
+def own_right():
+    backup = new_directory() / "whole"
+    with Serve(1, ["--shards", 2]) as cluster:
+        cluster.start_all()
+        own = Resp(cluster.resp(1))
+        settled(cluster.resp(1), "SET", "key", "value")
+        own.ok("FUNCTION", "LOAD", LIBRARY)
+        for rules, code in (("+@backup -@admin +info", 1), ("+@backup -@backup +info", 1),
+                            ("+@all -@admin ~*", 1), ("+@backup ~* keyspace=default", 1),
+                            ("+@admin +info", 0)):
+            own.ok("ACL", "SETUSER", "other", "reset", "on", "nopass", *rules.split())
+            quorate(cluster, "backup", new_directory(), login="other:any@", code=code)
+        own.ok("ACL", "SETUSER", "copier", "on", "nopass", "+@backup")
+        expect("warning" not in quorate(cluster, "backup", backup, login="copier:any@"))
+        quorate(cluster, "export", "rdb", backup.parent / "dump.rdb", login="copier:any@")
+
+        headers = {"Authorization": "Basic " + base64.b64encode(b"copier:any").decode()}
+        paths = json.loads(http_get(cluster.http(1), "/openapi.json")[2])["paths"]
+        bodies = {"/v1/{keyspace}": '[{"op": "delete", "key": "key"}]'}
+        for path, methods in paths.items():
+            if re.search(r"/(backups|cuts?|pauses|commands)\b", path):
+                continue
+            headers["Content-Type"] = f"application/{'octet-stream' if '{key}' in path else 'json'}"
+            for method in {"post", "put", "patch", "delete"} & set(methods):
+                status, _, body = http_get(cluster.http(1), re.sub(r"{\w+}", "default", path),
+                                           method.upper(), headers, bodies.get(path))
+                equal(status, 403, f"{method} {path}: {body}")
+        own.ok("AUTH", "copier", "any")
+        for words in ("FLUSHALL",), ("DEL", "key"), ("ACL", "SETUSER", "copier", "+@all"):
+            contains(str(own.command(*words)), "NOPERM")
+    with Serve(1, ["--shards", 1]) as new:
+        new.start_all()
+        contains(quorate(new, "restore", backup), "2 users were added")
+        equal([resp(new.resp(1), "GET", "key"), resp(new.resp(1), "FCALL", "one", 0)],
+              [b"value", 1])
+
+
+@case("an older tool's backup works, but does not count, and doctor says what it lacks")
+def older_tool():
+    def findings(program, node=1):
+        address = ["--http", f"127.0.0.1:{cluster.http(node)}"]
+        code, out, err = run([program, "backup", new_directory() / "backup", *address])
+        equal(code, 0, out + err)
+        report = json.loads(run([QUORATE, "doctor", "-o", "json", *address])[1])
+        return [(each["result"], each["text"].split(",")[0]) for each in report["findings"]
+                if each["check"] == "backup"]
+
+    with Serve(3, ["--shards", 1]) as cluster:
+        cluster.start_all()
+        equal(findings(released.program("0.2.0")), [])
+        settled(cluster.resp(1), "ACL", "SETUSER", "app", "on")
+        settled(cluster.resp(1), "FUNCTION", "LOAD", "REPLACE", LIBRARY)
+        wait_until(lambda: all(resp(cluster.resp(node), "FCALL", "one", 0) == 1
+                               for node in cluster.all_nodes()), 20, "all have the library")
+        for release, lacks in ("0.2.0", "functions"), ("0.1.0", "functions and users"):
+            equal(findings(released.program(release)),
+                  [("wrong", f"the last backup lacks the {lacks}")])
+        expect(not has_good_backup(cluster))
+        equal(findings(QUORATE, cluster.leader() % 3 + 1), [])
+
+
+@case("a backup fetches each byte once, whichever types come last, and keeps an import's state")
+def fetched_once():
+    first, second = new_directory(), new_directory()
+    with Serve(1, ["--shards", 1]) as cluster:
+        cluster.start_all()
+        for words in (("SET", "b", "v" * 300000), ("ZADD", "d", 1, "m"),  # In the order of slots.
+                      ("HSETEX", "a", "EX", 9999, "FIELDS", 1, "f", "v")):
+            settled(cluster.resp(1), *words)
+        fetched = json.loads(quorate(cluster, "backup", first, "-o", "json"))["fetched"]
+        expect(300000 < fetched < 301000, f"{fetched} bytes were fetched")
+        settled(cluster.resp(1), "Q.IMPORT", "UNFINISHED", 0)
+        contains(quorate(cluster, "backup", second, "--since", first), "unfinished import")
+        equal([file.stat().st_nlink for file in second.glob("*.shard")], [2])
+        contains(quorate(cluster, "restore", second, "--keyspace", 0, "--as", "copy"), "unfinished")
+        keyspaces = json.loads(http_get(cluster.http(1), "/v1/cluster")[2])["keyspaces"]
+        equal([each["import"]["state"] for each in keyspaces], ["unfinished"] * 2)
+        contains(quorate(cluster, "keyspace", "drop", "copy", "--force"), "with 3 keys")
+        contains(quorate(cluster, "backup", "s3://bucket/nightly", code=1), "not a URL")
+
+
+if __name__ == "__main__":
+    main()
