@@ -311,7 +311,7 @@ static bool is_of_other_run(const struct call *call, enum run run, bool by_erran
 {
     const struct resp_session *resp = call->resp;
     if (run == resp->run && !resp->is_mixed) {
-        return false;
+        return by_errand && run == RUN_WRITES; /* MOVE and COPY begin with a read of their own. */
     }
     const struct node_context *ctx = resp->session->front->node->ctx;
     return by_errand || resp->lane_keyspace == KEYSPACE_NONE ||
