@@ -25,7 +25,7 @@ cd "$(dirname "$0")/.."
 #   sim/run/seeds_file             reads tests/seeds.txt
 #   sim/audit/heap_count             counts the heap for a bound; no hash depends on it
 outside='base/os/(heap|heap_try|log|clock|pages|cpu_clock|fiber)'
-outside+='|store/(os_files|rocks|rocks_filter|rocks_load|rocks_reclaim|dead_bytes|disk_speed)'
+outside+='|store/(os_files|rocks|rocks_(filter|ingester|load|reclaim)|dead_bytes|disk_speed)'
 outside+='|sim/(main|run/(arguments|campaign|attempt|shrink|seeds_file)|crash/campaign)'
 outside+='|sim/audit/heap_count'
 
@@ -41,6 +41,8 @@ allowed+='|log_event'
 allowed+='|strtod|sqrt|fmin|fmax|__errno_location'
 # Decompression of RESTORE's payloads.
 allowed+='|lzf_decompress'
+# Compression of snapshots.
+allowed+='|LZ4_(compressBound|compress_default|decompress_safe)'
 # Comparators order by all that matters: ties are equal, so an unstable sort gives one result.
 allowed+='|qsort'
 # jansson: its tables have a random seed, but are printed in the order of insertion.

@@ -23,14 +23,14 @@ build_packages=(
     gcc libc6-dev make cmake ninja-build pkg-config ccache nodejs npm
     librocksdb-dev libuv1-dev "$llhttp" libjansson-dev libxxhash-dev libjemalloc-dev
     libedit-dev libssl-dev libcurl4-openssl-dev
-    liblua5.1-0-dev lua-cjson-dev lua-bitop-dev libmd-dev liblzf-dev
+    liblua5.1-0-dev lua-cjson-dev lua-bitop-dev libmd-dev liblzf-dev liblz4-dev
 )
 # The clients that the README uses.
 run_packages=(redis-tools curl)
 # What the built program needs, and no more: the image of containers has these.
 runtime_packages=(
     "${versioned_libraries[@]}" libjansson4 libjemalloc2 libedit2
-    libmd0 liblzf1
+    libmd0 liblzf1 liblz4-1
 )
 deb_packages=(build-essential debhelper)
 test_packages=(

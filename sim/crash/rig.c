@@ -215,16 +215,11 @@ void rig_say(struct rig *rig, const struct raft_message *message, const struct r
     buf_deinit(&body);
 }
 
-void rig_say_chunk(struct rig *rig, node_id from, const struct snapshot_chunk *chunk)
+void rig_say_message(struct rig *rig, node_id from, enum peer_message_type type, struct bytes rest)
 {
     struct buf body = {.start = 0};
-    begin_body(&body, PEER_SNAPSHOT_CHUNK, rig->peers[from].incarnation);
-    struct writer w =
-        writer_of(buf_reserve(&body, SNAPSHOT_CHUNK_HEADER_SIZE), SNAPSHOT_CHUNK_HEADER_SIZE);
-    snapshot_chunk_write(&w, chunk);
-    Q_CHECK(!w.failed);
-    buf_added(&body, writer_size(&w));
-    buf_append(&body, chunk->data);
+    begin_body(&body, type, rig->peers[from].incarnation);
+    buf_append(&body, rest);
     post(rig, from, RIG_SELF, buf_bytes(&body));
     buf_deinit(&body);
 }

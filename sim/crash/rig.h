@@ -124,8 +124,8 @@ size_t rig_at(const struct rig *rig);
 /* A peer says this of the current group to the node; delivered by rig_settle. `message->from` is
  * the peer. */
 void rig_say(struct rig *rig, const struct raft_message *message, const struct raft_entry *entries);
-/* One part of a snapshot stream. */
-void rig_say_chunk(struct rig *rig, node_id from, const struct snapshot_chunk *chunk);
+/* Likewise any message; `rest` follows its header. */
+void rig_say_message(struct rig *rig, node_id from, enum peer_message_type type, struct bytes rest);
 
 /* A client's write, on its way after rig_settle: SET key value, both texts. */
 void rig_submit_set(struct rig *rig, const char *key, struct bytes value);

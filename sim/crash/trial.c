@@ -43,7 +43,7 @@ static void judge_state(struct trial *trial, raft_index persisted)
     const struct tape *tape = crash_machine_tape(trial->machine);
     struct tape_names names = tape->image.names;
     if (applied != persisted && tape_names_find(&names, "snapshots/install") == NULL &&
-        trial->first == 0) {
+        tape_names_find(&names, "snapshots/ingest") == NULL && trial->first == 0) {
         violation_report(&trial->violation, "state",
                          "applied %" PRIu64 " at start, but %" PRIu64 " was persisted", applied,
                          persisted);

@@ -5,6 +5,7 @@
 #include "node/control/lifecycle/lifecycle.h"
 #include "node/raft/groups.h"
 #include "sim/crash/script.h"
+#include "sim/crash/script_stream.h"
 
 #include <stdio.h>
 
@@ -242,81 +243,10 @@ static void run_compaction_of_all(struct crash_run *run)
 
 /* ---- snapshots ---- */
 
-/* The state after entry `index` as a leader sends it: records of the group, its number cut off. */
-static void stream_state(const struct crash_run *run, raft_index index, struct buf *out)
-{
-    struct engine *state = crash_chain_at(&run->script->chain, index)->state;
-    struct engine_iterator *iterator =
-        state->ops->iterator_new(state, NULL, bytes_of("", 0), bytes_of("", 0));
-    while (state->ops->iterator_next(iterator)) {
-        const struct bytes key = state->ops->iterator_key(iterator);
-        const struct bytes value = state->ops->iterator_value(iterator);
-        buf_append_uint(out, key.size - 4, 4);
-        buf_append_uint(out, value.size, 4);
-        buf_append(out, bytes_of(key.data + 4, key.size - 4));
-        buf_append(out, value);
-    }
-    state->ops->iterator_free(iterator);
-}
-
-struct stream {
-    node_id from;
-    raft_term term;
-    uint64_t id;
-    raft_index index;
-    uint32_t parts;      /* It is sent in so many ... */
-    uint32_t parts_sent; /* ... of which the first so many are. */
-};
-
-/* Where the record ends that byte `wanted` of a stream lies in: parts hold whole records. */
-static size_t record_end(struct bytes all, size_t wanted)
-{
-    struct reader r = reader_of(all);
-    while (all.size - reader_left(&r) < wanted && reader_left(&r) > 0) {
-        const uint32_t key_size = read_u32(&r);
-        const uint32_t value_size = read_u32(&r);
-        (void)read_bytes(&r, key_size);
-        (void)read_bytes(&r, value_size);
-        Q_CHECK(!r.failed);
-    }
-    return all.size - reader_left(&r);
-}
-
-/* Sends (a part of) a snapshot of the leader's state as of `index`, part by part. A heartbeat comes
- * first: nothing is received in a term that is not durable here yet. */
-static void send_stream(struct crash_run *run, const struct stream *stream)
-{
-    script_commit(run, stream->index);
-    script_heartbeat(run, stream->from, stream->term);
-    struct buf all = {.start = 0};
-    stream_state(run, stream->index, &all);
-    const struct bytes bytes = buf_bytes(&all);
-    const size_t size = bytes.size / stream->parts + 1;
-    uint64_t checksum = 0;
-    size_t at = 0;
-    for (uint32_t i = 0; i < stream->parts_sent && !run->rig.violation.found; i++) {
-        const size_t end = record_end(bytes, size * (i + 1));
-        struct snapshot_chunk chunk = {.group = rig_group_id(&run->rig),
-                                       .term = stream->term,
-                                       .id = stream->id,
-                                       .index = stream->index,
-                                       .index_term = script_term_of(run, stream->index),
-                                       .sequence = i,
-                                       .last = i + 1 == stream->parts,
-                                       .data = bytes_of(bytes.data + at, end - at)};
-        at = end;
-        checksum = hash_bytes_seeded(chunk.data, checksum);
-        chunk.checksum = checksum;
-        rig_say_chunk(&run->rig, stream->from, &chunk);
-        rig_settle(&run->rig);
-    }
-    buf_deinit(&all);
-}
-
 /* Sends all of it and lets it be installed, which takes some turns. */
 static void install(struct crash_run *run, const struct stream *stream)
 {
-    send_stream(run, stream);
+    script_send_stream(run, stream);
     rig_advance(&run->rig, 50);
 }
 
@@ -344,6 +274,33 @@ static void run_snapshot(struct crash_run *run)
     install(run, &stream);
     script_expect_start(run, stream.index);
     script_many(run, 1, 3);
+    script_expect_end(run, run->script->entry_count);
+}
+
+/* A compressed stream is replaced by another. The node is killed in the middle of that one, and is
+ * sent only the rest. */
+static void run_snapshot_resumed(struct crash_run *run)
+{
+    script_follow_from_boot(run);
+    script_many(run, 1, 3);
+    script_begin(run);
+    struct stream stream = {
+        .from = LEADER, .term = 1, .parts = 3, .parts_sent = 2, .is_compressed = true};
+    for (size_t i = 0; i < 2; i++) {
+        script_elsewhere(run, 1, 6);
+        stream.id++;
+        stream.index = run->script->entry_count;
+        script_send_stream(run, &stream);
+    }
+    if (!rig_kill(&run->rig)) {
+        return;
+    }
+    rig_settle(&run->rig);
+    stream.parts_skipped = 1;
+    stream.parts_sent = stream.parts;
+    install(run, &stream);
+    script_expect_start(run, stream.index);
+    script_many(run, 1, 2);
     script_expect_end(run, run->script->entry_count);
 }
 
@@ -377,6 +334,7 @@ static void run_snapshot_over_log(struct crash_run *run)
     rig_settle(&run->rig);
     stream.index += 3;
     stream.id = 2;
+    stream.is_compressed = true;
     install(run, &stream);
     script_send(run, 3, run->script->entry_count, 0);
     script_many(run, 3, 1);
@@ -396,7 +354,7 @@ static void run_snapshot_again(struct crash_run *run)
                             .index = run->script->entry_count,
                             .parts = 5,
                             .parts_sent = 3};
-    send_stream(run, &stream);
+    script_send_stream(run, &stream);
     script_elsewhere(run, 2, 2);
     stream = (struct stream){.from = RIVAL,
                              .term = 2,
@@ -409,7 +367,7 @@ static void run_snapshot_again(struct crash_run *run)
     script_elsewhere(run, 2, 3);
     stream.id = 8;
     stream.index = run->script->entry_count;
-    send_stream(run, &stream);
+    script_send_stream(run, &stream);
     /* While it is being installed the log stands still, whatever is sent. */
     script_entry(run, 2, script_small_size(run));
     script_post(run, RIVAL, 2, stream.index, run->script->entry_count, stream.index);
@@ -585,8 +543,9 @@ static void run_groups_snapshot(struct crash_run *run)
                                   .id = 1,
                                   .index = run->script->entry_count,
                                   .parts = 3,
-                                  .parts_sent = 3};
-    send_stream(run, &stream);
+                                  .parts_sent = 3,
+                                  .is_compressed = true};
+    script_send_stream(run, &stream);
     script_turn_to(run, 0);
     script_many(run, 1, 3);
     rig_advance(&run->rig, 50);
@@ -717,6 +676,8 @@ const struct crash_workload CRASH_WORKLOADS[] = {
     {"compaction_of_all", "nothing is kept that is persistent", 3, 1, 1536, 64,
      run_compaction_of_all},
     {"snapshot", "received in four parts and installed", 3, 1, SEGMENT, KEEP, run_snapshot},
+    {"snapshot_resumed", "compressed, replaced, resumed after a kill", 3, 1, SEGMENT, KEEP,
+     run_snapshot_resumed},
     {"snapshot_over_log", "over a conflicting tail; within the log", 3, 1, SEGMENT, KEEP,
      run_snapshot_over_log},
     {"snapshot_again", "broken off, from another leader, once more", 3, 1, SEGMENT, KEEP,

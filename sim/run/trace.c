@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "node/links/peer_message.h"
+#include "node/raft/snapshot_message.h"
 #include "sim/world/world.h"
 
 #include <inttypes.h>
@@ -125,6 +126,30 @@ static void describe_chunk(struct reader *r, struct buf *out)
                       chunk.index, chunk.index_term, chunk.data.size);
 }
 
+static void describe_snapshot_data(struct reader *r, struct buf *out)
+{
+    static const char *const KINDS[] = {"offer at", "chunk", "part ends with", "last chunk",
+                                        "cancelled"};
+    struct snapshot_data data;
+    if (snapshot_data_read(r, &data)) {
+        buf_append_format(
+            out, "snapshot %" PRIu64 " of group %u up to %" PRIu64 ": %s %u, round %u, %zu bytes",
+            data.id, data.group, data.index, KINDS[data.kind], data.sequence, data.round,
+            data.packed.size);
+    }
+}
+
+static void describe_snapshot_reply(struct reader *r, struct buf *out)
+{
+    static const char *const KINDS[] = {"continue",  "gap",  "restarted",
+                                        "installed", "busy", "refused"};
+    struct snapshot_reply reply;
+    if (snapshot_reply_read(r, &reply)) {
+        buf_append_format(out, "snapshot %" PRIu64 " reply: %s, next %u, durable %u, round %u",
+                          reply.id, KINDS[reply.kind], reply.next, reply.durable, reply.round);
+    }
+}
+
 static void describe_ack(struct reader *r, struct buf *out)
 {
     struct snapshot_ack ack;
@@ -205,6 +230,10 @@ void trace_describe(struct bytes body, bool names_groups, struct buf *out)
         describe_forward_reply(&r, out);
     } else if (header.type == PEER_SNAPSHOT_CHUNK) {
         describe_chunk(&r, out);
+    } else if (header.type == PEER_SNAPSHOT_DATA) {
+        describe_snapshot_data(&r, out);
+    } else if (header.type == PEER_SNAPSHOT_REPLY) {
+        describe_snapshot_reply(&r, out);
     } else if (header.type == PEER_SNAPSHOT_ACK) {
         describe_ack(&r, out);
     } else if (header.type == PEER_RESUME) {

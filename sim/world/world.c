@@ -5,6 +5,7 @@
 #include "base/os/heap.h"
 #include "node/control/rebalance/resharding.h"
 #include "node/raft/groups.h"
+#include "node/raft/snapshot_status.h"
 #include "sim/audit/footprint.h"
 #include "sim/audit/heap_count.h"
 #include "sim/fault/atlas.h"
@@ -516,7 +517,7 @@ static void sample_log(struct world *world, const struct host *host)
     }
     const uint64_t size = wal_stats(node_wal(host->node->ctx)).disk_bytes;
     const struct replica *replica = groups_replica(host->node->groups, holder.stream);
-    if (replica != NULL && snapshot_send_index(replica) < holder.index &&
+    if (replica != NULL && snapshot_log_needed_after(replica) < holder.index &&
         size > world->held_for_snapshot) {
         world->held_for_snapshot = size;
     }

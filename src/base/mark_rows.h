@@ -146,8 +146,10 @@
     X(SNAPSHOT_SEND_BESIDE, "snapshots go to two nodes at the same time")                          \
     X(SNAPSHOT_SEND_LONG, "a snapshot is longer than the window of chunks")                        \
     X(SNAPSHOT_SEND_RESENT, "chunks are sent again")                                               \
-    X(SNAPSHOT_SEND_ASKED_ON, "all chunks are acknowledged and the last one goes out again")       \
+    X(SNAPSHOT_SEND_ASKED_ON, "all chunks are acknowledged and the sender asks again")             \
     X(SNAPSHOT_SEND_DEPOSED, "a leader is deposed while it sends a snapshot")                      \
+    X(SNAPSHOT_SEND_RESUMED, "a stream goes back to where its restarted receiver is")              \
+    X(SNAPSHOT_SENT_BY_FOLLOWER, "a former leader completes its snapshot")                         \
     X(SNAPSHOT_SEND_REFUSED, "a follower refuses a stream")                                        \
     X(SNAPSHOT_ACK_STALE, "an acknowledgement is of another stream")                               \
     X(SNAPSHOT_ACK_REPEATED, "an acknowledgement tells nothing new")                               \

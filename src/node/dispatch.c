@@ -106,6 +106,25 @@ static void receive_chunk(struct groups *groups, node_id from, struct reader *r)
     }
 }
 
+static void receive_snapshot_reply(struct node *node,
+                                   node_id from,
+                                   const struct peer_header *header,
+                                   struct reader *r)
+{
+    if (header->to_incarnation != node->ctx->identity.incarnation) {
+        return;
+    }
+    if (header->type == PEER_SNAPSHOT_REPLY) {
+        snapshot_send_reply(node->groups, from, r);
+        return;
+    }
+    struct snapshot_ack ack;
+    snapshot_ack_read(r, &ack);
+    if (!r->failed) {
+        snapshot_send_ack(node->groups, from, &ack);
+    }
+}
+
 static void receive_report(struct groups *groups, node_id from, struct reader *r)
 {
     struct checksum_report report;
@@ -144,7 +163,6 @@ static void receive_by_type(struct node *node,
                             const struct peer_header *header,
                             struct reader *r)
 {
-    struct snapshot_ack ack;
     switch (header->type) {
     case PEER_HELLO:
     case PEER_JOIN:
@@ -195,12 +213,10 @@ static void receive_by_type(struct node *node,
     case PEER_HINTS_ACK: hints_acknowledged(node->copies, from, r); return;
     case PEER_CHECKSUM_VERDICT: receive_verdict(node, from, header, r); return;
     case PEER_SNAPSHOT_CHUNK: receive_chunk(node->groups, from, r); return;
+    case PEER_SNAPSHOT_DATA: snapshot_receive_data(node->groups, from, r); return;
+    case PEER_SNAPSHOT_NOTICE: snapshot_receive_notice(node->groups, r); return;
     case PEER_SNAPSHOT_ACK:
-        snapshot_ack_read(r, &ack);
-        if (!r->failed && header->to_incarnation == node->ctx->identity.incarnation) {
-            snapshot_send_ack(node->groups, from, &ack);
-        }
-        return;
+    case PEER_SNAPSHOT_REPLY: receive_snapshot_reply(node, from, header, r); return;
     }
 }
 

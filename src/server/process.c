@@ -10,6 +10,7 @@
 #include "server/config/cell_config.h"
 #include "server/probe.h"
 #include "server/server_private.h"
+#include "server/standby.h"
 
 #include <jansson.h>
 #include <pthread.h>
@@ -198,6 +199,20 @@ static int open_further_cell(struct process *process, size_t cell, char *error, 
     return Q_OK;
 }
 
+static int open_client_ports(struct process *process, char *error, size_t error_size)
+{
+    int result = Q_OK;
+    for (size_t cell = 0; cell < process->config.cell_count && result == Q_OK; cell++) {
+        const size_t used =
+            cell > 0 ? (size_t)snprintf(error, error_size, "cell %zu: ", cell + 1) : 0;
+        if (process->cells[cell] != NULL) {
+            log_as(&process->config, cell);
+            result = server_open_doors(process->cells[cell], error + used, error_size - used);
+        }
+    }
+    return result;
+}
+
 int process_new(const struct config *config,
                 struct process **out_process,
                 char *error,
@@ -215,12 +230,17 @@ int process_new(const struct config *config,
     for (size_t cell = 1; cell < PROCESS_CELLS_MAX; cell++) {
         process->nonces[cell] = read_nonce(config, cell);
     }
+    struct standby_thread *standby = standby_thread_new(config);
     int result = open_cell(process, 0, error, error_size);
     if (result == Q_OK) {
         result = check_against_map(process, error, error_size);
     }
     for (size_t cell = 1; cell < config->cell_count && result == Q_OK; cell++) {
         result = open_further_cell(process, cell, error, error_size);
+    }
+    standby_thread_free(standby);
+    if (result == Q_OK) {
+        result = open_client_ports(process, error, error_size);
     }
     log_as(config, 0);
     if (result != Q_OK) {

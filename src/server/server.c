@@ -24,6 +24,7 @@
 #include "server/damage/damage.h"
 #include "server/notify.h"
 #include "server/server_private.h"
+#include "store/ingester.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -285,6 +286,9 @@ static int open_engines(struct server *server, uint64_t hash_seed, char *error, 
                                               .hash_seed = hash_seed,
                                               .flusher = flush_thread_init(&server->flush_thread)};
         server->table = table_new(server->rocks, &options);
+        server->table->ingester =
+            rocks_ingester_new(server->table, server->rocks, server->config.data_directory,
+                               flush_thread_init(&server->ingest_thread));
         server->fetch_threads = fetch_threads_new(server->loop, server->rocks, &server->node);
     }
     return result;
@@ -363,6 +367,7 @@ void server_stop_node(struct server *server)
             log_event(LOG_WARN, "flush_failed", "reason=\"%s\"",
                       "the log will be replayed at the next start");
         }
+        server->table->ingester->destroy(server->table->ingester);
         server->table->ops->close(server->table);
         server->rocks->ops->close(server->rocks);
         server->table = NULL;
@@ -397,11 +402,7 @@ static int open_everything(struct server *server, char *error, size_t error_size
     compare_list(server);
     fill_front(server);
     open_users(server);
-    result = server_open_peers(server, error, error_size);
-    if (result == Q_OK) {
-        result = server_open_doors(server, error, error_size);
-    }
-    return result;
+    return server_open_peers(server, error, error_size);
 }
 
 int server_new(const struct server_place *place,

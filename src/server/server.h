@@ -27,8 +27,9 @@ struct server_place {
     const uint64_t *nonces;       /* Borrowed; of each cell's directory. Fixed once they run. */
 };
 
-/* Opens the data directory, recovers, and listens. The caller owns the result: server_free. On
- * failure `error` says what to do; Q_ELOCKED, Q_EINVAL, Q_EIO, Q_ENOSPC, Q_ECORRUPT, Q_EEXIST. */
+/* Opens the data directory, recovers, and listens to peers. The caller owns the result:
+ * server_free. On failure `error` says what to do; Q_ELOCKED, Q_EINVAL, Q_EIO, Q_ENOSPC,
+ * Q_ECORRUPT, Q_EEXIST. */
 int server_new(const struct server_place *place,
                struct server **out_server,
                char *error,

@@ -69,6 +69,7 @@ struct server {
     struct engine *rocks;
     struct engine *table; /* In front of `rocks`: what the node sees. */
     struct flush_thread flush_thread;
+    struct flush_thread ingest_thread;
     struct fetch_threads *fetch_threads;
     struct storage_watch storage;
     struct node *node;

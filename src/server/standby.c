@@ -1,5 +1,6 @@
 #include "server/standby.h"
 
+#include "base/check.h"
 #include "base/os/clock.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
@@ -9,9 +10,12 @@
 #include "server/probe.h"
 #include "server/server_private.h"
 
+#include <pthread.h>
 #include <signal.h>
 
-#define SERVE_MS 1000
+#define SERVE_MS       1000
+#define QUICK_START_MS 1000
+#define THREAD_POLL_MS 5
 
 struct standby {
     struct http_dialect dialect; /* First, so that a session's dialect is its struct standby. */
@@ -25,6 +29,13 @@ struct standby {
     bool is_stopping;
     const char *message;
     const char *detail; /* Borrowed during standby_serve. */
+};
+
+struct standby_thread {
+    const struct config *config;
+    pthread_t thread;
+    bool has_thread;
+    atomic_bool is_done;
 };
 
 static void serve(struct http_session *http)
@@ -76,7 +87,7 @@ static void on_signal(uv_signal_t *handle, int number)
     standby->is_stopping = true;
 }
 
-struct standby *standby_new(const struct config *config, const char *message)
+static struct standby *open_ports(const struct config *config, const char *message)
 {
     struct standby *standby = heap_alloc(sizeof *standby);
     standby->dialect = (struct http_dialect){.name = "standby", .serve = serve, .refuse = refuse};
@@ -98,6 +109,42 @@ struct standby *standby_new(const struct config *config, const char *message)
     }
     heap_free(first);
     (void)signal(SIGPIPE, SIG_IGN);
+    standby->probe = probe_new(standby->loop, config->probe_socket);
+    return standby;
+}
+
+static void close_ports(struct standby *standby)
+{
+    probe_free(standby->probe);
+    listener_close(standby->listener);
+    loop_free(standby->loop);
+    certificates_close(&standby->certificates);
+    heap_free(standby);
+}
+
+static void *run_thread(void *context)
+{
+    struct standby_thread *thread = context;
+    const uint64_t open_at_ms = clock_monotonic_ms() + QUICK_START_MS;
+    struct standby *standby = NULL;
+    while (!atomic_load(&thread->is_done)) {
+        if (standby != NULL) {
+            loop_run_once(standby->loop, THREAD_POLL_MS);
+        } else if (clock_monotonic_ms() >= open_at_ms) {
+            standby = open_ports(thread->config, "this node is starting");
+        } else {
+            uv_sleep(THREAD_POLL_MS);
+        }
+    }
+    if (standby != NULL) {
+        close_ports(standby);
+    }
+    return NULL;
+}
+
+struct standby *standby_new(const struct config *config, const char *message)
+{
+    struct standby *standby = open_ports(config, message);
     (void)signal(SIGHUP, SIG_IGN);
     (void)signal(SIGUSR1, SIG_IGN);
     for (size_t i = 0; i < 2; i++) {
@@ -105,7 +152,6 @@ struct standby *standby_new(const struct config *config, const char *message)
         standby->signals[i].data = standby;
         (void)uv_signal_start(&standby->signals[i], on_signal, i == 0 ? SIGTERM : SIGINT);
     }
-    standby->probe = probe_new(standby->loop, config->probe_socket);
     notify_send("READY=1");
     return standby;
 }
@@ -125,12 +171,25 @@ bool standby_serve(struct standby *standby, const char *detail)
 
 void standby_free(struct standby *standby)
 {
-    probe_free(standby->probe);
-    listener_close(standby->listener);
     for (size_t i = 0; i < 2; i++) {
         uv_close((uv_handle_t *)&standby->signals[i], NULL);
     }
-    loop_free(standby->loop);
-    certificates_close(&standby->certificates);
-    heap_free(standby);
+    close_ports(standby);
+}
+
+struct standby_thread *standby_thread_new(const struct config *config)
+{
+    struct standby_thread *thread = heap_alloc(sizeof *thread);
+    thread->config = config;
+    thread->has_thread = pthread_create(&thread->thread, NULL, run_thread, thread) == 0;
+    return thread;
+}
+
+void standby_thread_free(struct standby_thread *thread)
+{
+    atomic_store(&thread->is_done, true);
+    if (thread->has_thread) {
+        Q_CHECK(pthread_join(thread->thread, NULL) == 0);
+    }
+    heap_free(thread);
 }

@@ -17,6 +17,7 @@
 struct engine;
 struct engine_iterator;
 struct engine_snapshot;
+struct ingester;
 
 enum engine_operation_kind {
     ENGINE_PUT,
@@ -82,6 +83,7 @@ struct engine_ops {
 /* Every implementation begins with this. */
 struct engine {
     const struct engine_ops *ops;
+    struct ingester *ingester; /* Set and owned by the engine's owner; NULL = it is in memory. */
 };
 
 #define ROCKS_CACHE_SIZE_DEFAULT ((size_t)64 * 1024 * 1024)

@@ -11,6 +11,7 @@
 #include "store/engine.h"
 #include "store/rocks_fetch.h"
 #include "store/rocks_filter.h"
+#include "store/rocks_ingester.h"
 #include "store/rocks_load.h"
 #include "store/rocks_reclaim.h"
 
@@ -672,6 +673,18 @@ bool rocks_fetch(struct engine *engine, const struct engine_miss *miss, size_t a
     const bool is_done = text == NULL;
     rocksdb_free(text);
     return is_done;
+}
+
+struct rocks_handles rocks_handles_of(struct engine *engine)
+{
+    const struct rocks *rocks = rocks_of(engine);
+    return (struct rocks_handles){rocks->db, rocks->options, rocks->reclaimer, rocks->filter};
+}
+
+int rocks_error_code(char *text)
+{
+    char copy[ERROR_TEXT_SIZE];
+    return take_error(text, copy);
 }
 
 struct rocks_usage rocks_usage(struct engine *engine)

@@ -36,6 +36,7 @@ struct rocks_filter {
     uint64_t absent_count; /* Since the last rebuild. */
     pthread_t thread;
     bool has_thread;
+    bool lacks_keys; /* Overrides is_usable, which a rebuild that began earlier may still set. */
     atomic_bool is_usable; /* It has every key. Only the owner clears this. */
     atomic_bool is_stale;  /* Keys were deleted since the last rebuild. */
     atomic_bool is_building;
@@ -137,7 +138,7 @@ static bool is_worth_rebuilding(const struct rocks_filter *filter)
     if (keys / KEYS_PER_WORD_MAX > filter->word_count) {
         return false;
     }
-    return atomic_load(&filter->is_usable)
+    return atomic_load(&filter->is_usable) && !filter->lacks_keys
                ? atomic_load(&filter->is_stale) && scans >= SCANS_TO_REPLACE
                : scans > 0;
 }
@@ -153,6 +154,7 @@ static void start_rebuild(struct rocks_filter *filter)
 {
     join(filter);
     filter->absent_count = 0;
+    filter->lacks_keys = false;
     filter->is_error_taken &= filter->error[0] != '\0';
     atomic_store(&filter->is_usable, false);
     atomic_store(&filter->is_stale, false);
@@ -216,7 +218,7 @@ void rocks_filter_add(struct rocks_filter *filter,
 
 bool rocks_filter_may_have(const struct rocks_filter *filter, struct bytes key)
 {
-    if (!atomic_load(&filter->is_usable)) {
+    if (!atomic_load(&filter->is_usable) || filter->lacks_keys) {
         return true;
     }
     const uint64_t hash = hash_bytes(key);
@@ -235,6 +237,11 @@ void rocks_filter_note_absent(struct rocks_filter *filter)
         is_worth_rebuilding(filter)) {
         start_rebuild(filter);
     }
+}
+
+void rocks_filter_invalidate(struct rocks_filter *filter)
+{
+    filter->lacks_keys = true;
 }
 
 const char *rocks_filter_take_error(struct rocks_filter *filter)

@@ -29,6 +29,8 @@ bool rocks_filter_may_have(const struct rocks_filter *filter, struct bytes key);
 void rocks_filter_prefetch(const struct rocks_filter *filter, struct bytes key);
 /* The database was asked for a key that it lacks. May start a rebuild. */
 void rocks_filter_note_absent(struct rocks_filter *filter);
+/* Keys were added without rocks_filter_add. The filter is unusable until it is rebuilt. */
+void rocks_filter_invalidate(struct rocks_filter *filter);
 /* See rocks_take_filter_error. */
 const char *rocks_filter_take_error(struct rocks_filter *filter);
 

@@ -3,6 +3,7 @@
 #include "base/os/clock.h"
 #include "base/os/heap.h"
 #include "base/prefetch.h"
+#include "store/rocks_ingester.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -383,18 +384,29 @@ rocksdb_t *rocks_open_after_failed_load(const char *directory,
     char missing[PATH_MAX];
     (void)snprintf(kept, sizeof kept, "%s" FILE_NAME, directory);
     (void)snprintf(missing, sizeof missing, "%s/%.*s.sst", directory, (int)(end - number), number);
-    if (link(kept, missing) != 0) {
-        return NULL;
+    rocksdb_t *db = NULL;
+    if (link(kept, missing) == 0) {
+        db = rocks_open_relinked(directory, options);
+        if (db == NULL) {
+            (void)unlink(missing);
+        }
     }
-    /* The manifest has the file's size and unique id: another one is refused. */
-    char *again = NULL;
-    rocksdb_t *db = sync_directory(directory) ? rocksdb_open(options, directory, &again) : NULL;
-    rocksdb_free(again);
-    if (db == NULL) {
-        (void)unlink(missing);
-        return NULL;
+    number += strspn(number, "0");
+    int64_t value = 0;
+    if (db == NULL && bytes_to_int64(bytes_of(number, (size_t)(end - number)), &value)) {
+        db = rocks_open_with_parts(directory, options, (uint64_t)value);
     }
-    rocksdb_free(*error);
-    *error = NULL;
+    if (db != NULL) {
+        rocksdb_free(*error);
+        *error = NULL;
+    }
+    return db;
+}
+
+rocksdb_t *rocks_open_relinked(const char *directory, const rocksdb_options_t *options)
+{
+    char *error = NULL;
+    rocksdb_t *db = sync_directory(directory) ? rocksdb_open(options, directory, &error) : NULL;
+    rocksdb_free(error);
     return db;
 }

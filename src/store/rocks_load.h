@@ -42,5 +42,8 @@ char *rocks_load(struct rocks_loader *loader,
 rocksdb_t *rocks_open_after_failed_load(const char *directory,
                                         const rocksdb_options_t *options,
                                         char **error);
+/* Opens after files were linked into the directory. The manifest has each file's size and unique
+ * id, so the result is NULL if one is wrong. */
+rocksdb_t *rocks_open_relinked(const char *directory, const rocksdb_options_t *options);
 
 #endif

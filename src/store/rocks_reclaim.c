@@ -29,9 +29,10 @@
 #define BOTTOMMOST_FORCE_OPTIMIZED 3 /* Ingested tombstones may be in the last level already. */
 
 struct reclaimer {
-    rocksdb_t *db;           /* Borrowed. */
-    atomic_bool *is_hurried; /* Borrowed. */
-    pthread_mutex_t lock;    /* Of `garbage` and its file. */
+    rocksdb_t *db;              /* Borrowed. */
+    atomic_bool *is_hurried;    /* Borrowed. */
+    pthread_mutex_t lock;       /* Of `garbage` and its file. */
+    pthread_mutex_t compacting; /* Held while a range is chosen and compacted. */
     struct dead_bytes garbage;
     struct dead_bytes sampled; /* The flusher's. */
 
@@ -209,7 +210,6 @@ static void compact(struct reclaimer *reclaimer, struct dead_range range)
     rocksdb_compactoptions_t *options = rocksdb_compactoptions_create();
     rocksdb_compactoptions_set_exclusive_manual_compaction(options, 0);
     rocksdb_compactoptions_set_bottommost_level_compaction(options, BOTTOMMOST_FORCE_OPTIMIZED);
-    atomic_store(reclaimer->is_hurried, reclaimer->order.is_eager);
     rocksdb_compact_range_opt(reclaimer->db, options, (const char *)bounds.from, sizeof bounds.from,
                               (const char *)bounds.to, sizeof bounds.to);
     atomic_store(reclaimer->is_hurried, false);
@@ -234,6 +234,7 @@ static void *run(void *context)
 {
     struct reclaimer *reclaimer = context;
     struct dead_bytes garbage = {0};
+    Q_CHECK(pthread_mutex_lock(&reclaimer->compacting) == 0);
     Q_CHECK(pthread_mutex_lock(&reclaimer->lock) == 0);
     for (size_t i = 0; i < reclaimer->garbage.count; i++) {
         dead_bytes_add(&garbage, reclaimer->garbage.ranges[i]);
@@ -246,8 +247,12 @@ static void *run(void *context)
     }
     dead_bytes_deinit(&garbage);
     if (best.size >= size_min(reclaimer->order) && fits(reclaimer, best.size)) {
+        if (reclaimer->order.is_eager) {
+            atomic_store(reclaimer->is_hurried, true);
+        }
         compact(reclaimer, best);
     }
+    Q_CHECK(pthread_mutex_unlock(&reclaimer->compacting) == 0);
     atomic_store(&reclaimer->is_done, true);
     return NULL;
 }
@@ -279,6 +284,7 @@ struct reclaimer *reclaimer_new(const char *directory, rocksdb_t *db, atomic_boo
     reclaimer->db = db;
     reclaimer->is_hurried = is_hurried;
     Q_CHECK(pthread_mutex_init(&reclaimer->lock, NULL) == 0);
+    Q_CHECK(pthread_mutex_init(&reclaimer->compacting, NULL) == 0);
     dead_bytes_load(&reclaimer->garbage, reclaimer->path);
     return reclaimer;
 }
@@ -296,7 +302,26 @@ void reclaimer_free(struct reclaimer *reclaimer)
     dead_bytes_deinit(&reclaimer->garbage);
     dead_bytes_deinit(&reclaimer->sampled);
     Q_CHECK(pthread_mutex_destroy(&reclaimer->lock) == 0);
+    Q_CHECK(pthread_mutex_destroy(&reclaimer->compacting) == 0);
     heap_free(reclaimer);
+}
+
+bool reclaimer_purge(struct reclaimer *reclaimer, struct bytes from, struct bytes to, uint64_t free)
+{
+    /* Only rows outside of the range are written again. */
+    const uint64_t all = number_of(reclaimer, "rocksdb.live-sst-files-size");
+    const uint64_t dead = reclaimer_size_of(reclaimer, from, to);
+    const uint64_t alive = all > dead ? all - dead : 0;
+    if (free < alive + FREE_MIN && free < 2 * ROCKS_COMPACTION_SIZE_MAX) {
+        return false;
+    }
+    atomic_store(reclaimer->is_hurried, true); /* For a compaction that holds the lock. */
+    Q_CHECK(pthread_mutex_lock(&reclaimer->compacting) == 0);
+    atomic_store(reclaimer->is_hurried, true);
+    compact(reclaimer,
+            (struct dead_range){dead_bytes_prefix_of(from), dead_bytes_prefix_of(to), UINT64_MAX});
+    Q_CHECK(pthread_mutex_unlock(&reclaimer->compacting) == 0);
+    return true;
 }
 
 struct rocks_usage reclaimer_usage(struct reclaimer *reclaimer)

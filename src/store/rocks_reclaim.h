@@ -21,6 +21,13 @@ void reclaimer_sample(struct reclaimer *reclaimer,
 /* ... and counts that as garbage when it has been. */
 void reclaimer_loaded(struct reclaimer *reclaimer);
 
+/* In any thread, and blocking: compacts away the deleted keys [from, to) and their tombstone. False
+ * if `free` bytes of the disk may not be enough for that. */
+bool reclaimer_purge(struct reclaimer *reclaimer,
+                     struct bytes from,
+                     struct bytes to,
+                     uint64_t free);
+
 struct rocks_usage reclaimer_usage(struct reclaimer *reclaimer);
 uint64_t reclaimer_size_of(const struct reclaimer *reclaimer, struct bytes from, struct bytes to);
 void reclaimer_run(struct reclaimer *reclaimer, struct reclaim_order order);

@@ -25,6 +25,8 @@
 /* Taken to be freed by deleting a row that no layer has, and a range. */
 #define UNKNOWN_ROW_SIZE   4096
 #define UNKNOWN_RANGE_SIZE ((size_t)1024 * 1024)
+/* Steps of a sweep in each call of table_vacate. */
+#define VACATE_SWEEPS 16
 
 _Static_assert(SHARES <= TABLE_LAYERS_MAX, "a snapshot holds all unflushed layers");
 
@@ -41,7 +43,10 @@ struct table {
     size_t pinned_size; /* Their bytes. */
     /* Held, and pinned: flushed, but the cache may still have rows that its ranges hide. */
     struct memtable *sweeping;
-    bool wants_flush; /* Of the active one, as soon as the flusher is free. */
+    struct buf vacant_from;          /* Owned, like the next: the range of table_vacate. */
+    struct buf vacant_to;            /* Empty = there is none. */
+    const struct memtable *vacating; /* The layer with its deletion, until that is swept. */
+    bool wants_flush;                /* Of the active one, as soon as the flusher is free. */
     bool is_stalled;
     bool has_ranges;     /* False only if no layer, nor `sweeping`, has a deleted range. */
     bool has_read_large; /* Since the last write. */
@@ -108,11 +113,19 @@ static void release_pinned(struct table *table)
     }
 }
 
+static bool is_vacant(const struct table *table, struct bytes key)
+{
+    return buf_size(&table->vacant_to) > 0 &&
+           bytes_compare(key, buf_bytes(&table->vacant_to)) < 0 &&
+           bytes_compare(key, buf_bytes(&table->vacant_from)) >= 0;
+}
+
 /* True when the row leaves the hash. One that a snapshot may read goes with its layer. */
 static bool sweep_row(void *context, struct row *row)
 {
     struct table *table = context;
-    if (!memtable_hides(table->sweeping, row)) {
+    const bool is_vacated = table->sweeping == table->vacating && is_vacant(table, row_key(row));
+    if (!is_vacated && !memtable_hides(table->sweeping, row)) {
         return false;
     }
     struct memtable *owner = owner_of(table, row);
@@ -138,6 +151,7 @@ static void sweep(struct table *table, bool to_the_end)
 {
     while (table->sweeping != NULL) {
         if (row_cache_sweep(&table->cache, sweep_row, table)) {
+            table->vacating = table->vacating == table->sweeping ? NULL : table->vacating;
             memtable_release(table->sweeping);
             table->sweeping = NULL;
             table->has_ranges = layers_have_ranges(table);
@@ -247,7 +261,8 @@ static bool is_full(const struct table *table)
 static enum flusher_need need_of(const struct table *table)
 {
     const bool is_short = unflushed_memory(table) > (SHARES - 1) * share_of(table);
-    return table->sealed_count > 1 || is_short ? FLUSHER_SOON : FLUSHER_ANY_TIME;
+    return table->sealed_count > 1 || is_short || table->vacating != NULL ? FLUSHER_SOON
+                                                                          : FLUSHER_ANY_TIME;
 }
 
 /* ---- flushing ---- */
@@ -438,7 +453,8 @@ Q_NOINLINE static int get_from_below(struct table *table,
     table->stats.misses++;
     struct engine_value value;
     const int err = engine_get(table->below, key, &value);
-    if (err == Q_ENOTFOUND) {
+    const bool may_cache = !is_vacant(table, key);
+    if (err == Q_ENOTFOUND && may_cache) {
         (void)remember(table, hash, key, ROW_ABSENT, (struct bytes){0});
     }
     if (err != Q_OK) {
@@ -446,7 +462,7 @@ Q_NOINLINE static int get_from_below(struct table *table,
     }
     table->has_read_large |= value.bytes.size >= LARGE_SIZE;
     (void)advance(table, false); /* What can be read is right, whatever became of a flush. */
-    *out_value = value.bytes.size <= share_of(table)
+    *out_value = may_cache && value.bytes.size <= share_of(table)
                      ? pin(remember(table, hash, key, ROW_CACHED, value.bytes))
                      : copy_of(table, value.bytes);
     engine_value_release(table->below, &value);
@@ -562,6 +578,7 @@ static void table_close(struct engine *engine)
     for (size_t i = 0; i < table->pinned_count; i++) {
         memtable_release(table->pinned[i]);
     }
+    table_end_vacancy(engine);
     row_cache_deinit(&table->cache);
     heap_free(table->pinned);
     heap_free(table);
@@ -633,6 +650,33 @@ bool table_is_stalled(struct engine *engine)
     }
     note_stall(table);
     return true;
+}
+
+int table_vacate(struct engine *engine, struct bytes from, struct bytes to, bool wait)
+{
+    struct table *table = table_of(engine);
+    Q_CHECK(bytes_compare(from, to) < 0);
+    if (buf_size(&table->vacant_to) == 0) {
+        const struct engine_operation deletion = {ENGINE_DELETE_RANGE, from, to};
+        buf_append(&table->vacant_from, from);
+        buf_append(&table->vacant_to, to);
+        write_few(table, &deletion, 1);
+        table->vacating = table->layers[0];
+        table->wants_flush = true;
+    }
+    int err = advance(table, false);
+    for (size_t i = 0; err == Q_OK && table->vacating != NULL && (wait || i < VACATE_SWEEPS); i++) {
+        err = advance(table, wait);
+    }
+    return err == Q_OK && table->vacating != NULL ? Q_EAGAIN : err;
+}
+
+void table_end_vacancy(struct engine *engine)
+{
+    struct table *table = table_of(engine);
+    buf_deinit(&table->vacant_from);
+    buf_deinit(&table->vacant_to);
+    table->vacating = NULL;
 }
 
 size_t table_unflushed_size(const struct engine *engine, struct bytes from, struct bytes to)

@@ -65,6 +65,12 @@ void table_poll(struct engine *engine);
 void table_resize(struct engine *engine, size_t memory_max);
 /* True when a write would wait for the flusher, which is hurried then. */
 bool table_is_stalled(struct engine *engine);
+/* Deletes the keys [from, to) so that the engine below can be given others directly. Q_OK once the
+ * deletion is below and no row of the range is cached; until then Q_EAGAIN, unless `wait`. One
+ * range can be vacant at a time, and must not be written. */
+int table_vacate(struct engine *engine, struct bytes from, struct bytes to, bool wait);
+/* Reads of the vacant range are cached again. */
+void table_end_vacancy(struct engine *engine);
 /* Approximate bytes of the keys [from, to) and their values that are not flushed yet. */
 size_t table_unflushed_size(const struct engine *engine, struct bytes from, struct bytes to);
 

@@ -60,7 +60,7 @@ def is_installing(cluster, node):
     """By the file that is being installed: a replica that is behind forwards local reads."""
     with Resp(cluster.resp(node)) as connection:
         connection.ok("PING")
-    return (cluster.data_directory(node) / "snapshots" / "install").exists()
+    return (cluster.data_directory(node) / "snapshots" / "ingest").exists()
 
 
 def kill_while_installing(cluster, victim):

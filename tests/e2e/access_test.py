@@ -108,6 +108,7 @@ def first_second():
     probe = f"access-{cluster.base}"  # The health check of the container image.
     cluster.start(1, cluster=FOUNDERS, admin_password_file=password_file, probe_socket=probe)
     cluster.start(4, cluster=None, join=f"127.0.0.1:{cluster.peer(1)}")  # It has no file.
+    wait_until(lambda: cluster.has_started(1) and cluster.has_started(4), WAIT_S, "both start")
     wait_until(lambda: ask(None, "GET", "/healthz")[0] == 200, WAIT_S, "node 1 lives")
     wait_until(lambda: ask(None, "GET", "/livez", node=4)[0] == 200, WAIT_S, "node 4 lives")
     expect_closed(1)

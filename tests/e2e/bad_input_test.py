@@ -309,7 +309,7 @@ def port_taken():
 def new_address():
     with Serve(2) as other:
         other.start(1)
-        wait_until(lambda: http_get(other.http(1), "/livez")[0] == 200, 10, "/livez")
+        wait_until(lambda: other.has_started(1), 10, "it has started")
         equal(other.processes[1].stop(), 0)
         with Serve(1) as moved:
             moved.start(1, data_dir=other.data_directory(1))

@@ -48,7 +48,7 @@ def waiting():
     with Serve(3) as cluster:
         cluster.start(1)
         cluster.start(2)
-        wait_until(lambda: http_get(cluster.http(2), "/livez")[0] == 200, 10, "/livez")
+        wait_until(lambda: cluster.has_started(2), 10, "it has started")
         missing = f"127.0.0.1:{cluster.peer(3)}"
 
         def says_so():

@@ -479,6 +479,9 @@ def limits_case(sentence):
 # --- Clusters -----------------------------------------------------------------------------------
 
 
+STARTING = b"this node is starting"
+
+
 class Ports:
     """Ports of the nodes 1..n of a cluster."""
 
@@ -504,8 +507,14 @@ class Ports:
     def is_ready(self, node):
         return http_get(self.http(node), "/readyz", limit_s=2)[0] == 200
 
+    def has_started(self, node):
+        """/livez answers earlier, if the start is slow."""
+        return STARTING not in http_get(self.http(node), "/readyz")[2]
+
     def status(self, node):
         status, _, body = http_get(self.http(node), "/status", limit_s=2)
+        if STARTING in body:
+            raise ConnectionError(STARTING.decode())
         equal(status, 200, "/status")
         return json.loads(body)
 

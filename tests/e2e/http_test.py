@@ -17,7 +17,8 @@ def both(node):
 @case("/livez is 200 and /readyz 503 with a reason while the cluster is not whole yet")
 def before_boot():
     cluster.start(1)
-    wait_until(lambda: http_get(cluster.http(1), "/livez")[0] == 200, 10, "/livez")
+    wait_until(lambda: cluster.has_started(1), 10, "it has started")
+    equal(http_get(cluster.http(1), "/livez")[0], 200)
     status, _, body = http_get(cluster.http(1), "/readyz")
     equal(status, 503)
     contains(body, f"127.0.0.1:{cluster.peer(2)}", "who is missing")

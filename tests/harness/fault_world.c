@@ -462,11 +462,13 @@ void fault_world_stage(struct fault_world *f)
             break;
         }
     }
+    fault_world_run(f, 5);
     REQUIRE(snapshot_installs_any(f->world.places[f->victim].node->groups));
-    /* All but META got to the disk by itself. */
+    /* All but the batch with META got to the disk by itself. */
     fault_world_kill(f, f->victim, memory_engine_unflushed(f->world.places[f->victim].engine) - 1);
     f->engines[f->victim].flush_stalls = false;
-    REQUIRE(fault_find(&f->disks[f->victim].cache, "snapshots/install") != NULL);
+    REQUIRE(fault_find(&f->disks[f->victim].cache, "snapshots/install") != NULL ||
+            fault_find(&f->disks[f->victim].cache, "snapshots/ingest") != NULL);
 }
 
 bool fault_world_is_level(const struct fault_world *f)

@@ -73,7 +73,7 @@ int control_start(struct control *control, char *error, size_t error_size)
         err = groups_open(control, error, error_size);
     }
     if (err == Q_OK) {
-        err = snapshot_recover(control->ctx, error, error_size);
+        err = snapshot_recover(control->groups, error, error_size);
     }
     if (err == Q_OK) {
         err = recovery_open_log(control, &recovery, error, error_size);

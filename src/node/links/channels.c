@@ -34,7 +34,8 @@ enum channel channel_of_type(enum peer_message_type type)
                              type == PEER_RESUME || type == PEER_RESUME_ANSWER;
     const bool is_metadata = type == PEER_MAP_ASK || type == PEER_MAP || type == PEER_LEADERS ||
                              type == PEER_SPACE || type == PEER_HEALTH;
-    return is_liveness || is_metadata ? CHANNEL_CONTROL : CHANNEL_DATA;
+    const bool is_progress = type == PEER_SNAPSHOT_REPLY || type == PEER_SNAPSHOT_NOTICE;
+    return is_liveness || is_metadata || is_progress ? CHANNEL_CONTROL : CHANNEL_DATA;
 }
 
 void link_channels_note_data(struct links *links, node_id from, bool is_in_large_frame)

@@ -23,6 +23,9 @@ void peer_header_write(struct writer *w, const struct peer_header *header)
 
 static bool is_known(uint8_t type)
 {
+    if (type >= PEER_SNAPSHOT_DATA && type <= PEER_SNAPSHOT_NOTICE) {
+        return true;
+    }
     if ((type >= PEER_FORWARD_CHECK && type <= PEER_OUTCOMES) || type == PEER_CHANNELS ||
         type == PEER_HEALTH) {
         return true;

@@ -44,6 +44,9 @@ enum peer_message_type {
     PEER_FORWARD_REPLY = 4,
     PEER_SNAPSHOT_CHUNK = 5,
     PEER_SNAPSHOT_ACK = 6,
+    PEER_SNAPSHOT_DATA = 80, /* node/raft/snapshot_message.h */
+    PEER_SNAPSHOT_REPLY = 81,
+    PEER_SNAPSHOT_NOTICE = 82,
     PEER_RESUME = 7,
     PEER_RESUME_ANSWER = 8,
     PEER_RAFT_BATCH = 9,

@@ -106,6 +106,11 @@ static uint64_t measure_shard(const struct groups *groups, group_id group)
     return probe->size_of(probe->context, storage_key_bytes(&from), storage_key_bytes(&to));
 }
 
+uint64_t disk_space_shard_size(const struct groups *groups, group_id group)
+{
+    return groups->disk_space->probe.size_of != NULL ? measure_shard(groups, group) : 0;
+}
+
 static uint64_t measure_keyspace(struct groups *groups, keyspace_id id)
 {
     const struct cluster_map *map = groups->ctx->view.map;

@@ -74,6 +74,8 @@ bool disk_space_is_short(const struct groups *groups,
 void disk_space_count_refusal(struct groups *groups);
 /* True when this node is to take no further entries of the shard from others. */
 bool disk_space_declines(const struct groups *groups, group_id group);
+/* The engine's estimate of the bytes of the local replica; 0 = it has none. */
+uint64_t disk_space_shard_size(const struct groups *groups, group_id group);
 /* True when `size` more bytes can be stored without going below the floor. */
 bool disk_space_fits(const struct groups *groups, uint64_t size);
 /* The log takes space that is needed, or is large beside the data of an idle node: the size to cut

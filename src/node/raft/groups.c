@@ -58,6 +58,7 @@ struct groups *groups_new(struct node_context *ctx,
     groups->ctx = ctx;
     groups->links = links;
     disk_space_init(groups);
+    snapshots_init(groups);
     list_init(&groups->streams);
     list_init(&groups->streams_wanted);
     list_init(&groups->checks_due);
@@ -83,6 +84,7 @@ void groups_free(struct groups *groups)
 {
     Q_CHECK(groups->replica_count == 0);
     disk_space_deinit(groups);
+    snapshots_deinit(groups);
     groups_free_routes(groups);
     outcomes_expire(groups, UINT64_MAX);
     timer_heap_deinit(&groups->timers);

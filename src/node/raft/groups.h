@@ -77,6 +77,7 @@ void raft_batches_send(struct groups *groups);
 
 /* snapshot_send.c */
 void snapshot_send_ack(struct groups *groups, node_id from, const struct snapshot_ack *ack);
+void snapshot_send_reply(struct groups *groups, node_id from, struct reader *r);
 void snapshot_send_tick(struct groups *groups);
 /* Cancels all outgoing snapshots. */
 void snapshot_send_stop(struct groups *groups);
@@ -84,20 +85,33 @@ uint64_t snapshot_send_deadline(const struct groups *groups);
 /* Last entry in the earliest snapshot of the group being sent; UINT64_MAX when none is. */
 raft_index snapshot_send_index(const struct replica *replica);
 
-/* snapshot_receive.c */
+/* snapshot_status.c */
+void snapshot_receive_notice(struct groups *groups, struct reader *r);
+
+/* snapshot_receive_legacy.c */
 void snapshot_receive_chunk(struct replica *replica,
                             node_id from,
                             const struct snapshot_chunk *chunk);
+
+/* snapshot_receive.c */
+void snapshots_init(struct groups *groups);
+void snapshots_deinit(struct groups *groups);
+void snapshot_receive_data(struct groups *groups, node_id from, struct reader *r);
 void snapshot_receive_tick(struct groups *groups);
 uint64_t snapshot_receive_deadline(const struct groups *groups);
+/* The group's rows must not be written now, even if its replica is gone. */
+bool snapshot_is_ingesting(const struct groups *groups, group_id group);
+/* The node stops. What is staged stays on disk. */
+void snapshot_receive_stop(struct groups *groups);
+/* At start: finishes an interrupted installation, or prepares to resume an interrupted stream. */
+int snapshot_recover(struct groups *groups, char *error, size_t error_size);
+
+/* snapshot_install.c */
 /* True while a snapshot of the group is being installed: its state machine is not usable. */
 bool snapshot_is_installing(const struct replica *replica);
 /* snapshot_is_installing, of any group. */
 bool snapshot_installs_any(const struct groups *groups);
-void snapshot_receive_stop(struct groups *groups);
 /* Syncs the directory of staged snapshots. */
 int snapshot_sync_names(struct node_context *ctx);
-/* At start: finishes an installation that a crash interrupted. */
-int snapshot_recover(struct node_context *ctx, char *error, size_t error_size);
 
 #endif

@@ -58,14 +58,14 @@ struct groups {
     struct leader_notices leader_notices;
     struct gathering gathering;
     struct memory_limits memory_limits;
-    struct list lives;                  /* Peers that quiet replicas monitor. */
-    uint64_t lives_at_ms;               /* When `lives` is checked next. */
-    uint64_t was_busy_at_ms;            /* When the event loop last resumed after a stall. */
-    uint64_t was_busy_before_ms;        /* The previous value of `was_busy_at_ms`. */
-    uint64_t log_bytes;                 /* Of the logs of all replicas. */
-    struct list streams;                /* Snapshots being sent: struct snapshot_sender, owned. */
-    struct list streams_wanted;         /* Replicas that wait to send a snapshot, oldest first. */
-    struct snapshot_receiver *receiver; /* Owned; NULL = none under way. */
+    struct list lives;           /* Peers that quiet replicas monitor. */
+    uint64_t lives_at_ms;        /* When `lives` is checked next. */
+    uint64_t was_busy_at_ms;     /* When the event loop last resumed after a stall. */
+    uint64_t was_busy_before_ms; /* The previous value of `was_busy_at_ms`. */
+    uint64_t log_bytes;          /* Of the logs of all replicas. */
+    struct list streams;         /* Snapshots being sent: struct snapshot_sender, owned. */
+    struct list streams_wanted;  /* Replicas that wait to send a snapshot, oldest first. */
+    struct snapshots *snapshots; /* Owned (snapshot_private.h). */
     uint64_t last_stream_id;
     uint64_t resume_at_ms; /* When the next rollback check has work. */
     uint64_t resume_log_at_ms;
@@ -103,10 +103,12 @@ void snapshot_send_rebuild(struct replica *replica, node_id to);
 /* Cancels the outgoing snapshots of a replica that is being removed. */
 void snapshot_send_leave(struct replica *replica);
 
-/* snapshot_receive.c */
+/* snapshot_install.c */
 /* Whether the replica's log must not change, because it will restart after the snapshot that is
  * being installed. */
 bool snapshot_is_deaf(const struct replica *replica);
+
+/* snapshot_receive.c */
 void snapshot_receive_leave(const struct replica *replica);
 
 /* Whether the peer had been silent for an election timeout when this node last read its messages

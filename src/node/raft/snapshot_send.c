@@ -1,68 +1,46 @@
-/* Leader's side of a snapshot: streams a group's state from an engine snapshot in chunks.
+/* The sender of snapshots: which streams run, when they end, and when they are tried again.
  *
- * One stream at a time to each node, so that one that takes long to install what it got (its disk
- * is slow, it hardly gets to run) keeps nobody else behind, and a few in all. A few chunks are in
- * flight; the receiver acknowledges the next sequence number it wants, and whatever got lost is
- * sent again from there. The engine snapshot is taken when the stream starts, at the applied index
- * of that moment.
+ * There is one stream at a time to each node, so that a slow receiver delays no other, and a few in
+ * all. Only a leader begins a stream, but an accepted one continues when it no longer leads.
+ * snapshot_stream.h delivers the chunks.
  */
 #include "base/check.h"
-#include "base/hash.h"
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
 #include "node/context/context.h"
-#include "node/context/throttle.h"
-#include "node/links/peer_message.h"
 #include "node/links/peers.h"
-#include "node/links/resend.h"
-#include "node/raft/groups.h"
-#include "node/raft/private.h"
-#include "node/raft/replica.h"
-#include "node/raft/snapshot_status.h"
+#include "node/raft/disk_space.h"
+#include "node/raft/snapshot_private.h"
+#include "node/raft/snapshot_stream.h"
 
-#define CHUNK_SIZE       ((size_t)256 * 1024)
-#define CHUNKS_IN_FLIGHT 4
-/* Each holds as many chunks in memory, and reads the disk. */
+/* Each reads the disk and fills a link. Stalled ones do not count. */
 #define STREAMS_MAX 4
-#define RESEND_MS   300
-/* No acknowledgement for so long: the follower is gone; the leader will start anew when it is back.
- */
-#define GIVE_UP_MS 10000
+/* A stream without progress for this long is stalled. It ends if nothing of it has arrived. */
+#define STALLED_MS 10000
 /* So long another follower goes first after that: each one asks ten times meanwhile, at least. */
 #define OTHERS_FIRST_MS 2000
 /* One that receives another group's snapshot is not asked again for so long. */
 #define BUSY_MS 500
 /* A leader that wants a snapshot for a follower asks with each heartbeat. */
 #define PATIENCE_HEARTBEATS 10
+#define NOTICE_MS           1000
 
-struct chunk {
-    struct buf data; /* Owned. */
-    uint64_t checksum;
-    uint64_t sent_at_ms;
-    bool last;
-};
+/* The wait after a failure doubles so many times. */
+#define RETRY_MS_MIN    500
+#define RETRY_DOUBLINGS 4
+/* A further wait keeps the traffic of failed attempts below this many bytes a millisecond. */
+#define WASTE_RATE   2048
+#define WASTE_MS_MAX ((uint64_t)10 * 60 * 1000)
+/* A measured size is used until the estimate has changed by this part. */
+#define REMEASURE_PART 8
 
 struct snapshot_sender {
-    struct list link;        /* In groups->streams. */
-    struct replica *replica; /* Borrowed: whose state it is. */
-    node_id to;
-    raft_term term;
-    uint64_t id;
-    raft_index index;
-    raft_term index_term;
-    struct engine_snapshot *snapshot;      /* Owned. */
-    struct engine_iterator *iterator;      /* Owned. */
-    struct chunk chunks[CHUNKS_IN_FLIGHT]; /* By sequence modulo. */
-    uint32_t acked;                        /* First sequence not acknowledged. */
-    uint32_t made;                         /* First sequence not made yet. */
-    uint64_t checksum;
-    bool complete;   /* The last chunk was made. */
-    bool is_rebuild; /* Raft did not ask for it. */
-    struct throttle throttle;
-    uint64_t resend_at_ms;
+    struct list link; /* In groups->streams. */
+    struct snapshot_stream stream;
+    raft_term asked_in_term; /* In which Raft asked for it last; 0 = it is for a rebuild. */
     uint64_t heard_at_ms;
-    uint64_t began_at_ms;
+    uint64_t notice_at_ms; /* When the other replicas are told next; 0 = they never were. */
 };
 
 static struct snapshot_sender *sender_at(struct list *link)
@@ -74,37 +52,20 @@ static struct snapshot_sender *sender_at(struct list *link)
 static struct snapshot_sender *sender_to(const struct groups *groups, node_id to)
 {
     for (struct list *at = groups->streams.next; at != &groups->streams; at = at->next) {
-        if (sender_at(at)->to == to) {
+        if (sender_at(at)->stream.to == to) {
             return sender_at(at);
         }
     }
     return NULL;
 }
 
-static void stop(struct snapshot_sender *sender)
-{
-    struct node_context *ctx = sender->replica->ctx;
-    ctx->engine->ops->iterator_free(sender->iterator);
-    ctx->engine->ops->snapshot_free(ctx->engine, sender->snapshot);
-    for (size_t i = 0; i < CHUNKS_IN_FLIGHT; i++) {
-        buf_deinit(&sender->chunks[i].data);
-    }
-    list_remove(&sender->link);
-    heap_free(sender);
-}
-
-void snapshot_send_stop(struct groups *groups)
-{
-    while (!list_is_empty(&groups->streams)) {
-        stop(sender_at(list_first(&groups->streams)));
-    }
-}
+/* ---- taking turns ---- */
 
 static bool is_free(const struct groups *groups, node_id to)
 {
     size_t count = 0;
-    for (const struct list *at = groups->streams.next; at != &groups->streams; at = at->next) {
-        count++;
+    for (struct list *at = groups->streams.next; at != &groups->streams; at = at->next) {
+        count += groups->ctx->now_ms < sender_at(at)->stream.progress_at_ms + STALLED_MS;
     }
     return count < STREAMS_MAX && sender_to(groups, to) == NULL;
 }
@@ -145,110 +106,6 @@ static void call_next(struct groups *groups)
     }
 }
 
-static void finish(struct snapshot_sender *sender, bool ok)
-{
-    struct replica *replica = sender->replica;
-    const node_id to = sender->to;
-    const raft_index index = sender->index;
-    log_event(LOG_INFO, "snapshot_sent", "group=%u to=%u index=%llu ok=%d", replica->group, to,
-              (unsigned long long)index, (int)ok);
-    const bool is_rebuild = sender->is_rebuild;
-    stop(sender);
-    if (!is_rebuild) {
-        raft_snapshot_done(&replica->raft, to, ok, index);
-        replica_touch(replica);
-    }
-    call_next(replica->groups);
-}
-
-/* Fills the next chunk with whole records: key size u32, value size u32, key (group cut off),
- * value. False when the engine failed. */
-static bool make_chunk(struct snapshot_sender *sender)
-{
-    struct node_context *ctx = sender->replica->ctx;
-    const struct engine_ops *ops = ctx->engine->ops;
-    struct chunk *chunk = &sender->chunks[sender->made % CHUNKS_IN_FLIGHT];
-    buf_clear(&chunk->data);
-    chunk->last = true;
-    while (ops->iterator_next(sender->iterator)) {
-        const struct bytes key = ops->iterator_key(sender->iterator);
-        struct bytes value = ops->iterator_value(sender->iterator);
-        Q_CHECK(key.size > 4);
-        buf_append_uint(&chunk->data, key.size - 4, 4);
-        buf_append_uint(&chunk->data, value.size, 4);
-        buf_append(&chunk->data, bytes_of(key.data + 4, key.size - 4));
-        buf_append(&chunk->data, value);
-        if (buf_size(&chunk->data) >= CHUNK_SIZE) {
-            chunk->last = false;
-            break;
-        }
-    }
-    const int err = ops->iterator_error(sender->iterator);
-    if (err != Q_OK) {
-        node_judge_read(ctx, err);
-        return false;
-    }
-    sender->checksum = hash_bytes_seeded(buf_bytes(&chunk->data), sender->checksum);
-    chunk->checksum = sender->checksum;
-    sender->complete = chunk->last;
-    sender->made++;
-    /* A stream that the log runs away from would have to be sent again and again: it hurries. */
-    if (sender->replica->raft.log.bytes <= ctx->options.log_keep_bytes) {
-        throttle_spend(&sender->throttle, ctx->options.background_rate, ctx->now_ms,
-                       buf_size(&chunk->data));
-    }
-    return true;
-}
-
-static void send_chunk(struct snapshot_sender *sender, uint32_t sequence)
-{
-    struct groups *groups = sender->replica->groups;
-    struct chunk *chunk = &sender->chunks[sequence % CHUNKS_IN_FLIGHT];
-    chunk->sent_at_ms = groups->ctx->now_ms;
-    const struct snapshot_chunk header = {
-        .group = sender->replica->group,
-        .term = sender->term,
-        .id = sender->id,
-        .index = sender->index,
-        .index_term = sender->index_term,
-        .sequence = sequence,
-        .last = chunk->last,
-        .checksum = chunk->checksum,
-    };
-    struct buf *out = links_send_begin(groups->links, sender->to, PEER_SNAPSHOT_CHUNK);
-    if (out == NULL) {
-        return;
-    }
-    struct writer w =
-        writer_of(buf_reserve(out, SNAPSHOT_CHUNK_HEADER_SIZE), SNAPSHOT_CHUNK_HEADER_SIZE);
-    snapshot_chunk_write(&w, &header);
-    Q_CHECK(!w.failed);
-    buf_added(out, writer_size(&w));
-    buf_append(out, buf_bytes(&chunk->data));
-    links_send_end(groups->links, sender->to);
-}
-
-/* When another chunk is to be made; UINT64_MAX: none before an acknowledgement. */
-static uint64_t chunk_due_ms(const struct snapshot_sender *sender)
-{
-    const struct node_context *ctx = sender->replica->ctx;
-    if (sender->complete || sender->made - sender->acked == CHUNKS_IN_FLIGHT) {
-        return UINT64_MAX;
-    }
-    return throttle_due_ms(&sender->throttle, ctx->now_ms);
-}
-
-static void fill_window(struct snapshot_sender *sender)
-{
-    while (chunk_due_ms(sender) == sender->replica->ctx->now_ms) {
-        if (!make_chunk(sender)) {
-            finish(sender, false);
-            return;
-        }
-        send_chunk(sender, sender->made - 1);
-    }
-}
-
 static bool is_its_turn(struct replica *replica, node_id to)
 {
     struct groups *groups = replica->groups;
@@ -270,50 +127,155 @@ static bool may_begin(struct replica *replica, node_id to)
 {
     struct groups *groups = replica->groups;
     const struct peer *peer = links_peer(groups->links, to);
-    return peer != NULL && groups->ctx->now_ms >= peer->raft->stream_after_ms &&
-           !snapshot_is_installing(replica) && !replica->fence.is_up && is_its_turn(replica, to);
+    const struct transfer_record *record = transfer_find(groups, replica->group, to);
+    return peer != NULL && (record == NULL || groups->ctx->now_ms >= record->retry_at_ms) &&
+           groups->ctx->now_ms >= peer->raft->stream_after_ms && !snapshot_is_installing(replica) &&
+           !replica->fence.is_up && is_its_turn(replica, to);
 }
 
-/* False when it cannot begin now. */
-static bool begin(struct replica *replica, node_id to, bool is_rebuild)
+/* ---- ending ---- */
+
+/* Any other replica may lead when the snapshot is installed, so all keep the log after it. */
+static void notify_replicas(struct snapshot_sender *sender,
+                            const struct snapshot_transfer *transfer)
+{
+    const struct replica *replica = sender->stream.replica;
+    struct groups *groups = replica->groups;
+    sender->notice_at_ms = groups->ctx->now_ms + NOTICE_MS;
+    for (size_t i = 0; i < links_peer_count(groups->links); i++) {
+        const node_id id = links_peer_at(groups->links, i)->id;
+        if (id != transfer->to && raft_configuration_has_member(&replica->raft.configuration, id)) {
+            transfer_notify(groups, id, transfer);
+        }
+    }
+}
+
+static void stop(struct snapshot_sender *sender)
+{
+    snapshot_stream_deinit(&sender->stream);
+    list_remove(&sender->link);
+    heap_free(sender);
+}
+
+/* `installed` is the index that the receiver has reached; 0 = the stream has failed. */
+static void finish(struct snapshot_sender *sender, raft_index installed)
+{
+    const struct snapshot_stream *stream = &sender->stream;
+    struct replica *replica = stream->replica;
+    if (stream->phase == STREAM_SENDING) {
+        log_event(LOG_INFO, "snapshot_sent", "group=%u to=%u index=%llu ok=%d bytes=%llu",
+                  replica->group, stream->to, (unsigned long long)stream->header.index,
+                  installed > 0, (unsigned long long)stream->acked_size);
+    }
+    if (stream->phase == STREAM_SENDING && installed == 0 && !stream->source.is_legacy) {
+        snapshot_stream_cancel(replica->groups->links, stream->to, replica->group,
+                               stream->header.id);
+    }
+    if (sender->notice_at_ms > 0) {
+        struct snapshot_transfer ended = snapshot_stream_transfer(stream);
+        ended.phase = SNAPSHOT_PHASE_WAITING;
+        notify_replicas(sender, &ended);
+    }
+    if (sender->asked_in_term == replica->raft.hard.term) {
+        raft_snapshot_done(&replica->raft, stream->to, installed > 0, installed);
+        replica_touch(replica);
+    }
+    stop(sender);
+    call_next(replica->groups);
+}
+
+static void succeed(struct snapshot_sender *sender, raft_index index)
+{
+    const struct replica *replica = sender->stream.replica;
+    const bool leads = replica->raft.role == RAFT_LEADER;
+    Q_MARK_IF(SNAPSHOT_SENT_BY_FOLLOWER, !leads);
+    transfer_end(replica->groups, replica->group, sender->stream.to,
+                 leads ? 0 : TRANSFER_HANDOVER_MS);
+    finish(sender, index);
+}
+
+/* Ends a stream that is not wanted now. That is no failure, and delays no further attempt. */
+static void withdraw(struct snapshot_sender *sender)
+{
+    struct groups *groups = sender->stream.replica->groups;
+    const struct snapshot_transfer attempt = snapshot_stream_transfer(&sender->stream);
+    const struct transfer_record *record = transfer_find(groups, attempt.group, attempt.to);
+    if (record != NULL && record->transfer.from == attempt.from && record->transfer.index > 0) {
+        (void)transfer_fail(groups, &attempt, SNAPSHOT_FAILURE_NONE);
+    }
+    finish(sender, 0);
+}
+
+static void fail(struct snapshot_sender *sender, enum snapshot_failure failure)
+{
+    const struct snapshot_stream *stream = &sender->stream;
+    struct groups *groups = stream->replica->groups;
+    const struct snapshot_transfer attempt = snapshot_stream_transfer(stream);
+    struct transfer_record *record = transfer_fail(groups, &attempt, failure);
+    const uint32_t doublings =
+        record->failures < RETRY_DOUBLINGS ? record->failures : RETRY_DOUBLINGS;
+    /* An older receiver refuses after each of its restarts, and must not wait minutes for that. */
+    const bool may_recur = failure != SNAPSHOT_FAILURE_SILENCE && record->failures > 0;
+    const uint64_t waste_ms = may_recur ? stream->acked_size / WASTE_RATE : 0;
+    const uint64_t wait_ms =
+        ((uint64_t)RETRY_MS_MIN << doublings) + (waste_ms < WASTE_MS_MAX ? waste_ms : WASTE_MS_MAX);
+    record->failures += failure != SNAPSHOT_FAILURE_SILENCE;
+    record->retry_at_ms = groups->ctx->now_ms + wait_ms;
+    record->expires_at_ms += wait_ms;
+    if (stream->is_exact && stream->phase != STREAM_MEASURING) {
+        record->measured_size = stream->source.total;
+        record->measured_estimate = disk_space_shard_size(groups, attempt.group);
+    }
+    log_event(LOG_WARN, "snapshot_failed", "group=%u to=%u reason=\"%s\" retry_ms=%llu",
+              attempt.group, attempt.to, snapshot_failure_text(failure),
+              (unsigned long long)wait_ms);
+    finish(sender, 0);
+}
+
+/* ---- beginning ---- */
+
+/* The engine's estimate counts garbage, and unflushed rows without compression. A receiver must not
+ * be refused for ever because of that, so after a refusal for space this returns 0: measure. */
+static uint64_t expected_size(const struct replica *replica, node_id to)
+{
+    const uint64_t estimate = disk_space_shard_size(replica->groups, replica->group);
+    const struct transfer_record *record = transfer_find(replica->groups, replica->group, to);
+    if (record == NULL || record->transfer.failure != SNAPSHOT_FAILURE_NO_SPACE) {
+        return estimate;
+    }
+    const uint64_t then = record->measured_estimate;
+    const uint64_t change = estimate > then ? estimate - then : then - estimate;
+    return change < then / REMEASURE_PART ? record->measured_size : 0;
+}
+
+/* The replica's stream to that node, which is begun if there is none. NULL if it has to wait. */
+static struct snapshot_sender *find_or_begin(struct replica *replica, node_id to)
 {
     struct groups *groups = replica->groups;
+    struct snapshot_sender *sender = sender_to(groups, to);
+    if (sender != NULL && sender->stream.replica == replica) {
+        return sender;
+    }
     const raft_index index = replica->raft.applied_index;
     raft_term term = 0;
     if (index == 0 || !raft_log_term(&replica->raft.log, index, &term) || !may_begin(replica, to)) {
-        return false;
+        return NULL;
     }
     list_remove(&replica->stream_link);
     Q_CHECK(replica->machine.meta.applied_index == index);
-    struct snapshot_sender *sender = heap_alloc(sizeof *sender);
-    sender->replica = replica;
-    sender->to = to;
-    sender->term = replica->raft.hard.term;
-    sender->id = ++groups->last_stream_id;
-    sender->index = index;
-    sender->index_term = term;
-    sender->began_at_ms = groups->ctx->now_ms;
-    sender->is_rebuild = is_rebuild;
-    sender->snapshot = groups->ctx->engine->ops->snapshot_new(groups->ctx->engine);
-    struct storage_key from;
-    struct storage_key end;
-    storage_key_space(&from, replica->group, SPACE_META);
-    storage_key_space(&end, replica->group, SPACE_END);
-    sender->iterator = groups->ctx->engine->ops->iterator_new(
-        groups->ctx->engine, sender->snapshot, storage_key_bytes(&from), storage_key_bytes(&end));
-    sender->heard_at_ms = groups->ctx->now_ms;
-    sender->resend_at_ms = groups->ctx->now_ms + RESEND_MS;
+    sender = heap_alloc(sizeof *sender);
+    snapshot_stream_init(&sender->stream, replica, to, term, expected_size(replica, to));
     Q_MARK_IF(SNAPSHOT_SEND_BESIDE, !list_is_empty(&groups->streams));
     list_append(&groups->streams, &sender->link);
-    log_event(LOG_INFO, "snapshot_send", "group=%u to=%u index=%llu", replica->group, to,
-              (unsigned long long)index);
-    fill_window(sender);
-    return true;
+    return sender;
 }
 
 void snapshot_send_start(struct replica *replica, node_id to)
 {
-    if (!begin(replica, to, false)) {
+    struct snapshot_sender *sender = find_or_begin(replica, to);
+    if (sender != NULL) {
+        sender->asked_in_term = replica->raft.hard.term;
+    } else {
         /* The leader asks again at a later heartbeat. */
         raft_snapshot_done(&replica->raft, to, false, 0);
     }
@@ -321,106 +283,145 @@ void snapshot_send_start(struct replica *replica, node_id to)
 
 void snapshot_send_rebuild(struct replica *replica, node_id to)
 {
-    const struct snapshot_sender *sender = sender_to(replica->groups, to);
-    const bool is_under_way = sender != NULL && sender->replica == replica;
-    if (!is_under_way) {
-        (void)begin(replica, to, true); /* Else it asks again. */
+    (void)find_or_begin(replica, to); /* Else the follower asks again. */
+}
+
+/* ---- replies ---- */
+
+static void take_reply(struct snapshot_sender *sender, const struct snapshot_reply *reply)
+{
+    struct groups *groups = sender->stream.replica->groups;
+    sender->heard_at_ms = groups->ctx->now_ms;
+    Q_MARK_IF(SNAPSHOT_SEND_REFUSED, reply->kind == SNAPSHOT_REPLY_REFUSED);
+    if (reply->kind == SNAPSHOT_REPLY_INSTALLED) {
+        succeed(sender, reply->index);
+    } else if (reply->failure != SNAPSHOT_FAILURE_NONE) {
+        fail(sender, reply->failure);
+    } else if (reply->kind == SNAPSHOT_REPLY_BUSY) {
+        links_peer(groups->links, sender->stream.to)->raft->stream_after_ms =
+            groups->ctx->now_ms + BUSY_MS;
+        withdraw(sender);
+    } else if (reply->kind == SNAPSHOT_REPLY_REFUSED ||
+               !snapshot_stream_acknowledged(&sender->stream, reply)) {
+        withdraw(sender);
+    } else {
+        const struct snapshot_transfer transfer = snapshot_stream_transfer(&sender->stream);
+        (void)transfer_update(groups, &transfer);
+    }
+}
+
+void snapshot_send_reply(struct groups *groups, node_id from, struct reader *r)
+{
+    struct snapshot_reply reply;
+    if (!snapshot_reply_read(r, &reply)) {
+        return;
+    }
+    struct snapshot_sender *sender = sender_to(groups, from);
+    if (sender != NULL && sender->stream.header.id == reply.id &&
+        !sender->stream.source.is_legacy) {
+        take_reply(sender, &reply);
+        return;
+    }
+    Q_MARK(SNAPSHOT_ACK_STALE);
+    if (reply.kind == SNAPSHOT_REPLY_CONTINUE) {
+        snapshot_stream_cancel(groups->links, from, reply.group, reply.id);
     }
 }
 
 void snapshot_send_ack(struct groups *groups, node_id from, const struct snapshot_ack *ack)
 {
+    static const enum snapshot_reply_kind KINDS[] = {
+        [SNAPSHOT_CONTINUE] = SNAPSHOT_REPLY_CONTINUE,
+        [SNAPSHOT_INSTALLED] = SNAPSHOT_REPLY_INSTALLED,
+        [SNAPSHOT_REFUSED] = SNAPSHOT_REPLY_REFUSED,
+        [SNAPSHOT_BUSY] = SNAPSHOT_REPLY_BUSY,
+    };
     struct snapshot_sender *sender = sender_to(groups, from);
-    if (sender == NULL || sender->id != ack->id) {
-        Q_MARK(SNAPSHOT_ACK_STALE);
+    if (sender == NULL || sender->stream.header.id != ack->id) {
         return;
     }
-    sender->heard_at_ms = groups->ctx->now_ms;
-    switch (ack->status) {
-    case SNAPSHOT_INSTALLED: finish(sender, true); return;
-    case SNAPSHOT_REFUSED:
-        Q_MARK(SNAPSHOT_SEND_REFUSED);
-        finish(sender, false);
-        return;
-    case SNAPSHOT_BUSY:
-        links_peer(groups->links, from)->raft->stream_after_ms = groups->ctx->now_ms + BUSY_MS;
-        finish(sender, false);
-        return;
-    case SNAPSHOT_CONTINUE: break;
-    }
-    if (ack->next_sequence > sender->acked && ack->next_sequence <= sender->made) {
-        Q_MARK_IF(SNAPSHOT_SEND_LONG, ack->next_sequence > CHUNKS_IN_FLIGHT);
-        sender->acked = ack->next_sequence;
-        sender->resend_at_ms = groups->ctx->now_ms + RESEND_MS;
-        fill_window(sender);
-    } else {
-        Q_MARK(SNAPSHOT_ACK_REPEATED);
-    }
+    const struct snapshot_reply reply = {
+        .kind = KINDS[ack->status],
+        .round = sender->stream.header.round,
+        .next = ack->next_sequence,
+        .room = UINT32_MAX,
+        .index = sender->stream.header.index,
+        .failure =
+            ack->status == SNAPSHOT_REFUSED ? SNAPSHOT_FAILURE_REFUSED : SNAPSHOT_FAILURE_NONE,
+    };
+    take_reply(sender, &reply);
 }
 
-static void send_again(struct snapshot_sender *sender)
+/* ---- a turn ---- */
+
+/* The cluster map is small, and its history can be replaced, so its streams end with their term. */
+static bool outlasts_term(const struct snapshot_stream *stream)
 {
-    sender->resend_at_ms = sender->replica->ctx->now_ms + RESEND_MS;
-    /* All acknowledged: the last one again, to hear how the installation goes. */
-    uint32_t first = sender->acked;
-    Q_MARK_IF(SNAPSHOT_SEND_RESENT, first < sender->made);
-    if (first == sender->made && first > 0) {
-        Q_MARK(SNAPSHOT_SEND_ASKED_ON);
-        first--;
-    }
-    const struct chunk *oldest = &sender->chunks[first % CHUNKS_IN_FLIGHT];
-    if (!resend_admit(sender->replica->groups->links, sender->to, oldest->sent_at_ms,
-                      buf_size(&oldest->data))) {
-        sender->resend_at_ms = sender->replica->ctx->now_ms + RESEND_POLL_MS;
-        return;
-    }
-    for (uint32_t i = first; i < sender->made; i++) {
-        send_chunk(sender, i);
-    }
+    return !stream->source.is_legacy && stream->acked_size > 0 &&
+           stream->header.group != CLUSTER_GROUP_ROOT;
 }
 
-static void stop_and_call_next(struct snapshot_sender *sender)
+static bool is_wanted(const struct snapshot_sender *sender)
 {
-    struct groups *groups = sender->replica->groups;
-    stop(sender);
-    call_next(groups);
+    const struct snapshot_stream *stream = &sender->stream;
+    const struct raft *raft = &stream->replica->raft;
+    if (raft->role == RAFT_LEADER && raft->hard.term == sender->asked_in_term) {
+        const struct raft_progress *progress = raft_progress_of(raft, stream->to);
+        return progress != NULL && progress->state == RAFT_SNAPSHOT;
+    }
+    const bool is_deposed = raft->role != RAFT_LEADER || raft->hard.term != stream->header.term;
+    Q_MARK_IF(SNAPSHOT_SEND_DEPOSED, is_deposed);
+    return (!is_deposed || outlasts_term(stream)) &&
+           raft_configuration_has_member(&raft->configuration, stream->to);
+}
+
+static bool is_unanswered(const struct snapshot_sender *sender)
+{
+    const struct snapshot_stream *stream = &sender->stream;
+    const uint64_t since_ms =
+        sender->heard_at_ms > stream->progress_at_ms ? sender->heard_at_ms : stream->progress_at_ms;
+    return stream->replica->ctx->now_ms - since_ms >=
+           (stream->acked_size > 0 ? SNAPSHOT_SILENCE_MS_MAX : STALLED_MS);
 }
 
 static void tick(struct snapshot_sender *sender)
 {
-    struct groups *groups = sender->replica->groups;
-    const struct raft *raft = &sender->replica->raft;
-    if (raft->role != RAFT_LEADER || raft->hard.term != sender->term) {
-        Q_MARK(SNAPSHOT_SEND_DEPOSED);
-        stop_and_call_next(sender);
+    struct snapshot_stream *stream = &sender->stream;
+    struct groups *groups = stream->replica->groups;
+    struct peer *peer = links_peer(groups->links, stream->to);
+    if (peer == NULL || !is_wanted(sender)) {
+        const struct raft *raft = &stream->replica->raft;
+        const struct raft_progress *progress =
+            raft->role == RAFT_LEADER ? raft_progress_of(raft, stream->to) : NULL;
+        if (progress != NULL && progress->match_index >= stream->header.index) {
+            succeed(sender, stream->header.index); /* Raft has heard of it first. */
+        } else {
+            withdraw(sender);
+        }
         return;
     }
-    const struct raft_progress *progress = raft_progress_of(raft, sender->to);
-    if (!sender->is_rebuild && (progress == NULL || progress->state != RAFT_SNAPSHOT)) {
-        stop_and_call_next(sender); /* It caught up by itself. */
+    if (is_unanswered(sender)) {
+        peer->raft->stream_after_ms = groups->ctx->now_ms + OTHERS_FIRST_MS;
+        fail(sender, SNAPSHOT_FAILURE_SILENCE);
         return;
     }
-    struct peer *to = links_peer(groups->links, sender->to);
-    if (to == NULL) {
-        finish(sender, false); /* It has left the cluster. */
-    } else if (groups->ctx->now_ms >= sender->heard_at_ms + GIVE_UP_MS) {
-        to->raft->stream_after_ms = groups->ctx->now_ms + OTHERS_FIRST_MS;
-        finish(sender, false);
-    } else if (groups->ctx->now_ms >= sender->resend_at_ms) {
-        send_again(sender);
+    const int err = snapshot_stream_tick(stream);
+    if (err != Q_OK) {
+        node_judge_read(groups->ctx, err);
+        fail(sender, SNAPSHOT_FAILURE_READ);
+    } else if (outlasts_term(stream) && groups->ctx->now_ms >= sender->notice_at_ms) {
+        const struct snapshot_transfer transfer = snapshot_stream_transfer(stream);
+        notify_replicas(sender, &transfer);
     }
 }
 
 void snapshot_send_tick(struct groups *groups)
 {
     struct list *next = NULL;
-    for (struct list *at = groups->streams.next; at != &groups->streams; at = next) {
+    for (struct list *at = groups->streams.next;
+         at != &groups->streams && groups->ctx->failure == Q_OK; at = next) {
         next = at->next;
-        if (chunk_due_ms(sender_at(at)) == groups->ctx->now_ms) {
-            fill_window(sender_at(at));
-        } else {
-            tick(sender_at(at));
-        }
+        tick(sender_at(at));
     }
 }
 
@@ -428,10 +429,8 @@ uint64_t snapshot_send_deadline(const struct groups *groups)
 {
     uint64_t earliest = UINT64_MAX;
     for (struct list *at = groups->streams.next; at != &groups->streams; at = at->next) {
-        const uint64_t resend_at_ms = sender_at(at)->resend_at_ms;
-        const uint64_t chunk_at_ms = chunk_due_ms(sender_at(at));
-        earliest = chunk_at_ms < earliest ? chunk_at_ms : earliest;
-        earliest = resend_at_ms < earliest ? resend_at_ms : earliest;
+        const uint64_t at_ms = snapshot_stream_deadline(&sender_at(at)->stream);
+        earliest = at_ms < earliest ? at_ms : earliest;
     }
     return earliest;
 }
@@ -442,68 +441,39 @@ raft_index snapshot_send_index(const struct replica *replica)
     raft_index least = UINT64_MAX;
     for (struct list *at = groups->streams.next; at != &groups->streams; at = at->next) {
         const struct snapshot_sender *sender = sender_at(at);
-        if (sender->replica == replica && sender->index < least) {
-            least = sender->index;
+        if (sender->stream.replica == replica && sender->stream.header.index < least) {
+            least = sender->stream.header.index;
         }
     }
     return least;
 }
 
+void snapshot_send_abort(struct replica *replica, enum snapshot_failure failure)
+{
+    struct groups *groups = replica->groups;
+    struct list *next = NULL;
+    for (struct list *at = groups->streams.next; at != &groups->streams; at = next) {
+        next = at->next;
+        if (sender_at(at)->stream.replica != replica) {
+            continue;
+        }
+        if (failure != SNAPSHOT_FAILURE_NONE) {
+            fail(sender_at(at), failure);
+        } else {
+            withdraw(sender_at(at));
+        }
+    }
+}
+
 void snapshot_send_leave(struct replica *replica)
 {
-    struct groups *groups = replica->groups;
-    struct list *next = NULL;
     list_remove(&replica->stream_link);
-    for (struct list *at = groups->streams.next; at != &groups->streams; at = next) {
-        next = at->next;
-        if (sender_at(at)->replica == replica) {
-            stop(sender_at(at));
-        }
-    }
+    snapshot_send_abort(replica, SNAPSHOT_FAILURE_NONE);
 }
 
-size_t snapshot_transfer_count(const struct groups *groups)
+void snapshot_send_stop(struct groups *groups)
 {
-    size_t count = 0;
-    for (struct list *at = groups->streams.next; at != &groups->streams; at = at->next) {
-        count++;
-    }
-    return count;
-}
-
-struct snapshot_transfer snapshot_transfer_at(const struct groups *groups, size_t place)
-{
-    struct list *at = groups->streams.next;
-    for (size_t i = 0; i < place; i++) {
-        at = at->next;
-    }
-    const struct snapshot_sender *sender = sender_at(at);
-    const uint64_t done = sender->acked * CHUNK_SIZE;
-    return (struct snapshot_transfer){
-        .group = sender->replica->group,
-        .from = groups->ctx->self,
-        .to = sender->to,
-        .phase = SNAPSHOT_PHASE_COPYING,
-        .index = sender->index,
-        .bytes_done = done,
-        .rate = done * 1000 / (groups->ctx->now_ms - sender->began_at_ms + 1),
-        .attempts = 1,
-    };
-}
-
-raft_index snapshot_log_needed_after(const struct replica *replica)
-{
-    return snapshot_send_index(replica);
-}
-
-void snapshot_give_up(struct replica *replica)
-{
-    struct groups *groups = replica->groups;
-    struct list *next = NULL;
-    for (struct list *at = groups->streams.next; at != &groups->streams; at = next) {
-        next = at->next;
-        if (sender_at(at)->replica == replica) {
-            finish(sender_at(at), false);
-        }
+    while (!list_is_empty(&groups->streams)) {
+        stop(sender_at(list_first(&groups->streams)));
     }
 }

@@ -94,6 +94,10 @@ static bool has_staged_snapshot(const char *directory)
 {
     char path[RECOVER_PATH_MAX + 32];
     (void)snprintf(path, sizeof path, "%s/snapshots/install", directory);
+    if (access(path, F_OK) == 0) {
+        return true;
+    }
+    (void)snprintf(path, sizeof path, "%s/snapshots/ingest", directory);
     return access(path, F_OK) == 0;
 }
 

@@ -25,7 +25,7 @@ enum place {
     PLACE_LAST,    /* Anything of the very last batch. */
     PLACE_REST,    /* Behind the last batch of a segment. */
     PLACE_SPARE,   /* A recycled segment. */
-    PLACE_STAGED,  /* snapshots/install. */
+    PLACE_STAGED,  /* Below snapshots/. */
     PLACES
 };
 
@@ -118,7 +118,7 @@ static void mark_all(struct directory *directory)
         uint8_t *places = heap_alloc_raw(bytes.size + 1);
         directory->places[i] = places;
         memset(places, strcmp(path, "identity") == 0 ? PLACE_IDENTITY : PLACE_SPARE, bytes.size);
-        if (strcmp(path, "snapshots/install") == 0) {
+        if (strncmp(path, "snapshots/", strlen("snapshots/")) == 0) {
             memset(places, PLACE_STAGED, bytes.size);
         } else if (is_segment(path)) {
             const uint64_t last = mark_segment(bytes, number_of_segment(path), places);
@@ -264,7 +264,8 @@ static void show(const struct directory *directory, const char *path, size_t at,
 static void expect_a_clear_error(const struct directory *directory, const char *path, size_t at)
 {
     const char *error = directory->f.error;
-    const bool names_it = strstr(error, path) != NULL || strstr(error, "wal/ goes on") != NULL;
+    const char *name = strstr(path, "snapshots/part-") != NULL ? "snapshots/ingest" : path;
+    const bool names_it = strstr(error, name) != NULL || strstr(error, "wal/ goes on") != NULL;
     const bool is_clear = names_it && strstr(error, "leave this node stopped") != NULL;
     if (!is_clear) {
         show(directory, path, at, "not clear");

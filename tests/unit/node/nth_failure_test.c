@@ -7,6 +7,7 @@
 #include "harness/fault_world.h"
 #include "harness/node_inside.h"
 #include "harness/rescue_world.h"
+#include "node/raft/snapshot_message.h"
 
 #include <string.h>
 
@@ -37,6 +38,7 @@ struct workload {
     void (*configure)(struct node_options *options); /* NULL = as usual. */
     void (*prepare)(struct fault_world *f);          /* Without failures; chooses the victim. */
     void (*act)(struct fault_world *f);              /* With them. */
+    bool is_variant; /* Only the places that no earlier workload has reached are failed. */
 };
 
 struct tally {
@@ -166,6 +168,40 @@ static void act_install(struct fault_world *f)
     pledge_make_all_kinds(f, 1);
 }
 
+static enum world_verdict drop_last_chunk(struct world *world, const struct world_message *message)
+{
+    (void)world;
+    struct reader r =
+        reader_of(bytes_of(message->body + PEER_HEADER_SIZE, message->size - PEER_HEADER_SIZE));
+    struct snapshot_data data;
+    const bool is_last = world_message_type(message) == PEER_SNAPSHOT_DATA &&
+                         snapshot_data_read(&r, &data) && data.kind == SNAPSHOT_DATA_LAST &&
+                         data.group == GROUP_FIRST;
+    return is_last ? WORLD_DROP : WORLD_PASS;
+}
+
+/* The victim has some parts of a snapshot when it is killed. */
+static void prepare_resume(struct fault_world *f)
+{
+    fault_world_leave_behind(f);
+    pledge_make_many(f, 4, PLEDGE_VALUE_MAX);
+    f->world.judge = drop_last_chunk;
+    fault_world_start(f, f->victim);
+    struct fault_files *disk = &f->disks[f->victim];
+    for (int i = 0; fault_find(&disk->cache, "snapshots/progress") == NULL; i++) {
+        REQUIRE(i < 5000);
+        fault_world_step(f);
+    }
+    fault_world_kill(f, f->victim, 0);
+    f->world.judge = NULL;
+}
+
+static void configure_legacy(struct node_options *options)
+{
+    fault_world_small_log(options);
+    options->version_max = CLUSTER_VERSION_3;
+}
+
 /* The victim is the one that sends. */
 static void prepare_sender(struct fault_world *f)
 {
@@ -222,6 +258,24 @@ static const struct workload staged = {.name = "restart with a staged snapshot",
                                        .configure = fault_world_small_log,
                                        .prepare = fault_world_stage,
                                        .act = act_install};
+static const struct workload resumed = {.name = "restart with half a snapshot",
+                                        .nodes = 3,
+                                        .configure = fault_world_small_log,
+                                        .prepare = prepare_resume,
+                                        .act = act_install,
+                                        .is_variant = true};
+static const struct workload legacy_install = {.name = "uncompressed snapshot",
+                                               .nodes = 3,
+                                               .configure = configure_legacy,
+                                               .prepare = fault_world_leave_behind,
+                                               .act = act_install,
+                                               .is_variant = true};
+static const struct workload legacy_staged = {.name = "restart with an uncompressed snapshot",
+                                              .nodes = 3,
+                                              .configure = configure_legacy,
+                                              .prepare = fault_world_stage,
+                                              .act = act_install,
+                                              .is_variant = true};
 static const struct workload send = {.name = "snapshot, leader",
                                      .nodes = 3,
                                      .configure = fault_world_small_log,
@@ -376,13 +430,14 @@ static bool run(const struct workload *workload,
 static size_t choose(const struct workload *workload, enum failing failing, bool *out_chosen)
 {
     struct tally nothing = {0};
+    const size_t known = workload->is_variant ? seen.count : 0;
     REQUIRE(!run(workload, failing, 0, &modes[0], &nothing));
     const size_t count = seen.trace_count;
     REQUIRE(count > 0 && count < FAULT_TRACE_MAX);
     bool was_here[FAULT_SITES_MAX] = {false};
     for (size_t i = 0; i < count; i++) {
         const size_t site = seen.trace[i];
-        out_chosen[i + 1] = !was_here[site] || fault_run_takes(i, STRIDE);
+        out_chosen[i + 1] = site >= known && (!was_here[site] || fault_run_takes(i, STRIDE));
         was_here[site] = true;
     }
     return count;
@@ -434,6 +489,9 @@ TEST(no_failing_disk_call_while_a_snapshot_is_installed_does_harm)
 {
     EXPECT(fail_every(&install, FAILING_FILES) > 0);
     EXPECT(fail_every(&staged, FAILING_FILES) > 0);
+    EXPECT(fail_every(&resumed, FAILING_FILES) > 0);
+    EXPECT(fail_every(&legacy_install, FAILING_FILES) > 0);
+    EXPECT(fail_every(&legacy_staged, FAILING_FILES) > 0);
 }
 
 TEST(no_failing_engine_call_of_a_start_does_harm)
@@ -452,6 +510,8 @@ TEST(no_failing_engine_call_of_a_snapshot_does_harm)
 {
     EXPECT(fail_every(&install, FAILING_ENGINE) > 0);
     EXPECT(fail_every(&staged, FAILING_ENGINE) > 0);
+    EXPECT(fail_every(&legacy_install, FAILING_ENGINE) > 0);
+    EXPECT(fail_every(&legacy_staged, FAILING_ENGINE) > 0);
     EXPECT(fail_every(&send, FAILING_ENGINE) > 0);
 }
 

@@ -2,6 +2,8 @@
 #include "base/os/heap.h"
 #include "harness/node_inside.h"
 #include "harness/node_world.h"
+#include "node/raft/disk_space.h"
+#include "node/raft/snapshot_private.h"
 
 #define KEYS       100
 #define VALUE_SIZE ((size_t)20 * 1024)
@@ -13,6 +15,9 @@ struct scene {
     node_id lagging;
     node_id other;
 };
+
+/* The nodes of the next scenes support only cluster version 3. */
+static bool is_legacy;
 
 static void write_keys(struct world *world, node_id at, int first, int count)
 {
@@ -34,7 +39,12 @@ static void write_keys(struct world *world, node_id at, int first, int count)
 static void scene_open_of(struct scene *scene, node_id count)
 {
     struct world *world = &scene->world;
-    world_open(world, count);
+    temporary_directory_prefer_memory();
+    world_prepare(world, count);
+    world->options.version_max = is_legacy ? CLUSTER_VERSION_3 : CLUSTER_VERSION_MAX;
+    for (node_id id = 1; id <= count; id++) {
+        world_start(world, id);
+    }
     scene->leader = world_settle(world);
     scene->lagging = world_other(world, scene->leader, scene->leader);
     scene->other = world_other(world, scene->leader, scene->lagging);
@@ -105,13 +115,23 @@ static bool exists(struct scene *scene, const char *name)
     return access(path, F_OK) == 0;
 }
 
+static bool is_partly_staged(struct scene *scene)
+{
+    return exists(scene, is_legacy ? "snapshots/incoming" : "snapshots/progress");
+}
+
+static bool is_staged(struct scene *scene)
+{
+    return exists(scene, is_legacy ? "snapshots/install" : "snapshots/ingest");
+}
+
 TEST(a_follower_behind_the_log_gets_a_snapshot)
 {
     struct scene scene;
     scene_open(&scene);
     world_start(&scene.world, scene.lagging);
     expect_caught_up(&scene);
-    EXPECT(!exists(&scene, "snapshots/install"));
+    EXPECT(!is_staged(&scene));
     world_close(&scene.world);
 }
 
@@ -119,7 +139,9 @@ TEST(a_follower_behind_the_log_gets_a_snapshot)
 static enum world_verdict drop_acks_of(struct world *world, const struct world_message *message)
 {
     const node_id *from = world->judge_context;
-    const bool is_one = message->from == *from && world_message_type(message) == PEER_SNAPSHOT_ACK;
+    const bool is_one =
+        message->from == *from &&
+        world_message_type(message) == (is_legacy ? PEER_SNAPSHOT_ACK : PEER_SNAPSHOT_REPLY);
     return is_one ? WORLD_DROP : WORLD_PASS;
 }
 
@@ -171,8 +193,12 @@ TEST(lost_repeated_and_reordered_chunks_do_no_harm)
 static enum world_verdict drop_installed(struct world *world, const struct world_message *message)
 {
     int *dropped = world->judge_context;
-    if (world_message_type(message) != PEER_SNAPSHOT_ACK ||
-        message->body[message->size - 1] != SNAPSHOT_INSTALLED || *dropped >= 3) {
+    const enum peer_message_type type = world_message_type(message);
+    const bool is_report =
+        (type == PEER_SNAPSHOT_ACK && message->body[message->size - 1] == SNAPSHOT_INSTALLED) ||
+        (type == PEER_SNAPSHOT_REPLY &&
+         message->body[PEER_HEADER_SIZE] == SNAPSHOT_REPLY_INSTALLED);
+    if (!is_report || *dropped >= 3) {
         return WORLD_PASS;
     }
     ++*dropped;
@@ -194,18 +220,18 @@ TEST(a_lost_report_of_the_installation_is_made_good)
     world_close(&scene.world);
 }
 
-TEST(a_crash_while_chunks_arrive_begins_anew)
+TEST(a_crash_while_chunks_arrive_does_no_harm)
 {
     struct scene scene;
     scene_open(&scene);
     world_start(&scene.world, scene.lagging);
-    for (int i = 0; i < 5000 && !exists(&scene, "snapshots/incoming"); i++) {
+    for (int i = 0; i < 5000 && !is_partly_staged(&scene); i++) {
         world_step(&scene.world);
     }
-    EXPECT(exists(&scene, "snapshots/incoming"));
+    EXPECT(is_partly_staged(&scene));
     world_crash(&scene.world, scene.lagging, 0);
     world_start(&scene.world, scene.lagging);
-    EXPECT(!exists(&scene, "snapshots/incoming"));
+    EXPECT(is_partly_staged(&scene) == !is_legacy);
     expect_caught_up(&scene);
     world_close(&scene.world);
 }
@@ -217,7 +243,7 @@ static void run_to_installation(struct scene *scene)
     for (int i = 0; i < 10000; i++) {
         world->now_ms++;
         world_deliver(world);
-        if (snapshot_installs_any(world->places[scene->lagging].node->groups)) {
+        if (is_staged(scene)) {
             return;
         }
         world_turns(world);
@@ -233,11 +259,11 @@ TEST(a_crash_in_the_installation_installs_again_from_the_staged_file)
         scene_open(&scene);
         world_start(&scene.world, scene.lagging);
         run_to_installation(&scene);
-        EXPECT(exists(&scene, "snapshots/install"));
+        EXPECT(is_staged(&scene));
         world_crash(&scene.world, scene.lagging, keep);
         world_start(&scene.world, scene.lagging);
         EXPECT(raft_at(&scene, scene.lagging)->applied_index > 90);
-        EXPECT(!exists(&scene, "snapshots/install"));
+        EXPECT(!is_staged(&scene));
         expect_caught_up(&scene);
         world_close(&scene.world);
     }
@@ -323,7 +349,7 @@ TEST(a_new_node_whose_log_was_slow_can_start_after_a_crash_in_the_installation)
     world_close(&scene.world);
 }
 
-TEST(a_leader_that_steps_down_stops_its_stream_and_the_next_one_begins_anew)
+TEST(a_leader_that_steps_down_stops_a_stream_that_has_not_arrived)
 {
     struct scene scene;
     scene_open(&scene);
@@ -333,6 +359,7 @@ TEST(a_leader_that_steps_down_stops_its_stream_and_the_next_one_begins_anew)
     }
     EXPECT(is_sending(&scene));
     struct raft *raft = (struct raft *)(uintptr_t)raft_at(&scene, scene.leader);
+    world_cut(&scene.world, scene.leader, scene.lagging, true);
     EXPECT(raft_transfer(raft, scene.world.now_ms, scene.other) == Q_OK);
     for (int i = 0; i < 3000 && raft->role == RAFT_LEADER; i++) {
         world_step(&scene.world);
@@ -340,6 +367,7 @@ TEST(a_leader_that_steps_down_stops_its_stream_and_the_next_one_begins_anew)
     EXPECT(raft->role != RAFT_LEADER);
     world_run_for(&scene.world, 2);
     EXPECT(!is_sending(&scene));
+    world_cut(&scene.world, scene.leader, scene.lagging, false);
     expect_caught_up(&scene);
     world_close(&scene.world);
 }
@@ -349,10 +377,10 @@ TEST(a_leader_that_is_gone_leaves_no_half_snapshot)
     struct scene scene;
     scene_open(&scene);
     world_start(&scene.world, scene.lagging);
-    for (int i = 0; i < 5000 && !exists(&scene, "snapshots/incoming"); i++) {
+    for (int i = 0; i < 5000 && !is_partly_staged(&scene); i++) {
         world_step(&scene.world);
     }
-    EXPECT(scene.world.places[scene.lagging].node->groups->receiver != NULL);
+    EXPECT(is_partly_staged(&scene));
     world_crash(&scene.world, scene.leader, 0);
     world_run_for(&scene.world, 1500);
     /* The two others go on: the lagging one installs what the new leader has. */
@@ -399,16 +427,236 @@ TEST(a_chunk_with_impossible_numbers_is_no_chunk)
     }
 }
 
+/* ---- sent once ---- */
+
+/* The chunks that were put on the network. */
+struct traffic {
+    uint32_t count;
+    uint32_t stop_at; /* Further ones are lost; 0 = none is. */
+    uint32_t offers;
+    size_t rows_size;
+    size_t size;
+    uint64_t announced;
+};
+
+static enum world_verdict count_chunks(struct world *world, const struct world_message *message)
+{
+    struct traffic *traffic = world->judge_context;
+    struct reader r =
+        reader_of(bytes_of(message->body + PEER_HEADER_SIZE, message->size - PEER_HEADER_SIZE));
+    struct snapshot_data data;
+    if (world_message_type(message) != PEER_SNAPSHOT_DATA || !snapshot_data_read(&r, &data) ||
+        data.group != GROUP_FIRST) {
+        return WORLD_PASS;
+    }
+    if (traffic->stop_at > 0 && traffic->count >= traffic->stop_at) {
+        return WORLD_DROP;
+    }
+    traffic->offers += data.kind == SNAPSHOT_DATA_OFFER;
+    traffic->count += data.packed.size > 0;
+    traffic->rows_size += data.rows_size;
+    traffic->size += data.packed.size;
+    traffic->announced = data.kind == SNAPSHOT_DATA_OFFER ? data.total : traffic->announced;
+    return WORLD_PASS;
+}
+
+static struct groups *groups_at(const struct scene *scene, node_id id)
+{
+    return scene->world.places[id].node->groups;
+}
+
+static raft_index held_at(const struct scene *scene, node_id id)
+{
+    return snapshot_log_needed_after(groups_replica(groups_at(scene, id), GROUP_FIRST));
+}
+
+static struct snapshot_transfer transfer_at(const struct scene *scene, node_id id)
+{
+    REQUIRE(snapshot_transfer_count(groups_at(scene, id)) == 1);
+    return snapshot_transfer_at(groups_at(scene, id), 0);
+}
+
+static void open_counting(struct scene *scene, struct traffic *traffic)
+{
+    scene_open(scene);
+    *traffic = (struct traffic){0};
+    scene->world.judge = count_chunks;
+    scene->world.judge_context = traffic;
+    world_start(&scene->world, scene->lagging);
+}
+
+static void open_half_sent(struct scene *scene, struct traffic *traffic)
+{
+    open_counting(scene, traffic);
+    traffic->stop_at = 15;
+    world_run_for(&scene->world, 1500);
+    REQUIRE(traffic->count == traffic->stop_at);
+}
+
+static void expect_sent_once(struct scene *scene, struct traffic *traffic)
+{
+    traffic->stop_at = 0;
+    expect_caught_up(scene);
+    REQUIRE(traffic->rows_size < KEYS * VALUE_SIZE / 10 * 11);
+    REQUIRE(!exists(scene, "snapshots/part-0"));
+    world_run_for(&scene->world, TRANSFER_HANDOVER_MS);
+    for (node_id id = 1; id <= 3; id++) {
+        REQUIRE(snapshot_transfer_count(groups_at(scene, id)) == 0);
+        REQUIRE(held_at(scene, id) == UINT64_MAX);
+    }
+    world_close(&scene->world);
+}
+
+TEST(every_replica_knows_of_a_compressed_transfer_and_its_size)
+{
+    struct scene scene;
+    struct traffic traffic;
+    open_half_sent(&scene, &traffic);
+    for (node_id id = 1; id <= 3; id++) {
+        const struct snapshot_transfer transfer = transfer_at(&scene, id);
+        EXPECT(transfer.from == scene.leader && transfer.to == scene.lagging);
+        EXPECT(transfer.phase == SNAPSHOT_PHASE_COPYING && transfer.attempts == 1);
+        EXPECT(transfer.bytes_done == traffic.size && transfer.bytes_total == traffic.announced);
+        EXPECT(held_at(&scene, id) == (id == scene.lagging ? UINT64_MAX : transfer.index));
+    }
+    expect_sent_once(&scene, &traffic);
+    EXPECT(traffic.size == traffic.announced);
+    EXPECT(traffic.size < traffic.rows_size / 10);
+}
+
+TEST(a_transfer_resumes_after_its_link_was_down_for_minutes)
+{
+    struct scene scene;
+    struct traffic traffic;
+    open_half_sent(&scene, &traffic);
+    world_cut(&scene.world, scene.lagging, scene.leader, true);
+    world_cut(&scene.world, scene.lagging, scene.other, true);
+    for (int i = 0; i < 6000; i++) {
+        scene.world.now_ms += 19;
+        world_step(&scene.world);
+    }
+    EXPECT(is_sending(&scene) && transfer_at(&scene, scene.leader).rate == 0);
+    world_cut(&scene.world, scene.lagging, scene.leader, false);
+    world_cut(&scene.world, scene.lagging, scene.other, false);
+    expect_sent_once(&scene, &traffic);
+}
+
+TEST(a_transfer_resumes_after_a_restart_of_its_receiver)
+{
+    struct scene scene;
+    struct traffic traffic;
+    open_half_sent(&scene, &traffic);
+    world_crash(&scene.world, scene.lagging, 0);
+    world_start(&scene.world, scene.lagging);
+    EXPECT(is_partly_staged(&scene));
+    expect_sent_once(&scene, &traffic);
+}
+
+TEST(a_transfer_outlasts_a_change_of_leader_under_writes)
+{
+    struct scene scene;
+    struct traffic traffic;
+    open_half_sent(&scene, &traffic);
+    write_keys(&scene.world, scene.leader, 0, 8);
+    node_transfer(groups_at(&scene, scene.leader), GROUP_FIRST, scene.other);
+    world_run_for(&scene.world, 1000);
+    REQUIRE(world_leader(&scene.world) == scene.other);
+    EXPECT(is_sending(&scene));
+    expect_sent_once(&scene, &traffic);
+}
+
+TEST(a_transfer_that_is_given_up_is_reported_and_frees_log_and_disk)
+{
+    struct scene scene;
+    struct traffic traffic;
+    open_half_sent(&scene, &traffic);
+    traffic.stop_at = 0;
+    snapshot_give_up(groups_replica(groups_at(&scene, scene.other), GROUP_FIRST));
+    snapshot_give_up(groups_replica(groups_at(&scene, scene.leader), GROUP_FIRST));
+    world_run_for(&scene.world, 100);
+    EXPECT(held_at(&scene, scene.leader) == UINT64_MAX &&
+           held_at(&scene, scene.other) == UINT64_MAX);
+    EXPECT(transfer_at(&scene, scene.leader).failure == SNAPSHOT_FAILURE_LOG_SPACE);
+    EXPECT(!exists(&scene, "snapshots/part-0"));
+    expect_caught_up(&scene);
+    world_close(&scene.world);
+}
+
+static struct disk_usage measure_disk(void *context)
+{
+    return (struct disk_usage){.free = *(const uint64_t *)context, .reserve = 2, .floor = 1};
+}
+
+static uint64_t overestimate(void *context, struct bytes from, struct bytes to)
+{
+    (void)context, (void)from, (void)to;
+    return UINT32_MAX;
+}
+
+static bool is_never_stalled(void *context)
+{
+    (void)context;
+    return false;
+}
+
+TEST(a_refusal_for_space_costs_no_chunk_backs_off_and_rests_on_the_true_size)
+{
+    struct scene scene;
+    struct traffic traffic;
+    open_counting(&scene, &traffic);
+    uint64_t plenty = UINT32_MAX;
+    uint64_t free = 5000;
+    struct disk_probe probe = {.context = &plenty,
+                               .measure = measure_disk,
+                               .size_of = overestimate,
+                               .is_stalled = is_never_stalled,
+                               .log_shrink_min = UINT32_MAX};
+    node_watch_disk(groups_at(&scene, scene.leader), &probe);
+    probe.context = &free;
+    node_watch_disk(groups_at(&scene, scene.lagging), &probe);
+    world_run_for(&scene.world, 20000);
+    EXPECT(traffic.count == 0 && traffic.offers >= 3 && traffic.offers <= 7);
+    const node_id ends[] = {scene.leader, scene.lagging};
+    for (size_t i = 0; i < 2; i++) {
+        const struct snapshot_transfer transfer = transfer_at(&scene, ends[i]);
+        EXPECT(transfer.phase == SNAPSHOT_PHASE_WAITING && transfer.attempts >= 3);
+        EXPECT(transfer.failure == SNAPSHOT_FAILURE_NO_SPACE);
+    }
+    free = KEYS * VALUE_SIZE / 10;
+    expect_sent_once(&scene, &traffic);
+}
+
+TEST(the_protocol_of_older_releases_survives_the_same_faults)
+{
+    is_legacy = true;
+    lost_repeated_and_reordered_chunks_do_no_harm(state_);
+    a_lost_report_of_the_installation_is_made_good(state_);
+    a_crash_while_chunks_arrive_does_no_harm(state_);
+    a_crash_in_the_installation_installs_again_from_the_staged_file(state_);
+    a_crash_after_the_installation_before_the_log_is_reset_starts_from_the_state(state_);
+    a_new_node_whose_log_was_slow_can_start_after_a_crash_in_the_installation(state_);
+    a_leader_that_steps_down_stops_a_stream_that_has_not_arrived(state_);
+    a_leader_that_is_gone_leaves_no_half_snapshot(state_);
+    is_legacy = false;
+}
+
 TEST_MAIN(CASE(a_follower_behind_the_log_gets_a_snapshot),
           CASE(a_node_that_does_not_come_on_keeps_no_other_behind),
           CASE(lost_repeated_and_reordered_chunks_do_no_harm),
           CASE(a_lost_report_of_the_installation_is_made_good),
-          CASE(a_crash_while_chunks_arrive_begins_anew),
+          CASE(a_crash_while_chunks_arrive_does_no_harm),
           CASE(a_crash_in_the_installation_installs_again_from_the_staged_file),
           CASE(a_crash_before_the_engine_has_persisted_it_installs_again),
           CASE(a_crash_after_the_installation_before_the_log_is_reset_starts_from_the_state),
           CASE(a_new_node_whose_log_was_slow_can_start_after_a_crash_in_the_installation),
-          CASE(a_leader_that_steps_down_stops_its_stream_and_the_next_one_begins_anew),
+          CASE(a_leader_that_steps_down_stops_a_stream_that_has_not_arrived),
           CASE(a_leader_that_is_gone_leaves_no_half_snapshot),
           CASE(a_state_without_its_log_is_refused),
-          CASE(a_chunk_with_impossible_numbers_is_no_chunk))
+          CASE(a_chunk_with_impossible_numbers_is_no_chunk),
+          CASE(every_replica_knows_of_a_compressed_transfer_and_its_size),
+          CASE(a_transfer_resumes_after_its_link_was_down_for_minutes),
+          CASE(a_transfer_resumes_after_a_restart_of_its_receiver),
+          CASE(a_transfer_outlasts_a_change_of_leader_under_writes),
+          CASE(a_transfer_that_is_given_up_is_reported_and_frees_log_and_disk),
+          CASE(a_refusal_for_space_costs_no_chunk_backs_off_and_rests_on_the_true_size),
+          CASE(the_protocol_of_older_releases_survives_the_same_faults))

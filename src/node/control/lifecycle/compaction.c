@@ -25,6 +25,7 @@
 #include "node/raft/disk_space.h"
 #include "node/raft/groups.h"
 #include "node/raft/replica.h"
+#include "node/raft/snapshot_status.h"
 
 #define COMPACT_EVERY_MS 100
 /* While a snapshot is sent the log may grow to this many times log_keep_bytes. */
@@ -51,7 +52,7 @@ static raft_index compaction_bound(const struct replica *replica)
 {
     const uint64_t keep = replica->ctx->options.log_keep_bytes;
     const raft_index applied = replica->raft.applied_index;
-    const raft_index streamed = snapshot_send_index(replica);
+    const raft_index streamed = snapshot_log_needed_after(replica);
     const struct raft_log *log = &replica->raft.log;
     /* The entries before the snapshot go first, and do not count against the limit. */
     if (streamed < applied &&

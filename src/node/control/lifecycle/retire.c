@@ -21,6 +21,7 @@
 #include "node/control/lifecycle/private.h"
 #include "node/control/state.h"
 #include "node/leaderless/copies.h"
+#include "node/raft/disk_space.h"
 #include "node/raft/groups.h"
 #include "node/raft/replica.h"
 
@@ -334,6 +335,10 @@ static bool may_delete(struct node_context *ctx, const struct retired *retired)
 /* True when the rows are gone for good; else it is looked at again soon. */
 static bool delete_rows(struct control *control, struct retired *retired)
 {
+    if (snapshot_is_ingesting(control->groups, retired->group) ||
+        disk_is_stalled(control->groups)) {
+        return false;
+    }
     int err = Q_OK;
     if (!retired->is_deleted && may_delete(control->ctx, retired)) {
         retired->flush_at_ms = 0;

@@ -30,7 +30,7 @@ bool epoch_fence_holds_raft(const struct control *control)
 static bool is_of_raft(enum peer_message_type type)
 {
     return type == PEER_RAFT || type == PEER_RAFT_BATCH || type == PEER_SNAPSHOT_CHUNK ||
-           type == PEER_SNAPSHOT_ACK;
+           type == PEER_SNAPSHOT_ACK || type == PEER_SNAPSHOT_DATA || type == PEER_SNAPSHOT_REPLY;
 }
 
 static bool is_fenced(const struct control *control, node_id id)

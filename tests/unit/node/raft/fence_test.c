@@ -6,6 +6,7 @@
 #include "harness/node_world.h"
 #include "harness/test.h"
 #include "node/raft/fence.h"
+#include "node/raft/snapshot_private.h"
 
 #define EVERY_MS UINT64_C(50)
 #define KEYS     30
@@ -25,7 +26,7 @@ static enum world_verdict hold(struct world *world, const struct world_message *
     const struct scene *scene = world->judge_context;
     const enum peer_message_type type = world_message_type(message);
     const bool is_held = (type == PEER_REBUILD && scene->holds_requests) ||
-                         (type == PEER_SNAPSHOT_CHUNK && scene->holds_chunks);
+                         (type == PEER_SNAPSHOT_DATA && scene->holds_chunks);
     return is_held ? WORLD_DROP : WORLD_PASS;
 }
 
@@ -342,7 +343,7 @@ static bool is_at(struct scene *scene, enum stage stage)
     const struct node *node = scene->world.places[scene->victim].node;
     switch (stage) {
     case STAGE_FENCED: return is_fenced(scene, scene->victim);
-    case STAGE_CHUNKS: return node->groups->receiver != NULL;
+    case STAGE_CHUNKS: return node->groups->snapshots->incoming.at.index > 0;
     case STAGE_INSTALLS: return snapshot_installs_any(node->groups);
     case STAGE_LIFTED: return !is_fenced(scene, scene->victim);
     case STAGES: break;
@@ -396,7 +397,7 @@ TEST(nothing_is_replaced_before_the_fence_is_durable)
     if (world->places[scene.victim].disk_holds) {
         EXPECT(!fence_is_durable(replica_at(&scene, scene.victim)));
         world_run_for(world, 1000);
-        EXPECT(world->places[scene.victim].node->groups->receiver == NULL);
+        EXPECT(world->places[scene.victim].node->groups->snapshots->incoming.at.index == 0);
     }
     world->places[scene.victim].disk_holds = false;
     expect_healed(&scene);

@@ -1,0 +1,163 @@
+#!/usr/bin/env python3
+# takes: 20 s
+# time limit: 1200 s
+"""Snapshots between real nodes: sent once, ingested, and exchanged with release 0.3.0."""
+import contextlib
+import os
+import random
+import signal
+import socket
+import time
+
+import released
+from harness import (LONG, QUORATE, Resp, Serve, case, contains, encode, equal, expect,
+                     free_base_port, http_get, main, note, resp, run, settled, wait_until)
+from peer_proxy import Proxy
+
+OPTIONS = ["--shards", 1, "--log-keep-bytes", "256K", "--wal-segment-size", "1M"]
+VALUE_SIZE = 20000
+MEGABYTE = 10 ** 6
+LIMIT_S = 90
+
+
+class Meter(Proxy):
+    """Counts the bytes that it passes on, and breaks every connection from `limit` bytes on."""
+
+    size = 0
+    limit = float("inf")
+
+    def copy(self, passage, source, sink):
+        with contextlib.suppress(OSError):
+            sink.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            while (data := source.recv(1 << 16)) and self.size < self.limit:
+                self.size += len(data)
+                sink.sendall(data)
+        passage.close()
+
+    def cut_at(self, size):
+        self.limit = size
+        wait_until(lambda: self.size >= size, LIMIT_S, f"{size} bytes have passed")
+
+
+def fill(port, megabytes):
+    """Half of each value can be compressed away."""
+    values = {f"key{n}": random.randbytes(VALUE_SIZE // 2).ljust(VALUE_SIZE)
+              for n in range(int(megabytes * MEGABYTE) // VALUE_SIZE)}
+    keys = list(values)
+    with Resp(port, LIMIT_S) as client:
+        for start in range(0, len(keys), 50):
+            def write(some=keys[start:start + 50]):
+                client.send(b"".join(encode("SET", key, values[key]) for key in some))
+                return [client.read() for _ in some] == ["OK"] * len(some)
+            wait_until(write, LIMIT_S, "a batch is written")
+    return values
+
+
+def expect_local(cluster, node, values):
+    wait_until(lambda: cluster.is_ready(node), LIMIT_S, f"node {node} is ready")
+    with Resp(cluster.resp(node)) as client:
+        for key, value in values.items():
+            wait_until(lambda: client.command("GET", key, "LEVEL", "local") == value, LIMIT_S, key)
+
+
+def wait_installed(process):
+    wait_until(lambda: "snapshot_installed group=1" in process.stderr(), LIMIT_S, "it installs")
+
+
+@case("a snapshot is compressed, and outlasts a cut, a change of leader and a kill of its receiver")
+def sent_once():
+    with Serve(3, OPTIONS) as cluster, \
+            contextlib.closing(Meter(cluster.peer(3), cluster.peer(3) + 2)) as link:
+        behind = {"peer": f"127.0.0.1:{link.to}", "advertise": f"127.0.0.1:{cluster.peer(3)}"}
+        cluster.start(1)
+        cluster.start(2)
+        cluster.start(3, **behind)
+        cluster.wait_ready()
+        settled(cluster.resp(3), "SET", "deleted", "old")
+        expect_local(cluster, 3, {"deleted": b"old"})
+        cluster.processes[3].stop()
+        settled(cluster.resp(1), "DEL", "deleted")
+        values = fill(cluster.resp(1), 60)
+        stored = 30 * MEGABYTE
+
+        link.size, link.limit = 0, stored * 0.5
+        cluster.start(3, **behind)
+        link.cut_at(stored * 0.5)
+        sender = cluster.leader()
+        code, _, errors = run([QUORATE, "leader", "evict", sender,
+                               "--http", f"127.0.0.1:{cluster.http(1)}"])
+        equal(code, 0, errors)
+        wait_until(lambda: cluster.leader() not in (sender, 3), LIMIT_S, "another node leads")
+        values.update(fill(cluster.resp(1), 0.6))
+        time.sleep(35 if LONG else 0)
+        link.cut_at(stored * 0.8)
+        fifth = cluster.data_directory(3) / "snapshots" / "part-4"
+        wait_until(fifth.exists, LIMIT_S, "four parts are complete")
+        cluster.processes[3].stop(signal.SIGKILL)
+        first = fifth.with_name("part-0").stat().st_ino
+        link.limit = float("inf")
+        wait_installed(cluster.start(3, **behind))
+        tables = os.scandir(cluster.data_directory(3) / "db")
+        expect(first in [table.inode() for table in tables], "a part is a file of the database")
+        expect_local(cluster, 3, {**values, "deleted": None})
+        note(f"{link.size / MEGABYTE:.1f} MB sent for 60 MB of values")
+        # The kill loses up to one part of 4 MiB. Starting over once would cost at least half more.
+        expect(link.size < stored * 1.45, f"{link.size} bytes were sent")
+        wait_until(lambda: not list(fifth.parent.iterdir()), LIMIT_S, "nothing stays staged")
+
+
+@case("0.3.0 and this release refill each other, and a snapshot that 0.3.0 staged is installed")
+def mixed():
+    with released.Mixed(3, OPTIONS) as cluster:
+        cluster.release = "0.3.0"
+        cluster.start_released(1)
+        cluster.start_released(2)
+        cluster.start(3)
+        cluster.wait_ready()
+        cluster.processes[3].stop()
+        values = fill(cluster.resp(1), 8)
+        time.sleep(0.5)  # The log is cut ten times a second.
+        wait_installed(cluster.start(3))
+        expect_local(cluster, 3, values)
+
+        cluster.processes[2].stop()
+        cluster.start(2)
+        cluster.wait_ready()
+        cluster.processes[1].stop()
+        values = fill(cluster.resp(2), 12)
+        time.sleep(0.5)
+        process = cluster.start_released(1)
+        staged = cluster.data_directory(1) / "snapshots" / "install"
+        wait_until(lambda: staged.exists() or "snapshot_installed" in process.stderr(), LIMIT_S,
+                   "0.3.0 has the whole snapshot")
+        process.stop(signal.SIGKILL)
+        process = cluster.start(1)
+        expect_local(cluster, 1, values)
+        expect(not staged.exists())
+        note(f"installed at the start: {'snapshot_recovering' in process.stderr()}")
+
+
+@case("/livez answers while a start waits for the disk, also for a further cell")
+def slow_start():
+    with Serve(1, ["--shards", 1, "--cells", 2], free_base_port(23)) as alone:
+        alone.start_all()
+        settled(alone.resp(1), "SET", "cat", "tom")
+        alone.processes[1].stop()
+        # RocksDB blocks on a pipe in the place of this file.
+        current = alone.data_directory(1) / "cell-2" / "db" / "CURRENT"
+        kept = current.rename(alone.directory / "CURRENT")
+        os.mkfifo(current)
+        alone.start(1)
+        pipe = wait_until(lambda: os.open(current, os.O_WRONLY | os.O_NONBLOCK), LIMIT_S, "a read")
+        wait_until(lambda: http_get(alone.http(1), "/livez")[0] == 200, LIMIT_S, "/livez")
+        status, _, body = http_get(alone.http(1), "/readyz")
+        equal(status, 503)
+        contains(body.decode(), "this node is starting")
+        os.write(pipe, kept.rename(current).read_bytes())
+        os.close(pipe)
+        alone.wait_ready()
+        equal(resp(alone.resp(1), "GET", "cat"), b"tom")
+
+
+if __name__ == "__main__":
+    main()
