@@ -1,9 +1,9 @@
 #include "sim/audit/footprint.h"
 
 #define MEGABYTE UINT64_C(1000000)
-/* Cluster maps, each of a megabyte: of the node, the one before, of group 0's state, one being
+/* Cluster maps, each of two megabytes: of the node, the one before, of group 0's state, one being
  * merged, encoded. The checkers have as many. */
-#define MAPS 5
+#define MAPS_MB 10
 /* A batch of the log begins at a multiple of this, and may hold a single entry (formats/wal). */
 #define BATCH_ALIGN 512
 /* A model client's value at its largest, and a copy of it. */
@@ -67,7 +67,7 @@ void footprint_of(const struct sim_options *options,
     const uint64_t shards =
         (uint64_t)options->shard_count + (options->steward_every_us > 0 ? 8 : 0);
     /* A file is there twice, as cached and as durable; data also in states not flushed yet. */
-    const uint64_t machine = (2 + MAPS + shards) * MEGABYTE + 3 * out->disk_max + 6 * data +
+    const uint64_t machine = (2 + MAPS_MB + shards) * MEGABYTE + 3 * out->disk_max + 6 * data +
                              3 * log + copies(options) * (2 * out->disk_max + 2 * data);
     /* Each client keeps its buffer, which may be twice as large as what it needed, and its session
      * another one. */
@@ -75,7 +75,7 @@ void footprint_of(const struct sim_options *options,
     /* The judge of leaderless keyspaces, and what nodes read messages about them into. */
     const uint64_t rovers =
         options->rover_count > 0 ? (5 + 2 * (uint64_t)options->node_count) * MEGABYTE : 0;
-    out->heap_max = (10 + MAPS) * MEGABYTE + options->node_count * machine + clients + rovers;
+    out->heap_max = (10 + MAPS_MB) * MEGABYTE + options->node_count * machine + clients + rovers;
 }
 
 void footprint_check_disk(struct violation *violation,
