@@ -167,6 +167,22 @@ static void say_audit(struct actor *actor)
     }
 }
 
+/* In MULTI, lookups of absent members make the coordinator prefetch pages. */
+static void say_count(struct actor *actor)
+{
+    if (actor->number % 2 == 0) {
+        actor_say(actor, "EVAL_RO %s 0", COUNT_SCRIPT);
+        return;
+    }
+    actor_say(actor, "MULTI");
+    for (unsigned i = 0; i < 3; i++) {
+        actor_say(actor, "SINTERCARD 1 xs%u", i);
+        actor_say(actor, "SISMEMBER xs%u m200x", i);
+        actor_say(actor, "SISMEMBER xs%u m270x", i);
+    }
+    actor_say(actor, "EXEC");
+}
+
 /* The last reads begin when all other transactions are over. Each takes one list: on slow links,
  * the pages of all lists take more rounds than a request has time for. */
 static bool has_work(const struct actor *actor)
@@ -216,7 +232,7 @@ static void act(struct actor *actor)
                   (unsigned)prng_below(&actor->prng, 3), SET_SIZE,
                   (unsigned long long)prng_next(&actor->prng));
         return;
-    case CROSSING_COUNT_SET: actor_say(actor, "EVAL_RO %s 0", COUNT_SCRIPT); return;
+    case CROSSING_COUNT_SET: say_count(actor); return;
     }
 }
 
@@ -316,15 +332,15 @@ static void hear(struct actor *actor, uint32_t at, const struct resp_reply *repl
         return;
     }
     crosser->repeat_count = 0;
+    const int64_t members = reply->kind == RESP_INTEGER ? reply->integer : sum_of(reply->text);
     if (is_on_lists(crosser)) {
         hear_lists(actor, reply->text);
     } else if (crosser->kind == CROSSING_AUDIT && sum_of(reply->text) != 0) {
         violation_report(violation, "serializable", "the accounts add up to %lld",
                          (long long)sum_of(reply->text));
-    } else if (crosser->kind == CROSSING_COUNT_SET && reply->integer != 0 &&
-               reply->integer != SET_SIZE) {
+    } else if (crosser->kind == CROSSING_COUNT_SET && members != 0 && members != SET_SIZE) {
         violation_report(violation, "serializable", "the renamed set has %lld members",
-                         (long long)reply->integer);
+                         (long long)members);
     }
 }
 

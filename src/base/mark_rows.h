@@ -134,6 +134,7 @@
     X(COMPACT_REWRITTEN, "uncommitted entries are written again to free the oldest segment")       \
     X(RAFT_BATCH_SENT, "messages of several groups leave in one frame")                            \
     X(FORWARD_HINTED, "the node asked names another leader, which is asked")                       \
+    X(PAGES_PREFETCHED, "a transaction gets pages for its later commands")                         \
     X(LOCK_QUEUED, "a transaction waits for a lock")                                               \
     X(LOCK_ABORTED, "a home aborts a transaction whose coordinator is silent")                     \
     X(SCATTERED, "a request goes to several groups")                                               \

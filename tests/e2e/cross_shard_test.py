@@ -300,6 +300,24 @@ def growing():
         note(f"{len(bank.done)} transfers")
 
 
+@case("a transaction on thousands of pages of many collections reads and writes each")
+def many_pages():
+    fields = [word for field in range(50) for word in (field, "x" * 200)]
+    members = [word for member in range(20000) for word in (member, member)]
+    with connect_patiently() as client:
+        client.send(b"".join(encode("HSET", key, *fields) for key in range(300)))
+        equal({client.read() for _ in range(300)}, {50})
+        client.ok("HSET", 7, 25, "y" * 100_000)
+        client.ok("ZADD", "scores", *members)
+        pairs = [(key, field) for field in range(0, 50, 5) for key in range(300)]
+        chosen = random.sample(range(20000), 1000)
+        equal(multi(client, *[("HSET", key, field, key + field) for key, field in pairs],
+                    *[("ZINCRBY", "scores", 5000, member) for member in chosen]),
+              [0] * len(pairs) + [b"%d" % (member + 5000) for member in chosen])
+        equal(multi(client, *[("HGET", key, field) for key, field in pairs]),
+              [b"%d" % (key + field) for key, field in pairs])
+
+
 @case("a keyspace can refuse what crosses hash slots")
 def refusing():
     numbers = range(20)

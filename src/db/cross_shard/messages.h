@@ -14,6 +14,9 @@
 /* Of the rows that a transaction writes in all shards, and of one answer with rows. With its
  * envelope it must fit a frame. */
 #define CROSS_SHARD_MESSAGE_MAX (REQUEST_SIZE_MAX + (size_t)4 * 1024 * 1024)
+/* Added to the bytes of a READ_PAGES: only the named pages, and only those that fit. Release 0.3.0
+ * drops it as it reduces that number, and reads ahead as usual. */
+#define READ_PAGES_EXACT CROSS_SHARD_MESSAGE_MAX
 
 /* Names one attempt. A coordinator's numbers rise, roughly with the time in microseconds. */
 struct attempt_id {

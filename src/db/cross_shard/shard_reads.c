@@ -100,11 +100,11 @@ struct page_walk {
     bool must_add_next; /* ... but not before this page. */
 };
 
-enum children { CHILDREN_FIRST, CHILDREN_LAST, CHILDREN_ALL };
+enum children { CHILDREN_NONE, CHILDREN_FIRST, CHILDREN_LAST, CHILDREN_ALL };
 
 static void push_children(struct page_walk *walk, const struct page *page, enum children which)
 {
-    if (page == NULL || page->level == 0) {
+    if (page == NULL || page->level == 0 || which == CHILDREN_NONE) {
         return;
     }
     const size_t from = which == CHILDREN_LAST ? page->count - 1 : 0;
@@ -184,17 +184,18 @@ int cross_shard_read_pages(struct machine *machine,
     }
     const bool is_same = value_is_tree(value.type) && value.hlc == (hlc_time)request->b;
     const size_t start = answer_begin(reply, is_same ? ANSWER_OK : ANSWER_CHANGED);
+    const bool is_exact = (size_t)request->a >= READ_PAGES_EXACT;
     const size_t asked = (size_t)request->a % CROSS_SHARD_MESSAGE_MAX;
     const size_t part = machine->meta.layout.memory_limit / METER_BATCH_PART;
     struct page_walk walk = {.machine = machine,
                              .id = is_same ? collection_id(value.contents) : 0,
                              .out = reply,
                              .end = start + (part != 0 && part < asked ? part : asked),
-                             .must_add_next = true};
+                             .must_add_next = !is_exact};
     for (size_t end = numbers.size; is_same && end > 0; end -= sizeof(uint64_t)) {
         buf_append(&walk.stack, bytes_of(numbers.data + end - sizeof(uint64_t), sizeof(uint64_t)));
     }
-    err = walk_pages(&walk, CHILDREN_ALL);
+    err = walk_pages(&walk, is_exact ? CHILDREN_NONE : CHILDREN_ALL);
     answer_end(reply, start);
     buf_deinit(&walk.stack);
     value_release(machine, &value);

@@ -2,6 +2,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/hash.h"
+#include "base/mark.h"
 #include "base/os/heap.h"
 #include "core/cluster/slot.h"
 #include "db/collection/page.h"
@@ -363,6 +364,55 @@ bool workspace_load_pages(struct workspace *workspace,
     struct workspace_key *key = workspace->missed_page->key;
     shard->bytes += answer.size;
     return add_pages(key, keep(&shard->blocks, answer)) && workspace->missed_page->bytes.size > 0;
+}
+
+void workspace_add_prefetch(struct workspace *workspace, struct workspace_page *page)
+{
+    struct workspace_key *key = page->key;
+    if (key->prefetched == NULL) {
+        key->next_prefetched = workspace->prefetched;
+        workspace->prefetched = key;
+    }
+    page->is_prefetched = true;
+    page->next_prefetched = key->prefetched;
+    key->prefetched = page;
+}
+
+struct workspace_key *workspace_ask_prefetch(struct workspace *workspace,
+                                             struct request *out_request,
+                                             struct bytes args[2],
+                                             struct buf *room)
+{
+    struct workspace_key *key = workspace->prefetched;
+    if (key == NULL) {
+        return NULL;
+    }
+    workspace->prefetched = key->next_prefetched;
+    size_t bytes = 0;
+    for (; key->prefetched != NULL; key->prefetched = key->prefetched->next_prefetched) {
+        buf_append_uint(room, key->prefetched->number, 8);
+        bytes += PREFETCH_PAGE_BYTES;
+    }
+    args[0] = key->name;
+    args[1] = buf_bytes(room);
+    *out_request = (struct request){.op = OP_READ_PAGES,
+                                    .a = (int64_t)(READ_PAGES_EXACT + bytes),
+                                    .b = (int64_t)key->header.hlc,
+                                    .args = args,
+                                    .arg_count = 2};
+    return key;
+}
+
+struct workspace_shard *workspace_key_shard(const struct workspace_key *key)
+{
+    return key->shard;
+}
+
+bool workspace_load_prefetch(struct workspace_key *key, struct bytes answer)
+{
+    Q_MARK_IF(PAGES_PREFETCHED, answer.size > 0);
+    key->shard->bytes += answer.size;
+    return add_pages(key, keep(&key->shard->blocks, answer));
 }
 
 /* ---- the engine ---- */

@@ -79,6 +79,8 @@ struct workspace {
     struct hash_table by_name;
     struct workspace_block *blocks; /* Owned: the keys. */
     struct workspace_page *missed_page;
+    struct workspace_key *prefetched; /* The keys that have pages to be prefetched, as a list. */
+    size_t probed_count;    /* Commands of its transaction that have nothing left to prefetch. */
     struct engine *listing; /* Owned: the headers of listed keys; NULL = there are none. */
     uint64_t missed_place;  /* Where this run has left them; KEY_PLACE_END = it has not. */
     uint32_t listing_count; /* Runs that did. */
@@ -140,6 +142,15 @@ struct workspace_shard *workspace_ask_pages(struct workspace *workspace,
 bool workspace_load_pages(struct workspace *workspace,
                           struct workspace_shard *shard,
                           struct bytes answer);
+/* As workspace_ask_pages, for the next key with pages that later commands of the transaction will
+ * miss. NULL = there are no more; call it until then. The key stays at its address. */
+struct workspace_key *workspace_ask_prefetch(struct workspace *workspace,
+                                             struct request *out_request,
+                                             struct bytes args[2],
+                                             struct buf *room);
+struct workspace_shard *workspace_key_shard(const struct workspace_key *key);
+/* False: the answer is malformed. */
+bool workspace_load_prefetch(struct workspace_key *key, struct bytes answer);
 
 /* The LIST_KEYS for the place that the last run missed. False: the shard has listed it already. */
 bool workspace_ask_listing(const struct workspace *workspace,

@@ -11,6 +11,10 @@
  * number of its key, from 1, and a new one a number above this. */
 #define WORKSPACE_NEW_IDS ((uint64_t)1 << 32)
 
+/* The most that a prefetched page adds to an answer. A larger one is fetched when a run needs it.
+ */
+#define PREFETCH_PAGE_BYTES ((size_t)8 * 1024)
+
 struct workspace_key {
     struct hash_entry link;
     struct bytes name;
@@ -23,8 +27,10 @@ struct workspace_key {
     struct bytes id_row;
     struct value_header header;
     uint64_t stored_id;
-    uint32_t miss_count; /* Of pages, ... */
-    uint32_t scan_count; /* ... and of those next to a loaded one. */
+    uint32_t miss_count;               /* Of pages, ... */
+    uint32_t scan_count;               /* ... and of those next to a loaded one. */
+    struct workspace_page *prefetched; /* Its pages that are to be prefetched, as a list. */
+    struct workspace_key *next_prefetched;
 };
 
 /* A page that is loaded, or that a loaded one refers to. */
@@ -36,6 +42,8 @@ struct workspace_page {
     /* The children of one parent are an array. */
     uint32_t place;
     uint32_t sibling_count;
+    struct workspace_page *next_prefetched;
+    bool is_prefetched; /* That is tried once. */
 };
 
 struct workspace_engine {
@@ -60,6 +68,8 @@ struct workspace_key *workspace_key_of(struct workspace *workspace, struct bytes
 /* The read of a missing page fails with Q_EAGAIN. A missing key is absent, so that one run can find
  * many. */
 void workspace_engine_init(struct workspace_engine *engine, struct workspace *workspace);
+/* Lists a missing page for workspace_ask_prefetch. */
+void workspace_add_prefetch(struct workspace *workspace, struct workspace_page *page);
 /* Sets the iterator functions. An iterator finds only keys, each with its header alone, and fails
  * with Q_EAGAIN at a place that some shard has not listed. */
 void workspace_add_iterators(struct engine_ops *ops);

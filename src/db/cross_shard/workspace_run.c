@@ -12,6 +12,10 @@
 #define MANY ((uint64_t)1 << 40)
 /* In a version that stands for the stamp of the key's shard. No stamp has this bit. */
 #define PROVISIONAL ((hlc_time)1 << 62)
+/* Pages that are prefetched in one round. */
+#define PREFETCH_COUNT_MAX 1024
+/* Bytes that the probes of one round may write and reply, and elements that they may go through. */
+#define PROBE_WORK_MAX ((uint64_t)16 * 1024 * 1024)
 
 bool request_reaches_all_keys(const struct request *command)
 {
@@ -317,6 +321,67 @@ static void machine_begin(struct machine *machine,
     }
 }
 
+static void machine_end(struct machine *machine, struct workspace_scratch *scratch)
+{
+    (void)notifications_take(machine); /* Leaves them empty for the next run. */
+    page_cache_clear(machine);
+    overlay_clear(&machine->overlay);
+    machine_give_back(machine, &scratch->memory);
+    machine_deinit(machine);
+}
+
+/* Runs one command of a transaction by itself, only to set `missed_page`. Returns its work. */
+static uint64_t probe(struct workspace *workspace,
+                      const struct request *command,
+                      const struct shard_meta *meta,
+                      struct workspace_scratch *scratch)
+{
+    struct workspace_engine engine;
+    workspace_engine_init(&engine, workspace);
+    struct machine machine;
+    machine_begin(&machine, workspace, &engine.engine);
+    machine.meta = *meta;
+    machine.is_applying = true;
+    machine.notifications = scratch->notifications;
+    machine_borrow(&machine, &scratch->memory);
+    buf_clear(&workspace->reply);
+    workspace->missed_page = NULL;
+    machine_fail(&machine, machine_operate(&machine, command, &workspace->reply));
+    const uint64_t work = machine.overlay.bytes + machine.work_steps + buf_size(&workspace->reply);
+    machine_end(&machine, scratch);
+    return work;
+}
+
+/* A run ends at its first missing page, so a transaction would need a run for each of them. A
+ * command by itself mostly reads the pages that it reads in the transaction. */
+static void find_later_misses(struct workspace *workspace,
+                              const struct shard_meta *meta,
+                              struct workspace_scratch *scratch)
+{
+    struct workspace_page *first = workspace->missed_page;
+    const struct request exec = decode(workspace);
+    const size_t used = workspace_bytes(workspace);
+    const size_t limit = workspace_bytes_max(workspace) / 2; /* The rest is for certain needs. */
+    size_t count = 0;
+    uint64_t work = 0;
+    for (size_t i = workspace->probed_count;
+         i < transaction_command_count(&exec) && count < PREFETCH_COUNT_MAX &&
+         work < PROBE_WORK_MAX && used + count * PREFETCH_PAGE_BYTES < limit;
+         i++) {
+        const struct request command = command_at(workspace, &exec, i);
+        work += probe(workspace, &command, meta, scratch);
+        struct workspace_page *page = workspace->missed_page;
+        if (page != NULL && page != first && !page->is_prefetched) {
+            workspace_add_prefetch(workspace, page);
+            count++;
+        }
+        if (count == 0) {
+            workspace->probed_count++;
+        }
+    }
+    workspace->missed_page = first;
+}
+
 static enum run_result finish(struct workspace *workspace,
                               const struct evaluation *evaluation,
                               uint64_t held_ms)
@@ -365,7 +430,8 @@ enum run_result workspace_run(struct workspace *workspace,
     if (!choose_time(workspace, &machine.meta)) {
         return RUN_IS_STALE;
     }
-    const uint64_t held_ms = machine.meta.layout.expiry_held_ms;
+    const struct shard_meta meta = machine.meta;
+    const uint64_t held_ms = meta.layout.expiry_held_ms;
     if (scratch->notifications == NULL) {
         scratch->notifications = notifications_new();
     }
@@ -383,12 +449,11 @@ enum run_result workspace_run(struct workspace *workspace,
         op_writes(request.op) ? workspace->shards[0]->state.stamp : machine.met_hlc;
     const enum run_result result =
         evaluation->usage.is_interrupted ? RUN_IS_STALE : finish(workspace, evaluation, held_ms);
-    (void)notifications_take(&machine); /* Leaves them empty for the next run. */
-    page_cache_clear(&machine);
-    overlay_clear(&machine.overlay);
-    machine_give_back(&machine, &scratch->memory);
-    machine_deinit(&machine);
+    machine_end(&machine, scratch);
     evaluation->machine = NULL;
+    if (result == RUN_NEEDS_PAGES && request.op == OP_EXEC && !workspace->has_script) {
+        find_later_misses(workspace, &meta, scratch);
+    }
     return result;
 }
 

@@ -36,10 +36,11 @@ void coordination_fail_too_big(struct coordination *transaction)
 }
 
 /* A call that must be repeated until it succeeds may take all the time that is left. */
-static void send(struct coordination *transaction,
-                 struct workspace_shard *shard,
-                 const struct request *request,
-                 answer_fn done)
+static void send_with_detail(struct coordination *transaction,
+                             const struct workspace_shard *shard,
+                             const struct request *request,
+                             answer_fn done,
+                             void *detail)
 {
     const struct cross_shard_host *host = transaction->coordinator->host;
     const uint64_t now_ms = host->now_ms(host->context);
@@ -56,9 +57,17 @@ static void send(struct coordination *transaction,
                                     .token = transaction->token,
                                     .done = done,
                                     .owner = transaction,
-                                    .detail = shard};
+                                    .detail = detail};
     transaction->open_count++;
     host->send(host->context, &call, request);
+}
+
+static void send(struct coordination *transaction,
+                 struct workspace_shard *shard,
+                 const struct request *request,
+                 answer_fn done)
+{
+    send_with_detail(transaction, shard, request, done, shard);
 }
 
 static struct buf *begin_head(const struct coordination *transaction)
@@ -211,6 +220,17 @@ static void pages_answered(void *owner, void *shard, const struct call_result *r
     take_answer(owner, shard, result, workspace_load_pages);
 }
 
+/* Without the answer, a later run asks for what it needs. */
+static void prefetch_answered(void *owner, void *key, const struct call_result *result)
+{
+    struct coordination *transaction = owner;
+    if (is_ok(result) && coordination_has_room(transaction, result->rest.size) &&
+        !workspace_load_prefetch(key, result->rest)) {
+        conclude(transaction, VERDICT_RESTART);
+    }
+    coordination_answered(transaction);
+}
+
 void call_for_pages(struct coordination *transaction)
 {
     struct request request;
@@ -218,6 +238,14 @@ void call_for_pages(struct coordination *transaction)
     struct workspace_shard *shard =
         workspace_ask_pages(&transaction->workspace, &request, args, begin_body(transaction));
     send(transaction, shard, &request, pages_answered);
+    for (;;) {
+        struct workspace_key *key = workspace_ask_prefetch(&transaction->workspace, &request, args,
+                                                           begin_body(transaction));
+        if (key == NULL) {
+            return;
+        }
+        send_with_detail(transaction, workspace_key_shard(key), &request, prefetch_answered, key);
+    }
 }
 
 static void listing_answered(void *owner, void *shard, const struct call_result *result)
