@@ -77,8 +77,11 @@ static void explain_fault(const struct rdb_input *input, char error[RDB_ERROR_SI
         break;
     case RDB_FAULT_TYPE:
         (void)snprintf(text, sizeof text,
-                       "type %u of RDB version %u is not supported, or the file is damaged",
-                       file->type, file->version);
+                       "type %u of RDB version %u is not supported, or the file is damaged%s",
+                       file->type, file->version,
+                       file->type == RDB_OPCODE_ENTERPRISE
+                           ? ". Redis Enterprise writes this type: import from its running server"
+                           : "");
         rdb_input_describe(input, text, error);
         break;
     case RDB_FAULT_SLOT_IMPORT:

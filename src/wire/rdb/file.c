@@ -188,7 +188,7 @@ static void read_key(struct rdb_file *file, struct rdb_record *record)
     record->kind = file->type == TYPE_MODULE ? RDB_RECORD_MODULE_KEY : RDB_RECORD_KEY;
     record->database = file->database;
     record->value_kind = rdb_kind_of(file->type, file->version);
-    if (file->type < FIRST_OPCODE) {
+    if (file->type < FIRST_OPCODE && file->type != RDB_OPCODE_ENTERPRISE) {
         record->name = rdb_read_string(&file->reader, RDB_ROOM_FIRST);
     }
     if (file->type == TYPE_MODULE) {

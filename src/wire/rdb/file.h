@@ -12,7 +12,8 @@
 
 /* The first bytes of records that are not keys. */
 enum rdb_opcode {
-    RDB_OPCODE_KEY_META = 243, /* In Valkey: a slot migration into the server. */
+    RDB_OPCODE_ENTERPRISE = 107, /* Only Redis Enterprise writes it; it is not supported. */
+    RDB_OPCODE_KEY_META = 243,   /* In Valkey: a slot migration into the server. */
     RDB_OPCODE_SLOT_INFO = 244,
     RDB_OPCODE_FUNCTION = 245,
     RDB_OPCODE_MODULE_AUX = 247,
