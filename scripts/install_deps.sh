@@ -75,13 +75,21 @@ if [ "${2:-}" = --list ]; then
     exit 0
 fi
 
-# Debian 12 has no Valkey, the peer of the tests for commands that Redis 7.0 lacks. Without it they
-# are skipped.
-valkey=$(dirname "$0")/../build/valkey
-if [[ ($1 == test* || $1 == bench) && ! -x $valkey/bin/valkey-server ]] &&
-    command -v micromamba >/dev/null; then
-    micromamba create -q -y -p "$valkey" -c conda-forge valkey-server=9.1 </dev/null >&2 ||
-        printf 'quorate: Valkey could not be installed; tests that need it are skipped\n' >&2
+# Installs a server that Debian 12 lacks into build/NAME. Without it, its tests are skipped.
+install_peer() {
+    local prefix
+    prefix=$(dirname "$0")/../build/$1
+    if [ ! -x "$prefix/bin/${2%=*}" ] && command -v micromamba >/dev/null; then
+        micromamba create -q -y -p "$prefix" -c conda-forge "$2" </dev/null >&2 ||
+            printf 'quorate: %s could not be installed; tests that need it are skipped\n' "$2" >&2
+    fi
+}
+if [[ $1 == test* || $1 == bench ]]; then
+    install_peer valkey valkey-server=9.1
+fi
+if [ "$1" = test-long ]; then
+    install_peer redis8 redis-server=8.8
+    install_peer redis6 redis-server=6.2.6
 fi
 
 # Prints the packages that are neither installed nor provided by something that is (a nodejs from

@@ -43,9 +43,11 @@ class Redis:
 
 
 class Relay:
-    """Forwards connections to the port `backend`. `on_request` sees what clients send."""
+    """Forwards connections to the port `backend`. `on_request` sees what clients send, and
+    `rewrite` changes it."""
 
-    def __init__(self, backend, on_request=None):
+    def __init__(self, backend, on_request=None, rewrite=bytes):
+        self.rewrite = rewrite
         self.backend = backend
         self.on_request = on_request
         self.listener = socket.create_server(("127.0.0.1", 0))
@@ -69,7 +71,10 @@ class Relay:
                         return
                     if end is client and self.on_request is not None:
                         self.on_request(data)
-                    (server if end is client else client).sendall(data)
+                    if end is client:
+                        server.sendall(self.rewrite(data))
+                    else:
+                        client.sendall(data)
 
 
 def url_of(cluster):
@@ -130,8 +135,8 @@ class Importer:
         return result
 
     def catch_up(self, source):
-        """The importer acknowledges only what it has applied."""
-        offset = int(source.info("master_repl_offset"))
+        """The importer acknowledges only what it has applied, less one byte."""
+        offset = int(source.info("master_repl_offset")) - 1
 
         def has_acknowledged():
             expect(self.process.is_running(), self.process.stderr)

@@ -226,7 +226,9 @@ def prune():
         forced = ("import", "rdb", "-", "--all", *flags, "--force", "-o", "json")
         quorate(*forced, stdin=path.read_bytes()[:-1], code=1)
         equal(ours.ok("DBSIZE"), 1)
-        equal(json.loads(quorate(*forced, stdin=path.read_bytes()))["pruned"], 1)
+        out, err = quorate(*forced, stdin=path.read_bytes()).split("quorate import rdb:")
+        equal(json.loads(out)["pruned"], 1)
+        contains(err, "--prune will delete 1 of the")
         equal(ours.ok("DBSIZE"), 0)
 
 

@@ -7,6 +7,8 @@
 #include "base/os/scratch.h"
 #include "cli/backup/backup.h"
 #include "cli/backup/backup_target.h"
+#include "cli/export/export_guard.h"
+#include "cli/follow/checkpoint.h"
 #include "cli/import/import_source.h"
 #include "wire/rdb/file.h"
 
@@ -121,6 +123,7 @@ static bool choose_jobs(struct exporting *exporting)
     }
     const int64_t database =
         request->database >= 0 ? request->database : cluster_number(keyspace, "number");
+    exporting->keyspace = keyspace;
     exporting->database = (uint64_t)database;
     add_job(exporting, keyspace, database);
     return true;
@@ -229,6 +232,10 @@ static int take_record(void *context, const struct record *record)
         progress_tell(&exporting->progress,
                       (double)exporting->bytes / (double)exporting->total_bytes, exporting->bytes);
     }
+    if (record->kind == RECORD_STRING && checkpoint_owns_key(record->key)) {
+        exporting->has_import_keys = true;
+        return Q_OK;
+    }
     walk->err = value_encoder_take(&exporting->encoder, record);
     return walk->err;
 }
@@ -286,6 +293,9 @@ enum cli_exit export_report(const struct exporting *exporting, const char *targe
 {
     const struct cluster_client *client = &exporting->request->client;
     const struct value_encoder *encoder = &exporting->encoder;
+    if (export_has_unfinished_import(exporting)) {
+        cluster_complain(client, "warning: " EXPORT_UNFINISHED);
+    }
     if (encoder->with_siblings > 0) {
         cluster_complain(client,
                          "warning: %" PRIu64 " keys had concurrent values; each has the one that a "

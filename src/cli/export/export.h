@@ -17,6 +17,7 @@ struct export_request {
     const char *keyspace; /* Name or number; NULL = all, each as the database of its number. */
     int64_t database;     /* For `keyspace`; -1 = its number, or 0 if it has none. */
     bool skips_functions;
+    bool is_forced; /* Data is replaced even if export_guard.h objects. */
 };
 
 /* `path` may be "-". A file appears only when it is complete. */
@@ -44,9 +45,11 @@ struct exporting {
     int directory_fd;
     struct export_job *jobs; /* Owned: none is without keys. */
     size_t job_count;
-    uint64_t database;    /* Of a single keyspace. */
-    json_t *unnumbered;   /* Owned: names of keyspaces that have keys and cannot be databases. */
-    struct buf functions; /* Owned: the code of each library behind its size. */
+    const json_t *keyspace; /* The single one in `manifest`, or NULL, ... */
+    uint64_t database;      /* ... and the database that it fills. */
+    bool has_import_keys;   /* A walk has met, and left out, the state of `--follow`. */
+    json_t *unnumbered;     /* Owned: names of keyspaces that have keys and cannot be databases. */
+    struct buf functions;   /* Owned: the code of each library behind its size. */
     size_t function_count;
     struct value_encoder encoder; /* Of the last export_walk. */
     struct progress progress;

@@ -2,6 +2,7 @@
 #include "base/err.h"
 #include "base/os/clock.h"
 #include "cli/export/export.h"
+#include "cli/export/export_guard.h"
 #include "wire/rdb/file.h"
 
 #include <errno.h>
@@ -17,7 +18,8 @@ struct output {
     const struct cluster_client *client;
     const char *path;
     FILE *file;
-    int failure; /* The first errno; 0 = none. */
+    int failure;     /* The first errno; 0 = none. */
+    bool is_refused; /* The existing file must stay. */
     struct rdb_writer writer;
 };
 
@@ -130,6 +132,24 @@ static bool publish(struct output *output, const char *partial, const char *pare
     return check_output(output) == Q_OK;
 }
 
+static bool may_replace(const struct exporting *exporting, struct output *output)
+{
+    struct stat status;
+    if (stat(output->path, &status) != 0) {
+        return true;
+    }
+    output->is_refused = !exporting->request->is_forced && export_has_unfinished_import(exporting);
+    if (output->is_refused) {
+        cluster_complain(output->client,
+                         "%s was not replaced: " EXPORT_UNFINISHED ". --force replaces it anyway",
+                         output->path);
+    } else {
+        cluster_complain(output->client, "replacing %s, which has %lld bytes", output->path,
+                         (long long)status.st_size);
+    }
+    return !output->is_refused;
+}
+
 static bool write_file(struct exporting *exporting,
                        const struct export_server *server,
                        struct output *output,
@@ -141,7 +161,8 @@ static bool write_file(struct exporting *exporting,
     if (output->file == NULL) {
         return false;
     }
-    const bool is_done = write_all(exporting, server, output) && publish(output, partial, parent);
+    const bool is_done = write_all(exporting, server, output) && may_replace(exporting, output) &&
+                         publish(output, partial, parent);
     if (!is_done) {
         (void)unlink(partial);
     }
@@ -179,5 +200,5 @@ enum cli_exit export_rdb(const struct export_request *request,
         is_done ? export_report(&exporting, path, is_stdout ? client->errors : client->out)
                 : CLI_ERROR;
     export_close(&exporting);
-    return code;
+    return output.is_refused ? CLI_CONDITION_FAILED : code;
 }

@@ -5,6 +5,8 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "cli/export/export.h"
+#include "cli/export/export_guard.h"
+#include "cli/follow/closing.h"
 #include "cli/follow/masters.h"
 #include "cli/resp_batch.h"
 
@@ -24,7 +26,10 @@ struct target {
     struct masters *masters; /* Owned; NULL if the peer is no cluster. */
     struct redis *redis;     /* Owned: the current connection. */
     uint64_t evictions;      /* Summed over the masters. */
-    bool is_dry;             /* Values are encoded and not sent. */
+    bool is_refused;         /* The server's keys must stay. */
+    size_t job;              /* The index of the one that is being written. */
+    int64_t *missing; /* Owned. By job: keys without expiry that were sent, less those counted. */
+    bool is_dry;      /* Values are encoded and not sent. */
     struct resp_batch batch;
     /* The current key. */
     struct rdb_writer writer;
@@ -52,8 +57,8 @@ static bool fail_with(struct target *target, const char *problem)
 /* A cut-over leaves the server paused. */
 static bool fail_unanswered(struct target *target)
 {
-    return fail_with(target,
-                     "a write was not answered; if its clients are paused, send CLIENT UNPAUSE");
+    return fail_with(target, "a write was not answered; if its clients are paused, send CLIENT "
+                             "UNPAUSE, or run `quorate import redis --reopen`");
 }
 
 static bool connect_to(struct target *target, const char *address)
@@ -83,9 +88,8 @@ static struct bytes last_reply(const struct target *target)
 
 static bool select_number(struct target *target, uint64_t database)
 {
-    char command[40];
-    (void)snprintf(command, sizeof command, "SELECT %" PRIu64, database);
-    return ask(target, command);
+    return redis_select(target->redis, database) == Q_OK ||
+           fail(target, target->redis->source.error);
 }
 
 static bool for_each_master(struct target *target, bool (*visit)(struct target *target))
@@ -131,26 +135,69 @@ static bool identify(struct target *target)
     return masters_find(target->masters, "") == Q_OK || fail(target, target->masters->error);
 }
 
-/* An export of all keyspaces also needs the databases to be empty that it has no keys for. */
+/* Takes from INFO the next database that has keys and is replaced. An export of all keyspaces also
+ * replaces those that it has no keys for. */
+static bool next_replaced(const struct target *target,
+                          struct bytes *info,
+                          int64_t *out_database,
+                          int64_t *out_keys)
+{
+    const struct exporting *exporting = target->exporting;
+    struct bytes statistics;
+    while (redis_next_database(info, out_database, &statistics)) {
+        *out_keys = redis_statistic(statistics, "keys");
+        if (*out_keys != 0 &&
+            (exporting->keyspace == NULL || (uint64_t)*out_database == exporting->database)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool is_empty(struct target *target)
 {
-    char field[30];
-    (void)snprintf(field, sizeof field, "db%" PRIu64, target->exporting->database);
+    int64_t database = 0;
+    int64_t keys = 0;
     if (!ask(target, "INFO keyspace")) {
         return false;
     }
-    const struct bytes info = last_reply(target);
-    const bool has_keys = target->exporting->request->keyspace != NULL
-                              ? resp_info_field(info, field).size > 0
-                              : memmem(info.data, info.size, ":keys=", 6) != NULL;
-    return !has_keys ||
+    struct bytes info = last_reply(target);
+    target->is_refused = next_replaced(target, &info, &database, &keys);
+    return !target->is_refused ||
            fail_with(target, "it has keys, and nothing was written. --flush deletes them first");
+}
+
+static bool may_flush(struct target *target)
+{
+    int64_t database = 0;
+    int64_t keys = 0;
+    if (!ask(target, "INFO keyspace")) {
+        return false;
+    }
+    for (struct bytes info = last_reply(target); next_replaced(target, &info, &database, &keys);) {
+        const char *objection = export_objection(target->exporting, database);
+        if (objection != NULL) {
+            target->is_refused = true;
+            cluster_complain(&target->exporting->request->client,
+                             "--flush would delete the %" PRId64 " keys of database %" PRId64
+                             " at %s, but %s",
+                             keys, database, target->redis->address, objection);
+        }
+    }
+    return !target->is_refused || fail(target, "nothing was done. --force deletes them anyway");
+}
+
+/* A replica's keys are replaced at its next synchronization. The last reply is INFO. */
+static bool is_master(struct target *target)
+{
+    return resp_info_field(last_reply(target), "master_host").size == 0 ||
+           fail_with(target, "it is a replica now; export into its master");
 }
 
 static bool count_evictions(struct target *target)
 {
     int64_t count = 0;
-    if (!ask(target, "INFO stats")) {
+    if (!ask(target, "INFO") || !is_master(target)) {
         return false;
     }
     (void)bytes_to_int64(resp_info_field(last_reply(target), "evicted_keys"), &count);
@@ -164,8 +211,15 @@ static bool flush_keys(struct target *target)
 {
     const struct exporting *exporting = target->exporting;
     const bool is_all = exporting->request->keyspace == NULL;
-    if (!is_all && !select_number(target, exporting->database)) {
+    int64_t database = 0;
+    int64_t keys = 0;
+    if ((!is_all && !select_number(target, exporting->database)) || !ask(target, "INFO keyspace")) {
         return false;
+    }
+    for (struct bytes info = last_reply(target); next_replaced(target, &info, &database, &keys);) {
+        cluster_complain(&exporting->request->client,
+                         "deleting the %" PRId64 " keys of database %" PRId64 " at %s", keys,
+                         database, target->redis->address);
     }
     const char *name = is_all ? "FLUSHALL" : "FLUSHDB";
     const struct bytes words[] = {bytes_of_text(name), bytes_of_text("ASYNC")};
@@ -210,7 +264,8 @@ static bool exchange(struct target *target, char out_next[ADDRESS_SIZE_MAX])
     struct resp_connection *connection = target->redis->connection;
     const int timeout_ms = target->peer->timeout_ms;
     struct resp_batch moved = {0};
-    int err = resp_connection_send(connection, buf_bytes(&target->batch.bytes), timeout_ms);
+    buf_append(&target->redis->commands, buf_bytes(&target->batch.bytes));
+    int err = redis_send(target->redis);
     bool is_accepted = true;
     for (size_t i = 0; i < target->batch.count && err == Q_OK && is_accepted; i++) {
         const struct bytes command = resp_batch_at(&target->batch, i);
@@ -255,9 +310,11 @@ static bool send_batch(struct target *target)
 {
     for (size_t idle = 0; target->batch.count > 0;) {
         const size_t count = target->batch.count;
+        const uint64_t database = target->redis->database;
         char next[ADDRESS_SIZE_MAX] = "";
         if (!exchange(target, next) ||
-            (target->batch.count > 0 && !connect_to_master(target, next))) {
+            (target->batch.count > 0 &&
+             !(connect_to_master(target, next) && select_number(target, database)))) {
             return false;
         }
         idle = target->batch.count < count ? 0 : idle + 1;
@@ -283,6 +340,7 @@ static bool load_functions(struct target *target)
 static int select_database(void *context, const struct export_job *job)
 {
     struct target *target = context;
+    target->job = (size_t)(job - target->exporting->jobs);
     return send_batch(target) && select_number(target, job->database) ? Q_OK : Q_EIO;
 }
 
@@ -299,6 +357,9 @@ static void begin_key(void *context, enum rdb_type type, struct bytes key, uint6
     struct target *target = context;
     target->key = key;
     target->expires_ms = expires_ms;
+    target->missing[target->job] += !target->is_dry && expires_ms == 0 &&
+                                    type != RDB_TYPE_EXPIRING_HASH &&
+                                    type != RDB_TYPE_EXPIRING_HASH_1;
     target->writer.checksum = 0;
     buf_clear(&target->payload);
     rdb_write_uint(&target->writer, type, 1);
@@ -340,6 +401,57 @@ static bool walk(struct target *target, bool is_dry)
            send_batch(target);
 }
 
+/* ---- the whole export ---- */
+
+static bool count_keys(struct target *target)
+{
+    const struct exporting *exporting = target->exporting;
+    if (!ask(target, "INFO keyspace")) {
+        return false;
+    }
+    for (size_t i = 0; i < exporting->job_count; i++) {
+        char name[24];
+        (void)snprintf(name, sizeof name, "db%" PRIu64, exporting->jobs[i].database);
+        const struct bytes statistics = resp_info_field(last_reply(target), name);
+        target->missing[i] -=
+            redis_statistic(statistics, "keys") - redis_statistic(statistics, "expires");
+    }
+    return true;
+}
+
+static bool has_all_keys(struct target *target)
+{
+    const struct exporting *exporting = target->exporting;
+    bool has_all = for_each_master(target, count_keys);
+    for (size_t i = 0; i < exporting->job_count && has_all; i++) {
+        has_all = target->missing[i] <= 0;
+        if (!has_all) {
+            cluster_complain(&exporting->request->client,
+                             "database %" PRIu64 " of the target counts %" PRId64
+                             " keys fewer than it was sent",
+                             exporting->jobs[i].database, target->missing[i]);
+        }
+    }
+    return has_all;
+}
+
+/* CLIENT UNPAUSE at the master leaves the rest of a cut-over in place, and a paused replica would
+ * not apply the export. */
+static void reopen_servers(const struct target *target)
+{
+    struct masters *masters = heap_alloc(sizeof *masters);
+    struct closing closing = {.masters = masters};
+    masters->options = target->peer;
+    if (masters_find(masters, "") != Q_OK || !closing_undo(&closing, false)) {
+        cluster_complain(&target->exporting->request->client,
+                         "warning: if a cut-over has closed the target's replicas, they may still "
+                         "be closed; see `quorate import redis --reopen`");
+    }
+    closing_deinit(&closing);
+    masters_close(masters);
+    heap_free(masters);
+}
+
 static bool write_all(struct target *target, bool flushes)
 {
     if (!for_each_master(target, count_evictions)) {
@@ -347,14 +459,16 @@ static bool write_all(struct target *target, bool flushes)
     }
     const uint64_t evictions = target->evictions;
     target->evictions = 0;
+    if (flushes) {
+        reopen_servers(target);
+    }
     const bool is_written = (!flushes || for_each_master(target, flush_keys)) &&
                             for_each_master(target, load_functions) && walk(target, false) &&
                             for_each_master(target, count_evictions);
-    if (is_written && target->evictions == evictions) {
-        return true;
-    }
-    if (is_written) {
+    if (is_written && target->evictions != evictions) {
         (void)fail_with(target, "keys were evicted; raise maxmemory");
+    } else if (is_written && has_all_keys(target)) {
+        return true;
     }
     cluster_complain(&target->exporting->request->client,
                      "the export is incomplete; --flush repeats it from the beginning");
@@ -371,9 +485,10 @@ enum cli_exit export_redis(const struct export_request *request,
     /* The server may close a connection that is idle while the backup is taken. */
     if (identify(&target) && export_open(&exporting, request, spool_directory()) &&
         connect_to(&target, server->address)) {
-        if (!flushes && !for_each_master(&target, is_empty)) {
-            code = CLI_CONDITION_FAILED;
-        } else if (walk(&target, true) && write_all(&target, flushes)) {
+        target.missing = heap_alloc((exporting.job_count + 1) * sizeof *target.missing);
+        if ((flushes || for_each_master(&target, is_empty)) && walk(&target, true) &&
+            (!flushes || request->is_forced || for_each_master(&target, may_flush)) &&
+            write_all(&target, flushes)) {
             code = export_report(&exporting, server->address, request->client.out);
         }
     }
@@ -385,5 +500,6 @@ enum cli_exit export_redis(const struct export_request *request,
         heap_free(target.masters);
     }
     buf_deinit(&target.payload);
-    return code;
+    heap_free(target.missing);
+    return target.is_refused ? CLI_CONDITION_FAILED : code;
 }

@@ -2,6 +2,7 @@
 #include "base/err.h"
 #include "base/os/clock.h"
 #include "cli/follow/follower.h"
+#include "cli/import/import_state.h"
 
 /* A master with less than this share of its copied keys has probably lost its data. */
 #define NEARLY_EMPTY_DIVISOR 10
@@ -118,6 +119,10 @@ int attach_database(struct follower *follower, unsigned database, struct space *
     int64_t shards = 0;
     int result = check_keyspace(follower, database);
     result = result == Q_OK ? lanes_open(&follower->lanes, database, out_space) : result;
+    if (result != Q_OK) {
+        return result;
+    }
+    result = lanes_record_state(&follower->lanes, *out_space, IMPORT_STATE_UNFINISHED);
     if (result != Q_OK) {
         return result;
     }
@@ -314,20 +319,33 @@ static int resume(struct follower *follower)
 
 /* ---- starting anew ---- */
 
+static int flush_keyspace(struct follower *follower, unsigned database)
+{
+    char scratch[16];
+    int64_t count = 0;
+    const int result = ask_keyspace(follower, database, "DBSIZE", &count);
+    if (result != Q_OK) {
+        return result;
+    }
+    follower_say(follower, "deleting the %lld keys of the earlier copy in keyspace %s",
+                 (long long)count,
+                 checkpoint_keyspace(&follower->checkpoint, &follower->target, database, scratch));
+    return ask_keyspace(follower, database, "FLUSHDB", &count);
+}
+
 /* The first keyspace goes last, because its head lists the others. */
 static int flush_copy(struct follower *follower)
 {
     struct checkpoint *checkpoint = &follower->checkpoint;
     const unsigned first = first_database(checkpoint);
-    int64_t ignored = 0;
     int result = follower_save(follower);
     for (size_t i = 0; i < checkpoint->database_count && result == Q_OK; i++) {
         if (checkpoint->databases[i] != first) {
-            result = ask_keyspace(follower, checkpoint->databases[i], "FLUSHDB", &ignored);
+            result = flush_keyspace(follower, checkpoint->databases[i]);
         }
     }
     result = result == Q_OK ? follower_save(follower) : result;
-    result = result == Q_OK ? ask_keyspace(follower, first, "FLUSHDB", &ignored) : result;
+    result = result == Q_OK ? flush_keyspace(follower, first) : result;
     if (result == Q_OK) {
         buf_clear(&checkpoint->stored);
     }

@@ -102,6 +102,12 @@ static int take_stored(struct checkpoint *checkpoint, struct target *target)
     return is_sound ? Q_OK : Q_EINVAL;
 }
 
+bool checkpoint_owns_key(struct bytes key)
+{
+    const struct bytes prefix = bytes_of_text(CHECKPOINT_PREFIX);
+    return key.size >= prefix.size && memcmp(key.data, prefix.data, prefix.size) == 0;
+}
+
 int checkpoint_load(struct checkpoint *checkpoint, struct target *target)
 {
     const int result =

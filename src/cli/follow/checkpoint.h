@@ -42,6 +42,8 @@ struct checkpoint {
     struct buf stored; /* The head's value as it was read or written last. */
 };
 
+/* Whether the key holds an import's state instead of data. */
+bool checkpoint_owns_key(struct bytes key);
 /* Results as of target_ask. Q_EINVAL also for a value that is no head. */
 int checkpoint_load(struct checkpoint *checkpoint, struct target *target);
 /* Writes the head unless somebody else has changed it. Q_ELOCKED: somebody has, and `checkpoint`

@@ -2,92 +2,52 @@
  * turns the copy into ordinary keyspaces.
  *
  * The source is first paused for a limited time, so it reopens by itself if this process dies. The
- * pause becomes permanent only when the target has everything. A source that cannot pause writes
- * alone (before Redis 6.2) is made to refuse them, with a min-replicas-to-write that it cannot
- * meet.
+ * pause becomes permanent only when the target has everything. A source that refuses writes
+ * instead (closing.h) stays closed until the command is repeated, or `--reopen` undoes it.
  */
 #include "base/err.h"
 #include "base/os/clock.h"
 #include "base/os/heap.h"
+#include "cli/follow/closing.h"
+#include "cli/follow/completeness.h"
 #include "cli/follow/follow.h"
 #include "cli/follow/lanes.h"
 #include "cli/follow/observer.h"
+#include "cli/import/import_state.h"
 
 #include <poll.h>
 
-#define FOREVER_MS     (UINT64_C(10) * 365 * 24 * 3600 * 1000)
-#define UNMET_REPLICAS "1000000"
-#define SETTING_SIZE   24
-#define POLL_MS        5
+#define POLL_MS 5
 /* How long the importer has to leave. After a forced cut-over it may still be writing. */
 #define LEAVE_MS        500
 #define LEAVE_FORCED_MS 6000
-
-static const char *const SETTINGS[] = {"min-replicas-max-lag", "min-replicas-to-write"};
 
 struct cut_over {
     const struct follow_request *request;
     struct observer *observer;
     struct lanes lanes;
-    bool refuses;                                /* The source refuses writes instead of pausing. */
-    char settings[MASTERS_MAX][2][SETTING_SIZE]; /* What SETTINGS were; empty = unchanged. */
-    uint64_t closed_at_ms;
+    struct closing closing;
+    json_t *left_out;      /* Owned: the databases that have keys and were not imported. */
+    uint64_t closed_at_ms; /* 0 = the source was not asked. */
 };
 
 /* ---- closing the source ---- */
 
-static int set_setting(struct masters *masters, size_t index, size_t setting, const char *value)
+/* Turns the outcome of a function of closing.h into a result with target.error. */
+static int result_of(struct cut_over *cut_over, bool is_done)
 {
-    const struct bytes words[] = {bytes_of_text("CONFIG"), bytes_of_text("SET"),
-                                  bytes_of_text(SETTINGS[setting]), bytes_of_text(value)};
-    return masters_ask(masters, &masters->items[index], words, 4);
+    return is_done ? Q_OK
+                   : target_fail(&cut_over->observer->target, Q_EUNAVAILABLE, "%s",
+                                 cut_over->closing.error);
 }
 
-static int refuse_writes(struct cut_over *cut_over)
-{
-    struct masters *masters = &cut_over->observer->masters;
-    cut_over->refuses = true;
-    for (size_t i = 0; i < 2 * masters->count; i++) {
-        struct master *master = &masters->items[i / 2];
-        const struct bytes words[] = {bytes_of_text("CONFIG"), bytes_of_text("GET"),
-                                      bytes_of_text(SETTINGS[i % 2])};
-        int result = masters_ask(masters, master, words, 3);
-        if (result == Q_OK && master->redis->connection->item_count == 3) {
-            struct bytes old = master->redis->connection->items[2].bytes;
-            if (bytes_equal(old, bytes_of_text(UNMET_REPLICAS))) {
-                old = bytes_of_text("0"); /* An interrupted cut-over has set it. */
-            }
-            (void)snprintf(cut_over->settings[i / 2][i % 2], SETTING_SIZE, "%.*s", (int)old.size,
-                           (const char *)old.data);
-        }
-        /* A lag of 0 would turn the rule off. */
-        result = result == Q_OK ? set_setting(masters, i / 2, i % 2, i % 2 ? UNMET_REPLICAS : "10")
-                                : result;
-        if (result != Q_OK) {
-            struct target *target = &cut_over->observer->target;
-            return target_fail(target, result, "writes cannot be stopped: %s; and %s",
-                               target->error, masters->error);
-        }
-    }
-    return Q_OK;
-}
-
-/* False if a master may still be closed; the user has been told what to do. */
+/* False if a server may still be closed; the user has been told what to do. */
 static bool reopen_source(struct cut_over *cut_over)
 {
-    struct masters *masters = &cut_over->observer->masters;
-    bool is_open = cut_over->refuses || observer_unpause(cut_over->observer);
+    const bool is_open = closing_undo(&cut_over->closing, true);
     if (!is_open) {
-        cluster_complain(cut_over->request->client, "run CLIENT UNPAUSE yourself: %s",
-                         masters->error);
-    }
-    for (size_t i = 0; i < 2 * masters->count; i++) {
-        const char *old = cut_over->settings[i / 2][i % 2];
-        if (old[0] != '\0' && set_setting(masters, i / 2, i % 2, old) != Q_OK) {
-            cluster_complain(cut_over->request->client, "set %s back to %s yourself: %s",
-                             SETTINGS[i % 2], old, masters->error);
-            is_open = false;
-        }
+        cluster_complain(cut_over->request->client, "--reopen tries again to open the source: %s",
+                         cut_over->closing.error);
     }
     return is_open;
 }
@@ -118,19 +78,12 @@ static int drain_source(struct cut_over *cut_over)
     const int timeout_ms = observer->target.first.timeout_ms;
     cut_over->closed_at_ms = clock_monotonic_ms();
     const uint64_t until_ms = cut_over->closed_at_ms + pause_ms;
-    int result = observer_pause(observer, pause_ms);
-    result = result == Q_EINVAL ? refuse_writes(cut_over) : result;
+    int result = result_of(cut_over, closing_begin(&cut_over->closing, pause_ms));
     observer->target.first.timeout_ms = (int)pause_ms;
     result = result == Q_OK ? observer_catch_up(observer, until_ms) : result;
     observer->target.first.timeout_ms = timeout_ms;
-    if (result != Q_OK || cut_over->refuses) {
-        return result;
-    }
-    result = observer_pause(observer, FOREVER_MS);
-    if (result == Q_OK && clock_monotonic_ms() >= until_ms) {
-        return target_fail(&observer->target, Q_EUNAVAILABLE, "the pause ended too early");
-    }
-    /* Another command may have lifted the first pause, and let writes in. */
+    result = result == Q_OK ? result_of(cut_over, closing_complete(&cut_over->closing)) : result;
+    /* The first pause may have ended or been lifted, and let writes in. */
     return result == Q_OK ? observer_catch_up(observer, clock_monotonic_ms() + pause_ms) : result;
 }
 
@@ -189,6 +142,25 @@ static int check_holds(struct cut_over *cut_over)
     return result;
 }
 
+static int check_counts(struct cut_over *cut_over)
+{
+    const int result = open_keyspaces(cut_over);
+    return result == Q_OK
+               ? completeness_check_counts(cut_over->observer, &cut_over->lanes, cut_over->left_out)
+               : result;
+}
+
+/* Has the importer replace a copy that lacks keys. */
+static int check_copy(struct cut_over *cut_over)
+{
+    struct target *target = &cut_over->observer->target;
+    const int result = check_counts(cut_over);
+    return result == Q_ESTALE && change_phase(cut_over->observer, PHASE_LOADING) == Q_OK
+               ? target_fail(target, result, "%s, so the importer has to load a new snapshot",
+                             target->error)
+               : result;
+}
+
 /* The phase is PHASE_CLOSED. Each step may be repeated. */
 static int finish(struct cut_over *cut_over)
 {
@@ -207,6 +179,9 @@ static int finish(struct cut_over *cut_over)
         result = result == Q_OK ? target_ask_number(&observer->target, &lanes->spaces[i].reader,
                                                     "Q.RESUMEEXPIRY", &shards)
                                 : result;
+        result = result == Q_OK
+                     ? lanes_record_state(lanes, &lanes->spaces[i], IMPORT_STATE_CUT_OVER)
+                     : result;
     }
     return result == Q_OK ? target_ask(&observer->target, &observer->target.first,
                                        bytes_of_text("DEL " CHECKPOINT_HEAD "\r\n"), 1)
@@ -227,10 +202,12 @@ static enum cli_exit close_source(struct cut_over *cut_over)
     int result = await_small_lag(cut_over);
     result = result == Q_OK ? check_holds(cut_over) : result;
     result = result == Q_OK ? await_small_lag(cut_over) : result;
+    result = result == Q_OK ? result_of(cut_over, closing_plan(&cut_over->closing)) : result;
     if (result != Q_OK) {
         return fail(cut_over, "The source was not paused");
     }
     result = drain_source(cut_over);
+    result = result == Q_OK ? check_copy(cut_over) : result;
     result = result == Q_OK ? change_phase(cut_over->observer, PHASE_CLOSED) : result;
     if (result == Q_OK) {
         return CLI_OK;
@@ -244,36 +221,93 @@ static enum cli_exit close_source(struct cut_over *cut_over)
                     : "The cut-over has failed, and the source may still be closed to writes");
 }
 
+/* The importer has left, so the source must not have taken a write since it was first closed. */
+static int close_source_again(struct cut_over *cut_over)
+{
+    struct observer *observer = cut_over->observer;
+    struct masters *masters = &observer->masters;
+    const struct checkpoint *checkpoint = &observer->checkpoint;
+    if (masters_find(masters, checkpoint->positions[0].id) != Q_OK) {
+        return target_fail(&observer->target, Q_EUNAVAILABLE, "%s", masters->error);
+    }
+    for (size_t i = 0; i < masters->count; i++) {
+        const struct position *position = &checkpoint->positions[i];
+        if (masters->slots_digest != checkpoint->slots_digest ||
+            !master_has_history(&masters->items[i], position->id, position->offset)) {
+            return target_fail(&observer->target, Q_ESTALE, "%s has another history than the copy",
+                               masters->items[i].address);
+        }
+    }
+    cut_over->closed_at_ms = clock_monotonic_ms();
+    int result = result_of(cut_over, closing_plan(&cut_over->closing) &&
+                                         closing_complete(&cut_over->closing));
+    if (result == Q_OK && masters_refresh(masters) != Q_OK) {
+        return target_fail(&observer->target, Q_EUNAVAILABLE, "%s", masters->error);
+    }
+    for (size_t i = 0; i < masters->count && result == Q_OK; i++) {
+        result = completeness_check_stream(observer, i, cut_over->closing.servers[i].was_refusing);
+    }
+    return result == Q_OK ? check_counts(cut_over) : result;
+}
+
+static void warn_of_exceptions(const struct cut_over *cut_over)
+{
+    const struct cluster_client *client = cut_over->request->client;
+    for (size_t i = 0; i < json_array_size(cut_over->left_out); i++) {
+        cluster_complain(client, "warning: database %lld was not imported, and is closed too",
+                         json_integer_value(json_array_get(cut_over->left_out, i)));
+    }
+    if (cut_over->closing.skips_replicas) {
+        cluster_complain(client,
+                         "warning: the replicas were not closed, so a failover reopens the source");
+    }
+    if (closing_leaves_scripts(&cut_over->closing)) {
+        cluster_complain(client, "warning: this release of Redis cannot be closed to scripts. It "
+                                 "has counted none so far; stop it before a client sends one");
+    }
+}
+
+static void print_sentence(const struct cut_over *cut_over, uint64_t paused_ms)
+{
+    const struct follow_request *request = cut_over->request;
+    const size_t replicas = cut_over->closing.count - cut_over->observer->masters.count;
+    FILE *out = request->client->out;
+    (void)fprintf(out, "cut over in %llu ms: Quorate has every change of ",
+                  (unsigned long long)paused_ms);
+    if (json_array_size(cut_over->left_out) > 0) {
+        (void)fprintf(out, "database %u of ", cut_over->lanes.spaces[0].database);
+    }
+    (void)fprintf(out, "%s, which stays closed to writes%s", request->source->address,
+                  closing_leaves_scripts(&cut_over->closing) ? " other than scripts" : "");
+    if (replicas > 0) {
+        (void)fprintf(out, ", with its %zu replica%s", replicas, replicas == 1 ? "" : "s");
+    }
+    (void)fputs(" (--reopen undoes that). Point the clients at Quorate now\n", out);
+}
+
 static void report(const struct cut_over *cut_over)
 {
     const struct follow_request *request = cut_over->request;
     FILE *out = request->client->out;
-    const uint64_t paused_ms =
-        cut_over->closed_at_ms > 0 ? clock_monotonic_ms() - cut_over->closed_at_ms : 0;
-    /* The head does not say whether an interrupted cut-over was forced. */
-    const bool has_closed = cut_over->closed_at_ms > 0;
-    const char *state = !has_closed ? "unknown" : cut_over->refuses ? "refusing" : "paused";
+    const char *state = "unknown";
+    uint64_t paused_ms = 0;
+    if (cut_over->closed_at_ms > 0) {
+        state = closing_refuses(&cut_over->closing) ? "refusing" : "paused";
+        paused_ms = clock_monotonic_ms() - cut_over->closed_at_ms;
+        warn_of_exceptions(cut_over);
+    }
     if (request->client->output == CLI_JSON) {
         json_t *json = json_pack("{ss sI}", "source", state, "paused_ms", (json_int_t)paused_ms);
         cluster_print_json(json, out);
         json_decref(json);
     } else if (request->client->output == CLI_PLAIN) {
         (void)fprintf(out, "source\t%s\npaused_ms\t%llu\n", state, (unsigned long long)paused_ms);
-    } else if (request->is_forced) {
+    } else if (cut_over->closed_at_ms == 0) {
         (void)fputs("the import has ended without the source, so its last changes may be missing. "
                     "Make sure that it takes no writes, and point the clients at Quorate\n",
                     out);
-    } else if (!has_closed) {
-        (void)fputs(
-            "an interrupted cut-over is finished now. Unless it was forced, the source is closed "
-            "to writes and no change is missing. Point the clients at Quorate\n",
-            out);
     } else {
-        (void)fprintf(out,
-                      "cut over in %llu ms: Quorate has every change of %s, which stays closed to "
-                      "writes (%s reopens it). Point the clients at Quorate now\n",
-                      (unsigned long long)paused_ms, request->source->address,
-                      cut_over->refuses ? "CONFIG SET min-replicas-to-write 0" : "CLIENT UNPAUSE");
+        print_sentence(cut_over, paused_ms);
     }
 }
 
@@ -284,6 +318,18 @@ static enum cli_exit run(struct cut_over *cut_over)
         return fail(cut_over, "Nothing was done");
     }
     const enum phase phase = observer->checkpoint.phase;
+    if (phase == PHASE_NONE && import_state_is_cut_over(&observer->target.first)) {
+        cluster_complain(cut_over->request->client,
+                         "no import is following into keyspace %s: its last import has been cut "
+                         "over already. Nothing was done",
+                         observer->target.first.label);
+        return CLI_ERROR;
+    }
+    if (phase == PHASE_CLOSED && !cut_over->request->is_forced &&
+        close_source_again(cut_over) != Q_OK) {
+        return fail(cut_over, "Quorate may lack changes. --force finishes the cut-over anyway; "
+                              "--reopen and FLUSHDB in each keyspace give the move up");
+    }
     if (phase == PHASE_FOLLOWING && cut_over->request->is_forced) {
         if (change_phase(observer, PHASE_CLOSED) != Q_OK) {
             return fail(cut_over, "Repeat the command");
@@ -292,7 +338,9 @@ static enum cli_exit run(struct cut_over *cut_over)
         return CLI_ERROR;
     }
     if (finish(cut_over) != Q_OK) {
-        return fail(cut_over, "The source stays closed to writes. Repeat the command");
+        return fail(cut_over, cut_over->closed_at_ms == 0
+                                  ? "Repeat the command"
+                                  : "The source stays closed to writes. Repeat the command");
     }
     report(cut_over);
     return CLI_OK;
@@ -305,9 +353,43 @@ enum cli_exit cut_over_run(const struct follow_request *request)
     cut_over->observer = observer_new(request->client, request->keyspace, request->source);
     cut_over->lanes.target = &cut_over->observer->target;
     cut_over->lanes.checkpoint = &cut_over->observer->checkpoint;
+    cut_over->closing.masters = &cut_over->observer->masters;
+    cut_over->closing.skips_replicas = request->skips_replicas;
+    cut_over->left_out = json_array();
     const enum cli_exit code = run(cut_over);
+    json_decref(cut_over->left_out);
+    closing_deinit(&cut_over->closing);
     lanes_clear(&cut_over->lanes);
     observer_free(cut_over->observer);
     heap_free(cut_over);
     return code;
+}
+
+enum cli_exit reopen_run(const struct follow_request *request)
+{
+    const struct cluster_client *client = request->client;
+    struct masters *masters = heap_alloc(sizeof *masters);
+    struct closing closing = {.masters = masters, .skips_replicas = request->skips_replicas};
+    masters->options = request->source;
+    const bool is_found = masters_find(masters, "") == Q_OK;
+    const bool is_open = is_found && closing_undo(&closing, true);
+    if (!is_open) {
+        cluster_complain(client, "%s. That server may still be closed to writes",
+                         is_found ? closing.error : masters->error);
+    } else if (client->output == CLI_JSON) {
+        json_t *json = json_pack("{sI}", "reopened", (json_int_t)closing.count);
+        cluster_print_json(json, client->out);
+        json_decref(json);
+    } else if (client->output == CLI_PLAIN) {
+        (void)fprintf(client->out, "reopened\t%zu\n", closing.count);
+    } else {
+        (void)fprintf(client->out,
+                      "reopened %zu server%s of %s. What clients wrote to Quorate is not there "
+                      "until you export it\n",
+                      closing.count, closing.count == 1 ? "" : "s", request->source->address);
+    }
+    closing_deinit(&closing);
+    masters_close(masters);
+    heap_free(masters);
+    return is_open ? CLI_OK : CLI_ERROR;
 }

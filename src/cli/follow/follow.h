@@ -17,10 +17,13 @@ struct follow_request {
     /* Of a cut-over. */
     int pause_ms;
     bool is_forced; /* The source is not asked. */
+    bool skips_replicas;
 };
 
 /* Returns after a cut-over, or after an error that waiting cannot cure. */
 enum cli_exit follow_run(const struct follow_request *request);
 enum cli_exit cut_over_run(const struct follow_request *request);
+/* Undoes what a cut-over has done to the source. It needs no cluster. */
+enum cli_exit reopen_run(const struct follow_request *request);
 
 #endif

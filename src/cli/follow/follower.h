@@ -34,7 +34,8 @@ struct follower {
     uint64_t saved_at_ms;
     uint64_t complained_at_ms;
     uint64_t reported_at_ms;
-    bool has_status_line; /* On a terminal, without a line end. */
+    unsigned warned_forms; /* A bit for each newer form of a command that was reported. */
+    bool has_status_line;  /* On a terminal, without a line end. */
 };
 
 /* follow.c */

@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "cli/follow/lanes_private.h"
+#include "cli/import/import_state.h"
 #include "core/cluster/slot.h"
 
 /* Keys of one MGET or DEL. */
@@ -94,7 +95,32 @@ int lanes_delete_keys(struct lanes *lanes, struct space *space)
     return result;
 }
 
+int lanes_count_data(struct lanes *lanes, struct space *space, int64_t *out_count)
+{
+    int64_t count = 0;
+    int64_t own = 0;
+    int result = target_ask_number(lanes->target, &space->reader, "DBSIZE", &count);
+    result = result == Q_OK
+                 ? target_ask_number(lanes->target, &space->reader, "EXISTS " CHECKPOINT_HEAD, &own)
+                 : result;
+    for (size_t from = 0; from < space->lane_count && result == Q_OK; from += PAGE_COUNT) {
+        result = ask_page(lanes, space, "EXISTS", from);
+        own += result == Q_OK ? space->reader.connection->items[0].number : 0;
+    }
+    *out_count = count - own;
+    return result;
+}
+
 /* ---- keyspaces ---- */
+
+int lanes_record_state(struct lanes *lanes, struct space *space, const char *state)
+{
+    return import_state_set(lanes->target->client, &space->reader, state, space->database,
+                            lanes->checkpoint->database < 0) == Q_OK
+               ? Q_OK
+               : target_fail(lanes->target, Q_EUNAVAILABLE, "keyspace %s: %s", space->reader.label,
+                             space->reader.error);
+}
 
 void lanes_clear(struct lanes *lanes)
 {
@@ -152,6 +178,7 @@ int lanes_open(struct lanes *lanes, unsigned database, struct space **out_space)
     space->lanes = heap_alloc((space->lane_count + 1) * sizeof *space->lanes);
     for (size_t i = 0; i < space->lane_count; i++) {
         space->lanes[i].space = space;
+        space->lanes[i].batch_count = LANE_BATCH_FIRST;
     }
     *out_space = space;
     return read_keys(lanes, space);
@@ -191,7 +218,6 @@ void lanes_add(struct lanes *lanes,
     if (is_first || last_unit(lane)->transaction != origin->transaction) {
         const struct lane_unit unit = {.transaction = origin->transaction};
         buf_append(&lane->units, bytes_of(&unit, sizeof unit));
-        lane->sent++;
     }
     const size_t size = buf_size(&lane->commands.bytes);
     resp_batch_add(&lane->commands, words, count);

@@ -59,6 +59,10 @@ int lanes_open(struct lanes *lanes, unsigned database, struct space **out_space)
 struct space *lanes_find(struct lanes *lanes, unsigned database);
 /* Deletes the keys of a keyspace's lanes. Results as of target_ask. */
 int lanes_delete_keys(struct lanes *lanes, struct space *space);
+/* Counts a keyspace's keys, without those of the import's state. Results as of target_ask. */
+int lanes_count_data(struct lanes *lanes, struct space *space, int64_t *out_count);
+/* Sets a keyspace's import record. Q_OK, or Q_EUNAVAILABLE with target->error. */
+int lanes_record_state(struct lanes *lanes, struct space *space, const char *state);
 
 /* `key` matters only in a sharded keyspace. */
 struct lane *lane_of(struct space *space, const struct origin *origin, struct bytes key);

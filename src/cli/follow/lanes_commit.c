@@ -1,6 +1,12 @@
 /* Commits the waiting commands of lanes, in waves of one transaction for each connection. */
 #include "base/err.h"
+#include "base/os/clock.h"
 #include "cli/follow/lanes_private.h"
+
+/* A batch doubles while it is committed within this time, and halves when it fails. */
+#define BATCH_QUICK_MS 500
+/* A transaction of the source that runs out of time so often by itself will never pass. */
+#define TIMEOUTS_MAX 5
 
 /* One lane's transaction in a wave. */
 struct attempt {
@@ -9,6 +15,8 @@ struct attempt {
     struct cluster_session *reader;
     bool is_active;     /* False once it has to wait for another wave, or is done. */
     size_t reply_count; /* That are expected. */
+    bool has_advanced;
+    uint64_t sent_at_ms;
 };
 
 static const struct lane_unit *unit_at(const struct lane *lane, size_t index)
@@ -46,8 +54,17 @@ static void advance(struct attempt *attempt, size_t end)
     struct lane *lane = attempt->lane;
     lane->applied = unit_at(lane, end - 1)->offset;
     lane->done = end;
-    lane->sent = unit_count(lane);
+    lane->timeout_count = 0;
     attempt->is_active = false;
+    attempt->has_advanced = true;
+}
+
+/* After a failed transaction. False: it had only one unit. */
+static bool halve_batch(struct lane *lane)
+{
+    const size_t half = (lane->sent - lane->done) / 2;
+    lane->batch_count = half > 0 ? half : lane->batch_count;
+    return half > 0;
 }
 
 /* ---- the connection ---- */
@@ -129,9 +146,11 @@ static int read_watch(struct attempt *attempt)
     if (bytes_equal(value, value_at(lane, lane->applied, text))) {
         return Q_OK;
     }
-    if (bytes_equal(value, value_at(lane, unit_at(lane, lane->sent - 1)->offset, text))) {
-        advance(attempt, lane->sent);
-        return Q_OK;
+    for (size_t i = lane->done; i < unit_count(lane); i++) {
+        if (bytes_equal(value, value_at(lane, unit_at(lane, i)->offset, text))) {
+            advance(attempt, i + 1);
+            return Q_OK;
+        }
     }
     return target_fail(attempt->lanes->target, Q_EAGAIN,
                        "another client has changed the import's keys in keyspace %s",
@@ -152,7 +171,10 @@ static bool removes_head(const struct attempt *attempt)
 
 static void send_transaction(struct attempt *attempt)
 {
-    const struct lane *lane = attempt->lane;
+    struct lane *lane = attempt->lane;
+    const size_t end = lane->done + lane->batch_count;
+    lane->sent = end < unit_count(lane) ? end : unit_count(lane);
+    attempt->sent_at_ms = clock_monotonic_ms();
     const size_t from = commands_before(lane, lane->done);
     const size_t to = commands_before(lane, lane->sent);
     char key[LANE_TEXT_SIZE];
@@ -186,8 +208,12 @@ static int refuse(struct attempt *attempt, int result, size_t index, const char 
         import_print_key(resp_word_of(command, 0), name);
         import_print_key(has_argument ? resp_word_of(command, 1) : bytes_of(NULL, 0), key);
     }
-    return target_fail(attempt->lanes->target, result, "keyspace %s refuses %s %s: %s",
-                       lane->space->reader.label, name, key, problem);
+    return target_fail(
+        attempt->lanes->target, result, "keyspace %s refuses %s %s: %s%s",
+        lane->space->reader.label, name, key, problem,
+        strstr(problem, " shards") != NULL
+            ? ". Its client would fail here too; a keyspace with one shard has no such limit"
+            : "");
 }
 
 /* The last reply is an error, because of which the transaction has not taken effect, or may not
@@ -200,18 +226,21 @@ static int judge_error(struct attempt *attempt, size_t index)
     describe(&reply->items[0], problem);
     const bool may_pass =
         resp_connection_may_retry(reply) || resp_connection_failed(reply, "NOSPACE");
-    const bool is_too_big = resp_connection_failed(reply, "TOOBIG");
+    const bool is_alone = !halve_batch(lane);
+    lane->timeout_count += is_alone && resp_connection_failed(reply, "TRYAGAIN fetching");
+    const bool is_too_big =
+        resp_connection_failed(reply, "TOOBIG") || lane->timeout_count >= TIMEOUTS_MAX;
     const bool was_resharded =
         !lane->space->is_sharded &&
         (resp_connection_failed(reply, "CROSSSLOT") || resp_connection_failed(reply, "EXECABORT"));
     break_off(attempt, problem);
-    if (is_too_big && lane->sent - lane->done > 1) {
-        lane->sent = lane->done + (lane->sent - lane->done) / 2;
+    if (!is_alone || (may_pass && !is_too_big)) {
         return Q_OK;
     }
-    return may_pass ? Q_OK
-                    : refuse(attempt, is_too_big || was_resharded ? Q_ESTALE : Q_ECORRUPT, index,
-                             problem);
+    const bool has_one_command =
+        commands_before(lane, lane->sent) == commands_before(lane, lane->done) + 1;
+    return refuse(attempt, is_too_big || was_resharded ? Q_ESTALE : Q_ECORRUPT,
+                  has_one_command ? 0 : index, problem);
 }
 
 /* The master sends only commands that have succeeded, so an error means that the copy differs. */
@@ -229,7 +258,12 @@ static int judge_replies(struct attempt *attempt, const struct resp_connection *
             return refuse(attempt, Q_ECORRUPT, index, problem);
         }
     }
-    advance(attempt, attempt->lane->sent);
+    struct lane *lane = attempt->lane;
+    if (lane->sent - lane->done == lane->batch_count &&
+        clock_monotonic_ms() < attempt->sent_at_ms + BATCH_QUICK_MS) {
+        lane->batch_count *= 2;
+    }
+    advance(attempt, lane->sent);
     return Q_OK;
 }
 
@@ -239,6 +273,7 @@ static int read_transaction(struct attempt *attempt)
     for (size_t i = 0; i < attempt->reply_count; i++) {
         reply = next_reply(attempt);
         if (reply == NULL) {
+            (void)halve_batch(attempt->lane); /* It may have taken longer than --timeout-ms. */
             return Q_OK;
         }
         if (reply->items[0].type == RESP_TYPE_ERROR) {
@@ -287,12 +322,13 @@ static size_t begin_wave(struct lanes *lanes, struct attempt attempts[LANE_CONNE
     return count;
 }
 
-/* Unfinished lanes wait again. Returns whether any is finished. */
+/* Unfinished lanes wait again. Returns whether any has advanced. */
 static bool end_wave(struct lanes *lanes, const struct attempt *attempts, size_t count)
 {
-    bool has_finished = false;
+    bool has_advanced = false;
     for (size_t i = 0; i < count; i++) {
         struct lane *lane = attempts[i].lane;
+        has_advanced = has_advanced || attempts[i].has_advanced;
         if (lane->done < unit_count(lane)) {
             buf_append(&lanes->waiting, bytes_of((const void *)&lane, sizeof(struct lane *)));
             continue;
@@ -301,9 +337,8 @@ static bool end_wave(struct lanes *lanes, const struct attempt *attempts, size_t
         buf_deinit(&lane->units);
         lane->done = 0;
         lane->sent = 0;
-        has_finished = true;
     }
-    return has_finished;
+    return has_advanced;
 }
 
 int lanes_commit_some(struct lanes *lanes)

@@ -5,7 +5,8 @@
 #include "cli/follow/lanes.h"
 #include "cli/resp_batch.h"
 
-#define LANE_TEXT_SIZE 48
+#define LANE_TEXT_SIZE   48
+#define LANE_BATCH_FIRST 256
 
 /* The commands that a lane has of one transaction of the source. */
 struct lane_unit {
@@ -20,9 +21,11 @@ struct lane {
     size_t stream;
     uint64_t applied; /* What its key says; 0 = there is no key. */
     struct resp_batch commands;
-    struct buf units; /* Of struct lane_unit. */
-    size_t done;      /* Units that are committed. */
-    size_t sent;      /* The end of the units that the next transaction covers. */
+    struct buf units;   /* Of struct lane_unit. */
+    size_t done;        /* Units that are committed. */
+    size_t sent;        /* The end of the units that the last transaction covered. */
+    size_t batch_count; /* Of units in one transaction; it adapts to what the cluster manages. */
+    unsigned timeout_count; /* Of the next unit by itself. */
 };
 
 struct bytes lane_key(struct lanes *lanes, const struct lane *lane, char out[LANE_TEXT_SIZE]);

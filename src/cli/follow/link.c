@@ -107,8 +107,9 @@ void link_receive(struct link *link)
 void link_acknowledge(struct link *link, uint64_t offset)
 {
     uint8_t text[20];
-    const struct bytes words[] = {bytes_of_text("REPLCONF"), bytes_of_text("ACK"),
-                                  bytes_of(text, bytes_from_int64((int64_t)offset, text))};
+    const struct bytes words[] = {
+        bytes_of_text("REPLCONF"), bytes_of_text("ACK"),
+        bytes_of(text, bytes_from_int64(offset > 0 ? (int64_t)offset - 1 : 0, text))};
     struct redis *redis = link->redis;
     link->acknowledged_at_ms = clock_monotonic_ms();
     if (link->failure != Q_OK) {

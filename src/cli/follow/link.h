@@ -42,7 +42,8 @@ void link_close(struct link *link);
 void link_receive(struct link *link);
 /* For poll(2); -1 after a failure. */
 int link_fd(const struct link *link);
-/* Tells the master which offset is safe here. */
+/* Tells the master which offset is safe here, less one byte: FAILOVER promotes the first replica
+ * that has acknowledged everything. WAIT still counts the importer, because its GETACK follows. */
 void link_acknowledge(struct link *link, uint64_t offset);
 /* Bytes that were received and not parsed yet. */
 uint64_t link_backlog(const struct link *link);

@@ -1,7 +1,6 @@
 #include "cli/follow/masters.h"
 
 #include "base/err.h"
-#include "base/hash.h"
 #include "cli/resp_batch.h"
 
 #include <stdio.h>
@@ -114,20 +113,34 @@ bool master_has_history(const struct master *master, const char *id, uint64_t of
 /* ---- INFO replication ---- */
 
 /* Lines such as "slave0:ip=10.0.0.8,port=6379,state=online". An importer has port 0. */
-static void remember_replicas(struct masters *masters, struct bytes info)
+bool masters_next_replica(struct bytes *info, char out_address[IMPORT_NAME_SIZE])
 {
-    while (info.size > 0) {
-        struct bytes line = resp_info_take(&info, '\n');
+    while (info->size > 0) {
+        struct bytes line = resp_info_take(info, '\n');
         (void)resp_info_take(&line, ':');
         if (is(resp_info_take(&line, '='), "ip")) {
-            char address[IMPORT_NAME_SIZE];
             const struct bytes host = resp_info_take(&line, ',');
             (void)resp_info_take(&line, '=');
             const struct bytes port = resp_info_take(&line, ',');
-            format_address(host, port, address);
+            out_address[0] = '\0';
             if (number_of(port) != 0) {
-                (void)remember(masters, address);
+                format_address(host, port, out_address);
             }
+            return true;
+        }
+    }
+    return false;
+}
+
+static void remember_replicas(struct masters *masters, struct master *master, struct bytes info)
+{
+    char address[IMPORT_NAME_SIZE];
+    master->has_importer = false;
+    while (masters_next_replica(&info, address)) {
+        if (address[0] != '\0') {
+            (void)remember(masters, address);
+        } else {
+            master->has_importer = true;
         }
     }
 }
@@ -157,19 +170,11 @@ static int read_info(struct masters *masters, struct master *master, size_t *out
     master->offset = number_of(resp_info_field(info, "master_repl_offset"));
     master->former_offset = former_end > 0 ? former_end - 1 : 0;
     master->backlog_offset = backlog_start > 0 ? backlog_start - 1 : UINT64_MAX;
-    remember_replicas(masters, info);
+    remember_replicas(masters, master, info);
     return Q_OK;
 }
 
 /* ---- a Redis Cluster ---- */
-
-/* Slots that are being moved follow the ranges, in brackets. */
-static uint64_t digest_slots(struct bytes slots, bool *out_is_moving)
-{
-    const struct bytes ranges = resp_info_take(&slots, '[');
-    *out_is_moving = slots.size > 0;
-    return hash_bytes(ranges);
-}
 
 /* Whether the master still has the slots that it was found with, and moves none. */
 static int check_slots(struct masters *masters, struct master *master)
@@ -178,9 +183,8 @@ static int check_slots(struct masters *masters, struct master *master)
     const int result = ask_text(masters, master, "CLUSTER", "NODES", &nodes);
     while (result == Q_OK && nodes.size > 0) {
         const struct cluster_line line = redis_take_cluster_line(&nodes);
-        bool is_moving = false;
-        if (line.is_myself && digest_slots(line.slots, &is_moving) == master->slots_digest &&
-            !is_moving) {
+        const struct redis_slots slots = redis_slots_of(&line);
+        if (line.is_myself && slots.digest == master->slots_digest && !slots.are_moving) {
             return Q_OK;
         }
     }
@@ -198,10 +202,11 @@ static int compare_masters(const void *a, const void *b)
 
 static int list_masters(struct masters *masters, const char *contact, struct bytes nodes)
 {
+    size_t slot_count = 0;
     while (nodes.size > 0) {
         const struct cluster_line line = redis_take_cluster_line(&nodes);
         struct master master = {0};
-        bool is_moving = false;
+        const struct redis_slots slots = redis_slots_of(&line);
         if (line.is_myself) {
             copy_text(master.address, IMPORT_NAME_SIZE, bytes_of_text(contact));
         } else {
@@ -219,16 +224,13 @@ static int list_masters(struct masters *masters, const char *contact, struct byt
         struct bytes rest = line.slots;
         struct bytes range = resp_info_take(&rest, ' ');
         master.first_slot = (uint16_t)number_of(resp_info_take(&range, '-'));
-        master.slots_digest = digest_slots(line.slots, &is_moving);
+        master.slots_digest = slots.digest;
+        slot_count += slots.count;
         masters->slots_digest += master.slots_digest;
         masters->items[masters->count++] = master;
     }
     qsort(masters->items, masters->count, sizeof masters->items[0], compare_masters);
-    if (masters->count == 0) {
-        (void)snprintf(masters->error, IMPORT_ERROR_SIZE, "%.300s knows no master that has slots",
-                       contact);
-    }
-    return masters->count > 0 ? Q_OK : Q_EUNAVAILABLE;
+    return redis_has_all_slots(slot_count, masters->error) ? Q_OK : Q_EUNAVAILABLE;
 }
 
 static int find_in_cluster(struct masters *masters, struct master *contact)

@@ -19,6 +19,7 @@ struct master {
     char former_id[MASTER_ID_SIZE]; /* It shares that history ... */
     uint64_t former_offset;         /* ... up to here. */
     uint64_t backlog_offset;        /* A replica at this offset or later can continue. */
+    bool has_importer;              /* One of its replicas is an importer. */
     uint16_t first_slot;
     uint64_t slots_digest;
 };
@@ -49,6 +50,8 @@ int masters_ask(struct masters *masters,
                 struct master *master,
                 const struct bytes *words,
                 size_t count);
+/* Takes the next replica from the text of INFO. An importer's address is empty. False: no more. */
+bool masters_next_replica(struct bytes *info, char out_address[IMPORT_NAME_SIZE]);
 /* Whether the master has executed the history `id` up to `offset`. */
 bool master_has_history(const struct master *master, const char *id, uint64_t offset);
 

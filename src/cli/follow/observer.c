@@ -77,14 +77,18 @@ int observer_catch_up(struct observer *observer, uint64_t until_ms)
     while (result == Q_OK && lag_of(observer) != 0) {
         const uint64_t beat = observer->checkpoint.beat;
         const uint64_t now_ms = clock_monotonic_ms();
-        if (now_ms >= beat_at_ms + CHECKPOINT_DEAD_MS) {
+        /* An importer saves nothing while it waits for a slow transaction. */
+        if (now_ms >= beat_at_ms + CHECKPOINT_DEAD_MS && !masters->items[0].has_importer) {
             return target_fail(target, Q_EUNAVAILABLE, "no importer is running: repeat --follow");
         }
         if (now_ms >= until_ms) {
             return lag_of(observer) < 0
                        ? target_fail(target, Q_EUNAVAILABLE, "the importer does not follow %s",
                                      masters->items[0].address)
-                       : target_fail(target, Q_EUNAVAILABLE, "the importer is %lld bytes behind",
+                       : target_fail(target, Q_EUNAVAILABLE, "the importer %s %lld bytes behind",
+                                     now_ms >= beat_at_ms + CHECKPOINT_DEAD_MS
+                                         ? "has stalled or died, and is"
+                                         : "is",
                                      (long long)lag_of(observer));
         }
         (void)poll(NULL, 0, POLL_MS);

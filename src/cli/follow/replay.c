@@ -96,16 +96,88 @@ static int repeat(struct replay *replay)
     return Q_OK;
 }
 
-/* A master makes an approximate trim exact but leaves its LIMIT, which only replicas ignore. */
-static int repeat_without_limit(struct replay *replay)
+/* ---- options that a replay can do without ---- */
+
+enum newer_form { FORM_REFERENCES, FORM_IDEMPOTENCE, FORM_DIGEST, FORM_ORDER };
+
+/* The copy is right, but the client that sent the command would fail after the cut-over. */
+static void warn_once(const struct replay *replay, enum newer_form form)
 {
-    size_t at = word_is(replay, 2, "NOMKSTREAM") ? 3 : 2;
-    if (word_is(replay, at, "MAXLEN") || word_is(replay, at, "MINID")) {
-        at += word_is(replay, at + 1, "=") ? 3 : 2;
+    static const char *const TEXTS[] = {[FORM_REFERENCES] = "XADD or XTRIM with KEEPREF",
+                                        [FORM_IDEMPOTENCE] = "XADD with IDMP or IDMPAUTO",
+                                        [FORM_DIGEST] = "SET with IFDEQ or IFDNE",
+                                        [FORM_ORDER] = "options after the FIELDS of a hash"};
+    if ((replay->follower->warned_forms & 1U << form) == 0) {
+        replay->follower->warned_forms |= 1U << form;
+        follower_say(
+            replay->follower,
+            "warning: a client sends %s, which Quorate refuses. Change it before the cut-over",
+            TEXTS[form]);
     }
-    at += word_is(replay, at, "NOMKSTREAM");
-    if (word_is(replay, at, "LIMIT") && at + 2 <= replay->count) {
-        drop_words(replay, at, 2);
+}
+
+/* The number of words at `at` that have no effect on the copy. A master makes an approximate trim
+ * exact but leaves its LIMIT, and does not send an XADD that was a duplicate. */
+static size_t needless_stream_words(const struct replay *replay, size_t at)
+{
+    if (word_is(replay, at, "KEEPREF")) {
+        warn_once(replay, FORM_REFERENCES);
+        return 1;
+    }
+    if (word_is(replay, at, "IDMP") || word_is(replay, at, "IDMPAUTO")) {
+        warn_once(replay, FORM_IDEMPOTENCE);
+        return word_is(replay, at, "IDMP") ? 3 : 2;
+    }
+    return word_is(replay, at, "LIMIT") ? 2 : 0;
+}
+
+static int repeat_stream_write(struct replay *replay)
+{
+    for (size_t at = 2; at < replay->count;) {
+        const size_t needless = needless_stream_words(replay, at);
+        if (needless > 0 && at + needless <= replay->count) {
+            drop_words(replay, at, needless);
+        } else if (word_is(replay, at, "MAXLEN") || word_is(replay, at, "MINID")) {
+            at += word_is(replay, at + 1, "=") ? 3 : 2;
+        } else if (word_is(replay, at, "NOMKSTREAM")) {
+            at++;
+        } else {
+            break;
+        }
+    }
+    return repeat(replay);
+}
+
+/* A master sends SET only if its condition has held. */
+static int repeat_set(struct replay *replay)
+{
+    for (size_t at = 3; at + 1 < replay->count; at++) {
+        if (word_is(replay, at, "IFDEQ") || word_is(replay, at, "IFDNE")) {
+            warn_once(replay, FORM_DIGEST);
+            drop_words(replay, at, 2);
+        }
+        at += word_is(replay, at, "IFEQ") || word_is(replay, at, "IFNE");
+    }
+    return repeat(replay);
+}
+
+/* Moves the options that follow the fields in front of FIELDS. */
+static int repeat_fields_last(struct replay *replay)
+{
+    size_t at = 2;
+    int64_t count = 0;
+    while (at + 2 < replay->count && !word_is(replay, at, "FIELDS")) {
+        at++;
+    }
+    if (!bytes_to_int64(replay->words[at + 1], &count) || (uint64_t)count > replay->count) {
+        return repeat(replay);
+    }
+    const size_t length = 2 + (size_t)count * (word_is(replay, 0, "HSETEX") ? 2 : 1);
+    for (; at + length < replay->count; at++) {
+        const struct bytes option = replay->words[at + length];
+        memmove(replay->words + at + 1, replay->words + at, length * sizeof *replay->words);
+        replay->words[at] = option;
+        warn_once(replay, FORM_ORDER);
     }
     return repeat(replay);
 }
@@ -305,9 +377,14 @@ static const struct {
     {"FLUSHALL", flush_all, 1, false},
     {"SWAPDB", swap_databases, 3, false},
     {"RESTORE-ASKING", migrate_key, 1, false},
+    {"CLUSTER", migrate_key, 1, false}, /* SYNCSLOTS and FLUSHSLOT. */
+    {"TRIMSLOTS", migrate_key, 1, false},
     {"FLUSHDB", flush_database, 1, true},
-    {"XADD", repeat_without_limit, 3, true},
-    {"XTRIM", repeat_without_limit, 3, true},
+    {"XADD", repeat_stream_write, 3, true},
+    {"XTRIM", repeat_stream_write, 3, true},
+    {"SET", repeat_set, 5, true},
+    {"HPEXPIREAT", repeat_fields_last, 6, true},
+    {"HSETEX", repeat_fields_last, 6, true},
     {"MOVE", move_key, 3, true},
     {"COPY", copy_key, 3, true},
 };

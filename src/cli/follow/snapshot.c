@@ -83,6 +83,44 @@ static const char *keyspace_of(void *context, uint64_t database)
     return snapshot->result == Q_OK && space != NULL ? space->reader.label : NULL;
 }
 
+/* Whether two libraries differ in their first line, which has the name, and nowhere else. */
+static bool is_renamed(struct bytes code, struct bytes other)
+{
+    const struct bytes line = resp_info_take(&code, '\n');
+    return !bytes_equal(line, resp_info_take(&other, '\n')) && bytes_equal(code, other);
+}
+
+/* An earlier attempt may have loaded the library under a former name, and its functions would
+ * collide. If this fails, the loader reports the collision. */
+static void delete_renamed_library(void *context, struct bytes code)
+{
+    struct follower *follower = ((struct snapshot *)context)->follower;
+    struct target *target = &follower->target;
+    if (target_ask(target, &target->first, bytes_of_text("FUNCTION LIST WITHCODE\r\n"), 1) !=
+        Q_OK) {
+        return;
+    }
+    const struct resp_connection *reply = target->first.connection;
+    struct bytes words[] = {bytes_of_text("FUNCTION"), bytes_of_text("DELETE"), bytes_of_text("")};
+    for (size_t i = 2; i < reply->item_count; i++) {
+        const struct bytes field = reply->items[i - 1].bytes;
+        if (reply->items[i - 2].type == RESP_TYPE_ARRAY &&
+            bytes_equal_word(field, "LIBRARY_NAME")) {
+            words[2] = reply->items[i].bytes;
+        } else if (bytes_equal_word(field, "LIBRARY_CODE") &&
+                   is_renamed(code, reply->items[i].bytes)) {
+            struct buf command = {0};
+            follower_say(follower,
+                         "deleting the library %.*s, which the source has under another name",
+                         (int)words[2].size, (const char *)words[2].data);
+            resp_command(&command, words, 3);
+            (void)target_ask(target, &target->first, buf_bytes(&command), 1);
+            buf_deinit(&command);
+            return;
+        }
+    }
+}
+
 int snapshot_load(struct follower *follower, struct stream *stream)
 {
     const struct cluster_client *client = follower->request->client;
@@ -90,6 +128,7 @@ int snapshot_load(struct follower *follower, struct stream *stream)
     struct snapshot snapshot = {.follower = follower, .stream = stream};
     snapshot.loader = (struct rdb_loader){.read = read_bytes_of_file,
                                           .keyspace_of = keyspace_of,
+                                          .take_library = delete_renamed_library,
                                           .context = &snapshot,
                                           .locator = client->locator,
                                           .keeps_expired = true};
@@ -97,7 +136,8 @@ int snapshot_load(struct follower *follower, struct stream *stream)
     follower->reported_at_ms = clock_monotonic_ms();
     const int result = rdb_loader_run(&snapshot.loader);
     if (result != Q_OK && snapshot.result == Q_OK) {
-        return target_fail(&follower->target, result == Q_EUNAVAILABLE ? result : Q_EINVAL,
+        const bool may_pass = result == Q_EUNAVAILABLE || snapshot.loader.was_importing_slots;
+        return target_fail(&follower->target, may_pass ? Q_EUNAVAILABLE : Q_EINVAL,
                            "the snapshot of %s: %s", address, snapshot.loader.error);
     }
     while (snapshot.result == Q_OK && !snapshot.has_ended) {

@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "cli/follow/observer.h"
+#include "cli/import/import_state.h"
 #include "cli/shell/shell.h"
 
 void import_complain(const struct import *import, const char *error)
@@ -190,7 +191,9 @@ static bool compare_both_ways(struct import *imports, size_t count, struct obser
 {
     const struct import_request *request = imports->request;
     for (size_t i = 0; i < count; i++) {
-        imports[i].check.has_rough_groups = follower != NULL;
+        imports[i].check.has_rough_groups =
+            follower != NULL ||
+            (request->verify_only && import_state_is_cut_over(&imports[i].reader));
         if (!compare_all(&imports[i])) {
             return false;
         }
@@ -201,18 +204,26 @@ static bool compare_both_ways(struct import *imports, size_t count, struct obser
             (follower == NULL || import_recheck(imports, count, follower)));
 }
 
-/* NULL unless `--follow` is filling the first keyspace. The caller owns the result. */
-static struct observer *find_follower(const struct import *first)
+/* Sets *out_observer, which the caller owns, if `--follow` is filling the first keyspace. False
+ * after a message. */
+static bool find_follower(const struct import *first, struct observer **out_observer)
 {
     const struct import_request *request = first->request;
     struct observer *observer =
         observer_new(&request->client, first->reader.label, request->server);
-    if (checkpoint_load(&observer->checkpoint, &observer->target) == Q_OK &&
-        observer->checkpoint.phase != PHASE_NONE) {
-        return observer;
+    const int result = checkpoint_load(&observer->checkpoint, &observer->target);
+    if (result == Q_OK && observer->checkpoint.phase != PHASE_NONE) {
+        *out_observer = observer;
+        return true;
+    }
+    /* A value that is no head belongs to no import, and a user may be limited to other keys. */
+    const bool may_go_on = result == Q_OK || buf_size(&observer->checkpoint.stored) > 0 ||
+                           strstr(observer->target.error, "NOPERM") != NULL;
+    if (!may_go_on) {
+        cluster_complain(&request->client, "%s", observer->target.error);
     }
     observer_free(observer);
-    return NULL;
+    return may_go_on;
 }
 
 static enum cli_exit check_pruning(struct import *imports, size_t count)
@@ -222,16 +233,43 @@ static enum cli_exit check_pruning(struct import *imports, size_t count)
     }
     enum cli_exit code = CLI_OK;
     for (size_t i = 0; i < count; i++) {
-        code = import_may_prune(&imports[i]) ? code : CLI_CONDITION_FAILED;
+        code = import_announce_pruning(&imports[i], imports->request->is_forced)
+                   ? code
+                   : CLI_CONDITION_FAILED;
     }
     return code;
+}
+
+/* False after a message. */
+static bool record_state(struct import *imports, size_t count, const char *state)
+{
+    const struct import_request *request = imports->request;
+    for (size_t i = 0; i < count && request->server != NULL && !request->verify_only; i++) {
+        if (import_state_set(&request->client, &imports[i].reader, state,
+                             imports[i].source->keyspace, request->is_of_many) != Q_OK) {
+            import_complain(&imports[i], imports[i].reader.error);
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool has_every_key(const struct import *imports, size_t count)
+{
+    bool has_all = true;
+    for (const struct import *import = imports; import < imports + count; import++) {
+        has_all = has_all && import->check.missing.count == 0 &&
+                  import->check.different.count <= import->writer.kept &&
+                  import->source->left_count == 0 && !import->source->lacks_slots;
+    }
+    return has_all;
 }
 
 static enum cli_exit write_and_compare(struct import *imports, size_t count)
 {
     const struct import_request *request = imports->request;
-    struct observer *follower = find_follower(imports);
-    enum cli_exit code = CLI_OK;
+    struct observer *follower = NULL;
+    enum cli_exit code = find_follower(imports, &follower) ? CLI_OK : CLI_ERROR;
     if (follower != NULL && !request->verify_only) {
         cluster_complain(
             &request->client,
@@ -240,14 +278,21 @@ static enum cli_exit write_and_compare(struct import *imports, size_t count)
             imports->reader.label);
         code = CLI_CONDITION_FAILED;
     }
-    if (code == CLI_OK && request->prunes && !request->is_forced) {
+    if (code == CLI_OK && request->prunes) {
         code = check_pruning(imports, count);
+    }
+    if (code == CLI_OK && !record_state(imports, count, IMPORT_STATE_UNFINISHED)) {
+        code = CLI_ERROR;
     }
     for (size_t i = 0; i < count && code == CLI_OK && !request->verify_only; i++) {
         code = write_all(&imports[i]) ? CLI_OK : CLI_ERROR;
     }
     if (code == CLI_OK &&
         !compare_both_ways(imports, count, request->server != NULL ? follower : NULL)) {
+        code = CLI_ERROR;
+    }
+    if (code == CLI_OK && has_every_key(imports, count) &&
+        !record_state(imports, count, IMPORT_STATE_COPIED)) {
         code = CLI_ERROR;
     }
     if (follower != NULL) {

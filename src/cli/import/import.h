@@ -78,9 +78,9 @@ enum extra_action { EXTRA_COUNT, EXTRA_LIST, EXTRA_DELETE };
 /* import_extra.c: finds the keys that only the keyspace has. `imports` are all of
  * the run; the keyspace is that of the first. False after a message. */
 bool import_find_extra(struct import *imports, size_t count, enum extra_action action);
-/* After EXTRA_COUNT. False after a message: pruning would delete most of the keyspace, as it does
- * when the wrong source is named. */
-bool import_may_prune(const struct import *import);
+/* After EXTRA_COUNT: says what will be deleted. False after a message: that is most of the
+ * keyspace, as it is when the wrong source is named. */
+bool import_announce_pruning(const struct import *import, bool is_forced);
 
 /* import_recheck.c: beside a following import, compares the keys that were found to differ again,
  * until they are equal or at rest. False after a message. */

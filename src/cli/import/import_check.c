@@ -412,8 +412,10 @@ static int take_element(struct import_check *check, const struct record *record)
     }
     if (record->is_last) {
         const bool is_list = check->kind == RECORD_LIST;
-        /* SSCAN and HSCAN may have named something twice. */
-        ask_number(check, count_command(check->kind), is_list ? check->asked : check->count);
+        /* SSCAN and HSCAN may have named something twice, and HLEN counts expired fields. */
+        const bool has_expired = check->has_times && check->asked < check->count;
+        ask_number(check, count_command(check->kind),
+                   is_list || has_expired ? check->asked : check->count);
         check->keys[check->key_count - 1].is_whole = true;
     }
     return ask_if_full(check);

@@ -14,12 +14,6 @@ struct page {
     uint64_t absent;                 /* In all pages so far. */
 };
 
-static bool is_checkpoint(struct bytes key)
-{
-    const struct bytes prefix = bytes_of_text(CHECKPOINT_PREFIX);
-    return key.size >= prefix.size && memcmp(key.data, prefix.data, prefix.size) == 0;
-}
-
 /* A session_reply_fn: SCAN. */
 static bool take_page(void *context, size_t place, const struct resp_connection *connection)
 {
@@ -33,7 +27,7 @@ static bool take_page(void *context, size_t place, const struct resp_connection 
                    (const char *)items[1].bytes.data);
     import_found_deinit(&page->names);
     for (size_t i = 3; i < connection->item_count; i++) {
-        if (!is_checkpoint(items[i].bytes)) {
+        if (!checkpoint_owns_key(items[i].bytes)) {
             import_found_add(&page->names, items[i].bytes);
         }
     }
@@ -131,9 +125,16 @@ bool import_find_extra(struct import *imports, size_t count, enum extra_action a
     return result == Q_OK;
 }
 
-bool import_may_prune(const struct import *import)
+bool import_announce_pruning(const struct import *import, bool is_forced)
 {
-    if (import->absent <= import->scanned / 2) {
+    if (import->absent == 0) {
+        return true;
+    }
+    if (is_forced || import->absent <= import->scanned / 2) {
+        cluster_complain(&import->request->client,
+                         "--prune will delete %llu of the %llu keys of keyspace %s at %s",
+                         (unsigned long long)import->absent, (unsigned long long)import->scanned,
+                         import->reader.label, import->reader.locator->address);
         return true;
     }
     cluster_complain(&import->request->client,

@@ -124,7 +124,8 @@ static int read_all(struct import_source *source, const struct import_sink *sink
     import_source_begin(source);
     redis->has_begun = false;
     (void)snprintf(redis->cursor, sizeof redis->cursor, "0");
-    int result = redis_ask(redis, words, 1, "DBSIZE");
+    int result = redis_begin_scan(redis);
+    result = result == Q_OK ? redis_ask(redis, words, 1, "DBSIZE") : result;
     redis->total = result == Q_OK ? (uint64_t)redis_reply(redis)->number : 0;
     while (result == Q_OK) {
         result = scan(redis);
@@ -139,7 +140,7 @@ static int read_all(struct import_source *source, const struct import_sink *sink
             break;
         }
     }
-    return result == Q_OK ? redis_check_replication(redis) : result;
+    return result == Q_OK ? redis_end_scan(redis, seen) : result;
 }
 
 static int read_keys(struct import_source *source,
@@ -198,6 +199,7 @@ void redis_free(struct redis *redis)
     buf_deinit(&redis->names);
     buf_deinit(&redis->held);
     json_decref(redis->source.not_imported);
+    json_decref(redis->all_databases);
     heap_free(redis->keys);
     heap_free(redis->choices);
     heap_free(redis);
@@ -206,21 +208,6 @@ void redis_free(struct redis *redis)
 static void close_source(struct import_source *source)
 {
     redis_free((struct redis *)source);
-}
-
-static int log_in(struct redis *redis)
-{
-    const struct import_redis_options *options = &redis->options;
-    if (options->password == NULL && options->user == NULL) {
-        return Q_OK;
-    }
-    /* A user with `nopass` accepts any password. */
-    const struct bytes words[] = {
-        bytes_of_text("AUTH"), bytes_of_text(options->user != NULL ? options->user : ""),
-        bytes_of_text(options->password != NULL ? options->password : "")};
-    const struct bytes alone[] = {words[0], words[2]};
-    return options->user != NULL ? redis_ask(redis, words, 3, "AUTH")
-                                 : redis_ask(redis, alone, 2, "AUTH");
 }
 
 /* By the last reply. In a Redis Cluster the probed key may belong to another master. */
@@ -233,13 +220,9 @@ static bool has_command(const struct redis *redis)
 /* Into the database, and what the server can. */
 static int enter(struct redis *redis)
 {
-    char number[16];
-    (void)snprintf(number, sizeof number, "%u", redis->options.database);
-    const struct bytes words[] = {bytes_of_text("SELECT"), bytes_of_text(number)};
     const struct bytes usage[] = {bytes_of_text("MEMORY"), bytes_of_text("USAGE"),
                                   bytes_of_text("")};
-    /* Connections begin in database 0, and a read-only user may not run SELECT. */
-    int result = redis->options.database != 0 ? redis_ask(redis, words, 2, "SELECT") : Q_OK;
+    int result = redis_select(redis, redis->options.database);
     if (result != Q_OK) {
         return result;
     }
@@ -259,12 +242,13 @@ struct redis *redis_connect(const struct import_redis_options *options,
 {
     struct redis *redis = heap_alloc(sizeof *redis);
     redis->options = *options;
+    redis->used_at_ms = clock_monotonic_ms();
     (void)snprintf(redis->address, sizeof redis->address, "%s", options->address);
     redis->options.address = redis->address;
     int result =
         resp_connection_dial_with(options->address, options->tls, options->timeout_ms,
                                   &redis->connection, redis->source.error, IMPORT_ERROR_SIZE);
-    result = result == Q_OK ? log_in(redis) : result;
+    result = result == Q_OK ? redis_log_in(redis) : result;
     if (result != Q_OK) {
         memcpy(error, redis->source.error, IMPORT_ERROR_SIZE);
         redis_free(redis);
@@ -294,100 +278,4 @@ struct import_source *import_redis_open(const struct import_redis_options *optio
         return NULL;
     }
     return &redis->source;
-}
-
-/* An item of the first source's `not_imported`. False: `error` says why not. */
-static bool open_other(const struct import_redis_options *first,
-                       const json_t *other,
-                       uint16_t first_keyspace,
-                       struct import_job *out_job,
-                       char error[IMPORT_ERROR_SIZE])
-{
-    struct import_redis_options options = *first;
-    const char *master = json_string_value(json_object_get(other, "master"));
-    const int64_t database = master != NULL ? 0 : cluster_number(other, "database");
-    if (master == NULL && (database == first_keyspace || database < 0 || database >= UINT16_MAX)) {
-        (void)snprintf(
-            error, IMPORT_ERROR_SIZE,
-            "database %lld cannot have the keyspace of its number, and nothing was done: "
-            "import it by itself, with --db and --keyspace",
-            (long long)database);
-        return false;
-    }
-    options.address = master != NULL ? master : first->address;
-    options.database = (unsigned)database;
-    *out_job =
-        (struct import_job){.source = import_redis_open(&options, error),
-                            .keyspace = master != NULL ? first_keyspace : (uint16_t)database};
-    return out_job->source != NULL;
-}
-
-/* Adds the databases among `numbers` that exist and are empty to those that are to be opened. */
-static bool add_empty_databases(struct redis *redis, const json_t *numbers, uint16_t first_keyspace)
-{
-    json_t *others = redis->source.not_imported;
-    bool has_left = false;
-    for (size_t i = 0; i < json_array_size(numbers); i++) {
-        const json_int_t number = json_integer_value(json_array_get(numbers, i));
-        bool is_listed = number == 0 || number == first_keyspace;
-        for (size_t k = 0; k < json_array_size(others); k++) {
-            is_listed =
-                is_listed || cluster_number(json_array_get(others, k), "database") == number;
-        }
-        char text[24];
-        (void)snprintf(text, sizeof text, "%lld", (long long)number);
-        if (!is_listed && redis_try(redis, "SELECT", text) != Q_OK) {
-            return false;
-        }
-        if (!is_listed && redis_reply(redis)->type != RESP_TYPE_ERROR) {
-            (void)json_array_append_new(others, json_pack("{s:I}", "database", number));
-            has_left = true;
-        }
-    }
-    const struct bytes words[] = {bytes_of_text("SELECT"), bytes_of_text("0")};
-    return !has_left || redis_ask(redis, words, 2, "SELECT") == Q_OK;
-}
-
-struct import_job *import_redis_open_all(const struct import_redis_options *options,
-                                         uint16_t first_keyspace,
-                                         const json_t *also,
-                                         size_t *out_count,
-                                         char error[IMPORT_ERROR_SIZE])
-{
-    struct import_source *first = import_redis_open(options, error);
-    if (first == NULL) {
-        return NULL;
-    }
-    if (!add_empty_databases((struct redis *)first, also, first_keyspace)) {
-        memcpy(error, first->error, IMPORT_ERROR_SIZE);
-        close_source(first);
-        return NULL;
-    }
-    const size_t wanted = 1 + json_array_size(first->not_imported);
-    struct import_job *jobs = heap_alloc(wanted * sizeof *jobs);
-    jobs[0] = (struct import_job){.source = first, .keyspace = first_keyspace};
-    size_t count = 1;
-    bool is_open = ((struct redis *)first)->is_surveyed;
-    if (!is_open) {
-        (void)snprintf(error, IMPORT_ERROR_SIZE,
-                       "%.300s refuses INFO, which --all needs to find its databases: allow +info",
-                       options->address);
-    }
-    while (is_open && count < wanted) {
-        is_open = open_other(options, json_array_get(first->not_imported, count - 1),
-                             first_keyspace, &jobs[count], error);
-        count += is_open ? 1 : 0;
-    }
-    for (size_t i = 0; i < count; i++) {
-        (void)json_array_clear(jobs[i].source->not_imported);
-        if (!is_open) {
-            close_source(jobs[i].source);
-        }
-    }
-    if (!is_open) {
-        heap_free(jobs);
-        return NULL;
-    }
-    *out_count = count;
-    return jobs;
 }

@@ -2,6 +2,7 @@
  * needs no cluster: commands are looked up in this program's own table. */
 #include "base/err.h"
 #include "cli/import/import_redis_private.h"
+#include "cli/import/redis_traits.h"
 #include "db/command.h"
 
 #include <stdarg.h>
@@ -10,6 +11,10 @@
 #define BACKLOG_ADVISED ((int64_t)64 * 1024 * 1024)
 /* Databases up to this one need no set-up. */
 #define DATABASE_AUTOMATIC_MAX 15
+
+/* The first releases whose options are not known. */
+#define REDIS_UNTESTED  80900
+#define VALKEY_UNTESTED 90200
 
 #define BLOCKER "blocker"
 #define WARNING "warning"
@@ -21,6 +26,10 @@ struct assessment {
     uint64_t bytes;
     struct buf key; /* That is being read. */
     bool is_key_noted;
+    /* Of the current server. */
+    int64_t redis_release;
+    int64_t valkey_release;
+    bool lets_scripts_write;
 };
 
 __attribute__((format(printf, 4, 5))) static void add(
@@ -55,12 +64,6 @@ static bool is_among(struct bytes name, const char *list)
     return false;
 }
 
-static int64_t info_number(struct bytes info, const char *name)
-{
-    int64_t number = 0;
-    return bytes_to_int64(resp_info_field(info, name), &number) ? number : 0;
-}
-
 /* Q_OK with *out_is_answered false if the server refuses, which is noted. */
 static int ask(struct assessment *assessment,
                const char *area,
@@ -73,7 +76,7 @@ static int ask(struct assessment *assessment,
     *out_is_answered = result == Q_OK && redis_reply(redis)->type != RESP_TYPE_ERROR;
     /* A server that lacks one of the other commands lacks the feature, too. */
     if (result == Q_OK && !*out_is_answered &&
-        (strcmp(name, "INFO") == 0 || resp_connection_failed(redis->connection, "NOPERM"))) {
+        (strcmp(name, "INFO") == 0 || !resp_connection_failed(redis->connection, "ERR unknown"))) {
         add(assessment, WARNING, area, "not checked, because the server refuses %s %s", name,
             argument);
     }
@@ -102,12 +105,72 @@ static void assess_command(struct assessment *assessment, struct bytes name, int
         (long long)calls);
 }
 
+/* A server counts commands but not their options, so only its release tells which may be in use. */
+static void assess_options(struct assessment *assessment, struct bytes commandstats)
+{
+    static const struct {
+        const char *commands;
+        const char *options;
+        int64_t since;
+        bool is_of_valkey;
+    } NEWER[] = {
+        {"xadd", "KEEPREF, DELREF, ACKED, IDMP or IDMPAUTO", 80200, false},
+        {"xtrim", "KEEPREF, DELREF or ACKED", 80200, false},
+        {"bitop", "DIFF, DIFF1, ANDOR or ONE", 80200, false},
+        {"set", "IFDEQ or IFDNE", 80400, false},
+        {"xreadgroup", "CLAIM", 80400, false},
+        {"hexpire hpexpire hexpireat hpexpireat hsetex hgetex", "options after FIELDS", 80400,
+         false},
+        {"zunion zinter zunionstore zinterstore", "AGGREGATE COUNT", 80600, false},
+        {"geosearch geosearchstore", "BYPOLYGON", 90000, true},
+    };
+    for (size_t i = 0; i < sizeof NEWER / sizeof NEWER[0]; i++) {
+        const int64_t release =
+            NEWER[i].is_of_valkey ? assessment->valkey_release : assessment->redis_release;
+        for (struct bytes rest = bytes_of_text(NEWER[i].commands);
+             rest.size > 0 && release >= NEWER[i].since;) {
+            char name[IMPORT_EXAMPLE_SIZE];
+            import_print_key(resp_info_take(&rest, ' '), name);
+            if (redis_has_run(commandstats, name)) {
+                add(assessment, WARNING, "commands",
+                    "%s is not supported with %s. The server does not tell whether clients use "
+                    "that; if so, --follow may stop",
+                    name, NEWER[i].options);
+            }
+        }
+    }
+    if (assessment->redis_release >= REDIS_UNTESTED ||
+        assessment->valkey_release >= VALKEY_UNTESTED) {
+        add(assessment, WARNING, "commands",
+            "the server is newer than this check, and may have options that stop --follow");
+    }
+}
+
+static int assess_sentinels(struct assessment *assessment)
+{
+    enum redis_sentinels sentinels = REDIS_SENTINELS_NONE;
+    const int result =
+        assessment->redis->is_surveyed ? redis_find_sentinels(assessment->redis, &sentinels) : Q_OK;
+    if (sentinels != REDIS_SENTINELS_NONE) {
+        add(assessment, WARNING, "cut-over",
+            "Sentinel %s the server. The cut-over then needs +config|get +config|set, and writers "
+            "get errors instead of waiting",
+            sentinels == REDIS_SENTINELS_FOUND ? "monitors" : "may monitor");
+    }
+    return result;
+}
+
 static int assess_commands(struct assessment *assessment)
 {
     static const char prefix[] = "cmdstat_";
     bool is_answered = false;
     const int result = ask(assessment, "commands", "INFO", "commandstats", &is_answered);
     struct bytes info = is_answered ? redis_reply(assessment->redis)->bytes : bytes_of_text("");
+    assess_options(assessment, info);
+    if (assessment->lets_scripts_write && redis_has_run_scripts(info)) {
+        add(assessment, WARNING, "cut-over",
+            "if the server cannot be paused: " REDIS_OLD_SCRIPTS_ADVICE);
+    }
     while (info.size > 0) {
         struct bytes line = resp_info_take(&info, '\n');
         const struct bytes name = resp_info_take(&line, ':');
@@ -129,9 +192,12 @@ static int assess_settings(struct assessment *assessment)
     }
     const struct bytes info = redis_reply(assessment->redis)->bytes;
     const struct bytes policy = resp_info_field(info, "maxmemory_policy");
-    const int64_t evicted = info_number(info, "evicted_keys");
-    const int64_t backlog = info_number(info, "repl_backlog_size");
-    if (evicted > 0 || (info_number(info, "maxmemory") > 0 && !is(policy, "noeviction"))) {
+    const int64_t evicted = redis_info_number(info, "evicted_keys");
+    const int64_t backlog = redis_info_number(info, "repl_backlog_size");
+    assessment->redis_release = redis_release(info, "redis_version");
+    assessment->valkey_release = redis_release(info, "valkey_version");
+    assessment->lets_scripts_write = redis_scripts_ignore_min_replicas(info);
+    if (evicted > 0 || (redis_info_number(info, "maxmemory") > 0 && !is(policy, "noeviction"))) {
         add(assessment, evicted > 0 ? BLOCKER : WARNING, "eviction",
             "the policy is %.*s, and %lld keys were evicted. Quorate never evicts: give such keys "
             "a "
@@ -220,8 +286,9 @@ static int assess_users(struct assessment *assessment)
 
 static int assess_server(struct assessment *assessment)
 {
-    int result = assess_commands(assessment);
-    result = result == Q_OK ? assess_settings(assessment) : result;
+    int result = assess_settings(assessment);
+    result = result == Q_OK ? assess_commands(assessment) : result;
+    result = result == Q_OK ? assess_sentinels(assessment) : result;
     result = result == Q_OK ? assess_extensions(assessment) : result;
     result = result == Q_OK ? assess_users(assessment) : result;
     return result == Q_OK ? assess_replication(assessment) : result;
@@ -275,10 +342,10 @@ static int assess_keys(struct assessment *assessment, const struct cluster_clien
     }
     if (source->keyspace > DATABASE_AUTOMATIC_MAX) {
         add(assessment, WARNING, "keys",
-            "database %u needs a keyspace: quorate keyspace create db%u --number %u",
+            "database %u needs a keyspace: quorate keyspace create db%u --number %u --shards 1",
             source->keyspace, source->keyspace, source->keyspace);
     }
-    if (json_array_size(source->not_imported) > 0) {
+    if (json_array_size(source->not_imported) > 0 || source->lacks_slots) {
         add(assessment, WARNING, "keys", "other databases or masters have keys, too: add --all");
     }
     return result;
@@ -324,8 +391,7 @@ enum cli_exit import_redis_assess(const struct cluster_client *client,
     int result = Q_OK;
     for (size_t i = 0; i < count && result == Q_OK; i++) {
         assessment.redis = (struct redis *)jobs[i].source;
-        if (i == 0 ||
-            strcmp(assessment.redis->address, ((struct redis *)jobs->source)->address) != 0) {
+        if (i == 0 || assessment.redis->options.database == 0) {
             result = assess_server(&assessment);
         }
         result = result == Q_OK ? assess_keys(&assessment, client) : result;

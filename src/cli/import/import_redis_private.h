@@ -13,6 +13,13 @@ struct redis_key {
     uint64_t size; /* About, with what the source needs for itself. */
 };
 
+/* The slots of one master of a Redis Cluster. */
+struct redis_slots {
+    uint64_t digest; /* 0 = they are not known. */
+    size_t count;
+    bool are_moving;
+};
+
 struct redis {
     struct import_source source; /* First: the two are one object. */
     struct import_redis_options options;
@@ -24,6 +31,13 @@ struct redis {
     char address[IMPORT_NAME_SIZE];     /* options.address points here. */
     uint64_t total;                     /* Keys, when it began. */
     char cursor[24];
+    uint64_t database;   /* That the connection has selected. */
+    uint64_t used_at_ms; /* Of the last command. */
+    uint64_t run_digest; /* Of the server's run_id; 0 = it is not known. */
+    bool is_in_cluster;
+    struct redis_slots slots;
+    json_t *all_databases;  /* Owned. With --all, the numbers of those that are read; else NULL. */
+    uint64_t change_digest; /* Of the server's count of changes when the scan began. */
     struct buf commands;
     /* The page that is being read. */
     struct buf names;
@@ -47,7 +61,7 @@ void redis_free(struct redis *redis);
 
 /* Adds a command of one key to those that are sent together. */
 void redis_add(struct redis *redis, const char *command, struct bytes key);
-/* Sends what was added. */
+/* Sends what was added. If the server has closed the idle connection, it connects again first. */
 int redis_send(struct redis *redis);
 /* The next reply, which may be an error. */
 int redis_next(struct redis *redis);
@@ -58,6 +72,9 @@ int redis_ask(struct redis *redis, const struct bytes *words, size_t count, cons
 /* A command that the server may lack or the user may not run: then the reply is an error.
  * `argument` may be empty. */
 int redis_try(struct redis *redis, const char *name, const char *argument);
+/* Sends nothing if the database is selected: a read-only user may not run SELECT. */
+int redis_select(struct redis *redis, uint64_t database);
+int redis_log_in(struct redis *redis);
 /* The last reply is a refusal, or Q_EPROTO: it makes no sense. */
 int redis_fail(struct redis *redis, int result, const char *command);
 static inline const struct resp_reply_item *redis_reply(const struct redis *redis)
@@ -70,8 +87,9 @@ static inline const struct resp_reply_item *redis_reply(const struct redis *redi
 /* Refuses a source whose data may be incomplete, and fills in source.note, .not_imported and
  * .cluster_id. */
 int redis_survey(struct redis *redis);
-/* Fails when the source is a replica that is not in sync with its master. */
-int redis_check_replication(struct redis *redis);
+int redis_begin_scan(struct redis *redis);
+/* Fails if the scan, which has listed `seen` keys, may have missed some. */
+int redis_end_scan(struct redis *redis, uint64_t seen);
 /* Takes the next line such as "db3:keys=1,expires=0" from the text of INFO. False: there is none.
  */
 bool redis_next_database(struct bytes *info, int64_t *out_number, struct bytes *out_statistics);
@@ -84,11 +102,17 @@ struct cluster_line {
     struct bytes address;
     struct bytes hostname; /* Empty unless it announces one. */
     bool is_myself;
+    bool has_failed;
     struct bytes master; /* Its id; "-" for a master. */
     struct bytes slots;
 };
 
 struct cluster_line redis_take_cluster_line(struct bytes *nodes);
+/* The line of the server that has answered, or of its master if it is a replica. */
+struct cluster_line redis_own_master(struct bytes nodes);
+struct redis_slots redis_slots_of(const struct cluster_line *line);
+/* Whether masters with so many slots are a whole cluster. False with `error`. */
+bool redis_has_all_slots(size_t count, char error[IMPORT_ERROR_SIZE]);
 /* Where to connect to that node. With TLS an announced name wins, because certificates have it. */
 void redis_node_address(const struct cluster_line *line,
                         const struct import_redis_options *options,

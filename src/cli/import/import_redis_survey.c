@@ -1,7 +1,10 @@
 /* What a Redis source reports about itself: whether its data is complete, and which data exists
  * beside the requested database. */
 #include "base/err.h"
+#include "base/hash.h"
 #include "cli/import/import_redis_private.h"
+#include "cli/import/redis_traits.h"
+#include "core/cluster/slot.h"
 
 #include <stdio.h>
 
@@ -26,12 +29,6 @@ static int judge_replication(struct redis *redis, struct bytes info)
     return Q_EUNAVAILABLE;
 }
 
-int redis_check_replication(struct redis *redis)
-{
-    const int result = redis_try(redis, "INFO", "replication");
-    return result == Q_OK ? judge_replication(redis, redis_reply(redis)->bytes) : result;
-}
-
 /* Every user may run HELLO, which names the role but not the state of replication. */
 static int survey_without_info(struct redis *redis)
 {
@@ -41,6 +38,7 @@ static int survey_without_info(struct redis *redis)
     for (size_t i = 1; result == Q_OK && i < connection->item_count; i++) {
         is_replica = is_replica || (is(connection->items[i - 1].bytes, "role") &&
                                     is(connection->items[i].bytes, "replica"));
+        redis->is_in_cluster |= is(connection->items[i].bytes, "cluster");
     }
     result = result == Q_OK ? redis_try(redis, "DBSIZE", "") : result;
     if (result == Q_OK && is_replica && redis_reply(redis)->type == RESP_TYPE_INTEGER &&
@@ -123,6 +121,10 @@ struct cluster_line redis_take_cluster_line(struct bytes *nodes)
     line.hostname = resp_info_take(&address, ',');
     struct bytes flags = resp_info_take(&rest, ' ');
     line.is_myself = is(resp_info_take(&flags, ','), "myself");
+    while (flags.size > 0) {
+        const struct bytes flag = resp_info_take(&flags, ',');
+        line.has_failed = line.has_failed || is(flag, "fail") || is(flag, "noaddr");
+    }
     line.master = resp_info_take(&rest, ' ');
     for (int i = 0; i < 4; i++) { /* Ping, pong, epoch, link. */
         (void)resp_info_take(&rest, ' ');
@@ -162,18 +164,59 @@ void redis_node_address(const struct cluster_line *line,
     }
 }
 
-static void survey_masters(struct redis *redis, struct bytes nodes)
+struct cluster_line redis_own_master(struct bytes nodes)
 {
-    struct bytes imported = {0}; /* The id of the master whose slots this server holds. */
+    struct bytes id = {0};
     for (struct bytes rest = nodes; rest.size > 0;) {
         const struct cluster_line line = redis_take_cluster_line(&rest);
         if (line.is_myself) {
-            imported = is(line.master, "-") ? line.id : line.master;
+            id = is(line.master, "-") ? line.id : line.master;
         }
     }
     while (nodes.size > 0) {
         const struct cluster_line line = redis_take_cluster_line(&nodes);
-        if (line.slots.size > 0 && !bytes_equal(line.id, imported)) {
+        if (bytes_equal(line.id, id)) {
+            return line;
+        }
+    }
+    return (struct cluster_line){.id = id, .slots = bytes_of_text("")};
+}
+
+/* Slots that are being moved follow the ranges, in brackets. */
+struct redis_slots redis_slots_of(const struct cluster_line *line)
+{
+    struct bytes moving = line->slots;
+    struct bytes ranges = resp_info_take(&moving, '[');
+    struct redis_slots slots = {.digest = hash_bytes(ranges), .are_moving = moving.size > 0};
+    while (ranges.size > 0) {
+        struct bytes range = resp_info_take(&ranges, ' ');
+        int64_t first = 0;
+        int64_t last = 0;
+        if (bytes_to_int64(resp_info_take(&range, '-'), &first)) {
+            slots.count += bytes_to_int64(range, &last) ? (size_t)last - (size_t)first + 1 : 1;
+        }
+    }
+    return slots;
+}
+
+bool redis_has_all_slots(size_t count, char error[IMPORT_ERROR_SIZE])
+{
+    if (count != SLOT_COUNT) {
+        (void)snprintf(error, IMPORT_ERROR_SIZE,
+                       "the known masters of the Redis Cluster have %zu of its 16384 slots, so "
+                       "keys could be missed; see `redis-cli --cluster check`",
+                       count);
+    }
+    return count == SLOT_COUNT;
+}
+
+static void survey_masters(struct redis *redis, struct bytes nodes)
+{
+    const struct cluster_line own = redis_own_master(nodes);
+    redis->slots = redis_slots_of(&own);
+    while (nodes.size > 0) {
+        const struct cluster_line line = redis_take_cluster_line(&nodes);
+        if (line.slots.size > 0 && !bytes_equal(line.id, own.id)) {
             char address[IMPORT_NAME_SIZE];
             redis_node_address(&line, &redis->options, address);
             (void)json_array_append_new(redis->source.not_imported,
@@ -189,7 +232,12 @@ static int survey_cluster(struct redis *redis)
     result = result == Q_OK ? redis_try(redis, "CLUSTER", "NODES") : result;
     if (result == Q_OK && redis_reply(redis)->type == RESP_TYPE_BULK) {
         survey_masters(redis, redis_reply(redis)->bytes);
+    } else if (redis->is_in_cluster) {
+        (void)snprintf(redis->source.note, IMPORT_ERROR_SIZE,
+                       "the source is one node of a Redis Cluster and refuses CLUSTER NODES; the "
+                       "keys of other masters were not read");
     }
+    redis->source.lacks_slots = redis->is_in_cluster && redis->slots.count < SLOT_COUNT;
     return result;
 }
 
@@ -201,6 +249,8 @@ int redis_survey(struct redis *redis)
         const struct bytes info = redis_reply(redis)->bytes;
         is_quorate = resp_info_cluster_id(info, redis->source.cluster_id);
         redis->is_surveyed = true;
+        redis->is_in_cluster = !is_quorate && redis_info_number(info, "cluster_enabled") == 1;
+        redis->run_digest = hash_bytes(resp_info_field(info, "run_id"));
         result = judge_replication(redis, info);
         if (result == Q_OK && is_quorate && resp_info_field(info, "server_time_usec").size > 0) {
             /* From release 0.3.0 on, a stand-alone port leaves out what it has not counted. */
@@ -214,4 +264,88 @@ int redis_survey(struct redis *redis)
     }
     /* Every node of Quorate serves the whole keyspace. */
     return result == Q_OK && !is_quorate ? survey_cluster(redis) : result;
+}
+
+/* ---- whether a scan was complete ---- */
+
+/* Equal in two replies to INFO if no client has written between them; 0 = INFO does not tell. */
+static uint64_t digest_changes(struct bytes info)
+{
+    const struct bytes changes = resp_info_field(info, "rdb_changes_since_last_save");
+    return changes.size > 0
+               ? hash_bytes_seeded(changes, hash_bytes(resp_info_field(info, "rdb_last_save_time")))
+               : 0;
+}
+
+/* A node of Quorate has no such counts in INFO, and no replication link. */
+static bool has_counts(const struct redis *redis)
+{
+    return redis->is_surveyed && redis->source.cluster_id[0] == '\0';
+}
+
+int redis_begin_scan(struct redis *redis)
+{
+    const struct bytes name = bytes_of_text("INFO");
+    if (!has_counts(redis)) {
+        return Q_OK;
+    }
+    const int result = redis_ask(redis, &name, 1, "INFO");
+    redis->change_digest = result == Q_OK ? digest_changes(redis_reply(redis)->bytes) : 0;
+    return result;
+}
+
+static int judge_counts(struct redis *redis, struct bytes info, uint64_t seen)
+{
+    const int64_t wanted = redis_counts_of(info, redis->options.database).lasting;
+    if (redis->change_digest != 0 && redis->change_digest == digest_changes(info) &&
+        seen < (uint64_t)wanted) {
+        (void)snprintf(redis->source.error, IMPORT_ERROR_SIZE,
+                       "%s counts %lld keys without expiry, but SCAN has listed only %llu keys",
+                       redis->source.name, (long long)wanted, (unsigned long long)seen);
+        return Q_EPROTO;
+    }
+    int64_t number = 0;
+    struct bytes statistics;
+    while (redis->all_databases != NULL && redis_next_database(&info, &number, &statistics)) {
+        if (!cluster_list_has(redis->all_databases, number) &&
+            redis_statistic(statistics, "keys") > 0) {
+            (void)snprintf(redis->source.error, IMPORT_ERROR_SIZE,
+                           "database %lld of %s has got keys meanwhile, and was not read",
+                           (long long)number, redis->address);
+            return Q_ESTALE;
+        }
+    }
+    return Q_OK;
+}
+
+static int check_slots(struct redis *redis)
+{
+    const struct bytes words[] = {bytes_of_text("CLUSTER"), bytes_of_text("NODES")};
+    const int result = redis_ask(redis, words, 2, "CLUSTER NODES");
+    if (result != Q_OK) {
+        return result;
+    }
+    const struct cluster_line own = redis_own_master(redis_reply(redis)->bytes);
+    const struct redis_slots slots = redis_slots_of(&own);
+    if (slots.digest == redis->slots.digest && !slots.are_moving) {
+        return Q_OK;
+    }
+    (void)snprintf(redis->source.error, IMPORT_ERROR_SIZE,
+                   "slots have moved to or from %s meanwhile, so keys may have been missed",
+                   redis->address);
+    return Q_ESTALE;
+}
+
+int redis_end_scan(struct redis *redis, uint64_t seen)
+{
+    const struct bytes name = bytes_of_text("INFO");
+    if (!has_counts(redis)) {
+        return Q_OK;
+    }
+    int result = redis_ask(redis, &name, 1, "INFO");
+    result = result == Q_OK ? judge_replication(redis, redis_reply(redis)->bytes) : result;
+    result = result == Q_OK ? judge_counts(redis, redis_reply(redis)->bytes, seen) : result;
+    return result == Q_OK && redis->is_in_cluster && redis->all_databases != NULL
+               ? check_slots(redis)
+               : result;
 }

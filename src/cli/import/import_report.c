@@ -195,6 +195,9 @@ static void print_notes(const struct import *import)
     if (import->changing.count > 0 && import->request->pause_ms == 0) {
         cluster_complain(client,
                          "--pause-ms lets the comparison pause the source for changing keys");
+    } else if (import->changing.count > 0) {
+        cluster_complain(client, "the changing keys take longer to compare than --pause-ms. Raise "
+                                 "it, or cut over and compare again before you switch the clients");
     }
     const uint64_t found =
         import->check.different.count + import->check.missing.count + import->extra.count;

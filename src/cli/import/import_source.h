@@ -74,6 +74,7 @@ struct import_source {
     /* Owned, or NULL: data that exists beside what was requested, as an array of {database, keys}
      * and {master}. */
     json_t *not_imported;
+    bool lacks_slots; /* Other masters of its Redis Cluster are not read. */
     /* When the source is a keyspace of Quorate; else the id is empty. */
     char cluster_id[CLUSTER_ID_TEXT_SIZE];
     unsigned keyspace;

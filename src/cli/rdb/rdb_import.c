@@ -2,6 +2,7 @@
 
 #include "base/err.h"
 #include "cli/import/import.h"
+#include "cli/import/import_state.h"
 #include "cli/progress.h"
 #include "cli/rdb/rdb_loader.h"
 #include "cli/rdb/rdb_prune.h"
@@ -103,6 +104,27 @@ static enum cli_exit check_keyspace(const struct importing *importing,
     return CLI_OK;
 }
 
+/* Records the state in the keyspace of each database that is known so far. */
+static enum cli_exit record_state(const struct importing *importing, const char *state)
+{
+    const struct rdb_import_request *request = importing->request;
+    int err = Q_OK;
+    for (size_t i = 0; i < json_array_size(importing->filled) && err == Q_OK; i++) {
+        const uint64_t database =
+            (uint64_t)json_integer_value(json_array_get(importing->filled, i));
+        char number[24];
+        (void)snprintf(number, sizeof number, "%" PRIu64, database);
+        struct cluster_session reader = cluster_session_for(
+            request->client.locator, database == request->database ? request->keyspace : number);
+        err = import_state_set(&request->client, &reader, state, database, request->is_all);
+        if (err != Q_OK) {
+            cluster_complain(&request->client, "keyspace %s: %s", reader.label, reader.error);
+        }
+        cluster_session_close(&reader);
+    }
+    return err == Q_OK ? CLI_OK : CLI_ERROR;
+}
+
 static const char *keyspace_of(void *context, uint64_t database)
 {
     struct importing *importing = context;
@@ -114,6 +136,9 @@ static const char *keyspace_of(void *context, uint64_t database)
     if (!cluster_list_has(seen, (int64_t)database)) {
         (void)json_array_append_new(seen, json_integer((json_int_t)database));
         importing->refusal = is_wanted ? check_keyspace(importing, database, keyspace) : CLI_OK;
+    }
+    if (is_wanted && importing->refusal == CLI_OK && !importing->loader.is_dry) {
+        importing->refusal = record_state(importing, IMPORT_STATE_UNFINISHED);
     }
     return is_wanted && importing->refusal == CLI_OK ? keyspace : NULL;
 }
@@ -257,7 +282,10 @@ static enum cli_exit import_file(struct importing *importing)
                                  "it would delete. Name a file, or add --force");
         return CLI_USAGE;
     }
-    return run_pass(importing, false);
+    const enum cli_exit code = run_pass(importing, false);
+    const bool is_whole = importing->loader.module_keys == 0 && !importing->is_aof_base &&
+                          !importing->loader.is_of_cluster;
+    return code == CLI_OK && is_whole ? record_state(importing, IMPORT_STATE_COPIED) : code;
 }
 
 enum cli_exit rdb_import_run(const struct rdb_import_request *request)

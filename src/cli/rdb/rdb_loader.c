@@ -49,8 +49,13 @@ static bool note_refusal(void *context, struct bytes command, const char *reply)
         struct bytes line = resp_info_take(&code, '\n');
         (void)resp_info_take(&line, '=');
         import_print_key(line, printed);
-        (void)snprintf(loading->loader->error, RDB_ERROR_SIZE,
-                       "the function library \"%s\" is refused: %s", printed, reply);
+        (void)snprintf(
+            loading->loader->error, RDB_ERROR_SIZE, "the function library \"%s\" is refused: %s%s",
+            printed, reply,
+            strstr(reply, "already exists") != NULL
+                ? ". FUNCTION LIST shows which library has that function here. If an earlier "
+                  "import left it, remove it with FUNCTION DELETE and repeat the command"
+                : "");
         return false;
     }
     import_print_key(key, printed);
@@ -92,6 +97,9 @@ static int load_function(struct loading *loading, struct bytes code)
     loader->functions++;
     if (loader->is_dry || loader->skips_functions) {
         return Q_OK;
+    }
+    if (loader->take_library != NULL) {
+        loader->take_library(loader->context, code);
     }
     const struct bytes words[] = {bytes_of_text("FUNCTION"), bytes_of_text("LOAD"),
                                   bytes_of_text("REPLACE"), code};
@@ -240,6 +248,7 @@ int rdb_loader_run(struct rdb_loader *loader)
         err = err == Q_OK ? take_record(&loading, &record) : err;
     }
     if (err != Q_OK && loader->error[0] == '\0') {
+        loader->was_importing_slots = loading.input.file.fault == RDB_FAULT_SLOT_IMPORT;
         err = rdb_input_explain(&loading.input, err, loader->error);
     }
     cluster_session_close(&loading.session);

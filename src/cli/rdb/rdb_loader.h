@@ -23,6 +23,8 @@ struct rdb_loader {
     void (*take_aux)(void *context, struct bytes name, struct bytes value);
     /* May be NULL. A key that is written, or would be in a dry run. */
     void (*take_key)(void *context, uint64_t database, struct bytes key);
+    /* May be NULL. The code of a library that is about to be loaded. */
+    void (*take_library)(void *context, struct bytes code);
     void *context;
     struct locator *locator; /* Borrowed. */
     bool replaces;           /* Keys may exist already, so each collection is deleted first. */
@@ -38,6 +40,7 @@ struct rdb_loader {
     uint64_t size;      /* Bytes of the file; set at its end. */
     bool has_checksum;  /* Likewise. */
     bool is_of_cluster; /* The file says that it is of a cluster's node. Older ones never do. */
+    bool was_importing_slots; /* It failed because Valkey saved it during a slot migration. */
     char error[RDB_ERROR_SIZE];
 };
 

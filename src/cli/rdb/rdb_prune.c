@@ -120,6 +120,16 @@ static int find_keys(struct import_source *source,
     return Q_OK;
 }
 
+/* False after a message. */
+static bool scan_keyspace(const struct rdb_pruning *pruning, struct import *import, bool is_dry)
+{
+    if (!is_dry && !pruning->has_announced &&
+        !(import_find_extra(import, 1, EXTRA_COUNT) && import_announce_pruning(import, true))) {
+        return false;
+    }
+    return import_find_extra(import, 1, is_dry ? EXTRA_COUNT : EXTRA_DELETE);
+}
+
 static enum cli_exit prune_keyspace(struct rdb_pruning *pruning, uint64_t database, bool is_dry)
 {
     const struct rdb_import_request *request = pruning->request;
@@ -141,7 +151,7 @@ static enum cli_exit prune_keyspace(struct rdb_pruning *pruning, uint64_t databa
     if (cluster_session_open(&import.reader) != Q_OK) {
         import_complain(&import, import.reader.error);
         code = CLI_ERROR;
-    } else if (!import_find_extra(&import, 1, is_dry ? EXTRA_COUNT : EXTRA_DELETE)) {
+    } else if (!scan_keyspace(pruning, &import, is_dry)) {
         code = CLI_ERROR;
     } else if (request->slots == NULL && import.others > 0) {
         cluster_complain(
@@ -152,9 +162,9 @@ static enum cli_exit prune_keyspace(struct rdb_pruning *pruning, uint64_t databa
             request->path, (unsigned long long)import.others, import.reader.label,
             is_dry ? "nothing was done" : "were not deleted");
         code = CLI_CONDITION_FAILED;
-    } else if (is_dry && !request->is_forced) {
+    } else if (is_dry) {
         import.scanned -= import.others;
-        code = import_may_prune(&import) ? CLI_OK : CLI_CONDITION_FAILED;
+        code = import_announce_pruning(&import, request->is_forced) ? CLI_OK : CLI_CONDITION_FAILED;
     }
     pruning->pruned += import.pruned;
     cluster_session_close(&import.reader);
@@ -183,5 +193,6 @@ enum cli_exit rdb_prune(struct rdb_pruning *pruning, bool is_dry)
         }
     }
     json_decref(filled);
+    pruning->has_announced = true;
     return code;
 }

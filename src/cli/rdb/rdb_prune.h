@@ -34,6 +34,7 @@ struct rdb_pruning {
     struct rdb_keys keys;
     bool is_of_cluster;     /* The file says so. */
     uint64_t pruned;        /* Out. */
+    bool has_announced;     /* Private: a dry run has said what will be deleted. */
     bool slots[SLOT_COUNT]; /* Private: those that are pruned. */
 };
 

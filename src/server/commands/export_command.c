@@ -22,6 +22,8 @@ static const struct option_spec rdb_specs[] = {
      "that will load it, such as redis-6.2 or valkey-9.1; default any from Redis 7.0 on", 0, 0,
      NULL},
     {"replace", OPTION_SWITCH, false, "false", "overwrite the file if it exists", 0, 0, NULL},
+    {"force", OPTION_SWITCH, false, "false", "with --replace: even with an unfinished import", 0, 0,
+     NULL},
 };
 
 static const struct option_spec redis_specs[] = {
@@ -29,6 +31,9 @@ static const struct option_spec redis_specs[] = {
     REDIS_PEER_OPTIONS("target"),
     {"flush", OPTION_SWITCH, false, "false",
      "first delete the keys of the target's database; with --all, of all its databases", 0, 0,
+     NULL},
+    {"force", OPTION_SWITCH, false, "false",
+     "with --flush: even after an unfinished import, or in a database outside the move", 0, 0,
      NULL},
 };
 
@@ -77,6 +82,7 @@ static enum cli_exit read_request(const struct options *options,
         .backup = has_backup ? options_text(options, "backup") : NULL,
         .keyspace = is_all ? NULL : options_text(options, "keyspace"),
         .database = has_database ? (int64_t)options_number(options, "db") : -1,
+        .is_forced = options_switch(options, "force"),
         .skips_functions = options_switch(options, "skip-functions")};
     return CLI_OK;
 }

@@ -36,6 +36,10 @@ static const struct option_spec redis_specs[] = {
      "copy as a replica, and apply later changes until the cut-over", 0, 0, NULL},
     {"cut-over", OPTION_SWITCH, false, "false",
      "close the source to writes, and end --follow after the last one", 0, 0, NULL},
+    {"reopen", OPTION_SWITCH, false, "false",
+     "let a source that --cut-over has closed take writes again", 0, 0, NULL},
+    {"skip-replicas", OPTION_SWITCH, false, "false",
+     "with --cut-over or --reopen: leave the source's replicas as they are", 0, 0, NULL},
     {"force", OPTION_SWITCH, false, "false",
      "with --cut-over: the source is gone; with --prune: delete even most of a keyspace", 0, 0,
      NULL},
@@ -163,8 +167,8 @@ static bool is_on(const struct options *options, const char *name)
 
 static bool is_sound(const struct options *options, const struct cluster_client *client)
 {
-    static const char *const modes[] = {"replace", "skip",   "verify-only",
-                                        "check",   "follow", "cut-over"};
+    static const char *const modes[] = {"replace", "skip",     "verify-only", "check",
+                                        "follow",  "cut-over", "reopen"};
     const char *chosen = NULL;
     for (size_t i = 0; i < sizeof modes / sizeof modes[0]; i++) {
         if (is_on(options, modes[i]) && chosen != NULL) {
@@ -181,6 +185,9 @@ static bool is_sound(const struct options *options, const struct cluster_client 
     } else if (cluster_options_has(options, "pause-ms") && !is_on(options, "cut-over") &&
                !is_on(options, "verify-only")) {
         problem = "--pause-ms needs --cut-over or --verify-only";
+    } else if (is_on(options, "skip-replicas") && !is_on(options, "cut-over") &&
+               !is_on(options, "reopen")) {
+        problem = "--skip-replicas needs --cut-over or --reopen";
     }
     if (problem != NULL) {
         cluster_complain(client, "%s", problem);
@@ -220,6 +227,17 @@ static enum cli_exit run_mode(const struct options *options,
         cluster_complain(client, "only one of --all and --db can be meant");
         return CLI_USAGE;
     }
+    const struct follow_request following = {.client = client,
+                                             .source = source,
+                                             .keyspace = options_text(options, "keyspace"),
+                                             .is_all = is_all,
+                                             .pause_ms = pause_ms,
+                                             .is_forced = options_switch(options, "force"),
+                                             .skips_replicas =
+                                                 options_switch(options, "skip-replicas")};
+    if (options_switch(options, "reopen")) {
+        return reopen_run(&following);
+    }
     if (options_switch(options, "check")) {
         return run_check(client, source, is_all);
     }
@@ -227,13 +245,7 @@ static enum cli_exit run_mode(const struct options *options,
         return CLI_ERROR;
     }
     if (options_switch(options, "follow") || options_switch(options, "cut-over")) {
-        const struct follow_request request = {.client = client,
-                                               .source = source,
-                                               .keyspace = options_text(options, "keyspace"),
-                                               .is_all = is_all,
-                                               .pause_ms = pause_ms,
-                                               .is_forced = options_switch(options, "force")};
-        return (options_switch(options, "follow") ? follow_run : cut_over_run)(&request);
+        return (options_switch(options, "follow") ? follow_run : cut_over_run)(&following);
     }
     char error[IMPORT_ERROR_SIZE] = "";
     struct import_request request = request_of(options, client);
