@@ -246,6 +246,7 @@ class Scenarios:
 
 
 def set_large_values(table, cluster):
+    cluster.cli("keyspace", "alter", KEYSPACE, "--value-size-max", "16M")
     cluster.network.set_rate(100 * MBIT)
     elections, errors, times = cluster.unplanned_elections(), [], []
     with SteadyWrites(cluster, Data(10 * MB), 100 * MBIT / 3, cluster.members) as writes:

@@ -563,6 +563,7 @@ void copies_turn(struct copies *copies)
         copies_report(copies);
         fill(copies);
         copies->is_parting = false;
+        size_t new_count = 0;
         copies->is_moving = false;
         for (struct list *link = copies->all.next; link != &copies->all; link = link->next) {
             struct copy *copy = LIST_ITEM(link, struct copy, link);
@@ -571,7 +572,9 @@ void copies_turn(struct copies *copies)
             parting_turn(copy);
             copies->is_parting = copies->is_parting || parting_is_due(copy);
             copies->is_moving = copies->is_moving || is_moving(copy);
+            new_count += copy->is_new;
         }
+        copies->new_count = new_count;
     } else if (copies->ctx->now_ms >= copies->fill_at_ms) {
         fill(copies);
     }

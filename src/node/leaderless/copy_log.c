@@ -23,12 +23,14 @@
 #define RELEASE_MS 1000
 /* ... and as often the engine is asked to flush for it. */
 #define FLUSH_MS 1000
+/* The same while the logs take over half of their memory budget. */
+#define FLUSH_URGENT_MS 20
 /* How often a stalled engine is tried again. */
 #define STALLED_POLL_MS 2
 /* The flag of a STATE that ends with the position of a transfer. */
 #define STATE_HAS_RESUME 8
 /* The unsynced bytes of a copy at which it stops asking for pages. */
-#define BACKLOG_SIZE_MAX ((uint64_t)8 << 20)
+#define BACKLOG_SIZE_MAX ((uint64_t)4 << 20)
 
 /* ---- the STATE record ---- */
 
@@ -398,15 +400,34 @@ bool copy_is_writing(const struct copy *copy, struct bytes key)
     return copy_next_record(copy, key, &at, &record);
 }
 
+/* The copy's part of the node's `keep_bytes`. New copies have no streams, so they leave the other
+ * copies' parts as they are. */
+static uint64_t keep_share(const struct copy *copy, uint64_t keep_bytes)
+{
+    const struct copies *copies = copy->copies;
+    const bool counts_all = copy->is_new || copies->new_count >= copies->count;
+    return keep_bytes / (counts_all ? copies->count : copies->count - copies->new_count);
+}
+
+static bool log_memory_exceeds(const struct node_context *ctx, uint64_t percent)
+{
+    return ctx->options.log_memory_max > 0 &&
+           ctx->log_memory > ctx->options.log_memory_max / 100 * percent;
+}
+
 bool copy_is_backlogged(const struct copy *copy)
 {
     const struct node_context *ctx = copy->ctx;
     if (log_is_behind(ctx) || copies_are_stalled(copy->copies)) {
         return true;
     }
+    /* Pages must not fill the budget, because the streams of all copies would be cut for them. */
+    if (log_memory_exceeds(ctx, 75) &&
+        copy->bytes > keep_share(copy, ctx->options.log_keep_bytes)) {
+        return true;
+    }
     return copy->first <= copy->last &&
-           (log_is_over_memory(ctx) ||
-            copy_entry_at(copy, copy->last)->ticket > wal_durable(ctx->wal) + BACKLOG_SIZE_MAX);
+           copy_entry_at(copy, copy->last)->ticket > wal_durable(ctx->wal) + BACKLOG_SIZE_MAX;
 }
 
 /* Each entry reads its key's version first: the cache misses of the next few overlap. */
@@ -479,12 +500,27 @@ static void tell_of(struct copy *copy, raft_index first, raft_index last)
     copy_touch(copy);
 }
 
+/* Applied entries stay in memory until their effects are flushed. Over the budget, applying waits
+ * for that flush, which slows the writers. */
+static bool awaits_flush(struct copy *copy)
+{
+    const struct node_context *ctx = copy->ctx;
+    if (!log_is_over_memory(ctx)) {
+        return false;
+    }
+    const uint64_t keep_bytes = ctx->options.log_memory_max / 4;
+    copy_trim(copy, keep_bytes);
+    return log_is_over_memory(ctx) && copy->bytes > keep_share(copy, keep_bytes) &&
+           copy->first <= copy->machine.meta.applied_index;
+}
+
 static void apply_durable(struct copy *copy)
 {
     struct node_context *ctx = copy->ctx;
+    const bool is_paused = awaits_flush(copy);
     while (ctx->failure == Q_OK && is_durable(copy, copy->machine.meta.applied_index + 1)) {
-        if (disk_is_stalled(copy->copies->groups)) {
-            /* A write to the engine would hold up the event loop until a flush ends. */
+        if (is_paused || disk_is_stalled(copy->copies->groups)) {
+            /* A write to a stalled engine would hold up the event loop until a flush ends. */
             copy->copies->apply_at_ms = ctx->now_ms + STALLED_POLL_MS;
             return;
         }
@@ -607,10 +643,11 @@ static void shrink_rings(struct copy *copy)
 
 static void flush(struct copies *copies)
 {
-    if (copies->ctx->now_ms < copies->flush_at_ms) {
+    const uint64_t gap_ms = log_memory_exceeds(copies->ctx, 50) ? FLUSH_URGENT_MS : FLUSH_MS;
+    if (copies->flushed_at_ms > 0 && copies->ctx->now_ms < copies->flushed_at_ms + gap_ms) {
         return;
     }
-    copies->flush_at_ms = copies->ctx->now_ms + FLUSH_MS;
+    copies->flushed_at_ms = copies->ctx->now_ms;
     const int err = copies->ctx->engine->ops->flush(copies->ctx->engine, false);
     if (err != Q_OK && err != Q_EBUSY) {
         node_fail_storage(copies->ctx, err, "flushing db/ failed");
@@ -654,7 +691,7 @@ void copy_trim(struct copy *copy, uint64_t keep_bytes)
 {
     const struct copies *copies = copy->copies;
     leaderless_trim(&copy->core, copies->stable.time, SIZE_MAX);
-    drop_entries(copy, keep_bytes / copies->count, 0);
+    drop_entries(copy, keep_share(copy, keep_bytes), 0);
     shrink_rings(copy);
     if (copy->released < copy->first - 1 && copies->ctx->now_ms >= copy->release_at_ms) {
         copy_release(copy);

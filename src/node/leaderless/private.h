@@ -38,6 +38,7 @@ struct copies {
     struct list all;
     size_t count;
     size_t transfer_count; /* Of them: are given a state. */
+    size_t new_count;      /* Of them: had no whole state at the last beat. */
     struct list logging;
     struct list news;
     struct origin_clock clock;
@@ -70,7 +71,7 @@ struct copies {
     uint64_t fill_at_ms;  /* A successor here can go on. */
     size_t own_pages;     /* Read for successors here, in this turn. */
     uint64_t report_at_ms;
-    uint64_t flush_at_ms;
+    uint64_t flushed_at_ms;
     uint64_t life_at_ms;
     wal_ticket drained_ticket; /* The last that any copy was given, also one that has gone. */
     struct scrubs scrubs;

@@ -27,6 +27,8 @@
 /* Pages that a node reads for itself in one turn, for all its successors: each may take
  * milliseconds, and leaders have to be heard. */
 #define OWN_PAGES_MAX 2
+/* After so many scans, only a seal lets a successor catch up. */
+#define SCANS_MAX 3
 /* As long as nobody may write; somebody is away, or it takes too long to fetch the last of it. */
 #define SEALED_MS 2000
 /* Then the next try has to wait, each time twice as long, up to a minute. */
@@ -46,8 +48,9 @@ struct source {
     uint64_t place;     /* Of the page that is asked for; 0 = the first, or what is new. */
     struct vector has;  /* Of that shard, what was to come here has come up to this. */
     struct vector will; /* The same when the last page is here. */
-    bool has_all;       /* Once. */
-    bool has_last;      /* Nothing more will come: of this seal. */
+    uint32_t scan_count;
+    bool has_all;  /* Once. */
+    bool has_last; /* Nothing more will come: of this seal. */
     bool will_be_last;
     bool are_all_live; /* Its replicas, as one of them said. */
 };
@@ -282,7 +285,9 @@ static void note(struct source *source, const struct leaderless_message *answer,
     source->place = answer->next;
     if (answer->next == 0) {
         (void)vector_merge(&source->has, &source->will);
-        source->has_all = true;
+        /* A long scan may end far behind the writes, and a seal would stop them in vain. */
+        source->has_all =
+            source->has_all || answer->place == 0 || ++source->scan_count >= SCANS_MAX;
         source->has_last = source->has_last || source->will_be_last;
     }
 }

@@ -114,6 +114,11 @@ static bool has_room(const struct copy *copy, const struct transfer_sender *send
     for (uint32_t i = sender->acknowledged_count; i != sender->sent_count; i++) {
         size += sender->pages[i % WINDOW_MAX].size;
     }
+    /* Under a memory budget, a link's queue holds a sixth of what the log may. */
+    const uint64_t budget = copy->ctx->options.log_memory_max;
+    if (budget > 0 && size > budget / 8 && size > WINDOW_MIN * PAGE_SIZE) {
+        return false;
+    }
     /* A page that travels in pieces would be overtaken by the next one. */
     return sender->sent_count - sender->acknowledged_count < sender->window &&
            size < WINDOW_MAX * PAGE_SIZE && !pieces_are_needed(copy->copies, size);
