@@ -3,6 +3,7 @@
 #include "db/reply.h"
 #include "front/http/admin/outdated_backup.h"
 #include "front/metrics_time.h"
+#include "front/refills.h"
 #include "front/session.h"
 #include "node/control/backup/cut.h"
 #include "node/control/health/availability.h"
@@ -420,6 +421,7 @@ void metrics_print(struct buf *out, const struct front *front)
     print_lags(out, front);
     print_shards(out, front);
     print_availability(out, front->node);
+    refills_print_metrics(out, front->node);
     metrics_print_time(out, front->node);
     print_shard_requests(out, front);
     print_copies(out, front);

@@ -255,11 +255,15 @@ def wait_for_members(*numbers):
 @case("administration: nodes")
 def nodes():
     path = "/v1/cluster/nodes"
+    ask(409, "GET", f"{path}/1/may-stop")
     second, third = await_invitation(2), await_invitation(3)
     ask(200, "POST", path, JSON, second)
     wait_for_members(1, 2)
-    for verb in ("drain", "resume"):
-        ask(200, "POST", f"{path}/2/{verb}", JSON)
+    ask(404, "GET", f"{path}/99/may-stop")
+    ask(200, "POST", f"{path}/2/drain", JSON)
+    wait_until(lambda: http_get(server.http(1), f"{path}/2/may-stop")[0] == 200, 60, "it may stop")
+    ask(200, "GET", f"{path}/2/may-stop")
+    ask(200, "POST", f"{path}/2/resume", JSON)
     ask(404, "POST", f"{path}/99/replace", JSON, third)
     ask(200, "POST", f"{path}/2/replace", JSON, third)
     wait_for_members(1, 3)

@@ -34,6 +34,7 @@
 #include "node/router/cross_shard/stats.h"
 #include "node/router/map_change.h"
 #include "unit/front/fake_checkpoint.h"
+#include "unit/front/fake_health.h"
 #include "unit/front/fake_replica_view.h"
 #include "unit/front/fake_scan_snapshot.h"
 #include "unit/front/fake_upgrade.h"

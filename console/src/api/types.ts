@@ -43,6 +43,15 @@ export interface Shard {
   replicas: number[];
 }
 
+export interface Refill {
+  shard: number;
+  node: number;
+  new: boolean;
+  done: number;
+  total: number | null;
+  text: string;
+}
+
 export interface Status {
   verdict: string;
   nodes: NodeStatus[];
@@ -50,6 +59,8 @@ export interface Status {
   shards: Shard[];
   map_version: number;
   map_group: Shard | null;
+  may_fail?: number; // Nodes before 0.4.0 lack this and `refills`.
+  refills?: Refill[];
   moves: { done: number; left: number; seconds_left: number | null } | null;
   upgrade: {
     cluster_version: number;

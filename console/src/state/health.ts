@@ -24,12 +24,13 @@ export function healthOf(status: Status): Health {
   );
   const counts = {
     up: status.nodes.length - down.size,
-    mayFail: spares.length > 0 ? Math.min(...spares) : 0,
+    mayFail: spares.length > 0 ? Math.min(...spares, status.may_fail ?? Infinity) : 0,
     shardsWithoutQuorum: spares.slice(0, status.shards.length).filter((spare) => spare < 0).length,
   };
   if (!status.map_group) return { ...counts, tone: "warn", title: "Starting" };
   if (counts.mayFail < 0) return { ...counts, tone: "bad", title: "No quorum" };
   if (down.size > 0) return { ...counts, tone: "warn", title: "Degraded" };
   if (status.verdict.includes("no leader")) return { ...counts, tone: "warn", title: "Electing" };
+  if (status.refills?.some((one) => !one.new)) return { ...counts, tone: "warn", title: "Catching up" };
   return { ...counts, tone: "good", title: "Healthy" };
 }

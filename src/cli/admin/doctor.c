@@ -5,6 +5,7 @@
 #include "cli/admin/doctor_backup.h"
 #include "cli/admin/doctor_expiry.h"
 #include "cli/admin/doctor_founding.h"
+#include "cli/admin/doctor_refills.h"
 #include "cli/admin/doctor_time.h"
 #include "cli/admin/status.h"
 #include "cli/admin/upgrade.h"
@@ -547,6 +548,11 @@ static bool check_links(struct doctor *doctor, const json_t *status, const json_
     return has_any;
 }
 
+static void found_refill(void *context, int64_t node, bool is_wrong, const char *text)
+{
+    find(context, node, "refill", is_wrong ? WRONG : WORTH_KNOWING, "%s", text);
+}
+
 /* As the asked node sees them. */
 static void check_cluster(struct doctor *doctor, json_t *status)
 {
@@ -583,6 +589,7 @@ static void check_cluster(struct doctor *doctor, json_t *status)
              "election is under way",
              leaderless, json_array_size(shards));
     }
+    doctor_refills_check(status, found_refill, doctor);
 }
 
 static size_t count_processes(const json_t *status)

@@ -8,7 +8,8 @@
 #include <string.h>
 
 /* Some hundred shards; the rest is cut off. */
-#define LEADS_SIZE 512
+#define LEADS_SIZE        512
+#define REFILLS_SHOWN_MAX 10
 
 /* A member of an object as text; "-" when it is not there. `scratch` holds numbers. */
 static const char *field(const json_t *object, const char *name, char scratch[24])
@@ -103,6 +104,20 @@ static void print_progress(const json_t *status, FILE *out)
         (void)fprintf(out, "replicas move to other nodes: %s shards done, %s left",
                       field(moves, "done", a), field(moves, "left", b));
         print_time(moves, out);
+    }
+}
+
+static void print_refills(const json_t *status, FILE *out)
+{
+    const json_t *refills = json_object_get(status, "refills");
+    for (size_t i = 0; i < json_array_size(refills) && i < REFILLS_SHOWN_MAX; i++) {
+        const json_t *refill = json_array_get(refills, i);
+        char a[24];
+        char b[24];
+        (void)fprintf(out, "shard %s: %s\n", field(refill, "shard", a), field(refill, "text", b));
+    }
+    if (json_array_size(refills) > REFILLS_SHOWN_MAX) {
+        (void)fprintf(out, "more replicas are behind: see --output json\n");
     }
 }
 
@@ -201,6 +216,7 @@ static void print_table(const json_t *status, FILE *out)
     print_unavailable(status, out);
     print_leader_settings(status, out);
     print_progress(status, out);
+    print_refills(status, out);
     print_backlog(status, out);
     print_differences(status, out);
     (void)fprintf(out, "\n%-5s %-24s %-12s %-6s %s\n", "node", "peer address", "state", "lag",

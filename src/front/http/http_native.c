@@ -9,6 +9,7 @@
 #include "front/http/admin/http_cluster.h"
 #include "front/http/admin/http_cut.h"
 #include "front/http/admin/http_inspect.h"
+#include "front/http/admin/http_may_stop.h"
 #include "front/http/admin/http_readiness.h"
 #include "front/http/admin/http_scripts.h"
 #include "front/http/admin/http_split_brain.h"
@@ -136,6 +137,7 @@ static const struct http_route routes[] = {
      NO_KEYS | BODY},
     {HTTP_METHOD_DELETE, HTTP_NEED_ADMIN, "/v1/cluster/nodes/{node}/eviction", http_cluster_evict,
      NO_KEYS},
+    {HTTP_METHOD_GET, HTTP_NEED_INFO, "/v1/cluster/nodes/{node}/may-stop", http_may_stop, PAGE},
     {HTTP_METHOD_POST, HTTP_NEED_ADMIN, "/v1/cluster/nodes/{node}/remove", http_cluster_remove,
      NO_KEYS | BODY},
     {HTTP_METHOD_POST, HTTP_NEED_ADMIN, "/v1/cluster/nodes/{node}/replace", http_cluster_replace,

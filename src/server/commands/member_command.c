@@ -1,5 +1,6 @@
 /* `quorate member ...`: flags. The work is done in cli/admin/member. */
 #include "base/bytes.h"
+#include "cli/admin/may_stop.h"
 #include "cli/admin/member.h"
 #include "server/commands/commands.h"
 
@@ -28,6 +29,10 @@ static const struct option_spec drain_specs[] = {
     WAIT_S,
     FORCE,
     {"undo", OPTION_SWITCH, false, "false", "the node may hold data again", 0, 0, NULL},
+};
+static const struct option_spec may_stop_specs[] = {
+    SUBCOMMAND_OPTIONS,
+    {"wait-s", OPTION_NUMBER, false, "0", "how many seconds to wait until it may", 0, 604800, NULL},
 };
 
 #define COUNT(specs) (sizeof(specs) / sizeof(specs)[0])
@@ -86,6 +91,19 @@ static const struct option_table drain_options = {
                 "  quorate member drain 3 --undo\n",
     .specs = drain_specs,
     .count = COUNT(drain_specs),
+    .flags_only = true,
+    .operands = "N",
+    .operands_min = 1,
+    .operands_max = 1,
+};
+
+static const struct option_table may_stop_options = {
+    .command = "member may-stop",
+    .purpose = "Exits 0 if every shard would still take writes without a node.",
+    .examples = "  quorate member may-stop 3\n"
+                "  quorate member may-stop 3 --wait-s 600\n",
+    .specs = may_stop_specs,
+    .count = COUNT(may_stop_specs),
     .flags_only = true,
     .operands = "N",
     .operands_min = 1,
@@ -166,10 +184,19 @@ static enum cli_exit run_drain(const struct options *options, const struct clust
                                                                   : CLI_USAGE;
 }
 
+static enum cli_exit run_may_stop(const struct options *options,
+                                  const struct cluster_client *client)
+{
+    int64_t node = 0;
+    return read_node(client, options->operands[0], &node)
+               ? may_stop_run(client, node, options_number(options, "wait-s") * 1000)
+               : CLI_USAGE;
+}
+
 static const struct subcommand subcommands[] = {
     {"list", &list_options, run_list},       {"add", &add_options, run_add},
     {"drain", &drain_options, run_drain},    {"replace", &replace_options, run_replace},
-    {"remove", &remove_options, run_remove},
+    {"remove", &remove_options, run_remove}, {"may-stop", &may_stop_options, run_may_stop},
 };
 
 const struct subcommands member_command = {

@@ -1,4 +1,4 @@
-// The progress of moves, reshards and upgrades, and what has happened to the cluster.
+// The progress of refills, moves, reshards and upgrades, and what has happened to the cluster.
 
 import { useMemo } from "preact/hooks";
 import { requestJson } from "../../api/http";
@@ -8,6 +8,8 @@ import { type ByNode, useLoad } from "../../state/poll";
 import { capitalize, duration, moment, plural } from "../../ui/format";
 import { Card, Empty, Failure, usePages } from "../../ui/widgets";
 import { incidentsOf, type Line } from "./incidents";
+
+const REFILLS_SHOWN = 6;
 
 interface Task {
   title: string;
@@ -20,8 +22,13 @@ function remaining(seconds: number | null): string {
   return seconds ? `, about ${duration(seconds * 1000)} left` : "";
 }
 
-function tasksOf({ moves, keyspaces, upgrade }: Status): Task[] {
-  const tasks: Task[] = [];
+function tasksOf({ moves, keyspaces, upgrade, refills = [] }: Status): Task[] {
+  const tasks: Task[] = refills.slice(0, REFILLS_SHOWN).map(({ shard, node, done, total, text }) => ({
+    title: `Shard ${shard} on node ${node}`,
+    done: total ? done : 0,
+    total: total ?? 1,
+    text: capitalize(text),
+  }));
   if (moves) {
     const total = moves.done + moves.left;
     const text = `${moves.done} of ${plural(total, "shard")}${remaining(moves.seconds_left)}`;

@@ -3,6 +3,7 @@
 #include "front/http/admin/http_split_brain.h"
 #include "front/http/admin/http_upgrade.h"
 #include "front/http/http_answer.h"
+#include "front/refills.h"
 #include "node/control/health/availability.h"
 #include "node/control/map/events.h"
 #include "node/control/rebalance/resharding.h"
@@ -21,7 +22,8 @@ struct overview {
     group_id leaderless_first;
     size_t moving;
     size_t unavailable; /* Shards with too few running replicas. */
-    /* How many more nodes the group that can bear the fewest can bear; below 0: no majority. */
+    struct fault_tolerance tolerance;
+    /* The fewest running replicas that a group has beyond a majority; below 0: no majority. */
     int spare;
     group_id spare_group;
     bool leads;     /* Some group. */
@@ -85,6 +87,9 @@ static void look(struct overview *overview)
 {
     const struct cluster_map *map = overview->map;
     overview->spare = CLUSTER_REPLICAS_MAX;
+    if (map != NULL) {
+        overview->tolerance = node_fault_tolerance(overview->front->node->control);
+    }
     for (size_t i = 0; map != NULL && i < map->node_count; i++) {
         overview->alive += node_is_up(overview->front->node->control, map->nodes[i].id) ? 1 : 0;
         overview->led[i] = json_array();
@@ -140,12 +145,12 @@ static void print_spare(struct buf *out, const struct overview *overview)
         }
     } else if (overview->leaderless > 0) {
         buf_append_text(out, ", requests wait for an election");
-    } else if (overview->spare == 0) {
+    } else if (overview->tolerance.may_fail == 0) {
         buf_append_format(out, ", no further %s may fail", has_cells ? "process" : "node");
-    } else if (overview->spare == 1) {
+    } else if (overview->tolerance.may_fail == 1) {
         buf_append_format(out, ", one more %s may fail", has_cells ? "process" : "node");
     } else {
-        buf_append_format(out, ", %d more %s may fail", overview->spare,
+        buf_append_format(out, ", %d more %s may fail", overview->tolerance.may_fail,
                           has_cells ? "processes" : "nodes");
     }
 }
@@ -200,6 +205,10 @@ static void print_known(struct buf *out, const struct overview *overview)
             buf_append_format(out, ", node %u is replacing node %u", map->nodes[i].id,
                               map->nodes[i].replaces);
         }
+    }
+    if (overview->tolerance.behind > 0 && overview->spare >= 0 && overview->leaderless == 0) {
+        buf_append_format(out, ", %zu %s cannot acknowledge writes", overview->tolerance.behind,
+                          overview->tolerance.behind == 1 ? "replica" : "replicas");
     }
     print_spare(out, overview);
     print_broken_links(out, overview->front->node->control);
@@ -548,6 +557,8 @@ void http_status_print(struct buf *out, const struct front *front)
     (void)json_object_set_new(root, "shards", shards);
     (void)json_object_set_new(root, "map_version", http_json_of_count(version));
     (void)json_object_set_new(root, "map_group", map_group);
+    (void)json_object_set_new(root, "may_fail", json_integer(overview.tolerance.may_fail));
+    (void)json_object_set_new(root, "refills", refills_json(front->node));
     (void)json_object_set_new(root, "moves", make_moves(&overview));
     (void)json_object_set_new(root, "leaderless", make_copies(front->node->copies));
     (void)json_object_set_new(root, "handed_over", make_handed_over(front->node->control));

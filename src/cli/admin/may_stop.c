@@ -1,0 +1,101 @@
+#include "cli/admin/may_stop.h"
+
+#include "base/err.h"
+#include "base/os/clock.h"
+
+#include <poll.h>
+#include <string.h>
+
+#define POLL_MS           250
+#define PROGRESS_EVERY_MS 5000
+
+static bool has_code(const json_t *answer, const char *code)
+{
+    char scratch[24];
+    return strcmp(cluster_field(answer, "error", scratch), code) == 0;
+}
+
+/* The asked node may itself be restarting. */
+static bool is_temporary(int status)
+{
+    return status == 503 || status == Q_EUNAVAILABLE || status == Q_EUNKNOWN;
+}
+
+static void print_yes(const struct cluster_client *client, int64_t node, const json_t *answer)
+{
+    if (client->output == CLI_JSON) {
+        cluster_print_json(answer, client->out);
+        return;
+    }
+    (void)fprintf(client->out, client->output == CLI_PLAIN ? "%lld\tyes\n" : "node %lld may stop\n",
+                  (long long)node);
+    const json_t *unverified = json_object_get(answer, "unverified");
+    for (size_t i = 0; i < json_array_size(unverified); i++) {
+        cluster_complain(client,
+                         "node %lld runs an older release, which does not report whether its "
+                         "replicas are current",
+                         (long long)json_integer_value(json_array_get(unverified, i)));
+    }
+}
+
+static void print_no(const struct cluster_client *client, int64_t node, const json_t *answer)
+{
+    char scratch[24];
+    const char *reason = cluster_field(answer, "message", scratch);
+    if (client->output == CLI_JSON) {
+        json_t *json = json_pack("{s:I,s:b,s:s}", "node", (json_int_t)node, "may_stop", false,
+                                 "reason", reason);
+        cluster_print_json(json, client->out);
+        json_decref(json);
+    } else if (client->output == CLI_PLAIN) {
+        (void)fprintf(client->out, "%lld\tno\t%s\n", (long long)node, reason);
+    } else {
+        (void)fprintf(client->out, "%s\n", reason);
+    }
+}
+
+static enum cli_exit report(const struct cluster_client *client,
+                            int64_t node,
+                            int status,
+                            const json_t *answer)
+{
+    if (status == 200 && cluster_truth(answer, "may_stop")) {
+        print_yes(client, node, answer);
+        return CLI_OK;
+    }
+    if (has_code(answer, "node_needed") || has_code(answer, "no_spare_replica")) {
+        print_no(client, node, answer);
+    } else if (has_code(answer, "not_found")) {
+        cluster_complain(client, "the node at %s runs a release before 0.4.0: ask an upgraded one",
+                         client->http);
+    } else if (status < 0) {
+        char scratch[24];
+        cluster_complain(client, "%s", cluster_field(answer, "message", scratch));
+    } else {
+        (void)cluster_complain_of(client, status, answer); /* Its exit codes are for changes. */
+    }
+    return CLI_ERROR;
+}
+
+enum cli_exit may_stop_run(const struct cluster_client *client, int64_t node, uint64_t wait_ms)
+{
+    char path[64];
+    (void)snprintf(path, sizeof path, "/v1/cluster/nodes/%lld/may-stop", (long long)node);
+    const uint64_t end_ms = clock_monotonic_ms() + wait_ms;
+    uint64_t progress_at_ms = 0;
+    json_t *answer = NULL;
+    int status = cluster_ask(client, "GET", path, NULL, &answer);
+    while (is_temporary(status) && clock_monotonic_ms() < end_ms) {
+        if (clock_monotonic_ms() >= progress_at_ms) {
+            char scratch[24];
+            progress_at_ms = clock_monotonic_ms() + PROGRESS_EVERY_MS;
+            cluster_complain(client, "waiting: %s", cluster_field(answer, "message", scratch));
+        }
+        json_decref(answer);
+        (void)poll(NULL, 0, POLL_MS);
+        status = cluster_ask(client, "GET", path, NULL, &answer);
+    }
+    const enum cli_exit code = report(client, node, status, answer);
+    json_decref(answer);
+    return code;
+}

@@ -1,0 +1,92 @@
+"""Nodes whose peer ports are behind proxies that limit the rate, add a delay, and buffer."""
+import contextlib
+import queue
+import socket
+import threading
+import time
+
+from harness import Serve, wait_until
+
+CHUNK_SIZE = 32768
+
+
+def spawn(function, *arguments):
+    threading.Thread(target=function, args=arguments, daemon=True).start()
+
+
+class SlowLink:
+    """The way into one node. It reads each connection without limit, so senders feel no pressure.
+    The connections share `rate`, in bytes a second; 0 = unlimited."""
+
+    def __init__(self, port, to):
+        self.listener = socket.create_server(("127.0.0.1", port))
+        self.to = to
+        self.rate = self.delay_s = self.bytes = self.free_at = 0
+        self.lock = threading.Lock()
+        spawn(self.accept)
+
+    def accept(self):
+        with contextlib.suppress(OSError):
+            while True:
+                near, _ = self.listener.accept()
+                with contextlib.suppress(OSError):
+                    far = socket.create_connection(("127.0.0.1", self.to))
+                    for source, sink in ((near, far), (far, near)):
+                        sink.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+                        chunks = queue.SimpleQueue()
+                        spawn(self.read, source, chunks)
+                        spawn(self.write, sink, chunks)
+                    continue
+                near.close()
+
+    def read(self, source, chunks):
+        with contextlib.suppress(OSError):
+            while data := source.recv(CHUNK_SIZE):
+                with self.lock:
+                    self.bytes += len(data)
+                chunks.put((time.monotonic() + self.delay_s, data))
+        chunks.put(None)
+
+    def write(self, sink, chunks):
+        with contextlib.suppress(OSError):
+            for due, data in iter(chunks.get, None):
+                if rate := self.rate:
+                    with self.lock:
+                        self.free_at = max(self.free_at, time.monotonic() - 0.02) + len(data) / rate
+                        due = max(due, self.free_at)
+                time.sleep(max(0, due - time.monotonic()))
+                sink.sendall(data)
+            sink.shutdown(socket.SHUT_RDWR)
+
+    def close(self):
+        self.listener.shutdown(socket.SHUT_RDWR)
+        self.listener.close()
+
+
+class SlowServe(Serve):
+    def __enter__(self):
+        self.links = {node: SlowLink(self.peer(node) + 2, self.peer(node))
+                      for node in self.all_nodes()}
+        return self
+
+    def __exit__(self, *reasons):
+        for link in self.links.values():
+            link.close()
+        super().__exit__(*reasons)
+
+    def cluster(self):
+        return ",".join(f"127.0.0.1:{self.peer(node) + 2}" for node in self.all_nodes())
+
+    def command(self, node, **changes):
+        return super().command(node, advertise=f"127.0.0.1:{self.peer(node) + 2}", **changes)
+
+    def limit(self, rate, delay_s=0):
+        for link in self.links.values():
+            link.rate, link.delay_s = rate, delay_s
+
+    def bytes_sent(self):
+        return sum(link.bytes for link in self.links.values())
+
+    def wait_for_spare_node(self):
+        wait_until(lambda: all(self.status(node)["may_fail"] == 1 for node in self.all_nodes()), 60,
+                   "every node says that one may fail")

@@ -1,0 +1,109 @@
+#!/usr/bin/python3
+# takes: 10 s
+"""Bulk data on slow links causes no election, and is sent once."""
+import contextlib
+import random
+import time
+
+from harness import LONG, QUORATE, case, encode, equal, expect, main, note, wait_until
+from slow_link import SlowServe
+from tls_harness import Authority, TlsServe, context, must
+
+SIZE = 16 << 20
+RATE = 100e6 / 8
+DELAY_S = 0.015
+
+
+class Cluster(SlowServe, TlsServe):
+    def admin(self, node, *words):
+        return must(QUORATE, *words, "--url", f"https://127.0.0.1:{self.http(node)}", "--tls-ca",
+                    self.ca)
+
+
+@contextlib.contextmanager
+def started():
+    """Four nodes with TLS, and one shard on three of them."""
+    authority = Authority()
+    options = ["--shards", 1, "--replication", 3, "--memory", "1G", "--prefer-leader-ms", 0,
+               *authority.flags()]
+    with Cluster(4, context(authority.ca, authority.pair("client")), options) as cluster:
+        cluster.ca = authority.ca
+        cluster.start_all()
+        cluster.wait_for_spare_node()
+        cluster.limit(RATE, DELAY_S)
+        yield cluster
+
+
+def terms(cluster):
+    pages = [cluster.status(node) for node in cluster.all_nodes()]
+    return [group["term"] for page in pages for group in (page["map_group"], page["shards"][0])]
+
+
+@contextlib.contextmanager
+def crosses_links(cluster, copies, what, size=SIZE):
+    terms_before, bytes_before, began = terms(cluster), cluster.bytes_sent(), time.monotonic()
+    yield
+    took = time.monotonic() - began
+    cluster.wait_for_spare_node()
+    sent = (cluster.bytes_sent() - bytes_before) / size
+    note(f"{what}: {took:.2f} s, {sent:.2f} copies")
+    equal(terms(cluster), terms_before, what)
+    expect(sent < copies + 0.5, f"{what}: {sent:.2f} copies were sent, not {copies}")
+
+
+@case("a 16 MiB value crosses each link of 100 Mbit/s once, from any node, with no election")
+def large_value():
+    with started() as cluster:
+        replicas, leader = cluster.status(1)["shards"][0]["replicas"], cluster.leader()
+        for node in cluster.all_nodes() if LONG else set(cluster.all_nodes()) - set(replicas):
+            value = random.randbytes(SIZE)
+            with cluster.client(node) as client:
+                client.ok("SET", "large", "")  # A node without a replica finds the leader.
+                with crosses_links(cluster, 2 + (node != leader), f"SET at {node}"):
+                    client.ok("SET", "large", value)
+                with crosses_links(cluster, node != leader, f"GET at {node}"):
+                    expect(client.command("GET", "large") == value)
+
+
+@case("so does a value in a leaderless keyspace", long_only=True)
+def large_leaderless_value():
+    with started() as cluster:
+        cluster.admin(1, "keyspace", "create", "loose", "--engine", "leaderless", "--shards", 1,
+                      "--rf", 3, "--level", "quorum")
+        cluster.wait_for_spare_node()
+        replicas = cluster.status(1)["shards"][1]["replicas"]
+        for node in cluster.all_nodes():
+            with cluster.client(node) as client:
+                client.ok("SELECT", 1)
+                with crosses_links(cluster, 2 + (node not in replicas), f"SET at {node}"):
+                    client.ok("SET", f"large{node}", random.randbytes(SIZE))
+
+
+@case("so does a large function library, which the cluster map's group holds", long_only=True)
+def large_library():
+    code = ("#!lua name=large\nredis.register_function('one', function() return 1 end)\n--" +
+            random.randbytes(6 << 20).hex())
+    with started() as cluster:
+        leader = wait_until(lambda: cluster.status(1)["map_group"]["leader"], 30, "a leader")
+        with cluster.client(leader) as client, crosses_links(cluster, 2, "LOAD", len(code)):
+            equal(client.command("FUNCTION", "LOAD", code), b"large")
+
+
+@case("the cluster map changes while a large write is still on the links", long_only=True)
+def map_overtakes():
+    with started() as cluster:
+        cluster.limit(200_000)
+        leader = wait_until(lambda: cluster.status(1)["map_group"]["leader"], 30, "a leader")
+        before = terms(cluster)
+        with cluster.client(leader) as client:
+            client.send(encode("SET", "large", random.randbytes(SIZE)))
+            wait_until(lambda: cluster.bytes_sent() > SIZE, 30, "the write is queued")
+            cluster.admin(leader, "keyspace", "alter", "default", "--quota", "10G")
+            version = cluster.status(leader)["map_version"]
+            wait_until(lambda: all(cluster.status(node)["map_version"] >= version
+                                   for node in cluster.all_nodes()), 20, "all have the map")
+        equal(terms(cluster), before)
+
+
+if __name__ == "__main__":
+    main()
