@@ -4,6 +4,7 @@
 #include "base/os/heap.h"
 #include "base/os/log.h"
 #include "harness/test.h"
+#include "net/control_link.h"
 #include "net/peer_input.h"
 #include "net/peer_link.h"
 #include "wire/frame.h"
@@ -248,6 +249,28 @@ TEST(a_full_queue_loses_messages_instead_of_growing)
     stop(&pair);
 }
 
+TEST(a_control_message_overtakes_a_full_data_queue)
+{
+    struct pair pair;
+    struct control_link control = {0};
+    start(&pair, 1000);
+    EXPECT(run_until(&pair, &pair.ups, 1));
+    EXPECT(control_link_choose(&control, pair.loop, pair.link) == pair.link); /* Still dialling. */
+    for (int i = 0; i < 1000 && !peer_link_is_connected(control.link); i++) {
+        loop_run_once(pair.loop, 5);
+    }
+    EXPECT(send_message(&pair, FRAME_BODY_MAX, 0) && !send_message(&pair, 1, 0));
+    struct peer_link *chosen = control_link_choose(&control, pair.loop, pair.link);
+    struct buf *body = peer_link_begin(chosen);
+    REQUIRE(body != NULL);
+    buf_append_text(body, "beat");
+    peer_link_end(chosen);
+    EXPECT(run_until(&pair, &pair.received, 1));
+    EXPECT(pair.received_bytes == 4 && pair.ups == 1);
+    control_link_close(&control);
+    stop(&pair);
+}
+
 TEST(a_link_comes_back_within_a_second_after_its_peer_does)
 {
     struct pair pair;
@@ -411,6 +434,7 @@ TEST_MAIN(CASE(frames_are_sent_back_over_the_connection_that_their_receiver_has_
           CASE(without_a_number_or_to_a_stranger_a_message_is_for_whoever_is_there),
           CASE(a_message_on_the_size_limit_arrives_and_one_past_it_is_not_sent),
           CASE(a_full_queue_loses_messages_instead_of_growing),
+          CASE(a_control_message_overtakes_a_full_data_queue),
           CASE(a_link_comes_back_within_a_second_after_its_peer_does),
           CASE(a_link_to_a_loopback_peer_that_keeps_restarting_does_not_miss_its_founding_wait),
           CASE(a_refused_dial_is_reported_and_can_be_repeated_early),
