@@ -50,7 +50,7 @@ def check_refill(state, database, options=()):
         cluster.start_all()
         if database:
             equal(run(command(cluster, 1, "keyspace", "create", "loose", "--engine", "leaderless",
-                              "--shards", 1, "--rf", 3, "--level", "quorum"))[0], 0)
+                              "--shards", 1, "--rf", 3, "--level", "quorum", "--number", 1))[0], 0)
         cluster.wait_for_spare_node()
         shard = cluster.status(1)["shards"][database]
         behind, needed, writer = shard["replicas"]

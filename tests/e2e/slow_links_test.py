@@ -58,7 +58,6 @@ def large_value():
         for node in cluster.all_nodes() if LONG else set(cluster.all_nodes()) - set(replicas):
             value = random.randbytes(SIZE)
             with cluster.client(node) as client:
-                client.ok("SET", "large", "")  # A node without a replica finds the leader.
                 with crosses_links(cluster, 2 + (node != leader), f"SET at {node}"):
                     client.ok("SET", "large", value)
                 with crosses_links(cluster, node != leader, f"GET at {node}"):
@@ -69,7 +68,7 @@ def large_value():
 def large_leaderless_value():
     with started() as cluster:
         cluster.admin(1, "keyspace", "create", "loose", "--engine", "leaderless", "--shards", 1,
-                      "--rf", 3, "--level", "quorum")
+                      "--rf", 3, "--level", "quorum", "--number", 1, "--value-size-max", SIZE)
         cluster.wait_for_spare_node()
         replicas = cluster.status(1)["shards"][1]["replicas"]
         for node in cluster.all_nodes():

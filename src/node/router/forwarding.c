@@ -43,6 +43,9 @@
 /* The size of the fields before the request in a FORWARD_ORDERED. */
 #define FORWARD_HEAD_MAX 33
 
+/* A larger write that the leader would reject for lack of a term is sent without its body. */
+#define TERM_QUERY_BODY_MAX 256
+
 /* A flag in the stream number: reads are attached to this write. */
 #define STREAM_HAS_READS 0x80U
 
@@ -165,7 +168,10 @@ Q_NOINLINE bool forward_send(struct router *router, struct node_request *request
     if (is_ordered) {
         write_order(router, request, to, &w);
     }
-    write_bytes(&w, body);
+    const bool only_asks_term = body.size > TERM_QUERY_BODY_MAX && is_ordered &&
+                                request_is_write(request) && request->order.term == 0 &&
+                                node_has_version(router->ctx, CLUSTER_VERSION_4);
+    write_bytes(&w, bytes_of(body.data, only_asks_term ? 0 : body.size));
     buf_added(out, writer_size(&w));
     relay_send_end(router->links, to, via);
     request_wait(request, REQUEST_FORWARDED,
@@ -638,6 +644,31 @@ static bool is_in_order(const struct router *router,
     return order->term == replica->raft.hard.term && has_predecessor && !predates_reshard;
 }
 
+static void send_term(struct router *router,
+                      const struct remote_request *remote,
+                      const struct replica *replica)
+{
+    uint8_t answer[16];
+    struct writer w = writer_of(answer, sizeof answer);
+    write_u64(&w, replica->raft.leader != NODE_NONE ? replica->raft.hard.term : 0);
+    write_u64(&w, replica->machine.meta.shard_time);
+    send_reply(router, remote, FORWARD_OUT_OF_ORDER, bytes_of(answer, sizeof answer));
+}
+
+/* An ordered forward without a body asks for the leader's term. */
+static void answer_without_request(struct router *router,
+                                   struct remote_request *remote,
+                                   struct bytes body)
+{
+    const struct replica *replica = groups_replica(router->groups, remote->base.group);
+    if (remote->is_ordered && body.size == 0 && replica != NULL &&
+        replica->raft.role == RAFT_LEADER) {
+        send_term(router, remote, replica);
+    } else {
+        send_retry(router, remote);
+    }
+}
+
 /* Returns false, after replying, if this node cannot take the ordered forward now. */
 static bool admit_ordered(struct router *router,
                           const struct remote_request *remote,
@@ -652,11 +683,7 @@ static bool admit_ordered(struct router *router,
     if (is_in_order(router, replica, remote, order, sender_map_version)) {
         return true;
     }
-    uint8_t answer[16];
-    struct writer w = writer_of(answer, sizeof answer);
-    write_u64(&w, replica->raft.leader != NODE_NONE ? replica->raft.hard.term : 0);
-    write_u64(&w, replica->machine.meta.shard_time);
-    send_reply(router, remote, FORWARD_OUT_OF_ORDER, bytes_of(answer, sizeof answer));
+    send_term(router, remote, replica);
     return false;
 }
 
@@ -701,7 +728,7 @@ void forward_receive(struct router *router,
     remote->base.timeout_ms = timeout_ms > 0 ? timeout_ms : 1;
     if (groups_route(router->groups, group) == NULL ||
         request_decode(body, &remote->base.request, router->ctx->args) != Q_OK) {
-        send_retry(router, remote);
+        answer_without_request(router, remote, body);
         heap_free(remote);
         return;
     }
