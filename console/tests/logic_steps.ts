@@ -2,11 +2,26 @@
 
 import assert from "node:assert/strict";
 import { toPercent } from "../src/api/bytes";
+import type { Status } from "../src/api/types";
+import { healthOf } from "../src/state/health";
 import { linesOf, parseReplies } from "../src/views/commands/replies";
 import { entriesBelow, pathTo, patternOf } from "../src/views/keys/prefixes";
 import { hasFieldTtl } from "../src/views/keys/types";
 import { incidentsOf } from "../src/views/overview/incidents";
 import { align, timesOf } from "../src/views/overview/series";
+
+export function refillsLowerHealth(): void {
+  const shard = { replicas: [1, 2, 3] };
+  const nodes = shard.replicas.map((number) => ({ number, state: "up" }));
+  const summary = (reported: object) => {
+    const status = { verdict: "", nodes, shards: [shard], map_group: shard, ...reported };
+    const { mayFail, title } = healthOf(status as Status);
+    return [mayFail, title];
+  };
+  assert.deepEqual(summary({}), [1, "Healthy"]);
+  assert.deepEqual(summary({ may_fail: 1, refills: [{ new: true }] }), [1, "Healthy"]);
+  assert.deepEqual(summary({ may_fail: 0, refills: [{ new: false }] }), [0, "Catching up"]);
+}
 
 export function chartsHaveGaps(): void {
   const counts = { requests: 0, errors: 0, cross_shard: 0, disk_bytes: 0 };

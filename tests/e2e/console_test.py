@@ -62,6 +62,7 @@ def codecs():
         base64.b64encode(b"".join(random.choices(pieces, k=random.randrange(9)))).decode()
         for _ in range(2000)])
     start().charts_have_gaps()
+    start().refills_lower_health()
     start().incidents_are_merged()
     start().prefixes_are_grouped()
     start().unknown_field_ttls_stop_an_edit()

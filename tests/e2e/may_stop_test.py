@@ -3,6 +3,7 @@
 """Only current replicas count towards "may fail" and may-stop, and every node shows a refill."""
 import json
 import random
+import signal
 
 from harness import (QUORATE, Process, Resp, Serve, case, contains, equal, expect, http_get, main,
                      note, run, wait_until)
@@ -97,6 +98,16 @@ def missed_writes():
 @case("nor while a leaderless one fetches the shard's state", long_only=True)
 def transfer():
     check_refill("transfer", 1, SHORT_LOG)
+
+
+@case("a host that answers nothing does not count, and doctor gives it 2 s", long_only=True)
+def silent_host():
+    with Serve(3) as cluster:
+        cluster.start_all()
+        cluster.processes[3].send_signal(signal.SIGSTOP)
+        wait_until(lambda: cluster.status(1)["nodes"][2]["state"] == "unreachable", LIMIT_S, "loss")
+        contains(may_stop(cluster, 1, 2)[1], "node 3 is down")
+        contains(run(command(cluster, 1, "doctor", "--timeout-ms", 600000))[1], " 2000 ms")
 
 
 @case("may-stop does not wait for a shard without a spare replica, or for an unknown node")

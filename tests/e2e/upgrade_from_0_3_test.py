@@ -24,6 +24,10 @@ def rolling_upgrade():
             replace(load, node, cluster.start)
         wait_announced(cluster, 1, [4, 4, 3, 3])
         expect_refusal(1, [3, 4])
+        code, out, err = quorate(cluster, 1, "member", "may-stop", 3, "--wait-s", 30)
+        equal(code, 0, out + err)
+        contains(err, "node 4 runs an older release")
+        contains(quorate(cluster, 4, "member", "may-stop", 3)[2], "ask an upgraded one")
         released_0_3.fill(cluster.resp(1), released.GENERATIONS[1])
         # After a kill, the released program replays the log that the current one wrote.
         replace(load, 1, cluster.start_released, signal.SIGKILL)

@@ -31,6 +31,7 @@ export function healthOf(status: Status): Health {
   if (counts.mayFail < 0) return { ...counts, tone: "bad", title: "No quorum" };
   if (down.size > 0) return { ...counts, tone: "warn", title: "Degraded" };
   if (status.verdict.includes("no leader")) return { ...counts, tone: "warn", title: "Electing" };
-  if (status.refills?.some((one) => !one.new)) return { ...counts, tone: "warn", title: "Catching up" };
+  if (status.refills?.some((one) => !one.new))
+    return { ...counts, tone: "warn", title: "Catching up" };
   return { ...counts, tone: "good", title: "Healthy" };
 }

@@ -32,6 +32,8 @@
 #define FILES_SHARE 0.8
 #define BUSY_SHARE  0.6
 #define ROUND_S     0.1
+/* The wait for a node that the cluster does not hear either: its host may be off. */
+#define UNHEARD_MS 2000
 /* As in packaging/alerts.yml. */
 #define EXPIRY_DAYS 14
 
@@ -114,13 +116,12 @@ static double percentile_99(const struct page *page, const char *name)
     return 0;
 }
 
-static bool fetch(const struct doctor *doctor, const char *address, struct page *out, char *error)
+static bool fetch(int timeout_ms, const char *address, struct page *out, char *error)
 {
     struct http_answer answer;
     const uint64_t began_us = clock_monotonic_us();
     const uint64_t began_ms = clock_wall_ms();
-    if (http_get(address, "/metrics", doctor->client->timeout_ms, &answer, error, FINDING_SIZE) !=
-        Q_OK) {
+    if (http_get(address, "/metrics", timeout_ms, &answer, error, FINDING_SIZE) != Q_OK) {
         return false;
     }
     if (answer.status != 200) {
@@ -442,7 +443,11 @@ static void check_node(struct doctor *doctor, const json_t *nodes, const json_t 
              "not examined, and backups cannot read from it: %.300s", member_address_problem(node));
         return;
     }
-    if (address == NULL || !fetch(doctor, address, &page, error)) {
+    char scratch[24];
+    const bool is_unheard = strcmp(cluster_field(node, "state", scratch), "unreachable") == 0;
+    const int wait_ms = doctor->client->timeout_ms;
+    if (address == NULL ||
+        !fetch(is_unheard && wait_ms > UNHEARD_MS ? UNHEARD_MS : wait_ms, address, &page, error)) {
         find(doctor, number, "answers", WRONG, "%.200s: start it, or look at its log and network",
              error);
         return;
@@ -450,8 +455,6 @@ static void check_node(struct doctor *doctor, const json_t *nodes, const json_t 
     if (doctor_founding_is_suspect(text_on(&page))) {
         check_founding(doctor, number, address);
     }
-    char scratch[24];
-    const bool is_unheard = strcmp(cluster_field(node, "state", scratch), "unreachable") == 0;
     const bool is_leaving = strcmp(cluster_field(node, "member", scratch), "removing") == 0;
     if ((is_unheard || is_leaving) && !check_identity(doctor, number, address)) {
         buf_deinit(&page.text);

@@ -23,12 +23,14 @@ function remaining(seconds: number | null): string {
 }
 
 function tasksOf({ moves, keyspaces, upgrade, refills = [] }: Status): Task[] {
-  const tasks: Task[] = refills.slice(0, REFILLS_SHOWN).map(({ shard, node, done, total, text }) => ({
-    title: `Shard ${shard} on node ${node}`,
-    done: total ? done : 0,
-    total: total ?? 1,
-    text: capitalize(text),
-  }));
+  const tasks: Task[] = refills
+    .slice(0, REFILLS_SHOWN)
+    .map(({ shard, node, done, total, text }) => ({
+      title: `Shard ${shard} on node ${node}`,
+      done: total ? done : 0,
+      total: total ?? 1,
+      text: capitalize(text),
+    }));
   if (moves) {
     const total = moves.done + moves.left;
     const text = `${moves.done} of ${plural(total, "shard")}${remaining(moves.seconds_left)}`;
