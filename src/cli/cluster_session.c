@@ -1,6 +1,7 @@
 #include "cli/cluster_session.h"
 
 #include "base/err.h"
+#include "base/os/clock.h"
 #include "cli/credentials.h"
 #include "cli/retry.h"
 
@@ -9,6 +10,7 @@ struct cluster_session cluster_session_for(struct locator *locator, const char *
     struct cluster_session session = {.locator = locator,
                                       .level = "quorum",
                                       .timeout_ms = locator->timeout_ms,
+                                      .max_idle_ms = locator->timeout_ms * 3 / 4,
                                       .learns_members = true,
                                       .negotiates_options = true};
     cluster_session_select(&session, keyspace);
@@ -119,6 +121,12 @@ static int connect_to_node(struct cluster_session *session)
             (void)snprintf(session->error, sizeof session->error, "this is no node of Quorate");
         }
     }
+    if (result == Q_OK && session->max_idle_ms > 0) { /* Releases before 0.4.0 refuse it. */
+        char ms[12];
+        (void)snprintf(ms, sizeof ms, "%d", session->max_idle_ms);
+        result =
+            prepare(session, "CLIENT", "MAX-IDLE", ms) == Q_EUNAVAILABLE ? Q_EUNAVAILABLE : Q_OK;
+    }
     result = result == Q_OK && session->negotiates_options ? negotiate_options(session) : result;
     if (result != Q_OK) {
         session->is_refused |= strstr(session->error, CREDENTIALS_HINT) != NULL;
@@ -129,7 +137,11 @@ static int connect_to_node(struct cluster_session *session)
 
 int cluster_session_open(struct cluster_session *session)
 {
-    if (session->connection != NULL && session->move_count == session->locator->move_count &&
+    const uint64_t idle_ms = clock_monotonic_ms() - session->used_at_ms;
+    const bool is_expired = session->max_idle_ms > 0 && idle_ms >= (uint64_t)session->max_idle_ms;
+    session->used_at_ms += idle_ms;
+    if (session->connection != NULL && !is_expired &&
+        session->move_count == session->locator->move_count &&
         (session->is_identified || identify(session) == Q_OK)) {
         return Q_OK;
     }

@@ -20,12 +20,14 @@ struct cluster_session {
     int timeout_ms;          /* Without any progress. */
     bool learns_members;     /* It may move to nodes that the user did not list. */
     bool negotiates_options; /* It turns trailing options off, if its first node can. */
+    int max_idle_ms;         /* For CLIENT MAX-IDLE: below timeout_ms; 0 = none. */
     /* Out. */
     struct resp_connection *connection; /* Owned; NULL = closed. Has the last reply. */
     bool has_option_prefix;             /* Trailing options are off: use Q.WITH. */
     bool is_refused;                    /* The login or the cluster is wrong: waiting is in vain. */
     char error[SESSION_ERROR_SIZE];
     /* Private. */
+    uint64_t used_at_ms;
     uint64_t move_count; /* The locator's, when the connection was made. */
     bool is_identified;  /* The connection need not be asked for its cluster again. */
 };

@@ -8,9 +8,10 @@ import select
 import signal
 import socket
 import threading
+from pathlib import Path
 
-from harness import (LONG, QUORATE, Process, Resp, Serve, case, contains, equal, expect, http_get,
-                     main, new_directory, resp, run, settled, wait_until)
+from harness import (LONG, QUORATE, STEADY_LEADERS, Process, Resp, Serve, case, contains, equal,
+                     expect, http_get, main, new_directory, resp, run, settled, wait_until)
 from peer_server import start_peer
 
 ONE_SHARD = ["--shards", "1"]
@@ -19,7 +20,8 @@ LIST = [b"%d" % i for i in range(60000)]  # Written in 60 steps, each after the 
 
 
 class Forward:
-    """A port forward to `first`. When a client sends `trigger`, it breaks and leads to `second`."""
+    """A port forward to `first`. When a client sends `trigger`, it breaks and leads to `second`.
+    If that is a function, it is called instead, before the data goes on."""
 
     def __init__(self, first, trigger, second):
         self.target, self.trigger, self.second = first, trigger, second
@@ -40,7 +42,10 @@ class Forward:
                 for side in select.select([near, far], [], [])[0]:
                     data = side.recv(65536)
                     if side is near and self.trigger in data:
-                        self.target = self.second
+                        if callable(self.second):
+                            self.second()
+                        else:
+                            self.target = self.second
                     if not data or target != self.target:
                         return
                     (far if side is near else near).sendall(data)
@@ -128,7 +133,27 @@ def killed_node():
         lose_node(tools()[name], signal.SIGKILL)
 
 
-@case("they also finish if that node hangs, and it does no harm when it resumes", long_only=True)
+@case("a node that hung does not delete, when it resumes, what the import has written meanwhile")
+def stale_batch():
+    def freeze():
+        process.send_signal(signal.SIGSTOP)
+        wait_until(lambda: ") T " in Path(f"/proc/{process.pid}/stat").read_text(), 10, "it stops")
+
+    with Serve(3, ONE_SHARD + list(STEADY_LEADERS)) as cluster:
+        cluster.start_all()
+        port, frozen = cluster.resp(cluster.leader()), cluster.leader() % 3 + 1
+        process = cluster.processes[frozen]
+        forward = Forward(cluster.resp(frozen), b"DEL\r\n$4\r\nlist", freeze)
+        code, _, err = run([QUORATE, *tools()["rdb"], "--replace", "--timeout-ms", 3000,
+                            "--url", f"redis://{forward.address},127.0.0.1:{port}"])
+        equal(code, 0, err)
+        process.send_signal(signal.SIGCONT)
+        for _ in range(20):
+            settled(cluster.resp(frozen), "DEL", "nothing")
+        equal(settled(port, "LLEN", "list"), len(LIST))
+
+
+@case("restore and imports finish although their only given node hangs", long_only=True)
 def hanging_node():
     for words in tools().values():
         lose_node(words, signal.SIGSTOP)

@@ -279,3 +279,16 @@ void answer_client_info(struct call *call)
     client_print_page(call->resp, call->protocol, call->out, buf_bytes(&text));
     buf_deinit(&text);
 }
+
+void answer_client_max_idle(struct call *call)
+{
+    const struct env *env = call->resp->session->front->env;
+    int64_t ms = 0;
+    if (!bytes_to_int64(call->args[2], &ms) || ms < 0 || ms > UINT32_MAX) {
+        resp_print_error_format(call->out, "ERR", "timeout is not an integer or out of range");
+        return;
+    }
+    call->resp->max_idle_ms = (uint32_t)ms;
+    call->resp->processed_at_ms = env->monotonic_ms(env->context);
+    resp_print_status(call->out, bytes_of_text("OK"));
+}

@@ -51,6 +51,7 @@ void resp_session_reset(struct resp_session *resp)
     resp->is_provisional = false;
     client_name_clear(&resp->name);
     resp->level = 0;
+    resp->max_idle_ms = 0;
     resp->trailing = TRAILING_AS_LISTENER;
     resp->session->login.user = NULL;
     pipeline_resume(&resp->session->pipeline, false);
@@ -199,6 +200,12 @@ Q_FLATTEN Q_NOINLINE static void serve_input(struct resp_session *resp)
 
 void resp_session_process(struct resp_session *resp)
 {
+    if (resp->max_idle_ms != 0) {
+        const struct env *env = resp->session->front->env;
+        const uint64_t now_ms = env->monotonic_ms(env->context);
+        resp->is_closing |= now_ms - resp->processed_at_ms > resp->max_idle_ms;
+        resp->processed_at_ms = now_ms;
+    }
     swap_gate_follow_map(resp->session->front);
     subscriptions_resume(resp);
     resp_errands_resume(resp);

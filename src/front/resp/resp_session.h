@@ -92,8 +92,10 @@ struct resp_session {
     bool is_provisional;      /* The keyspace was, when it was last looked at (resp_select.h). */
     enum cluster_level level; /* By CLIENT LEVEL; 0 = none. */
     enum trailing_setting trailing;
-    size_t arg_count;    /* Of the command being served or held. */
-    size_t command_size; /* Its bytes at the front of the input. */
+    uint32_t max_idle_ms;     /* By CLIENT MAX-IDLE; 0 = none. */
+    uint64_t processed_at_ms; /* Kept only with max_idle_ms. */
+    size_t arg_count;         /* Of the command being served or held. */
+    size_t command_size;      /* Its bytes at the front of the input. */
     struct client_name name;
     struct client_name library_name;
     struct client_name library_version;

@@ -143,9 +143,11 @@ TEST(no_command_but_four_is_served_without_login_or_permission)
                                                               : "a:1");
             EXPECT(says(line, "Authentication required."));
             /* These settings need only a login. */
-            const char *reply = strcmp(line, "client trailing-options") == 0 ? "$2\r\non"
-                                : strcmp(line, "client on-error") == 0 ? "wrong number of arguments"
-                                                                       : "no permissions to run";
+            const char *reply =
+                strcmp(line, "client trailing-options") == 0 ? "$2\r\non"
+                : strcmp(line, "client on-error") == 0 || strcmp(line, "client max-idle") == 0
+                    ? "wrong number of arguments"
+                    : "no permissions to run";
             EXPECT(says("AUTH app pw", "+OK") && (is_token || says(line, reply)));
             EXPECT(says("RESET", "+RESET"));
         }
