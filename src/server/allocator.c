@@ -63,7 +63,7 @@ static void look(uv_check_t *check)
     if (trimmer->trim_above == 0) {
         control_arena(trimmer->arena, "decay", NULL); /* Else only allocations advance it. */
     } else if (allocator_resident_size() > trimmer->trim_above) {
-        allocator_trim();
+        control_arena(MALLCTL_ARENAS_ALL, "purge", NULL);
     }
 }
 
@@ -114,8 +114,10 @@ void allocator_trimmer_free(struct allocator_trimmer *trimmer)
     }
 }
 
-void allocator_trim(void)
+void allocator_set_short(bool is_short)
 {
+    ssize_t decay_ms = is_short ? 0 : DECAY_MS;
+    control_arena(ask_for_arena("thread.arena"), "dirty_decay_ms", &decay_ms);
     control_arena(MALLCTL_ARENAS_ALL, "purge", NULL);
 }
 

@@ -302,7 +302,7 @@ static void lend_memory(void *context, uint64_t bytes)
     const uint64_t limit = server->config.memory.command;
     const uint64_t left = bytes + usual / 4 < limit ? limit - bytes : usual / 4;
     table_resize(server->table, bytes > 0 && left < usual ? left : usual);
-    allocator_trim();
+    allocator_set_short(bytes > 0);
 }
 
 int server_start_node(struct server *server, char *error, size_t error_size)

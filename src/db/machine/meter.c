@@ -233,15 +233,10 @@ Q_NOINLINE int meter_operate(struct machine *machine,
     if (!meter_may_refuse(request) && request->op != OP_EFFECTS) {
         return operation(machine, request, reply);
     }
-    const uint64_t lent = meter->node != NULL ? meter->node->lent : 0;
     int err = operate_outermost(machine, operation, request, reply);
     meter->limit = 0;
     if (err == Q_OK && meter->spilled_id != 0 && (meter->is_exceeded || !meter->has_saved_spill)) {
         err = collection_delete_spilled(machine, meter->spilled_id);
-    }
-    if (meter->node != NULL && meter->node->lent > lent) {
-        /* The command's freed memory makes room for the copies of its results. */
-        meter->node->lend(meter->node->context, meter->node->lent);
     }
     return err;
 }

@@ -22,6 +22,8 @@ struct request;
 /* Copies of a log entry at its leader: the client's input, the entry, the log's buffer, and a
  * message to each of two followers. */
 #define METER_ENTRY_COPIES 5
+/* Without followers there are no messages, but its rows are in memory twice. */
+#define METER_ENTRY_COPIES_MIN 4
 /* A reply is printed for its client, or copied into a message. */
 #define METER_REPLY_COPIES 2
 /* A batch of entries, or an answer between shards, takes about this part of a limit. */

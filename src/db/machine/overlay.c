@@ -10,6 +10,7 @@
 #include <stdlib.h>
 
 #define BLOCK_SIZE       ((size_t)64 * 1024)
+#define LARGE_BLOCK_SIZE ((size_t)1023 * 1024)
 #define OPERATIONS_FIRST 256
 #define TABLE_FIRST      1024
 #define TABLE_SPARSE     128   /* Slots for each operation. */
@@ -31,18 +32,24 @@ struct overlay_block {
     uint8_t data[];
 };
 
-Q_NOINLINE static void add_block(struct overlay *overlay, size_t wanted)
+/* A large batch takes large blocks, which waste less. A large value gets a block of its own. */
+Q_NOINLINE static uint8_t *allocate_in_new_block(struct overlay *overlay, size_t wanted)
 {
-    const size_t size = wanted > BLOCK_SIZE ? wanted : BLOCK_SIZE;
+    const size_t usual = overlay->bytes > 4 * LARGE_BLOCK_SIZE ? LARGE_BLOCK_SIZE : BLOCK_SIZE;
+    const bool is_own = wanted > BLOCK_SIZE;
+    const size_t size = is_own ? wanted : usual;
+    struct overlay_block **link =
+        is_own && overlay->blocks != NULL ? &overlay->blocks->next : &overlay->blocks;
     struct overlay_block *block = heap_alloc_raw(sizeof *block + size);
-    *block = (struct overlay_block){.next = overlay->blocks, .size = size};
-    overlay->blocks = block;
+    *block = (struct overlay_block){.next = *link, .used = wanted, .size = size};
+    *link = block;
+    return block->data;
 }
 
 static uint8_t *allocate(struct overlay *overlay, size_t wanted)
 {
     if (overlay->blocks == NULL || overlay->blocks->size - overlay->blocks->used < wanted) {
-        add_block(overlay, wanted);
+        return allocate_in_new_block(overlay, wanted);
     }
     struct overlay_block *block = overlay->blocks;
     block->used += wanted;

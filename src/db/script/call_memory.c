@@ -13,7 +13,8 @@ uint64_t calls_memory_max(const struct calls *calls)
 uint64_t calls_memory_held(const struct calls *calls)
 {
     const struct evaluation *evaluation = calls->evaluation;
-    return (evaluation->sandbox != NULL ? sandbox_memory_used(evaluation->sandbox) : 0) +
+    return calls->request_size +
+           (evaluation->sandbox != NULL ? sandbox_memory_used(evaluation->sandbox) : 0) +
            meter_written(&evaluation->machine->overlay) + buf_size(&evaluation->writes) +
            buf_size(&evaluation->reply) + buf_size(&calls->publications);
 }
@@ -27,7 +28,8 @@ bool calls_fit_memory(struct calls *calls, size_t reply_size, struct buf *reply,
     struct machine *machine = calls->evaluation->machine;
     const uint64_t entry =
         buf_size(&calls->evaluation->writes) + buf_size(&calls->publications) + reply_size;
-    if (METER_ENTRY_COPIES * entry > limit ||
+    /* The request stays in the client's input, and in the node. */
+    if (METER_ENTRY_COPIES * entry + 2 * calls->request_size > limit ||
         entry + 2 * meter_written(&machine->overlay) > limit) {
         buf_chop_to(reply, start);
         meter_refuse(reply, limit);

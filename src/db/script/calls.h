@@ -13,6 +13,7 @@ struct calls {
     bool has_home;         /* ... and there are none without it. */
 
     enum level level;
+    size_t request_size;          /* Encoded; counted only under a memory limit. */
     const struct request *script; /* That is running. */
     bool is_read_only;
     bool is_out_of_memory; /* It may not add data, unless it has written already. */

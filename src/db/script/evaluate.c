@@ -291,6 +291,7 @@ static bool run_request(struct calls *calls, const struct request *request, stru
 {
     struct evaluation *evaluation = calls->evaluation;
     calls->level = request->level;
+    calls->request_size = calls_memory_max(calls) != 0 ? request_encoded_size(request) : 0;
     evaluation->is_turned_away = !machine_admits(evaluation->machine, request, reply);
     if (evaluation->is_turned_away) {
         return false;

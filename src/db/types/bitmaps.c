@@ -304,7 +304,8 @@ static int store_result(struct machine *machine, struct bytes key, struct combin
         memset(all->result.data + all->shortest, 0, size - all->shortest);
     }
     int64_t removed = 0;
-    (void)meter_take(machine, size); /* The next read checks. */
+    /* The result is one row, which flushes and compactions copy whole. The next read checks. */
+    (void)meter_take(machine, 4 * size);
     const int err = key_delete_one(machine, key, &removed);
     if (err == Q_OK && size > 0) {
         string_write(machine, key, buf_bytes(&all->result), 0);

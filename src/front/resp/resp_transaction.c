@@ -4,12 +4,14 @@
 #include "base/hash.h"
 #include "base/mark.h"
 #include "base/os/heap.h"
+#include "db/machine/meter.h"
 #include "db/reply.h"
 #include "front/request_level.h"
 #include "front/resp/resp_deferred.h"
 #include "front/resp/resp_handlers.h"
 #include "front/resp/resp_scripts.h"
 #include "front/resp/resp_session.h"
+#include "node/context/facts.h"
 
 #define WATCHES_FIRST 4
 #define QUEUED_FIRST  16
@@ -117,6 +119,14 @@ static bool take_room(struct transaction *transaction, struct call *call, size_t
     if (size > REQUEST_SIZE_MAX - transaction->bytes) {
         resp_print_error_format(call->out, "TOOBIG", "a transaction may have at most %zu bytes",
                                 REQUEST_SIZE_MAX);
+        return false;
+    }
+    const uint64_t memory_max = node_command_memory(front->node->ctx);
+    if (memory_max != 0 && METER_ENTRY_COPIES_MIN * (transaction->bytes + size) > memory_max) {
+        resp_print_error_format(
+            call->out, "TOOBIG",
+            "within this node's memory budget a transaction may have at most %zu bytes",
+            (size_t)(memory_max / METER_ENTRY_COPIES_MIN));
         return false;
     }
     const struct budget *clients = front->share.memory;

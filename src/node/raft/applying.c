@@ -36,7 +36,7 @@ static bool finish_batch(struct replica *replica, raft_index last, uint64_t bega
     apply_timer_end(&groups->ctx->apply_timer, began_us);
     raft_applied(&replica->raft, last);
     groups->events.batch_committed(groups->events.owner, replica);
-    if (buf_size(&groups->replies) > batch_max(groups, APPLY_REPLIES_MAX)) {
+    if (groups->replies.capacity > batch_max(groups, APPLY_REPLIES_MAX)) {
         buf_deinit(&groups->replies); /* Too much to keep for what hardly ever happens. */
     }
     buf_clear(&groups->replies);
@@ -123,7 +123,7 @@ static bool apply_entries(struct replica *replica, raft_index first, raft_index 
         outcomes_note(replica, i, &entry, time_before,
                       bytes_of(replies.data + start, replies.size - start));
         groups->events.entry_applied(groups->events.owner, replica, i, entry.term, start);
-        const bool is_full = buf_size(&groups->replies) > batch_max(groups, APPLY_REPLIES_MAX) ||
+        const bool is_full = groups->replies.capacity > batch_max(groups, APPLY_REPLIES_MAX) ||
                              replica->machine.overlay.bytes > batch_max(groups, APPLY_WRITES_MAX);
         const bool is_checksum = checksum_is_entry(&entry);
         last = i < last && groups->ctx->env->monotonic_ms(groups->ctx->env->context) > until_ms

@@ -53,7 +53,8 @@ static uint64_t ask_deadline(const struct groups *groups)
 void memory_limits_tick(struct groups *groups)
 {
     struct command_memory *memory = &groups->ctx->shared.memory;
-    if (memory->lent > 0) {
+    /* A suspended script keeps its memory, and its node counts as busy. */
+    if (memory->lent > 0 && groups->ctx->now_ms >= groups->ctx->busy_until_ms) {
         memory->lent = 0;
         memory->lend(memory->context, 0);
     }
@@ -198,7 +199,8 @@ Q_NOINLINE static bool admit(struct replica *replica,
     if (limit == 0 || !meter_may_refuse(write)) {
         return true;
     }
-    const uint64_t copies = METER_ENTRY_COPIES * encoded.size;
+    const bool is_alone = replica->raft.configuration.voter_count == 1;
+    const uint64_t copies = (is_alone ? METER_ENTRY_COPIES_MIN : METER_ENTRY_COPIES) * encoded.size;
     if (copies > limit ||
         (!is_logged && may_be_large(write) && !speculation_fits(replica, encoded, limit))) {
         meter_describe(limit, out_refusal);

@@ -172,6 +172,21 @@ Q_NOINLINE static void submit_to_one_shard(struct router *router, struct node_re
     request_submit(router, request, request->only_group);
 }
 
+/* False after refusing a request that this node cannot afford to copy. */
+Q_NOINLINE static bool fits_in_memory(struct command_memory *memory, struct node_request *request)
+{
+    const uint64_t copies = request_is_write(request) ? METER_ENTRY_COPIES_MIN : METER_REPLY_COPIES;
+    const uint64_t bytes = copies * request_encoded_size(&request->request);
+    if (bytes <= memory->limit) {
+        meter_borrow(memory, bytes);
+        return true;
+    }
+    char refusal[METER_REFUSAL_SIZE];
+    meter_describe(memory->limit, refusal);
+    request_refuse_unsubmitted(request, "TOOBIG", refusal);
+    return false;
+}
+
 Q_NOINLINE Q_FLATTEN void router_submit(struct router *router, struct node_request *request)
 {
     if (request->only_group != CLUSTER_GROUP_ROOT) {
@@ -179,7 +194,9 @@ Q_NOINLINE Q_FLATTEN void router_submit(struct router *router, struct node_reque
         return;
     }
     request->request.follows_version_3 = node_has_version(router->ctx, CLUSTER_VERSION_3);
-    if (scripting_submit(router, request)) {
+    struct command_memory *memory = &router->ctx->shared.memory;
+    if ((memory->limit != 0 && !fits_in_memory(memory, request)) ||
+        scripting_submit(router, request)) {
         return;
     }
     if (request->request.request_id.size > 0 && request->request.op != OP_OUTCOME &&

@@ -58,9 +58,10 @@ struct scatter {
     enum spread spread;
     struct part *parts; /* Owned. */
     size_t part_count;
-    size_t next;       /* First part not submitted yet. */
-    size_t open_count; /* Parts in flight. */
-    size_t window;     /* The limit on `open_count`. */
+    uint64_t value_bytes; /* The memory that the replies to MGET will take. */
+    size_t next;          /* First part not submitted yet. */
+    size_t open_count;    /* Parts in flight. */
+    size_t window;        /* The limit on `open_count`. */
     bool is_submitting;
     uint64_t deadline_ms;
     uint32_t *part_of; /* Owned: for each key, the index of its part. */
@@ -332,7 +333,15 @@ static void part_done(struct node_request *request, struct bytes reply)
 {
     struct part *part = LIST_ITEM(request, struct part, base);
     struct scatter *scatter = part->scatter;
-    buf_append(&part->reply, reply);
+    struct command_memory *memory = &scatter->router->ctx->shared.memory;
+    /* The values are in their parts, in the whole reply, and printed. */
+    scatter->value_bytes += scatter->op == OP_MGET ? (1 + METER_REPLY_COPIES) * reply.size : 0;
+    if (memory->limit != 0 && scatter->value_bytes > memory->limit) {
+        meter_refuse(&part->reply, memory->limit);
+    } else {
+        meter_borrow(memory, scatter->value_bytes);
+        buf_append(&part->reply, reply);
+    }
     scatter->open_count--;
     if (!scatter->is_submitting) {
         submit_parts(scatter, NULL);

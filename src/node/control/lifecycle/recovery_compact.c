@@ -78,7 +78,7 @@ static bool apply_raft(struct recovery *recovery,
         return false;
     }
     const int err = machine_apply(stream->machine, entry->index, &raft, replies);
-    buf_clear(replies);
+    buf_recycle(replies, APPLY_BYTES_MAX);
     if (err == Q_ENOMEM) {
         memory_limits_fail(recovery->control->ctx, stream->machine);
     }

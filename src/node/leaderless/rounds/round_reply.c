@@ -4,6 +4,7 @@
 #include "base/os/heap.h"
 #include "core/hlc/hlc.h"
 #include "db/machine/machine_private.h"
+#include "node/context/context.h"
 #include "node/leaderless/copy_time.h"
 #include "node/leaderless/merging.h"
 #include "node/leaderless/private.h"
@@ -210,8 +211,10 @@ static void reply_scan(struct read *read, struct buf *reply)
 static void reply_hmget(struct read *read, struct buf *reply)
 {
     const struct request *request = read->request;
+    const uint64_t limit = read->round->copies->ctx->shared.memory.limit;
+    const size_t size_max = meter_lower(limit / METER_REPLY_COPIES, REPLY_SIZE_MAX);
     reply_array(reply, request->arg_count - 1);
-    for (size_t i = 1; i < request->arg_count && buf_size(reply) <= REPLY_SIZE_MAX; i++) {
+    for (size_t i = 1; i < request->arg_count && buf_size(reply) <= size_max; i++) {
         const struct cells_element *found = find(&read->elements, request->args[i]);
         if (found != NULL) {
             reply_bulk(reply, found->value);
@@ -222,6 +225,9 @@ static void reply_hmget(struct read *read, struct buf *reply)
     if (buf_size(reply) > REPLY_SIZE_MAX) {
         buf_clear(reply);
         reply_error(reply, "TOOBIG", "the reply would exceed 64 MiB; ask for fewer fields");
+    } else if (buf_size(reply) > size_max) {
+        buf_clear(reply);
+        meter_refuse(reply, limit);
     }
 }
 

@@ -27,7 +27,29 @@ struct rounds {
     struct hash_table by_time; /* Of their stamps, which a node never repeats. */
     uint64_t last_number;
     uint64_t look_at_ms;
+    uint64_t answer_bytes; /* That open rounds hold. */
 };
+
+/* Under a memory budget no further read begins then: one MGET can open thousands of rounds. */
+static bool holds_too_much(const struct copies *copies)
+{
+    const uint64_t limit = copies->ctx->shared.memory.limit;
+    return limit != 0 && copies->rounds->answer_bytes > limit / 8;
+}
+
+static void drop_answer(struct round *round, size_t place)
+{
+    if (round->answers[place] == NULL) {
+        return;
+    }
+    struct copies *copies = round->copies;
+    if (holds_too_much(copies)) {
+        copies->rounds->look_at_ms = copies->ctx->now_ms;
+    }
+    copies->rounds->answer_bytes -= round->answers[place]->size;
+    payload_unref(round->answers[place]);
+    round->answers[place] = NULL;
+}
 
 void rounds_init(struct copies *copies)
 {
@@ -62,7 +84,7 @@ void round_drop(struct node_request *request)
     hash_link_remove(&round->time_link);
     payload_unref(round->record);
     for (size_t i = 0; i < REPLICAS_MAX; i++) {
-        payload_unref(round->answers[i]);
+        drop_answer(round, i);
     }
     heap_free(round);
 }
@@ -265,8 +287,7 @@ static void forget_old_answers(struct round *round)
     round->is_begun = false;
     round->past_stage = PAST_UNASKED;
     for (size_t i = 0; i < REPLICAS_MAX; i++) {
-        payload_unref(round->answers[i]);
-        round->answers[i] = NULL;
+        drop_answer(round, i);
     }
 }
 
@@ -275,6 +296,9 @@ static bool take_step(struct round *round)
     forget_old_answers(round);
     if (lacks_past(round)) {
         return wait_for_past(round);
+    }
+    if (!round->is_write && !round->is_begun && holds_too_much(round->copies)) {
+        return false;
     }
     return round->is_write ? round_go_on_writing(round) : round_go_on_reading(round);
 }
@@ -407,6 +431,8 @@ void round_expire(struct copies *copies, struct node_request *request)
         round_refuse(round, "TRYAGAIN",
                      "the keyspace is about to have other shards, and one of its nodes does not "
                      "answer; nothing was done");
+    } else if (!round->is_write && copies->ctx->shared.memory.limit != 0) {
+        round_refuse(round, "BUSY", "other reads held the memory for values for too long");
     } else if (round->past_stage == PAST_ASKING) {
         round_refuse(round, "NOREPLICAS",
                      "too few replicas have answered in time; nothing was done");
@@ -517,7 +543,8 @@ static void keep_answer(struct round *round, node_id from, struct bytes bytes, b
         }
         const bool is_its = dot_compare(leaderless_record_dot(bytes), place->version.dot) == 0;
         if (is_its && (has_value || !place->has_value)) {
-            payload_unref(round->answers[i]);
+            drop_answer(round, i);
+            round->copies->rounds->answer_bytes += bytes.size;
             round->answers[i] = payload_new(bytes.size);
             memcpy(round->answers[i]->data, bytes.data, bytes.size);
         }
