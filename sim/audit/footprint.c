@@ -8,6 +8,8 @@
 #define BATCH_ALIGN 512
 /* A model client's value at its largest, and a copy of it. */
 #define MODEL_VALUES_SIZE UINT64_C(100000)
+/* In limits for one command: a list and its copy, each of twice that size, of three rounds. */
+#define LARGE_LISTS 12
 
 /* Bytes of the entries that may be waiting: what all clients have under way or gave up, and what
  * comes while a flush of the engine is looked at every 100 ms. */
@@ -47,7 +49,8 @@ void footprint_of(const struct sim_options *options,
     /* What a snapshot holds: fillers, registers, and elements that only become more. */
     const uint64_t data = options->data_size + (uint64_t)load->filler_size * load->filler_keys +
                           (uint64_t)options->keys_per_class * 4 * options->value_padding_max +
-                          load->operations * 24 + options->model_client_count * MODEL_VALUES_SIZE;
+                          load->operations * 24 + options->model_client_count * MODEL_VALUES_SIZE +
+                          LARGE_LISTS * options->command_memory;
     /* Of all groups together. */
     const uint64_t keep = options->log_keep_bytes << (options->log_keep_differs ? 4 : 0);
     const uint64_t batch = (entry / BATCH_ALIGN + 1) * BATCH_ALIGN;

@@ -400,7 +400,17 @@ static void draw_budget(struct sim_options *out, uint64_t seed)
     prng_init(&prng, hash_bytes_seeded(bytes_of_text("budget"), seed));
     if (prng_chance(&prng, 1, 6)) {
         out->log_memory_max = draw_log_uniform(&prng, 16384, 131072);
-        out->command_memory = prng_chance(&prng, 1, 3) ? prng_between(&prng, 600000, 800000) : 0;
+    }
+}
+
+/* Unequal limits for one command. Fillers would pass them, and with purge_max the results of the
+ * large commands would take thousands of entries to delete. */
+static void draw_command_memory(struct sim_options *out, uint64_t seed)
+{
+    struct prng prng;
+    prng_init(&prng, hash_bytes_seeded(bytes_of_text("command memory"), seed));
+    if (out->purge_max == 0 && out->filler_size <= 1000 && prng_chance(&prng, 1, 6)) {
+        out->command_memory = prng_between(&prng, 500000, 700000);
     }
 }
 
@@ -615,6 +625,15 @@ static bool make_scenario(struct sim_options *out, uint64_t seed)
     return true;
 }
 
+/* A feed keeps one request for each shard waiting all the time. */
+static void make_room_for_feeds(struct sim_options *out)
+{
+    if (out->parked_max < 1000) {
+        out->parked_max += out->onlooker_every_us > 0 ? out->shard_count : 0;
+        out->parked_max += out->cache_every_us > 0 ? out->shard_count : 0;
+    }
+}
+
 void sim_options_draw(struct sim_options *out, uint64_t seed)
 {
     static const uint32_t NODE_COUNTS[] = {1, 2, 3, 3, 3, 3, 3, 4, 5, 5};
@@ -673,11 +692,8 @@ void sim_options_draw(struct sim_options *out, uint64_t seed)
     draw_commands(out, seed);
     draw_functions_and_mover(out, seed);
     draw_crossers(out, seed);
-    /* A feed keeps one request for each shard waiting all the time. */
-    if (out->parked_max < 1000) {
-        out->parked_max += out->onlooker_every_us > 0 ? out->shard_count : 0;
-        out->parked_max += out->cache_every_us > 0 ? out->shard_count : 0;
-    }
+    draw_command_memory(out, seed);
+    make_room_for_feeds(out);
     /* Of hundreds of appends that overtake each other nearly all are refused, and each refusal
      * brings as many again (seed 6300676). Connections keep the order; who has none, has few under
      * way. */

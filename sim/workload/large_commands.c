@@ -17,8 +17,10 @@ static void send_fill(struct actor *actor, struct large_commands *state)
     for (unsigned i = 0; i < ELEMENTS; i++) {
         buf_append_format(&elements, " %0*u", ELEMENT_SIZE, i);
     }
-    const uint32_t old = state->round++;
-    actor_say(actor, "DEL {large}source%u {large}stored%u {large}copy%u", old, old, old);
+    for (uint32_t old = state->deleted_to; old <= state->round; old++) {
+        actor_say(actor, "DEL {large}source%u {large}stored%u {large}copy%u", old, old, old);
+    }
+    state->round++;
     actor_say(actor, "RPUSH {large}source%u%.*s", state->round, (int)buf_size(&elements),
               (const char *)elements.data);
     buf_deinit(&elements);
@@ -75,6 +77,9 @@ static void hear(struct actor *actor, uint32_t at, const struct resp_reply *repl
     struct large_commands *state = &actor->world->large_commands;
     const bool writes = state->step == STEP_STORE || state->step == STEP_COPY;
     if (at + 1 < actor->reply_count) {
+        const uint32_t deleted = state->round + 1 + at - actor->reply_count;
+        state->deleted_to +=
+            state->step == STEP_FILL && reply->kind == RESP_INTEGER && deleted == state->deleted_to;
         return;
     }
     if (reply->kind == RESP_ERROR && !(writes && resp_is_error(reply, "TOOBIG "))) {

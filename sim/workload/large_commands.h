@@ -13,6 +13,7 @@ struct world;
 
 struct large_commands {
     uint32_t round;
+    uint32_t deleted_to; /* The keys of earlier rounds are known to be gone. */
     uint32_t step;
     int64_t length;   /* Of the list of this round. */
     int64_t expected; /* Of the key that was written last. */

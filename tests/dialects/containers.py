@@ -170,7 +170,7 @@ def wait_serving():
 
 
 @contextlib.contextmanager
-def single_node(name, *words):
+def single_node(name, *words, options=()):
     """One node at PORT of loopback. Its data are on disk: a tmpfs would count as its memory."""
     (ROOT / "build").mkdir(exist_ok=True)
     with tempfile.TemporaryDirectory(prefix="volume-", dir=ROOT / "build") as volume:
@@ -179,7 +179,7 @@ def single_node(name, *words):
             podman("run", "--detach", "--name", name, *words,
                    "--volume", f"{volume}:/var/lib/quorate",
                    "--publish", f"127.0.0.1:{PORT}:7480", IMAGE,
-                   "--listen", "0.0.0.0:7480", "--insecure",
+                   "--listen", "0.0.0.0:7480", "--insecure", *options,
                    "--listener", f"name=client,advertise=127.0.0.1:{PORT}")
             wait_serving()
             yield

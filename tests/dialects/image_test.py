@@ -22,6 +22,7 @@ from containers import (BASE, IMAGE, PORT, build, enter_namespaces, inspect,  # 
 from harness import (case, contains, equal, expect, http_get, main, note, resp, run,  # noqa: E402
                      wait_until)
 from hosts import do  # noqa: E402
+from memory_sweep import BUDGET, OPTIONS, Sweep  # noqa: E402
 from mixed_writes import MixedWrites  # noqa: E402
 
 SETTLE_S = 30
@@ -202,6 +203,20 @@ def limited():
         podman("start", "small")
         wait_serving()
         note(f"{load.verify()} keys verified; peak {peak_resident_mib('small')} MiB resident")
+
+
+@case("under the smallest limit no command gets a node killed, nor does the start after it")
+def swept():
+    need_image()
+    limit = str(BUDGET)
+    with single_node("swept", "--memory", limit, "--memory-swap", limit, options=OPTIONS):
+        def restart():
+            equal(inspect("swept", "{{.State.Running}}"), "true")
+            podman("kill", "swept")
+            podman("wait", "swept")
+            podman("start", "swept")
+            wait_serving()
+        note(f"{Sweep(PORT).run(restart)} commands were refused")
 
 
 @case("a limit below the minimum ends the container with the reason")
