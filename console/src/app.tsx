@@ -19,10 +19,12 @@ import { Lab } from "./views/lab/lab";
 import { Overview } from "./views/overview/overview";
 import { Raft } from "./views/raft/raft";
 import { Topology } from "./views/topology/topology";
+import { Usage } from "./views/usage/usage";
 import type { ViewProps } from "./views/view";
 
 const CLUSTER_VIEWS: Record<string, FunctionComponent<ViewProps> | undefined> = {
   overview: Overview,
+  usage: Usage,
   topology: Topology,
   raft: Raft,
   lab: Lab,
@@ -31,6 +33,7 @@ const CLUSTER_VIEWS: Record<string, FunctionComponent<ViewProps> | undefined> = 
 function titlesFor(session: Session | undefined): Map<string, string> {
   const titles = [
     "Overview",
+    "Usage",
     "Topology",
     "Raft",
     "Keys",

@@ -4,6 +4,7 @@
 #include "base/os/heap.h"
 #include "node/links/peer_message.h"
 #include "node/raft/snapshot_message.h"
+#include "node/router/request_times.h"
 #include "sim/world/world.h"
 
 #include <inttypes.h>
@@ -109,7 +110,11 @@ static void describe_forward_reply(struct reader *r, struct buf *out)
 {
     static const char *const STATES[] = {"done", "not done, ask elsewhere", "refused"};
     const uint64_t id = read_u64(r);
-    const uint8_t status = read_u8(r);
+    uint8_t status = read_u8(r);
+    if (status == FORWARD_TIMED) {
+        (void)read_bytes(r, sizeof(struct request_times));
+        status = read_u8(r);
+    }
     buf_append_format(out, "answers request %" PRIu64 ": %s, %zu bytes", id,
                       status < sizeof STATES / sizeof STATES[0] ? STATES[status] : "?",
                       reader_left(r));

@@ -391,7 +391,7 @@ Q_FLATTEN struct bytes request_peek_key(struct bytes in)
     read_present(&r, &request, has_origin);
     (void)read_u32(&r);
     const struct bytes first = read_sized(&r);
-    const bool has_key = !r.failed && op != OP_LIMIT && key_spec_has_keys(&op_infos[op].keys);
+    const bool has_key = !r.failed && op != OP_LIMIT && op_infos[op].keys.first == 1;
     return has_key ? first : bytes_of(NULL, 0);
 }
 

@@ -164,7 +164,7 @@ int request_decode_inner(struct bytes in,
                          size_t args_max);
 /* The origin of an encoded request, without decoding the rest. */
 struct request_origin request_origin_of(struct bytes in);
-/* The first argument of an encoded request whose operation names keys; else empty. A hint: the
+/* The first argument of an encoded request if that is a key; else empty. A hint: the
  * request is not checked. */
 struct bytes request_peek_key(struct bytes in);
 /* True for a transaction that holds Q.INSPECT, Q.OUTCOME, Q.SIBLINGS, Q.REPLACE or Q.REMOVE.

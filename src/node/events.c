@@ -76,6 +76,7 @@ static bool entry_due(void *owner,
 {
     struct node *node = owner;
     blocking_entry_due(node->router, replica, index, entry);
+    requests_entry_due(node->router, replica);
     return node->ctx->failure == Q_OK &&
            attached_reads_serve(node->router, replica, index, entry, replies);
 }
@@ -90,7 +91,7 @@ static void entry_applied(
     void *owner, struct replica *replica, raft_index index, raft_term term, size_t reply_start)
 {
     struct node *node = owner;
-    requests_applied(replica, index, term, reply_start);
+    requests_applied(node->router, replica, index, term, reply_start);
     blocking_entry_applied(node->router, replica, index);
 }
 

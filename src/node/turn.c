@@ -40,6 +40,7 @@
 #include "node/raft/replica.h"
 #include "node/raft/resume_driver.h"
 #include "node/router/blocking/blocking.h"
+#include "node/router/key_stats/key_stats.h"
 #include "node/router/long_scripts/long_scripts.h"
 #include "node/router/map_change.h"
 #include "node/router/pipeline_lanes.h"
@@ -91,6 +92,7 @@ static void start_groups(struct node *node)
     X(control, map_tick, map_deadline)                                                             \
     X(links, upgrade_turn, upgrade_deadline)                                                       \
     X(router, counting_step, counting_deadline)                                                    \
+    X(router, largest_keys_turn, largest_keys_deadline)                                            \
     X(control, cuts_turn, cuts_deadline)                                                           \
     X(router, scan_snapshots_turn, scan_snapshots_deadline)                                        \
     X(groups, checksum_turn, checksum_deadline)                                                    \

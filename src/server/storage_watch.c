@@ -150,9 +150,9 @@ static void print_quotas(const struct server *server, struct buf *out)
         }
     }
     metrics_family(out, "quorate_keyspace_size_bytes", "gauge",
-                   "Stored size of one replica of a keyspace that has a quota.");
+                   "Stored size of one replica of a keyspace.");
     for (size_t i = 0; map != NULL && i < map->keyspace_count; i++) {
-        if (map->keyspaces[i].quota > 0) {
+        if (map->keyspaces[i].succeeds == KEYSPACE_NONE) {
             buf_append_format(out, "quorate_keyspace_size_bytes{keyspace=\"%s\"} %" PRIu64 "\n",
                               map->keyspaces[i].name.text,
                               node_keyspace_size(server->node->groups, map->keyspaces[i].id));

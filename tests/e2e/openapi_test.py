@@ -216,7 +216,8 @@ def cuts():
 
 @case("what the console reads, and commands of any type")
 def console():
-    for name in ("session", "doctor", "slowlog", "history", "lag", "shards/0", "shards/1"):
+    for name in ("session", "doctor", "slowlog", "top-keys",
+                 "history", "lag", "shards/0", "shards/1"):
         ask(200, "GET", f"/v1/cluster/{name}")
         ask(400, "GET", f"/v1/cluster/{name}?ttl=1")
     for name in ("lab", "shards/99", "shards/x"):

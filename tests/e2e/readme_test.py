@@ -22,7 +22,7 @@ LINE_LIMIT_S = 60
 # deployment_test.py and package_test.py cover these.
 NEED_OTHER_HOSTS = ("deployment.md", "installing.md", "kubernetes.md")
 WITHOUT_SHELL_BLOCKS = ("containers.md", "growing.md", "import.md", "load-balancers.md",
-                        "recovery.md", "troubleshooting.md")
+                        "recovery.md")
 
 
 class Page:
@@ -44,8 +44,8 @@ class Page:
 
     def here(self, line):
         """The line for this test's cluster."""
-        line = re.sub(r"quorate status(?! --http| --url)",
-                      f"quorate status --http 127.0.0.1:{FIRST_PORT + 1}", line)
+        line = re.sub(r"quorate (status|top)(?! --http| --url)",
+                      rf"quorate \1 --http 127.0.0.1:{FIRST_PORT + 1}", line)
         line = re.sub(r"quorate ((?:member|leader|keyspace|reshard|inspect|user|upgrade) \w+)",
                       rf"quorate \1 --http 127.0.0.1:{FIRST_PORT + 1}", line)
         line = PORT.sub(lambda m: str(self.dev.base + int(m.group()) - FIRST_PORT), line)

@@ -99,7 +99,35 @@ export interface SlowLog {
     key: string;
     key_size: number;
     client: string;
+    // Nodes before 0.4.0 lack the optional fields.
+    keys?: string[];
+    argument?: string | null;
+    keyspace?: string | null;
+    user?: string;
+    execution_ms?: number;
+    disk_ms?: number;
+    lock_ms?: number;
+    leader_ms?: number;
   }[];
+  running?: { script: string; keyspace: string | null; key: string; execution_ms: number }[];
+}
+
+/** `key` is null if the user may not read it. */
+export interface RankedKey {
+  keyspace: string;
+  key?: string | null;
+  type?: string;
+  requests_per_second?: number;
+  conflicts?: number;
+  bytes?: number;
+}
+
+export interface TopKeys {
+  busiest: RankedKey[];
+  contended: RankedKey[];
+  largest: RankedKey[];
+  keyspaces: RankedKey[];
+  scanned_percent: number;
 }
 
 export interface Events {

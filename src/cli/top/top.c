@@ -11,6 +11,10 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+/* How long a single view of the keys waits for the search for the largest. */
+#define SEARCH_WAIT_MS 10000
+#define SEARCH_POLL_MS 200
+
 struct top {
     const struct top_request *request;
     struct top_terminal *terminal; /* NULL: it is drawn once. */
@@ -22,6 +26,9 @@ struct top {
     struct top_page *pages; /* Owned: the status, and the metrics of each source. */
     struct top_picture *picture;
     enum top_order order;
+    enum top_view view;
+    enum top_view asked_view; /* Of the last pages. */
+    json_t *report;           /* Owned: those pages, unless they were metrics. */
     bool is_over;
 };
 
@@ -92,19 +99,21 @@ static void take_status(struct top *top, struct top_page *page)
     }
 }
 
-static void take_metrics(const struct top *top,
-                         struct top_source *source,
-                         const struct top_page *page)
+static void take_page(const struct top *top, struct top_source *source, const struct top_page *page)
 {
     const char *problem = member_address_problem(cluster_node(top->status, source->number));
     const struct bytes body = buf_bytes(&page->body);
-    source->has_before = source->answers;
+    source->has_before = source->answers && source->has_metrics;
+    source->has_metrics = top->report == NULL;
     source->answers = page->error[0] == '\0';
     (void)snprintf(source->error, sizeof source->error, "%s",
                    source->address[0] != '\0' ? page->error
                    : problem != NULL          ? problem
                                               : "the asked node does not know its HTTP address");
-    if (source->answers) {
+    if (top->report != NULL) {
+        top_report_add(top->report, source->number,
+                       bytes_of(body.data, source->answers ? body.size - 1 : 0), source->error);
+    } else if (source->answers) {
         const struct top_sample before = source->before;
         source->before = source->now;
         source->now = before; /* Its memory is used again. */
@@ -132,6 +141,9 @@ static void listen(struct top *top, int fd, uint64_t until_ms)
             top->is_over = true;
         } else if (key != '\0' && strchr("nrtlm", key) != NULL) {
             top->order = (enum top_order)key;
+            top->view = TOP_VIEW_NODES;
+        } else if (key == 'k' || key == 's') {
+            top->view = key == 'k' ? TOP_VIEW_KEYS : TOP_VIEW_SLOW;
         }
         break;
     }
@@ -144,11 +156,12 @@ static bool ask_all(struct top *top)
     const size_t count = top->source_count + 1;
     const int timeout_ms = top->request->client.timeout_ms;
     struct top_fetch fetch;
+    const enum top_view view = top->view;
     top->pages = heap_alloc(count * sizeof *top->pages);
     top->pages[0] = (struct top_page){.address = top->asked, .path = "/status"};
     for (size_t i = 1; i < count; i++) {
         top->pages[i] =
-            (struct top_page){.address = top->sources[i - 1].address, .path = "/metrics"};
+            (struct top_page){.address = top->sources[i - 1].address, .path = top_view_path(view)};
     }
     if (!top_fetch_begin(&fetch, top->pages, count, timeout_ms)) {
         heap_free(top->pages);
@@ -158,8 +171,11 @@ static bool ask_all(struct top *top)
         listen(top, fetch.done_fd, clock_monotonic_ms() + 1000);
     }
     top_fetch_end(&fetch);
+    json_decref(top->report);
+    top->report = view != TOP_VIEW_NODES ? top_report_new(view) : NULL;
+    top->asked_view = view;
     for (size_t i = 1; i < count; i++) {
-        take_metrics(top, &top->sources[i - 1], &top->pages[i]);
+        take_page(top, &top->sources[i - 1], &top->pages[i]);
     }
     take_status(top, &top->pages[0]); /* Last: the sources may be others then. */
     for (size_t i = 0; i < count; i++) {
@@ -181,9 +197,13 @@ static void draw(struct top *top)
 {
     struct top_frame frame = {.has_colours = getenv("NO_COLOR") == NULL};
     struct buf text = {0};
-    make_picture(top);
     top_terminal_size(&frame.width, &frame.height);
-    top_picture_draw(top->picture, &frame, top->order, &text);
+    if (top->report != NULL) {
+        top_report_draw(top->report, &frame, &text);
+    } else {
+        make_picture(top);
+        top_picture_draw(top->picture, &frame, top->order, &text);
+    }
     top_terminal_show(buf_bytes(&text));
     buf_deinit(&text);
 }
@@ -213,9 +233,50 @@ static void print_once(struct top *top)
 
 static void wait_until(struct top *top, uint64_t until_ms)
 {
-    while (!top->is_over && clock_monotonic_ms() < until_ms) {
+    while (!top->is_over && clock_monotonic_ms() < until_ms && top->view == top->asked_view) {
         listen(top, -1, until_ms);
     }
+}
+
+/* False if no node has answered. */
+static bool report_once(struct top *top)
+{
+    const struct cluster_client *client = &top->request->client;
+    const uint64_t until_ms = clock_monotonic_ms() + SEARCH_WAIT_MS;
+    while (top_report_is_partial(top->report) && clock_monotonic_ms() < until_ms) {
+        wait_until(top, clock_monotonic_ms() + SEARCH_POLL_MS);
+        (void)ask_all(top);
+    }
+    if (json_array_size(json_object_get(top->report, "errors")) >= top->source_count) {
+        cluster_complain(client, "%s", top->sources[0].error);
+        return false;
+    }
+    if (client->output == CLI_JSON) {
+        cluster_print_json(top->report, client->out);
+        return true;
+    }
+    struct buf text = {0};
+    if (client->output == CLI_PLAIN) {
+        top_report_plain(top->report, &text);
+    } else {
+        top_report_draw(top->report, &(struct top_frame){0}, &text);
+    }
+    if (buf_size(&text) > 0) {
+        (void)fwrite(buf_bytes(&text).data, 1, buf_size(&text), client->out);
+    }
+    buf_deinit(&text);
+    return true;
+}
+
+static bool run_once(struct top *top)
+{
+    if (top->report != NULL) {
+        return report_once(top);
+    }
+    wait_until(top, clock_monotonic_ms() + top->request->every_ms);
+    (void)ask_all(top);
+    print_once(top);
+    return true;
 }
 
 static void live(struct top *top)
@@ -234,17 +295,15 @@ enum cli_exit top_run(const struct top_request *request)
 {
     const struct cluster_client *client = &request->client;
     struct top_terminal terminal;
-    struct top top = {.request = request, .order = TOP_BY_NUMBER};
+    struct top top = {.request = request, .order = TOP_BY_NUMBER, .view = request->view};
     (void)snprintf(top.asked, sizeof top.asked, "%s", client->http);
     top.picture = heap_alloc(sizeof *top.picture);
     /* The first answer says who else is to be asked. */
-    const bool is_there = ask_all(&top) && top.status != NULL && ask_all(&top);
+    bool is_there = ask_all(&top) && top.status != NULL && ask_all(&top);
     if (!is_there) {
         cluster_complain(client, "%s; --http names another node", top.error);
     } else if (request->once || client->output != CLI_TABLE || !top_terminal_open(&terminal)) {
-        wait_until(&top, clock_monotonic_ms() + request->every_ms);
-        (void)ask_all(&top);
-        print_once(&top);
+        is_there = run_once(&top);
     } else {
         top.terminal = &terminal;
         draw(&top);
@@ -255,6 +314,7 @@ enum cli_exit top_run(const struct top_request *request)
     top_picture_deinit(top.picture);
     heap_free(top.picture);
     json_decref(top.status);
+    json_decref(top.report);
     for (size_t i = 0; i < top.source_count; i++) {
         top_sample_deinit(&top.sources[i].before);
         top_sample_deinit(&top.sources[i].now);

@@ -6,10 +6,12 @@
 #define Q_CLI_TOP_TOP_H
 
 #include "cli/cluster_client.h"
+#include "cli/top/top_report.h"
 
 struct top_request {
     struct cluster_client client;
     uint64_t every_ms;
+    enum top_view view;
     bool once;
 };
 

@@ -16,6 +16,7 @@ struct top_source {
     char address[300]; /* Its HTTP; empty = not known. */
     bool answers;
     char error[TOP_TEXT_SIZE]; /* When it does not. */
+    bool has_metrics;          /* Its last page was /metrics. */
     bool has_before;           /* There are two samples in a row. */
     struct top_sample before;
     struct top_sample now;

@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "base/hash.h"
 #include "base/os/heap.h"
+#include "db/machine/contention.h"
 #include "db/machine/machine_private.h"
 #include "db/transaction.h"
 
@@ -223,6 +224,9 @@ bool lock_owner_is_blocked(const struct machine *machine,
              claim != NULL; claim = next_claim(claim)) {
             length += goes_before(claim->owner, owner);
         }
+        if (length > 0) {
+            machine_note_conflict(machine, key_of(own));
+        }
         longest = length > longest ? length : longest;
     }
     *out_ahead = longest;
@@ -379,7 +383,11 @@ static bool all_keys(struct visit *visit, const struct request *request, key_vis
 static bool is_unlocked(void *context, struct bytes key)
 {
     const struct visit *visit = context;
-    return !visit->is_paused && !locks_hold_key(visit->machine, key);
+    const bool is_locked = visit->is_paused || locks_hold_key(visit->machine, key);
+    if (is_locked && visit->machine->locks->wide_holder == NULL) {
+        machine_note_conflict(visit->machine, key);
+    }
+    return !is_locked;
 }
 
 bool locks_admit(const struct machine *machine, const struct request *request, struct buf *reply)

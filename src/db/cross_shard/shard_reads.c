@@ -6,6 +6,7 @@
 #include "db/collection/page.h"
 #include "db/collection/rows.h"
 #include "db/cross_shard/participant.h"
+#include "db/machine/contention.h"
 #include "db/types/chunks.h"
 
 /* Of the first and last pages of a collection, which come with its key unasked. */
@@ -327,7 +328,9 @@ int cross_shard_read_keys(struct machine *machine, const struct request *request
         return answer_moved(machine, reply);
     }
     for (struct reader r = reader_of(keys); machine->has_locks && reader_left(&r) > 0;) {
-        if (locks_hold_key(machine, read_sized(&r))) {
+        const struct bytes key = read_sized(&r);
+        if (locks_hold_key(machine, key)) {
+            machine_note_conflict(machine, key);
             return answer_queued(reply, 0, locks_hold_shard(machine));
         }
     }

@@ -51,10 +51,11 @@ struct workspace {
     struct bytes *args;   /* Scratch of REQUEST_ARGS_MAX, good within one call. */
     group_id (*locate)(void *context, struct bytes key);
     void *context;
-    uint64_t seed;                 /* For the hashes of keys; clients must not know it. */
-    struct command_memory *memory; /* Of the node, borrowed; NULL = it has no budget. */
-    uint64_t shards_memory_max;    /* The lowest limit of its shards' replicas; 0 = none. */
-    bool has_all_shards;           /* They are locked as wholes. */
+    uint64_t seed;                     /* For the hashes of keys; clients must not know it. */
+    const struct key_history *history; /* Borrowed, for its note_conflict; may be NULL. */
+    struct command_memory *memory;     /* Of the node, borrowed; NULL = it has no budget. */
+    uint64_t shards_memory_max;        /* The lowest limit of its shards' replicas; 0 = none. */
+    bool has_all_shards;               /* They are locked as wholes. */
     bool has_watch_failed;
 
     /* Out. The first shard is that of the request's first key. */

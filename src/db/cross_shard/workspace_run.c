@@ -292,6 +292,15 @@ static void count_keys(const struct workspace *workspace, struct layout *layout)
     }
 }
 
+/* The node knows the key by its real shard. */
+static void note_conflict(void *context, group_id group, struct bytes key, bool is_in_entry)
+{
+    (void)group;
+    const struct workspace *workspace = context;
+    workspace->history->note_conflict(workspace->history->context,
+                                      workspace->locate(workspace->context, key), key, is_in_entry);
+}
+
 static void machine_begin(struct machine *machine,
                           const struct workspace *workspace,
                           struct engine *engine)
@@ -436,6 +445,8 @@ enum run_result workspace_run(struct workspace *workspace,
         scratch->notifications = notifications_new();
     }
     machine.notifications = scratch->notifications;
+    const struct key_history history = {.context = workspace, .note_conflict = note_conflict};
+    machine.history = workspace->history != NULL ? &history : NULL;
     machine_borrow(&machine, &scratch->memory);
     evaluation->machine = &machine;
     evaluation->has_all_shards = workspace->has_all_shards;

@@ -6,6 +6,7 @@
  */
 #include "base/err.h"
 #include "base/mark.h"
+#include "db/machine/contention.h"
 #include "db/machine/machine_private.h"
 
 int key_read_version(struct machine *machine, struct bytes key, hlc_time *out_version)
@@ -25,6 +26,9 @@ static int look(struct machine *machine, const struct request *request, bool *ou
     const int err = key_read_version(machine, request->args[0], &version);
     *out_holds = version_fits(version, request->b);
     Q_MARK_IF(MACHINE_VERSION_DIFFERS, err == Q_OK && !*out_holds);
+    if (!*out_holds) {
+        machine_note_conflict(machine, request->args[0]);
+    }
     return err;
 }
 

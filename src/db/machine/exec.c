@@ -8,6 +8,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/mark.h"
+#include "db/machine/contention.h"
 #include "db/machine/machine_private.h"
 #include "db/machine/prefetch.h"
 #include "db/transaction.h"
@@ -32,6 +33,9 @@ static int find_changed(struct machine *machine,
         holds = version_fits(value.hlc, (int64_t)watched.version);
         value_release(machine, &value);
         place += holds ? 1 : 0;
+    }
+    if (!holds) {
+        machine_note_conflict(machine, transaction_watched(exec, place).key);
     }
     *out_place = place;
     return Q_OK;

@@ -94,6 +94,9 @@ struct key_history {
      * entry, or too little is remembered to tell. */
     bool (*may_have_changed)(void *context, group_id group, struct bytes keys, bool counts_flush);
     void *context;
+    /* For statistics: the key has held up or failed a request. If that happened in a log entry,
+     * every replica says so. May be NULL. */
+    void (*note_conflict)(void *context, group_id group, struct bytes key, bool is_in_entry);
 };
 
 /* What machines of one thread share. */

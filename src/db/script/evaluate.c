@@ -4,6 +4,7 @@
 #include "base/err.h"
 #include "db/collection/rows.h"
 #include "db/computed.h"
+#include "db/machine/contention.h"
 #include "db/machine/machine_private.h"
 #include "db/machine/notify.h"
 #include "db/machine/prefetch.h"
@@ -237,6 +238,7 @@ static bool watches_hold(struct calls *calls, const struct request *exec)
         calls->err = key_read_version(calls->evaluation->machine, watched.key, &version);
         if (calls->err != Q_OK ||
             !version_fits(version, was_absent ? VERSION_NONE : (int64_t)watched.version)) {
+            machine_note_conflict(calls->evaluation->machine, watched.key);
             return false;
         }
     }

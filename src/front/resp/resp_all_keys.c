@@ -195,6 +195,7 @@ static void run(struct resp_errand *base)
 static void on_page(struct node_request *request, struct bytes reply)
 {
     struct key_walk *walk = request->owner;
+    request_times_add(&walk->base.slot->node_request.times, &request->times);
     buf_append(&walk->answer, reply);
     if (!walk->is_asking && take_page(walk)) {
         ask(walk);

@@ -399,6 +399,7 @@ void resp_errand_ended(struct resp_errand *errand, struct bytes printed)
     resp->in_flight--;
     slot->errand = NULL;
     resp_count_printed(resp, slot->command, slot->began_us, printed);
+    slow_errand_answered(slot);
     isolation_note_reply(resp, printed);
     if (!slot->is_silent) {
         buf_append(&slot->text, printed);
@@ -429,6 +430,7 @@ Q_NOINLINE static void serve_by_errand(struct call *call)
     slot->command = call->command;
     slot->node_request.request.keyspace = call->request.keyspace; /* For the gate of SWAPDB. */
     slot->began_us = metrics_begin(resp->session->front->metrics);
+    slow_errand_note(slot, call);
     resp->run = errand->runs_alone ? RUN_ALONE : RUN_READS;
     resp->lane_keyspace = KEYSPACE_NONE;
     resp->is_mixed = false;

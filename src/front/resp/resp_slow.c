@@ -1,7 +1,10 @@
 /* SLOWLOG and LATENCY. */
 #include "front/resp/resp_slow.h"
 
+#include "base/inline.h"
 #include "base/short_bytes.h"
+#include "db/transaction.h"
+#include "front/acl/directory.h"
 #include "front/metrics.h"
 #include "front/resp/resp_handlers.h"
 #include "front/resp/resp_session.h"
@@ -10,15 +13,61 @@
 
 #define SLOWLOG_COUNT_DEFAULT 10
 
+static void keep_word(struct slow_word *out, struct bytes word)
+{
+    out->size = (uint16_t)(word.size < UINT16_MAX ? word.size : UINT16_MAX);
+    word.size = word.size < SLOW_WORD_SIZE_MAX ? word.size : SLOW_WORD_SIZE_MAX;
+    (void)short_bytes_copy(out->start, word);
+}
+
+static bool keep_key(void *context, struct bytes key)
+{
+    struct slow_command *out = context;
+    keep_word(&out->words[out->word_count++], key);
+    return out->word_count - out->first_key < SLOW_KEYS_MAX;
+}
+
+/* The keys of the first commands, or else the key by which the transaction is routed. */
+static void note_transaction(struct slow_command *out, const struct request *exec)
+{
+    for (size_t i = 0; i < transaction_command_count(exec) && i < SLOW_KEYS_MAX; i++) {
+        const struct bytes key = request_peek_key(transaction_command(exec, i));
+        if (key.size > 0) {
+            (void)keep_key(out, key);
+        }
+    }
+    if (out->word_count == 0 && request_first_key(exec).size > 0) {
+        (void)keep_key(out, request_first_key(exec));
+    }
+}
+
+Q_NOINLINE static void note_words(struct slow_command *out, const struct call *call)
+{
+    out->word_count = 0;
+    if (call->request.op == OP_EXEC) {
+        note_transaction(out, &call->request);
+        return;
+    }
+    if (call->arg_count > 1 && call->command->keys.first != 1) {
+        keep_word(&out->words[out->word_count++], call->args[1]);
+        out->first_key = 1;
+    }
+    (void)command_each_key(call->command, call->args, call->arg_count, keep_key, out);
+}
+
 void slow_command_note(struct slow_command *out, const struct call *call)
 {
-    const struct bytes key = call->arg_count > 1 ? call->args[1] : (struct bytes){0};
-    const size_t kept = key.size < SLOW_KEY_SIZE_MAX ? key.size : SLOW_KEY_SIZE_MAX;
-    out->name = call->command->name;
+    out->command = call->command;
+    out->parent = call->parent;
     out->is_upper_case = call->args[0].data[0] < 'a';
     out->arg_count = (uint32_t)call->arg_count;
-    out->key_size = (uint16_t)(key.size < UINT16_MAX ? key.size : UINT16_MAX);
-    (void)short_bytes_copy(out->key, bytes_of(key.data, kept));
+    out->word_count = 1;
+    out->first_key = 0;
+    if (call->command->keys.first == 1 && !key_spec_has_many(&call->command->keys)) {
+        keep_word(&out->words[0], call->args[1]);
+    } else {
+        note_words(out, call);
+    }
 }
 
 /* Not snprintf: under overload every request is slow, and would be a tenth slower still. */
@@ -41,25 +90,57 @@ static void note_spike(struct latency_spikes *spikes, uint64_t at_s, uint64_t to
     spikes->longest_ms = took_ms > spikes->longest_ms ? took_ms : spikes->longest_ms;
 }
 
-void slow_command_answered(struct session *session,
-                           const struct slow_command *command,
-                           uint64_t took_us)
+Q_NOINLINE static void add_entry(const struct slot *slot, uint64_t took_us)
 {
+    const struct session *session = slot->resp->session;
     struct front *front = session->front;
+    const struct user *user = session->login.user;
+    const struct cluster_keyspace *keyspace =
+        node_keyspace(front->node->ctx, slot->node_request.request.keyspace);
+    struct slow_entry *entry = slow_log_add(&front->slow_log, &slot->node_request.times);
+    entry->command = slot->what;
+    entry->took_us = took_us;
+    entry->wall_ms = front->env->wall_ms(front->env->context);
+    entry->keyspace = keyspace != NULL ? keyspace->id : slot->node_request.request.keyspace;
+    copy_name(entry->user, user != NULL ? user->record.name : USER_DEFAULT);
+    copy_name(entry->peer, session->peer);
+    copy_name(entry->client, client_name_text(&slot->resp->name));
+}
+
+void slow_command_answered(const struct slot *slot, uint64_t took_us)
+{
+    struct front *front = slot->resp->session->front;
     const uint64_t spike_ms = front->settings.latency_threshold_ms;
     if (spike_ms > 0 && took_us / 1000 >= spike_ms) {
         note_spike(&front->metrics->spikes, /* Without metrics nothing is timed. */
                    front->env->wall_ms(front->env->context) / 1000, took_us / 1000);
     }
-    if (front->slow_log.least_us == 0 || took_us < front->slow_log.least_us) {
-        return;
+    if (front->slow_log.least_us != 0 && took_us >= front->slow_log.least_us) {
+        add_entry(slot, took_us);
     }
-    struct slow_entry *entry = slow_log_add(&front->slow_log);
-    entry->command = *command;
-    entry->took_us = took_us;
-    entry->wall_ms = front->env->wall_ms(front->env->context);
-    copy_name(entry->peer, session->peer);
-    copy_name(entry->client, client_name_text(&session->resp->name));
+}
+
+/* Other errands wait on purpose, or may have secrets among their arguments. */
+static bool is_errand_on_data(enum command_id id)
+{
+    return id == CMD_KEYS || id == CMD_RANDOMKEY || id == CMD_FLUSHDB || id == CMD_FLUSHALL ||
+           id == CMD_MOVE || id == CMD_COPY;
+}
+
+void slow_errand_note(struct slot *slot, const struct call *call)
+{
+    slot->node_request.times = (struct request_times){0};
+    if (is_errand_on_data(call->command->id)) {
+        slow_command_note(&slot->what, call);
+    }
+}
+
+void slow_errand_answered(const struct slot *slot)
+{
+    if (is_errand_on_data(slot->command->id)) {
+        slow_command_answered(slot,
+                              metrics_begin(slot->resp->session->front->metrics) - slot->began_us);
+    }
 }
 
 /* ---- SLOWLOG ---- */
@@ -68,7 +149,8 @@ void slow_command_answered(struct session *session,
 static void print_name(const struct call *call, const struct slow_command *command)
 {
     char name[COMMAND_NAME_MAX + 1];
-    (void)snprintf(name, sizeof name, "%s", command->name);
+    (void)snprintf(name, sizeof name, "%s",
+                   (command->parent != NULL ? command->parent : command->command)->name);
     const bool is_upper_case =
         command->is_upper_case && call->resp->session->listener->mode == LISTENER_STANDALONE;
     for (char *at = name; is_upper_case && *at != '\0'; at++) {
@@ -77,27 +159,28 @@ static void print_name(const struct call *call, const struct slow_command *comma
     resp_print_text(call->out, name);
 }
 
+/* The name and the first argument. Keys follow only if that is not one. */
 static void print_command(const struct call *call, const struct slow_command *command)
 {
-    struct buf *out = call->out;
-    const bool has_key = command->arg_count > 1;
-    const bool is_cut = command->key_size > SLOW_KEY_SIZE_MAX;
-    char text[64];
-    resp_print_array(out, 1 + (size_t)has_key + (command->arg_count > 2));
+    const size_t count = command->command->keys.first == 1 ? 1 : command->word_count;
+    const bool has_more = command->arg_count > 1 + count;
+    struct buf text = {0};
+    resp_print_array(call->out, 1 + count + has_more);
     print_name(call, command);
-    if (has_key) {
-        struct buf key = {0};
-        buf_append(&key, bytes_of(command->key, is_cut ? SLOW_KEY_SIZE_MAX : command->key_size));
-        if (is_cut) {
-            buf_append_format(&key, "... (%u more bytes)", command->key_size - SLOW_KEY_SIZE_MAX);
+    for (size_t i = 0; i < count; i++) {
+        const struct slow_word *word = &command->words[i];
+        buf_append(&text, slow_word_start(word));
+        if (word->size > SLOW_WORD_SIZE_MAX) {
+            buf_append_format(&text, "... (%d more bytes)", word->size - SLOW_WORD_SIZE_MAX);
         }
-        resp_print_bulk(out, buf_bytes(&key));
-        buf_deinit(&key);
+        resp_print_bulk(call->out, buf_bytes(&text));
+        buf_clear(&text);
     }
-    if (command->arg_count > 2) {
-        (void)snprintf(text, sizeof text, "... (%u more arguments)", command->arg_count - 2);
-        resp_print_text(out, text);
+    if (has_more) {
+        buf_append_format(&text, "... (%zu more arguments)", command->arg_count - 1 - count);
+        resp_print_bulk(call->out, buf_bytes(&text));
     }
+    buf_deinit(&text);
 }
 
 void answer_slowlog_get(struct call *call)
@@ -112,11 +195,12 @@ void answer_slowlog_get(struct call *call)
         resp_print_error_format(call->out, "ERR", "count should be greater than or equal to -1");
         return;
     }
-    const size_t there = slow_log_count(log);
+    const struct slow_entry *entries[SLOW_LOG_MAX];
+    const size_t there = slow_log_list(log, entries);
     const size_t count = wanted < 0 || (uint64_t)wanted > there ? there : (size_t)wanted;
     resp_print_array(call->out, count);
     for (size_t i = 0; i < count; i++) {
-        const struct slow_entry *entry = slow_log_at(log, i);
+        const struct slow_entry *entry = entries[i];
         resp_print_array(call->out, 6);
         resp_print_integer(call->out, (int64_t)entry->id);
         resp_print_integer(call->out, (int64_t)(entry->wall_ms / 1000));
@@ -130,7 +214,8 @@ void answer_slowlog_get(struct call *call)
 void answer_slowlog_len(struct call *call)
 {
     const struct slow_log *log = &call->resp->session->front->slow_log;
-    resp_print_integer(call->out, (int64_t)slow_log_count(log));
+    const struct slow_entry *entries[SLOW_LOG_MAX];
+    resp_print_integer(call->out, (int64_t)slow_log_list(log, entries));
 }
 
 void answer_slowlog_reset(struct call *call)

@@ -4,6 +4,7 @@
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "core/hlc/hlc.h"
+#include "db/machine/contention.h"
 #include "node/context/context.h"
 #include "node/leaderless/merging.h"
 #include "node/leaderless/private.h"
@@ -48,6 +49,7 @@ void conflicts_look(const struct copy *copy,
         return;
     }
     Q_MARK(LEADERLESS_CONFLICT);
+    machine_note_conflict(&copy->machine, lost->key);
     if (copies->conflicts == NULL) {
         copies->conflicts = heap_alloc(sizeof *copies->conflicts);
     }

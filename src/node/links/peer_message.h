@@ -128,7 +128,9 @@ enum forward_status {
      * predecessor. `reply` is the leader's term, u64. */
     FORWARD_OUT_OF_ORDER = 5,
     /* Cluster version 2: a hint (core/leaderless/hint.h), then another status and its reply. */
-    FORWARD_HINTED = 6
+    FORWARD_HINTED = 6,
+    /* Cluster version 4: struct request_times as u32s, then another status and its reply. */
+    FORWARD_TIMED = 7
 };
 
 /* One piece of a snapshot stream; data follows it to the end of the body. */

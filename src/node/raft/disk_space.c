@@ -15,6 +15,8 @@
 #define MEASURE_MS 20
 /* Of reports and sizes of shards, and of measuring on an idle node. */
 #define REPORT_MS 500
+/* Shards without a quota are measured, and reported, only in every so many reports. */
+#define SIZES_EVERY 10
 /* A report counts for so long, and a replica that is silent for so long does not. */
 #define REPORT_VALID_MS 5000
 /* That space is back is said so many times; after that the last warning expires. */
@@ -30,14 +32,16 @@ struct disk_space {
     uint64_t measure_at_ms;
     uint64_t report_at_ms;
     uint32_t reports_left;
+    uint32_t report_count;
     uint64_t short_until_ms; /* Until then some peer may be short of space. */
     uint64_t calm_since_ms;  /* Little was logged since then, ... */
     wal_ticket calm_from;    /* ... when the log had come so far. */
     struct {
         keyspace_id id;
         uint64_t size;
-    } sizes[CLUSTER_KEYSPACES_MAX]; /* Of keyspaces with a quota. */
+    } sizes[CLUSTER_KEYSPACES_MAX];
     size_t size_count;
+    bool has_new_sizes;
 };
 
 static bool is_watched(const struct groups *groups)
@@ -90,10 +94,12 @@ static void measure(struct groups *groups)
 
 /* ---- quotas ---- */
 
-static bool has_quota(const struct cluster_map *map, const struct cluster_shard *shard)
+static bool is_size_due(const struct groups *groups, const struct cluster_shard *shard)
 {
+    const struct cluster_map *map = groups->ctx->view.map;
     const struct cluster_keyspace *keyspace = cluster_map_keyspace(map, shard->keyspace);
-    return keyspace != NULL && keyspace->quota > 0;
+    return keyspace != NULL &&
+           (keyspace->quota > 0 || groups->disk_space->report_count % SIZES_EVERY == 0);
 }
 
 static uint64_t measure_shard(const struct groups *groups, group_id group)
@@ -118,7 +124,8 @@ static uint64_t measure_keyspace(struct groups *groups, keyspace_id id)
     for (size_t i = 0; i < map->shard_count; i++) {
         const struct cluster_shard *shard = &map->shards[i];
         struct route *route = shard->keyspace == id ? groups_route(groups, shard->group) : NULL;
-        if (route != NULL && cluster_members_have(&shard->replicas, groups->ctx->self)) {
+        if (route != NULL && cluster_members_have(&shard->replicas, groups->ctx->self) &&
+            is_size_due(groups, shard)) {
             route->stored_size = measure_shard(groups, shard->group);
         }
         size += route != NULL ? route->stored_size : 0;
@@ -126,20 +133,23 @@ static uint64_t measure_keyspace(struct groups *groups, keyspace_id id)
     return size;
 }
 
-static void measure_quotas(struct groups *groups)
+static void measure_keyspaces(struct groups *groups)
 {
     struct disk_space *space = groups->disk_space;
     const struct cluster_map *map = groups->ctx->view.map;
-    space->size_count = 0;
     space->status.is_over_quota = false;
+    space->has_new_sizes = false;
+    space->size_count = map->keyspace_count;
     for (size_t i = 0; i < map->keyspace_count; i++) {
         const struct cluster_keyspace *keyspace = &map->keyspaces[i];
-        if (keyspace->quota > 0) {
-            const uint64_t size = measure_keyspace(groups, keyspace->id);
-            space->sizes[space->size_count].id = keyspace->id;
-            space->sizes[space->size_count++].size = size;
-            space->status.is_over_quota |= size >= keyspace->quota;
+        if (keyspace->quota > 0 || space->report_count % SIZES_EVERY == 0 ||
+            space->sizes[i].id != keyspace->id) {
+            space->sizes[i].id = keyspace->id;
+            space->sizes[i].size = measure_keyspace(groups, keyspace->id);
+            space->has_new_sizes = true;
         }
+        space->status.is_over_quota |=
+            keyspace->quota > 0 && space->sizes[i].size >= keyspace->quota;
     }
 }
 
@@ -149,11 +159,11 @@ static void measure_quotas(struct groups *groups)
 static void append_sizes(const struct groups *groups, node_id to, struct buf *out)
 {
     const struct cluster_map *map = groups->ctx->view.map;
-    for (size_t i = 0; i < map->shard_count && groups->disk_space->size_count > 0; i++) {
+    for (size_t i = 0; i < map->shard_count && groups->disk_space->has_new_sizes; i++) {
         const struct cluster_shard *shard = &map->shards[i];
         const struct route *route = groups_route(groups, shard->group);
         if (route != NULL && cluster_members_have(&shard->replicas, groups->ctx->self) &&
-            !cluster_members_have(&shard->replicas, to) && has_quota(map, shard)) {
+            !cluster_members_have(&shard->replicas, to) && is_size_due(groups, shard)) {
             buf_append_uint(out, shard->group, 4);
             buf_append_uint(out, route->stored_size, 8);
         }
@@ -313,8 +323,11 @@ void disk_space_tick(struct groups *groups)
         return;
     }
     space->report_at_ms = groups->ctx->now_ms + REPORT_MS;
-    measure_quotas(groups);
+    if (space->probe.size_of != NULL) {
+        measure_keyspaces(groups);
+    }
     report(groups);
+    space->report_count++;
     for (size_t i = 0; i < groups_replica_count(groups) && space->status.level != DISK_OK; i++) {
         hand_over(groups_replica_at(groups, i));
     }

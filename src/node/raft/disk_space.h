@@ -1,4 +1,4 @@
-/* Free space on the disks of the cluster, and the sizes of keyspaces that have a quota.
+/* Free space on the disks of the cluster, and the sizes of keyspaces.
  *
  * DESIGN (docs/decisions/0067-full-disks-and-damage.md)
  *
@@ -37,7 +37,7 @@ struct disk_probe {
     void *context;
     struct disk_usage (*measure)(void *context);
     /* Approximate bytes stored under the keys [from, to). */
-    uint64_t (*size_of)(void *context, struct bytes from, struct bytes to);
+    uint64_t (*size_of)(void *context, struct bytes from, struct bytes to); /* May be NULL. */
     /* A write to the engine would wait for a flush now. */
     bool (*is_stalled)(void *context);
     uint64_t log_shrink_min; /* A smaller log is left alone. */
@@ -57,7 +57,7 @@ void node_watch_disk(struct groups *groups, const struct disk_probe *probe);
 struct disk_status node_disk_status(const struct groups *groups);
 /* Of this node or a peer, as far as is known. */
 enum disk_level node_disk_level(const struct groups *groups, node_id id);
-/* Bytes in one replica of each shard. Measured only for keyspaces with a quota. */
+/* Bytes in one replica of each shard. Without a quota it is up to 10 s old. */
 uint64_t node_keyspace_size(const struct groups *groups, keyspace_id id);
 
 void disk_space_init(struct groups *groups);

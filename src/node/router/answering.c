@@ -16,13 +16,16 @@
 #include "node/router/request_body.h"
 #include "node/router/requests.h"
 #include "node/router/resolver.h"
+#include "node/router/timing.h"
 
 #include <stdarg.h>
 #include <stdio.h>
 
 void request_unlink_state(struct router *router, struct node_request *request)
 {
+    timing_leave_state(router, request);
     if (request->state == REQUEST_PARKED) {
+        request->waits_for_script = false;
         Q_CHECK(router->parked_count > 0);
         router->parked_count--;
     }
@@ -148,6 +151,7 @@ bool request_survives_doubt(const struct node_request *request)
 void request_unknown(struct router *router, struct node_request *request)
 {
     Q_CHECK(request_is_write(request));
+    timing_charge(router, request, TIME_LEADER);
     /* With an idempotency id a second try cannot do it twice. */
     if (request->request.request_id.size > 0 && !request_is_remote(request)) {
         Q_MARK(REQUEST_SECOND_TRY);
@@ -165,6 +169,7 @@ void request_unknown(struct router *router, struct node_request *request)
 
 void request_retry(struct router *router, struct node_request *request)
 {
+    timing_charge(router, request, TIME_LEADER);
     request_unlink_state(router, request);
     if (request_is_remote(request)) {
         forward_reply_retry(router, request);

@@ -12,6 +12,7 @@
 #include "node/raft/groups.h"
 #include "node/router/private.h"
 #include "node/router/resolver.h"
+#include "node/router/timing.h"
 
 /* An attached read names its write's entry in `term` and `index`. Those of a forwarded write are
  * not known, so it has this term and the sequence number of the write's origin. */
@@ -177,6 +178,7 @@ bool attached_reads_serve(struct router *router,
         buf_chop_to(replies, start); /* A rerouted read would run after its write. */
         reply_error(replies, "TRYAGAIN", "%s", LOST);
     }
+    timing_end_command(router, &replica->machine, read, buf_size(replies) - start);
     hash_link_remove(&read->id_link);
     request_wait(read, REQUEST_COMPLETING, &replica->requests->completing);
     read->version = (struct dot){replica->machine.met_hlc, ORIGIN_RAFT};

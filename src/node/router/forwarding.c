@@ -34,6 +34,7 @@
 #include "node/router/request_body.h"
 #include "node/router/requests.h"
 #include "node/router/resolver.h"
+#include "node/router/timing.h"
 
 /* The leader gives up a little earlier, so that its answer arrives before the asker's deadline. */
 #define FORWARD_MARGIN_PERCENT 90
@@ -45,6 +46,8 @@
 
 /* A larger write that the leader would reject for lack of a term is sent without its body. */
 #define TERM_QUERY_BODY_MAX 256
+/* A shorter wait is not reported to the node that asked. */
+#define TIMED_WAIT_MS_MIN 5
 
 /* A flag in the stream number: reads are attached to this write. */
 #define STREAM_HAS_READS 0x80U
@@ -313,13 +316,21 @@ void forward_reply_receive(struct router *router, node_id from, struct reader *r
 {
     links_peer(router->links, from)->asked_at_ms = 0;
     const uint64_t id = read_u64(r);
-    const uint8_t status = read_u8(r);
+    uint8_t status = read_u8(r);
+    struct request_times times = {0};
+    if (status == FORWARD_TIMED) {
+        for (size_t i = 0; i < TIME_CAUSE_COUNT; i++) {
+            times.ms[i] = read_u32(r);
+        }
+        status = read_u8(r);
+    }
     const struct bytes reply = read_bytes(r, reader_left(r));
     struct node_request *request = find_forwarded(router, id);
     if (r->failed || request == NULL || status > FORWARD_HINTED) {
         Q_MARK_IF(FORWARD_REPLY_LATE, !r->failed && request == NULL);
         return; /* The reply is malformed, a duplicate, or too late. */
     }
+    request_times_add(&request->times, &times);
     if (status == FORWARD_DONE || status == FORWARD_DONE_TOKEN || status == FORWARD_DONE_TIME) {
         take_answer(router, request, (enum forward_status)status, reply);
         return;
@@ -338,6 +349,8 @@ void forward_reply_receive(struct router *router, node_id from, struct reader *r
         return;
     }
     const node_id hint = read_u32(&rest);
+    request->waits_for_script =
+        hint == from && router->ctx->now_ms < links_peer(router->links, from)->busy_until_ms;
     forward_retried(router, request,
                     rest.failed || hint == request->forwarded_to ? NODE_NONE : hint);
 }
@@ -460,6 +473,23 @@ static bool goes_in_pieces(const struct router *router,
            group_is_leaderless(router->groups, remote->base.group);
 }
 
+/* Only a request that was slow carries its times back. */
+static void append_times(const struct router *router,
+                         const struct request_times *times,
+                         struct buf *out)
+{
+    const uint32_t *ms = times->ms;
+    if ((ms[TIME_EXECUTION] == 0 &&
+         ms[TIME_DISK] + ms[TIME_LOCK] + ms[TIME_LEADER] < TIMED_WAIT_MS_MIN) ||
+        !node_has_version(router->ctx, CLUSTER_VERSION_4)) {
+        return;
+    }
+    buf_append_uint(out, FORWARD_TIMED, 1);
+    for (size_t i = 0; i < TIME_CAUSE_COUNT; i++) {
+        buf_append_uint(out, ms[i], 4);
+    }
+}
+
 static void send_reply(struct router *router,
                        const struct remote_request *remote,
                        enum forward_status status,
@@ -481,6 +511,9 @@ static void send_reply(struct router *router,
         return;
     }
     buf_append_uint(out, remote->origin_id, 8);
+    if (!is_large) {
+        append_times(router, &remote->base.times, out);
+    }
     if (buf_size(&remote->hint) > 0) {
         buf_append_uint(out, FORWARD_HINTED, 1);
         buf_append(out, buf_bytes(&remote->hint));

@@ -9,6 +9,7 @@
 #include "node/router/attempt.h"
 #include "node/router/pipeline.h"
 #include "node/router/request_state.h"
+#include "node/router/request_times.h"
 
 #define REQUEST_INLINE_ARGS  3
 #define REQUEST_INLINE_BYTES 64
@@ -43,6 +44,7 @@ struct node_request {
     /* In, may be NULL: a transaction across shards names the version of its writes in each shard,
      * before they can appear in a change feed. Another attempt names new ones. */
     void (*stamped)(struct node_request *request, group_id shard, hlc_time version);
+    struct request_times times; /* Out: the node adds to it. */
 
     /* Private to the node from here. */
     struct list link;          /* In the list of its state. */
@@ -61,24 +63,26 @@ struct node_request {
     raft_index index;
     raft_term term;
     uint64_t read_context;
-    uint64_t confirms;    /* Causal read: the keyspace version that the leader confirms. */
-    uint32_t attempts;    /* Guesses at a node with a replica. */
-    uint32_t turned_away; /* Rejections because keys had moved or were locked. */
-    uint64_t again_ms;    /* UNSETTLED: the next try. */
-    uint64_t read_now_ms; /* The leader's clock at the first try of a read; 0 = none. */
-    uint64_t due_ms;      /* DUE: the shard time it waits for. */
-    node_id forwarded_to; /* The last recipient, or NODE_NONE. Callers may read it. */
-    size_t reply_start;   /* COMPLETING: offset in replica_batch_replies. */
-    size_t reply_size;    /* COMPLETING: SIZE_MAX = the entry was overwritten. */
-    uint32_t hops;        /* Consecutive leader hints followed. */
-    uint32_t extended_ms; /* Added to its deadline for a busy node or a paused shard. */
-    bool is_part;         /* Part of an admitted request, so exempt from the limits. */
-    node_id only_to;      /* INSPECT: the node that is to answer; NODE_NONE = this one. */
-    bool maybe_executed;  /* An earlier attempt may take effect. */
-    bool refused;         /* The request has ended and certainly had no effect. */
-    struct round *round;  /* COORDINATED: owned. */
-    void *counting;       /* COUNTING: the count under way. */
-    void *parts;          /* SCATTERED: the state of the module that runs the parts. */
+    uint64_t confirms;      /* Causal read: the keyspace version that the leader confirms. */
+    uint32_t attempts;      /* Guesses at a node with a replica. */
+    uint32_t turned_away;   /* Rejections because keys had moved or were locked. */
+    uint64_t again_ms;      /* UNSETTLED: the next try. */
+    uint64_t read_now_ms;   /* The leader's clock at the first try of a read; 0 = none. */
+    uint64_t due_ms;        /* DUE: the shard time it waits for. */
+    node_id forwarded_to;   /* The last recipient, or NODE_NONE. Callers may read it. */
+    size_t reply_start;     /* COMPLETING: offset in replica_batch_replies. */
+    size_t reply_size;      /* COMPLETING: SIZE_MAX = the entry was overwritten. */
+    uint32_t hops;          /* Consecutive leader hints followed. */
+    uint32_t extended_ms;   /* Added to its deadline for a busy node or a paused shard. */
+    uint32_t charged_at_ms; /* See timing.h. */
+    bool waits_for_script;  /* That is why it is PARKED. */
+    bool is_part;           /* Part of an admitted request, so exempt from the limits. */
+    node_id only_to;        /* INSPECT: the node that is to answer; NODE_NONE = this one. */
+    bool maybe_executed;    /* An earlier attempt may take effect. */
+    bool refused;           /* The request has ended and certainly had no effect. */
+    struct round *round;    /* COORDINATED: owned. */
+    void *counting;         /* COUNTING: the count under way. */
+    void *parts;            /* SCATTERED: the state of the module that runs the parts. */
     request_cancel_fn cancel_parts; /* SCATTERED: cancels the parts. */
     struct waiter *waiter;          /* BLOCKED: owned. */
     /* From here on, nothing is read before it is written. */

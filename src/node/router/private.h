@@ -5,6 +5,7 @@
 
 #include "node/router/attached_reads.h"
 #include "node/router/fetching.h"
+#include "node/router/key_stats/key_stats.h"
 #include "node/router/long_scripts/long_scripts.h"
 #include "node/router/map_change.h"
 #include "node/router/pipeline_lanes.h"
@@ -55,6 +56,14 @@ struct router {
     struct cross_shard *cross_shard; /* Owned. */
     struct scripting *scripting;     /* Owned; NULL until it is needed. */
     struct long_scripts long_scripts;
+    struct key_stats key_stats;
+    struct {
+        uint64_t executed_ms; /* By all long commands. */
+        uint64_t began_ms;    /* When the running command began, or a few small ones before it. */
+        int64_t work_before;
+        size_t written_before; /* The size of the overlay before the running entry. */
+        uint32_t entry_count;  /* Of the running batch. */
+    } timing;                  /* See timing.h. */
 };
 
 /* The request that a link of a state's list belongs to. */

@@ -172,6 +172,7 @@ static void take_as_leader(struct router *router,
     } else if (elsewhere_turns_away(router, replica, request)) {
         return;
     } else if (replica->is_log_held && request_is_write(request)) {
+        request->waits_for_script = true;
         replica->requests->has_sent_back |= forward_is_ordered(request);
         (forward_is_ordered(request) ? forward_reply_retry : request_park)(router, request);
     } else if (!shard_clock_admits(replica, &request->request) ||

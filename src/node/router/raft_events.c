@@ -7,13 +7,46 @@
 #include "node/router/cross_shard/adapter.h"
 #include "node/router/private.h"
 #include "node/router/resolver.h"
+#include "node/router/timing.h"
 
-void requests_applied(struct replica *replica, raft_index index, raft_term term, size_t reply_start)
+/* The clock is read before every so many entries of a batch. */
+#define TIMED_ENTRIES 16
+
+void requests_entry_due(struct router *router, const struct replica *replica)
+{
+    if (router->timing.entry_count++ % TIMED_ENTRIES == 0) {
+        router->timing.began_ms = router->ctx->env->monotonic_ms(router->ctx->env->context);
+    }
+    router->timing.work_before = timing_work_of(&replica->machine);
+    router->timing.written_before = replica->machine.overlay.bytes;
+}
+
+/* `request` is the entry's, or NULL. A large command may have emptied the overlay. */
+static void measure_entry(struct router *router,
+                          const struct replica *replica,
+                          struct node_request *request)
+{
+    const size_t bytes = replica->machine.overlay.bytes;
+    const size_t before = router->timing.written_before;
+    timing_end_command(router, &replica->machine, request,
+                       request != NULL ? request->reply_size : 0);
+    router->key_stats.written += bytes >= before ? bytes - before : bytes;
+    if (router->key_stats.written >= WRITE_SAMPLE_BYTES) {
+        key_stats_sample_entry(router, &replica->machine);
+    }
+}
+
+void requests_applied(struct router *router,
+                      struct replica *replica,
+                      raft_index index,
+                      raft_term term,
+                      size_t reply_start)
 {
     if (replica->is_log_held) {
         long_scripts_note_applied(replica, index, reply_start);
     }
     struct list *link = list_first(&replica->requests->proposed);
+    struct node_request *own = NULL;
     /* Terms in a log never decrease: no entry of an earlier one can follow this. */
     while (link != NULL && (request_at(link)->index <= index || request_at(link)->term < term)) {
         struct node_request *request = request_at(link);
@@ -23,12 +56,15 @@ void requests_applied(struct replica *replica, raft_index index, raft_term term,
         const bool mine = request->index == index && request->term == term;
         request->reply_size = mine ? replica_batch_replies(replica).size - reply_start : SIZE_MAX;
         request->version = (struct dot){replica->machine.entry_hlc, ORIGIN_RAFT};
+        own = mine ? request : own;
         link = list_first(&replica->requests->proposed);
     }
+    measure_entry(router, replica, own);
 }
 
 void requests_deliver(struct router *router, struct replica *replica)
 {
+    router->timing.entry_count = 0;
     if (replica->machine.meta.layout.lock_rows > 0) {
         cross_shard_watch(router->cross_shard);
     }

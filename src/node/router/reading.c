@@ -10,6 +10,7 @@
 #include "node/raft/replica.h"
 #include "node/router/private.h"
 #include "node/router/scripting.h"
+#include "node/router/timing.h"
 
 #define SPARE_REPLY_MAX ((size_t)16 * 1024)
 /* The time that reads may take in one turn. READ_REPLIES_MAX limits their size. */
@@ -80,11 +81,15 @@ static void serve_read(struct router *router,
     uint64_t due_ms = 0;
     fetching_begin_read(router, request);
     replica->machine.placed = (struct placed_key){asked->args[0], request->key_place};
+    /* The machine does not count the rows of a scan. */
+    router->timing.work_before =
+        timing_work_of(&replica->machine) - (asked->op == OP_SCAN ? TIMED_WORK_MIN : 0);
     const int read_err =
         machine_read_at(&replica->machine, asked, request->read_now_ms, reply, &due_ms);
     replica->machine.placed = (struct placed_key){0};
     request->version = (struct dot){replica->machine.met_hlc, ORIGIN_RAFT};
     router->read_bytes += buf_size(reply);
+    timing_end_command(router, &replica->machine, request, buf_size(reply));
     if (!fetching_end_read(router, replica, request) &&
         (read_err != Q_OK || !expiring_wait(replica, request, due_ms))) {
         request_finish(router, request, buf_bytes(reply));
@@ -110,6 +115,7 @@ static void serve_in_batch(struct router *router,
                            struct read_batch *batch)
 {
     buf_clear(&batch->reply);
+    router->timing.began_ms = batch->origin_ms + router->read_ms;
     serve_read(router, replica, request, &batch->reply);
     router->read_ms = router->ctx->env->monotonic_ms(router->ctx->env->context) - batch->origin_ms;
 }

@@ -16,6 +16,7 @@
 #include "node/router/request_body.h"
 #include "node/router/resolver.h"
 #include "node/router/scripting.h"
+#include "node/router/timing.h"
 
 bool request_is_write(const struct node_request *request)
 {
@@ -112,6 +113,7 @@ Q_FLATTEN void request_submit(struct router *router, struct node_request *reques
         router->ctx->now_ms = router->ctx->env->monotonic_ms(router->ctx->env->context);
     }
     request->shares_clock = false;
+    request->charged_at_ms = timing_wait_clock(router);
     const uint32_t timeout =
         request->timeout_ms > 0 ? request->timeout_ms : router->ctx->options.request_timeout_ms;
     request_move(request, REQUEST_SUBMITTED);
@@ -206,6 +208,9 @@ Q_NOINLINE Q_FLATTEN void router_submit(struct router *router, struct node_reque
     }
     if (!keyspace_admits(router, request) || !admission_takes_arguments(router->ctx, request)) {
         return;
+    }
+    if (--router->key_stats.requests_left == 0) {
+        key_stats_sample_request(router, &request->request);
     }
     if (request->blocked != NULL && request_may_wait(&request->request)) {
         blocking_submit(router, request);

@@ -51,10 +51,13 @@ bool requests_group_gone(struct router *router, group_id group);
 /* raft_events.c */
 /* Matches an applied entry with its request. The reply is at `reply_start` in
  * replica_batch_replies. */
-void requests_applied(struct replica *replica,
+void requests_applied(struct router *router,
+                      struct replica *replica,
                       raft_index index,
                       raft_term term,
                       size_t reply_start);
+/* The replica is about to apply an entry, or to serve a read that is attached to it. */
+void requests_entry_due(struct router *router, const struct replica *replica);
 /* Delivers the replies of a batch that has been written to the storage engine. */
 void requests_deliver(struct router *router, struct replica *replica);
 /* Reroutes unconfirmed reads and parked requests after a change of leadership. */

@@ -384,6 +384,7 @@ static void part_done(struct node_request *request, struct bytes reply)
 {
     struct scan *scan = request->owner;
     LIST_ITEM(request, struct part, base)->is_open = false;
+    request_times_merge(&scan->whole->times, &request->times);
     scan->open_count--;
     if (scan->order != SCAN_MERGED || !scan_page_add(&scan->page, reply)) {
         buf_clear(&scan->reply);

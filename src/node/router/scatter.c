@@ -342,6 +342,7 @@ static void part_done(struct node_request *request, struct bytes reply)
         meter_borrow(memory, scatter->value_bytes);
         buf_append(&part->reply, reply);
     }
+    request_times_merge(&scatter->whole->times, &request->times);
     scatter->open_count--;
     if (!scatter->is_submitting) {
         submit_parts(scatter, NULL);

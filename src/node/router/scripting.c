@@ -18,6 +18,7 @@
 #include "node/raft/speculation.h"
 #include "node/router/private.h"
 #include "node/router/script_texts.h"
+#include "node/router/timing.h"
 
 #define LOG_TEXT_MAX ((size_t)512)
 /* No script starts once scripts have used 1 / TURN_SHARE of the time limit, or TURN_MS, since the
@@ -123,6 +124,7 @@ static void note_usage(struct router *router, const struct script_usage *usage)
 
 static void try_later(struct router *router, struct node_request *request)
 {
+    request->waits_for_script = true;
     (forward_is_ordered(request) ? forward_reply_retry : request_park)(router, request);
 }
 
@@ -503,9 +505,13 @@ static struct payload *encode_entry(struct node_context *ctx, const struct reque
     return payload;
 }
 
-static void note_evaluation(struct router *router, const struct evaluation *evaluation)
+/* `request` is NULL across shards, where the coordinator keeps the times. */
+static void note_evaluation(struct router *router,
+                            struct node_request *request,
+                            const struct evaluation *evaluation)
 {
     note_usage(router, &evaluation->usage);
+    timing_note_execution(router, request, evaluation->usage.ms);
     if (evaluation->usage.ms > router->ctx->options.election_min_ms) {
         busy_note_own(router->ctx);
     }
@@ -582,7 +588,7 @@ Q_NOINLINE struct payload *scripting_evaluate(struct router *router,
     struct payload *payload = NULL;
     *stamp = *stamp > replica->raft.last_hlc ? *stamp : replica->raft.last_hlc + 1;
     err = evaluate_write(&evaluation, decoded, *stamp, &entry);
-    note_evaluation(router, &evaluation);
+    note_evaluation(router, request, &evaluation);
     if (err != Q_OK || !evaluation.usage.is_interrupted) {
         payload = script_conclude_write(router, request, &evaluation, &entry, err);
     } else if (!long_scripts_take_write(router, &(struct overrun){replica, request, &evaluation},
@@ -611,7 +617,7 @@ Q_NOINLINE void scripting_read(struct router *router,
     uint64_t due_ms = 0;
     fetching_begin_read(router, request);
     const int err = evaluate_read(&evaluation, decoded, request->read_now_ms, &due_ms);
-    note_evaluation(router, &evaluation);
+    note_evaluation(router, request, &evaluation);
     router->read_bytes += buf_size(&evaluation.reply);
     script_note_keys(router, &evaluation);
     const bool waits = fetching_end_read(router, replica, request) ||
@@ -652,7 +658,7 @@ bool scripting_run_in(struct router *router,
         .sandbox = sandbox_for(router), .host = &host, .usage.slice = &slice};
     *out_result = workspace_run(workspace, &evaluation, scratch);
     workspace->is_long = evaluation.usage.is_interrupted;
-    note_evaluation(router, &evaluation);
+    note_evaluation(router, NULL, &evaluation);
     script_note_keys(router, &evaluation);
     evaluation_deinit(&evaluation);
     return !workspace->is_long;

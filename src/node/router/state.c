@@ -24,6 +24,7 @@ struct router *router_new(struct node_context *ctx, struct links *links, struct 
     elsewhere_init(router);
     fetching_init(router);
     long_scripts_init(router);
+    key_stats_init(router);
     list_init(&router->map_retries);
     router->cross_shard = cross_shard_new(router);
     return router;
@@ -35,6 +36,7 @@ void router_free(struct router *router)
     lanes_deinit(router);
     attached_reads_deinit(router);
     fetching_deinit(router);
+    key_stats_deinit(&router->key_stats);
     scripting_free(router->scripting);
     buf_deinit(&router->spare_reply);
     hash_table_deinit(&router->forwarded);

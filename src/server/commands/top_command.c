@@ -4,6 +4,9 @@
 
 static const struct option_spec specs[] = {
     HTTP_CLUSTER_OPTIONS,
+    {"view", OPTION_CHOICE, false, "nodes",
+     "keys: the busiest, most contended and largest, and keyspace sizes; slow: the slow log", 0, 0,
+     "nodes|keys|slow"},
     {"once", OPTION_SWITCH, false, "false", "show what happens within one step, and end", 0, 0,
      NULL},
     {"every-ms", OPTION_NUMBER, false, "1000", "from one step to the next", 100, 60000, NULL},
@@ -16,15 +19,25 @@ const struct option_table top_options = {
     .command = "top",
     .purpose = "Shows what a cluster does, each second anew: nodes, times, the busiest shards.",
     .examples = "  quorate top\n"
+                "  quorate top --view keys\n"
                 "  quorate top --http 10.0.0.2:7481 --once -o json\n",
     .specs = specs,
     .count = sizeof specs / sizeof specs[0],
     .flags_only = true,
 };
 
+static enum top_view view_named(const char *name)
+{
+    if (strcmp(name, "nodes") == 0) {
+        return TOP_VIEW_NODES;
+    }
+    return strcmp(name, "keys") == 0 ? TOP_VIEW_KEYS : TOP_VIEW_SLOW;
+}
+
 static enum cli_exit run(const struct options *options, const struct cluster_client *client)
 {
     const struct top_request request = {.client = *client,
+                                        .view = view_named(options_text(options, "view")),
                                         .every_ms = options_number(options, "every-ms"),
                                         .once = options_switch(options, "once")};
     return top_run(&request);

@@ -4,8 +4,31 @@
 
 #include "node/control/health/placement_view.h"
 #include "node/leaderless/copy_status.h"
+#include "node/raft/disk_space.h"
 #include "node/raft/replica_view.h"
+#include "node/router/diagnosis.h"
 #include "node/router/watching.h"
+
+void node_top_keys(struct router *router, struct top_keys *out)
+{
+    (void)router;
+    *out = (struct top_keys){.scanned_percent = 100};
+}
+
+size_t node_running_scripts(const struct router *router, struct running_script *out, size_t room)
+{
+    (void)router;
+    (void)out;
+    (void)room;
+    return 0;
+}
+
+uint64_t node_keyspace_size(const struct groups *groups, keyspace_id id)
+{
+    (void)groups;
+    (void)id;
+    return 0;
+}
 
 enum shard_contact node_shard_contact(const struct router *router, group_id group)
 {

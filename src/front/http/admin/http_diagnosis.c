@@ -1,12 +1,10 @@
-/* What `quorate doctor` would find at this node, its history, and its slow log. */
+/* What `quorate doctor` would find at this node, and its history. */
 #include "front/acl/directory.h"
 #include "front/history.h"
 #include "front/http/admin/http_cluster.h"
 #include "front/http/admin/http_inspect.h"
 #include "front/http/http_answer.h"
-#include "front/http/json_text.h"
 #include "front/http/keys/http_options.h"
-#include "front/http/keys/http_value.h"
 #include "front/metrics.h"
 
 void http_inspect_doctor(struct http_session *http, const struct http_words *words)
@@ -53,34 +51,4 @@ void http_inspect_history(struct http_session *http, const struct http_words *wo
                         env->wall_ms(env->context), env->monotonic_ms(env->context));
     http_answer(http, 200, buf_bytes(&body));
     buf_deinit(&body);
-}
-
-static json_t *make_entry(const struct slow_entry *entry)
-{
-    const struct slow_command *command = &entry->command;
-    const bool is_cut = command->key_size > SLOW_KEY_SIZE_MAX;
-    struct buf key = {0};
-    http_key_encode(&key, bytes_of(command->key, is_cut ? SLOW_KEY_SIZE_MAX : command->key_size));
-    json_t *json = json_pack("{s:s}", "command", command->name);
-    (void)json_object_set_new(json, "key", json_text_of(buf_bytes(&key)));
-    (void)json_object_set_new(json, "key_size", http_json_of_count(command->key_size));
-    (void)json_object_set_new(json, "id", http_json_of_count(entry->id));
-    (void)json_object_set_new(json, "unix_ms", http_json_of_count(entry->wall_ms));
-    (void)json_object_set_new(json, "took_us", http_json_of_count(entry->took_us));
-    (void)json_object_set_new(json, "client", http_json_of_bytes(bytes_of_text(entry->peer)));
-    buf_deinit(&key);
-    return json;
-}
-
-void http_inspect_slow_log(struct http_session *http, const struct http_words *words)
-{
-    (void)words;
-    const struct slow_log *log = &http->session->front->slow_log;
-    json_t *entries = json_array();
-    for (size_t i = 0; i < slow_log_count(log); i++) {
-        (void)json_array_append_new(entries, make_entry(slow_log_at(log, i)));
-    }
-    http_answer_json(http, 200,
-                     json_pack("{s:o,s:o}", "threshold_us", http_json_of_count(log->least_us),
-                               "entries", entries));
 }

@@ -17,6 +17,8 @@ void http_inspect_locate(struct http_session *http, const struct http_words *wor
 /* http_diagnosis.c: GET /v1/cluster/doctor, /v1/cluster/history and /v1/cluster/slowlog. */
 void http_inspect_doctor(struct http_session *http, const struct http_words *words);
 void http_inspect_history(struct http_session *http, const struct http_words *words);
+/* http_load.c */
 void http_inspect_slow_log(struct http_session *http, const struct http_words *words);
+void http_inspect_top_keys(struct http_session *http, const struct http_words *words);
 
 #endif

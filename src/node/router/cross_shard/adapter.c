@@ -243,10 +243,13 @@ struct cross_shard *cross_shard_new(struct router *router)
         .is_gone = is_gone,
         .learn = learn,
         .run = run,
+        .history = &cross_shard->history,
         .abandon = long_scripts_abandon,
         .next_led = next_led,
         .led = led};
-    cross_shard->history = (struct key_history){may_have_changed, router};
+    cross_shard->history = (struct key_history){.may_have_changed = may_have_changed,
+                                                .context = router,
+                                                .note_conflict = key_stats_note_conflict};
     router->ctx->shared.history = &cross_shard->history;
     cross_shard->coordinator = coordinator_new(&cross_shard->host);
     cross_shard->recovery.host = &cross_shard->host;
@@ -418,6 +421,7 @@ static void transaction_done(void *owner, const struct transaction_end *end)
         token_merge(request->token, end->token);
     }
     request->group = end->home;
+    request_times_add(&request->times, &end->times);
     request->version = (struct dot){end->version, ORIGIN_RAFT};
     request->refused =
         is_lost_read || (end->outcome == TRANSACTION_REFUSED && !request->maybe_executed);

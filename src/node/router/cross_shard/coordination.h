@@ -53,10 +53,12 @@ struct coordination {
     uint32_t idle_count; /* Rounds in which that has not changed. */
     uint32_t key_rounds; /* Runs of this attempt that found new keys; each wait halves it. */
     uint32_t run_ms;
-    uint64_t polled_ms;     /* When its long script was last asked for the result. */
-    uint32_t renewed_round; /* The last round that asked all shards. */
-    uint64_t renewed_ms;    /* When that round began. */
-    uint64_t moved_ms;      /* When its place in the queue last changed; 0 = it is not queued. */
+    struct request_times times;
+    uint64_t waiting_since_ms; /* When its phase began. */
+    uint64_t polled_ms;        /* When its long script was last asked for the result. */
+    uint32_t renewed_round;    /* The last round that asked all shards. */
+    uint64_t renewed_ms;       /* When that round began. */
+    uint64_t moved_ms;         /* When its place in the queue last changed; 0 = it is not queued. */
     bool takes_locks;
     bool may_hold_locks;
     bool has_paused; /* A pause that was lost cannot begin again. */

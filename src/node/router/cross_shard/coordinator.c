@@ -100,6 +100,7 @@ void coordination_wait(struct coordination *transaction, enum phase phase, uint6
     const uint64_t deadline_ms = transaction->order.deadline_ms;
     const uint64_t left_ms = deadline_ms > now_ms ? deadline_ms - now_ms : 0;
     transaction->phase = phase;
+    transaction->waiting_since_ms = now_ms;
     transaction->due_ms = now_ms + (delay_ms < left_ms ? delay_ms : left_ms);
     schedule(transaction);
 }
@@ -281,6 +282,7 @@ void coordination_answer(struct coordination *transaction,
                        .reply = reply,
                        .token = transaction->token,
                        .home = transaction->head.home,
+                       .times = transaction->times,
                        .version = outcome == TRANSACTION_DONE ? workspace->version : 0});
     }
 }

@@ -14,6 +14,7 @@
 #include "node/router/cross_shard/host.h"
 #include "node/router/cross_shard/stats.h"
 #include "node/router/cross_shard/takeover.h"
+#include "node/router/request_times.h"
 
 struct coordinator;
 
@@ -30,6 +31,7 @@ struct transaction_end {
     const struct token *token; /* NULL if the order had none. */
     group_id home;
     hlc_time version; /* As in struct workspace. */
+    struct request_times times;
 };
 
 struct transaction_order {

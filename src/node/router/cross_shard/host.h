@@ -34,7 +34,8 @@ struct cross_shard_host {
     void *context;
     struct bytes *args;            /* Scratch of REQUEST_ARGS_MAX, good within one call. */
     struct command_memory *memory; /* NULL = the node has no memory budget. */
-    uint32_t patience_ms;          /* Longer than an election takes. */
+    const struct key_history *history;
+    uint32_t patience_ms; /* Longer than an election takes. */
     uint32_t decision_keep_ms;
     uint32_t run_ms_max; /* That running scripts may add to a deadline. */
 

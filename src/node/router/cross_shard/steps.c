@@ -193,6 +193,7 @@ static void begin_attempt(struct coordination *transaction)
     *workspace = (struct workspace){.request = buf_bytes(&transaction->request),
                                     .args = host->args,
                                     .memory = host->memory,
+                                    .history = host->history,
                                     .locate = locate,
                                     .context = transaction,
                                     .seed = transaction->head.age ^ host->process(host->context)};
@@ -341,6 +342,7 @@ static void run(struct coordination *transaction)
     transaction->polled_ms = now_ms_of(transaction);
     /* The time of a long script is not that of its shards. */
     const uint64_t took_ms = transaction->polled_ms - from_ms;
+    transaction->times.ms[TIME_EXECUTION] += (uint32_t)took_ms;
     if (transaction->run_ms + took_ms <= host->run_ms_max) {
         transaction->run_ms += (uint32_t)took_ms;
         transaction->order.deadline_ms += took_ms;
@@ -466,8 +468,26 @@ static void commit(struct coordination *transaction)
     end(transaction, TRANSACTION_DONE);
 }
 
+/* Charges the phase that has ended to what it waited for. */
+static void charge_wait(struct coordination *transaction)
+{
+    const enum phase phase = transaction->phase;
+    const uint32_t ms = (uint32_t)(now_ms_of(transaction) - transaction->waiting_since_ms);
+    if (transaction->workspace.long_script != NULL) {
+        return; /* That counts as execution. */
+    }
+    if (transaction->unreached != 0 || phase == PHASE_IN_DOUBT) {
+        transaction->times.ms[TIME_LEADER] += ms;
+    } else if (phase == PHASE_QUEUED || transaction->verdict == VERDICT_WAIT) {
+        transaction->times.ms[TIME_LOCK] += ms;
+    } else if (phase == PHASE_LOCKING || phase == PHASE_DECIDING || phase == PHASE_COMMITTING) {
+        transaction->times.ms[TIME_DISK] += ms;
+    }
+}
+
 void coordination_advance(struct coordination *transaction)
 {
+    charge_wait(transaction);
     const enum verdict verdict = transaction->verdict;
     transaction->verdict = VERDICT_GO_ON;
     if (!transaction->may_be_decided) {

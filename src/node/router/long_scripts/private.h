@@ -29,6 +29,7 @@ struct long_script {
     struct request request;
     struct bytes *args; /* REQUEST_ARGS_MAX. */
     struct buf texts;   /* For each script its SHA-1, and its text with a size u32. */
+    struct bytes name;  /* The hash or the function of its first script; in `payload`. */
     struct script_context context;
     struct evaluation_host host;
     struct evaluation evaluation;

@@ -11,6 +11,7 @@
 #include "node/context/payload.h"
 #include "node/raft/busy.h"
 #include "node/router/cross_shard/adapter.h"
+#include "node/router/diagnosis.h"
 #include "node/router/long_scripts/private.h"
 #include "node/router/private.h"
 
@@ -121,7 +122,12 @@ static void run_slice(struct long_script *script, uint64_t ms)
     script->slice_number = ++scripts->slice_count;
     /* The host points into the cluster map, which may have been replaced. */
     script->host = script_host_of(&script->context, &script->request);
+    const uint64_t before_ms = script->evaluation.usage.ms;
     resume(script);
+    if (!list_is_empty(&script->waiter)) {
+        request_at(script->waiter.next)->times.ms[TIME_EXECUTION] +=
+            (uint32_t)(script->evaluation.usage.ms - before_ms);
+    }
 }
 
 /* ---- life cycle ---- */
@@ -135,6 +141,9 @@ static bool copy_text(void *context, const struct request *command)
     if (!op_has(command->op, COMMAND_MAY_HAVE_SCRIPT) ||
         !request_script_name(command, &sha, &function)) {
         return true;
+    }
+    if (script->kill_kinds == 0) {
+        script->name = function.size > 0 ? function : command->args[SCRIPT_ARG_SHA];
     }
     script->kill_kinds |= function.size > 0 ? KILL_FUNCTIONS : KILL_SCRIPTS;
     struct script_context cache = {.router = script->router};
@@ -300,4 +309,18 @@ uint64_t long_scripts_deadline(const struct router *router)
 {
     const struct long_scripts *scripts = &router->long_scripts;
     return list_is_empty(&scripts->all) ? UINT64_MAX : scripts->slice_at_ms;
+}
+
+size_t node_running_scripts(const struct router *router, struct running_script *out, size_t room)
+{
+    const struct list *all = &router->long_scripts.all;
+    size_t count = 0;
+    for (struct list *link = all->next; link != all && count < room; link = link->next) {
+        const struct long_script *script = long_script_at(link);
+        out[count++] = (struct running_script){.keyspace = script->context.keyspace,
+                                               .name = script->name,
+                                               .key = request_first_key(&script->request),
+                                               .ms = script->evaluation.usage.ms};
+    }
+    return count;
 }

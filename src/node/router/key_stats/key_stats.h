@@ -1,0 +1,45 @@
+/* Samples of the keys that a node's requests use, conflict on and write, and the search for its
+ * largest keys. node_top_keys (node/router/diagnosis.h) reports them. */
+#ifndef Q_NODE_ROUTER_KEY_STATS_KEY_STATS_H
+#define Q_NODE_ROUTER_KEY_STATS_KEY_STATS_H
+
+#include "base/prng.h"
+#include "node/router/key_stats/sketch.h"
+
+/* An entry is sampled whenever entries have written so much. */
+#define WRITE_SAMPLE_BYTES ((uint64_t)64 * 1024)
+
+struct machine;
+struct request;
+
+struct key_stats {
+    uint64_t requests_left; /* Until the next sample. */
+    uint64_t written;       /* Bytes since the last sample. */
+    struct prng random;     /* Its own, so that sampling changes nothing else. */
+    struct key_sketch busiest;
+    struct key_sketch contended;
+    struct key_sketch most_written; /* Candidates for the largest keys. */
+    struct largest_keys *largest;   /* Owned; NULL until somebody asks. */
+};
+
+/* key_stats.c */
+void key_stats_init(struct router *router);
+void key_stats_deinit(struct key_stats *stats);
+/* For an admitted request, when `requests_left` has reached 0. */
+void key_stats_sample_request(struct router *router, const struct request *request);
+/* For the entry just applied, when `written` has reached WRITE_SAMPLE_BYTES. */
+void key_stats_sample_entry(struct router *router, const struct machine *machine);
+/* key_history.note_conflict; the context is the router. */
+void key_stats_note_conflict(void *context, group_id group, struct bytes key, bool is_in_entry);
+/* The keyspace of a shard; KEYSPACE_NONE if the cluster map has no such shard. */
+keyspace_id key_stats_keyspace_of(const struct router *router, group_id group);
+
+/* largest_keys.c */
+/* NULL is fine. */
+void largest_keys_free(struct largest_keys *largest);
+/* Fills in `largest` and `scanned_percent`. */
+void largest_keys_ask(struct router *router, struct top_keys *out);
+void largest_keys_turn(struct router *router);
+uint64_t largest_keys_deadline(const struct router *router);
+
+#endif
