@@ -27,8 +27,10 @@ bool peer_is_live(const struct links *links, node_id id)
         return true;
     }
     const struct peer *peer = links_peer(links, id);
+    const uint32_t limit_ms = links->ctx->options.election_max_ms;
     return peer != NULL && peer->connected &&
-           links_silent_ms(links, id) < links->ctx->options.election_max_ms;
+           (links_silent_ms(links, id) < limit_ms ||
+            links->ctx->now_ms < peer->channels.large_frame_at_ms + limit_ms);
 }
 
 bool peer_is_heard(const struct links *links, node_id id)

@@ -17,7 +17,8 @@
  * process runs. From node_dead_after_ms on it counts as dead. */
 uint64_t links_silent_ms(const struct links *links, node_id id);
 uint32_t node_dead_after_ms(const struct node_context *ctx);
-/* For choosing a replica: connected, and heard within an election timeout. This node is live. */
+/* For choosing a replica: connected, and heard within an election timeout, if only by a part of a
+ * large frame. This node is live. */
 bool peer_is_live(const struct links *links, node_id id);
 /* For reports: heard within the thresholds above. This node is; an id that is no member is not. */
 bool peer_is_heard(const struct links *links, node_id id);

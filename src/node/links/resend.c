@@ -7,8 +7,10 @@
 
 /* A link that works in one direction returns no echo, but still gets the data after this time. */
 #define HOLD_MS_MAX 3000
-/* An acknowledgement may follow the echo by a sync and a report interval. */
-#define GRACE_MS_MAX 100
+/* An acknowledgement may follow the echo by a sync and a report interval. The more was queued
+ * before the echo, the longer both take, so the grace is the echo's round trip, up to this limit.
+ */
+#define GRACE_MS_MAX 1500
 /* Charged for the headers of a message and its answer. */
 #define OVERHEAD_SIZE 128
 
@@ -46,8 +48,9 @@ bool resend_admit(struct links *links, node_id to, uint64_t sent_ms, size_t size
     if (now_ms >= resend->grace_until_ms) {
         resend->drained_ms = resend->echoed_ms;
     }
-    const bool is_silent =
-        now_ms >= sent_ms + HOLD_MS_MAX && now_ms >= resend->grace_until_ms + HOLD_MS_MAX;
+    const bool is_silent = now_ms >= sent_ms + HOLD_MS_MAX &&
+                           now_ms >= resend->grace_until_ms + HOLD_MS_MAX &&
+                           now_ms >= peer->channels.flowing_at_ms + HOLD_MS_MAX;
     if (sent_ms < resend->drained_ms || is_silent ||
         take_from_budget(resend, now_ms, size + OVERHEAD_SIZE)) {
         return true;
@@ -56,6 +59,7 @@ bool resend_admit(struct links *links, node_id to, uint64_t sent_ms, size_t size
     if (now_ms >= resend->request_at_ms) {
         resend->request_at_ms = now_ms + RESEND_PERIOD_MS;
         send_echo(links, to, false, now_ms);
+        link_channels_query(links, to);
     }
     return false;
 }
