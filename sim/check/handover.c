@@ -1,20 +1,20 @@
 #include "base/err.h"
 #include "base/os/pages.h"
-#include "db/request.h"
+#include "db/machine/machine.h"
 #include "sim/check/checks.h"
 
 /* The time of the giving shard; 0 for an entry that takes no keys over. */
 static hlc_time giver_time(const struct raft_entry *entry)
 {
     if (entry->kind != RAFT_ENTRY_COMMAND || entry->payload.size == 0 ||
-        entry->payload.data[0] != OP_TAKE) {
+        (entry->payload.data[0] != OP_TAKE && entry->payload.data[0] < OP_FIRST_COMMAND)) {
         return 0;
     }
     struct bytes *args = pages_new(REQUEST_ARGS_MAX * sizeof *args);
     struct request take;
     const int err = request_decode(entry->payload, &take, args);
     pages_free(args, REQUEST_ARGS_MAX * sizeof *args);
-    return err == Q_OK ? (hlc_time)take.a : 0;
+    return err == Q_OK && op_takes_keys(take.op) ? (hlc_time)take.a : 0;
 }
 
 void check_handover(struct oracle *oracle, const struct mirror *mirror, const struct raft *raft)

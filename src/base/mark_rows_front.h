@@ -18,6 +18,9 @@
     X(ID_HALF_DONE, "a repeated request was done for some of its keys")                            \
     X(ELSEWHERE_FOLLOWED, "a request follows its key to another shard")                            \
     X(ELSEWHERE_PARTED, "a request is parted because its keys were")                               \
+    X(SLOT_COPY_PAGE_RESENT, "a page is written while its slot is being copied")                   \
+    X(SLOT_COPY_GOES_BACK, "a target cannot apply a part of a slot copy yet")                      \
+    X(STAGED_COPY_DISCARDED, "a target discards an unfinished slot copy")                          \
     X(RESHARDING_AGAIN, "a step of handing over is tried again")                                   \
     X(FRONT_WRONG_ARITY, "a command has too few arguments")                                        \
     X(FRONT_VALUE_TOO_BIG, "a value is too large")                                                 \

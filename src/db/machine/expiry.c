@@ -155,6 +155,10 @@ static int remove_expired(struct machine *machine, struct bytes key, const struc
     const uint16_t tag = machine->overlay.tag;
     const uint64_t own_ms = key_own_expiry(value->expires_ms, &value->field_times);
     machine->overlay.tag = own_ms == value->expires_ms ? tag : OP_EXPIRE_FIELDS;
+    if (!handover_has(&machine->handover, key)) {
+        machine->overlay.tag =
+            OP_CLEAN; /* Its owner raises the event, and may have a later time. */
+    }
     const int err = key_remove(machine, key, value);
     machine->overlay.tag = tag;
     return err;

@@ -7,6 +7,7 @@
 #include "core/hlc/hlc.h"
 #include "db/collection/rows.h"
 #include "db/cross_shard/locks.h"
+#include "db/machine/staging.h"
 #include "db/transaction.h"
 
 /* What one entry deletes, and looks at for it, of keys that have gone. */
@@ -212,6 +213,18 @@ static int clean(struct machine *machine)
     return err;
 }
 
+int handover_clean(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    (void)request;
+    reply_status(reply, "OK");
+    if (machine->handover.tables == NULL) {
+        return Q_OK;
+    }
+    const int err = clean(machine);
+    store(machine);
+    return err;
+}
+
 int handover_pass(struct machine *machine, const struct request *request, struct buf *reply)
 {
     struct handover *handover = &machine->handover;
@@ -234,6 +247,10 @@ int handover_pass(struct machine *machine, const struct request *request, struct
             reply_status(reply, "OK");
             return err;
         }
+    }
+    if (settles && !staging_discard_all(machine)) {
+        reply_status(reply, "OK"); /* The leader asks again. */
+        return Q_OK;
     }
     /* Who led before may have gone further already. */
     handover->passed = passed > handover->passed ? (uint16_t)passed : handover->passed;
@@ -332,7 +349,7 @@ static int take_element(struct machine *machine, struct bytes storage_key, struc
     return Q_OK;
 }
 
-static int take_row(struct machine *machine, struct bytes rest, struct bytes value)
+int handover_take_row(struct machine *machine, struct bytes rest, struct bytes value)
 {
     struct storage_key key;
     storage_key_space(&key, machine->group, SPACE_META);
@@ -358,7 +375,7 @@ static int take_rows(struct machine *machine, struct bytes rows)
     while (err == Q_OK && reader_left(&r) > 0) {
         const struct bytes key = read_sized(&r);
         const struct bytes value = read_sized(&r);
-        err = r.failed ? Q_EPROTO : take_row(machine, key, value);
+        err = r.failed ? Q_EPROTO : handover_take_row(machine, key, value);
     }
     return err;
 }
@@ -369,8 +386,7 @@ uint64_t handover_giver_ms(const struct request *take)
     return stamp_ms > (uint64_t)take->b ? stamp_ms - (uint64_t)take->b : 0;
 }
 
-/* An id that the giver may have evicted is not executed here either. */
-static void take_evicted(struct machine *machine, const struct handover_head *head)
+void handover_take_evicted(struct machine *machine, const struct handover_head *head)
 {
     machine->oldest_ids.is_stale |= head->id_evicted_ms > machine->meta.id_evicted_ms;
     if (head->evicted.count == 0) {
@@ -383,28 +399,50 @@ static void take_evicted(struct machine *machine, const struct handover_head *he
     }
 }
 
-int handover_take(struct machine *machine, const struct request *request, struct buf *reply)
+void handover_take_slots(struct machine *machine, const struct handover_head *head)
 {
-    struct handover *handover = &machine->handover;
-    struct handover_head head;
-    if (request->arg_count != 3 || !handover_head_read(request->args[1], &head)) {
+    machine->handover.received[head->giver] = head->end;
+    store(machine);
+}
+
+bool handover_admits_part(struct machine *machine,
+                          const struct request *request,
+                          struct handover_head *out_head,
+                          struct buf *reply)
+{
+    if (request->arg_count < 3 || !handover_head_read(request->args[1], out_head)) {
         reply_error(reply, "ERR", "this hands over nothing");
-        return Q_OK;
+        return false;
     }
     if (machine->time.offset_ms > 0 && machine_ms(machine) < handover_giver_ms(request)) {
         /* Keys that have expired there would come back here. */
         reply_error(reply, "TRYAGAIN", "this shard was rewound while the keys were on their way");
-        return Q_OK;
+        return false;
     }
     if (locks_hold_shard(machine)) {
         reply_error(reply, "TRYAGAIN", "a transaction has locked this shard");
-        return Q_OK;
+        return false;
     }
-    if (!take_part(machine, request->args[0], head.index, reply)) {
-        return Q_OK;
+    if (!take_part(machine, request->args[0], out_head->index, reply)) {
+        return false;
     }
-    if (head.giver >= handover->tables->before.shard_count) {
+    if (out_head->giver >= machine->handover.tables->before.shard_count) {
         reply_error(reply, "ERR", "this shard is not known to hand over anything");
+        return false;
+    }
+    return true;
+}
+
+int handover_take(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    struct handover *handover = &machine->handover;
+    struct handover_head head;
+    if (!handover_admits_part(machine, request, &head, reply)) {
+        return Q_OK;
+    }
+    if (head.end > handover->received[head.giver] && staging_is_open(machine, head.giver)) {
+        /* The sender has yet to learn of cluster version 4. */
+        reply_error(reply, "TRYAGAIN", "a copy of these slots is being staged");
         return Q_OK;
     }
     reply_status(reply, "OK");
@@ -412,7 +450,7 @@ int handover_take(struct machine *machine, const struct request *request, struct
         Q_MARK(HANDOVER_TAKEN_ALREADY);
         return Q_OK;
     }
-    take_evicted(machine, &head);
+    handover_take_evicted(machine, &head);
     const int err = take_rows(machine, request->args[2]);
     if (machine_has_trees(machine) && request->args[2].size > 0) {
         machine->meta.layout.taken_job = handover_job(handover);
@@ -421,8 +459,7 @@ int handover_take(struct machine *machine, const struct request *request, struct
         return Q_ECORRUPT; /* It was in a checked log entry of a checked message. */
     }
     if (head.is_last) {
-        handover->received[head.giver] = head.end;
-        store(machine);
+        handover_take_slots(machine, &head);
     }
     return err;
 }

@@ -17,6 +17,9 @@
  * by a leader that was replaced, does no harm: what is on its way does not change, and what has
  * come already is not taken again.
  *
+ * From cluster version 4 on, slots are copied before they are frozen (slot_copy.h), and OP_STAGE
+ * takes the place of OP_TAKE.
+ *
  * Slots move as wholes, so that keys with the same {tag} are never apart. All placements move in
  * the order of slots, also those that do not place by them: it is the order in which keys are
  * stored.

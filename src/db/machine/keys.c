@@ -74,6 +74,13 @@ void storage_key_handover(struct storage_key *out, group_id group)
     add(out, bytes_of_text("handover"));
 }
 
+void storage_key_stage(struct storage_key *out, group_id group, uint16_t source)
+{
+    storage_key_space(out, group, SPACE_META);
+    add(out, bytes_of_text("stage"));
+    add_uint(out, source, 2);
+}
+
 void storage_key_lock(struct storage_key *out, group_id group, uint64_t row)
 {
     storage_key_space(out, group, SPACE_META);
@@ -198,6 +205,16 @@ static uint64_t uint_at(const uint8_t *at)
     uint64_t value = 0;
     memcpy(&value, at, sizeof value);
     return be64toh(value);
+}
+
+bool storage_key_page_split(struct bytes storage_key, uint64_t *out_id, uint64_t *out_number)
+{
+    if (storage_key.size != STORAGE_KEY_PAGE_SIZE || storage_key.data[4] != SPACE_PAGE) {
+        return false;
+    }
+    *out_id = uint_at(storage_key.data + 5);
+    *out_number = uint_at(storage_key.data + STORAGE_KEY_PREFIX_SIZE);
+    return true;
 }
 
 bool storage_key_split(struct bytes storage_key, uint64_t *out_place, struct bytes *out_key)

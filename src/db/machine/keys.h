@@ -81,6 +81,8 @@ struct bytes storage_key_page(uint8_t room[STORAGE_KEY_PAGE_SIZE],
                               group_id group,
                               uint64_t id,
                               uint64_t number);
+/* False unless it is the storage key of a page. */
+bool storage_key_page_split(struct bytes storage_key, uint64_t *out_id, uint64_t *out_number);
 /* A row of the garbage stack, from 0 at the bottom. */
 void storage_key_garbage(struct storage_key *out, group_id group, uint64_t depth);
 void storage_key_conversion(struct storage_key *out, group_id group);
@@ -112,6 +114,8 @@ void storage_key_expiry_from(struct storage_key *out, group_id group, uint64_t u
 void storage_key_gone(struct storage_key *out, group_id group);
 /* Of what the shard knows of its keyspace's reshards. */
 void storage_key_handover(struct storage_key *out, group_id group);
+/* Of the unfinished copy from a source shard (staging.h). */
+void storage_key_stage(struct storage_key *out, group_id group, uint16_t source);
 /* Of a transaction across shards. */
 void storage_key_lock(struct storage_key *out, group_id group, uint64_t row);
 /* Of what the values of the shard rest on elsewhere. */

@@ -9,6 +9,7 @@
 #include "db/cross_shard/locks.h"
 #include "db/machine/machine_private.h"
 #include "db/machine/notify.h"
+#include "db/machine/slot_copy.h"
 
 /* An SPOP behind more operations has its batch written first. */
 #define POP_OPERATIONS_MAX 500
@@ -374,7 +375,7 @@ static bool walks_keys(const struct machine *machine, const struct request *requ
 {
     return machine->overlay.hidden[0] > 0 ||
            (request != NULL &&
-            (request->op == OP_HAND_OVER || request->op == OP_MAINTAIN ||
+            ((op_only_moves_keys((uint16_t)request->op) && request->op != OP_TAKE) ||
              begins_layout(machine, request) ||
              (machine->meta.list_count > 0 && op_has(request->op, COMMAND_LOCKS))));
 }
@@ -514,6 +515,9 @@ static int write_overlay(struct machine *machine)
     struct overlay *overlay = &machine->overlay;
     page_cache_clear(machine); /* A pinned row cannot be overwritten in place. */
     overlay_compact(overlay);
+    if (machine->slot_copy != NULL) {
+        slot_copy_track(machine->slot_copy, overlay->operations, overlay->operation_count);
+    }
     const int err =
         machine->engine->ops->write(machine->engine, overlay->operations, overlay->operation_count);
     overlay_clear(overlay);

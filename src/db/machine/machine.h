@@ -164,6 +164,8 @@ struct machine {
     struct lock_table *locks;          /* Owned; NULL until the shard takes part in one. */
     raft_index last_lock_index;        /* That this replica has proposed. */
     const struct key_history *history; /* Borrowed; may be NULL. */
+    /* Borrowed: is told of every batch (slot_copy.h); NULL = no slots are being copied. */
+    struct slot_copy *slot_copy;
     /* Cache of machine_next_expiry, good for one applied index. */
     raft_index next_expiry_index;
     uint64_t next_expiry_ms;
@@ -222,7 +224,13 @@ struct machine_change {
 /* Whether an operation writes rows of keys without changing what clients see of them. */
 static inline bool op_only_moves_keys(uint16_t op)
 {
-    return op == OP_TAKE || op == OP_HAND_OVER || op == OP_MAINTAIN;
+    return op == OP_TAKE || op == OP_HAND_OVER || op == OP_MAINTAIN || op == OP_STAGE ||
+           op == OP_CLEAN;
+}
+/* Whether an entry brings rows of another shard, with that shard's time in `a` and `b`. */
+static inline bool op_takes_keys(enum op op)
+{
+    return op == OP_TAKE || op == OP_STAGE;
 }
 /* One after the other, from *at 0 on; false when there is none left. Each key comes once. Keys that
  * go to other shards, or come from there, have not changed. */

@@ -150,7 +150,7 @@ bool shard_clock_admits(struct replica *replica, const struct request *request)
     if (!is_write) {
         return true;
     }
-    if (request->op == OP_TAKE && request->b > (int64_t)time->offset_ms) {
+    if (op_takes_keys(request->op) && request->b > (int64_t)time->offset_ms) {
         /* The giver's versions are ahead of its time by that much, and will be here too. */
         change_offset(replica, &(struct request){.op = OP_CLOCK, .b = request->b});
         return false;

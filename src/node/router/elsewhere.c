@@ -115,8 +115,22 @@ static void part(struct router *router, struct node_request *request)
     payload_unref(payload);
 }
 
+Q_NOINLINE void request_update_group(const struct router *router, struct node_request *request)
+{
+    struct finder finder = {.router = router, .keyspace = request->request.keyspace};
+    if (request->group != GROUP_SEVERAL && !request->maybe_executed &&
+        view_placement(&router->ctx->view, finder.keyspace) != NULL &&
+        !keyspace_is_leaderless(router->ctx, finder.keyspace) &&
+        find_group(&finder, &request->request) && finder.has_group) {
+        request->group = finder.group;
+    }
+}
+
 Q_NOINLINE void request_regroup(struct router *router, struct node_request *request)
 {
+    if (request->order.is_queued && request->group != GROUP_SEVERAL) {
+        request->pipeline->has_moved_keys = true;
+    }
     if (lanes_take_back(router, request)) {
         return;
     }

@@ -131,6 +131,7 @@ static bool try_queue(struct router *router, struct node_request *request)
         pipeline->only_lane = lane;
         pipeline->map_version = router->ctx->view.map->version;
         pipeline->is_exclusive = lane == LANE_SEVERAL;
+        pipeline->has_moved_keys &= request->order.is_in_backlog;
     } else if (pipeline->is_exclusive || lane == LANE_SEVERAL ||
                (has_script && lane != pipeline->only_lane) ||
                (keyspace != NULL && keyspace->changed > pipeline->map_version)) {
@@ -321,6 +322,15 @@ static void start_held(struct router *router, struct node_request *request)
     }
 }
 
+/* Without the update, each request would learn by itself that its key has moved, one at a time. */
+static group_id group_of_held(const struct router *router, struct node_request *request)
+{
+    if (request->pipeline->has_moved_keys) {
+        request_update_group(router, request);
+    }
+    return request->group;
+}
+
 /* Starts the head of a lane, and as many held requests behind it as can follow. Any start may end
  * the request at once and call its owner back, so the walk goes through the ready list: a request
  * that is cancelled meanwhile leaves that list. */
@@ -329,9 +339,10 @@ static void start_lane(struct router *router, struct node_request *head)
     struct pipeline *pipeline = head->pipeline;
     const uint32_t window = is_leaderless(router->ctx, head) ? 0 : pipeline->window;
     pipeline->window = pipeline->window < WINDOW_MAX ? pipeline->window * 2 : WINDOW_MAX;
+    const group_id group = group_of_held(router, head);
     struct node_request *next = head->order.next;
-    for (uint32_t i = 0;
-         i < window && next != NULL && next->state == REQUEST_HELD && next->group == head->group;
+    for (uint32_t i = 0; i < window && next != NULL && next->state == REQUEST_HELD &&
+                         group_of_held(router, next) == group;
          i++) {
         wake(router, next);
         next = next->order.next;

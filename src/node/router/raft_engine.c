@@ -4,6 +4,7 @@
 #include "base/mark.h"
 #include "db/cross_shard/locks.h"
 #include "db/machine/id_window.h"
+#include "db/machine/slot_copy.h"
 #include "db/script/evaluate.h"
 #include "node/context/context.h"
 #include "node/links/peer_health.h"
@@ -133,7 +134,7 @@ Q_FLATTEN Q_NOINLINE static void propose(struct router *router,
     if (!admission_takes_write(router, request) || !fits_in_memory(router, replica, request)) {
         return;
     }
-    if (request->request.op == OP_TAKE) {
+    if (op_takes_keys(request->request.op)) {
         /* Keys that have expired where they come from must not come back here. */
         shard_clock_observe_giver(replica, &request->request);
     }
@@ -176,7 +177,10 @@ static void take_as_leader(struct router *router,
         replica->requests->has_sent_back |= forward_is_ordered(request);
         (forward_is_ordered(request) ? forward_reply_retry : request_park)(router, request);
     } else if (!shard_clock_admits(replica, &request->request) ||
-               (request_is_write(request) && is_being_removed(replica))) {
+               (request_is_write(request) && is_being_removed(replica)) ||
+               (replica->machine.slot_copy != NULL &&
+                slot_copy_holds_back(replica->machine.slot_copy, &request->request,
+                                     router->ctx->now_ms))) {
         (forward_is_ordered(request) ? forward_reply_retry : request_park)(router, request);
     } else if (request_is_write(request)) {
         propose(router, replica, request);

@@ -120,6 +120,8 @@ bool keyspace_admits(struct router *router, struct node_request *request);
 /* elsewhere.c */
 /* Routes an unlisted request to the group that has its keys now. */
 void request_regroup(struct router *router, struct node_request *request);
+/* Gives a held request the Raft group that has its keys now, if one has them all. */
+void request_update_group(const struct router *router, struct node_request *request);
 void elsewhere_turn(struct router *router);
 uint64_t elsewhere_deadline(const struct router *router);
 

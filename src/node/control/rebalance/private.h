@@ -3,6 +3,7 @@
 #define Q_NODE_CONTROL_REBALANCE_PRIVATE_H
 
 #include "base/list.h"
+#include "db/machine/handover.h"
 #include "node/control/rebalance/resharding.h"
 
 /* Placing: the node's part. */
@@ -19,8 +20,25 @@ struct reshardings {
     struct list jobs;
     uint64_t at_ms;          /* The next look at them. */
     uint64_t rests_until_ms; /* For clients, between two pieces. */
+    uint64_t paced_ms;       /* When the present interval of work began, ... */
+    uint64_t paced_cpu_ms;   /* ... and the thread's CPU time then. */
+    uint64_t copy_count;     /* Slot copies that this process has begun. */
     struct resharding_stats stats;
 };
+
+struct node_request;
+
+/* Makes resharding_turn step its jobs by that time. */
+void resharding_wake_at(struct control *control, uint64_t at_ms);
+/* Sends rows of the replica's shard to the log of shard `head.index`: as OP_STAGE, or as OP_TAKE if
+ * `copy_head` is empty. The caller sets the request's timeout, callback and owner, and the head's
+ * `index`, `end` and `is_last`. */
+void resharding_submit_part(struct control *control,
+                            const struct replica *replica,
+                            struct node_request *request,
+                            struct handover_head head,
+                            struct bytes copy_head,
+                            struct bytes rows);
 
 struct rebalance {
     struct placings placing;

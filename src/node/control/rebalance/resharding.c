@@ -9,8 +9,10 @@
 #include "db/cross_shard/locks.h"
 #include "db/reply.h"
 #include "node/context/context.h"
+#include "node/control/rebalance/copy_sender.h"
 #include "node/control/rebalance/private.h"
 #include "node/control/state.h"
+#include "node/links/upgrade.h"
 #include "node/raft/groups.h"
 #include "node/raft/replica.h"
 #include "node/raft/shard_clock.h"
@@ -32,6 +34,18 @@
 #define SOON_MS 10
 /* Slots between two reports to group 0. */
 #define REPORT_SLOTS (SLOT_COUNT / 8)
+
+/* Of work between two rests. */
+#define PACE_MS 20
+/* One more CLEAN entry is in flight for each CLEAN_MS that the fastest one has taken. */
+#define CLEAN_MS     8
+#define CLEANERS_MAX 8
+
+struct cleaner {
+    struct node_request request;
+    uint64_t sent_ms;
+    bool is_pending;
+};
 
 struct resharding_job {
     struct control *control;
@@ -57,6 +71,10 @@ struct resharding_job {
     uint64_t size;                 /* Of all parts of the piece. */
     uint64_t began_ms;             /* 0 = no piece is under way. */
     uint64_t wait_until_ms;
+    /* From cluster version 4 on. */
+    struct copy_sender *sender; /* Owned; NULL until the first copy. */
+    struct cleaner cleaners[CLEANERS_MAX];
+    uint64_t clean_ms; /* Of the fastest CLEAN entry, + 1; 0 = there was none. */
 };
 
 static const uint32_t pauses_ms[RESHARDING_PAUSES] = {1, 2, 5, 10, 20, 50, 100, 200, 500, 1000, 0};
@@ -123,6 +141,12 @@ void resharding_leave(struct control *control, struct replica *replica)
     if (job->is_busy) {
         router_cancel(control->router, &job->question);
     }
+    for (size_t i = 0; i < CLEANERS_MAX; i++) {
+        if (job->cleaners[i].is_pending) {
+            router_cancel(control->router, &job->cleaners[i].request);
+        }
+    }
+    copy_sender_free(job->sender);
     buf_deinit(&job->plan);
     buf_deinit(&job->part);
     heap_free(job->takes);
@@ -131,7 +155,7 @@ void resharding_leave(struct control *control, struct replica *replica)
     replica->resharding = NULL;
 }
 
-static void look_again_at(struct control *control, uint64_t at_ms)
+void resharding_wake_at(struct control *control, uint64_t at_ms)
 {
     if (at_ms < control->rebalance->resharding.at_ms) {
         control->rebalance->resharding.at_ms = at_ms;
@@ -155,7 +179,7 @@ static void begin_job(struct control *control,
     replica->resharding = job;
     list_init(&job->link);
     list_append(&control->rebalance->resharding.jobs, &job->link);
-    look_again_at(control, control->ctx->now_ms);
+    resharding_wake_at(control, control->ctx->now_ms);
 }
 
 void resharding_look(struct control *control, struct replica *replica)
@@ -198,7 +222,7 @@ static void answered(struct resharding_job *job, bool is_good)
         Q_MARK(RESHARDING_AGAIN);
         job->wait_until_ms = control->ctx->now_ms + PAUSE_MS;
     }
-    look_again_at(control, is_good ? control->ctx->now_ms : job->wait_until_ms);
+    resharding_wake_at(control, is_good ? control->ctx->now_ms : job->wait_until_ms);
 }
 
 static void ask(struct resharding_job *job,
@@ -260,8 +284,10 @@ static void pass(struct resharding_job *job)
     const uint16_t end = job->end;
     job->end = 0;
     job->began_ms = 0;
-    control->rebalance->resharding.rests_until_ms =
-        control->ctx->now_ms + took_ms * (100 - pace) / pace;
+    if (job->sender == NULL) {
+        control->rebalance->resharding.rests_until_ms =
+            control->ctx->now_ms + took_ms * (100 - pace) / pace;
+    }
     write_entry(job, end, end);
 }
 
@@ -302,46 +328,58 @@ static group_id group_at(const struct cluster_map *map, keyspace_id keyspace, ui
     return CLUSTER_GROUP_ROOT;
 }
 
-/* With the part that is there; `is_last` and `end` as in struct handover_head. */
-static void send(struct resharding_job *job,
-                 const struct cluster_keyspace *keyspace,
-                 uint16_t end,
-                 bool is_last,
-                 void (*done)(struct node_request *request, struct bytes reply))
+void resharding_submit_part(struct control *control,
+                            const struct replica *replica,
+                            struct node_request *request,
+                            struct handover_head head,
+                            struct bytes copy_head,
+                            struct bytes rows)
 {
-    const struct replica *replica = job->replica;
+    const struct cluster_map *map = control->ctx->view.map;
+    const keyspace_id keyspace = cluster_map_shard(map, replica->group)->keyspace;
     const struct machine *machine = &replica->machine;
-    const struct handover_head head = {
-        .index = job->taker,
-        .giver = machine->handover.index,
-        .end = end,
-        .is_last = is_last,
-        .id_evicted_ms = machine->meta.id_evicted_ms,
-        .evicted = machine->time.evicted,
-    };
+    const bool is_staged = copy_head.size > 0;
+    head.giver = machine->handover.index;
+    head.id_evicted_ms = machine->meta.id_evicted_ms;
+    head.evicted = machine->time.evicted;
     uint8_t encoded[HANDOVER_HEAD_SIZE_MAX];
     struct writer w = writer_of(encoded, sizeof encoded);
     handover_head_write(&w, &head);
     Q_CHECK(!w.failed);
-    const struct bytes args[] = {buf_bytes(&job->plan), bytes_of(encoded, writer_size(&w)),
-                                 buf_bytes(&job->part)};
+    const struct bytes args[] = {buf_bytes(&machine->handover.tables->plan),
+                                 bytes_of(encoded, writer_size(&w)), is_staged ? copy_head : rows,
+                                 rows};
     uint8_t past[TOKEN_SIZE_MAX];
     struct writer p = writer_of(past, sizeof past);
     if (machine->past != NULL) {
         token_encode(machine->past, &p); /* What the keys rest on goes with them. */
     }
     const hlc_time now = shard_time_stamp(&machine->time, machine_ms(machine));
-    const struct request request = {
-        .op = OP_TAKE,
-        .keyspace = keyspace->id,
+    request->request = (struct request){
+        .op = is_staged ? OP_STAGE : OP_TAKE,
+        .keyspace = keyspace,
         .token = bytes_of(past, writer_size(&p)),
         .a = (int64_t)(now > machine->meta.shard_time ? now : machine->meta.shard_time),
         .b = (int64_t)machine->time.offset_ms,
         .args = args,
-        .arg_count = 3,
+        .arg_count = is_staged ? 4 : 3,
     };
-    job->asked_ms = replica->ctx->now_ms;
-    ask(job, group_at(replica->ctx->view.map, keyspace->id, job->taker), &request, done);
+    request->is_part = true;
+    request_submit(control->router, request, group_at(map, keyspace, head.index));
+}
+
+/* With the part that is there; `is_last` and `end` as in struct handover_head. */
+static void send(struct resharding_job *job,
+                 uint16_t end,
+                 bool is_last,
+                 void (*done)(struct node_request *request, struct bytes reply))
+{
+    const struct handover_head head = {.index = job->taker, .end = end, .is_last = is_last};
+    job->is_busy = true;
+    job->asked_ms = job->control->ctx->now_ms;
+    job->question = (struct node_request){.timeout_ms = ENTRY_MS, .done = done, .owner = job};
+    resharding_submit_part(job->control, job->replica, &job->question, head, bytes_of(NULL, 0),
+                           buf_bytes(&job->part));
 }
 
 static void greeted(struct node_request *request, struct bytes reply)
@@ -373,7 +411,7 @@ static bool takers_are_there(struct resharding_job *job,
         if (job->takes[i] && (job->heard_ms[i] == 0 || now_ms > job->heard_ms[i] + lately_ms)) {
             job->taker = i;
             buf_clear(&job->part);
-            send(job, keyspace, 0, false, greeted);
+            send(job, 0, false, greeted);
             return false;
         }
     }
@@ -403,7 +441,13 @@ static bool is_giving(const struct control *control)
 {
     for (size_t i = 0; i < groups_replica_count(control->groups); i++) {
         const struct resharding_job *job = groups_replica_at(control->groups, i)->resharding;
-        if (job != NULL && job->began_ms > 0 && control->ctx->now_ms < job->began_ms + HEARD_MS) {
+        if (job == NULL) {
+            continue;
+        }
+        const uint64_t active_ms = copy_sender_status(job->sender) != NULL
+                                       ? copy_sender_progress_ms(job->sender)
+                                       : job->began_ms;
+        if (active_ms > 0 && control->ctx->now_ms < active_ms + HEARD_MS) {
             return true;
         }
     }
@@ -463,9 +507,101 @@ static void give(struct resharding_job *job, const struct cluster_keyspace *keys
         }
     }
     if (job->cursor.is_at_end || buf_size(&job->part) >= RESHARDING_PART_SIZE) {
-        send(job, keyspace, job->end, job->cursor.is_at_end, part_taken);
+        send(job, job->end, job->cursor.is_at_end, part_taken);
     } else {
-        look_again_at(job->control, replica->ctx->now_ms);
+        resharding_wake_at(job->control, replica->ctx->now_ms);
+    }
+}
+
+/* ---- copying before the freeze ---- */
+
+/* Keeps to `reshard-pace`. Time in which the thread waits for a link or a disk counts as rest. */
+static bool is_resting(struct control *control)
+{
+    struct reshardings *all = &control->rebalance->resharding;
+    const struct env *env = control->ctx->env;
+    const uint64_t now_ms = control->ctx->now_ms;
+    const uint64_t pace = control->ctx->options.reshard_pace;
+    if (now_ms >= all->rests_until_ms && now_ms >= all->paced_ms + PACE_MS && pace > 0) {
+        const uint64_t cpu_ms = env->cpu_ms != NULL ? env->cpu_ms(env->context) : now_ms;
+        if (all->paced_ms >= all->rests_until_ms && now_ms < all->paced_ms + HEARD_MS) {
+            const uint64_t end_ms = all->paced_ms + (cpu_ms - all->paced_cpu_ms) * 100 / pace;
+            all->rests_until_ms = end_ms > now_ms ? end_ms : now_ms;
+        }
+        all->paced_ms = now_ms < all->rests_until_ms ? 0 : now_ms;
+        all->paced_cpu_ms = cpu_ms;
+    }
+    return now_ms < all->rests_until_ms;
+}
+
+static void on_cleaned(struct node_request *request, struct bytes reply)
+{
+    struct resharding_job *job = request->owner;
+    struct cleaner *cleaner = LIST_ITEM(request, struct cleaner, request);
+    const uint64_t now_ms = job->control->ctx->now_ms;
+    const uint64_t took_ms = now_ms - cleaner->sent_ms + 1;
+    cleaner->is_pending = false;
+    if (!is_ok(reply)) {
+        job->wait_until_ms = now_ms + PAUSE_MS;
+    } else if (job->clean_ms == 0 || took_ms < job->clean_ms) {
+        job->clean_ms = took_ms;
+    }
+    resharding_wake_at(job->control, now_ms);
+}
+
+/* Deletes the keys that have moved, beside the copy of the next ones. */
+static void clean(struct resharding_job *job, const struct cluster_keyspace *keyspace)
+{
+    const struct handover *handover = &job->replica->machine.handover;
+    if (handover->cleaned >= (uint64_t)handover->passed << KEY_PLACE_HASH_BITS ||
+        handover->frozen > handover->passed || is_resting(job->control)) {
+        return;
+    }
+    for (size_t i = 0; i < CLEANERS_MAX && i <= job->clean_ms / CLEAN_MS; i++) {
+        struct cleaner *cleaner = &job->cleaners[i];
+        if (!cleaner->is_pending) {
+            cleaner->is_pending = true;
+            cleaner->sent_ms = job->control->ctx->now_ms;
+            cleaner->request =
+                (struct node_request){.request = {.op = OP_CLEAN, .keyspace = keyspace->id},
+                                      .timeout_ms = ENTRY_MS,
+                                      .done = on_cleaned,
+                                      .owner = job,
+                                      .is_part = true};
+            request_submit(job->control->router, &cleaner->request, job->replica->group);
+        }
+    }
+}
+
+static void copy_slots(struct resharding_job *job)
+{
+    struct control *control = job->control;
+    const struct handover *handover = &job->replica->machine.handover;
+    const bool is_frozen = handover->frozen > handover->passed;
+    if (!is_frozen) {
+        job->began_ms = 0;
+    } else if (job->began_ms == 0) {
+        job->began_ms = control->ctx->now_ms;
+    }
+    if (!is_frozen && copy_sender_status(job->sender) == NULL && is_giving(control)) {
+        return;
+    }
+    if (job->sender == NULL) {
+        job->sender = copy_sender_new(control, job->replica);
+    }
+    switch (copy_sender_step(job->sender, is_resting(control))) {
+    case COPY_WORKING: resharding_wake_at(control, control->ctx->now_ms); break;
+    case COPY_WAITING: break;
+    case COPY_CAUGHT_UP:
+        job->began_ms = control->ctx->now_ms;
+        write_entry(job, handover->passed, copy_sender_status(job->sender)->end);
+        break;
+    case COPY_DELIVERED:
+        job->end = copy_sender_status(job->sender)->end;
+        job->size = copy_sender_status(job->sender)->produced;
+        copy_sender_reset(job->sender);
+        pass(job);
+        break;
     }
 }
 
@@ -480,7 +616,7 @@ static void reported(struct map_change *change)
         job->reported = 0;
         job->wait_until_ms = job->control->ctx->now_ms + PAUSE_MS;
     }
-    look_again_at(job->control, job->control->ctx->now_ms + SOON_MS);
+    resharding_wake_at(job->control, job->control->ctx->now_ms + SOON_MS);
 }
 
 static void report(struct resharding_job *job,
@@ -543,6 +679,12 @@ static void act(struct resharding_job *job, const struct cluster_keyspace *keysp
         if (takers_are_there(job, keyspace, SLOT_COUNT)) {
             report(job, keyspace, handover->passed);
         }
+    } else if (node_has_version(job->control->ctx, CLUSTER_VERSION_4) &&
+               !handover_is_done(handover)) {
+        clean(job, keyspace);
+        if (handover->passed < SLOT_COUNT) {
+            copy_slots(job);
+        }
     } else if (awaits_transactions(job->replica, keyspace)) {
         job->wait_until_ms = job->control->ctx->now_ms + 1;
     } else if (handover->passed < handover->frozen) {
@@ -576,7 +718,7 @@ static void step(struct control *control, struct replica *replica)
     }
     if (control->ctx->now_ms < job->wait_until_ms || !may_act(replica)) {
         const bool rests = control->ctx->now_ms < job->wait_until_ms;
-        look_again_at(control, rests ? job->wait_until_ms : control->ctx->now_ms + SOON_MS);
+        resharding_wake_at(control, rests ? job->wait_until_ms : control->ctx->now_ms + SOON_MS);
         return;
     }
     if (!is_final && !job->is_reporting && passed >= job->reported + REPORT_SLOTS &&
@@ -584,8 +726,10 @@ static void step(struct control *control, struct replica *replica)
         report(job, keyspace, passed);
     }
     act(job, keyspace);
-    if (!job->is_busy && !job->is_reporting) {
-        look_again_at(control, control->ctx->now_ms + 1);
+    if (node_has_version(control->ctx, CLUSTER_VERSION_4)) {
+        resharding_wake_at(control, control->ctx->now_ms + SOON_MS);
+    } else if (!job->is_busy && !job->is_reporting) {
+        resharding_wake_at(control, control->ctx->now_ms + 1);
     }
 }
 

@@ -1,12 +1,13 @@
 /* What the leader of a shard does while its keyspace is resharded: it hands keys over to the shards
  * that are to have them (db/machine/handover.h).
  *
+ *   copy      the rows of some slots go to the shards that take them (copy_sender.h)
  *   freeze    an entry in the own log: slots up to some end are on their way, nobody changes them
- *   give      their rows go to each shard that takes some, as entries of its log
+ *   give      the last changes go to those shards; before cluster version 4, all rows do
  *   pass      an entry in the own log: they have gone, and are deleted
  *
- * Again and again, in pieces of slots that take milliseconds, one at a time in a node and with a
- * rest after each, so that it has time for its clients (`reshard-pace`). What was done is in the
+ * Again and again, in pieces of slots, one at a time in a node and with
+ * rests, so that it has time for its clients (`reshard-pace`). What was done is in the
  * logs: whoever leads next goes on from there. Group 0 is told when it begins, now and then, and at
  * the end; when all shards have said so, the new number of shards is in force
  * (core/cluster/change/change_reshard.c).

@@ -1,0 +1,31 @@
+/* The target's side of a slot copy (slot_copy.h).
+ *
+ * Staged rows are stored in their final places, where clients cannot see them until the last part
+ * makes the shard their owner. Parts are applied once each and in order. A shard stages one copy
+ * for each source: the first part of another one deletes what was staged, in bounded steps.
+ */
+#ifndef Q_DB_MACHINE_STAGING_H
+#define Q_DB_MACHINE_STAGING_H
+
+#include "db/machine/machine.h"
+
+/* Whether a copy from that source is unfinished. An error fails the entry. */
+bool staging_is_open(struct machine *machine, uint16_t source);
+/* Deletes some rows of unfinished copies. True when none is left. An error fails the entry. */
+bool staging_discard_all(struct machine *machine);
+
+/* ---- what STAGE shares with TAKE (handing.c) ---- */
+
+/* False after replying why the shard cannot take the part now. */
+bool handover_admits_part(struct machine *machine,
+                          const struct request *request,
+                          struct handover_head *out_head,
+                          struct buf *reply);
+/* `rest` is a storage key without its group. Q_EPROTO when it is malformed. */
+int handover_take_row(struct machine *machine, struct bytes rest, struct bytes value);
+/* Records the ids that the source has evicted, so that they are not executed here. */
+void handover_take_evicted(struct machine *machine, const struct handover_head *head);
+/* Makes the shard the owner of the source's slots below `head->end`. */
+void handover_take_slots(struct machine *machine, const struct handover_head *head);
+
+#endif

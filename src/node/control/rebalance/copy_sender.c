@@ -1,0 +1,447 @@
+#include "node/control/rebalance/copy_sender.h"
+
+#include "base/err.h"
+#include "base/hash.h"
+#include "base/mark.h"
+#include "base/os/heap.h"
+#include "db/cross_shard/locks.h"
+#include "db/machine/copy_format.h"
+#include "node/context/context.h"
+#include "node/control/rebalance/private.h"
+#include "node/control/state.h"
+#include "node/raft/replica.h"
+#include "node/router/requests.h"
+
+#define PART_SIZE ((size_t)128 * 1024)
+/* With the tiny pages of tests (machine.purge_max), so that small keys take several parts. */
+#define TINY_PART_SIZE ((size_t)1024)
+/* The limits of the window, in parts. A memory budget may lower the upper one. */
+#define WINDOW_PARTS_MIN 2
+#define WINDOW_PARTS_MAX 128
+#define BUDGET_SHARE     4
+/* The window does not grow once parts wait this long in queues. */
+#define QUEUE_MS_MAX 120
+/* A range is this many times what the window has grown by, because the link idles between two. */
+#define RANGE_WINDOWS 32
+/* A part times out after this time, plus what the bytes in flight take at the lowest rate. */
+#define PART_MS          2000
+#define BYTES_PER_MS_MIN 256
+#define RETRY_MS         50
+/* A range is frozen only if each target has answered within this time, plus its latency. */
+#define HEARD_MS 1000
+/* A copy without progress is given up, because it remembers ever more dirty rows. */
+#define GIVE_UP_MS 60000
+/* Writes are held back for at most the first time, and then admitted for at least the second. */
+#define HOLD_MS_MAX  250
+#define ADMIT_MS_MIN 30
+/* From this many dirty rows on, writes are held back even during the scan. */
+#define DIRTY_ROWS_MAX 100000
+/* The range is frozen regardless once its dirty rows have taken this many times the scan. */
+#define RESENT_FACTOR_MAX 8
+
+struct part {
+    struct list link;
+    struct node_request request;
+    struct stream *stream;
+    struct buf records;
+    uint64_t sent_ms;
+    uint32_t number;
+    uint32_t applied_before; /* The stream's `applied_count` when it was sent. */
+    bool is_last;
+    bool is_pending;
+};
+
+/* The parts for one target. */
+struct stream {
+    struct list parts;   /* Owned: those that it is not known to have applied, in order. */
+    uint64_t fastest_ms; /* Of its answers, + 1; 0 = there was none. */
+    uint64_t heard_until_ms;
+    uint64_t retry_at_ms; /* After a failure, only the first part is sent; 0 = there was none. */
+    node_id leader;       /* That `fastest_ms` was measured with. */
+    uint32_t part_count;
+    uint32_t applied_count;
+    uint16_t owned_end; /* The target owns its slots of the range below this one; 0 = none. */
+    bool has_last;
+};
+
+/* What the answers of one round trip have shown. */
+struct round_trip {
+    uint64_t began_ms;
+    uint64_t queue_ms; /* The shortest wait. */
+    bool was_full;     /* The window limited the sender. */
+};
+
+struct copy_sender {
+    struct control *control;
+    struct replica *replica;
+    struct slot_copy *copy; /* Owned; NULL between two ranges. */
+    struct copy_head head;
+    struct stream *streams; /* Owned: by target. */
+    uint16_t stream_count;
+    size_t part_size;
+    size_t window;
+    struct round_trip round;
+    uint64_t delivered; /* Of the bytes that the copy has produced. */
+    uint64_t progress_ms;
+    bool is_lost; /* A target has discarded the copy. */
+    /* Holding writes back. */
+    int64_t balance_max; /* The highest value so far of produced - 2 * dirtied. */
+    uint64_t switched_ms;
+    bool is_holding;
+};
+
+static uint64_t now_of(const struct copy_sender *sender)
+{
+    return sender->control->ctx->now_ms;
+}
+
+static uint64_t undelivered(const struct copy_sender *sender)
+{
+    return slot_copy_status(sender->copy)->produced - sender->delivered;
+}
+
+/* ---- answers ---- */
+
+/* Returns how long the part has waited in queues. */
+static uint64_t note_latency(const struct copy_sender *sender, const struct part *part)
+{
+    struct stream *stream = part->stream;
+    const uint64_t took_ms = now_of(sender) - part->sent_ms + 1;
+    if (stream->fastest_ms == 0 || took_ms < stream->fastest_ms ||
+        stream->leader != part->request.forwarded_to) {
+        stream->fastest_ms = took_ms;
+        stream->leader = part->request.forwarded_to;
+    } else if (sender->window == WINDOW_PARTS_MIN * sender->part_size) {
+        stream->fastest_ms += (took_ms - stream->fastest_ms) / 8; /* Others fill the queue. */
+    }
+    stream->heard_until_ms = now_of(sender) + HEARD_MS + 2 * took_ms;
+    return took_ms - stream->fastest_ms;
+}
+
+/* Once in a round trip, by its shortest wait: only a queue that never drains shows a full link. */
+static void adjust_window(struct copy_sender *sender, const struct part *part)
+{
+    struct round_trip *round = &sender->round;
+    const uint64_t queue_ms = note_latency(sender, part);
+    round->queue_ms = queue_ms < round->queue_ms ? queue_ms : round->queue_ms;
+    round->was_full |= undelivered(sender) >= sender->window / 2;
+    if (part->sent_ms < round->began_ms) {
+        return;
+    }
+    const uint64_t fastest_ms = part->stream->fastest_ms;
+    const uint64_t allowed_ms = fastest_ms < QUEUE_MS_MAX ? fastest_ms : QUEUE_MS_MAX;
+    size_t window = sender->window;
+    if (round->queue_ms > allowed_ms) {
+        window -= window / 4;
+    } else if (round->was_full) {
+        window += round->queue_ms < allowed_ms / 2 ? window / 2 : window / 8;
+    }
+    const size_t share = sender->control->ctx->options.waiting_bytes_max / BUDGET_SHARE;
+    const size_t least = WINDOW_PARTS_MIN * sender->part_size;
+    const size_t most = WINDOW_PARTS_MAX * sender->part_size;
+    window = share > 0 && share < window ? share : window;
+    sender->window = window < least ? least : window < most ? window : most;
+    *round = (struct round_trip){.began_ms = now_of(sender), .queue_ms = UINT64_MAX};
+}
+
+static void on_answer(struct node_request *request, struct bytes reply)
+{
+    struct copy_sender *sender = request->owner;
+    struct part *part = LIST_ITEM(request, struct part, request);
+    struct stream *stream = part->stream;
+    struct reader r = reader_of(reply);
+    struct reply_item item;
+    part->is_pending = false;
+    resharding_wake_at(sender->control, now_of(sender));
+    if (!reply_read(&r, &item) || item.kind != REPLY_INTEGER) {
+        stream->retry_at_ms = now_of(sender) + RETRY_MS;
+        sender->window = WINDOW_PARTS_MIN * sender->part_size;
+        return;
+    }
+    if (item.integer < 0) {
+        stream->owned_end = (uint16_t)-item.integer;
+        return;
+    }
+    sender->is_lost |= item.integer < part->applied_before;
+    if (item.integer > stream->applied_count) {
+        stream->applied_count = (uint32_t)item.integer;
+        stream->retry_at_ms = 0;
+        sender->progress_ms = now_of(sender);
+    }
+    if (item.integer > part->number) {
+        adjust_window(sender, part);
+    } else if (stream->retry_at_ms == 0 && part->number >= stream->applied_count) {
+        Q_MARK(SLOT_COPY_GOES_BACK);
+        stream->retry_at_ms = now_of(sender);
+    }
+}
+
+/* ---- parts ---- */
+
+/* Frees the stream's parts below that number. */
+static void free_parts(struct copy_sender *sender, struct stream *stream, uint32_t end)
+{
+    struct list *link = stream->parts.next;
+    while (link != &stream->parts && LIST_ITEM(link, struct part, link)->number < end) {
+        struct part *part = LIST_ITEM(link, struct part, link);
+        link = link->next;
+        if (part->is_pending) {
+            router_cancel(sender->control->router, &part->request);
+        }
+        sender->delivered += buf_size(&part->records);
+        list_remove(&part->link);
+        buf_deinit(&part->records);
+        heap_free(part);
+    }
+}
+
+static void send_part(struct copy_sender *sender, uint16_t target, struct part *part)
+{
+    uint8_t encoded[COPY_HEAD_SIZE];
+    struct writer w = writer_of(encoded, sizeof encoded);
+    sender->head.part = part->number;
+    copy_head_write(&w, &sender->head);
+    part->is_pending = true;
+    part->sent_ms = now_of(sender);
+    part->applied_before = part->stream->applied_count;
+    part->request = (struct node_request){
+        .timeout_ms = (uint32_t)(PART_MS + undelivered(sender) / BYTES_PER_MS_MIN),
+        .done = on_answer,
+        .owner = sender};
+    const struct handover_head head = {
+        .index = target, .end = slot_copy_status(sender->copy)->end, .is_last = part->is_last};
+    resharding_submit_part(sender->control, sender->replica, &part->request, head,
+                           bytes_of(encoded, sizeof encoded), buf_bytes(&part->records));
+}
+
+/* Cuts the target's records into a part when that is due, and sends what is not in flight. */
+static void feed(struct copy_sender *sender, uint16_t target)
+{
+    struct stream *stream = &sender->streams[target];
+    struct buf *records = slot_copy_records(sender->copy, target);
+    if (stream->owned_end != 0) {
+        sender->delivered += buf_size(records);
+        buf_clear(records);
+        return;
+    }
+    const bool is_target = slot_copy_has_target(sender->copy, target);
+    const bool is_last = is_target && slot_copy_status(sender->copy)->is_complete;
+    const bool needs_answer = is_target && now_of(sender) >= stream->heard_until_ms;
+    const bool is_due = is_last || buf_size(records) >= sender->part_size / 2 ||
+                        (list_is_empty(&stream->parts) && (buf_size(records) > 0 || needs_answer));
+    if (is_due && !stream->has_last) {
+        struct part *part = heap_alloc(sizeof *part);
+        *part = (struct part){.stream = stream,
+                              .records = *records,
+                              .number = stream->part_count++,
+                              .is_last = is_last};
+        *records = (struct buf){0};
+        list_init(&part->link);
+        list_append(&stream->parts, &part->link);
+        stream->has_last = is_last;
+    }
+    for (struct list *link = stream->parts.next; link != &stream->parts; link = link->next) {
+        struct part *part = LIST_ITEM(link, struct part, link);
+        if (!part->is_pending && now_of(sender) >= stream->retry_at_ms) {
+            send_part(sender, target, part);
+        }
+        if (stream->retry_at_ms != 0) {
+            break;
+        }
+    }
+}
+
+/* ---- holding writes back ---- */
+
+static void hold_writes(struct copy_sender *sender, bool is_on)
+{
+    if (sender->is_holding == is_on) {
+        return;
+    }
+    sender->is_holding = is_on;
+    sender->switched_ms = now_of(sender);
+    slot_copy_throttle(sender->copy, is_on ? now_of(sender) + HOLD_MS_MAX : 0);
+    if (!is_on) {
+        requests_retry_parked(sender->control->router);
+    }
+}
+
+/* Whether resending dirty rows has taken more than that many quarters of the scan. */
+static bool has_resent(const struct copy_sender *sender, uint64_t quarters)
+{
+    const struct slot_copy_status *status = slot_copy_status(sender->copy);
+    return 4 * status->resent > quarters * (status->produced - status->resent + 4 * sender->window);
+}
+
+/* Lets clients dirty half as much as is sent. Returns whether they are limited at all. */
+static bool limit_writes(struct copy_sender *sender, bool is_frozen)
+{
+    const struct slot_copy_status *status = slot_copy_status(sender->copy);
+    const bool is_limited = !is_frozen && now_of(sender) < sender->progress_ms + HEARD_MS &&
+                            (has_resent(sender, 1) || status->dirty_count > DIRTY_ROWS_MAX);
+    const int64_t balance = (int64_t)status->produced - 2 * (int64_t)status->dirtied;
+    if (!is_limited || balance > sender->balance_max ||
+        status->dirty_size + undelivered(sender) <= sender->window / 2) {
+        sender->balance_max = balance;
+    }
+    const uint64_t lasted_ms = now_of(sender) - sender->switched_ms;
+    hold_writes(sender,
+                balance < sender->balance_max &&
+                    (sender->is_holding ? lasted_ms < HOLD_MS_MAX : lasted_ms >= ADMIT_MS_MIN));
+    return is_limited;
+}
+
+/* ---- ranges ---- */
+
+static void begin(struct copy_sender *sender, uint16_t end)
+{
+    struct machine *machine = &sender->replica->machine;
+    const struct node_context *ctx = sender->control->ctx;
+    const size_t least = WINDOW_PARTS_MIN * sender->part_size;
+    copy_sender_reset(sender);
+    sender->copy =
+        slot_copy_new(machine, end, 4 * least + RANGE_WINDOWS * (sender->window - least));
+    const uint64_t unique[] = {ctx->view.map->cluster_id, ctx->self, ctx->identity.incarnation,
+                               sender->replica->raft.hard.term,
+                               ++sender->control->rebalance->resharding.copy_count};
+    sender->head = (struct copy_head){.copy_id = hash_bytes(bytes_of(unique, sizeof unique)) | 1,
+                                      .from = machine->handover.passed,
+                                      .frozen = machine->handover.frozen};
+    sender->progress_ms = now_of(sender);
+}
+
+/* Begins a copy if there is none, or if it no longer fits the logs of the source and the targets:
+ * an earlier leader's entries may have frozen or delivered another range. */
+static void follow_logs(struct copy_sender *sender)
+{
+    const struct machine *machine = &sender->replica->machine;
+    const struct handover *handover = &machine->handover;
+    const uint16_t frozen_end = handover->frozen > handover->passed ? handover->frozen : 0;
+    const struct slot_copy_status *status = copy_sender_status(sender);
+    if (status == NULL || machine->slot_copy != sender->copy || status->is_broken ||
+        sender->is_lost || status->from != handover->passed ||
+        (frozen_end != 0 ? !status->is_end_final || status->end > frozen_end
+                         : now_of(sender) > sender->progress_ms + GIVE_UP_MS +
+                                                undelivered(sender) / BYTES_PER_MS_MIN)) {
+        begin(sender, frozen_end);
+        return;
+    }
+    for (uint16_t i = 0; i < sender->stream_count; i++) {
+        struct stream *stream = &sender->streams[i];
+        if (stream->owned_end != 0 && (!status->is_end_final || stream->owned_end < status->end)) {
+            begin(sender, stream->owned_end);
+            return;
+        }
+        free_parts(sender, stream, stream->owned_end != 0 ? UINT32_MAX : stream->applied_count);
+    }
+}
+
+static bool has_range(const struct copy_sender *sender, const struct stream *stream)
+{
+    (void)sender;
+    return stream->has_last && stream->applied_count == stream->part_count;
+}
+
+static bool is_answering(const struct copy_sender *sender, const struct stream *stream)
+{
+    return stream->retry_at_ms == 0 && now_of(sender) < stream->heard_until_ms;
+}
+
+/* Of the targets that did not own the range before. */
+static bool all_targets(const struct copy_sender *sender,
+                        bool (*holds)(const struct copy_sender *, const struct stream *))
+{
+    for (uint16_t i = 0; i < sender->stream_count; i++) {
+        const struct stream *stream = &sender->streams[i];
+        if (slot_copy_has_target(sender->copy, i) && stream->owned_end == 0 &&
+            !holds(sender, stream)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+struct copy_sender *copy_sender_new(struct control *control, struct replica *replica)
+{
+    struct copy_sender *sender = heap_alloc(sizeof *sender);
+    sender->control = control;
+    sender->replica = replica;
+    sender->part_size = replica->machine.purge_max > 0 ? TINY_PART_SIZE : PART_SIZE;
+    sender->window = WINDOW_PARTS_MIN * sender->part_size;
+    sender->stream_count = (uint16_t)replica->machine.handover.tables->after.shard_count;
+    sender->streams = heap_alloc(sender->stream_count * sizeof *sender->streams);
+    for (size_t i = 0; i < sender->stream_count; i++) {
+        list_init(&sender->streams[i].parts);
+    }
+    return sender;
+}
+
+void copy_sender_free(struct copy_sender *sender)
+{
+    if (sender != NULL) {
+        copy_sender_reset(sender);
+        heap_free(sender->streams);
+        heap_free(sender);
+    }
+}
+
+enum copy_state copy_sender_step(struct copy_sender *sender, bool rests)
+{
+    const struct machine *machine = &sender->replica->machine;
+    follow_logs(sender);
+    const struct slot_copy_status *status = slot_copy_status(sender->copy);
+    const bool is_frozen = machine->handover.frozen > machine->handover.passed;
+    const bool is_final = is_frozen && !locks_hold_frozen_keys(machine);
+    if (is_final && all_targets(sender, has_range)) {
+        return COPY_DELIVERED;
+    }
+    const bool is_limited = limit_writes(sender, is_frozen);
+    /* The last changes do not wait for the answers to a full window. */
+    const bool reads = (!rests || is_frozen || is_limited) && !status->is_complete &&
+                       undelivered(sender) < (is_frozen ? 2 : 1) * sender->window;
+    const int err = reads ? slot_copy_produce(sender->copy, sender->part_size, is_final) : Q_OK;
+    if (err != Q_OK) {
+        node_judge_read(sender->control->ctx, err);
+        copy_sender_reset(sender);
+        return COPY_WAITING;
+    }
+    if (undelivered(sender) == 0 && !status->is_scanned) {
+        sender->progress_ms = now_of(sender); /* The scan is among keys that stay. */
+    }
+    for (uint16_t i = 0; i < sender->stream_count; i++) {
+        feed(sender, i);
+    }
+    const bool is_little_left =
+        status->is_scanned && status->dirty_size + undelivered(sender) <= sender->window / 2;
+    if (!is_frozen && (is_little_left || has_resent(sender, UINT64_C(4) * RESENT_FACTOR_MAX)) &&
+        all_targets(sender, is_answering)) {
+        return COPY_CAUGHT_UP;
+    }
+    return reads && (is_final || !status->is_scanned || status->dirty_count > 0) ? COPY_WORKING
+                                                                                 : COPY_WAITING;
+}
+
+const struct slot_copy_status *copy_sender_status(const struct copy_sender *sender)
+{
+    return sender != NULL && sender->copy != NULL ? slot_copy_status(sender->copy) : NULL;
+}
+
+uint64_t copy_sender_progress_ms(const struct copy_sender *sender)
+{
+    return sender->progress_ms;
+}
+
+void copy_sender_reset(struct copy_sender *sender)
+{
+    hold_writes(sender, false);
+    for (size_t i = 0; i < sender->stream_count; i++) {
+        struct stream *stream = &sender->streams[i];
+        free_parts(sender, stream, UINT32_MAX);
+        *stream = (struct stream){.fastest_ms = stream->fastest_ms, .leader = stream->leader};
+        list_init(&stream->parts);
+    }
+    slot_copy_free(sender->copy);
+    sender->copy = NULL;
+    sender->delivered = 0;
+    sender->is_lost = false;
+}

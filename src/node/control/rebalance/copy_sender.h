@@ -1,0 +1,41 @@
+/* Sends the slot copies of one source shard (db/machine/slot_copy.h) to the logs of their targets.
+ *
+ * DESIGN
+ *
+ * Records are cut into numbered parts, several of which are in flight. A target applies them in
+ * order and answers with their count, so after a loss the sender goes back to the first one that is
+ * missing. The window grows until the answers take about twice their shortest time: that fills a
+ * long link, and keeps the queue short in which the last changes wait while their keys are frozen.
+ *
+ * If clients dirty rows faster than they are sent, their writes to the range are held back in short
+ * intervals, so that the copy ends.
+ */
+#ifndef Q_NODE_CONTROL_REBALANCE_COPY_SENDER_H
+#define Q_NODE_CONTROL_REBALANCE_COPY_SENDER_H
+
+#include "db/machine/slot_copy.h"
+#include "node/parts.h"
+
+struct replica;
+
+enum copy_state {
+    COPY_WORKING,   /* Step again at once. */
+    COPY_WAITING,   /* For an answer, or a few milliseconds. */
+    COPY_CAUGHT_UP, /* Little is left to send, and all targets answer: freeze the range. */
+    COPY_DELIVERED  /* The targets own the range. */
+};
+
+/* For the leader of a shard that takes part in a reshard. Each answer wakes resharding_turn. */
+struct copy_sender *copy_sender_new(struct control *control, struct replica *replica);
+void copy_sender_free(struct copy_sender *sender);
+/* Goes on with the copy of the first slots that have not moved, or begins it. While `rests`, it
+ * reads no rows unless clients are waiting for them. */
+enum copy_state copy_sender_step(struct copy_sender *sender, bool rests);
+/* Of the copy that is under way; NULL = none is. */
+const struct slot_copy_status *copy_sender_status(const struct copy_sender *sender);
+/* When that copy began, or a target last took a part of it. */
+uint64_t copy_sender_progress_ms(const struct copy_sender *sender);
+/* Ends that copy, delivered or not. */
+void copy_sender_reset(struct copy_sender *sender);
+
+#endif
