@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "base/hash.h"
 #include "front/turn.h"
+#include "node/control/rebalance/slow_disk.h"
 #include "node/links/channels.h"
 #include "node/links/peer_message.h"
 #include "node/raft/groups.h"
@@ -439,6 +440,7 @@ void host_log(struct host *host, const struct event *event)
     trace_sync(host, result);
     host->log_is_busy = false;
     node_log_done(host->node, result);
+    slow_disk_note_write(host->node->control, host->world->now_us - host->log_started_us);
     host_touch(host);
 }
 

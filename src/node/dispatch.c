@@ -13,6 +13,7 @@
 #include "node/control/membership/joining.h"
 #include "node/control/membership/membership.h"
 #include "node/control/membership/policy.h"
+#include "node/control/rebalance/slow_disk.h"
 #include "node/leaderless/copies.h"
 #include "node/leaderless/copy_rejoin.h"
 #include "node/leaderless/hints/hints.h"
@@ -193,6 +194,7 @@ static void receive_by_type(struct node *node,
     case PEER_MEMORY:
         memory_limits_receive(node->groups, from, header->from_incarnation, r);
         return;
+    case PEER_DISK_TIME: slow_disk_receive(node->control, from, r); return;
     case PEER_LEADERS: leader_notices_receive(node->groups, from, r); return;
     case PEER_BUSY: busy_receive(node->groups, from); return;
     case PEER_CLOCK: cluster_clock_receive(node->links, from, r); return;

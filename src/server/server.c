@@ -17,6 +17,7 @@
 #include "node/context/apply_timer.h"
 #include "node/control/membership/claims.h"
 #include "node/control/membership/joining.h"
+#include "node/control/rebalance/slow_disk.h"
 #include "node/raft/gathering.h"
 #include "server/allocator.h"
 #include "server/config/cell_config.h"
@@ -96,6 +97,7 @@ static void log_job_done(void *context, int result)
     }
     histogram_add(&server->metrics.log_writes, worker_took_us(server->log_thread));
     node_log_done(server->node, result);
+    slow_disk_note_write(server->node->control, worker_took_us(server->log_thread));
 }
 
 static bool mark_damage(const struct server *server, int result, const char *reason)

@@ -201,6 +201,31 @@ static void print_leader_settings(const json_t *status, FILE *out)
     }
 }
 
+static void print_leader_zones(const json_t *status, FILE *out)
+{
+    char scratch[24];
+    const json_t *keyspaces = json_object_get(status, "keyspaces");
+    const json_t *shards = json_object_get(status, "shards");
+    for (size_t i = 0; i < json_array_size(keyspaces); i++) {
+        const json_t *keyspace = json_array_get(keyspaces, i);
+        if (!json_is_string(json_object_get(keyspace, "leader_zone"))) {
+            continue;
+        }
+        size_t count = 0;
+        size_t in_zone = 0;
+        for (size_t j = 0; j < json_array_size(shards); j++) {
+            const json_t *shard = json_array_get(shards, j);
+            if (json_equal(json_object_get(shard, "keyspace"), json_object_get(keyspace, "name"))) {
+                count++;
+                in_zone += json_is_true(json_object_get(shard, "in_leader_zone"));
+            }
+        }
+        (void)fprintf(out, "keyspace %s prefers zone %s: %zu of %zu leaders are there\n",
+                      field(keyspace, "name", scratch), field(keyspace, "leader_zone", scratch),
+                      in_zone, count);
+    }
+}
+
 static void print_table(const json_t *status, FILE *out)
 {
     char a[24];
@@ -215,6 +240,7 @@ static void print_table(const json_t *status, FILE *out)
     }
     print_unavailable(status, out);
     print_leader_settings(status, out);
+    print_leader_zones(status, out);
     print_progress(status, out);
     print_refills(status, out);
     print_backlog(status, out);

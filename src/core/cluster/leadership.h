@@ -1,6 +1,7 @@
 /* Where the cluster map wants the leader of a Raft group (docs/decisions/0096).
  *
- * By default that is the first of its replicas. An operator can pin a group to another replica, and
+ * By default that is the first of its replicas, or the first one in its keyspace's leader zone.
+ * An operator can pin a group to another replica, and
  * evict leaders from a node; an eviction wins over a pin. Neither restricts elections: a leader in
  * the wrong place hands over when it can (node/control/rebalance/leader_transfer.h).
  */
@@ -14,5 +15,14 @@ bool cluster_node_evicts_leaders(const struct cluster_map *map, node_id id);
 /* The node that the group is pinned to. NODE_NONE if there is none, or while that node has no
  * replica of it or evicts leaders. */
 node_id cluster_pinned_leader(const struct cluster_map *map, const struct cluster_shard *shard);
+/* The replicas, with those in the keyspace's leader zone first. Returns how many are in that zone.
+ */
+size_t cluster_leader_order(const struct cluster_map *map,
+                            const struct cluster_shard *shard,
+                            struct cluster_members *out_order);
+/* False also if the keyspace is NULL or has no leader zone. */
+bool cluster_is_in_leader_zone(const struct cluster_map *map,
+                               const struct cluster_keyspace *keyspace,
+                               node_id id);
 
 #endif

@@ -132,6 +132,7 @@ struct cluster_keyspace {
     uint64_t filled;
     hlc_time since;
     uint64_t quota; /* Stored bytes from which writes that add data are refused; 0 = none. */
+    struct cluster_name leader_zone; /* leadership.h; empty = none. Cluster version 4. */
     struct import_record import;
 };
 
@@ -208,7 +209,7 @@ struct cluster_map {
 };
 
 /* The whole of the largest map, encoded. A delta of one change is some 100 bytes to 2 KiB. */
-#define CLUSTER_MAP_ENCODED_MAX ((size_t)2212 * 1024)
+#define CLUSTER_MAP_ENCODED_MAX ((size_t)2216 * 1024)
 
 /* The initial map of a cluster: the nodes of `genesis`, all normal, and keyspace `default`, number
  * 0, in `shard_count` equal ranges of slots with min(replication, nodes) replicas each. The same on

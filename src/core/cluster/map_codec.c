@@ -78,6 +78,8 @@ static void write_node(struct writer *w, const struct cluster_node *node)
 #define ENGINE_WITH_SIBLINGS 3
 /* Added to the engine of a keyspace with full order; since cluster version 2. */
 #define ENGINE_FULL_ORDER 3
+/* Added to the engine: the leader zone follows; since cluster version 4. */
+#define ENGINE_LEADER_ZONE 0x80
 /* Bits of the placement byte; since cluster version 2. */
 #define PLACEMENT_PROVISIONAL 0x80U
 #define PLACEMENT_CROSS_SLOT  0x40U
@@ -93,7 +95,12 @@ void map_write_keyspace(struct writer *w, const struct cluster_keyspace *keyspac
     write_u64(w, keyspace->created);
     write_u64(w, keyspace->changed);
     const int engine = keyspace->keeps_siblings ? ENGINE_WITH_SIBLINGS : (int)keyspace->engine;
-    write_u8(w, (uint8_t)(engine + (keyspace->is_fully_ordered ? ENGINE_FULL_ORDER : 0)));
+    const struct bytes zone = cluster_name_bytes(&keyspace->leader_zone);
+    write_u8(w, (uint8_t)(engine + (keyspace->is_fully_ordered ? ENGINE_FULL_ORDER : 0) +
+                          (zone.size > 0 ? ENGINE_LEADER_ZONE : 0)));
+    if (zone.size > 0) {
+        write_short(w, zone);
+    }
     write_u8(w, (uint8_t)((unsigned)keyspace->placement |
                           (keyspace->is_provisional ? PLACEMENT_PROVISIONAL : 0) |
                           (keyspace->has_cross_slot ? PLACEMENT_CROSS_SLOT : 0) |
@@ -343,7 +350,14 @@ void map_read_keyspace(struct reader *r, struct cluster_keyspace *out_keyspace)
     read_name(r, &out_keyspace->name);
     out_keyspace->created = read_u64(r);
     out_keyspace->changed = read_u64(r);
-    int engine = map_read_choice(r, ENGINE_WITH_SIBLINGS + ENGINE_FULL_ORDER);
+    int engine = read_u8(r);
+    if (engine >= ENGINE_LEADER_ZONE) {
+        engine -= ENGINE_LEADER_ZONE;
+        read_name(r, &out_keyspace->leader_zone);
+        r->failed = r->failed || out_keyspace->leader_zone.text[0] == '\0';
+    }
+    r->failed = r->failed || engine < 1 || engine > ENGINE_WITH_SIBLINGS + ENGINE_FULL_ORDER;
+    engine = r->failed ? 1 : engine;
     out_keyspace->is_fully_ordered = engine > ENGINE_WITH_SIBLINGS;
     engine -= out_keyspace->is_fully_ordered ? ENGINE_FULL_ORDER : 0;
     out_keyspace->keeps_siblings = engine == ENGINE_WITH_SIBLINGS;

@@ -3,6 +3,7 @@
 #define Q_NODE_CONTROL_STATE_H
 
 #include "base/os/buf.h"
+#include "node/control/rebalance/slow_disk.h"
 #include "node/parts.h"
 
 /* The client addresses that a peer has advertised (membership/about.h). */
@@ -32,6 +33,7 @@ struct health_peer {
 /* What the control plane keeps of a peer. */
 struct control_peer {
     struct about_peer about;
+    struct slow_disk_peer disk;
     struct health_peer health;
     uint64_t invite_at_ms; /* Of a reserved seat: when its address is asked next. */
 };

@@ -78,13 +78,14 @@ enum peer_message_type {
     PEER_LINKS = 51,     /* node/control/health/link_report.h */
     PEER_BROADCAST = 63, /* node/links/broadcast.h */
     PEER_BROADCAST_ACK = 64,
-    PEER_SPACE = 68,   /* node/raft/disk_space.h */
-    PEER_MEMORY = 96,  /* node/raft/memory_limits.h */
-    PEER_BUSY = 69,    /* node/raft/busy.h */
-    PEER_CLAIM = 75,   /* core/cluster/boot/claim.h */
-    PEER_LEADERS = 76, /* node/raft/leader_notices.h */
-    PEER_ECHO = 77,    /* node/links/resend.h */
-    PEER_CLOCK = 39    /* node/links/cluster_clock.h */
+    PEER_SPACE = 68,     /* node/raft/disk_space.h */
+    PEER_MEMORY = 96,    /* node/raft/memory_limits.h */
+    PEER_BUSY = 69,      /* node/raft/busy.h */
+    PEER_CLAIM = 75,     /* core/cluster/boot/claim.h */
+    PEER_LEADERS = 76,   /* node/raft/leader_notices.h */
+    PEER_ECHO = 77,      /* node/links/resend.h */
+    PEER_DISK_TIME = 92, /* node/control/rebalance/slow_disk.h */
+    PEER_CLOCK = 39      /* node/links/cluster_clock.h */
 };
 
 #define PEER_HEADER_SIZE 25

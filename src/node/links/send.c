@@ -17,7 +17,8 @@ bool peer_message_is_sign_of_life(enum peer_message_type type)
            type != PEER_CLAIM && type != PEER_PROBE && type != PEER_PROBE_ANSWER &&
            type != PEER_LINKS && type != PEER_BROADCAST && type != PEER_BROADCAST_ACK &&
            type != PEER_VERSION && type != PEER_LEADERS && type != PEER_ECHO &&
-           type != PEER_CHANNELS && type != PEER_HEALTH && type != PEER_MEMORY;
+           type != PEER_CHANNELS && type != PEER_HEALTH && type != PEER_MEMORY &&
+           type != PEER_DISK_TIME;
 }
 
 void links_write_header(const struct links *links,

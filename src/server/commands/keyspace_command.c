@@ -21,6 +21,11 @@
             "refuse: with several shards, keys that are used together must share a hash slot", 0,  \
             0, "allow|refuse"                                                                      \
     }
+#define LEADER_ZONE_OPTION                                                                         \
+    {                                                                                              \
+        "leader-zone", OPTION_TEXT, false, "", "the zone that its leaders should be in, or none",  \
+            0, 0, NULL                                                                             \
+    }
 #define QUOTA_OPTION                                                                               \
     {                                                                                              \
         "quota", OPTION_SIZE, false, "",                                                           \
@@ -49,6 +54,7 @@ static const struct option_spec create_specs[] = {
     ORDER_OPTION,
     CROSS_SHARD_OPTION,
     QUOTA_OPTION,
+    LEADER_ZONE_OPTION,
     {"value-size-max", OPTION_SIZE, false, "", "the largest value", 1, 16777216, NULL},
     {"split", OPTION_TEXTS, false, "",
      "first key of the next shard of placement ranges, ascending, once for each", 0, 0, NULL},
@@ -68,6 +74,7 @@ static const struct option_spec alter_specs[] = {
     ORDER_OPTION,
     CROSS_SHARD_OPTION,
     QUOTA_OPTION,
+    LEADER_ZONE_OPTION,
     {"value-size-max", OPTION_SIZE, false, "", "the largest value", 1, 16777216, NULL},
     {"rename", OPTION_TEXT, false, "", "its name from now on", 0, 0, NULL},
 };
@@ -189,6 +196,12 @@ static json_t *make_body(const struct options *options)
     set_text(body, "cross_shard", options, "cross-shard");
     set_number(body, "value_size_max", options, "value-size-max");
     set_number(body, "quota", options, "quota");
+    if (options_is_set(options, "leader-zone")) {
+        const char *zone = options_text(options, "leader-zone");
+        /* Text that is not UTF-8 becomes a value that the node refuses. */
+        json_t *value = strcmp(zone, "none") == 0 ? json_null() : json_string(zone);
+        (void)json_object_set_new(body, "leader_zone", value != NULL ? value : json_false());
+    }
     return body;
 }
 

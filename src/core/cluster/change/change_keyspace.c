@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "core/cluster/change/change_private.h"
 #include "core/cluster/change/map_edit.h"
+#include "core/cluster/leadership.h"
 #include "core/cluster/map_codec.h"
 #include "core/cluster/placement.h"
 #include "core/cluster/processes.h"
@@ -176,6 +177,30 @@ static int check_levels(struct change *change)
     return Q_OK;
 }
 
+/* A keyspace may keep a zone whose last node has left. */
+static int check_leader_zone(struct change *change, keyspace_id self)
+{
+    const struct cluster_map *map = change->map;
+    const struct cluster_keyspace *asked = &change->command->keyspace;
+    const struct cluster_keyspace *present = cluster_map_keyspace(map, self);
+    const struct cluster_name *zone = &asked->leader_zone;
+    if (zone->text[0] == '\0' ||
+        (present != NULL && memcmp(zone, &present->leader_zone, sizeof *zone) == 0)) {
+        return Q_OK;
+    }
+    if (asked->engine != CLUSTER_ENGINE_RAFT) {
+        return change_refuse(change, "a leaderless keyspace has no leaders, and so no leader zone");
+    }
+    for (size_t i = 0; i < map->node_count; i++) {
+        if (cluster_is_in_leader_zone(map, asked, map->nodes[i].id)) {
+            return Q_OK;
+        }
+    }
+    text_word(&change->text, "no node is in zone ");
+    text_word(&change->text, zone->text);
+    return change_refuse(change, ": see quorate member list");
+}
+
 /* What create and alter have in common; `self` is KEYSPACE_NONE for a new one. */
 static int check_description(struct change *change, keyspace_id self)
 {
@@ -192,7 +217,7 @@ static int check_description(struct change *change, keyspace_id self)
     if (result == Q_OK) {
         result = check_levels(change);
     }
-    return result;
+    return result == Q_OK ? check_leader_zone(change, self) : result;
 }
 
 /* --- Creating --------------------------------------------------------------------------------- */
@@ -312,6 +337,7 @@ static bool is_same(const struct cluster_keyspace *a, const struct cluster_keysp
            a->is_fully_ordered == b->is_fully_ordered && a->virtual_nodes == b->virtual_nodes &&
            a->value_size_max == b->value_size_max && a->quota == b->quota &&
            a->refuses_cross_shard == b->refuses_cross_shard &&
+           memcmp(&a->leader_zone, &b->leader_zone, sizeof a->leader_zone) == 0 &&
            a->is_provisional == b->is_provisional;
 }
 
@@ -486,6 +512,7 @@ int change_alter(struct change *change)
     keyspace->replication = command->keyspace.replication;
     keyspace->value_size_max = command->keyspace.value_size_max;
     keyspace->refuses_cross_shard = command->keyspace.refuses_cross_shard;
+    keyspace->leader_zone = command->keyspace.leader_zone;
     keyspace->quota = command->keyspace.quota;
     const struct cluster_keyspace *successor = cluster_map_successor(change->map, keyspace->id);
     if (successor != NULL) {

@@ -238,6 +238,14 @@ static bool read_keyspace(struct http_session *http,
                           bytes_of_text("cross_shard"));
         return false;
     }
+    if (out_keyspace->said.leader_zone.text[0] != '\0' &&
+        map->cluster_version < CLUSTER_VERSION_4) {
+        http_answer_error(http, 409, "refused",
+                          "a leader zone needs cluster version 4: upgrade every node, then run "
+                          "quorate upgrade finalize",
+                          bytes_of_text("leader_zone"));
+        return false;
+    }
     if (out_keyspace->said.quota > 0 && map->cluster_version < CLUSTER_VERSION_2) {
         http_answer_error(http, 409, "refused",
                           "a quota needs cluster version 2: upgrade every node, then run quorate "

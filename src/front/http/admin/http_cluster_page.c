@@ -162,6 +162,9 @@ json_t *http_keyspace_json(const struct control *control,
     if (keyspace->refuses_cross_shard) {
         (void)json_object_set_new(json, "cross_shard", json_string("refuse"));
     }
+    if (keyspace->leader_zone.text[0] != '\0') {
+        (void)json_object_set_new(json, "leader_zone", json_string(keyspace->leader_zone.text));
+    }
     if (keyspace->quota > 0) {
         (void)json_object_set_new(json, "quota", http_json_of_count(keyspace->quota));
     }

@@ -83,6 +83,15 @@ static bool take_cross_shard(const json_t *value, void *out)
     return keyspace->said.refuses_cross_shard || is_word(value, "allow");
 }
 
+static bool take_leader_zone(const json_t *value, void *out)
+{
+    struct http_keyspace *keyspace = out;
+    keyspace->has_leader_zone = true;
+    return json_is_null(value) ||
+           (json_is_string(value) && json_string_length(value) > 0 &&
+            cluster_name_set(&keyspace->said.leader_zone, bytes_of_json(value)) == Q_OK);
+}
+
 static bool take_order(const json_t *value, void *out)
 {
     struct http_keyspace *keyspace = out;
@@ -224,6 +233,7 @@ static const struct http_field fields[] = {
     {"floor", LEVELS, take_floor},
     {"value_size_max", "a number of bytes from 1 to 16777216", take_value_size},
     {"quota", "a number of bytes up to 2^50, or 0 for none", take_quota},
+    {"leader_zone", "the name of a zone, or null for none", take_leader_zone},
     {"cross_slot", "true: the mark cannot be taken back", take_cross_slot},
     {"force", "true or false", take_force},
 };
@@ -245,7 +255,7 @@ static bool says_more(const struct http_keyspace *wanted)
            wanted->has_placement || wanted->has_engine || wanted->has_conflicts ||
            wanted->has_virtual_nodes || wanted->has_level || wanted->has_floor ||
            wanted->has_value_size || wanted->has_order || wanted->has_quota ||
-           wanted->has_cross_shard;
+           wanted->has_cross_shard || wanted->has_leader_zone;
 }
 
 bool http_keyspace_read(struct bytes body,
@@ -345,6 +355,7 @@ void http_keyspace_create(const struct http_keyspace *wanted,
                                    ? said->value_size_max
                                    : (uint32_t)(is_raft ? VALUE_SIZE_MAX : VALUE_SIZE_DEFAULT);
     keyspace->refuses_cross_shard = said->refuses_cross_shard;
+    keyspace->leader_zone = said->leader_zone;
     keyspace->quota = said->quota;
     dead_nodes_name(front->node->control, map, out_command);
 }
@@ -374,6 +385,7 @@ void http_keyspace_alter(const struct http_keyspace *wanted,
         wanted->has_value_size ? said->value_size_max : present->value_size_max;
     keyspace->refuses_cross_shard =
         wanted->has_cross_shard ? said->refuses_cross_shard : present->refuses_cross_shard;
+    keyspace->leader_zone = wanted->has_leader_zone ? said->leader_zone : present->leader_zone;
     keyspace->quota = wanted->has_quota ? said->quota : present->quota;
 }
 

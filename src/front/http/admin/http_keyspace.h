@@ -23,6 +23,7 @@ struct http_keyspace {
     bool has_floor;
     bool has_value_size;
     bool has_quota;
+    bool has_leader_zone;
     bool has_cross_shard;
     bool is_forced;               /* Of a reshard: although cross-slot operations will fail. */
     struct cluster_keyspace said; /* The fields that are there. */

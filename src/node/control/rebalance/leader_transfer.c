@@ -4,6 +4,7 @@
 #include "base/os/log.h"
 #include "core/cluster/leadership.h"
 #include "node/context/context.h"
+#include "node/control/rebalance/slow_disk.h"
 #include "node/control/state.h"
 #include "node/links/links.h"
 #include "node/raft/disk_space.h"
@@ -18,15 +19,30 @@ struct backoff {
 
 static const struct backoff BY_PREFERENCE = {10000, 640000};
 static const struct backoff BY_OPERATOR = {2000, 8000};
+static const struct backoff BY_DISK = {5000, 60000};
 
-bool leader_is_misplaced(const struct node_context *ctx, const struct cluster_shard *shard)
+/* Only if the faster replicas are a majority would commits no longer wait for a slow disk. */
+static bool has_slow_disk(const struct control *control, const struct cluster_members *replicas)
 {
+    size_t faster = 0;
+    for (size_t i = 0; i < replicas->count; i++) {
+        faster += slow_disk_peer_is_faster(control, replicas->nodes[i]);
+    }
+    return control->ctx->options.prefer_after_ms > 0 && 2 * faster > replicas->count;
+}
+
+bool leader_is_misplaced(const struct control *control, const struct cluster_shard *shard)
+{
+    const struct node_context *ctx = control->ctx;
     const node_id pinned = cluster_pinned_leader(ctx->view.map, shard);
     if (pinned != NODE_NONE) {
         return pinned != ctx->self;
     }
+    struct cluster_members order;
+    const size_t in_zone = cluster_leader_order(ctx->view.map, shard, &order);
     return cluster_node_evicts_leaders(ctx->view.map, ctx->self) ||
-           (ctx->options.prefer_after_ms > 0 && shard->replicas.nodes[0] != ctx->self);
+           ((ctx->options.prefer_after_ms > 0 || in_zone > 0) && order.nodes[0] != ctx->self) ||
+           has_slow_disk(control, &shard->replicas);
 }
 
 /* Leadership can be handed to it at once. */
@@ -42,23 +58,60 @@ static bool can_lead(const struct control *control, const struct replica *replic
            links_silent_ms(control->links, id) < control->ctx->options.election_min_ms;
 }
 
-/* For a leader that is evicted: the preferred one, or else one of the others, each for about as
- * many groups. */
+/* For a leader that has to go: a preferred one, or else one of the others, each for about as many
+ * groups. `is_fit` may be NULL. */
 static node_id find_successor(const struct control *control,
                               const struct replica *replica,
-                              const struct cluster_members *replicas)
+                              const struct cluster_shard *shard,
+                              bool (*is_fit)(const struct control *control, node_id id))
 {
+    struct cluster_members order;
+    const size_t in_zone = cluster_leader_order(control->ctx->view.map, shard, &order);
     node_id able[CLUSTER_REPLICAS_MAX];
     size_t count = 0;
-    for (size_t i = 0; i < replicas->count; i++) {
-        if (can_lead(control, replica, replicas->nodes[i])) {
-            able[count++] = replicas->nodes[i];
+    for (size_t i = 0; i < order.count; i++) {
+        const node_id id = order.nodes[i];
+        if (!can_lead(control, replica, id) || (is_fit != NULL && !is_fit(control, id))) {
+            continue;
+        }
+        if (i == 0 || i < in_zone) {
+            return id;
+        }
+        able[count++] = id;
+    }
+    return count > 0 ? able[replica->group % count] : NODE_NONE;
+}
+
+static bool is_unmarked(const struct control *control, node_id id)
+{
+    return !slow_disk_is_marked(control, id);
+}
+
+static bool has_faster_disk(const struct control *control, node_id id)
+{
+    return slow_disk_peer_is_faster(control, id) && is_unmarked(control, id);
+}
+
+/* The default preference waits for the end of a reshard, whose copy a transfer would interrupt. */
+static node_id find_preferred(const struct control *control,
+                              const struct replica *replica,
+                              const struct cluster_shard *shard,
+                              const struct backoff **out_backoff)
+{
+    const struct cluster_map *map = control->ctx->view.map;
+    const struct cluster_keyspace *keyspace = cluster_map_keyspace(map, shard->keyspace);
+    struct cluster_members order;
+    size_t count = cluster_leader_order(map, shard, &order);
+    if (count == 0) {
+        *out_backoff = &BY_PREFERENCE;
+        count = keyspace == NULL || keyspace->next_count == 0;
+    }
+    for (size_t i = 0; i < count && order.nodes[i] != control->ctx->self; i++) {
+        if (can_lead(control, replica, order.nodes[i]) && is_unmarked(control, order.nodes[i])) {
+            return order.nodes[i];
         }
     }
-    if (count == 0) {
-        return NODE_NONE;
-    }
-    return able[0] == replicas->nodes[0] ? able[0] : able[replica->group % count];
+    return NODE_NONE;
 }
 
 static node_id choose_target(const struct control *control,
@@ -73,14 +126,17 @@ static node_id choose_target(const struct control *control,
         return pinned;
     }
     if (cluster_node_evicts_leaders(control->ctx->view.map, control->ctx->self)) {
-        return find_successor(control, replica, &shard->replicas);
+        const node_id unmarked = find_successor(control, replica, shard, is_unmarked);
+        return unmarked != NODE_NONE ? unmarked : find_successor(control, replica, shard, NULL);
     }
-    *out_backoff = &BY_PREFERENCE;
+    if (has_slow_disk(control, &shard->replicas)) {
+        *out_backoff = &BY_DISK;
+        return find_successor(control, replica, shard, has_faster_disk);
+    }
     const bool is_due =
         control->ctx->now_ms >= transfer->led_since_ms + control->ctx->options.prefer_after_ms;
-    const node_id preferred = shard->replicas.nodes[0];
-    return pinned == NODE_NONE && is_due && can_lead(control, replica, preferred) ? preferred
-                                                                                  : NODE_NONE;
+    return pinned == NODE_NONE && is_due ? find_preferred(control, replica, shard, out_backoff)
+                                         : NODE_NONE;
 }
 
 /* What earlier attempts came to says nothing about a new wish of the map. */
@@ -89,8 +145,10 @@ static void forget_old_attempts(struct leader_transfer *transfer,
                                 const struct cluster_shard *shard)
 {
     const struct cluster_node *self = cluster_map_node(ctx->view.map, ctx->self);
-    const uint64_t version =
+    const struct cluster_keyspace *keyspace = cluster_map_keyspace(ctx->view.map, shard->keyspace);
+    uint64_t version =
         self != NULL && self->changed > shard->changed ? self->changed : shard->changed;
+    version = keyspace != NULL && keyspace->changed > version ? keyspace->changed : version;
     if (version != transfer->map_version) {
         *transfer = (struct leader_transfer){.led_since_ms = transfer->led_since_ms,
                                              .map_version = version};
@@ -115,8 +173,11 @@ bool leader_transfer_try(struct control *control,
                          const struct cluster_shard *shard)
 {
     forget_old_attempts(transfer, control->ctx, shard);
+    /* Large log writes delay a transfer, but those of a slow disk may never end. */
+    const bool is_writing =
+        control->ctx->now_ms < control->ctx->log_due_ms + control->ctx->options.election_max_ms;
     if (control->ctx->now_ms < transfer->next_at_ms ||
-        control->ctx->now_ms < control->ctx->log_due_ms + control->ctx->options.election_max_ms) {
+        (is_writing && !has_slow_disk(control, &shard->replicas))) {
         return false;
     }
     const struct backoff *backoff = NULL;
@@ -125,6 +186,9 @@ bool leader_transfer_try(struct control *control,
         return false;
     }
     Q_MARK_IF(LEADER_FOLLOWS_OPERATOR, backoff == &BY_OPERATOR);
+    if (backoff == &BY_DISK) {
+        slow_disk_mark(control);
+    }
     back_off(transfer, backoff, control->ctx->now_ms);
     log_event(LOG_INFO, "hand_over", "group=%u to=%u", replica->group, target);
     node_transfer(control->groups, replica->group, target);

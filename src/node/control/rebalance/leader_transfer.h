@@ -1,8 +1,9 @@
 /* A leader hands over to the replica that the cluster map wants (core/cluster/leadership.h).
  *
- * It follows a pin or an eviction at once, and the default preference after
+ * It follows a pin or an eviction at once, and a zone or the default preference after
  * node_options.prefer_after_ms. Writes wait during a transfer, so the target must be healthy and
- * caught up, and attempts that do not last are repeated less and less often.
+ * caught up, and attempts that do not last are repeated less and less often. A leader whose disk
+ * is much slower than those of its followers hands over too, unless it is pinned (slow_disk.h).
  */
 #ifndef Q_NODE_CONTROL_REBALANCE_LEADER_TRANSFER_H
 #define Q_NODE_CONTROL_REBALANCE_LEADER_TRANSFER_H
@@ -17,11 +18,12 @@ struct leader_transfer {
     uint64_t led_since_ms; /* In the term that it leads in, or led last. */
     uint64_t next_at_ms;   /* No attempt before. */
     uint32_t pause_ms;     /* After the last attempt. */
-    uint64_t map_version;  /* In which the shard or this node had last changed by then. */
+    uint64_t
+        map_version; /* In which the shard, its keyspace or this node had last changed by then. */
 };
 
-/* If this node leads the group, the map may want another one to. */
-bool leader_is_misplaced(const struct node_context *ctx, const struct cluster_shard *shard);
+/* If this node leads the group, another one may be wanted. */
+bool leader_is_misplaced(const struct control *control, const struct cluster_shard *shard);
 /* Of a leader that can act. True: a transfer has begun. */
 bool leader_transfer_try(struct control *control,
                          struct leader_transfer *transfer,

@@ -375,7 +375,7 @@ static void hand_over(struct control *control, struct replica *replica)
     struct placings *all = &control->rebalance->placing;
     const struct cluster_shard *shard = shard_of(replica);
     if (replica->raft.role != RAFT_LEADER || shard == NULL || is_due(replica, shard) ||
-        !leader_is_misplaced(control->ctx, shard)) {
+        !leader_is_misplaced(control, shard)) {
         placing_look(control, replica);
     } else if (all->hand_overs < HAND_OVERS_MAX && may_act(replica)) {
         all->hand_overs +=
@@ -415,7 +415,7 @@ void placing_look(struct control *control, struct replica *replica)
         return;
     }
     drop_job(control->router, replica);
-    if (leads && leader_is_misplaced(control->ctx, shard)) {
+    if (leads && leader_is_misplaced(control, shard)) {
         list_append(&all->astray, &replica->placing->link);
         if (all->astray_at_ms == UINT64_MAX) {
             all->astray_at_ms = control->ctx->now_ms + ASTRAY_MS;
@@ -482,6 +482,11 @@ static void for_all(struct control *control,
 void placing_turn(struct control *control)
 {
     struct placings *all = &control->rebalance->placing;
+    slow_disk_turn(control);
+    if (all->is_stale) {
+        all->is_stale = false;
+        placing_follow_map(control);
+    }
     if (control->ctx->now_ms >= all->moving_at_ms) {
         all->moving_at_ms =
             list_is_empty(&all->moving) ? UINT64_MAX : control->ctx->now_ms + STEP_MS;
@@ -498,5 +503,8 @@ void placing_turn(struct control *control)
 uint64_t placing_deadline(const struct control *control)
 {
     const struct placings *all = &control->rebalance->placing;
-    return all->moving_at_ms < all->astray_at_ms ? all->moving_at_ms : all->astray_at_ms;
+    const uint64_t at_ms =
+        all->moving_at_ms < all->astray_at_ms ? all->moving_at_ms : all->astray_at_ms;
+    const uint64_t disk_ms = slow_disk_deadline(control);
+    return disk_ms < at_ms ? disk_ms : at_ms;
 }

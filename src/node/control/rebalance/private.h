@@ -5,6 +5,7 @@
 #include "base/list.h"
 #include "db/machine/handover.h"
 #include "node/control/rebalance/resharding.h"
+#include "node/control/rebalance/slow_disk.h"
 
 /* Placing: the node's part. */
 struct placings {
@@ -12,6 +13,7 @@ struct placings {
     struct list astray; /* Leaders that are not preferred; of all else nothing is to be done. */
     uint64_t moving_at_ms;
     uint64_t astray_at_ms;
+    bool is_stale;     /* Leaders that are in neither list may have to hand over. */
     size_t hand_overs; /* Begun at the last look. */
 };
 
@@ -43,6 +45,7 @@ void resharding_submit_part(struct control *control,
 struct rebalance {
     struct placings placing;
     struct reshardings resharding;
+    struct slow_disk slow_disk;
     struct planning *planning; /* Owned; NULL = nothing was planned here yet. */
 };
 

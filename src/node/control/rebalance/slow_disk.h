@@ -1,0 +1,63 @@
+/* Finds out whether this node's log disk is much slower than those of its peers, so that its
+ * leaders hand over (leader_transfer.h). Needs cluster version 4.
+ *
+ * DESIGN
+ *
+ * A sample is the mean time and size of the log writes of about a second. The log thread measures
+ * them, so a busy event loop does not count. A node sends a sample that is slow to its peers, and
+ * each answers with its own. Load that all replicas share slows all samples, and a larger write may
+ * take longer in proportion.
+ *
+ * A node that has handed over marks itself as slow and says so every second, so that it is not
+ * handed leaders again. Only good samples end that, and each relapse doubles how many are needed.
+ */
+#ifndef Q_NODE_CONTROL_REBALANCE_SLOW_DISK_H
+#define Q_NODE_CONTROL_REBALANCE_SLOW_DISK_H
+
+#include "base/cursor.h"
+#include "base/ids.h"
+#include "node/parts.h"
+
+struct disk_sample {
+    uint32_t write_us;
+    uint32_t write_size; /* 0 = there is no sample. */
+};
+
+/* The node's state; zeroed at first. */
+struct slow_disk {
+    struct disk_sample sample;
+    uint64_t sampled_ms;
+    uint32_t sample_count;
+    /* Sums for the next sample. */
+    uint64_t write_count;
+    uint64_t write_us;
+    uint64_t write_size;
+    uint64_t durable; /* The log's position after the last write. */
+    bool is_marked;
+    uint32_t good_count; /* Samples since the last bad one. */
+    uint32_t good_count_min;
+    uint64_t report_at_ms; /* 0 = no report is due. */
+};
+
+/* What is known of a peer's disk; zeroed at first. */
+struct slow_disk_peer {
+    uint64_t marked_until_ms;
+    uint32_t compared;     /* The number of the last own sample that it has answered. */
+    uint32_t faster_count; /* It was much faster than so many in a row. */
+};
+
+/* Call after node_log_done, with the time that the write and its sync took. */
+void slow_disk_note_write(struct control *control, uint64_t took_us);
+/* PEER_DISK_TIME (docs/formats/peer-messages.md). */
+void slow_disk_receive(struct control *control, node_id from, struct reader *r);
+void slow_disk_turn(struct control *control);
+uint64_t slow_disk_deadline(const struct control *control);
+
+/* Whether the peer's disk has been much faster than this node's for several seconds. */
+bool slow_disk_peer_is_faster(const struct control *control, node_id id);
+/* Of a peer or of this node. */
+bool slow_disk_is_marked(const struct control *control, node_id id);
+/* This node hands a leader over because of its disk. */
+void slow_disk_mark(struct control *control);
+
+#endif
