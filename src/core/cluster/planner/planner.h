@@ -18,7 +18,7 @@
  *
  * Group 0 has 1, 3 or 5 voters (cluster_voters_wanted). A voter that is leaving or dead is replaced
  * when there is a live node for it, one at a time; the leader of the group makes the new one a
- * learner first.
+ * learner first. Voters are spread evenly over the zones.
  *
  * No step lowers fault tolerance: a replica goes only to a node that answers, a group that shrinks
  * drops its silent members first, and a replacement does not change the size of the cluster.

@@ -99,6 +99,24 @@ static bool replace_one(const struct planner *planner, struct cluster_members *v
     return true;
 }
 
+/* Moves a vote to a zone that has at least two fewer. The founders get their votes before their
+ * zones are known, and the loss of one zone must not take the majority. */
+static bool even_out_zones(const struct planner *planner, struct cluster_members *voters)
+{
+    const struct spread *spread = &planner->spread;
+    const size_t least = least_worth(planner, voters, TO_SHRINK);
+    const size_t from = planner_place(planner, voters, least);
+    const size_t to = spread_choose(spread, voters);
+    if (to == SPREAD_NOBODY || planner->has_suspect || planner->is_silent[from] ||
+        spread_in_zone(spread, voters, spread->nodes[to].zone) + 2 >
+            spread_in_zone(spread, voters, spread->nodes[from].zone)) {
+        return false;
+    }
+    planner_drop_member(voters, least);
+    voters->nodes[voters->count++] = planner->map->nodes[to].id;
+    return true;
+}
+
 /* A target without the dead leavers, in one step. */
 static bool drop_dead_leavers(const struct planner *planner, struct cluster_members *voters)
 {
@@ -126,5 +144,7 @@ void planner_vote(struct planner *planner)
         planner_propose(planner, root, &voters);
     } else if (is_lost) {
         planner_propose(planner, root, &root->replicas); /* Back to where it is. */
+    } else if (cluster_members_same(&voters, &root->replicas) && even_out_zones(planner, &voters)) {
+        planner_propose(planner, root, &voters);
     }
 }
