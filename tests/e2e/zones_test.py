@@ -16,7 +16,7 @@ from tls_harness import Authority, TlsServe, context
 
 ZONES = {1: "a", 2: "b", 3: "c", 4: "c"}
 DELAY_S = 0.03
-WAIT_S = 120
+WAIT_S = 60
 SHIM = pathlib.Path(__file__).resolve().parent / "preload" / "slow_sync.c"
 
 
@@ -51,8 +51,9 @@ def started(shards):
             cluster.start(node, env={"LD_PRELOAD": str(library),
                                      "SLOW_SYNC_FILE": str(cluster.directory / f"slow{node}")})
         cluster.wait_ready()
-        wait_until(lambda: all(f" {zone} " in cluster.tool("member", "list").replace("\t", " ")
-                               for zone in "abc"), WAIT_S, "the map has the zones")
+        listed = "nodes in zone a: 1\nnodes in zone b: 2\nnodes in zone c: 3 4\n"
+        wait_until(lambda: listed in cluster.tool("member", "list", "--output", "table"), WAIT_S,
+                   "the map has the zones")
         yield cluster
 
 

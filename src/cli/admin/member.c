@@ -65,6 +65,29 @@ static void tell_unknown_leaders(const struct cluster_client *client, const json
     }
 }
 
+/* One line for each named zone, in the order of its first node. */
+static void print_zones(const json_t *nodes, FILE *out)
+{
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        const json_t *zone = json_object_get(json_array_get(nodes, i), "zone");
+        size_t count = 0;
+        for (size_t j = 0; j < json_array_size(nodes) && json_string_length(zone) > 0; j++) {
+            const json_t *node = json_array_get(nodes, j);
+            if (!json_equal(json_object_get(node, "zone"), zone)) {
+                continue;
+            }
+            if (j < i) {
+                break;
+            }
+            if (count++ == 0) {
+                (void)fprintf(out, "nodes in zone %s:", json_string_value(zone));
+            }
+            (void)fprintf(out, " %lld", (long long)cluster_number(node, "number"));
+        }
+        (void)fputs(count > 0 ? "\n" : "", out);
+    }
+}
+
 enum cli_exit member_list(const struct cluster_client *client)
 {
     json_t *cluster = cluster_fetch(client, client->errors);
@@ -75,6 +98,7 @@ enum cli_exit member_list(const struct cluster_client *client)
     switch (client->output) {
     case CLI_TABLE:
         print_table(nodes, client->out);
+        print_zones(nodes, client->out);
         tell_unknown_leaders(client, cluster);
         break;
     case CLI_PLAIN: print_plain(nodes, client->out); break;

@@ -3,7 +3,6 @@
 #define Q_NODE_CONTROL_STATE_H
 
 #include "base/os/buf.h"
-#include "node/control/rebalance/slow_disk.h"
 #include "node/parts.h"
 
 /* The client addresses that a peer has advertised (membership/about.h). */
@@ -28,6 +27,13 @@ struct health_peer {
     struct health_report report;
     uint64_t met_incarnation; /* The peer's process at the last survey. */
     uint64_t met_at_ms;       /* Since when that process has been connected. */
+};
+
+/* What is known of a peer's disk (rebalance/slow_disk.h). */
+struct slow_disk_peer {
+    uint64_t marked_until_ms;
+    uint32_t compared;     /* The number of the last own sample that it has answered. */
+    uint32_t faster_count; /* It was much faster than so many in a row. */
 };
 
 /* What the control plane keeps of a peer. */

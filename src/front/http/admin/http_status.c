@@ -1,5 +1,4 @@
 /* The JSON of /status: the cluster as this node sees it. */
-#include "core/cluster/leadership.h"
 #include "front/http/admin/http_cluster.h"
 #include "front/http/admin/http_split_brain.h"
 #include "front/http/admin/http_upgrade.h"
@@ -364,9 +363,10 @@ static json_t *make_shard(const struct overview *overview,
         keyspace != NULL ? http_json_of_bytes(cluster_name_bytes(&keyspace->name)) : json_null());
     (void)json_object_set_new(json, "leader", make_known(leader, leader != NODE_NONE));
     if (keyspace != NULL && keyspace->leader_zone.text[0] != '\0') {
+        const struct cluster_node *node = cluster_map_node(overview->map, leader);
         (void)json_object_set_new(
             json, "in_leader_zone",
-            json_boolean(cluster_is_in_leader_zone(overview->map, keyspace, leader)));
+            json_boolean(node != NULL && strcmp(node->zone.text, keyspace->leader_zone.text) == 0));
     }
     if (shard->pinned_leader != NODE_NONE) {
         (void)json_object_set_new(json, "pinned", http_json_of_count(shard->pinned_leader));

@@ -21,8 +21,9 @@
 #define BUDGET_SHARE     4
 /* The window does not grow once parts wait this long in queues. */
 #define QUEUE_MS_MAX 120
-/* A range is this many times what the window has grown by, because the link idles between two. */
-#define RANGE_WINDOWS 32
+/* The link idles between two ranges, so a range has one window for each RANGE_MS of latency. */
+#define RANGE_MS          4
+#define RANGE_WINDOWS_MAX 32
 /* A part times out after this time, plus what the bytes in flight take at the lowest rate. */
 #define PART_MS          2000
 #define BYTES_PER_MS_MIN 256
@@ -81,7 +82,8 @@ struct copy_sender {
     size_t part_size;
     size_t window;
     struct round_trip round;
-    uint64_t delivered; /* Of the bytes that the copy has produced. */
+    uint64_t latency_ms; /* `fastest_ms` of the target that ended the last round trip. */
+    uint64_t delivered;  /* Of the bytes that the copy has produced. */
     uint64_t progress_ms;
     bool is_lost; /* A target has discarded the copy. */
     /* Holding writes back. */
@@ -130,6 +132,7 @@ static void adjust_window(struct copy_sender *sender, const struct part *part)
     }
     const uint64_t fastest_ms = part->stream->fastest_ms;
     const uint64_t allowed_ms = fastest_ms < QUEUE_MS_MAX ? fastest_ms : QUEUE_MS_MAX;
+    sender->latency_ms = fastest_ms;
     size_t window = sender->window;
     if (round->queue_ms > allowed_ms) {
         window -= window / 4;
@@ -297,10 +300,10 @@ static void begin(struct copy_sender *sender, uint16_t end)
 {
     struct machine *machine = &sender->replica->machine;
     const struct node_context *ctx = sender->control->ctx;
-    const size_t least = WINDOW_PARTS_MIN * sender->part_size;
+    const size_t windows = sender->latency_ms / RANGE_MS + 1;
     copy_sender_reset(sender);
-    sender->copy =
-        slot_copy_new(machine, end, 4 * least + RANGE_WINDOWS * (sender->window - least));
+    sender->copy = slot_copy_new(
+        machine, end, sender->window * (windows < RANGE_WINDOWS_MAX ? windows : RANGE_WINDOWS_MAX));
     const uint64_t unique[] = {ctx->view.map->cluster_id, ctx->self, ctx->identity.incarnation,
                                sender->replica->raft.hard.term,
                                ++sender->control->rebalance->resharding.copy_count};

@@ -284,10 +284,8 @@ static void pass(struct resharding_job *job)
     const uint16_t end = job->end;
     job->end = 0;
     job->began_ms = 0;
-    if (job->sender == NULL) {
-        control->rebalance->resharding.rests_until_ms =
-            control->ctx->now_ms + took_ms * (100 - pace) / pace;
-    }
+    control->rebalance->resharding.rests_until_ms =
+        control->ctx->now_ms + took_ms * (100 - pace) / pace;
     write_entry(job, end, end);
 }
 

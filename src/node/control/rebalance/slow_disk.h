@@ -39,13 +39,6 @@ struct slow_disk {
     uint64_t report_at_ms; /* 0 = no report is due. */
 };
 
-/* What is known of a peer's disk; zeroed at first. */
-struct slow_disk_peer {
-    uint64_t marked_until_ms;
-    uint32_t compared;     /* The number of the last own sample that it has answered. */
-    uint32_t faster_count; /* It was much faster than so many in a row. */
-};
-
 /* Call after node_log_done, with the time that the write and its sync took. */
 void slow_disk_note_write(struct control *control, uint64_t took_us);
 /* PEER_DISK_TIME (docs/formats/peer-messages.md). */
