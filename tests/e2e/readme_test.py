@@ -46,7 +46,7 @@ class Page:
         """The line for this test's cluster."""
         line = re.sub(r"quorate (status|top)(?! --http| --url)",
                       rf"quorate \1 --http 127.0.0.1:{FIRST_PORT + 1}", line)
-        line = re.sub(r"quorate ((?:member|leader|keyspace|reshard|inspect|user|upgrade) \w+)",
+        line = re.sub(r"quorate ((?:member|leader|keyspace|reshard|inspect|user|upgrade) [\w-]+)",
                       rf"quorate \1 --http 127.0.0.1:{FIRST_PORT + 1}", line)
         line = PORT.sub(lambda m: str(self.dev.base + int(m.group()) - FIRST_PORT), line)
         line = line.replace("quorate-dev/", f"{self.dev.directory}/data/")
