@@ -120,6 +120,7 @@ static void draw_rovers(struct sim_options *out, uint64_t seed)
         if (prng_chance(&prng, 2, 3)) {
             out->contender_count = (uint32_t)prng_between(&prng, 3, CONTENDERS_MAX);
         }
+        out->page_keys = prng_chance(&prng, 1, 2) ? (uint32_t)prng_between(&prng, 2, 8) : 0;
     }
 }
 

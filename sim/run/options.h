@@ -94,6 +94,7 @@
     X(bool, mover, "mover", 0, 1, 0, "a client that MOVEs keys to `database`")                     \
     X(bool, swapper, "swapper", 0, 1, 0, "clients that swap databases 14 and 15, and read one")    \
     X(bool, rover_hash, "rover_hash", 0, 1, 0, "they have a hash in the place of their set")       \
+    X(uint32_t, page_keys, "page_keys", 0, 1024, 0, "in a leaderless page; 0 = as the product")    \
     X(bool, hints, "hints", 0, 1, 0, "hinted handoff of forwarded leaderless writes")              \
     X(uint32_t, pipeliner_count, "pipeliners", 0, PIPELINERS_MAX, 0,                               \
       "clients whose pipelines are checked for order")                                             \

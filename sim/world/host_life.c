@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "front/turn.h"
 #include "node/leaderless/pieces.h"
+#include "node/leaderless/repair/page_reader.h"
 #include "sim/audit/health.h"
 #include "sim/world/cold_engine.h"
 #include "sim/world/process.h"
@@ -217,6 +218,7 @@ static bool start_node(struct host *host)
         advertise(host);
         health_watch(host);
         host_limits_watch(host);
+        page_set_keys_max(host->node->copies, world->options.page_keys);
         return true;
     }
     host->node = NULL;

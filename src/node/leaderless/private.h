@@ -70,6 +70,7 @@ struct copies {
     uint64_t apply_at_ms; /* When to try a stalled engine again; UINT64_MAX = it is not stalled. */
     uint64_t fill_at_ms;  /* A successor here can go on. */
     size_t own_pages;     /* Read for successors here, in this turn. */
+    size_t page_keys_max; /* See page_set_keys_max; 0 = not set. */
     uint64_t report_at_ms;
     uint64_t flushed_at_ms;
     uint64_t life_at_ms;

@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "db/machine/keys.h"
 #include "db/machine/versions.h"
+#include "node/leaderless/private.h"
 
 /* The bytes of stored versions that one page may skip, so that the event loop is not held up. */
 #define SKIPPED_SIZE_MAX (8 * PAGE_SIZE)
@@ -30,6 +31,11 @@ static bool visit_stored(void *context, const struct leaderless_record *record)
     return buf_size(&scan->page->records) < scan->size_max && scan->skipped_size < SKIPPED_SIZE_MAX;
 }
 
+void page_set_keys_max(struct copies *copies, size_t count)
+{
+    copies->page_keys_max = count;
+}
+
 int page_read_stored(struct copy *copy,
                      struct page *page,
                      const struct vector *known,
@@ -37,8 +43,13 @@ int page_read_stored(struct copy *copy,
                      uint64_t *place)
 {
     static const struct vector nothing;
+    if (*place >= KEY_PLACE_END) {
+        *place = 0;
+        return Q_OK;
+    }
     struct stored_scan scan = {
         .page = page, .known = known, .size_max = buf_size(&page->records) + PAGE_SIZE};
+    keys_max = copy->copies->page_keys_max > 0 ? copy->copies->page_keys_max : keys_max;
     return stored_walk(&copy->machine, place, &nothing, keys_max, visit_stored, &scan);
 }
 

@@ -9,6 +9,8 @@
 
 #include "node/leaderless/repair/page.h"
 
+/* For tests: a page examines only so many keys, so that a small shard takes several. */
+void page_set_keys_max(struct copies *copies, size_t count);
 /* Adds the stored versions from *place on that `known` does not cover, until the page is full or
  * `keys_max` keys were examined. *place becomes the next one to read, or 0 at the end. */
 int page_read_stored(struct copy *copy,

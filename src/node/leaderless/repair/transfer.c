@@ -15,6 +15,7 @@
 #include "base/os/heap.h"
 #include "base/os/log.h"
 #include "core/cluster/epoch.h"
+#include "db/machine/keys.h"
 #include "node/context/context.h"
 #include "node/leaderless/copy_clock.h"
 #include "node/leaderless/moves/moving.h"
@@ -279,7 +280,7 @@ static void rewind_scan(struct copy *copy)
 {
     struct transfer *transfer = copy->transfer;
     if (transfer->position.place == 0) {
-        transfer->position.place = UINT64_MAX; /* It was the last page. */
+        transfer->position.place = KEY_PLACE_END; /* It was the last page. */
     }
     if (transfer->position.place >= copy->resume.earlier.place) {
         copy->resume.earlier = transfer->position;
