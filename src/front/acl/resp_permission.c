@@ -63,6 +63,7 @@ static bool uses_keyspace(const struct command *command)
 {
     return strcmp(command->group, "pubsub") != 0 &&
            command_handlers[command->id].start != start_function &&
+           command->id != CMD_FUNCTION_KILL &&
            (command_takes_options(command) || command_handlers[command->id].start != NULL ||
             (command->flags & (COMMAND_READONLY | COMMAND_WRITE)) != 0);
 }
