@@ -136,5 +136,21 @@ def foreign():
     kill(2, looping)
 
 
+@case("a script that needs much memory waits while a long one holds much, and then finishes")
+def memory():
+    large = "local text = string.rep(string.rep('x', 1e4), 2e3) "
+    ask(1, "FUNCTION", "LOAD", "#!lua name=m\nredis.register_function('m', function() "
+        + large + "return #text end)")
+    hold = large + "redis.log(redis.LOG_WARNING, 'holds') " + LOOP
+    looping = start(1, "EVAL_RO", "for i = 1, 3e7 do end " + hold, 1, "a")
+    wait_until(lambda: any('"holds' in p.stderr() for p in wide.processes.values()), 60, "its line")
+    with Resp(wide.resp(2), WAIT_S) as client:
+        client.send(encode("FCALL", "m", 1, "a"))
+        equal(select.select([client.socket], [], [], 0.5)[0], [])
+        equal(ask(3, "SCRIPT", "KILL"), "OK")
+        contains(str(looping.read()), "Script killed")
+        equal(client.read(), 20000000)
+
+
 if __name__ == "__main__":
     main()
