@@ -296,7 +296,7 @@ void long_scripts_turn(struct router *router)
     /* Answering a request may append scripts, but removes none. */
     for (struct list *link = scripts->all.next; link != &scripts->all;) {
         struct long_script *script = long_script_at(link);
-        const bool is_chosen = script == chosen;
+        const bool is_chosen = chosen != NULL && script == chosen;
         chosen = is_chosen ? NULL : chosen;
         link = link->next;
         advance(script, is_chosen ? slice_ms(scripts, now_ms) : 0);
