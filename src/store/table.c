@@ -25,6 +25,8 @@
 /* Taken to be freed by deleting a row that no layer has, and a range. */
 #define UNKNOWN_ROW_SIZE   4096
 #define UNKNOWN_RANGE_SIZE ((size_t)1024 * 1024)
+/* After table_is_stalled has returned false, writes of this part of the memory do not wait. */
+#define GRACE_PART 16
 /* Steps of a sweep in each call of table_vacate. */
 #define VACATE_SWEEPS 16
 
@@ -51,6 +53,7 @@ struct table {
     bool has_ranges;     /* False only if no layer, nor `sweeping`, has a deleted range. */
     bool has_read_large; /* Since the last write. */
     int failure;
+    uint64_t grace_until; /* Writes do not wait while stats.written is below this. */
     struct table_stats stats;
 };
 
@@ -402,7 +405,7 @@ static int table_write(struct engine *engine,
 {
     struct table *table = table_of(engine);
     int err = advance(table, false);
-    while (err == Q_OK && is_full(table)) {
+    while (err == Q_OK && is_full(table) && table->stats.written >= table->grace_until) {
         note_stall(table);
         err = advance(table, true);
     }
@@ -646,6 +649,7 @@ bool table_is_stalled(struct engine *engine)
 {
     struct table *table = table_of(engine);
     if (!is_full(table) || advance(table, false) != Q_OK || !is_full(table)) {
+        table->grace_until = table->stats.written + table->options.memory_max / GRACE_PART;
         return false;
     }
     note_stall(table);

@@ -63,7 +63,8 @@ struct table_stats table_stats(const struct engine *engine);
 void table_poll(struct engine *engine);
 /* Changes `memory_max`. Frees what is above it at once, for which it may wait for a flush. */
 void table_resize(struct engine *engine, size_t memory_max);
-/* True when a write would wait for the flusher, which is hurried then. */
+/* True when a write would wait for the flusher, which is hurried then. After false, several
+ * writes go on without waiting, up to a sixteenth of the memory. */
 bool table_is_stalled(struct engine *engine);
 /* Deletes the keys [from, to) so that the engine below can be given others directly. Q_OK once the
  * deletion is below and no row of the range is cached; until then Q_EAGAIN, unless `wait`. One

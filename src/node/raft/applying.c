@@ -139,6 +139,7 @@ static bool apply_entries(struct replica *replica, raft_index first, raft_index 
             checksum_written(replica, i);
         }
         if (ends_batch && i < last) {
+            last = disk_is_stalled(groups) ? i : last;
             began_us = apply_timer_begin(&groups->ctx->apply_timer);
         }
     }

@@ -445,7 +445,26 @@ TEST(a_failed_flush_is_final_and_loses_nothing_that_can_be_read)
     bench_close(&bench);
 }
 
-TEST_MAIN(CASE(reads_and_scans_are_those_of_a_plain_engine_however_late_the_flusher_is),
+TEST(several_writes_after_a_check_for_a_stall_do_not_wait_for_the_flusher)
+{
+    struct bench bench;
+    bench_open(&bench);
+    uint64_t number = 0;
+    while (!table_is_stalled(bench.table) && number < 20000) {
+        for (int i = 0; i < 100; i++) {
+            EXPECT(put(bench.table, number++, 1) == Q_OK);
+        }
+    }
+    EXPECT(table_is_stalled(bench.table) && table_stats(bench.table).flushes == 0);
+    for (int i = 0; i < 1000; i++) {
+        EXPECT(put(bench.table, number++, 1) == Q_OK);
+    }
+    EXPECT(table_stats(bench.table).flushes > 0);
+    bench_close(&bench);
+}
+
+TEST_MAIN(CASE(several_writes_after_a_check_for_a_stall_do_not_wait_for_the_flusher),
+          CASE(reads_and_scans_are_those_of_a_plain_engine_however_late_the_flusher_is),
           CASE(they_are_so_over_rocksdb_with_a_thread_that_flushes_and_over_restarts),
           CASE(a_flush_does_not_write_over_the_file_that_a_crash_left_with_two_names),
           CASE(what_is_below_is_a_prefix_of_the_writes_and_memory_stays_bounded),
