@@ -392,6 +392,9 @@ static void draw_hot_path(struct sim_options *out, uint64_t seed)
     if (prng_chance(&prng, 1, 4)) {
         out->cold_read_ppm = (uint32_t)draw_log_uniform(&prng, 50000, 600000);
     }
+    if (prng_chance(&prng, 1, 2)) {
+        out->snapshot_chunk = (uint32_t)draw_log_uniform(&prng, 128, 4096);
+    }
 }
 
 /* A memory budget, so small that recovery compacts the log while it reads it. */

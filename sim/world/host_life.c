@@ -80,6 +80,7 @@ static void set_node_options(struct host *host, struct node_options *out)
                                  .election_min_ms = options->election_min_ms,
                                  .election_max_ms = options->election_max_ms,
                                  .linger_ms = options->linger_ms,
+                                 .snapshot_chunk_size = options->snapshot_chunk,
                                  .background_rate = options->background_rate,
                                  .quiet_after_ms = options->quiet_after_ms,
                                  .lease_ms = lease_ms_of(host),

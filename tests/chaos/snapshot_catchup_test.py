@@ -58,8 +58,6 @@ def wait_same(cluster, node, other):
 
 def is_installing(cluster, node):
     """By the file that is being installed: a replica that is behind forwards local reads."""
-    with Resp(cluster.resp(node)) as connection:
-        connection.ok("PING")
     return (cluster.data_directory(node) / "snapshots" / "ingest").exists()
 
 
@@ -69,14 +67,19 @@ def kill_while_installing(cluster, victim):
     process = cluster.start(victim)
 
     def has_news():
-        return (is_installing(cluster, victim) or
-                "snapshot_installed" in process.stderr() or cluster.is_ready(victim))
+        if cluster.is_ready(victim) or "snapshot_installed" in process.stderr():
+            return True
+        for _ in range(300):  # An installation takes only milliseconds.
+            if is_installing(cluster, victim):
+                return True
+            time.sleep(0.001)
+        return False
     try:
         wait_until(has_news, CATCH_UP_LIMIT_S, f"node {victim} installs a snapshot")
     except AssertionError:
         note(process.stderr()[-4000:])
         raise
-    time.sleep(random.uniform(0, 0.03))
+    time.sleep(random.uniform(0, 0.005))
     hit = is_installing(cluster, victim)
     process.stop(signal.SIGKILL)
     return hit and "snapshot_installed" not in process.stderr()

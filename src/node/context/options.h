@@ -47,6 +47,7 @@ struct node_options {
     uint32_t request_timeout_ms; /* Deadline of a request without its own; default 5000. */
     uint32_t linger_ms;          /* Wait of what is replicated for company; 0 = none. */
     uint32_t purge_max;          /* For tests: as struct machine's; the same on all nodes. */
+    size_t snapshot_chunk_size;  /* Bytes of rows in a compressed chunk; 0 = the usual. */
     uint64_t background_rate;    /* Bytes a second of each snapshot, and of checksums; 0 = any. */
     uint64_t value_size_max;
     uint64_t log_keep_bytes;

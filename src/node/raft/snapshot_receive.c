@@ -387,9 +387,8 @@ void snapshot_receive_tick(struct groups *groups)
 
 uint64_t snapshot_receive_deadline(const struct groups *groups)
 {
-    const bool is_busy =
-        snapshot_installs_any(groups) || staging_status(groups->snapshots->staging).is_busy;
-    return is_busy ? groups->ctx->now_ms + 1 : UINT64_MAX;
+    return snapshot_installs_any(groups) ? groups->ctx->now_ms + 1
+                                         : staging_deadline(groups->snapshots->staging);
 }
 
 void snapshot_receive_leave(const struct replica *replica)

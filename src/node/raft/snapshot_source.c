@@ -4,6 +4,7 @@
 #include "base/err.h"
 #include "base/hash.h"
 #include "base/os/heap.h"
+#include "node/context/context.h"
 #include "store/ingester.h"
 
 /* Bytes of rows. LZ4 looks no further back than this. */
@@ -67,13 +68,12 @@ static void append_row(struct buf *rows, struct bytes key, struct bytes value)
 static struct bytes read_rows(struct snapshot_source *source)
 {
     const struct engine_ops *ops = source->engine->ops;
-    const size_t size = source->is_legacy ? LEGACY_CHUNK_SIZE : CHUNK_SIZE;
     if (source->iterated_size >= ITERATED_SIZE_MAX) {
         source_pause(source);
     }
     buf_clear(&source->rows);
     bool has_row = source->iterator != NULL || seek(source);
-    while (has_row && buf_size(&source->rows) < size) {
+    while (has_row && buf_size(&source->rows) < source->chunk_size) {
         append_row(&source->rows, ops->iterator_key(source->iterator),
                    ops->iterator_value(source->iterator));
         has_row = ops->iterator_next(source->iterator);
@@ -92,12 +92,16 @@ static bool ends_part(const struct snapshot_source *source, const struct source_
 }
 
 void source_init(struct snapshot_source *source,
-                 struct engine *engine,
+                 const struct node_context *ctx,
                  group_id group,
                  bool is_legacy)
 {
+    struct engine *engine = ctx->engine;
+    const size_t size =
+        ctx->options.snapshot_chunk_size > 0 ? ctx->options.snapshot_chunk_size : CHUNK_SIZE;
     *source = (struct snapshot_source){.engine = engine,
                                        .group = group,
+                                       .chunk_size = is_legacy ? LEGACY_CHUNK_SIZE : size,
                                        .is_legacy = is_legacy,
                                        .snapshot = engine->ops->snapshot_new(engine)};
     list_init(&source->positions);

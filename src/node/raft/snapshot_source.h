@@ -26,8 +26,9 @@ struct source_position {
 struct snapshot_source {
     struct engine *engine; /* Borrowed. */
     group_id group;
-    bool is_legacy; /* Chunks are not compressed, and there are no parts. */
-    uint64_t total; /* The expected size. Parts depend on it, so it is set before the first. */
+    size_t chunk_size; /* A chunk ends with the row that reaches this size. */
+    bool is_legacy;    /* Chunks are not compressed, and there are no parts. */
+    uint64_t total;    /* The expected size. Parts depend on it, so it is set before the first. */
     struct engine_snapshot *snapshot; /* Owned. */
     struct engine_iterator *iterator; /* Owned: at the head's key, or NULL. */
     uint64_t iterated_size;           /* Bytes of rows from that iterator. */
@@ -38,7 +39,7 @@ struct snapshot_source {
 
 /* Takes the engine snapshot. */
 void source_init(struct snapshot_source *source,
-                 struct engine *engine,
+                 const struct node_context *ctx,
                  group_id group,
                  bool is_legacy);
 void source_deinit(struct snapshot_source *source);

@@ -13,6 +13,9 @@
 #define PROGRESS_SIZE 72
 /* A job takes about this many bytes of rows, so that the buffer empties in steps. */
 #define JOB_SIZE ((size_t)2 * 1024 * 1024)
+/* A job for each chunk would cost more than its rows, so chunks wait for this size or time. */
+#define GATHER_SIZE ((size_t)1024 * 1024)
+#define GATHER_MS   50
 
 static const uint8_t MAGIC[8] = {'Q', 'U', 'O', 'R', 'S', 'N', 'P', '4'};
 static const struct whole_file PROGRESS_FILE = {INGEST_DIRECTORY "/progress",
@@ -44,7 +47,8 @@ struct staging {
     struct ingester *ingester; /* Owned if the engine has none. */
     struct staging_job job;
     struct staging_status status;
-    struct list queue; /* Owned: chunks that no job has yet. */
+    struct list queue;    /* Owned: chunks that no job has yet. */
+    uint64_t write_at_ms; /* When `queue` is due. */
     bool is_running;
     bool wants_reset;
 };
@@ -369,8 +373,13 @@ void staging_add(struct staging *staging,
                                     .rows_size = chunk->rows_size,
                                     .size = chunk->packed.size};
     memcpy(queued->packed, chunk->packed.data, chunk->packed.size);
-    list_append(&staging->queue, &queued->link);
     staging->status.queued_size += queued->size;
+    if (chunk->kind != SNAPSHOT_DATA_CHUNK || staging->status.queued_size >= GATHER_SIZE) {
+        staging->write_at_ms = 0;
+    } else if (list_is_empty(&staging->queue)) {
+        staging->write_at_ms = staging->ctx->now_ms + GATHER_MS;
+    }
+    list_append(&staging->queue, &queued->link);
 }
 
 void staging_poll(struct staging *staging)
@@ -383,7 +392,7 @@ void staging_poll(struct staging *staging)
     if (staging->wants_reset) {
         staging->wants_reset = false;
         start_job(staging, run_reset);
-    } else if (!list_is_empty(&staging->queue)) {
+    } else if (!list_is_empty(&staging->queue) && staging->ctx->now_ms >= staging->write_at_ms) {
         start_write(staging);
     } else if (status->phase == STAGING_CLEARING) {
         const int err = clear_rows(staging, false);
@@ -393,6 +402,17 @@ void staging_poll(struct staging *staging)
             start_job(staging, run_ingest);
         }
     }
+}
+
+uint64_t staging_deadline(const struct staging *staging)
+{
+    if (!staging_status(staging).is_busy) {
+        return UINT64_MAX;
+    }
+    const uint64_t soon_ms = staging->ctx->now_ms + 1;
+    const bool gathers =
+        !staging->is_running && !staging->wants_reset && staging->write_at_ms > soon_ms;
+    return gathers ? staging->write_at_ms : soon_ms;
 }
 
 struct staging_status staging_status(const struct staging *staging)

@@ -61,6 +61,7 @@ void staging_add(struct staging *staging,
                  const struct snapshot_progress *after);
 /* Takes the result of a finished job, and starts the next one. */
 void staging_poll(struct staging *staging);
+uint64_t staging_deadline(const struct staging *staging);
 struct staging_status staging_status(const struct staging *staging);
 
 #endif

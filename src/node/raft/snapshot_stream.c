@@ -248,7 +248,7 @@ void snapshot_stream_init(struct snapshot_stream *stream,
         .progress_at_ms = ctx->now_ms,
     };
     const bool is_legacy = !node_has_version(ctx, CLUSTER_VERSION_4);
-    source_init(&stream->source, ctx->engine, replica->group, is_legacy);
+    source_init(&stream->source, ctx, replica->group, is_legacy);
     stream->source.total = estimate;
     stream->is_exact = estimate == 0 && !is_legacy;
     if (is_legacy) {
