@@ -20,6 +20,8 @@
 
 /* Bytes of rows a second when no rate applies: a turn still reads only a few chunks. */
 #define READ_RATE_MAX ((uint64_t)512 * 1024 * 1024)
+/* A late turn makes up for this many bytes. Otherwise a busy loop would send one chunk a turn. */
+#define BURST_SIZE ((uint64_t)512 * 1024)
 /* Rows that compress better than this still count this much against the rate, for their CPU time.
  */
 #define COMPRESSION_MAX 4
@@ -80,7 +82,9 @@ static void pace(struct snapshot_stream *stream, const struct snapshot_data *chu
     if (hurries || rate == 0 || rate > READ_RATE_MAX) {
         throttle_spend(&stream->throttle, READ_RATE_MAX, ctx->now_ms, chunk->rows_size);
     } else {
-        throttle_spend(&stream->throttle, rate, ctx->now_ms,
+        const uint64_t credit_ms = BURST_SIZE * 1000 / rate;
+        throttle_spend(&stream->throttle, rate,
+                       ctx->now_ms > credit_ms ? ctx->now_ms - credit_ms : 0,
                        chunk->packed.size > least ? chunk->packed.size : least);
     }
 }
