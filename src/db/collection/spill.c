@@ -12,7 +12,7 @@
 #define SPILL_BYTES ((uint64_t)8 * 1024 * 1024)
 #define SPILL_PART  8
 /* A collection that is filled in order reads only a path of each tree again after a spill. */
-#define ORDERED_LOADS_MAX 32
+#define ORDERED_LOADS_MAX UINT64_C(32)
 /* Bounds the time that a collection takes which is filled in random order. */
 #define LOADS_MAX ((uint64_t)1 << 21)
 

@@ -15,6 +15,10 @@
 
 /* Of a budget, this much and a quarter of the rest stay with the program, the log and RocksDB. */
 #define BUDGET_RESERVE (16 * MIB)
+/* They keep at least this much. */
+#define BUDGET_KEPT_MIN (38 * MIB)
+/* The ceiling is an eighth above the limit, and at least this much. */
+#define CEILING_MARGIN_MIN (12 * MIB)
 /* A row in the overlay or the write-back cache, besides its key and value. */
 #define ROW_COST 96
 /* The node makes room in steps of an eighth of its limit, once a command has taken two. */
@@ -23,17 +27,22 @@
 
 uint64_t meter_limit_of_budget(uint64_t budget)
 {
-    return budget > BUDGET_RESERVE ? (budget - BUDGET_RESERVE) / 4 * 3 : 0;
+    if (budget <= BUDGET_KEPT_MIN) {
+        return 0;
+    }
+    return meter_lower((budget - BUDGET_RESERVE) / 4 * 3, budget - BUDGET_KEPT_MIN);
 }
 
 uint64_t meter_ceiling_of_limit(uint64_t limit)
 {
-    return limit + limit / 8;
+    const uint64_t margin = limit / 8 > CEILING_MARGIN_MIN ? limit / 8 : CEILING_MARGIN_MIN;
+    return limit != 0 ? limit + margin : 0;
 }
 
 uint64_t meter_budget_of_limit(uint64_t limit)
 {
-    return (limit + 2) / 3 * 4 + BUDGET_RESERVE;
+    const uint64_t budget = (limit + 2) / 3 * 4 + BUDGET_RESERVE;
+    return budget > limit + BUDGET_KEPT_MIN ? budget : limit + BUDGET_KEPT_MIN;
 }
 
 /* ---- counting ---- */

@@ -116,7 +116,7 @@ TEST(the_parts_leave_room_in_every_budget_and_a_cgroup_raises_no_default)
         EXPECT(options_number(&options, "log-keep-bytes") <= 64 * MIB);
         EXPECT(options_number(&options, "value-size-max") >= VALUE_SIZE_DEFAULT);
         const uint64_t script = options_number(&options, "script-memory-max");
-        EXPECT(script >= 48 * MIB && script <= budget.command && script <= 256 * MIB &&
+        EXPECT(script >= 42 * MIB && script <= budget.command && script <= 256 * MIB &&
                (script <= 64 * MIB || script <= limit / 8));
         options_deinit(&options);
     }
