@@ -69,6 +69,8 @@ def measure(gigabytes):
         sender = cluster.start(1, cluster=first, replication=1)
         cluster.wait_ready([1])
         load(cluster.resp(1), count)
+        # Releasing an engine snapshot lets RocksDB rewrite the files that a sorted load has left.
+        resp(cluster.resp(1), "SCAN", 0)
         wait_idle(sender, 25)  # An idle node flushes and compacts after 20 s.
         before = {1: (cpu_s(sender), figure(sender, "io", "\nwrite_bytes:")), 2: (0, 0)}
         peaks = {1: disk_size(cluster.data_directory(1)), 2: 0}
