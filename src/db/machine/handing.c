@@ -160,6 +160,30 @@ static bool take_part(struct machine *machine, struct bytes plan, uint16_t index
     return true;
 }
 
+/* As value_read_stored for the iterator's row, without a second read of the engine. */
+static int read_walked(struct machine *machine,
+                       const struct engine_iterator *iterator,
+                       struct bytes key,
+                       struct value *out_value)
+{
+    const struct engine_ops *ops = machine->engine->ops;
+    struct reader r = reader_of(ops->iterator_value(iterator));
+    struct value_header header;
+    struct bytes newer;
+    value_header_read(&r, &header);
+    if (r.failed ||
+        overlay_get(&machine->overlay, ops->iterator_key(iterator), &newer) != OVERLAY_UNKNOWN) {
+        return value_read_stored(machine, key, out_value);
+    }
+    *out_value = (struct value){.exists = true,
+                                .type = header.type,
+                                .hlc = header.hlc,
+                                .expires_ms = header.expires_ms,
+                                .field_times = header.field_times,
+                                .contents = bytes_of(r.at, reader_left(&r))};
+    return Q_OK;
+}
+
 /* Deletes keys that have gone, from `cleaned` on. The engine holds the rows of all earlier entries
  * (machine_apply). */
 static int clean(struct machine *machine)
@@ -201,7 +225,7 @@ static int clean(struct machine *machine)
             continue;
         }
         struct value value;
-        err = value_read_stored(machine, key, &value);
+        err = read_walked(machine, iterator, key, &value);
         if (err == Q_OK && value.exists) {
             err = key_remove(machine, key, &value);
             removed++;

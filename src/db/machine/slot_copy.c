@@ -399,7 +399,7 @@ static bool extend_to(struct slot_copy *copy, uint16_t slot)
     if (slot < status->end) {
         return true;
     }
-    if (copy->work >= copy->size_max || copy->deferred_size >= DEFERRED_SIZE_MAX) {
+    if (status->produced >= copy->size_max || copy->deferred_size >= DEFERRED_SIZE_MAX) {
         set_end(copy, slot);
         return false;
     }

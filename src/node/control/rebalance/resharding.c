@@ -37,8 +37,9 @@
 
 /* Of work between two rests. */
 #define PACE_MS 20
-/* One more CLEAN entry is in flight for each CLEAN_MS that the fastest one has taken. */
-#define CLEAN_MS     8
+/* More CLEAN entries are in flight only while each takes at most 1 / CLEAN_SLACK longer than the
+ * fastest one: a long link has room for them, and a busy processor or disk has not. */
+#define CLEAN_SLACK  4
 #define CLEANERS_MAX 8
 
 struct cleaner {
@@ -74,7 +75,8 @@ struct resharding_job {
     /* From cluster version 4 on. */
     struct copy_sender *sender; /* Owned; NULL until the first copy. */
     struct cleaner cleaners[CLEANERS_MAX];
-    uint64_t clean_ms; /* Of the fastest CLEAN entry, + 1; 0 = there was none. */
+    size_t extra_cleaners; /* That may be in flight beside the first. */
+    uint64_t clean_ms;     /* Of the fastest CLEAN entry, + 1; 0 = there was none. */
 };
 
 static const uint32_t pauses_ms[RESHARDING_PAUSES] = {1, 2, 5, 10, 20, 50, 100, 200, 500, 1000, 0};
@@ -544,6 +546,12 @@ static void on_cleaned(struct node_request *request, struct bytes reply)
     } else if (job->clean_ms == 0 || took_ms < job->clean_ms) {
         job->clean_ms = took_ms;
     }
+    if (!is_ok(reply) || took_ms >= job->clean_ms + job->clean_ms / CLEAN_SLACK) {
+        job->extra_cleaners /= 2;
+    } else if (cleaner == &job->cleaners[job->extra_cleaners] &&
+               job->extra_cleaners + 1 < CLEANERS_MAX) {
+        job->extra_cleaners++;
+    }
     resharding_wake_at(job->control, now_ms);
 }
 
@@ -555,7 +563,7 @@ static void clean(struct resharding_job *job, const struct cluster_keyspace *key
         handover->frozen > handover->passed || is_resting(job->control)) {
         return;
     }
-    for (size_t i = 0; i < CLEANERS_MAX && i <= job->clean_ms / CLEAN_MS; i++) {
+    for (size_t i = 0; i <= job->extra_cleaners; i++) {
         struct cleaner *cleaner = &job->cleaners[i];
         if (!cleaner->is_pending) {
             cleaner->is_pending = true;
