@@ -49,6 +49,11 @@
     X(RAFT_SNAPSHOT_NOT_TO_DEAD, "no snapshot is begun for a follower that says nothing")          \
     X(RAFT_SNAPSHOT_DONE, "a follower has installed a snapshot and is probed behind it")           \
     X(RAFT_SNAPSHOT_FAILED, "a snapshot failed and the follower is probed again")                  \
+    X(RAFT_COMMITS_PACED, "a leader slows its commits for a follower that falls behind")           \
+    X(CATCH_UP_FROM_DISK, "a follower is sent entries that were read from disk")                   \
+    X(CATCH_UP_SHARED_READ, "one read of the log serves several shards")                           \
+    X(WAL_SEGMENT_RETAINED, "a segment is retained for a replica that lags")                       \
+    X(WAL_HISTORY_LOADED, "a start finds a retained segment")                                      \
     X(RAFT_WINDOW_FULL, "an append waits because the window is full")                              \
     X(RAFT_WINDOW_QUERIED, "an empty append follows a full window")                                \
     X(RAFT_APPEND_CUT, "an append is cut at its size limit")                                       \

@@ -55,6 +55,7 @@ void wal_close(struct wal *wal)
     wal_index_deinit(wal);
     buf_deinit(&wal->pending);
     buf_deinit(&wal->job.buffer);
+    buf_deinit(&wal->job.trailers);
     heap_free(wal->job.retired);
     heap_free(wal);
 }
@@ -105,7 +106,7 @@ Q_FLATTEN wal_ticket wal_append_entry(struct wal *wal, const struct wal_entry *e
     Q_CHECK(entry->index > 0);
     const struct wal_record record = {.kind = WAL_RECORD_ENTRY, .entry = *entry};
     const wal_ticket ticket = append_record(wal, &record);
-    wal_index_entry(wal, slot_of(wal, entry->stream), entry->index);
+    wal_index_entry(wal, slot_of(wal, entry->stream), entry->index, entry->term);
     return ticket;
 }
 
@@ -159,9 +160,14 @@ void wal_shrink(struct wal *wal, uint64_t tail_max)
     }
     wal->wants_roll = has_long_tail(wal, tail_max);
     wal->wants_shrink = true;
-    const bool needs_job =
-        wal->wants_roll || wal->spare_count > 0 || wal_segments_free_count(wal) > 0;
-    for (size_t i = 0; i < wal->stream_count && needs_job && !wal_has_pending(wal); i++) {
+    if (wal->wants_roll || wal->spare_count > 0 || wal_segments_free_count(wal) > 0) {
+        wal_request_job(wal);
+    }
+}
+
+void wal_request_job(struct wal *wal)
+{
+    for (size_t i = 0; i < wal->stream_count && !wal_has_pending(wal); i++) {
         const struct wal_stream *stream = &wal->streams[i];
         if (stream->has_state) {
             uint8_t state[WAL_STATE_SIZE_MAX];
@@ -248,10 +254,12 @@ static void choose_retired(struct wal *wal, bool is_first)
         return;
     }
     job->retired = heap_realloc(job->retired, job->retired_count * sizeof *job->retired);
+    buf_clear(&job->trailers);
     for (size_t i = 0; i < job->retired_count; i++) {
         job->retired[i] = (struct wal_retired){
             .number = wal->segments[i].number,
             .is_removed = job->shrinks || wal->segments[i].size > wal->device.segment_size};
+        wal_retention_decide(wal, &wal->segments[i], &job->retired[i]);
     }
     wal_segments_drop(wal, job->retired_count);
 }
@@ -286,7 +294,8 @@ bool wal_job_begin(struct wal *wal)
         buf_added(&job->buffer, padding);
     }
     job->ticket = wal->appended;
-    wal_index_settle(wal);
+    wal_index_settle(wal, wal->write_at);
+    wal_retention_choose_deleted(wal);
     choose_retired(wal, is_first);
     wal->head_size = is_first ? size : wal->head_size;
     wal->write_at.offset += size;
@@ -320,6 +329,8 @@ void wal_job_end(struct wal *wal, int result)
     wal->syncs++;
     wal->batches_bytes += buf_size(&job->buffer);
     wal->segments[wal->segment_count - 1].size = wal->device.file_size;
+    wal->segments[wal->segment_count - 1].end = wal->write_at.offset;
+    wal->history.size -= job->deleted_size;
     wal->spare_count = wal->device.spare_count;
     buf_recycle(&job->buffer, BUFFER_KEPT);
 }
@@ -329,7 +340,8 @@ struct wal_stats wal_stats(const struct wal *wal)
     struct wal_stats stats = {.syncs = wal->syncs,
                               .batches_bytes = wal->batches_bytes,
                               .segments = (uint32_t)wal->segment_count,
-                              .spares = wal->spare_count};
+                              .spares = wal->spare_count,
+                              .retained_bytes = wal->history.size};
     /* A spare was a whole segment, or nearly. */
     stats.disk_bytes = stats.spares * wal->device.segment_size;
     for (size_t i = 0; i < wal->segment_count; i++) {

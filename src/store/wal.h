@@ -111,7 +111,8 @@ struct wal_stats {
     uint64_t batches_bytes;
     uint32_t segments;
     uint32_t spares;
-    uint64_t disk_bytes;
+    uint64_t disk_bytes;     /* Without the next. */
+    uint64_t retained_bytes; /* Of retained segments (wal_history.h), until they are deleted. */
 };
 struct wal_stats wal_stats(const struct wal *wal);
 /* Of one segment, in bytes. */

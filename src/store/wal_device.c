@@ -69,20 +69,29 @@ static int remove_file(struct wal_device *device, const char *path)
 }
 
 /* Not synced: a spare that comes back after a crash is a spare again. */
-static int remove_spares(struct wal_device *device)
+static int remove_spare(struct wal_device *device, uint32_t number)
+{
+    char path[WAL_PATH_SIZE];
+    wal_spare_path(number, path);
+    const int err = remove_file(device, path);
+    return err == Q_ENOTFOUND ? Q_OK : err;
+}
+
+static int remove_spares(struct wal_device *device, const struct wal_job *job)
 {
     int err = Q_OK;
-    while (device->spare_count > 0 && err == Q_OK) {
-        char spare[WAL_PATH_SIZE];
-        wal_spare_path(device->spares[--device->spare_count], spare);
-        err = remove_file(device, spare);
+    while (job->shrinks && device->spare_count > 0 && err == Q_OK) {
+        err = remove_spare(device, device->spares[--device->spare_count]);
+    }
+    for (size_t i = 0; i < job->deleted_count && err == Q_OK; i++) {
+        err = remove_spare(device, job->deleted[i]);
     }
     return err;
 }
 
 int wal_device_write(struct wal_device *device, struct wal_job *job)
 {
-    const int removed = job->shrinks ? remove_spares(device) : Q_OK;
+    const int removed = remove_spares(device, job);
     if (removed != Q_OK) {
         return removed;
     }
@@ -115,7 +124,11 @@ static int retire_segment(struct wal_device *device, const struct wal_retired *r
     char path[WAL_PATH_SIZE];
     wal_segment_path(retired->number, path);
     int err = Q_OK;
-    if (retired->is_removed || device->spare_count >= device->spare_max) {
+    if (retired->retained.number != 0) {
+        char spare[WAL_PATH_SIZE];
+        wal_spare_path(retired->retained.spare, spare);
+        err = files->rename(files->context, path, spare);
+    } else if (retired->is_removed || device->spare_count >= device->spare_max) {
         Q_MARK(WAL_SEGMENT_REMOVED);
         err = remove_file(device, path);
     } else {
@@ -132,6 +145,45 @@ static int retire_segment(struct wal_device *device, const struct wal_retired *r
     }
     /* One by one, so that a crash leaves a log that begins later, never one with a gap. */
     return sync_log_directory(device);
+}
+
+/* Replaces what follows the batches of a retained segment by its trailer. */
+static int write_trailer(const struct files *files,
+                         const struct wal_retained *segment,
+                         struct bytes trailer)
+{
+    char path[WAL_PATH_SIZE];
+    wal_spare_path(segment->spare, path);
+    struct file *file = NULL;
+    int err = files->open(files->context, path, false, &file);
+    if (err != Q_OK) {
+        return err;
+    }
+    err = files->truncate(files->context, file, segment->end);
+    if (err == Q_OK && trailer.size > 0) {
+        err = files->write(files->context, file, segment->end, trailer);
+    }
+    if (err == Q_OK) {
+        err = files->sync(files->context, file);
+    }
+    files->close(files->context, file);
+    return err == Q_ENOSPC ? Q_OK
+                           : err; /* Without a trailer it is retained until the next start. */
+}
+
+static int retire_segments(struct wal_device *device, const struct wal_job *job)
+{
+    struct reader trailers = reader_of(buf_bytes(&job->trailers));
+    int err = Q_OK;
+    for (size_t i = 0; i < job->retired_count && err == Q_OK; i++) {
+        const struct wal_retired *retired = &job->retired[i];
+        err = retire_segment(device, retired);
+        if (err == Q_OK && retired->retained.number != 0) {
+            err = write_trailer(device->files, &retired->retained,
+                                read_bytes(&trailers, retired->trailer_size));
+        }
+    }
+    return err;
 }
 
 /* Keeps the blocks behind `end` written. Not synced here: the next batch's sync does it. */
@@ -168,11 +220,9 @@ int wal_device_sync(struct wal_device *device, const struct wal_job *job)
     if (synced != Q_OK) {
         return synced;
     }
-    for (size_t i = 0; i < job->retired_count; i++) {
-        const int err = retire_segment(device, &job->retired[i]);
-        if (err != Q_OK) {
-            return err;
-        }
+    const int err = retire_segments(device, job);
+    if (err != Q_OK) {
+        return err;
     }
     const size_t size = buf_size(&job->buffer);
     return size < LARGE_BATCH ? zero_ahead(device, job->batch.at.offset + size) : Q_OK;

@@ -43,6 +43,7 @@ static size_t slot_take_over(struct wal *wal, group_id stream)
         return WAL_SLOT_NONE;
     }
     heap_free(wal->streams[slot].state);
+    heap_free(wal->streams[slot].spans);
     wal->streams[slot] = (struct wal_stream){.id = stream};
     memset(wal->stream_table, 0, WAL_STREAM_SLOTS * sizeof *wal->stream_table);
     for (size_t i = 0; i < wal->stream_count; i++) {
@@ -75,6 +76,12 @@ size_t wal_slot_get(struct wal *wal, group_id stream)
     return found != WAL_SLOT_NONE ? found : slot_add(wal, stream);
 }
 
+struct wal_stream *wal_stream_find(struct wal *wal, group_id stream)
+{
+    const size_t slot = wal_slot_find(wal, stream);
+    return slot != WAL_SLOT_NONE ? &wal->streams[slot] : NULL;
+}
+
 /* Entries of the stream above `index` are void wherever they are. */
 Q_NOINLINE static void clamp_segments(struct wal *wal, size_t slot, uint64_t index)
 {
@@ -87,7 +94,7 @@ Q_NOINLINE static void clamp_segments(struct wal *wal, size_t slot, uint64_t ind
     }
 }
 
-void wal_index_entry(struct wal *wal, size_t slot, uint64_t index)
+void wal_index_entry(struct wal *wal, size_t slot, uint64_t index, uint64_t term)
 {
     struct wal_stream *stream = &wal->streams[slot];
     stream->is_forgotten = false;
@@ -96,6 +103,7 @@ void wal_index_entry(struct wal *wal, size_t slot, uint64_t index)
     }
     stream->last_index = index;
     stream->pending_newest = index;
+    wal_spans_add_entry(stream, index, term);
     if (!stream->is_touched) {
         Q_CHECK(wal->touched_count < wal->stream_count);
         stream->is_touched = true;
@@ -124,6 +132,8 @@ void wal_index_reset(struct wal *wal, size_t slot)
     clamp_segments(wal, slot, 0);
     stream->last_index = 0;
     stream->released = 0;
+    stream->span_count = 0;
+    stream->retained_from = 0;
     stream->pending_newest = 0;
 }
 
@@ -151,7 +161,7 @@ static void segment_raise(const struct wal *wal,
     }
 }
 
-void wal_index_settle(struct wal *wal)
+void wal_index_settle(struct wal *wal, struct wal_position batch)
 {
     Q_CHECK(wal->segment_count > 0);
     struct wal_segment *newest = &wal->segments[wal->segment_count - 1];
@@ -159,6 +169,7 @@ void wal_index_settle(struct wal *wal)
         struct wal_stream *stream = &wal->streams[wal->touched[i]];
         if (stream->pending_newest > 0) {
             segment_raise(wal, newest, wal->touched[i], stream->pending_newest);
+            wal_spans_settle(stream, batch);
         }
         stream->pending_newest = 0;
         stream->is_touched = false;
@@ -212,8 +223,10 @@ void wal_index_deinit(struct wal *wal)
 {
     wal_segments_drop(wal, wal->segment_count);
     heap_free(wal->segments);
+    heap_free(wal->history.segments);
     for (size_t i = 0; i < wal->stream_count; i++) {
         heap_free(wal->streams[i].state);
+        heap_free(wal->streams[i].spans);
     }
     heap_free(wal->streams);
     heap_free(wal->stream_table);

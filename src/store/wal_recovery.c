@@ -154,7 +154,7 @@ static int replay_record(struct recovery *r, const struct wal_record *record)
     }
     switch (record->kind) {
     case WAL_RECORD_ENTRY:
-        wal_index_entry(wal, slot, entry->index);
+        wal_index_entry(wal, slot, entry->index, entry->term);
         r->visitor->entry(r->visitor->context, entry);
         break;
     case WAL_RECORD_STATE:
@@ -188,6 +188,7 @@ static int replay_body(struct recovery *r, const struct wal_batch *batch)
     if (offset != end) {
         return complain(r, number_of(r), r->end, "bytes behind the last record of a batch");
     }
+    wal_index_settle(r->wal, batch->at);
     return Q_OK;
 }
 
@@ -286,8 +287,7 @@ static int replay_all(struct recovery *r)
         if (err != Q_OK) {
             return err;
         }
-        segment->recovered_end = r->end;
-        wal_index_settle(wal);
+        segment->end = r->end;
         if (r->end > 0) {
             wal->durable_at = position(r, r->end);
         } else {
@@ -368,6 +368,16 @@ static int repair_end(struct recovery *r)
     return err == Q_OK ? Q_OK : complain_io(r, WAL_DIRECTORY, "repair the end of the log", err);
 }
 
+static bool is_retained(const struct wal_history *history, uint32_t spare)
+{
+    for (size_t i = 0; i < history->count; i++) {
+        if (history->segments[i].spare == spare) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static int adopt_spares(struct recovery *r)
 {
     struct wal_device *device = &r->wal->device;
@@ -375,6 +385,9 @@ static int adopt_spares(struct recovery *r)
         const uint32_t number = r->listing.spares[i];
         if (device->spare_next <= number) {
             device->spare_next = number + 1;
+        }
+        if (is_retained(&r->wal->history, number)) {
+            continue;
         }
         if (device->spare_count < device->spare_max) {
             Q_MARK(WAL_SPARE_ADOPTED);
@@ -409,6 +422,9 @@ int wal_recover(struct wal *wal, const struct wal_visitor *visitor, char *error,
 {
     struct recovery r = {.wal = wal, .visitor = visitor, .error = error, .error_size = error_size};
     int err = prepare_directory(&r);
+    if (err == Q_OK && r.listing.segment_count > 0) {
+        wal_history_load(wal, r.listing.segments[0], r.listing.spares, r.listing.spare_count);
+    }
     if (err == Q_OK) {
         err = replay_all(&r);
     }

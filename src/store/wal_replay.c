@@ -45,9 +45,9 @@ static int replay_segment(struct replay *replay, size_t place, const char *path)
     if (err != Q_OK) {
         return err;
     }
-    wal_reader_start(&replay->reader, files, file, segment->number, segment->recovered_end);
+    wal_reader_start(&replay->reader, files, file, segment->number, segment->end);
     uint64_t offset = 0;
-    while (offset < segment->recovered_end && err == Q_OK && !replay->is_stopped) {
+    while (offset < segment->end && err == Q_OK && !replay->is_stopped) {
         err = replay_batch(replay, &offset) ? Q_OK : Q_EIO;
     }
     if (!is_open) {
