@@ -2,6 +2,7 @@
  * a message: messages are pulled out of the state of each follower, so that all that happened in a
  * loop turn leaves together. */
 #include "base/mark.h"
+#include "core/raft/history.h"
 #include "core/raft/raft_private.h"
 #include "core/raft/shortcuts.h"
 
@@ -195,9 +196,41 @@ static bool must_begin_with_snapshot(const struct raft *raft, const struct raft_
     return progress->next_index == 1 && !raft_configuration_has_member(&raft->base, progress->id);
 }
 
+struct raft_message raft_make_append(struct raft *raft,
+                                     struct raft_progress *progress,
+                                     raft_term prev_term,
+                                     raft_index last,
+                                     size_t bytes)
+{
+    const raft_index prev_index = progress->next_index - 1;
+    const struct raft_message append = {
+        .kind = RAFT_MSG_APPEND,
+        .from = raft->config.self,
+        .to = progress->id,
+        .term = raft->hard.term,
+        .prev_index = prev_index,
+        .prev_term = prev_term,
+        .commit = raft->commit_index,
+        .index = raft->stable_index,
+        .session = progress->session,
+        .entry_count = (uint32_t)(last - prev_index),
+    };
+    progress->append_wanted = false;
+    progress->is_released = last < raft->log.last_index; /* The rest follows at once. */
+    progress->commit_sent = raft->commit_index < last ? raft->commit_index : last;
+    if (progress->state == RAFT_PROBE) {
+        progress->probe_sent = true;
+        progress->probe_is_unacknowledged |= last > prev_index;
+    } else if (last > prev_index) {
+        raft_window_add(progress, &raft->config.window, last, bytes);
+        progress->next_index = last + 1;
+    }
+    return append;
+}
+
 static void collect_append(struct raft *raft, struct raft_progress *progress, struct collector *out)
 {
-    if (!append_is_due(raft, progress) || !has_room(out)) {
+    if (!append_is_due(raft, progress) || !has_room(out) || raft_needs_history(raft, progress)) {
         return;
     }
     const raft_index prev_index = progress->next_index - 1;
@@ -222,31 +255,10 @@ static void collect_append(struct raft *raft, struct raft_progress *progress, st
     const raft_index last =
         batch_end(raft, prev_index + 1, end, raft->config.append_bytes_max, &bytes);
     Q_MARK_IF(RAFT_APPEND_CUT, last < raft->log.last_index);
-    const struct raft_message append = {
-        .kind = RAFT_MSG_APPEND,
-        .from = raft->config.self,
-        .to = progress->id,
-        .term = raft->hard.term,
-        .prev_index = prev_index,
-        .prev_term = prev_term,
-        .commit = raft->commit_index,
-        .index = raft->stable_index,
-        .session = progress->session,
-        .entry_count = (uint32_t)(last - prev_index),
-    };
+    const struct raft_message append = raft_make_append(raft, progress, prev_term, last, bytes);
     struct raft_effect *effect = add_send(out, &append);
     effect->first = prev_index + 1;
     effect->last = last;
-    progress->append_wanted = false;
-    progress->is_released = last < raft->log.last_index; /* The rest follows at once. */
-    progress->commit_sent = raft->commit_index < last ? raft->commit_index : last;
-    if (progress->state == RAFT_PROBE) {
-        progress->probe_sent = true;
-        progress->probe_is_unacknowledged |= last > prev_index;
-    } else if (last > prev_index) {
-        raft_window_add(progress, &raft->config.window, last, bytes);
-        progress->next_index = last + 1;
-    }
 }
 
 static void collect_replication(struct raft *raft, struct collector *out)

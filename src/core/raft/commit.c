@@ -35,7 +35,9 @@ void raft_commit_by_quorum(struct raft *raft)
     for (size_t i = 0; i < raft->progress_count; i++) {
         matches[i] = raft->progress[i].match_index;
     }
-    const raft_index held = raft_agreed(raft, matches);
+    const raft_index agreed = raft_agreed(raft, matches);
+    const raft_index limit = raft_pacing_limit(raft);
+    const raft_index held = agreed < limit ? agreed : limit;
     Q_MARK_IF(RAFT_COMMIT_HELD_BACK, held > raft->commit_index && held < raft->term_start_index);
     /* Section 3.6.2: an entry of an earlier term may be on a majority and still be overwritten;
      * only one of our own term commits, and with it all before it. */

@@ -2,8 +2,8 @@
  *
  * DESIGN
  *
- * The whole retained log of a group (everything after the compaction point) is in memory and
- * bounded by bytes; disk is read at recovery only. The core stores descriptors; payload bytes
+ * Everything after the compaction point is in memory and bounded by bytes; older entries may
+ * still be on disk (history.h). The core stores descriptors; payload bytes
  * belong to the node, and only those of configurations are ever looked at. The ring does not grow
  * by itself: the caller asks raft_log_room before feeding entries and hands over a larger ring with
  * raft_log_grow.

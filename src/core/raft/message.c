@@ -2,9 +2,10 @@
  *
  *   kind 1 | flags 1 | from 4 | to 4 | term 8 | the fields of the kind, 8 each | APPEND: count 4
  *
- * Flags: bit 0 reject, bit 1 forced, bit 2 quiet, bit 3 released. Each kind carries only the fields
- * its row of the table names, and `index` when released, in the order of enum field; the others are
- * zero after decoding. The entries of an APPEND follow:
+ * Flags: bit 0 reject, bit 1 forced, bit 2 quiet, bit 3 released, bit 4 has `replicated`. Each kind
+ * carries only the fields its row of the table names, `index` when released, and `replicated` with
+ * bit 4, in the order of enum field; the others are zero after decoding. The entries of an APPEND
+ * follow:
  *
  *   term 8 | hlc 8 | kind 1 | size 4 | payload
  */
@@ -22,14 +23,16 @@ enum field {
     FIELD_HINT_INDEX = 1 << 4,
     FIELD_HINT_TERM = 1 << 5,
     FIELD_CONTEXT = 1 << 6,
-    FIELD_SESSION = 1 << 7
+    FIELD_SESSION = 1 << 7,
+    FIELD_REPLICATED = 1 << 8
 };
 
 enum flag {
     FLAG_REJECT = 1 << 0,
     FLAG_FORCED = 1 << 1,
     FLAG_QUIET = 1 << 2,
-    FLAG_RELEASED = 1 << 3
+    FLAG_RELEASED = 1 << 3,
+    FLAG_REPLICATED = 1 << 4
 };
 
 struct layout {
@@ -48,7 +51,8 @@ static const struct layout layouts[] = {
                          0},
     [RAFT_MSG_APPEND_REPLY] = {FIELD_INDEX | FIELD_HINT_INDEX | FIELD_HINT_TERM | FIELD_SESSION,
                                FLAG_REJECT},
-    [RAFT_MSG_HEARTBEAT] = {FIELD_COMMIT | FIELD_INDEX | FIELD_CONTEXT, FLAG_QUIET},
+    [RAFT_MSG_HEARTBEAT] = {FIELD_COMMIT | FIELD_INDEX | FIELD_CONTEXT,
+                            FLAG_QUIET | FLAG_REPLICATED},
     [RAFT_MSG_HEARTBEAT_REPLY] = {FIELD_CONTEXT, FLAG_QUIET},
     [RAFT_MSG_TIMEOUT_NOW] = {0, FLAG_RELEASED},
 };
@@ -57,23 +61,26 @@ static const struct layout layouts[] = {
 /* No log gets here in this world; keeps index arithmetic from wrapping. */
 #define INDEX_MAX (UINT64_MAX / 4)
 
-static unsigned fields_of(const struct raft_message *message)
+static unsigned fields_of(enum raft_message_kind kind, unsigned flags)
 {
-    return layouts[message->kind].fields | (message->released ? FIELD_INDEX : 0U);
+    return layouts[kind].fields | ((flags & FLAG_RELEASED) != 0 ? FIELD_INDEX : 0U) |
+           ((flags & FLAG_REPLICATED) != 0 ? FIELD_REPLICATED : 0U);
 }
 
 void raft_message_encode(const struct raft_message *message, struct writer *w)
 {
     Q_CHECK(message->kind > 0 && (size_t)message->kind < KIND_END);
     Q_CHECK(message->kind == RAFT_MSG_APPEND || message->entry_count == 0);
-    const unsigned fields = fields_of(message);
     const unsigned flags =
         (message->reject ? FLAG_REJECT : 0U) | (message->forced ? FLAG_FORCED : 0U) |
-        (message->quiet ? FLAG_QUIET : 0U) | (message->released ? FLAG_RELEASED : 0U);
+        (message->quiet ? FLAG_QUIET : 0U) | (message->released ? FLAG_RELEASED : 0U) |
+        (message->replicated > 0 ? FLAG_REPLICATED : 0U);
+    const unsigned fields = fields_of(message->kind, flags);
     Q_CHECK((flags & ~layouts[message->kind].flags) == 0);
     const uint64_t values[] = {
-        message->prev_index, message->prev_term, message->commit,  message->index,
-        message->hint_index, message->hint_term, message->context, message->session,
+        message->prev_index, message->prev_term,  message->commit,
+        message->index,      message->hint_index, message->hint_term,
+        message->context,    message->session,    message->replicated,
     };
     write_u8(w, (uint8_t)message->kind);
     write_u8(w, (uint8_t)flags);
@@ -121,7 +128,8 @@ static bool message_is_sane(const struct raft_message *m)
     if (m->kind == RAFT_MSG_APPEND_REPLY && m->reject && m->hint_index >= m->index) {
         return false; /* The hint must lead backwards, or probing would not end. */
     }
-    return m->prev_index <= INDEX_MAX && m->commit <= INDEX_MAX && m->index <= INDEX_MAX;
+    return m->prev_index <= INDEX_MAX && m->commit <= INDEX_MAX && m->index <= INDEX_MAX &&
+           m->replicated <= INDEX_MAX;
 }
 
 static bool read_message(struct reader *r, struct raft_message *out)
@@ -136,13 +144,13 @@ static bool read_message(struct reader *r, struct raft_message *out)
     m.forced = (flags & FLAG_FORCED) != 0;
     m.quiet = (flags & FLAG_QUIET) != 0;
     m.released = (flags & FLAG_RELEASED) != 0;
-    const unsigned fields = fields_of(&m);
+    const unsigned fields = fields_of(m.kind, flags);
     m.from = read_u32(r);
     m.to = read_u32(r);
     m.term = read_u64(r);
     uint64_t *values[] = {
-        &m.prev_index, &m.prev_term, &m.commit,  &m.index,
-        &m.hint_index, &m.hint_term, &m.context, &m.session,
+        &m.prev_index, &m.prev_term, &m.commit,  &m.index,      &m.hint_index,
+        &m.hint_term,  &m.context,   &m.session, &m.replicated,
     };
     for (size_t i = 0; i < sizeof values / sizeof values[0]; i++) {
         if ((fields >> i & 1) != 0) {
@@ -152,7 +160,8 @@ static bool read_message(struct reader *r, struct raft_message *out)
     if (m.kind == RAFT_MSG_APPEND) {
         m.entry_count = read_u32(r);
     }
-    if (r->failed || !message_is_sane(&m)) {
+    if (r->failed || !message_is_sane(&m) ||
+        (m.replicated > 0) != ((flags & FLAG_REPLICATED) != 0)) {
         return false;
     }
     *out = m;

@@ -40,6 +40,8 @@ struct raft_message {
     uint64_t context;   /* ReadIndex round, unique within the leader's term; 0 = none. */
     raft_index session; /* APPEND: since when the leader has had this member, echoed by the reply;
                          * struct raft_progress. */
+    raft_index replicated; /* HEARTBEAT: raft_replicated_index; 0 = not sent, as it must be
+                            * before cluster version 4. */
     bool reject;
     bool forced;
     bool quiet;           /* HEARTBEAT: the last one, nothing is going on. Reply: not for me. */

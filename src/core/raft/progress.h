@@ -49,6 +49,7 @@ struct raft_progress {
     raft_index next_index;
     raft_index snapshot_index; /* In RAFT_SNAPSHOT: index of the snapshot being sent. */
     raft_index commit_sent;    /* Largest commit index told to it by an append. */
+    raft_index period_match;   /* match_index when the period of pacing.h began. */
     uint64_t read_acked;       /* Largest ReadIndex context it confirmed in this term. */
     uint64_t heard_at_ms;      /* Last message from it; 0 = never. For status. */
     struct raft_flight flights[RAFT_WINDOW_RECORDS]; /* A ring, oldest first. */

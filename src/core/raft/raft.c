@@ -210,6 +210,7 @@ void raft_tick(struct raft *raft, uint64_t now_ms)
         return;
     }
     if (raft->role == RAFT_LEADER) {
+        raft_pacing_tick(raft);
         leader_tick(raft);
     } else if (raft->now_ms >= raft->election_deadline_ms && raft_may_campaign(raft)) {
         raft_campaign(raft, false);
@@ -235,7 +236,9 @@ uint64_t raft_next_deadline(const struct raft *raft)
         next = raft->lease.wait_until_ms;
     }
     const uint64_t reads_ms = raft_reads_deadline(raft);
-    return reads_ms < next ? reads_ms : next;
+    const uint64_t pacing_ms = raft_pacing_deadline(raft);
+    next = reads_ms < next ? reads_ms : next;
+    return pacing_ms < next ? pacing_ms : next;
 }
 
 /* ---- messages ---- */

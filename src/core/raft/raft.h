@@ -38,30 +38,16 @@
 #include "base/ids.h"
 #include "base/limits.h"
 #include "base/prng.h"
+#include "core/raft/config.h"
 #include "core/raft/configuration.h"
 #include "core/raft/effect.h"
 #include "core/raft/lease.h"
 #include "core/raft/log.h"
 #include "core/raft/message.h"
+#include "core/raft/pacing.h"
 #include "core/raft/progress.h"
 
 enum raft_role { RAFT_FOLLOWER, RAFT_PRE_CANDIDATE, RAFT_CANDIDATE, RAFT_LEADER };
-
-struct raft_config {
-    node_id self;
-    uint32_t heartbeat_ms;    /* Default 50. */
-    uint32_t election_min_ms; /* Timeout drawn from [min, max]; defaults 300 and 600. */
-    uint32_t election_max_ms;
-    uint32_t linger_ms;           /* Not 0: appends linger (shortcuts.h), read rounds narrow. */
-    size_t append_bytes_max;      /* Per message, or one entry. */
-    struct raft_window window;    /* Of each follower. */
-    size_t uncommitted_bytes_max; /* Proposals beyond are refused; always room for one. */
-    size_t apply_bytes_max;       /* Per APPLY effect, or one entry. */
-    uint32_t quiet_after_ms;      /* Nothing to do for so long: quiet. 0 = never; above
-                                   * election_min_ms, or it is no proof that all are heard. */
-    uint32_t lease_ms;            /* Of the leases it takes as leader (lease.h); 0 = none. */
-    uint64_t seed;                /* For election timeouts. */
-};
 
 #define RAFT_OUTBOX_MAX 22 /* Replies waiting for collect; beyond it messages are dropped. */
 #define RAFT_SAVES_MAX  48 /* SAVE effects in flight; at the limit collect emits none. */
@@ -127,6 +113,9 @@ struct raft {
 
     raft_index term_start_index; /* Leader: index of its no-op; reads wait for its commit. */
     size_t uncommitted_bytes;
+    struct raft_pacing pacing;
+    raft_index history_start; /* See history.h, also for the next. */
+    raft_index replicated_index;
 
     /* ReadIndex. Rounds are numbered; the number is the context and is never used again, not for a
      * retry either. A read gets the number of the next round, so it is confirmed by

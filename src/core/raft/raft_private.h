@@ -153,4 +153,12 @@ void raft_stir_by(struct raft *raft, const struct raft_message *message);
 
 void raft_enter_snapshot(struct raft *raft, struct raft_progress *progress);
 
+/* collect.c */
+/* Records that the entries from next_index to `last` are sent, and returns their message. */
+struct raft_message raft_make_append(struct raft *raft,
+                                     struct raft_progress *progress,
+                                     raft_term prev_term,
+                                     raft_index last,
+                                     size_t bytes);
+
 #endif

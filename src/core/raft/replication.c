@@ -151,6 +151,9 @@ void raft_on_heartbeat(struct raft *raft, const struct raft_message *message, bo
     /* The leader sends at most what we acknowledged, so it is the same entry there and here. */
     raft_commit_to(raft,
                    message->commit < raft->log.last_index ? message->commit : raft->log.last_index);
+    if (message->replicated > raft->replicated_index) {
+        raft->replicated_index = message->replicated;
+    }
     if (raft_follow_quietly(raft, message)) {
         return;
     }
