@@ -26,7 +26,7 @@ ROOMS = {
     "store": ["base/", "store/"],
     "db": ["base/", "core/", "db/", "store/engine.h", "wire/rdb/"],
     "node": ["base/", "core/", "db/", "node/", "store/engine.h", "store/file.h", "store/wal.h",
-             "store/ingester.h"],
+             "store/ingester.h", "store/wal_history.h"],
     "front": ["base/", "db/", "front/", "node/", "wire/"],
     "tls": ["base/", "tls/"],
     "net": ["base/", "net/", "tls/", "wire/frame.h"],

@@ -62,7 +62,7 @@ void footprint_of(const struct sim_options *options,
     const uint64_t log = moved + 3 * keep + segments * options->wal_segment_size +
                          waiting(options, load, batch) + load->filler_size + load->operations * 16 +
                          2 * load->terms * BATCH_ALIGN; /* Two batches: the term, and the vote. */
-    out->disk_max = 2 * log + 2 * data + load->held_for_snapshot;
+    out->disk_max = 2 * log + 2 * data + load->log_retained;
     if (options->disk_size > 0) {
         out->disk_max = options->disk_size; /* The log may use the space that is free. */
     }

@@ -26,9 +26,9 @@ struct footprint_load {
     /* Of all groups, the newest one. A node that holds something uncommitted keeps
      * what comes behind it, and each term is a record (seed 4200484: 17 groups, 120 terms). */
     uint64_t terms;
-    /* Bytes of the largest log that a node has kept for a snapshot that it was sending. That
+    /* Bytes of the largest log that a node has retained for lagging replicas. That
      * includes all that its other groups wrote meanwhile. */
-    uint64_t held_for_snapshot;
+    uint64_t log_retained;
 };
 
 struct footprint {

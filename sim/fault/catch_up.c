@@ -24,6 +24,7 @@ static void draw_limits(struct sim_options *out, struct prng *prng)
     out->disk_rate = out->network.link_rate * prng_between(prng, 2, 12);
     out->disk_size = out->data_size * prng_between(prng, 6, 12);
     out->wal_segment_size = 256 * KIB;
+    out->log_retain_min = MIB;
     out->log_keep_bytes = draw_log_uniform(prng, 384 * KIB, 512 * KIB);
     out->log_memory_max = 4 * out->log_keep_bytes; /* The server's ratio. */
     out->table_memory = prng_chance(prng, 1, 2) ? (uint32_t)MIB : 0;

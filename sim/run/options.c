@@ -231,6 +231,7 @@ static void draw_faults(struct sim_options *out, uint64_t seed, struct prng *prn
  * installed snapshot in doubt; old request ids are forgotten during the run. */
 static void draw_limits(struct sim_options *out, struct prng *prng)
 {
+    out->log_retain_min = out->seed % 3 == 0 ? 32 * out->wal_segment_size : 0;
     if (prng_chance(prng, 1, 3)) {
         out->append_size_max = (uint32_t)draw_log_uniform(prng, 1, 4096);
     }

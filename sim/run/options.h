@@ -70,6 +70,7 @@
     X(uint32_t, lease_ms, "lease_ms", 0, 2000, 0, "0: no reads by lease")                          \
     X(uint32_t, request_timeout_ms, "request_timeout_ms", 1, 60000, 1000, "")                      \
     X(uint64_t, wal_segment_size, "wal_segment_size", 4096, 1073741824, 65536, "")                 \
+    X(uint64_t, log_retain_min, "log_retain_min", 0, 1073741824, 0, "log for absent members")      \
     X(uint64_t, log_keep_bytes, "log_keep_bytes", 1024, 1073741824, 65536, "")                     \
     X(uint64_t, log_memory_max, "log_memory_max", 0, 1073741824, 0, "hard limit; 0 = none")        \
     X(uint32_t, append_size_max, "append_size", 0, 1048576, 0, "of entries in one message")        \

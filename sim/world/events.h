@@ -15,6 +15,7 @@ enum event_kind {
     EVENT_TIMER,             /* To node: node_next_deadline may have come. */
     EVENT_TURN,              /* To node: the turn that a batch of events waits for. */
     EVENT_LOG,               /* To node: the log job ends; `a` = result of its write, negated. */
+    EVENT_LOG_READ,          /* To node: its read of old log entries ends. */
     EVENT_PEER,              /* To node: the connection to peer `a` is made (`b`) or lost. */
     EVENT_REQUEST,           /* To node: bytes of client `a` on its connection `b`. */
     EVENT_START,             /* To node (down): the process starts. */

@@ -8,6 +8,7 @@
 #include "node/links/peer_message.h"
 #include "node/raft/groups.h"
 #include "sim/world/draw.h"
+#include "sim/world/host_history.h"
 #include "sim/world/world.h"
 
 #include <stdio.h>
@@ -180,6 +181,7 @@ void host_env_init(struct host *host)
                              .peer_begin_control = env_peer_begin_control,
                              .peer_end = env_peer_end,
                              .log_start = env_log_start,
+                             .log_read_start = host_history_start_read,
                              .flush = env_flush};
 }
 

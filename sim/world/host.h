@@ -118,6 +118,7 @@ struct host {
     uint32_t links_told[HOST_LINKS_MAX]; /* ... and those that it knows to be up; 0 = none. */
     uint64_t map_version;                /* Of its cluster map when that was last looked at. */
     struct host_stop stop;
+    struct wal_scan *log_scan;                /* Borrowed until its EVENT_LOG_READ. */
     bool log_wanted;                          /* env.log_start was called. */
     bool log_is_busy;                         /* A job is on the device. */
     bool has_raft;                            /* The process has recovered its log. */

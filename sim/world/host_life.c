@@ -87,6 +87,7 @@ static void set_node_options(struct host *host, struct node_options *out)
                                  .request_timeout_ms = options->request_timeout_ms,
                                  .value_size_max = VALUE_SIZE_DEFAULT,
                                  .log_keep_bytes = options->log_keep_bytes << keep_shift(host),
+                                 .log_retain_min = options->log_retain_min,
                                  .hint_bytes_max = options->hints ? LOG_KEEP_BYTES : 0,
                                  .log_memory_max = log_memory_max_of(host),
                                  .command_memory_max = command_memory_of(host),

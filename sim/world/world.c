@@ -5,12 +5,12 @@
 #include "base/os/heap.h"
 #include "node/control/rebalance/resharding.h"
 #include "node/raft/groups.h"
-#include "node/raft/snapshot_status.h"
 #include "sim/audit/footprint.h"
 #include "sim/audit/heap_count.h"
 #include "sim/fault/atlas.h"
 #include "sim/world/cold_engine.h"
 #include "sim/world/draw.h"
+#include "sim/world/host_history.h"
 
 #include <stdio.h>
 
@@ -497,7 +497,7 @@ static void find_footprint(const struct world *world, struct footprint *out)
     struct footprint_load load = {
         .operations = world->operations_done > planned ? world->operations_done : planned,
         .filler_size = world->workload.filler_size,
-        .held_for_snapshot = world->held_for_snapshot,
+        .log_retained = world->log_retained,
         .filler_keys = WORKLOAD_FILLER_KEYS,
         .request_size_max = world->request_size_max};
     for (group_id group = CLUSTER_GROUP_ROOT; group < world->group_end; group++) {
@@ -508,31 +508,13 @@ static void find_footprint(const struct world *world, struct footprint *out)
     footprint_of(&world->options, &load, out);
 }
 
-/* Notes what keeps a node's log from shrinking. */
-static void sample_log(struct world *world, const struct host *host)
-{
-    struct wal_holder holder;
-    if (host->node == NULL || wal_holders(node_wal(host->node->ctx), 1, &holder, 1) == 0) {
-        return;
-    }
-    const uint64_t size = wal_stats(node_wal(host->node->ctx)).disk_bytes;
-    const struct replica *replica = groups_replica(host->node->groups, holder.stream);
-    if (replica != NULL && snapshot_log_needed_after(replica) < holder.index &&
-        size > world->held_for_snapshot) {
-        world->held_for_snapshot = size;
-    }
-    world_trace(world, "node %u: log of %llu bytes; group %u holds its start up to entry %llu",
-                host->id, (unsigned long long)size, holder.stream,
-                (unsigned long long)holder.index);
-}
-
 static void sample(struct world *world)
 {
     struct footprint footprint;
     find_footprint(world, &footprint);
     for (node_id id = 1; id <= world->options.node_count; id++) {
         host_sample(&world->hosts[id]);
-        sample_log(world, &world->hosts[id]);
+        host_history_sample(&world->hosts[id]);
         footprint_check_disk(&world->violation, &footprint, id,
                              disk_used_bytes(world->hosts[id].disk));
     }
@@ -552,6 +534,7 @@ static void happen(struct world *world, struct event *event)
         }
         break;
     case EVENT_LOG: host_log(host, event); break;
+    case EVENT_LOG_READ: host_history_read(host); break;
     case EVENT_FETCH: cold_engine_fetched(host); break;
     case EVENT_PEER: host_peer(host, (node_id)event->a, event->b != 0); break;
     case EVENT_REQUEST: client_request(&world->clients[event->a], event); break;

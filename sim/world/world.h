@@ -139,8 +139,8 @@ struct world {
     uint32_t operations_done;
     size_t request_size_max; /* Of what one client sent in one go so far. */
     struct uncommitted uncommitted[SIM_GROUPS_MAX];
-    uint64_t held_for_snapshot; /* See struct footprint_load. */
-    uint32_t closing_next;      /* Key whose closing read comes next. */
+    uint64_t log_retained; /* See struct footprint_load. */
+    uint32_t closing_next; /* Key whose closing read comes next. */
     uint32_t closing_done;
     struct tally tally;
     struct history *history;

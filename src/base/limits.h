@@ -48,6 +48,8 @@
  * Each leader has its own window, and with thousands of groups a disk that hangs would fill the
  * memory. */
 #define LOG_PENDING_MAX ((size_t)256 * 1024 * 1024)
+/* The log on disk for absent members may reach this size however small the data is. */
+#define LOG_RETAIN_MIN ((uint64_t)1024 * 1024 * 1024)
 /* From this size on, a write of the log is given time at that rate before the disk counts as hung.
  */
 #define LOG_WRITE_LARGE      ((uint64_t)1024 * 1024)

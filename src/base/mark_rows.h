@@ -63,7 +63,6 @@
     X(REPLICA_INSTALLING_DEAF, "a message of Raft is ignored while a snapshot is installed")       \
     X(REPLICA_GATE_WAITS, "a message waits for another save than the one just done")               \
     X(REPLICA_COMPACT_BELOW_FOLLOWER, "a leader compacts what a follower has not got")             \
-    X(REPLICA_COMPACT_HELD_BY_STREAM, "compaction leaves what follows the snapshot being sent")    \
     X(REPLICA_COMPACT_HELD_BY_FLUSH, "compaction waits for the engine's flush")                    \
     X(REPLICA_NEVER_FRESH, "a local read finds that nothing is known of the data's age")           \
     X(REPLICA_FRESH_BY_APPLYING,                                                                   \

@@ -12,6 +12,8 @@
 #include "store/engine.h"
 #include "store/file.h"
 
+struct wal_scan;
+
 /* A block to be read into the engine's cache. The node owns it. */
 struct fetch {
     struct list link; /* For the fetcher, from `start` to router_fetched. */
@@ -55,6 +57,9 @@ struct env {
     void (*peer_end)(void *context, node_id to);
     /* wal_job_begin succeeded: have the job written and synced, then call node_log_done. */
     void (*log_start)(void *context);
+    /* Have wal_scan_run called, then log_sender_read_done. One read runs at a time. May be NULL:
+     * then no log is retained, and a follower that lacks more than is in memory gets a snapshot. */
+    void (*log_read_start)(void *context, struct wal_scan *scan);
     /* Messages and a job that would wait for the end of the turn leave now. It may call
      * node_peer_changed. */
     void (*flush)(void *context);

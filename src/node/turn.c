@@ -35,6 +35,7 @@
 #include "node/raft/leader_notices.h"
 #include "node/raft/linger.h"
 #include "node/raft/liveness.h"
+#include "node/raft/log_sender.h"
 #include "node/raft/maintenance.h"
 #include "node/raft/memory_limits.h"
 #include "node/raft/replica.h"
@@ -219,6 +220,7 @@ static void run_turn(struct node *node)
     }
     if (node->ctx->failure == Q_OK) {
         compaction_tick(node->control);
+        log_sender_turn(node->groups);
     }
     start_log(node);
 }

@@ -341,6 +341,7 @@ int server_start_node(struct server *server, char *error, size_t error_size)
         .peer_begin_control = server_peer_begin_control,
         .peer_end = server_peer_end,
         .log_start = log_start,
+        .log_read_start = log_reader_start,
         .flush = flush,
         .lend_memory = lend_memory,
     };
@@ -361,6 +362,7 @@ void server_stop_node(struct server *server)
 {
     fetch_threads_close(server->fetch_threads);
     server->fetch_threads = NULL;
+    log_reader_stop(&server->log_reader);
     front_stop(&server->front);
     node_free(server->node);
     server->node = NULL;

@@ -18,6 +18,7 @@
 #include "server/fetch_threads.h"
 #include "server/flush_thread.h"
 #include "server/history_recorder.h"
+#include "server/log_reader.h"
 #include "server/password_worker.h"
 #include "server/server.h"
 #include "server/storage_watch.h"
@@ -64,6 +65,7 @@ struct server {
     struct certificates certificates;
     struct loop *loop;
     struct worker *log_thread;
+    struct log_reader log_reader;
     struct send_thread *send_thread; /* NULL unless it is configured. */
     struct files *files;
     struct engine *rocks;

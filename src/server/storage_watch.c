@@ -3,6 +3,7 @@
 #include "base/os/clock.h"
 #include "base/os/log.h"
 #include "node/raft/disk_space.h"
+#include "node/raft/log_sender.h"
 #include "server/server_private.h"
 
 #include <inttypes.h>
@@ -57,7 +58,8 @@ static uint64_t lasting_free(struct server *server, uint64_t flushes)
         watch->looked_at_flushes = flushes;
         watch->rocks = rocks_usage(server->rocks);
     }
-    const uint64_t own = watch->rocks.size + wal_stats(node_wal(server->node->ctx)).disk_bytes;
+    const struct wal_stats log = wal_stats(node_wal(server->node->ctx));
+    const uint64_t own = watch->rocks.size + log.disk_bytes + log.retained_bytes;
     if (looks && !watch->rocks.is_compacting) {
         watch->calm_room = watch->free + own;
     }
@@ -174,6 +176,11 @@ void storage_watch_print(const struct server *server, struct buf *out)
                    (double)status.usage.reserve);
     metrics_number(out, "quorate_disk_low", "gauge", "1 while it is below its reserve.",
                    status.level != DISK_OK);
+    metrics_number(out, "quorate_log_retained_bytes", "gauge",
+                   "Log kept on disk only for replicas that lag.", (double)status.retained_bytes);
+    metrics_number(out, "quorate_catch_up_bytes_total", "counter",
+                   "Entries read from the log on disk and sent to replicas that lag.",
+                   (double)log_sender_sent_bytes(server->node->groups));
     metrics_number(out, "quorate_data_bytes", "gauge", "Size of the table files in db/.",
                    (double)watch->rocks.size);
     metrics_number(out, "quorate_data_garbage_bytes", "gauge",

@@ -171,6 +171,7 @@ int world_try_start(struct world *world, node_id id, char *error, size_t error_s
                               .peer_begin = world_peer_begin,
                               .peer_end = world_peer_end,
                               .log_start = world_log_start,
+                              .log_read_start = world->log_read_start,
                               .flush = world_flush};
     place->job = false;
     if (world->tweak != NULL) {

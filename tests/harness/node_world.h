@@ -73,6 +73,8 @@ struct world {
     struct node_options options; /* For the next starts; addresses are filled in. */
     /* May change the options of one start; NULL = takes them as they are. */
     void (*tweak)(const struct world_place *place, struct node_options *options);
+    /* Of struct env, for the next starts; its context is the place. */
+    void (*log_read_start)(void *context, struct wal_scan *scan);
     bool stopping;
 };
 

@@ -43,6 +43,7 @@ struct node_context {
     bool has_joined;       /* This process has joined an existing cluster. */
     bool has_split_brain;  /* Its cluster refuses writes (node/control/membership/claims.h). */
     bool has_seen_removal; /* This process has had a map in which its node is being removed. */
+    bool log_awaits_flush; /* Applying pauses until a flush lets the logs in memory be cut. */
     int failure;           /* Q_OK, or why the node must stop. */
     char failure_text[1024];
     uint64_t now_ms;

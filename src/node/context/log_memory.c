@@ -4,6 +4,8 @@
 
 /* Smaller rings are not worth shrinking. */
 #define RING_KEPT 256
+/* Without a budget, the log is full at this multiple of log_keep_bytes. */
+#define UNBUDGETED_KEEPS 6
 
 struct log_memory_stats log_memory_stats(const struct node_context *ctx)
 {
@@ -14,6 +16,13 @@ struct log_memory_stats log_memory_stats(const struct node_context *ctx)
 bool log_is_over_memory(const struct node_context *ctx)
 {
     return ctx->options.log_memory_max > 0 && ctx->log_memory > ctx->options.log_memory_max;
+}
+
+bool log_is_full(const struct node_context *ctx)
+{
+    const uint64_t max = ctx->options.log_memory_max;
+    return ctx->log_memory >
+           (max > 0 ? max + max / 2 : UNBUDGETED_KEEPS * ctx->options.log_keep_bytes);
 }
 
 bool log_is_behind(const struct node_context *ctx)

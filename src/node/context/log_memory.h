@@ -17,11 +17,13 @@
 
 struct log_memory_stats {
     uint64_t size;   /* Bytes. */
-    uint64_t stalls; /* Times that the node waited for a flush to get below the limit. */
+    uint64_t stalls; /* Times that applying paused for a flush to get below the limit. */
 };
 
 struct log_memory_stats log_memory_stats(const struct node_context *ctx);
 bool log_is_over_memory(const struct node_context *ctx);
+/* So far over the limit that slowing the senders was not enough, and entries must be refused. */
+bool log_is_full(const struct node_context *ctx);
 /* Too much waits for the log device to take more from others. */
 bool log_is_behind(const struct node_context *ctx);
 /* The capacity that a ring with `count` entries should shrink to; `capacity` when it should not.

@@ -51,6 +51,9 @@ struct node_options {
     uint64_t background_rate;    /* Bytes a second of each snapshot, and of checksums; 0 = any. */
     uint64_t value_size_max;
     uint64_t log_keep_bytes;
+    /* The log on disk for absent members may reach this size or that of the data, whichever is
+     * larger (node/raft/retention.h); 0 = none is retained for them. */
+    uint64_t log_retain_min;
     /* Hard limit, also in recovery (node/context/log_memory.h); 0 = none. */
     uint64_t log_memory_max;
     /* The limit and the ceiling of db/machine/meter.h; 0 = none. */

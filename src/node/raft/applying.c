@@ -167,7 +167,8 @@ void replica_apply(struct replica *replica, raft_index first, raft_index last)
     if (snapshot_is_installing(replica) || replica->fence.is_up) {
         return; /* The snapshot holds these entries' effects; raft_restore moves past them. */
     }
-    replica->is_stalled = disk_is_stalled(groups);
+    replica->is_stalled = disk_is_stalled(groups) ||
+                          (groups->ctx->log_awaits_flush && replica->group != CLUSTER_GROUP_ROOT);
     if (replica->is_stalled) {
         return; /* The loop must not wait for the flush: heartbeats would. */
     }

@@ -77,6 +77,8 @@ static void measure(struct groups *groups)
     const enum disk_level before = status->level;
     space->measure_at_ms = groups->ctx->now_ms + MEASURE_MS;
     status->usage = usage;
+    status->retained_bytes = wal_stats(groups->ctx->wal).retained_bytes;
+    status->is_measured = true;
     status->level = is_below(usage.free, usage.floor, before == DISK_EXHAUSTED) ? DISK_EXHAUSTED
                     : is_below(usage.free, usage.reserve, before != DISK_OK)    ? DISK_LOW
                                                                                 : DISK_OK;

@@ -46,7 +46,9 @@ struct disk_probe {
 
 struct disk_status {
     struct disk_usage usage;
+    uint64_t retained_bytes; /* Of the log's history, when `usage` was measured. */
     enum disk_level level;
+    bool is_measured;
     bool is_idle;
     bool is_over_quota; /* Some keyspace is. */
     uint64_t refusals;  /* Of writes, since the start. */

@@ -13,6 +13,7 @@
 #include "node/raft/checksum.h"
 #include "node/raft/disk_space.h"
 #include "node/raft/liveness.h"
+#include "node/raft/log_sender.h"
 #include "node/raft/private.h"
 #include "node/raft/replica.h"
 
@@ -72,6 +73,7 @@ struct groups *groups_new(struct node_context *ctx,
     list_init(&groups->linger.peers);
     list_init(&groups->kept_outcomes);
     liveness_init(groups);
+    log_sender_init(groups);
     list_init(&groups->change_memory.blocks);
     groups->change_memory.notifications = notifications_new();
     const size_t changes_max = groups->ctx->options.changes_bytes_max;
@@ -86,6 +88,7 @@ void groups_free(struct groups *groups)
     disk_space_deinit(groups);
     snapshots_deinit(groups);
     groups_free_routes(groups);
+    log_sender_deinit(groups);
     outcomes_expire(groups, UINT64_MAX);
     timer_heap_deinit(&groups->timers);
     buf_deinit(&groups->replies);
@@ -239,6 +242,7 @@ void groups_take_out(struct groups *groups, struct replica *replica)
     checks_leave(replica);
     list_remove(&replica->fence.link);
     liveness_leave(replica);
+    log_sender_leave(replica);
     groups_route(groups, replica->group)->replica = NULL;
     size_t place = 0;
     while (groups->replicas[place] != replica) {

@@ -57,6 +57,7 @@ struct groups {
     struct linger linger;
     struct leader_notices leader_notices;
     struct gathering gathering;
+    struct log_sender *log_sender; /* Owned. */
     struct memory_limits memory_limits;
     struct list lives;           /* Peers that quiet replicas monitor. */
     uint64_t lives_at_ms;        /* When `lives` is checked next. */
@@ -86,6 +87,11 @@ struct groups {
 /* Saves and sends, but applies nothing: replica_collect is still to come. */
 void replica_collect_output(struct replica *replica);
 void replica_log_done(struct replica *replica);
+/* These append the body of a RAFT message: its group and header, then each of its entries. */
+void replica_write_message(const struct replica *replica,
+                           const struct raft_message *message,
+                           struct buf *out);
+void replica_write_entry(const struct raft_entry *entry, struct buf *out);
 
 /* applying.c */
 /* Applies entries [first, last]; it may stop early, or wait for the engine. */

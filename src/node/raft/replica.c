@@ -5,11 +5,13 @@
 #include "base/os/heap.h"
 #include "base/os/log.h"
 #include "core/raft/busy.h"
+#include "core/raft/history.h"
 #include "node/context/context.h"
 #include "node/context/log_memory.h"
 #include "node/links/peers.h"
 #include "node/raft/disk_space.h"
 #include "node/raft/groups.h"
+#include "node/raft/log_sender.h"
 #include "node/raft/private.h"
 #include "node/raft/raft_channel.h"
 #include "node/raft/resume_driver.h"
@@ -246,12 +248,15 @@ static bool is_welcome_while_installing(enum raft_message_kind kind)
 }
 
 /* A follower that applies more slowly than it receives must not collect the difference in memory.
- * Applying needs no further entries, so this ends by itself. */
+ * It withholds its acknowledgements, which closes the leader's window without wasting what is under
+ * way; the leader asks again after each heartbeat. Applying needs no further entries, so this ends
+ * by itself. */
 static bool is_applying_backlog(const struct replica *replica)
 {
     const struct raft *raft = &replica->raft;
     return (log_is_over_memory(replica->ctx) || replica->is_stalled) &&
-           raft->applied_index < raft->commit_index && !replica->fence.is_up;
+           raft->applied_index < raft->commit_index && !replica->fence.is_up &&
+           replica->group != CLUSTER_GROUP_ROOT;
 }
 
 /* Room for the entries of one message. */
@@ -279,7 +284,7 @@ static bool receive_in(struct replica *replica,
         resume_driver_note(replica, from, &message);
     }
     if (wanted && message.entry_count > 0 &&
-        (log_is_behind(groups->ctx) || is_applying_backlog(replica) ||
+        (log_is_behind(groups->ctx) || (is_applying_backlog(replica) && log_is_full(groups->ctx)) ||
          disk_space_declines(groups, replica->group))) {
         return true;
     }
@@ -291,6 +296,9 @@ static bool receive_in(struct replica *replica,
     copy_entries(entries, message.entry_count, room.blocks);
     if (snapshot_is_deaf(replica)) {
         message.commit = 0;
+    }
+    if (message.kind == RAFT_MSG_APPEND_REPLY && message.reject) {
+        log_sender_improve_hint(replica, &message);
     }
     replica_make_room(replica, message.entry_count);
     raft_receive(&replica->raft, groups->ctx->now_ms, &message, entries);
@@ -370,25 +378,39 @@ static void do_save(struct replica *replica, const struct raft_effect *effect)
                                            effect->last);
 }
 
-/* Bytes of a raft message with its entries. */
-static void write_raft_message(const struct replica *replica,
-                               const struct raft_effect *effect,
-                               struct buf *out)
+void replica_write_message(const struct replica *replica,
+                           const struct raft_message *message,
+                           struct buf *out)
 {
     struct writer w =
         writer_of(buf_reserve(out, 4 + RAFT_MESSAGE_SIZE_MAX), 4 + RAFT_MESSAGE_SIZE_MAX);
     write_u32(&w, replica->group);
-    raft_message_encode(&effect->message, &w);
+    raft_message_encode(message, &w);
     Q_CHECK(!w.failed);
     buf_added(out, writer_size(&w));
+}
+
+void replica_write_entry(const struct raft_entry *entry, struct buf *out)
+{
+    struct writer w = writer_of(buf_reserve(out, RAFT_ENTRY_HEADER_SIZE), RAFT_ENTRY_HEADER_SIZE);
+    raft_entry_encode_header(entry, &w);
+    Q_CHECK(!w.failed);
+    buf_added(out, writer_size(&w));
+    buf_append(out, entry->payload);
+}
+
+/* Bytes of a raft message with its entries. */
+Q_FLATTEN static void write_raft_message(struct replica *replica,
+                                         const struct raft_effect *effect,
+                                         struct buf *out)
+{
+    struct raft_message message = effect->message;
+    if (message.kind == RAFT_MSG_HEARTBEAT && node_has_version(replica->ctx, CLUSTER_VERSION_4)) {
+        message.replicated = raft_replicated_index(&replica->raft);
+    }
+    replica_write_message(replica, &message, out);
     for (raft_index i = effect->first; i <= effect->last; i++) {
-        const struct raft_entry *entry = raft_log_at(&replica->raft.log, i);
-        struct writer h =
-            writer_of(buf_reserve(out, RAFT_ENTRY_HEADER_SIZE), RAFT_ENTRY_HEADER_SIZE);
-        raft_entry_encode_header(entry, &h);
-        Q_CHECK(!h.failed);
-        buf_added(out, writer_size(&h));
-        buf_append(out, entry->payload);
+        replica_write_entry(raft_log_at(&replica->raft.log, i), out);
     }
 }
 
@@ -469,7 +491,11 @@ static void do_effect(struct replica *replica, const struct raft_effect *effect)
 {
     switch (effect->kind) {
     case RAFT_EFFECT_SAVE: do_save(replica, effect); return;
-    case RAFT_EFFECT_SEND: do_send(replica, effect); return;
+    case RAFT_EFFECT_SEND:
+        if (effect->message.kind != RAFT_MSG_APPEND_REPLY || !is_applying_backlog(replica)) {
+            do_send(replica, effect);
+        }
+        return;
     case RAFT_EFFECT_APPLY: replica_apply(replica, effect->first, effect->last); return;
     case RAFT_EFFECT_READ:
         replica->groups->events.reads_confirmed(replica->groups->events.owner, replica,
@@ -527,6 +553,9 @@ bool replica_collect(struct replica *replica)
     if (has_apply_left(replica) && !replica->is_stalled) {
         replica_touch(replica);
         in_time = false;
+    }
+    if (ctx->failure == Q_OK) {
+        log_sender_send(replica);
     }
     replica_note_log(replica);
     return in_time;

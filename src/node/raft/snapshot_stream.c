@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/mark.h"
 #include "base/os/log.h"
+#include "core/raft/history.h"
 #include "node/context/context.h"
 #include "node/links/peers.h"
 #include "node/links/resend.h"
@@ -67,7 +68,7 @@ static struct snapshot_data offer_of(const struct snapshot_stream *stream)
     struct snapshot_data offer = stream->header;
     offer.sequence = source_head(&stream->source)->sequence;
     offer.total = stream->source.total;
-    offer.log_start = stream->replica->raft.log.start_index;
+    offer.log_start = raft_history_start(&stream->replica->raft);
     return offer;
 }
 

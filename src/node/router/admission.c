@@ -6,6 +6,7 @@
 #include "db/cross_shard/messages.h"
 #include "db/transaction.h"
 #include "node/context/context.h"
+#include "node/context/log_memory.h"
 #include "node/raft/disk_space.h"
 #include "node/router/private.h"
 
@@ -72,9 +73,13 @@ static bool adds_no_data(void *unused, const struct request *command)
     return is_deletion || !op_adds_data(command->op);
 }
 
-/* Whether logged writes have used a third of their timeout, so that another might end in doubt. */
+/* Whether the log has no memory left, or logged writes have used a third of their timeout, so that
+ * another might end in doubt. */
 static bool is_overloaded(const struct router *router)
 {
+    if (router->ctx->log_awaits_flush && log_is_full(router->ctx)) {
+        return true;
+    }
     if (router->request_bytes < OVERLOAD_BYTES) {
         return false;
     }

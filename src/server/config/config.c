@@ -156,8 +156,9 @@ static const struct option_spec specs[] = {
     {"script-memory-max", OPTION_SIZE, false, "256M",
      "a script that needs more memory is ended, with nothing written", (uint64_t)1 << 20,
      (uint64_t)512 << 20, NULL},
-    {"log-keep-bytes", OPTION_SIZE, false, "64M", "log kept for replicas that lag", UINT64_C(65536),
-     (uint64_t)64 << 30, NULL},
+    {"log-keep-bytes", OPTION_SIZE, false, "64M",
+     "log kept in memory; if set, it also limits the log on disk for replicas that are away",
+     UINT64_C(65536), (uint64_t)64 << 30, NULL},
     {"wal-segment-size", OPTION_SIZE, false, "64M", "size of a log file", UINT64_C(65536),
      (uint64_t)1 << 30, NULL},
     {"checksum-every-ms", OPTION_NUMBER, false, "60000",
@@ -637,6 +638,8 @@ bool config_from_options(struct options *options,
     if (!profile_apply(options, &profile, &start, error, error_size)) {
         return false;
     }
+    const bool is_log_limited = strcmp(options_origin(options, "log-keep-bytes"), "default") != 0;
+    config.node.log_retain_min = is_log_limited ? 0 : LOG_RETAIN_MIN;
     if (!memory_budget_plan(options, cgroup_memory_limit(""), &config.memory, error, error_size)) {
         return false;
     }

@@ -5,8 +5,8 @@
  * past the second, those that hold the oldest segments, however small their own logs are: one idle
  * group must not keep the disk from being given back.
  *
- * Both give way to a slow flush and to a follower that needs a snapshot. log_memory_max does not:
- * past it the node waits for the flush, and then gives up what the follower would need.
+ * Both give way to a slow flush. log_memory_max does not: past it, applying pauses until the flush
+ * has ended. What lagging replicas still need is retained on disk (node/raft/retention.h).
  *
  * A flush writes each key once, however often the log has it. So a busy node with much data lets
  * unflushed entries exceed log_keep_bytes before it asks for one: see may_defer_flush.
@@ -25,11 +25,10 @@
 #include "node/raft/disk_space.h"
 #include "node/raft/groups.h"
 #include "node/raft/replica.h"
-#include "node/raft/snapshot_status.h"
+#include "node/raft/retention.h"
 
 #define COMPACT_EVERY_MS 100
-/* While a snapshot is sent the log may grow to this many times log_keep_bytes. */
-#define STREAM_KEEP_FACTOR 4
+#define FLUSH_POLL_MS    5
 /* A flush is deferred while the log is below these multiples of log_keep_bytes and of the data. */
 #define DEFER_KEEP_FACTOR 3
 #define DEFER_DATA_FACTOR 4
@@ -44,24 +43,6 @@
 #define LEVEL_ROUNDS 16
 /* Groups cut off in one look for the sake of the disk. */
 #define HOLDERS_MAX 64
-
-/* How far the log could go if all of the state were persistent. A follower that is being sent a
- * snapshot will want what follows it: else, under a steady load, it would need another one each
- * time. That is held back up to a limit. */
-static raft_index compaction_bound(const struct replica *replica)
-{
-    const uint64_t keep = replica->ctx->options.log_keep_bytes;
-    const raft_index applied = replica->raft.applied_index;
-    const raft_index streamed = snapshot_log_needed_after(replica);
-    const struct raft_log *log = &replica->raft.log;
-    /* The entries before the snapshot go first, and do not count against the limit. */
-    if (streamed < applied &&
-        (log->start_index < streamed || log->bytes < keep * STREAM_KEEP_FACTOR)) {
-        Q_MARK(REPLICA_COMPACT_HELD_BY_STREAM);
-        return streamed;
-    }
-    return applied;
-}
 
 /* How far the log goes: `level` bytes of it stay, or what follows `wanted` when that is further,
  * and nothing goes that a crash could still need. */
@@ -94,8 +75,8 @@ int node_checkpoint(struct control *control)
     return err;
 }
 
-/* With little data a flush is cheap, and not worth the memory. A snapshot needs the room for
- * itself, and half of log_memory_max is left for what is written during the flush. */
+/* With little data a flush is cheap, and not worth the memory. Half of log_memory_max is left for
+ * what is written during the flush. */
 static bool may_defer_flush(const struct control *control)
 {
     const struct node_context *ctx = control->ctx;
@@ -106,7 +87,7 @@ static bool may_defer_flush(const struct control *control)
                                     : DEFER_MEMORY_FACTOR * ctx->options.log_keep_bytes;
     return bytes < DEFER_KEEP_FACTOR * ctx->options.log_keep_bytes &&
            bytes < DEFER_DATA_FACTOR * disk.usage.data && !disk.is_idle &&
-           ctx->log_memory < memory_max && snapshot_send_deadline(control->groups) == UINT64_MAX;
+           ctx->log_memory < memory_max;
 }
 
 /* What holds a log back may be state that is not flushed yet; else a flush would change nothing,
@@ -125,13 +106,27 @@ static void flush_for_compaction(struct control *control,
     }
 }
 
-/* Does the leader give up entries that a follower has not got? It will need a snapshot. */
+/* Does the leader give up entries that a follower has not got? */
 static void mark_lagging(const struct raft *raft, raft_index target)
 {
     for (size_t i = 0; i < raft->progress_count; i++) {
         Q_MARK_IF(REPLICA_COMPACT_BELOW_FOLLOWER,
                   raft->role == RAFT_LEADER && raft->progress[i].match_index < target);
     }
+}
+
+/* Finds the last entry whose effects are flushed. False if there is no state to ask. */
+static bool read_persisted(struct replica *replica, uint64_t *out_index)
+{
+    if (snapshot_is_installing(replica) || replica->ctx->failure != Q_OK) {
+        return false;
+    }
+    const int err = machine_persisted(&replica->machine, out_index);
+    if (err != Q_OK) {
+        /* An engine that cannot make its state persistent would let the log grow for ever. */
+        node_fail_storage(replica->ctx, err, "making db/ persistent failed");
+    }
+    return err == Q_OK;
 }
 
 /* Cuts the log of one group to about `level` bytes, and up to `wanted`, but not beyond `bound`. */
@@ -142,20 +137,15 @@ static void compact(struct control *control,
                     raft_index bound)
 {
     const struct raft_log *log = &replica->raft.log;
-    if (snapshot_is_installing(replica)) {
-        return;
-    }
     uint64_t persisted = 0;
-    const int err = machine_persisted(&replica->machine, &persisted);
-    if (err != Q_OK) {
-        /* An engine that cannot make its state persistent would let the log grow for ever. */
-        node_fail_storage(control->ctx, err, "making db/ persistent failed");
+    if (!read_persisted(replica, &persisted)) {
         return;
     }
     const raft_index target =
         compaction_target(replica, level, wanted, persisted < bound ? persisted : bound);
     if (target > log->start_index) {
         mark_lagging(&replica->raft, target);
+        retention_update(replica);
         raft_compact(&replica->raft, target);
         replica_sync_payloads(replica);
         replica_shrink_ring(replica);
@@ -210,7 +200,7 @@ static size_t segments_over(const struct node_context *ctx)
 }
 
 /* Cuts the logs of the replicas to `keep` bytes in sum. */
-static void compact_all(struct control *control, uint64_t keep, bool spares_snapshots)
+static void compact_all(struct control *control, uint64_t keep)
 {
     if (groups_replica_count(control->groups) == 0) {
         return;
@@ -220,15 +210,14 @@ static void compact_all(struct control *control, uint64_t keep, bool spares_snap
          i++) {
         struct replica *replica = groups_replica_at(control->groups, i);
         if (replica->raft.log.bytes > level) {
-            compact(control, replica, level, 0,
-                    spares_snapshots ? compaction_bound(replica) : replica->raft.applied_index);
+            compact(control, replica, level, 0, replica->raft.applied_index);
         }
     }
 }
 
 /* Of replicas and copies alike. True when that was enough, or the node has failed. Small entries
  * take several times their size in memory, so after a flush less than usual may be kept. */
-static bool free_log_memory(struct control *control, bool is_flushed, bool spares_snapshots)
+static bool free_log_memory(struct control *control, bool is_flushed)
 {
     const uint64_t max = control->ctx->options.log_memory_max;
     const uint64_t least = max / LOG_ENTRY_MEMORY * RAFT_ENTRY_OVERHEAD / 2;
@@ -236,41 +225,60 @@ static bool free_log_memory(struct control *control, bool is_flushed, bool spare
     uint64_t keep = control->ctx->options.log_keep_bytes;
     do {
         keep /= 2;
-        compact_all(control, keep, spares_snapshots);
+        compact_all(control, keep);
         copies_trim(control->copies, keep);
         is_done = control->ctx->failure != Q_OK || control->ctx->log_memory <= max / 8 * 7;
     } while (!is_done && is_flushed && keep > least);
     return is_done;
 }
 
+/* Starts a flush if one would let a log be cut. Returns whether that is so. */
+static bool flush_for_memory(struct control *control)
+{
+    bool is_needed = false;
+    for (size_t i = 0; i < groups_replica_count(control->groups); i++) {
+        struct replica *replica = groups_replica_at(control->groups, i);
+        const raft_index applied = replica->raft.applied_index;
+        uint64_t persisted = 0;
+        if (replica->group != CLUSTER_GROUP_ROOT && applied > replica->raft.log.start_index &&
+            read_persisted(replica, &persisted) && persisted < applied) {
+            flush_for_compaction(control, replica, applied, persisted);
+            is_needed = true;
+        }
+    }
+    return is_needed;
+}
+
 static void enforce_memory_max(struct control *control)
 {
-    if (!log_is_over_memory(control->ctx)) {
-        control->lifecycle->log_memory_retry = 0;
+    struct node_context *ctx = control->ctx;
+    struct lifecycle *lifecycle = control->lifecycle;
+    if (!log_is_over_memory(ctx)) {
+        lifecycle->log_memory_retry = 0;
+        ctx->log_awaits_flush = false;
         return;
     }
-    if (control->ctx->log_memory < control->lifecycle->log_memory_retry ||
-        free_log_memory(control, false, true)) {
+    if (ctx->log_awaits_flush ? ctx->now_ms < lifecycle->flush_poll_at_ms
+                              : ctx->log_memory < lifecycle->log_memory_retry) {
         return;
     }
-    control->ctx->counters.log_memory_stalls++;
-    const int err = control->ctx->engine->ops->flush(control->ctx->engine, true);
-    if (err != Q_OK) {
-        node_fail_storage(control->ctx, err, "flushing db/ failed");
-    } else if (!free_log_memory(control, true, true) && !free_log_memory(control, true, false)) {
+    const bool was_waiting = ctx->log_awaits_flush;
+    const bool is_freed = free_log_memory(control, false);
+    ctx->log_awaits_flush = !is_freed && flush_for_memory(control);
+    if (ctx->log_awaits_flush) {
+        ctx->counters.log_memory_stalls += !was_waiting;
+        lifecycle->flush_poll_at_ms = ctx->now_ms + FLUSH_POLL_MS;
+    } else if (!is_freed && !free_log_memory(control, true)) {
         /* What is left is not applied yet; another flush in every turn would not help. */
-        control->lifecycle->log_memory_retry =
-            control->ctx->log_memory + control->ctx->options.log_memory_max / 8;
+        lifecycle->log_memory_retry = ctx->log_memory + ctx->options.log_memory_max / 8;
     }
 }
 
-/* As compaction_bound, and not past what a follower lacks that is only a little behind. A snapshot
- * also holds the segments that other groups write, so it loses its hold below the disk reserve. */
+/* The applied index, but not past what a follower lacks that is only a little behind. */
 static raft_index shrinking_bound(const struct control *control, const struct replica *replica)
 {
     const struct raft *raft = &replica->raft;
-    const bool is_low = node_disk_level(control->groups, control->ctx->self) != DISK_OK;
-    raft_index bound = is_low ? raft->applied_index : compaction_bound(replica);
+    raft_index bound = raft->applied_index;
     for (size_t i = 0; i < raft->progress_count && raft->role == RAFT_LEADER; i++) {
         const struct raft_progress *progress = &raft->progress[i];
         if (progress->match_index < bound && progress->match_index >= raft->log.start_index &&
@@ -340,7 +348,7 @@ static void free_segments(struct control *control, size_t count, bool is_shrinki
         if (replica != NULL) {
             Q_MARK(COMPACT_OLDEST_SEGMENT);
             compact(control, replica, UINT64_MAX / 2, holders[i].index,
-                    is_shrinking ? shrinking_bound(control, replica) : compaction_bound(replica));
+                    is_shrinking ? shrinking_bound(control, replica) : replica->raft.applied_index);
         }
     }
 }
@@ -361,6 +369,9 @@ static void shrink_log(struct control *control, uint64_t target)
 
 uint64_t compaction_deadline(const struct control *control)
 {
+    if (control->ctx->log_awaits_flush) {
+        return control->lifecycle->flush_poll_at_ms;
+    }
     return memory_is_over(control) ? control->lifecycle->compact_at_ms : UINT64_MAX;
 }
 
@@ -375,7 +386,7 @@ void compaction_tick(struct control *control)
     }
     control->lifecycle->compact_at_ms = control->ctx->now_ms + COMPACT_EVERY_MS;
     if (memory_is_over(control)) {
-        compact_all(control, control->ctx->options.log_keep_bytes / 2, true);
+        compact_all(control, control->ctx->options.log_keep_bytes / 2);
         control->lifecycle->log_bytes_left = groups_log_bytes(control->groups);
     }
     const size_t over = segments_over(control->ctx);
@@ -386,5 +397,8 @@ void compaction_tick(struct control *control)
     const uint64_t target = disk_space_log_target(control->groups);
     if (control->ctx->failure == Q_OK && target > 0) {
         shrink_log(control, target);
+    }
+    if (control->ctx->failure == Q_OK) {
+        retention_enforce(control->groups);
     }
 }

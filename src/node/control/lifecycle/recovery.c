@@ -17,8 +17,12 @@
 #include "node/control/state.h"
 #include "node/raft/groups.h"
 #include "node/raft/resume_driver.h"
+#include "node/raft/retention.h"
 
 #include <stdio.h>
+
+#define PACING_PERIOD_MS 500
+#define WINDOW_BYTES_MIN ((size_t)512 * 1024)
 
 int recovery_expect_nothing(const struct recovery *recovery, char *error, size_t error_size)
 {
@@ -88,6 +92,25 @@ static bool log_fits(const struct stream *stream, const struct shard_meta *meta)
     return stream->entries[applied - start - 1].term == meta->applied_term;
 }
 
+/* Under a memory budget, a window must fit in the peer's send queue, which is half of
+ * log_pending_max, and in the memory of a follower that has paused applying (log_is_full). */
+static size_t window_bytes_of(const struct node_context *ctx)
+{
+    const uint64_t limits[] = {ctx->options.log_pending_max, ctx->options.log_memory_max};
+    size_t size = INFLIGHT_BYTES_MAX;
+    for (size_t i = 0; i < sizeof limits / sizeof limits[0]; i++) {
+        size = limits[i] > 0 && limits[i] / 4 < size ? (size_t)(limits[i] / 4) : size;
+    }
+    return size > WINDOW_BYTES_MIN ? size : WINDOW_BYTES_MIN;
+}
+
+/* Pacing delays a write by two periods at most, which must be far less than its timeout. */
+static uint32_t pacing_period_of(const struct node_context *ctx)
+{
+    const uint32_t share_ms = ctx->options.request_timeout_ms / 10;
+    return share_ms < PACING_PERIOD_MS ? share_ms : PACING_PERIOD_MS;
+}
+
 static struct raft_config raft_config_of(struct node_context *ctx, group_id group)
 {
     const size_t append_max = ctx->options.append_size_max;
@@ -101,11 +124,12 @@ static struct raft_config raft_config_of(struct node_context *ctx, group_id grou
         .linger_ms = ctx->options.linger_ms,
         .append_bytes_max = append_max > 0 ? append_max : APPEND_SIZE_MAX,
         .window = {.messages_max = inflight_max > 0 ? inflight_max : INFLIGHT_MESSAGES_MAX,
-                   .bytes_max = INFLIGHT_BYTES_MAX},
+                   .bytes_max = window_bytes_of(ctx)},
         .uncommitted_bytes_max = UNCOMMITTED_BYTES_MAX,
         .apply_bytes_max = apply_max > 0 ? apply_max : APPLY_BYTES_MAX,
         .quiet_after_ms = liveness_quiet_after_ms(ctx),
         .lease_ms = group == CLUSTER_GROUP_ROOT ? 0 : ctx->options.lease_ms,
+        .pacing_period_ms = group == CLUSTER_GROUP_ROOT ? 0 : pacing_period_of(ctx),
         .seed = prng_next(&ctx->prng),
     };
 }
@@ -241,6 +265,7 @@ static void fill_replica(struct replica *replica, struct stream *stream)
     wal_release(ctx->wal, replica->group, replica->raft.log.start_index);
     fence_recover(replica, stream->state.fenced_at);
     replica->noted_commit = stream->state.committed;
+    retention_update(replica);
     replica->role = replica->raft.role;
     replica->term = replica->raft.hard.term;
 }

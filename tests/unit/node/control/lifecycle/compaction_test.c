@@ -316,70 +316,41 @@ TEST(a_large_entry_that_waits_for_its_commit_does_not_stop_compaction_for_good)
     world_close(&world);
 }
 
-/* Returns the leader's replica. */
-static const struct replica *open_with_stalled_snapshot(struct world *world)
+static const struct engine_ops *real_ops;
+static bool flushes_hang;
+
+static int flush_unless_hanging(struct engine *engine, bool wait)
 {
-    open_keeping_little(world);
-    const node_id leader = world_settle(world);
-    const node_id away = world_other(world, leader, leader);
-    const node_id third = world_other(world, leader, away);
-    world_cut(world, away, leader, true);
-    world_cut(world, away, third, true);
-    for (int i = 0; i < 40; i++) {
-        write_value_at(world, leader, 500);
-    }
-    world_run_for(world, 1000);
-    world_cut(world, away, leader, false);
-    const struct replica *replica = groups_replica(world->places[leader].node->groups, GROUP_FIRST);
-    for (int i = 0; i < 5000 && snapshot_send_index(replica) == UINT64_MAX; i++) {
-        world_step(world);
-    }
-    REQUIRE(snapshot_send_index(replica) != UINT64_MAX);
-    world_cut(world, away, leader, true);
-    return replica;
+    REQUIRE(!wait);
+    return flushes_hang ? Q_EBUSY : real_ops->flush(engine, false);
 }
 
-TEST(entries_before_a_snapshot_do_not_use_up_its_hold_on_the_log)
+TEST(at_the_memory_limit_writes_wait_for_the_flush_and_the_event_loop_does_not)
 {
     struct world world;
-    const struct replica *replica = open_with_stalled_snapshot(&world);
-    const node_id leader = replica->ctx->self;
-    struct control *control = world.places[leader].node->control;
-    REQUIRE(log_bytes(&world, leader) > 500);
-    control->lifecycle->compact_at_ms = UINT64_MAX;
-    while (log_bytes(&world, leader) < (uint64_t)4 * KEEP) {
-        write_value_at(&world, leader, 200);
+    (void)peak_log_bytes(&world, 0, (uint64_t)KEEP * 4);
+    struct engine *engine = world.places[1].engine;
+    real_ops = engine->ops;
+    struct engine_ops ops = *real_ops;
+    ops.flush = flush_unless_hanging;
+    engine->ops = &ops;
+    flushes_hang = true;
+    const struct node_context *ctx = world.places[1].node->ctx;
+    for (int i = 0; i < 100 && !ctx->log_awaits_flush; i++) {
+        struct answer answer = {0};
+        answer_set(&world, 1, &answer, "key", "value");
+        world_run_for(&world, 20);
+        if (ctx->log_awaits_flush) {
+            world_run_for(&world, 2000);
+            EXPECT(answer.count == 0);
+            flushes_hang = false;
+            world_run_for(&world, 100);
+        }
+        EXPECT(answer_starts(&answer, "OK") && ctx->log_memory <= (uint64_t)KEEP * 4);
+        answer_deinit(&answer);
     }
-    REQUIRE(replica->ctx->engine->ops->flush(replica->ctx->engine, true) == Q_OK);
-    control->lifecycle->compact_at_ms = 0;
-    world_run_for(&world, 500);
-    EXPECT(replica->raft.log.start_index == snapshot_send_index(replica));
-    world_close(&world);
-}
-
-/* While a snapshot is under way to a follower, what follows it is kept whatever is flushed. */
-TEST(a_snapshot_stream_holds_the_log_without_flushes_until_the_disk_is_low)
-{
-    struct world world;
-    const struct replica *replica = open_with_stalled_snapshot(&world);
-    const node_id leader = replica->ctx->self;
-    int flushes = 0;
-    raft_index last = replica->flush_index;
-    for (int i = 0; i < 10; i++) {
-        write_value_at(&world, leader, 600);
-        world_run_for(&world, 110);
-        flushes += replica->flush_index != last;
-        last = replica->flush_index;
-    }
-    EXPECT(log_bytes(&world, leader) > KEEP);
-    EXPECT(flushes <= 1);
-
-    watch_disk(
-        &world, leader,
-        (struct disk_usage){.free = (uint64_t)1000 * KEEP, .reserve = (uint64_t)1001 * KEEP});
-    world_run_for(&world, 3000);
-    REQUIRE(snapshot_send_index(replica) != UINT64_MAX);
-    EXPECT(replica->raft.log.start_index > snapshot_send_index(replica));
+    EXPECT(!flushes_hang && ctx->counters.log_memory_stalls == 1);
+    engine->ops = real_ops;
     world_close(&world);
 }
 
@@ -391,5 +362,4 @@ TEST_MAIN(CASE(the_log_is_cut_off_while_writes_go_on),
           CASE(a_shard_without_a_majority_does_not_keep_a_short_disk_from_being_freed),
           CASE(uncommitted_entries_are_not_rewritten_again_and_again_on_a_short_disk),
           CASE(a_large_entry_that_waits_for_its_commit_does_not_stop_compaction_for_good),
-          CASE(entries_before_a_snapshot_do_not_use_up_its_hold_on_the_log),
-          CASE(a_snapshot_stream_holds_the_log_without_flushes_until_the_disk_is_low))
+          CASE(at_the_memory_limit_writes_wait_for_the_flush_and_the_event_loop_does_not))

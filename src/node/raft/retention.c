@@ -1,0 +1,116 @@
+#include "node/raft/retention.h"
+
+#include "core/raft/history.h"
+#include "node/context/context.h"
+#include "node/links/peers.h"
+#include "node/raft/disk_space.h"
+#include "node/raft/log_sender.h"
+#include "node/raft/private.h"
+#include "node/raft/snapshot_status.h"
+#include "store/wal_history.h"
+
+/* A catch-up that is interrupted keeps its log for so long. */
+#define INTERRUPTION_MAX_MS ((uint64_t)10 * 60 * 1000)
+/* So many segments stay free above the reserve, for what is written until the next check. */
+#define MARGIN_SEGMENTS 2
+
+static uint64_t lower(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+static uint64_t higher(uint64_t a, uint64_t b)
+{
+    return a > b ? a : b;
+}
+
+static bool is_catching_up(const struct replica *replica, const struct raft_progress *progress)
+{
+    const struct node_context *ctx = replica->ctx;
+    const uint64_t sent_at_ms = log_sender_sent_at_ms(replica, progress->id);
+    const bool is_heard = progress->heard_at_ms > 0 &&
+                          ctx->now_ms < progress->heard_at_ms + ctx->options.election_max_ms;
+    return progress->state != RAFT_SNAPSHOT &&
+           node_disk_level(replica->groups, progress->id) != DISK_EXHAUSTED &&
+           (is_heard || (sent_at_ms > 0 && ctx->now_ms < sent_at_ms + INTERRUPTION_MAX_MS));
+}
+
+/* The retained bytes that it takes to send all entries after `index`; 0 if that is impossible. */
+static uint64_t size_after(const struct replica *replica, raft_index index)
+{
+    const struct raft *raft = &replica->raft;
+    if (index < raft_history_start(raft) || index >= raft->log.start_index) {
+        return 0;
+    }
+    return wal_history_size_after(replica->ctx->wal, replica->group, index);
+}
+
+/* The retained bytes that the group's refills need. Gives up those that need more than `room`. */
+static uint64_t size_for_refills(struct replica *replica, uint64_t room)
+{
+    const struct raft *raft = &replica->raft;
+    uint64_t most = size_after(replica, snapshot_log_needed_after(replica));
+    if (most > room) {
+        snapshot_give_up(replica);
+        most = 0;
+    }
+    for (size_t i = 0; i < raft->progress_count && raft->role == RAFT_LEADER; i++) {
+        const struct raft_progress *progress = &raft->progress[i];
+        if (progress->id != raft->config.self && is_catching_up(replica, progress)) {
+            const bool is_probed = progress->state == RAFT_PROBE;
+            const raft_index held = is_probed ? progress->next_index - 1 : progress->match_index;
+            most = higher(most, size_after(replica, held));
+        }
+    }
+    return lower(most, room);
+}
+
+/* The size that retained segments may have without bringing the disk near its reserve. */
+static uint64_t find_room(const struct groups *groups)
+{
+    const struct disk_status disk = node_disk_status(groups);
+    if (!disk.is_measured) {
+        return UINT64_MAX;
+    }
+    const uint64_t available = disk.usage.free + disk.retained_bytes;
+    const uint64_t untouched = disk.usage.reserve + disk.usage.reserve / 4 +
+                               MARGIN_SEGMENTS * wal_segment_size(groups->ctx->wal);
+    return available > untouched ? available - untouched : 0;
+}
+
+void retention_update(struct replica *replica)
+{
+    if (!log_sender_serves(replica)) {
+        return;
+    }
+    struct node_context *ctx = replica->ctx;
+    const bool is_finalized = node_has_version(ctx, CLUSTER_VERSION_4);
+    if (is_finalized) {
+        wal_persist_history(ctx->wal);
+    }
+    /* Before cluster version 4, followers are not told what the other members have. */
+    const bool knows = is_finalized || replica->raft.role == RAFT_LEADER;
+    const raft_index replicated = knows ? raft_replicated_index(&replica->raft) : WAL_INDEX_NONE;
+    wal_retain(ctx->wal, replica->group, lower(replicated, snapshot_log_needed_after(replica)));
+    log_sender_refresh(replica);
+}
+
+void retention_enforce(struct groups *groups)
+{
+    struct node_context *ctx = groups->ctx;
+    if (wal_stats(ctx->wal).retained_bytes == 0) {
+        return;
+    }
+    const uint64_t room = find_room(groups);
+    const uint64_t least = ctx->options.log_retain_min;
+    uint64_t size_max =
+        least > 0 ? lower(higher(least, node_disk_status(groups).usage.data), room / 2) : 0;
+    for (size_t i = 0; i < groups->replica_count; i++) {
+        retention_update(groups->replicas[i]);
+        size_max = higher(size_max, size_for_refills(groups->replicas[i], room));
+    }
+    wal_history_trim(ctx->wal, size_max);
+    for (size_t i = 0; i < groups->replica_count; i++) {
+        log_sender_refresh(groups->replicas[i]);
+    }
+}
