@@ -1,6 +1,7 @@
 #include "sim/audit/catch_up_audit.h"
 
 #include "core/hlc/hlc.h"
+#include "node/context/log_memory.h"
 #include "node/control/health/tolerance.h"
 #include "sim/world/world.h"
 
@@ -13,6 +14,8 @@
  * position, and the bytes that were in flight. */
 #define RESUME_US    (2 * SECOND)
 #define RESUME_BYTES (UINT64_C(1) << 20)
+/* Entries that are not applied yet cannot be dropped: the largest value, and the other writes. */
+#define UNAPPLIED_BYTES (VALUE_SIZE_DEFAULT + (UINT64_C(1) << 20))
 
 static bool is_on(const struct world *world, enum catch_up_check check)
 {
@@ -110,11 +113,25 @@ static void check_claims(struct world *world, const struct cluster_shard *shard)
     }
 }
 
+static void check_log_memory(struct world *world, const struct host *host)
+{
+    const uint64_t budget = world->options.log_memory_max;
+    const uint64_t used = host->node != NULL ? log_memory_stats(host->node->ctx).size : 0;
+    if (budget > 0 && used > budget + UNAPPLIED_BYTES) {
+        violation_report(&world->violation, "log_memory",
+                         "the logs of node %u take %llu bytes; their budget is %llu", host->id,
+                         (unsigned long long)used, (unsigned long long)budget);
+    }
+}
+
 void catch_up_audit_step(struct world *world)
 {
     struct catch_up_audit *audit = &world->catch_up.audit;
     for (group_id group = CLUSTER_GROUP_ROOT; group < world->group_end; group++) {
         check_terms(world, group);
+    }
+    for (node_id id = 1; id <= world->options.node_count; id++) {
+        check_log_memory(world, &world->hosts[id]);
     }
     const struct cluster_shard *shard = cluster_map_shard(world->maps.map, world->catch_up.group);
     if (shard == NULL) {

@@ -49,7 +49,7 @@ struct catch_up_audit {
     struct refill_account refill;
 };
 
-/* Checks terms and claims of fault tolerance. */
+/* Checks terms, log memory and claims of fault tolerance. */
 void catch_up_audit_step(struct world *world);
 /* A fault or handover begins now, and keeps the receiver away for `outage_us`. */
 void catch_up_audit_disturb(struct world *world, uint64_t outage_us);

@@ -56,6 +56,8 @@ struct catch_up {
     struct map_change change;
 };
 
+/* Whether a campaign makes this seed such a run. */
+bool catch_up_is_drawn(uint64_t seed);
 /* Draws such a run from plain options. With CATCH_UP_OFF, the mode is drawn too. */
 void catch_up_draw(struct sim_options *out, enum catch_up_mode mode);
 /* Why the options of such a run contradict each other; NULL if they do not. */

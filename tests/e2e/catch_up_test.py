@@ -1,0 +1,112 @@
+#!/usr/bin/python3
+"""Replicas catch up over a limited link while clients write more than the log keeps in memory."""
+# takes: 25 s
+import contextlib
+
+import harness
+import released
+from harness import STEADY_LEADERS, case, equal, expect, wait_until
+from limited_cluster import Data, LimitedCluster, SteadyWrites
+
+MB = 10**6
+DATA_SIZE = 16 * MB
+LINK_RATE = 6 * MB
+# What a sender may have in flight, and the other traffic between nodes.
+SLACK = 4 * MB
+OPTIONS = ("--log-keep-bytes", "1M", *STEADY_LEADERS)
+
+
+@contextlib.contextmanager
+def refill(cluster, data, rate=LINK_RATE / 3):
+    """Within it, the last member is refilled under writes. None may fail or be missing there."""
+    cluster.network.set_rate(LINK_RATE)
+    with SteadyWrites(cluster, data, rate, (1, 2)) as writes:
+        yield writes
+    equal(writes.errors, [])
+    data.verify(cluster, cluster.members[-1])
+
+
+def expect_sent_once(cluster, node, writes, before=0):
+    cluster.wait_caught_up(node)
+    sent, written = cluster.network.received(node) - before, writes.written()
+    expect(sent <= 1.3 * DATA_SIZE + written + SLACK,
+           f"{sent} bytes were sent for {DATA_SIZE} of data and {written} of writes")
+
+
+def load_without_node_3(cluster):
+    data = Data(DATA_SIZE)
+    cluster.stop(3)
+    wait_until(lambda: cluster.shards()[0]["leader"] != 3, 30, "node 3 has handed over")
+    data.load(cluster)
+    return data
+
+
+def restarted_node(engine):
+    with LimitedCluster(engine, options=OPTIONS) as cluster:
+        data = load_without_node_3(cluster)
+        before = cluster.network.received(3)
+        with refill(cluster, data) as writes:
+            cluster.start(3)
+            expect_sent_once(cluster, 3, writes, before)
+
+
+def killed_newcomer(engine):
+    with LimitedCluster(engine, options=OPTIONS) as cluster:
+        data = Data(DATA_SIZE)
+        data.load(cluster)
+        with refill(cluster, data) as writes:
+            new = cluster.begin_replacement(3)
+            wait_until(lambda: cluster.network.received(new) > 0.9 * DATA_SIZE, 60, "most has come")
+            cluster.processes[new].kill()
+            cluster.start(new)
+            expect_sent_once(cluster, new, writes)
+            cluster.wait_replaced()
+
+
+def mixed_cluster(engine, old_nodes):
+    programs = dict.fromkeys(old_nodes, released.program("0.3.0"))
+    with LimitedCluster(engine, options=OPTIONS, programs=programs) as cluster:
+        data = load_without_node_3(cluster)
+        # The old transfers end only if the log in memory holds what is written meanwhile.
+        with refill(cluster, data, LINK_RATE / 20):
+            cluster.start(3)
+            cluster.wait_caught_up(3)
+
+
+@case("a restarted Raft follower catches up under writes, and is sent the data once")
+def _():
+    restarted_node("raft")
+
+
+@case("a restarted leaderless replica catches up under writes", long_only=True)
+def _():
+    restarted_node("leaderless")
+
+
+@case("a new Raft replica that is killed resumes its refill", long_only=True)
+def _():
+    killed_newcomer("raft")
+
+
+@case("a new leaderless replica that is killed resumes its refill", long_only=True)
+def _():
+    killed_newcomer("leaderless")
+
+
+@case("a leaderless replica of 0.3.0 is refilled under writes")
+def _():
+    mixed_cluster("leaderless", [3])
+
+
+@case("a Raft follower of 0.3.0 is refilled under writes", long_only=True)
+def _():
+    mixed_cluster("raft", [3])
+
+
+@case("nodes of 0.3.0 refill a current one under writes, in both engines", long_only=True)
+def _():
+    mixed_cluster("raft", [1, 2])
+    mixed_cluster("leaderless", [1, 2])
+
+
+harness.main()
