@@ -159,6 +159,9 @@ def sentinel():
         add_user(servers, PAUSE + "+config")
         equal(importer.cut_over()["source"], "refusing")
         expect(not takes_writes(servers[0]))
+        add_user(servers, PAUSE + "-config +config|get")
+        contains(importer.run("--reopen", code=1), "may still be closed")
+        add_user(servers, PAUSE + "+config")
         importer.run("--reopen")
         equal([server.ok("CONFIG", "GET", "min-replicas-to-write")[1] for server in servers],
               [b"1", b"0"])

@@ -111,9 +111,9 @@ static int accept_writes(struct closing *closing, struct closing_server *server)
 {
     int64_t count = 0;
     const int result = get_setting(closing, server, MIN_REPLICAS, &count);
-    return result == Q_OK && count >= UNMET_REPLICAS
-               ? set_min_replicas(closing, server, count % UNMET_REPLICAS)
-               : result;
+    server->was_refusing = result == Q_OK && count >= UNMET_REPLICAS;
+    return server->was_refusing ? set_min_replicas(closing, server, count % UNMET_REPLICAS)
+                                : result;
 }
 
 /* ---- finding the servers ---- */
@@ -293,6 +293,9 @@ static void await_replication(struct closing *closing,
 static int undo_both(struct closing *closing, struct closing_server *server, bool unpauses)
 {
     const int accepted = accept_writes(closing, server);
+    if (accepted != Q_OK && server->was_refusing) {
+        return accepted;
+    }
     if (accepted == Q_EUNAVAILABLE || !unpauses) {
         return accepted == Q_EINVAL ? Q_OK : accepted;
     }
