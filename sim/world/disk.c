@@ -514,7 +514,9 @@ bool disk_is_clean(const struct disk *disk, const char *directory)
 {
     for (size_t i = 0; i < disk->seen.count; i++) {
         const struct name *name = &disk->seen.items[i];
-        if (disk_path_is_in(name->path, directory) && !disk_image_is_clean(&name->inode->image)) {
+        const bool is_spare = strstr(name->path, "/spare-") != NULL; /* Not part of the log. */
+        if (disk_path_is_in(name->path, directory) && !is_spare &&
+            !disk_image_is_clean(&name->inode->image)) {
             return false;
         }
     }

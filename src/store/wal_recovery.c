@@ -429,10 +429,10 @@ int wal_recover(struct wal *wal, const struct wal_visitor *visitor, char *error,
         err = replay_all(&r);
     }
     if (err == Q_OK) {
-        err = repair_end(&r);
+        err = adopt_spares(&r);
     }
     if (err == Q_OK) {
-        err = adopt_spares(&r);
+        err = repair_end(&r);
     }
     wal_reader_deinit(&r.reader);
     heap_free(r.listing.segments);
