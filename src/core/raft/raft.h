@@ -50,7 +50,7 @@
 enum raft_role { RAFT_FOLLOWER, RAFT_PRE_CANDIDATE, RAFT_CANDIDATE, RAFT_LEADER };
 
 #define RAFT_OUTBOX_MAX 22 /* Replies waiting for collect; beyond it messages are dropped. */
-#define RAFT_SAVES_MAX  48 /* SAVE effects in flight; at the limit collect emits none. */
+#define RAFT_SAVES_MAX  40 /* SAVE effects in flight; at the limit collect emits none. */
 
 struct raft_outgoing {
     struct raft_message message;

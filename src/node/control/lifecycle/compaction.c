@@ -262,11 +262,10 @@ static void enforce_memory_max(struct control *control)
                               : ctx->log_memory < lifecycle->log_memory_retry) {
         return;
     }
-    const bool was_waiting = ctx->log_awaits_flush;
     const bool is_freed = free_log_memory(control, false);
+    ctx->counters.log_memory_stalls += !is_freed && !ctx->log_awaits_flush;
     ctx->log_awaits_flush = !is_freed && flush_for_memory(control);
     if (ctx->log_awaits_flush) {
-        ctx->counters.log_memory_stalls += !was_waiting;
         lifecycle->flush_poll_at_ms = ctx->now_ms + FLUSH_POLL_MS;
     } else if (!is_freed && !free_log_memory(control, true)) {
         /* What is left is not applied yet; another flush in every turn would not help. */
