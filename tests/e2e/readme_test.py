@@ -20,7 +20,7 @@ PORT = re.compile(r"\b75[0-3]\d\b|\b74[89]\d\b")
 STATUS_LIMIT_S = 15
 LINE_LIMIT_S = 60
 # deployment_test.py and package_test.py cover these.
-NEED_OTHER_HOSTS = ("deployment.md", "installing.md", "kubernetes.md")
+NEED_OTHER_HOSTS = ("deployment.md", "installing.md", "kubernetes.md", "zones.md")
 WITHOUT_SHELL_BLOCKS = ("containers.md", "growing.md", "import.md", "load-balancers.md",
                         "recovery.md")
 

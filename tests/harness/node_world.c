@@ -4,6 +4,8 @@
 #include "base/os/heap.h"
 #include "base/os/log.h"
 #include "compat/common/node/policy.h"
+#include "node/raft/log_sender.h"
+#include "store/wal_history.h"
 
 enum peer_message_type world_message_type(const struct world_message *message)
 {
@@ -124,6 +126,23 @@ static void world_flush(void *context)
     (void)context;
 }
 
+static void start_log_read(void *context, struct wal_scan *scan)
+{
+    ((struct world_place *)context)->log_scan = scan;
+}
+
+static void run_log_reads(struct world *world)
+{
+    for (node_id id = 1; id <= world->count; id++) {
+        struct world_place *place = &world->places[id];
+        if (place->node != NULL && place->log_scan != NULL) {
+            const int err = world->log_reads_fail ? Q_EIO : wal_scan_run(place->log_scan);
+            log_sender_read_done(place->node->groups, err);
+        }
+        place->log_scan = NULL;
+    }
+}
+
 static void world_log_start(void *context)
 {
     ((struct world_place *)context)->job = true;
@@ -165,14 +184,16 @@ int world_try_start(struct world *world, node_id id, char *error, size_t error_s
     (void)address_of(place, options.self, sizeof options.self);
     place->starts++;
     options.seed = (uint64_t)id * 1000 + place->starts;
-    place->env = (struct env){.context = place,
-                              .monotonic_ms = world_monotonic,
-                              .wall_ms = world_wall,
-                              .peer_begin = world_peer_begin,
-                              .peer_end = world_peer_end,
-                              .log_start = world_log_start,
-                              .log_read_start = world->log_read_start,
-                              .flush = world_flush};
+    place->log_scan = NULL;
+    place->env =
+        (struct env){.context = place,
+                     .monotonic_ms = world_monotonic,
+                     .wall_ms = world_wall,
+                     .peer_begin = world_peer_begin,
+                     .peer_end = world_peer_end,
+                     .log_start = world_log_start,
+                     .log_read_start = world->options.log_retain_min > 0 ? start_log_read : NULL,
+                     .flush = world_flush};
     place->job = false;
     if (world->tweak != NULL) {
         world->tweak(place, &options);
@@ -354,6 +375,7 @@ void world_step(struct world *world)
 {
     world->now_ms++;
     world_deliver(world);
+    run_log_reads(world);
     world_turns(world);
 }
 

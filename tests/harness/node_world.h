@@ -46,8 +46,9 @@ struct world_place {
     struct node *node; /* NULL = down. */
     bool may_fail;     /* A node that stops itself does not fail the case. */
     struct buf out;
-    bool job;        /* The log has something to write ... */
-    bool disk_holds; /* ... and the disk does not do it. */
+    bool job;                  /* The log has something to write ... */
+    bool disk_holds;           /* ... and the disk does not do it. */
+    struct wal_scan *log_scan; /* Borrowed; it runs before the node's next turn. */
     uint64_t starts;
     uint64_t peers_version; /* Of the links whose other ends it knows to be up or down. */
     int64_t wall_ahead_ms;  /* Of the place's wall clock; < 0 = behind. */
@@ -73,8 +74,8 @@ struct world {
     struct node_options options; /* For the next starts; addresses are filled in. */
     /* May change the options of one start; NULL = takes them as they are. */
     void (*tweak)(const struct world_place *place, struct node_options *options);
-    /* Of struct env, for the next starts; its context is the place. */
-    void (*log_read_start)(void *context, struct wal_scan *scan);
+    /* Only nodes with options.log_retain_min read their log for followers. */
+    bool log_reads_fail;
     bool stopping;
 };
 

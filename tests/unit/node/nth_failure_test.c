@@ -134,6 +134,8 @@ static void prepare_restart(struct fault_world *f)
         struct file *file = NULL;
         (void)snprintf(path, sizeof path, "wal/spare-%d", 70 + i);
         REQUIRE(files->open(files->context, path, true, &file) == Q_OK);
+        const struct bytes junk = bytes_of_text("long enough to be read as a trailer");
+        REQUIRE(files->write(files->context, file, 0, junk) == Q_OK);
         files->close(files->context, file);
     }
     spoil_end(f);
@@ -219,6 +221,25 @@ static void act_send(struct fault_world *f)
     fault_world_run(f, 2000);
 }
 
+static void configure_retention(struct node_options *options)
+{
+    fault_world_small_log(options);
+    options->log_retain_min = UINT32_MAX;
+}
+
+static void act_retain_and_send(struct fault_world *f)
+{
+    pledge_make_many(f, 12, 900);
+    fault_world_run(f, 250);
+    act_send(f);
+}
+
+static const struct workload retained = {.name = "retained log, leader",
+                                         .nodes = 3,
+                                         .configure = configure_retention,
+                                         .prepare = prepare_sender,
+                                         .act = act_retain_and_send,
+                                         .is_variant = true};
 static const struct workload first_boot = {
     .name = "first boot", .nodes = 1, .prepare = choose_the_only_one, .act = act_first_boot};
 static const struct workload restart = {.name = "restart",
@@ -492,6 +513,7 @@ TEST(no_failing_disk_call_while_a_snapshot_is_installed_does_harm)
     EXPECT(fail_every(&resumed, FAILING_FILES) > 0);
     EXPECT(fail_every(&legacy_install, FAILING_FILES) > 0);
     EXPECT(fail_every(&legacy_staged, FAILING_FILES) > 0);
+    EXPECT(fail_every(&retained, FAILING_FILES) > 0);
 }
 
 TEST(no_failing_engine_call_of_a_start_does_harm)
@@ -602,13 +624,13 @@ static int count_places(const char *path, const struct stat *status, int flag, s
     return 0;
 }
 
-/* Nobody truncates a file: the log zeroes instead. A compiler may make two places of one. */
+/* A compiler may make two places of one. */
 TEST(every_kind_of_call_was_failed_at_every_place_it_is_made_from)
 {
     size_t places = 0;
     EXPECT(nftw(TEST_SOURCE_DIR "/../src", count_places, 16, FTW_PHYS) == 0);
     for (enum fault_kind kind = 0; kind <= FAULT_LIST; kind++) {
-        EXPECT((source_places[kind] > 0) == (kind != FAULT_TRUNCATE));
+        EXPECT(source_places[kind] > 0);
         EXPECT(fault_calls_failed(&seen, kind) >= source_places[kind]);
     }
     for (enum fault_kind kind = 0; kind < FAULT_KINDS; kind++) {
@@ -616,7 +638,7 @@ TEST(every_kind_of_call_was_failed_at_every_place_it_is_made_from)
         print_message("# %s: %zu places, %zu failed\n", fault_kind_name(kind), count,
                       fault_calls_failed(&seen, kind));
         EXPECT(fault_calls_failed(&seen, kind) == count);
-        EXPECT((count > 0) == (kind != FAULT_TRUNCATE));
+        EXPECT(count > 0);
         places += count;
     }
     print_message("# %zu places in all\n", places);

@@ -42,6 +42,8 @@ static void scene_open_of(struct scene *scene, node_id count)
     temporary_directory_prefer_memory();
     world_prepare(world, count);
     world->options.version_max = is_legacy ? CLUSTER_VERSION_3 : CLUSTER_VERSION_MAX;
+    world->options.wal_segment_size = (uint64_t)64 * 1024;
+    world->options.log_retain_min = 1;
     for (node_id id = 1; id <= count; id++) {
         world_start(world, id);
     }

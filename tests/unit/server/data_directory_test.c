@@ -112,7 +112,7 @@ TEST(no_flipped_bit_in_the_version_is_overlooked)
         version[bit / 8] = (char)(version[bit / 8] ^ (1 << bit % 8));
         put(&place, "VERSION", version);
         /* One bit makes 3 of 1. That only keeps earlier releases from opening the directory. */
-        if (strcmp(version, "quorate-data 4\n") != 0) {
+        if (strcmp(version, "quorate-data 3\n") != 0) {
             EXPECT(data_directory_open(place.path, &directory, place.error, sizeof place.error) ==
                    Q_EINVAL);
             EXPECT(strstr(place.error, "has format version") != NULL);

@@ -372,7 +372,8 @@ TEST(a_keyspace_is_asked_for_as_it_was_described_and_shown_as_it_became)
         .client = outcome.request.client, .name = "default", .is_forced = true};
     end(&outcome, keyspace_drop(&request));
     EXPECT(strcmp(outcome.out, "default\tdropped\t4\n") == 0);
-    EXPECT(strstr(canned.requests[0], "DELETE /v1/cluster/keyspaces/default?force=true ") != NULL);
+    EXPECT(strstr(canned.requests[0], "DBSIZE") != NULL);
+    EXPECT(strstr(canned.requests[1], "DELETE /v1/cluster/keyspaces/default?force=true ") != NULL);
     forget(&outcome);
     begin(&outcome, &canned, CLI_PLAIN);
     request = (struct keyspace_request){.client = outcome.request.client, .name = "a/b"};

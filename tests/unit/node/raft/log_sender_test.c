@@ -14,11 +14,9 @@
 
 static struct world world;
 static struct {
-    struct wal_scan *scans[WORLD_NODES_MAX + 1];
     node_id leader;
     node_id away;
     node_id third;
-    bool reads_fail;
     bool has_seen_snapshot;
     uint64_t disk_size; /* What the log may take in all. */
 } rig;
@@ -33,22 +31,12 @@ static uint64_t retained(node_id id)
     return wal_stats(replica_at(id)->ctx->wal).retained_bytes;
 }
 
-static void log_read_start(void *context, struct wal_scan *scan)
-{
-    rig.scans[((struct world_place *)context)->id] = scan;
-}
-
 static void run_for(uint64_t ms)
 {
     for (uint64_t i = 0; i < ms; i++) {
         world_step(&world);
         for (node_id id = 1; id <= 3; id++) {
             const struct node *node = world.places[id].node;
-            struct wal_scan *scan = rig.scans[id];
-            rig.scans[id] = NULL;
-            if (node != NULL && scan != NULL) {
-                log_sender_read_done(node->groups, rig.reads_fail ? Q_EIO : wal_scan_run(scan));
-            }
             rig.has_seen_snapshot |=
                 node != NULL && snapshot_log_needed_after(replica_at(id)) != UINT64_MAX;
         }
@@ -73,7 +61,6 @@ static void start(uint64_t log_retain_min)
     memset(&rig, 0, sizeof rig);
     temporary_directory_prefer_memory();
     world_prepare(&world, 3);
-    world.log_read_start = log_read_start;
     world.options.log_keep_bytes = KEEP;
     world.options.log_retain_min = log_retain_min;
     world.options.wal_segment_size = SEGMENT;
@@ -126,7 +113,7 @@ TEST(a_log_that_cannot_be_read_is_replaced_by_a_snapshot)
 {
     start(UINT32_MAX);
     write_values(MISSED);
-    rig.reads_fail = true;
+    world.log_reads_fail = true;
     world_start(&world, rig.away);
     EXPECT(catches_up() && rig.has_seen_snapshot);
     world_close(&world);
@@ -175,7 +162,7 @@ TEST(the_log_for_an_absent_member_follows_the_data_and_the_free_space)
 
 TEST(a_stalled_snapshot_keeps_its_log_until_the_reserve_is_near_and_never_stops_writes)
 {
-    start(0);
+    start(1);
     watch_disk(40 * SEGMENT);
     write_values(MISSED);
     world_start(&world, rig.away);
