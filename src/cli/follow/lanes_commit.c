@@ -13,8 +13,8 @@ struct attempt {
     struct lanes *lanes;
     struct lane *lane;
     struct cluster_session *reader;
-    bool is_active;     /* False once it has to wait for another wave, or is done. */
     size_t reply_count; /* That are expected. */
+    bool is_active;     /* False once it has to wait for another wave, or is done. */
     bool has_advanced;
     uint64_t sent_at_ms;
 };

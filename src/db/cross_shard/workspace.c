@@ -494,7 +494,7 @@ static void release(struct engine_value *value)
 
 void workspace_engine_init(struct workspace_engine *engine, struct workspace *workspace)
 {
-    *engine = (struct workspace_engine){.engine = {&engine->ops},
+    *engine = (struct workspace_engine){.engine = {.ops = &engine->ops},
                                         .ops = {.get = get, .value_release = release},
                                         .workspace = workspace};
     workspace_add_iterators(&engine->ops);

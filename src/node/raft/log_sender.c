@@ -277,12 +277,13 @@ void log_sender_refresh(struct replica *replica)
     raft_set_history_start(&replica->raft, start != WAL_INDEX_NONE ? start : 0);
 }
 
-void log_sender_improve_hint(const struct replica *replica, struct raft_message *rejection)
+raft_index log_sender_hint(const struct replica *replica, const struct raft_message *rejection)
 {
-    if (log_sender_serves(replica) && rejection->hint_index < replica->raft.log.start_index) {
-        rejection->hint_index = wal_history_floor(replica->ctx->wal, replica->group,
-                                                  rejection->hint_index, rejection->hint_term);
+    if (!log_sender_serves(replica) || rejection->hint_index >= replica->raft.log.start_index) {
+        return rejection->hint_index;
     }
+    return wal_history_floor(replica->ctx->wal, replica->group, rejection->hint_index,
+                             rejection->hint_term);
 }
 
 void log_sender_send(struct replica *replica)

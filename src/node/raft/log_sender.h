@@ -23,8 +23,9 @@ void log_sender_leave(const struct replica *replica);
 bool log_sender_serves(const struct replica *replica);
 /* Tells Raft how far back the log on disk reaches. Call it before the log in memory is cut. */
 void log_sender_refresh(struct replica *replica);
-/* Lets a rejection's hint skip whole terms of the log on disk, as Raft does for that in memory. */
-void log_sender_improve_hint(const struct replica *replica, struct raft_message *rejection);
+/* A rejection's hint, lowered past whole terms of the log on disk, as Raft does for that in memory.
+ */
+raft_index log_sender_hint(const struct replica *replica, const struct raft_message *rejection);
 /* Sends what has been read for the replica's followers. Call it after Raft's effects. */
 void log_sender_send(struct replica *replica);
 /* Starts the next read, if one is needed. Call it at the end of a turn. */

@@ -298,7 +298,7 @@ static bool receive_in(struct replica *replica,
         message.commit = 0;
     }
     if (message.kind == RAFT_MSG_APPEND_REPLY && message.reject) {
-        log_sender_improve_hint(replica, &message);
+        message.hint_index = log_sender_hint(replica, &message);
     }
     replica_make_room(replica, message.entry_count);
     raft_receive(&replica->raft, groups->ctx->now_ms, &message, entries);
