@@ -118,6 +118,7 @@ struct cluster_keyspace {
     uint16_t first_count;   /* Slots: the number of shards at creation, in equal ranges. */
     uint16_t virtual_nodes; /* Ring: tokens of each shard; 0 otherwise. */
     uint32_t value_size_max;
+    struct import_record import;
     /* A reshard: the number of shards that it will have (0 = there is none), and the version in
      * which that began. Until it is over the map has the shards of both numbers. */
     uint16_t next_count;
@@ -133,7 +134,6 @@ struct cluster_keyspace {
     hlc_time since;
     uint64_t quota; /* Stored bytes from which writes that add data are refused; 0 = none. */
     struct cluster_name leader_zone; /* leadership.h; empty = none. Cluster version 4. */
-    struct import_record import;
 };
 
 struct cluster_split {
