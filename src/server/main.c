@@ -14,10 +14,11 @@ static void print_usage(FILE *out)
                        "A replicated key-value store that any Redis client can use.\n\n"
                        "commands:\n");
     for (size_t i = 0; program_command_at(i) != NULL; i++) {
-        (void)fprintf(out, "  %-10s %s\n", program_command_at(i)->name,
+        (void)fprintf(out, "  %-12s %s\n", program_command_at(i)->name,
                       program_command_at(i)->summary);
     }
-    (void)fprintf(out, "  %-10s %s\n\n", "help", "this text; `quorate COMMAND --help` for one");
+    (void)fprintf(out, "  %-12s %s\n\n", "help",
+                  "print this help; `quorate COMMAND --help` describes a command");
     (void)fprintf(out, "examples:\n"
                        "  quorate dev --nodes 3\n"
                        "  quorate put greeting hello && quorate get greeting\n"

@@ -47,7 +47,7 @@ def fish():
     equal(run([QUORATE, "completion", "tcsh"])[0], 2)
 
 
-@case("--help of every command has examples, and every flag of its table")
+@case("--help of every command is wrapped, and has examples and every flag of its table")
 def helps():
     tables = {}  # What fish is told is made from them.
     for line in run([QUORATE, "completion", "fish"])[1].splitlines():
@@ -62,6 +62,26 @@ def helps():
         equal((code, err), (0, ""), str(command))
         expect("examples:" in out, command)
         equal(set(flags) - set(re.findall(r"--([\w-]+)", out)), set(), str(command))
+        equal([line for line in out.partition("examples:")[0].splitlines() if len(line) > 80], [])
+
+
+@case("serve --help has the reference's groups, common settings first, and every default")
+def serve_help():
+    out = run([QUORATE, "serve", "--help"])[1]
+    reference = (ROOT / "docs/reference/configuration.md").read_text().split("\n## ")[1]
+    headings = re.findall(r"^(\w.*):$", out, re.M)
+    equal(headings[0], "common settings")
+    equal(headings, re.findall(r"^### (.*)", reference.lower(), re.M) + ["examples"])
+    rows = {name: " ".join(text.split())
+            for name, text in re.findall(r"^  --([\w-]+)(.*(?:\n {20}.*)*)", out, re.M)}
+    described = re.findall(r"^- `--([\w-]+)`( \(.*?\))?: (.*)", reference, re.M)
+    equal(list(rows), [name for name, _, _ in described] + ["help"])
+    for name, values, text in described:
+        expect(text.removesuffix("; not in the file") in rows[name], rows[name])
+        if default := re.search(r"default `(.*)`", values):
+            expect(rows[name].endswith(f"(default {default[1]})"), rows[name])
+    expect(rows["scripts"].endswith("(default true)"), rows["scripts"])
+    expect(rows["insecure"].endswith("(default false)"), rows["insecure"])
 
 
 @case("the manual page has every command")

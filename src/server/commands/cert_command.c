@@ -10,7 +10,7 @@
 
 #define OUTPUT_OPTION                                                                              \
     {                                                                                              \
-        "output", OPTION_CHOICE, false, "table", "form of the answer, also -o", 0, 0, "table|json" \
+        "output", OPTION_CHOICE, false, "table", "output format, also -o", 0, 0, "table|json"      \
     }
 
 static const struct option_spec ca_specs[] = {

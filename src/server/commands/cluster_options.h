@@ -22,18 +22,21 @@
      "CA of the nodes; implies --tls; default $QUORATE_TLS_CA, else the system's", 0, 0, NULL},    \
     {"tls-cert", OPTION_PATH, false, "", "client certificate; default $QUORATE_TLS_CERT", 0, 0,    \
      NULL},                                                                                        \
-    {"tls-key", OPTION_PATH, false, "", "its key; default $QUORATE_TLS_KEY", 0, 0, NULL}
+    {"tls-key", OPTION_PATH, false, "",                                                            \
+     "private key of --tls-cert; default $QUORATE_TLS_KEY", 0, 0, NULL}
 
 /* Of a command that speaks HTTP, */
 #define HTTP_CLUSTER_OPTIONS                                                                       \
     CLUSTER_OPTIONS,                                                                               \
-    {"http", OPTION_URLS, false, "127.0.0.1:7481", "instead: HTTP address of any node", 0, 0, NULL}
+    {"http", OPTION_URLS, false, "127.0.0.1:7481",                                                 \
+     "HTTP address of any node, instead of --url", 0, 0, NULL}
 
 /* ... and of one that speaks RESP. */
 #define RESP_CLUSTER_OPTIONS                                                                       \
     CLUSTER_OPTIONS,                                                                               \
-    {"host", OPTION_TEXT, false, "127.0.0.1", "instead: host of any node", 0, 0, NULL},            \
-    {"port", OPTION_NUMBER, false, "7480", "its port for Redis clients", 1, 65535, NULL}
+    {"host", OPTION_TEXT, false, "127.0.0.1",                                                      \
+     "host of any node, instead of --url", 0, 0, NULL},                                            \
+    {"port", OPTION_NUMBER, false, "7480", "Redis port of --host", 1, 65535, NULL}
 
 #define KEYSPACE_OPTION                                                                            \
     {"keyspace", OPTION_TEXT, false, "0",                                                          \

@@ -7,7 +7,7 @@ static const struct option_spec specs[] = {SUBCOMMAND_OPTIONS};
 const struct option_table doctor_options = {
     .command = "doctor",
     .purpose =
-        "Looks every node over: disk, clock, files, replicas. Exit code 1: something is wrong.",
+        "Checks every node's disk, clock, files and replicas. Exits 1 if it finds a problem.",
     .examples = "  quorate doctor\n"
                 "  quorate doctor --http 10.0.0.2:7481 -o json\n",
     .specs = specs,

@@ -7,8 +7,8 @@
 #define EXPORT_OPTIONS                                                                             \
     SUBCOMMAND_OPTIONS,                                                                            \
     KEYSPACE_OPTION,                                                                               \
-    {"db", OPTION_NUMBER, false, "", "database that it fills; default its number, or 0", 0, 65535, \
-     NULL},                                                                                        \
+    {"db", OPTION_NUMBER, false, "", "database to fill (default: the keyspace's number, or 0)",    \
+     0, 65535, NULL},                                                                              \
     {"all", OPTION_SWITCH, false, "false", "every keyspace, as the database of its number", 0, 0,  \
      NULL},                                                                                        \
     {"backup", OPTION_PATH, false, "", "read this backup instead of a cluster", 0, 0, NULL},       \
@@ -19,8 +19,9 @@
 static const struct option_spec rdb_specs[] = {
     EXPORT_OPTIONS,
     {"server", OPTION_TEXT, false, "",
-     "that will load it, such as redis-6.2 or valkey-9.1; default any from Redis 7.0 on", 0, 0,
-     NULL},
+     "server that will load the file, such as redis-6.2 or valkey-9.1 (default: Redis 7.0 or "
+     "later)",
+     0, 0, NULL},
     {"replace", OPTION_SWITCH, false, "false", "overwrite the file if it exists", 0, 0, NULL},
     {"force", OPTION_SWITCH, false, "false", "with --replace: even with an unfinished import", 0, 0,
      NULL},

@@ -13,10 +13,10 @@
 #define IMPORT_OPTIONS                                                                             \
     RESP_CLUSTER_OPTIONS,                                                                          \
     KEYSPACE_OPTION,                                                                               \
-    {"replace", OPTION_SWITCH, false, "false", "in place of keys that are there", 0, 0, NULL},     \
-    {"skip", OPTION_SWITCH, false, "false", "leave keys that are there", 0, 0, NULL},              \
+    {"replace", OPTION_SWITCH, false, "false", "overwrite existing keys", 0, 0, NULL},     \
+    {"skip", OPTION_SWITCH, false, "false", "keep existing keys", 0, 0, NULL},              \
     {"verify-only", OPTION_SWITCH, false, "false", "compare, and write nothing", 0, 0, NULL},      \
-    {"output", OPTION_CHOICE, false, "table", "form of the answer, also -o", 0, 0,                 \
+    {"output", OPTION_CHOICE, false, "table", "output format, also -o", 0, 0,                 \
      "table|json|plain"},                                                                          \
     {"timeout-ms", OPTION_NUMBER, false, "15000", "how long to wait for each answer", 1, 600000,   \
      NULL}
@@ -30,8 +30,8 @@ static const struct option_spec redis_specs[] = {
      NULL},
     {"prune", OPTION_SWITCH, false, "false", "with --replace: delete keys that the source lacks", 0,
      0, NULL},
-    {"check", OPTION_SWITCH, false, "false", "say what will not work here, and write nothing", 0, 0,
-     NULL},
+    {"check", OPTION_SWITCH, false, "false",
+     "report what Quorate does not support, and write nothing", 0, 0, NULL},
     {"follow", OPTION_SWITCH, false, "false",
      "copy as a replica, and apply later changes until the cut-over", 0, 0, NULL},
     {"cut-over", OPTION_SWITCH, false, "false",

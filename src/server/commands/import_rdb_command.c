@@ -10,7 +10,7 @@ static const struct option_spec specs[] = {
     {"db", OPTION_NUMBER, false, "0", "database of the file", 0, 65535, NULL},
     {"all", OPTION_SWITCH, false, "false", "every database, into the keyspace of its number", 0, 0,
      NULL},
-    {"replace", OPTION_SWITCH, false, "false", "overwrite keys that are there", 0, 0, NULL},
+    {"replace", OPTION_SWITCH, false, "false", "overwrite existing keys", 0, 0, NULL},
     {"prune", OPTION_SWITCH, false, "false", "with --replace: delete keys that the file lacks", 0,
      0, NULL},
     {"force", OPTION_SWITCH, false, "false", "with --prune: delete even most of a keyspace", 0, 0,

@@ -6,7 +6,7 @@
 static const struct option_spec specs[] = {
     SUBCOMMAND_OPTIONS,
     REDIS_PEER_OPTIONS("source"),
-    {"replace", OPTION_SWITCH, false, "false", "overwrite users that are there", 0, 0, NULL},
+    {"replace", OPTION_SWITCH, false, "false", "overwrite existing users", 0, 0, NULL},
 };
 
 const struct option_table import_users_options = {

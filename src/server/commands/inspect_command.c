@@ -40,7 +40,8 @@ static const struct option_spec conflict_specs[] = {SUBCOMMAND_OPTIONS};
 
 static const struct option_table conflict_options = {
     .command = "inspect conflicts",
-    .purpose = "Shows writes to leaderless keyspaces that lost against one of the asked node.",
+    .purpose =
+        "Shows leaderless writes that lost a conflict with a write of the node that you ask.",
     .examples = "  quorate inspect conflicts\n"
                 "  quorate inspect conflicts --http 10.0.0.2:7481 -o json\n",
     .specs = conflict_specs,
@@ -68,8 +69,8 @@ const struct subcommands inspect_command = {
 };
 
 static const struct option_spec ring_specs[] = {
-    {"profile", OPTION_CHOICE, false, "", "what the servers are: ring", 0, 0, "ring"},
-    {"output", OPTION_CHOICE, false, "plain", "form of the answer", 0, 0, "plain"},
+    {"profile", OPTION_CHOICE, false, "", "profile of the servers", 0, 0, "ring"},
+    {"output", OPTION_CHOICE, false, "plain", "output format", 0, 0, "plain"},
     {"timeout-ms", OPTION_NUMBER, false, "5000", "how long to wait for each answer", 1, 600000,
      NULL},
 };

@@ -11,8 +11,8 @@
 #define ORDER_OPTION                                                                               \
     {                                                                                              \
         "order", OPTION_CHOICE, false, "",                                                         \
-            "of one connection's commands: per shard (Raft) or key (leaderless), or across all "   \
-            "keys",                                                                                \
+            "partial keeps a connection's commands in order per shard (Raft) or per key "          \
+            "(leaderless); full does so across all keys",                                          \
             0, 0, "partial|full"                                                                   \
     }
 #define CROSS_SHARD_OPTION                                                                         \
@@ -37,27 +37,34 @@ static const struct option_spec list_specs[] = {SUBCOMMAND_OPTIONS};
 
 static const struct option_spec create_specs[] = {
     SUBCOMMAND_OPTIONS,
-    {"engine", OPTION_CHOICE, false, "", "how it is replicated; raft unless siblings are kept", 0,
-     0, "raft|leaderless"},
+    {"engine", OPTION_CHOICE, false, "",
+     "replication engine (default raft, or leaderless with --conflicts siblings)", 0, 0,
+     "raft|leaderless"},
     {"conflicts", OPTION_CHOICE, false, "",
-     "leaderless: of two writes of a key at the same time the last one wins, or both stay", 0, 0,
-     "lww|siblings"},
+     "how a leaderless keyspace resolves concurrent writes: lww keeps the last, and siblings keeps "
+     "all",
+     0, 0, "lww|siblings"},
     {"rf", OPTION_TEXT, false, "", "replicas of each shard, 1 to 7, or all", 0, 0, NULL},
     {"shards", OPTION_NUMBER, false, "", "number of shards", 1, 4096, NULL},
-    {"placement", OPTION_CHOICE, false, "", "how keys are dealt out to shards", 0, 0,
+    {"placement", OPTION_CHOICE, false, "", "how keys are assigned to shards", 0, 0,
      "slots|ring|mod|ranges|full|rendezvous"},
-    {"virtual-nodes", OPTION_NUMBER, false, "", "tokens of a shard on the ring", 1, 1024, NULL},
-    {"number", OPTION_TEXT, false, "", "what SELECT uses, 0 to 9999, or none", 0, 0, NULL},
-    {"level", OPTION_CHOICE, false, "", "of requests that name none", 0, 0, LEVELS},
+    {"virtual-nodes", OPTION_NUMBER, false, "",
+     "tokens per shard, with --placement ring (default 64)", 1, 1024, NULL},
+    {"number", OPTION_TEXT, false, "", "database number for SELECT: 0 to 9999, or none", 0, 0,
+     NULL},
+    {"level", OPTION_CHOICE, false, "", "consistency level of requests that do not choose one", 0,
+     0, LEVELS},
     {"floor", OPTION_CHOICE, false, "", "the weakest level that a request may ask for", 0, 0,
      LEVELS},
     ORDER_OPTION,
     CROSS_SHARD_OPTION,
     QUOTA_OPTION,
     LEADER_ZONE_OPTION,
-    {"value-size-max", OPTION_SIZE, false, "", "the largest value", 1, 16777216, NULL},
+    {"value-size-max", OPTION_SIZE, false, "", "largest value that the keyspace accepts", 1,
+     16777216, NULL},
     {"split", OPTION_TEXTS, false, "",
-     "first key of the next shard of placement ranges, ascending, once for each", 0, 0, NULL},
+     "with --placement ranges, a key at which a new shard begins; repeat in ascending order", 0, 0,
+     NULL},
 };
 /* The flags of create that can be changed. Scripts for earlier releases may also pass --placement
  * and --virtual-nodes, so these are unlisted; the cluster refuses any value but the present one. */
@@ -67,20 +74,23 @@ static const struct option_spec alter_specs[] = {
     {"shards", OPTION_NUMBER, false, "", "number of shards", 1, 4096, NULL},
     {"placement", OPTION_CHOICE, false, "", "", 0, 0, "slots|ring|mod|ranges|full|rendezvous"},
     {"virtual-nodes", OPTION_NUMBER, false, "", "", 1, 1024, NULL},
-    {"number", OPTION_TEXT, false, "", "what SELECT uses, 0 to 9999, or none", 0, 0, NULL},
-    {"level", OPTION_CHOICE, false, "", "of requests that name none", 0, 0, LEVELS},
+    {"number", OPTION_TEXT, false, "", "database number for SELECT: 0 to 9999, or none", 0, 0,
+     NULL},
+    {"level", OPTION_CHOICE, false, "", "consistency level of requests that do not choose one", 0,
+     0, LEVELS},
     {"floor", OPTION_CHOICE, false, "", "the weakest level that a request may ask for", 0, 0,
      LEVELS},
     ORDER_OPTION,
     CROSS_SHARD_OPTION,
     QUOTA_OPTION,
     LEADER_ZONE_OPTION,
-    {"value-size-max", OPTION_SIZE, false, "", "the largest value", 1, 16777216, NULL},
-    {"rename", OPTION_TEXT, false, "", "its name from now on", 0, 0, NULL},
+    {"value-size-max", OPTION_SIZE, false, "", "largest value that the keyspace accepts", 1,
+     16777216, NULL},
+    {"rename", OPTION_TEXT, false, "", "new name of the keyspace", 0, 0, NULL},
 };
 static const struct option_spec drop_specs[] = {
     SUBCOMMAND_OPTIONS,
-    {"force", OPTION_SWITCH, false, "false", "with all keys that are in it", 0, 0, NULL},
+    {"force", OPTION_SWITCH, false, "false", "drop the keyspace even if it has keys", 0, 0, NULL},
 };
 
 #define COUNT(specs) (sizeof(specs) / sizeof(specs)[0])
@@ -96,7 +106,8 @@ static const struct option_table list_options = {
 
 static const struct option_table create_options = {
     .command = "keyspace create",
-    .purpose = "Makes a keyspace; what is not said is 16 shards of slots with 3 replicas.",
+    .purpose =
+        "Creates a keyspace, by default with 16 shards, placement by hash slots and 3 replicas.",
     .examples = "  quorate keyspace create carts --rf 3 --shards 4 --number 1\n"
                 "  quorate keyspace create names --placement ranges --split h --split q\n",
     .specs = create_specs,
@@ -109,7 +120,7 @@ static const struct option_table create_options = {
 
 static const struct option_table alter_options = {
     .command = "keyspace alter",
-    .purpose = "Changes what is said of a keyspace; the rest stays.",
+    .purpose = "Changes the given settings of a keyspace, and keeps the others.",
     .examples = "  quorate keyspace alter carts --rf all --floor linearizable\n",
     .specs = alter_specs,
     .count = COUNT(alter_specs),

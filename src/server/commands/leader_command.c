@@ -6,7 +6,8 @@
 static const struct option_spec specs[] = {
     SUBCOMMAND_OPTIONS,
     {"undo", OPTION_SWITCH, false, "false", "let the cluster choose again", 0, 0, NULL},
-    {"no-wait", OPTION_SWITCH, false, "false", "return once the cluster map has it", 0, 0, NULL},
+    {"no-wait", OPTION_SWITCH, false, "false",
+     "return once the change is recorded, before leaders have moved", 0, 0, NULL},
     {"wait-s", OPTION_NUMBER, false, "300", "how many seconds to wait for the leaders", 1, 604800,
      NULL},
 };

@@ -49,6 +49,10 @@ static void print_table(void *context, const struct option_table *table)
         if (!option_is_listed(spec)) {
             continue;
         }
+        const char *heading = options_heading(table, spec);
+        if (heading != NULL) {
+            (void)fprintf(out, ".PP\n.I %s\n", heading);
+        }
         (void)fputs(".TP\n.B \\-\\-", out);
         print_text(spec->name, out);
         (void)fputc('\n', out);
@@ -81,7 +85,7 @@ static void print_page(FILE *out)
         print_text(program_command_at(i)->summary, out);
         (void)fputc('\n', out);
     }
-    (void)fputs(".SH FLAGS\nA setting of\n.B quorate serve\ncan also stand in the environment "
+    (void)fputs(".SH FLAGS\nA setting of\n.B quorate serve\ncan also be given in the environment "
                 "(QUORATE_HEARTBEAT_MS) and in the file of \\-\\-config (heartbeat\\-ms = 50).\n",
                 out);
     program_each_table(print_table, out);

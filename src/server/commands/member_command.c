@@ -7,17 +7,19 @@
 #define FORCE                                                                                      \
     {                                                                                              \
         "force", OPTION_SWITCH, false, "false",                                                    \
-            "do it although a group would lose its majority, or may not come to an end", 0, 0,     \
-            NULL                                                                                   \
+            "proceed even if a replica group would lose its majority, or the change might not "    \
+            "finish",                                                                              \
+            0, 0, NULL                                                                             \
     }
 #define NO_WAIT                                                                                    \
     {                                                                                              \
-        "no-wait", OPTION_SWITCH, false, "false", "come back as soon as it has begun", 0, 0, NULL  \
+        "no-wait", OPTION_SWITCH, false, "false", "return as soon as the change has begun", 0, 0,  \
+            NULL                                                                                   \
     }
 #define WAIT_S                                                                                     \
     {                                                                                              \
-        "wait-s", OPTION_NUMBER, false, "3600", "how many seconds to wait for its end", 1, 604800, \
-            NULL                                                                                   \
+        "wait-s", OPTION_NUMBER, false, "3600", "seconds to wait for the change to finish", 1,     \
+            604800, NULL                                                                           \
     }
 
 static const struct option_spec list_specs[] = {SUBCOMMAND_OPTIONS};
@@ -28,11 +30,12 @@ static const struct option_spec drain_specs[] = {
     NO_WAIT,
     WAIT_S,
     FORCE,
-    {"undo", OPTION_SWITCH, false, "false", "the node may hold data again", 0, 0, NULL},
+    {"undo", OPTION_SWITCH, false, "false", "let the node hold data again", 0, 0, NULL},
 };
 static const struct option_spec may_stop_specs[] = {
     SUBCOMMAND_OPTIONS,
-    {"wait-s", OPTION_NUMBER, false, "0", "how many seconds to wait until it may", 0, 604800, NULL},
+    {"wait-s", OPTION_NUMBER, false, "0", "seconds to wait until the node may stop", 0, 604800,
+     NULL},
 };
 
 #define COUNT(specs) (sizeof(specs) / sizeof(specs)[0])
@@ -61,7 +64,7 @@ static const struct option_table add_options = {
 
 static const struct option_table remove_options = {
     .command = "member remove",
-    .purpose = "Moves what a node holds to the others; then it leaves for good.",
+    .purpose = "Moves a node's replicas to the other nodes, and removes it permanently.",
     .examples = "  quorate member remove 3\n"
                 "  quorate member remove 3 --no-wait\n",
     .specs = leave_specs,
@@ -74,7 +77,7 @@ static const struct option_table remove_options = {
 
 static const struct option_table replace_options = {
     .command = "member replace",
-    .purpose = "Gives all that a node holds, alive or dead, to a new one.",
+    .purpose = "Moves all replicas of a live or dead node to a new node.",
     .examples = "  quorate member replace 2 10.0.0.5:7482\n",
     .specs = leave_specs,
     .count = COUNT(leave_specs),
@@ -86,7 +89,7 @@ static const struct option_table replace_options = {
 
 static const struct option_table drain_options = {
     .command = "member drain",
-    .purpose = "Moves what a node holds to the others; it stays a member.",
+    .purpose = "Moves a node's replicas to the other nodes; it stays a member.",
     .examples = "  quorate member drain 3\n"
                 "  quorate member drain 3 --undo\n",
     .specs = drain_specs,
@@ -201,7 +204,7 @@ static const struct subcommand subcommands[] = {
 
 const struct subcommands member_command = {
     .name = "member",
-    .purpose = "Nodes that come, go, and take each other's place.",
+    .purpose = "Adds, drains, replaces and removes the nodes of a cluster.",
     .subcommands = subcommands,
     .count = COUNT(subcommands),
 };

@@ -16,8 +16,8 @@
 #define FORCE                                                                                      \
     {                                                                                              \
         "force", OPTION_SWITCH, false, "false",                                                    \
-            "although somebody answers at the address of a lost node: it may serve the old "       \
-            "cluster on, beside the new one",                                                      \
+            "continue even if a lost node's address answers; that node may keep serving the old "  \
+            "cluster beside the new one",                                                          \
             0, 0, NULL                                                                             \
     }
 #define TIMEOUT                                                                                    \
@@ -27,15 +27,15 @@
     }
 
 static const struct option_spec plan_specs[] = {
-    DATA_DIR("a directory that is left; once for each"),
-    {"output", OPTION_CHOICE, false, "table", "form of the answer, also -o; apply reads json", 0, 0,
-     "table|json|plain"},
+    DATA_DIR("a surviving data directory; may be repeated"),
+    {"output", OPTION_CHOICE, false, "table", "output format, also -o; `recover apply` reads json",
+     0, 0, "table|json|plain"},
     TIMEOUT,
     FORCE,
 };
 static const struct option_spec apply_specs[] = {
-    DATA_DIR("a directory to change; once for each"),
-    {"output", OPTION_CHOICE, false, "table", "form of the answer, also -o", 0, 0, "table"},
+    DATA_DIR("a data directory to change; may be repeated"),
+    {"output", OPTION_CHOICE, false, "table", "output format, also -o", 0, 0, "table"},
     TIMEOUT,
     FORCE,
 };
@@ -44,7 +44,8 @@ static const struct option_spec apply_specs[] = {
 
 static const struct option_table plan_options = {
     .command = "recover plan",
-    .purpose = "Says what the disks that are left hold and what would be lost; changes nothing.",
+    .purpose =
+        "Reports what the surviving data directories hold and what would be lost; changes nothing.",
     .examples = "  quorate recover plan --data-dir /var/lib/quorate\n"
                 "  quorate recover plan --data-dir /var/lib/quorate -o json > a.json  # on each\n"
                 "  quorate recover plan a.json b.json -o json > plan.json\n",
@@ -57,7 +58,7 @@ static const struct option_table plan_options = {
 
 static const struct option_table apply_options = {
     .command = "recover apply",
-    .purpose = "Makes the directories that are left a new cluster, by a plan.",
+    .purpose = "Turns the surviving data directories into a new cluster, following a plan.",
     .examples = "  quorate recover apply --data-dir /var/lib/quorate plan.json\n",
     .specs = apply_specs,
     .count = COUNT(apply_specs),
@@ -278,7 +279,7 @@ static const struct subcommand subcommands[] = {
 
 const struct subcommands recover_command = {
     .name = "recover",
-    .purpose = "The way back when a majority of the disks is gone for ever.",
+    .purpose = "Rebuilds a cluster that has permanently lost a majority of its disks.",
     .subcommands = subcommands,
     .count = COUNT(subcommands),
 };

@@ -18,13 +18,13 @@ struct redis_peer {
 /* `role` is "source" or "target". */
 /* clang-format off */
 #define REDIS_PEER_OPTIONS(role)                                                                   \
-    {"user", OPTION_TEXT, false, "", "of the " role, 0, 0, NULL},                                  \
+    {"user", OPTION_TEXT, false, "", "user name at the " role, 0, 0, NULL},                        \
     {"password", OPTION_TEXT, false, "",                                                           \
-     "of the " role "; REDISCLI_AUTH in the environment is not seen by others", 0, 0, NULL},       \
+     "password at the " role "; $REDISCLI_AUTH keeps it out of the process list", 0, 0, NULL},     \
     {role "-tls-ca", OPTION_PATH, false, "", "CA of a rediss:// " role "; default the system's",   \
      0, 0, NULL},                                                                                  \
     {role "-tls-cert", OPTION_PATH, false, "", "client certificate for the " role, 0, 0, NULL},    \
-    {role "-tls-key", OPTION_PATH, false, "", "its key", 0, 0, NULL}
+    {role "-tls-key", OPTION_PATH, false, "", "private key of that certificate", 0, 0, NULL}
 /* clang-format on */
 
 /* Reads the first operand and these flags. False after a message: wrong usage. The caller frees

@@ -4,11 +4,12 @@
 
 static const struct option_spec specs[] = {
     SUBCOMMAND_OPTIONS,
-    {"shards", OPTION_NUMBER, false, "", "number of shards that it is to have", 1, 4096, NULL},
+    {"shards", OPTION_NUMBER, false, "", "new number of shards", 1, 4096, NULL},
     {"split", OPTION_TEXTS, false, "",
-     "of placement ranges: first key of one more shard, ascending, once for each", 0, 0, NULL},
-    {"cancel", OPTION_SWITCH, false, "false", "leave it as it was: until the first key has moved",
+     "in a keyspace placed by ranges, a key at which a new shard begins; repeat in ascending order",
      0, 0, NULL},
+    {"cancel", OPTION_SWITCH, false, "false",
+     "cancel the reshard; possible until the first key has moved", 0, 0, NULL},
     {"force", OPTION_SWITCH, false, "false",
      "split a keyspace that refuses operations across shards, although clients use them", 0, 0,
      NULL},

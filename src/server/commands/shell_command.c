@@ -18,11 +18,14 @@
 static const struct option_spec specs[] = {
     CLUSTER_OPTIONS,
     KEYSPACE_OPTION,
-    {"level", OPTION_TEXT, false, "", "to begin with; empty: the keyspace's", 0, 0, NULL},
-    {"profile", OPTION_CHOICE, false, "", "whose dialect is spoken instead", 0, 0, "ring|replicas"},
-    {"token", OPTION_TEXT, false, REPLICAS_TOKEN_DEFAULT,
-     "replicas: as the server's --token; $QUORATE_TOKEN keeps it out of lists of processes", 0, 0,
+    {"level", OPTION_TEXT, false, "", "initial consistency level (default: the keyspace's)", 0, 0,
      NULL},
+    {"profile", OPTION_CHOICE, false, "", "speak the protocol of this older system", 0, 0,
+     "ring|replicas"},
+    {"token", OPTION_TEXT, false, REPLICAS_TOKEN_DEFAULT,
+     "the server's --token, for the profile replicas; $QUORATE_TOKEN keeps it out of the process "
+     "list",
+     0, 0, NULL},
     {"timeout-ms", OPTION_NUMBER, false, "30000", "how long to wait for each answer", 1, 600000,
      NULL},
 };

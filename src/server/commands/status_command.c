@@ -4,15 +4,14 @@
 
 static const struct option_spec specs[] = {
     HTTP_CLUSTER_OPTIONS,
-    {"output", OPTION_CHOICE, false, "table", "form of the answer, also -o", 0, 0,
-     "table|json|plain"},
+    {"output", OPTION_CHOICE, false, "table", "output format, also -o", 0, 0, "table|json|plain"},
     {"timeout-ms", OPTION_NUMBER, false, "5000", "how long to wait for the answer", 1, 600000,
      NULL},
 };
 
 const struct option_table status_options = {
     .command = "status",
-    .purpose = "Shows the nodes, who leads what, and how far everybody is.",
+    .purpose = "Shows the nodes, the leaders of shards, and the progress of replicas.",
     .examples = "  quorate status\n"
                 "  quorate status --url http://db1,db2,db3 -o json\n",
     .specs = specs,

@@ -16,7 +16,7 @@ static void print_usage(const struct subcommands *commands, FILE *out)
         char left[64];
         (void)snprintf(left, sizeof left, "%s %s", commands->subcommands[i].name,
                        table->operands != NULL ? table->operands : "");
-        (void)fprintf(out, "  %-24s %s\n", left, table->purpose);
+        options_print_help_row(left, table->purpose, out);
     }
     (void)fprintf(out, "\n`quorate %s COMMAND --help` has the flags.\n\nexamples:\n",
                   commands->name);

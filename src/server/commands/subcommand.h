@@ -44,7 +44,7 @@ int subcommand_run_unlocated(const struct subcommand *command,
 /* clang-format off */
 #define SUBCOMMAND_OPTIONS HTTP_CLUSTER_OPTIONS, ANSWER_OPTIONS
 #define ANSWER_OPTIONS                                                                             \
-    {"output", OPTION_CHOICE, false, "table", "form of the answer, also -o", 0, 0,                 \
+    {"output", OPTION_CHOICE, false, "table", "output format, also -o", 0, 0,                      \
      "table|json|plain"},                                                                          \
     {"timeout-ms", OPTION_NUMBER, false, "15000", "how long to wait for each answer", 1, 600000,   \
      NULL}

@@ -7,17 +7,16 @@ static const struct option_spec specs[] = {
     {"view", OPTION_CHOICE, false, "nodes",
      "keys: the busiest, most contended and largest, and keyspace sizes; slow: the slow log", 0, 0,
      "nodes|keys|slow"},
-    {"once", OPTION_SWITCH, false, "false", "show what happens within one step, and end", 0, 0,
-     NULL},
-    {"every-ms", OPTION_NUMBER, false, "1000", "from one step to the next", 100, 60000, NULL},
-    {"output", OPTION_CHOICE, false, "table",
-     "form of the answer, also -o; json and plain are once", 0, 0, "table|json|plain"},
+    {"once", OPTION_SWITCH, false, "false", "print one interval, and exit", 0, 0, NULL},
+    {"every-ms", OPTION_NUMBER, false, "1000", "interval between updates", 100, 60000, NULL},
+    {"output", OPTION_CHOICE, false, "table", "output format, also -o; json and plain imply --once",
+     0, 0, "table|json|plain"},
     {"timeout-ms", OPTION_NUMBER, false, "1000", "how long to wait for a node", 1, 600000, NULL},
 };
 
 const struct option_table top_options = {
     .command = "top",
-    .purpose = "Shows what a cluster does, each second anew: nodes, times, the busiest shards.",
+    .purpose = "Shows a live view of the nodes, their latency and the busiest shards.",
     .examples = "  quorate top\n"
                 "  quorate top --view keys\n"
                 "  quorate top --http 10.0.0.2:7481 --once -o json\n",

@@ -9,8 +9,8 @@ static const struct option_spec plain_specs[] = {SUBCOMMAND_OPTIONS};
 static const struct option_spec set_specs[] = {
     SUBCOMMAND_OPTIONS,
     {"password-stdin", OPTION_SWITCH, false, "false",
-     "its passwords from now on are the lines of the input; a terminal is asked for one", 0, 0,
-     NULL},
+     "replace the user's passwords with the lines of standard input; on a terminal, prompt for one",
+     0, 0, NULL},
 };
 
 static const struct option_table list_options = {
@@ -88,7 +88,7 @@ static const struct subcommand subcommands[] = {
 
 const struct subcommands user_command = {
     .name = "user",
-    .purpose = "Who may do what. Every command logs in with QUORATE_USER and QUORATE_PASSWORD.",
+    .purpose = "Manages users. Every command logs in with QUORATE_USER and QUORATE_PASSWORD.",
     .subcommands = subcommands,
     .count = COUNT(subcommands),
 };

@@ -14,9 +14,9 @@
 #define VERB_OPTIONS                                                                               \
     RESP_CLUSTER_OPTIONS,                                                                          \
     KEYSPACE_OPTION,                                                                               \
-    {"level", OPTION_TEXT, false, "", "as LEVEL of Redis commands; empty: the keyspace's", 0, 0,   \
+    {"level", OPTION_TEXT, false, "", "consistency level (default: the keyspace's)", 0, 0,   \
      NULL},                                                                                        \
-    {"output", OPTION_CHOICE, false, "table", "form of the answer, also -o", 0, 0,                 \
+    {"output", OPTION_CHOICE, false, "table", "output format, also -o", 0, 0,                 \
      "table|json|plain"},                                                                          \
     {"timeout-ms", OPTION_NUMBER, false, "15000", "how long to wait for an answer", 1, 600000, NULL}
 /* clang-format on */
@@ -64,7 +64,7 @@ static const struct option_spec get_specs[] = {VERB_OPTIONS};
 
 const struct option_table get_options = {
     .command = "get",
-    .purpose = "Prints the value of a key. Exit code 4: there is none.",
+    .purpose = "Prints the value of a key. Exits 4 if the key does not exist.",
     .examples = "  quorate get cart:7\n"
                 "  quorate get picture -o plain > picture.png\n",
     .specs = get_specs,
@@ -87,15 +87,16 @@ static enum cli_exit run_get(const struct options *options, const struct cluster
 
 static const struct option_spec put_specs[] = {
     VERB_OPTIONS,
-    {"if-new", OPTION_SWITCH, false, "false", "only if there is no such key", 0, 0, NULL},
-    {"if-there", OPTION_SWITCH, false, "false", "only if there is one", 0, 0, NULL},
-    {"if-value", OPTION_TEXT, false, "", "only if the key has this value", 0, 0, NULL},
-    {"expires-ms", OPTION_NUMBER, false, "0", "from now on; 0: never", 0, EXPIRES_MS_MAX, NULL},
+    {"if-new", OPTION_SWITCH, false, "false", "write only if the key does not exist", 0, 0, NULL},
+    {"if-there", OPTION_SWITCH, false, "false", "write only if the key exists", 0, 0, NULL},
+    {"if-value", OPTION_TEXT, false, "", "write only if the key has this value", 0, 0, NULL},
+    {"expires-ms", OPTION_NUMBER, false, "0", "time until the key expires; 0 means never", 0,
+     EXPIRES_MS_MAX, NULL},
 };
 
 const struct option_table put_options = {
     .command = "put",
-    .purpose = "Sets a key. Exit code 6: a condition does not hold, and nothing was done.",
+    .purpose = "Sets a key. Exits 6, with nothing written, if a condition does not hold.",
     .examples = "  quorate put cart:7 '3 apples'\n"
                 "  quorate put picture - < picture.png\n"
                 "  quorate put degrees -- -5\n"
@@ -163,7 +164,7 @@ static const struct option_spec delete_specs[] = {VERB_OPTIONS};
 
 const struct option_table delete_options = {
     .command = "delete",
-    .purpose = "Deletes keys, and prints how many there were. Exit code 4: none.",
+    .purpose = "Deletes keys, and prints how many existed. Exits 4 if none did.",
     .examples = "  quorate delete cart:7 cart:8\n",
     .specs = delete_specs,
     .count = sizeof delete_specs / sizeof delete_specs[0],

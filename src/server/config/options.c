@@ -496,58 +496,6 @@ void options_print(const struct options *options, FILE *out)
     }
 }
 
-static const char *placeholder(const struct option_spec *spec)
-{
-    switch (spec->kind) {
-    case OPTION_TEXT:
-    case OPTION_TEXTS: return " TEXT";
-    case OPTION_PATH: return " PATH";
-    case OPTION_ADDRESS: return " HOST:PORT";
-    case OPTION_ADDRESSES: return " HOST:PORT,...";
-    case OPTION_URLS: return " URL,...";
-    case OPTION_LISTENERS: return " name=NAME,...";
-    case OPTION_NUMBER: return " N";
-    case OPTION_SIZE: return " SIZE";
-    case OPTION_SWITCH: return "";
-    case OPTION_CHOICE: return " WORD";
-    }
-    return "";
-}
-
-void options_print_help(const struct option_table *table, FILE *out)
-{
-    (void)fprintf(out, "usage: quorate %s", table->command);
-    if (table->operands != NULL) {
-        (void)fprintf(out, " %s", table->operands);
-    }
-    (void)fprintf(out, " [flags]%s\n\n%s\n\nflags:\n",
-                  table->rest != NULL ? " [-- flags of serve]" : "", table->purpose);
-    for (size_t i = 0; i < table->count; i++) {
-        const struct option_spec *spec = &table->specs[i];
-        if (!option_is_listed(spec)) {
-            continue;
-        }
-        char left[64];
-        (void)snprintf(left, sizeof left, "--%s%s", spec->name, placeholder(spec));
-        (void)fprintf(out, "  %-34s %s", left, spec->help);
-        if (spec->kind == OPTION_CHOICE) {
-            (void)fprintf(out, ": %s", spec->choices);
-        }
-        if (spec->fallback[0] != '\0' && spec->kind != OPTION_SWITCH) {
-            (void)fprintf(out, " (default %s)", spec->fallback);
-        }
-        (void)fputc('\n', out);
-    }
-    (void)fprintf(out, "  %-34s %s\n", "--help", "this text");
-    if (!table->flags_only) {
-        (void)fprintf(out, "\nEach setting can also stand in the environment "
-                           "(--heartbeat-ms: QUORATE_HEARTBEAT_MS) and in the file\nof --config "
-                           "(heartbeat-ms = 50). A flag wins over the environment, that over the "
-                           "file.\n");
-    }
-    (void)fprintf(out, "\nexamples:\n%s", table->examples);
-}
-
 bool options_begin(struct options *options,
                    const struct option_table *table,
                    int argc,

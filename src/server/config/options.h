@@ -41,10 +41,16 @@ struct option_spec {
     enum option_kind kind;
     bool not_in_file;     /* Makes sense on the command line (or in the environment) only. */
     const char *fallback; /* The default, in the form a user would write it; empty = not set. */
-    const char *help;     /* One sentence without its period; empty = accepted, but not listed. */
+    const char *help;     /* Without a final period; empty = accepted, but not listed. */
     uint64_t min;         /* NUMBER and SIZE. */
     uint64_t max;
     const char *choices; /* CHOICE: "a|b|c". */
+};
+
+/* A heading in help and in the reference. Its settings run up to the next group's first. */
+struct option_group {
+    const char *title; /* Begins with a lower-case letter. */
+    const char *first; /* The name of a listed setting. */
 };
 
 struct option_table {
@@ -53,6 +59,8 @@ struct option_table {
     const char *examples; /* Lines, each with its newline. */
     const struct option_spec *specs;
     size_t count;
+    const struct option_group *groups; /* NULL = one list without headings. */
+    size_t group_count;
     bool flags_only;      /* No environment, no file. */
     const char *operands; /* As the usage line has them: "N HOST:PORT", "[stop]"; NULL = none. */
     size_t operands_min;
@@ -136,5 +144,7 @@ void options_print_warnings(struct options *options);
 /* `name = value  ; origin`, one a line: itself a valid file. */
 void options_print(const struct options *options, FILE *out);
 void options_print_help(const struct option_table *table, FILE *out);
+/* One row of a list in help: `name`, and beside it `text`, wrapped. */
+void options_print_help_row(const char *name, const char *text, FILE *out);
 
 #endif

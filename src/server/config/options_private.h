@@ -16,6 +16,9 @@ static inline bool option_is_listed(const struct option_spec *spec)
     return spec->help[0] != '\0';
 }
 
+/* The title of the group that begins at `spec`, or NULL. */
+const char *options_heading(const struct option_table *table, const struct option_spec *spec);
+
 /* NULL: there is no such setting. */
 const struct option_spec *options_find(const struct option_table *table, const char *name);
 

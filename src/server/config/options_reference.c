@@ -165,6 +165,11 @@ static void write_table(void *context, const struct option_table *table)
     }
     (void)fprintf(out, "%s%s", shared > 0 ? ".\n" : "", shared < table->count ? "\n" : "");
     for (size_t i = 0; i < table->count; i++) {
+        const char *heading = options_heading(table, &table->specs[i]);
+        if (heading != NULL) {
+            (void)fprintf(out, "%s### %c%s\n\n", i > 0 ? "\n" : "", heading[0] - 'a' + 'A',
+                          heading + 1);
+        }
         if (!is_shared(&table->specs[i])) {
             write_row(&table->specs[i], !table->flags_only, out);
         }

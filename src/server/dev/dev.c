@@ -38,23 +38,24 @@
 #define DETACHED_LOG  "dev.log"
 
 static const struct option_spec specs[] = {
-    {"nodes", OPTION_NUMBER, false, "3", "how many nodes", 1, NODES_MAX, NULL},
-    {"cells", OPTION_NUMBER, false, "1", "threads that serve in each of them, as for serve", 1,
+    {"nodes", OPTION_NUMBER, false, "3", "number of nodes", 1, NODES_MAX, NULL},
+    {"cells", OPTION_NUMBER, false, "1", "number of serving threads in each node", 1,
      PROCESS_CELLS_MAX, NULL},
     {"dir", OPTION_PATH, false, "./quorate-dev", "where data, logs and pid files go", 0, 0, NULL},
     {"base-port", OPTION_NUMBER, false, "7480",
-     "node i: RESP at base + 10 (i - 1), HTTP one up, peers two up, stand-alone RESP three up", 1,
-     65535 - DEV_PORTS_PER_NODE *NODES_MAX, NULL},
+     "first of node 1's four ports: Redis, HTTP, peer and stand-alone Redis; each further node's "
+     "are 10 higher",
+     1, 65535 - DEV_PORTS_PER_NODE *NODES_MAX, NULL},
     {"profile", OPTION_CHOICE, false, "",
      "run the servers of an older system instead; ring: the four of " RING_NODES_FILE, 0, 0,
      "ring"},
     {"tls", OPTION_SWITCH, false, "false", "use TLS on all ports; the CA is DIR/certs/ca.crt", 0, 0,
      NULL},
     {"throw-away", OPTION_SWITCH, false, "false",
-     "remove the data at the end; without --dir in a temporary directory", 0, 0, NULL},
-    {"no-restart", OPTION_SWITCH, false, "false", "leave a node that died alone", 0, 0, NULL},
-    {"detach", OPTION_SWITCH, false, "false", "go on in the background once ready; see dev stop", 0,
-     0, NULL},
+     "delete the data on exit; without --dir, use a temporary directory", 0, 0, NULL},
+    {"no-restart", OPTION_SWITCH, false, "false", "do not restart a node that dies", 0, 0, NULL},
+    {"detach", OPTION_SWITCH, false, "false",
+     "continue in the background once ready, until `quorate dev stop`", 0, 0, NULL},
 };
 
 const struct option_table dev_options = {

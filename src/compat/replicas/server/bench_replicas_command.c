@@ -16,11 +16,12 @@
 #define TIMEOUT_MS 60000
 
 static const struct option_spec specs[] = {
-    {"keys", OPTION_NUMBER, false, "100", "once more with so many keys; 0: not", 0, 10000000, NULL},
+    {"keys", OPTION_NUMBER, false, "100", "repeat the run with this many keys; 0 skips that", 0,
+     10000000, NULL},
     {"port", OPTION_NUMBER, false, "5900",
-     "of the cluster that is measured; its nodes are 10,000 above", 1024, 50000, NULL},
-    {"dir", OPTION_PATH, false, "/tmp", "where its data are meanwhile: the disk that is measured",
-     0, 0, NULL},
+     "port of the test cluster; its nodes' ports are 10,000 higher", 1024, 50000, NULL},
+    {"dir", OPTION_PATH, false, "/tmp", "directory for temporary data, on the disk to measure", 0,
+     0, NULL},
 };
 
 static const struct option_table table = {
