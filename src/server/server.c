@@ -197,7 +197,8 @@ static void fill_front(struct server *server)
     front_receive_broadcasts(front);
     uint8_t random[20];
     if (getrandom(random, sizeof random, 0) != (ssize_t)sizeof random) {
-        log_event(LOG_WARN, "no_random", "run_id=0"); /* Only a label; nothing rests on it. */
+        log_event(LOG_WARN, "no_random",
+                  "run_id=0 reason=\"getrandom failed, so INFO shows a run id of zeros\"");
         memset(random, 0, sizeof random);
     }
     for (size_t i = 0; i < sizeof random; i++) {

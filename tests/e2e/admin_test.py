@@ -146,7 +146,7 @@ def usage():
                         (("keyspace", "create", "a", "b"), "unexpected 'b'"),
                         (("keyspace", "create", "a", "--rf", "some"), "--rf"),
                         (("keyspace", "create", "a", "--shards", "4097"), "--shards"),
-                        (("keyspace", "alter", "a"), "say what is to be different")):
+                        (("keyspace", "alter", "a"), "give at least one setting")):
         code, out, err = run([QUORATE, *words])
         equal(code, 2, f"{words}: {out} {err}")
         contains(err, part)

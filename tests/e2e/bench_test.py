@@ -120,7 +120,7 @@ def mistakes():
     refused(free_base_port(1), [], 1, "cannot reach")
     refused(fake_server(reply=b""), [*ONE_READER, "--timeout-ms", 200], 1, "no reply within")
     refused(fake_server(reply=b"HTTP/1.1 400\r\n"), ONE_READER, 1, "port for clients")
-    refused(fake_server(reply=b"+OK\r\n+OK\r\n"), ONE_READER, 1, "no reply to a request")
+    refused(fake_server(reply=b"+OK\r\n+OK\r\n"), ONE_READER, 1, "not a valid reply")
     refused(1, ["--reads", 101], 2, "reads")
     refused(1, ["--value-size", "16M", "--clients", 64], 1, "cannot reach")
     refused(1, ["--value-size", "16M", "--clients", 65], 2, "in flight")

@@ -69,7 +69,7 @@ def serves(place):
 
 @case("--join and --cluster together, and --join through oneself, are refused at once")
 def flags():
-    for words, part in ((["--cluster", listed(4, 5), "--join", address(1)], "say one of the two"),
+    for words, part in ((["--cluster", listed(4, 5), "--join", address(1)], "choose one"),
                         (["--join", address(4)], "own peer address"),
                         (["--join", "non sense"], "non sense")):
         process = start(4, *words)

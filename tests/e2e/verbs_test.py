@@ -62,7 +62,7 @@ def binary():
     code = os.waitstatus_to_exitcode(
         os.system(f"{QUORATE} get blob -o plain --port {dev.resp(3)} > {path}"))
     equal((code, path.read_bytes() == blob), (0, True))
-    contains(verb("get", "blob", "-o", "json", code=1), "no UTF-8 text")
+    contains(verb("get", "blob", "-o", "json", code=1), "not UTF-8 text")
     full = f"{QUORATE} get blob -o plain --port {dev.resp(3)} > /dev/full"
     equal(os.waitstatus_to_exitcode(os.system(full)), 1)
     directory = f"{QUORATE} put blob - --port {dev.resp(3)} < / 2> /dev/null"

@@ -309,7 +309,7 @@ static void check_replicas(struct doctor *doctor, int64_t node, const struct pag
     if (differing > 0) {
         find(doctor, node, "replicas", WRONG,
              "%.0f keys differ between replicas, and no majority agrees: `quorate inspect key` "
-             "shows who holds what, and writing the key anew settles it",
+             "shows who holds what, and writing the key again resolves it",
              differing);
     }
     if (repaired <= 0 && differing <= 0) {

@@ -128,10 +128,10 @@ static bool make_path(const struct keyspace_request *request, const char *query,
                                   "._-";
     const size_t size = strlen(request->name);
     if (size == 0 || size > 63 || strspn(request->name, allowed) != size) {
-        cluster_complain(&request->client,
-                         "'%.100s' is no name of a keyspace: 1 to 63 letters, digits, '.', '_' or "
-                         "'-'",
-                         request->name);
+        cluster_complain(
+            &request->client,
+            "'%.100s' is not a valid keyspace name: 1 to 63 letters, digits, '.', '_' or '-'",
+            request->name);
         return false;
     }
     (void)snprintf(out, PATH_SIZE, "/v1/cluster/keyspaces/%s%s", request->name, query);

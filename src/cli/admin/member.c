@@ -280,8 +280,8 @@ static bool wait_for(const struct member_request *request,
         }
         if (took_ms >= request->wait_ms) {
             cluster_complain(client,
-                             "not at its end after %.1f s; it goes on by itself, and quorate "
-                             "member list shows how far it is",
+                             "not finished after %.1f s; the change continues, and quorate member "
+                             "list shows its progress",
                              (double)took_ms / 1000);
             return false;
         }

@@ -123,8 +123,9 @@ static int64_t wanted_shards(const struct reshard_request *request, const json_t
         return present;
     }
     if (request->shards == 0 && splits == 0) {
-        cluster_complain(&request->client, "say how many shards it is to have: --shards N, or, of "
-                                           "ranges, --split KEY for one more");
+        cluster_complain(
+            &request->client,
+            "give the new number of shards with --shards N, or split a range with --split KEY");
         return 0;
     }
     return request->shards > 0 ? request->shards : present + (int64_t)splits;

@@ -184,7 +184,8 @@ static json_t *json_text(const struct verb *verb, struct bytes bytes)
 {
     json_t *text = json_stringn((const char *)bytes.data, bytes.size);
     if (text == NULL) {
-        complain(verb, "that is no UTF-8 text, which JSON needs: `-o plain` prints it as it is");
+        complain(verb,
+                 "the data is not UTF-8 text, which JSON needs: `-o plain` prints it as it is");
     }
     return text;
 }

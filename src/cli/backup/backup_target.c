@@ -84,7 +84,7 @@ static bool choose_paths(struct backup_target *target,
         size--;
     }
     if (size == 0 || size + sizeof "/" PARTIAL > sizeof target->path) {
-        cluster_complain(client, "this is no name for a directory");
+        cluster_complain(client, "this is not a valid directory name");
         return false;
     }
     (void)snprintf(target->path, sizeof target->path, "%.*s", (int)size, directory);

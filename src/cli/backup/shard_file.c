@@ -351,7 +351,8 @@ static void explain(int result, const char *name, char *error, size_t size)
     if (result == Q_ECORRUPT) {
         (void)snprintf(error, size, "%s is damaged: it is not what was written", name);
     } else if (result == Q_EPROTO) {
-        (void)snprintf(error, size, "%s is no data file of a backup, or of a later version", name);
+        (void)snprintf(error, size, "%s is not a backup data file, or is from a later version",
+                       name);
     } else if (result == Q_ENOTFOUND || result == Q_EIO) {
         (void)snprintf(error, size, "%s cannot be read: %s", name, strerror(errno));
     }

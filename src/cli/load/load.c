@@ -202,8 +202,7 @@ static void serve(struct run *run, struct connection *connection)
         free_place(run, connection->client, now_us);
     }
     if (err != Q_EAGAIN) {
-        fail(run, link->address,
-             "its answer is no reply to a request; is this the port for clients?");
+        fail(run, link->address, "its answer is not a valid reply; is this the port for clients?");
     }
     mark_dirty(run, connection);
     send_due(run, now_us);

@@ -89,7 +89,7 @@ static void take_status(struct top *top, struct top_page *page)
         return;
     }
     (void)snprintf(top->error, sizeof top->error, "%s",
-                   page->error[0] != '\0' ? page->error : "the answer is no status of a cluster");
+                   page->error[0] != '\0' ? page->error : "the answer is not a cluster status");
     /* Another one is asked the next time. */
     for (size_t i = 0; i < top->source_count; i++) {
         if (top->sources[i].answers && strcmp(top->sources[i].address, top->asked) != 0) {

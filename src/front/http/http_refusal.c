@@ -18,7 +18,7 @@ static const struct {
     {"ERR increment or decrement",
      {409, "not_a_number", "the sum would not fit into 64 bits; nothing was done"}},
     {"ERR value is not an integer",
-     {409, "not_a_number", "the value is no integer of 64 bits; nothing was done"}},
+     {409, "not_a_number", "the value is not a 64-bit integer; nothing was done"}},
     {"ERR this command needs an order of writes",
      {400, "needs_raft", "this needs an order of writes, and so a raft keyspace"}},
     {"ERR storage", {500, "storage", "this node cannot read its disk; ask another one"}},

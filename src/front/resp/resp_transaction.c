@@ -478,9 +478,11 @@ static bool queue_other(struct transaction *transaction, struct call *call)
         return false;
     }
     if (!command_is_deferred(inner.command)) {
-        resp_print_error_format(
-            call->out, "ERR", "'%s' is not possible inside MULTI: %s", command->name,
-            command->id == CMD_SELECT ? "a transaction stays in one database" : "it names no key");
+        resp_print_error_format(call->out, "ERR", "'%s%s%s' is not possible inside MULTI: %s",
+                                inner.parent != NULL ? inner.parent->name : "",
+                                inner.parent != NULL ? "|" : "", inner.command->name,
+                                command->id == CMD_SELECT ? "a transaction stays in one database"
+                                                          : "send it outside the transaction");
         return false;
     }
     const uint8_t placeholder = REPLY_NIL;

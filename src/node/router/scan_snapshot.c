@@ -74,7 +74,7 @@ static void release(struct scan_snapshot *snapshot)
 static bool check_shards(struct scan_snapshot *snapshot)
 {
     static const char resharded[] =
-        "the keyspace is being resharded, or has changed; begin anew when that is over";
+        "the keyspace is being resharded, or has changed; start again when the reshard is over";
     const struct router *router = snapshot->router;
     const struct cluster_keyspace *keyspace = node_keyspace(router->ctx, snapshot->keyspace);
     if (keyspace == NULL || keyspace->changed != snapshot->changed ||
@@ -329,7 +329,7 @@ void scan_snapshots_turn(struct router *router)
         }
         if (router->ctx->now_ms >= snapshot->until_ms) {
             fail(snapshot, snapshot->state != NULL
-                               ? "the snapshot has expired; begin anew, and read faster or less"
+                               ? "the snapshot has expired; start again, and read faster or less"
                                : "the replicas here have not caught up in time; ask another node");
         }
         serve(snapshot);
@@ -354,7 +354,7 @@ void scan_snapshots_stop(struct router *router)
     while (router->scan_snapshot_count > 0) {
         struct scan_snapshot *snapshot =
             LIST_ITEM(router->scan_snapshots.next, struct scan_snapshot, link);
-        fail(snapshot, "this node is stopping; begin anew at another one");
+        fail(snapshot, "this node is stopping; start again at another node");
         serve(snapshot);
     }
 }

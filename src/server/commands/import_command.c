@@ -13,10 +13,10 @@
 #define IMPORT_OPTIONS                                                                             \
     RESP_CLUSTER_OPTIONS,                                                                          \
     KEYSPACE_OPTION,                                                                               \
-    {"replace", OPTION_SWITCH, false, "false", "overwrite existing keys", 0, 0, NULL},     \
-    {"skip", OPTION_SWITCH, false, "false", "keep existing keys", 0, 0, NULL},              \
+    {"replace", OPTION_SWITCH, false, "false", "overwrite existing keys", 0, 0, NULL},             \
+    {"skip", OPTION_SWITCH, false, "false", "keep existing keys", 0, 0, NULL},                     \
     {"verify-only", OPTION_SWITCH, false, "false", "compare, and write nothing", 0, 0, NULL},      \
-    {"output", OPTION_CHOICE, false, "table", "output format, also -o", 0, 0,                 \
+    {"output", OPTION_CHOICE, false, "table", "output format, also -o", 0, 0,                      \
      "table|json|plain"},                                                                          \
     {"timeout-ms", OPTION_NUMBER, false, "15000", "how long to wait for each answer", 1, 600000,   \
      NULL}

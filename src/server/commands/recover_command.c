@@ -232,8 +232,8 @@ static enum cli_exit check_plan(const struct recover_case *all, const char *path
     if (all->plan.hash != all->named_plan) {
         cluster_complain(
             all->client,
-            "%s says plan %016llx, but its surveys lead to %016llx: it was changed, or "
-            "made by another version of this program. Make it anew with this one",
+            "%s says plan %016llx, but its surveys lead to %016llx: it was changed, or made by "
+            "another version of this program. Create it again with this version",
             path, (unsigned long long)all->named_plan, (unsigned long long)all->plan.hash);
         return CLI_ERROR;
     }

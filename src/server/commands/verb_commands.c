@@ -14,9 +14,9 @@
 #define VERB_OPTIONS                                                                               \
     RESP_CLUSTER_OPTIONS,                                                                          \
     KEYSPACE_OPTION,                                                                               \
-    {"level", OPTION_TEXT, false, "", "consistency level (default: the keyspace's)", 0, 0,   \
+    {"level", OPTION_TEXT, false, "", "consistency level (default: the keyspace's)", 0, 0,         \
      NULL},                                                                                        \
-    {"output", OPTION_CHOICE, false, "table", "output format, also -o", 0, 0,                 \
+    {"output", OPTION_CHOICE, false, "table", "output format, also -o", 0, 0,                      \
      "table|json|plain"},                                                                          \
     {"timeout-ms", OPTION_NUMBER, false, "15000", "how long to wait for an answer", 1, 600000, NULL}
 /* clang-format on */

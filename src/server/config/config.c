@@ -91,7 +91,7 @@ static bool read_cluster(const struct options *options,
         (void)snprintf(slot, NODE_ADDRESS_SIZE_MAX, "%.*s", (int)length, at);
         for (size_t i = 0; i + 1 < node->address_count; i++) {
             if (strcmp(node->addresses[i], slot) == 0) {
-                (void)snprintf(error, size, "cluster: %s stands twice in the list", slot);
+                (void)snprintf(error, size, "cluster: %s appears twice in the list", slot);
                 return false;
             }
         }
@@ -101,7 +101,7 @@ static bool read_cluster(const struct options *options,
     if (!has_self) {
         (void)snprintf(error, size,
                        "cluster: this node's own peer address %s is not in the list; give it as "
-                       "it stands there with --advertise, and listen with --peer 0.0.0.0 if the "
+                       "written there with --advertise, and listen with --peer 0.0.0.0 if the "
                        "others are on other hosts; a node that has data needs no list",
                        self);
     }
@@ -118,8 +118,8 @@ static bool read_contacts(const struct options *options,
     node->await_invite = options_switch(options, "await-invite");
     if (options_text(options, "cluster")[0] != '\0' && (list[0] != '\0' || node->await_invite)) {
         (void)snprintf(error, size,
-                       "%s: a node forms a cluster with others (--cluster) or joins one that is "
-                       "there; say one of the two",
+                       "%s: a node either forms a new cluster (--cluster) or joins an existing "
+                       "one; choose one",
                        list[0] != '\0' ? "join" : "await-invite");
         return false;
     }
@@ -176,7 +176,7 @@ static bool check_address(const struct options *options,
     if (!address_is_loopback(&where) && missing != NULL && !options_switch(options, "insecure")) {
         (void)snprintf(error, size,
                        "%s: others can reach %.200s:%u, and anybody who can may read and change "
-                       "everything; %s, or say --insecure if that is meant",
+                       "everything; %s, or allow that with --insecure",
                        name, address->host, (unsigned)address->port, missing);
         return false;
     }

@@ -86,9 +86,8 @@ static void explain(const struct reading *reading, const struct setting_line *li
     if (line->kind == SETTING_LINE_MALFORMED) {
         (void)snprintf(error.text, error.size, "%s: not a line 'name = value'", origin);
     } else if (reading->section[0] != '\0') {
-        (void)snprintf(error.text, error.size,
-                       "%s: unknown section [%s]; settings stand without one", origin,
-                       reading->section);
+        (void)snprintf(error.text, error.size, "%s: unknown section [%s]; the file has no sections",
+                       origin, reading->section);
     } else if (!is_known) {
         (void)snprintf(error.text, error.size, "%s: unknown key '%s'; see quorate %s --help",
                        origin, name, reading->options->table->command);

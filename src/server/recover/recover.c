@@ -263,8 +263,8 @@ enum cli_exit recover_add_report(struct recover_case *all, const char *path)
     enum cli_exit result = CLI_OK;
     if (json_array_size(survivors) == 0 ||
         !read_hash(json_string_value(json_object_get(report, "plan")), &all->named_plan)) {
-        cluster_complain(all->client, "%s is no report of quorate recover plan -o json%s%s", path,
-                         report == NULL ? ": " : "", report == NULL ? reason.text : "");
+        cluster_complain(all->client, "%s is not a report of quorate recover plan -o json%s%s",
+                         path, report == NULL ? ": " : "", report == NULL ? reason.text : "");
         result = CLI_ERROR;
     }
     for (size_t i = 0; i < json_array_size(survivors) && result == CLI_OK; i++) {

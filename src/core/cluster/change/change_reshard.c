@@ -227,7 +227,7 @@ int change_passed(struct change *change)
         shard->index >= keyspace->shard_count || keyspace->engine != CLUSTER_ENGINE_RAFT) {
         text_word(&change->text, "shard ");
         text_number(&change->text, command->group);
-        text_word(&change->text, " hands over nothing in a reshard of that version (any more)");
+        text_word(&change->text, " is not moving keys for that reshard, which may have ended");
         return Q_ESTALE;
     }
     if (shard->is_giving && shard->passed >= command->passed) {

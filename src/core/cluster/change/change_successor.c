@@ -227,7 +227,7 @@ int change_filled(struct change *change)
         place == shard->replicas.count) {
         text_word(&change->text, "shard ");
         text_number(&change->text, command->group);
-        text_word(&change->text, " is not being filled for that seal (any more)");
+        text_word(&change->text, " is not being filled by that reshard, which may have ended");
         return Q_ESTALE;
     }
     if ((shard->passed >> place & 1) != 0) {

@@ -144,12 +144,12 @@ static const struct http_field members[] = {
     {"op", "get, put, delete, append or increment", take_op},
     {"key", "a text of at most 16 KiB as it stands in a path, like \"a%20b\"; write % as %25",
      take_key},
-    {"value", "a text, beside which is no value_base64", take_value},
-    {"value_base64", "base64, beside which is no value", take_base64},
+    {"value", "a text, without value_base64", take_value},
+    {"value_base64", "base64, without value", take_base64},
     {"by", "an integer, for increment", take_number},
     {"ttl", "a positive number of whole ms or null, for put", take_ttl},
-    {"if_match", "a version or \"*\", beside which is no if_none_match", take_match},
-    {"if_none_match", "\"*\", beside which is no if_match", take_none_match},
+    {"if_match", "a version or \"*\", without if_none_match", take_match},
+    {"if_none_match", "\"*\", without if_match", take_none_match},
 };
 
 /* What the members say in sum. NULL: it is an operation. */

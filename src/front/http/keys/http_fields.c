@@ -26,9 +26,9 @@ static bool take_member(const char *name,
                        fields[i].expected);
         return false;
     }
-    size_t used =
-        (size_t)snprintf(error->message, sizeof error->message, "%s is no field of this request%s",
-                         error->field, count > 0 ? "; possible are:" : "");
+    size_t used = (size_t)snprintf(error->message, sizeof error->message,
+                                   "%s is not a field of this request%s", error->field,
+                                   count > 0 ? "; possible are:" : "");
     for (size_t i = 0; i < count && used < sizeof error->message; i++) {
         used += (size_t)snprintf(error->message + used, sizeof error->message - used, "%s %s",
                                  i > 0 ? "," : "", fields[i].name);
@@ -82,7 +82,7 @@ bool http_fields_read(struct bytes body,
         if (json == NULL) {
             char place[JSON_TEXT_PLACE_SIZE];
             (void)snprintf(out_error->message, sizeof out_error->message,
-                           "the body is no JSON: %s (%s)", fault.text,
+                           "the body is not valid JSON: %s (%s)", fault.text,
                            json_text_place(body, fault.at, place));
         } else {
             (void)snprintf(out_error->message, sizeof out_error->message,

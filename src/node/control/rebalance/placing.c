@@ -199,8 +199,9 @@ static void report_answered(struct map_change *change)
         job->map_term = 0; /* There is a newer map than this node's. */
     }
     if (change->result == Q_EINVAL) {
-        log_event(LOG_WARN, "placed_refused", "group=%u reason=\"%s\"", job->replica->group,
-                  change->text);
+        log_event(LOG_WARN, "placed_refused",
+                  "group=%u reason=\"the cluster map refused the report of a replica move: %s\"",
+                  job->replica->group, change->text);
     }
     answered(job, is_good);
 }

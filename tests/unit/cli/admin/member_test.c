@@ -179,7 +179,7 @@ TEST(what_does_not_come_to_an_end_in_time_is_an_error_that_says_it_goes_on)
     begin(&outcome, &canned, CLI_PLAIN);
     outcome.request.wait_ms = 50;
     end(&outcome, member_remove(&outcome.request));
-    EXPECT(outcome.code == CLI_ERROR && strstr(outcome.errors, "goes on by itself") != NULL);
+    EXPECT(outcome.code == CLI_ERROR && strstr(outcome.errors, "the change continues") != NULL);
     EXPECT(strstr(outcome.out, "group\t0\t-\t3\t3\t3\t3\ngroup\t1\tdefault\t2\t2\t2\t2\n"
                                "node\t2\tis removing\t5\n") == outcome.out);
     forget(&outcome);

@@ -291,10 +291,10 @@ TEST(a_node_forms_a_cluster_or_joins_one)
     EXPECT(config.node.contact_count == 0 && !config.node.await_invite && config.node.rejoin);
     EXPECT(
         !CONFIGURE(&config, error, "--data-dir=/x", "--join=h:1", "--cluster=127.0.0.1:7482,h:1"));
-    EXPECT(strstr(error, "join: a node forms a cluster") != NULL);
+    EXPECT(strstr(error, "join: a node either forms") != NULL);
     EXPECT(!CONFIGURE(&config, error, "--data-dir=/x", "--await-invite",
                       "--cluster=127.0.0.1:7482,h:1"));
-    EXPECT(strstr(error, "await-invite: a node forms a cluster") != NULL);
+    EXPECT(strstr(error, "await-invite: a node either forms") != NULL);
     EXPECT(!CONFIGURE(&config, error, "--data-dir=/x", "--join=h:1,127.0.0.1:7482"));
     EXPECT(strstr(error, "is this node's own peer address") != NULL);
     EXPECT(CONFIGURE(&config, error, "--data-dir=/x", "--join=h:1,h:2,h:3,h:4,h:5,h:6,h:7"));
@@ -481,10 +481,10 @@ TEST(a_flag_wins_over_a_profile_which_excuses_its_own_ports_alone)
     EXPECT(config.listener_count == 1 && config.http_count == 2);
     EXPECT(!CONFIGURE(&config, error, "--profile=raft-keys", "8080", "10.0.0.1:6000",
                       "--listen=10.0.0.1:7480"));
-    EXPECT(strstr(error, "say --insecure") != NULL);
+    EXPECT(strstr(error, "allow that with --insecure") != NULL);
     EXPECT(!CONFIGURE(&config, error, "--profile=raft-keys", "8080", "10.0.0.1:6000",
                       "--http=10.0.0.1:7481"));
-    EXPECT(strstr(error, "say --insecure") != NULL);
+    EXPECT(strstr(error, "allow that with --insecure") != NULL);
     EXPECT(!CONFIGURE(&config, error, "--profile=raft-keys", "8080", "127.0.0.1:6000",
                       "--listener=name=a,listen=127.0.0.1:1"));
     EXPECT(strstr(error, "needs --listen") != NULL);
@@ -501,7 +501,7 @@ TEST(arguments_of_a_profile_that_make_no_sense_are_named)
         {"8080", "127.0.0.1:0", "", "'127.0.0.1:0' is no address"},
         {"8080", "../a:6000", "", "'../a:6000' is no address"},
         {"8080", "127.0.0.1:6000", "b:1,c:2", "'b:1,c:2' is no address"},
-        {"8080", "127.0.0.1:6000", "127.0.0.1:6000", "stands twice"},
+        {"8080", "127.0.0.1:6000", "127.0.0.1:6000", "appears twice"},
     };
     for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
         const char *words[4] = {"--profile=raft-keys"};

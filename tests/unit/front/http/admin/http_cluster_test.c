@@ -367,8 +367,9 @@ TEST(an_invitation_without_an_address_or_for_nobody_is_refused)
     EXPECT(is_refused(bench, "POST", "/nodes", "{\"address\":\"n9\"}",
                       "400 bad_field: address must be the HOST:PORT of a peer [address]"));
     EXPECT(is_refused(bench, "POST", "/nodes", "{\"address\":7}", "400 bad_field: address must"));
-    EXPECT(is_refused(bench, "POST", "/nodes", "{\"adress\":\"n9:7\"}",
-                      "400 bad_field: adress is no field of this request; possible are: address"));
+    EXPECT(
+        is_refused(bench, "POST", "/nodes", "{\"adress\":\"n9:7\"}",
+                   "400 bad_field: adress is not a field of this request; possible are: address"));
     EXPECT(is_refused(bench, "POST", "/nodes/9/replace", "{\"address\":\"n9:7\"}",
                       "404 not_found: there is no such node: see quorate member list [9]"));
     EXPECT(is_refused(bench, "GET", "/nodes", "", "405 method_not_allowed: possible here: POST"));
@@ -501,12 +502,13 @@ TEST(a_bad_field_is_named)
         const char *body;
         const char *wanted;
     } cases[] = {
-        {"{", "400 bad_field: the body is no JSON: "},
+        {"{", "400 bad_field: the body is not valid JSON: "},
         {"[]", "400 bad_field: the body must be a JSON object: {\"field\": value, ...} []"},
-        {"{\"name\":\"a\",\"name\":\"b\"}", "400 bad_field: the body is no JSON: "},
+        {"{\"name\":\"a\",\"name\":\"b\"}", "400 bad_field: the body is not valid JSON: "},
         {"{}", "400 bad_field: a keyspace needs a name [name]"},
         {"", "400 bad_field: a keyspace needs a name [name]"},
-        {"{\"nmae\":1}", "400 bad_field: nmae is no field of this request; possible are: splits,"},
+        {"{\"nmae\":1}",
+         "400 bad_field: nmae is not a field of this request; possible are: splits,"},
         {"{\"name\":7}", "400 bad_field: name must be a text"},
         {"{\"name\":\"\"}", "400 bad_field: name must be"},
         {"{\"name\":\"a b\"}", "400 bad_field: name must be"},
@@ -536,9 +538,10 @@ TEST(a_bad_field_is_named)
     char deep[4000];
     memset(deep, '[', sizeof deep);
     deep[sizeof deep - 1] = '\0';
-    EXPECT(is_refused(bench, "POST", "/keyspaces", deep, "400 bad_field: the body is no JSON"));
+    EXPECT(
+        is_refused(bench, "POST", "/keyspaces", deep, "400 bad_field: the body is not valid JSON"));
     EXPECT(is_refused(bench, "POST", "/nodes/1/drain", "{\"force\":true}",
-                      "400 bad_field: force is no field of this request"));
+                      "400 bad_field: force is not a field of this request"));
     bench_free(bench);
 }
 

@@ -178,7 +178,7 @@ TEST(what_is_wrong_is_named_before_anything_is_done)
         {"[{\"op\":\"increment\",\"key\":\"a\",\"ttl\":1}]", "by is for increment"},
         {"[{\"op\":\"put\",\"key\":\"a\",\"value\":\"x\",\"ttl\":0}]", "operations[0].ttl"},
         {"[{\"op\":\"delete\",\"key\":\"a\",\"if_match\":\"7\"}]", "operations[0].if_match"},
-        {"[{\"op\":\"get\",\"key\":\"a\",\"x\":\"7\"}]", "x is no field of this request"},
+        {"[{\"op\":\"get\",\"key\":\"a\",\"x\":\"7\"}]", "x is not a field of this request"},
     };
     struct bench *bench = bench_new(SESSION_HTTP);
     for (size_t i = 0; i < sizeof ROWS / sizeof ROWS[0]; i++) {
