@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""`make bench-away`: a replica of a leaderless keyspace that was dead for some minutes.
+"""`make bench NAME=away`: a replica of a leaderless keyspace that was dead for some minutes.
 
 usage: tests/bench/away.py [--minutes N] [--rate N]
 

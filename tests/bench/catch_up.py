@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""`make bench-catch-up`: repairs and planned changes under steady writes, on limited links.
+"""`make bench NAME=catch-up`: repairs and planned changes under steady writes, on limited links.
 
 Three nodes run with TLS, users and --memory 256M, each in a network namespace (needs root). For
 each size and engine, one shard is loaded over unlimited links. Then the scenarios run on that

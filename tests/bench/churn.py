@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""`make bench-churn`: whether the cost of collections follows their live data.
+"""`make bench NAME=churn`: whether the cost of collections follows their live data.
 
 usage: tests/bench/churn.py [--pairs N] [--members N] [--nodes N] [--only churn|reads|removals]
 

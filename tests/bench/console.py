@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""`make bench-console`: the web console on a large cluster, and what an open page costs.
+"""`make bench NAME=console`: the web console on a large cluster, and what an open page costs.
 
 Three nodes and Chromium share this machine. Prints Markdown.
 """

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""`make bench-cost`: user-space instructions for one command, beside redis-server's.
+"""`make bench NAME=cost`: user-space instructions for one command, beside redis-server's.
 
 usage: tests/bench/cost.py [--setups NAME ...] [--commands NAME ...] [--requests N] [--clients N]
                            [--pipeline N] [--profiles DIR]

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""`make bench-failover`: job queues while the leader is killed, beside Redis with Sentinel.
+"""`make bench NAME=failover`: job queues while the leader is killed, beside Redis with Sentinel.
 
 usage: tests/bench/failover.py [--jobs N] [--kills N] [--shards N] [--queue NAME] [--system NAME]
 

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""`make bench-families`: each command family on three durable nodes, beside one durable Redis.
+"""`make bench NAME=families`: each command family on three durable nodes, beside one durable Redis.
 
 usage: tests/bench/families.py [--sizes N,N] [--requests N] [--rounds N]
 

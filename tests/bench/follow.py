@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""`make bench-follow`: whether `quorate import redis --follow` keeps up with its source.
+"""`make bench NAME=follow`: whether `quorate import redis --follow` keeps up with its source.
 
 usage: tests/bench/follow.py [--writes N] [--rate N] [--seconds N] [--nodes N] [--shards N]
 

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""`make bench-grow`: what it costs to grow a cluster that is in use.
+"""`make bench NAME=grow`: what it costs to grow a cluster that is in use.
 
 usage: tests/bench/grow.py [--keys N] [--seconds N]
 

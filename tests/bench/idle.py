@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""`make bench-idle`: what shards cost that nobody uses, on three real nodes.
+"""`make bench NAME=idle`: what shards cost that nobody uses, on three real nodes.
 
 usage: tests/bench/idle.py [--seconds S] [--shards N]
 

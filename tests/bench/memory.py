@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""`make bench-memory`: write rates of a container limited to 256 MB and of an unlimited one.
+"""`make bench NAME=memory`: write rates of a container limited to 256 MB and of an unlimited one.
 
 usage: tests/bench/memory.py [--mib N] [--seconds N] [--tries N]
 

@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""`make bench-overload`: large writes, long commands and long pipelines, beside redis-server.
+"""`make bench NAME=overload`: large writes, long commands and long pipelines, beside redis-server.
 
 usage: tests/bench/overload.py [--seconds N] [--in-flight N] [--count N] [--shards N]
                                [--memory SIZE]

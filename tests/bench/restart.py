@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""`make bench-restart`: how long a node with many keys takes until it is ready again.
+"""`make bench NAME=restart`: how long a node with many keys takes until it is ready again.
 
 usage: tests/bench/restart.py [--keys N] [--tries N] [--shards N] [--lagging]
 

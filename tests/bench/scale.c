@@ -1,4 +1,4 @@
-/* `make bench-scale`: what the nodes of a large cluster say to each other, in simulated time.
+/* `make bench NAME=scale`: what the nodes of a large cluster say to each other, in simulated time.
  *
  * usage: scale [--seconds S] [--shards N]
  *

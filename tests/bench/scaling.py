@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""`make bench-scaling`: ten times the size of a large operation costs at most twelve times the CPU.
+"""`make bench NAME=scaling`: ten times the size may cost at most twelve times the CPU.
 
 usage: tests/bench/scaling.py [--size N] [--rounds N] [--only WORD ...] [--redis | --instructions]
 

@@ -1,4 +1,4 @@
-/* `make bench-tokens`: how large causal tokens become, in simulated time.
+/* `make bench NAME=tokens`: how large causal tokens become, in simulated time.
  *
  * usage: tokens [--nodes N] [--seconds S]
  *

@@ -1,7 +1,7 @@
 #!/usr/bin/python3
 """Thousands of clients ask for much and read little: memory stays bounded, nobody else is slowed.
 
-SLOW_READERS=10000 (`make bench-slow-readers`) is the full crowd (tests/chaos/slow_crowd.c), against
+SLOW_READERS=10000 (`make bench NAME=slow-readers`) is the full crowd (slow_crowd.c), against
 the memory that a server allows by default. Only that benchmark compares speeds: a normal load
 measures the crowded server and a quiet one in turn, so that whatever else the machine does hits
 both, the crowd's own work included. Compared are medians of ratios.

@@ -186,12 +186,14 @@ def row():
 
     directory = new_directory()
     for name in ("set", "set-c1"):
-        results.save(directory, name, {"title": "SET", "setting": "here", "cells": cells})
+        setting = f"today, commit of-{name}; here"
+        results.save(directory, name, {"title": "SET", "setting": setting, "cells": cells})
     path = directory / "page.md"
     path.write_text(f"by hand\n{page.BEGIN}stale\n{page.END}by hand too\n")
     text = page.publish(results.load(directory, rows.ROWS), path).read_text()
     expect(text.startswith(f"by hand\n{page.BEGIN}\n| work |") and text.endswith("too\n"), text)
     expect("stale" not in text, text)
+    contains(text, "\n- today; here\n")
     for part in ("(`set`) | floor | ", "(`set-c1`)", "one node | failed", "0 met, 0 missed"):
         contains(text, part)
 

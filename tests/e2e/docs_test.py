@@ -141,6 +141,19 @@ def commands():
     equal(absent & there, set(), "said to be missing")
 
 
+@case("the benchmarks that the manual names are listed, and an unknown name is refused")
+def benchmarks():
+    script = ROOT / "scripts" / "bench.sh"
+    listed = set(re.findall(r"^  (\S+)", run([script, "list"])[1], re.M))
+    named = {name for page in DOCS.rglob("*.md")
+             for name in re.findall(r"make bench(?: NAME=|-)([\w-]+)", page.read_text())}
+    equal(named - listed, {"list"})
+    for program in re.findall(r"^    (tests/\S+)", script.read_text(), re.M):
+        expect((ROOT / program).exists(), program)
+    code, _, err = run([script, "nonsense"])
+    equal((code, err.splitlines()[0]), (2, "bench: unknown benchmark 'nonsense'"))
+
+
 @case("a command takes options exactly if the reference says so")
 def options():
     text = (DOCS / "reference" / "commands.md").read_text().partition("## Group")[2]

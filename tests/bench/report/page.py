@@ -1,5 +1,6 @@
 """The report: Markdown and its JSON, by itself or inside a page of the documents."""
 import collections
+import re
 import sys
 
 from . import results, tables, targets
@@ -9,10 +10,10 @@ END = "<!-- end: written by tests/bench/bench.py --publish -->\n"
 
 
 def settings(saved):
-    """Rows of different invocations are told apart."""
+    """Lists the rows by release, machine and options. Only the JSON names commits."""
     names = collections.defaultdict(list)
     for name, row in saved.items():
-        names[row["setting"]].append(f"`{name}`")
+        names[re.sub(r", commit [^;]*", "", row["setting"])].append(f"`{name}`")
     return "\n".join(f"- {setting}" + (f": {', '.join(of)}" if len(names) > 1 else "")
                      for setting, of in names.items())
 

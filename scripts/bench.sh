@@ -1,0 +1,88 @@
+#!/usr/bin/env bash
+# Lists the benchmarks, or installs and builds what one of them needs and runs it.
+#
+# usage: scripts/bench.sh [list | NAME [ARGUMENT...]]
+set -euo pipefail
+cd "$(dirname "$0")/.."
+
+# Two lines for each benchmark: its name and description; then its program, its set of packages in
+# install_deps.sh, and its build targets.
+benchmarks="\
+report        rates, latency and failover beside Redis and etcd, into build/bench
+    tests/bench/bench.py bench quorate quorate-sim loadgen template_load floor delay_relay
+away          catch-up of a leaderless replica after ten minutes of downtime
+    tests/bench/away.py test quorate
+catch-up      restarts, refills, reshards and restores on slow links (needs root)
+    tests/bench/catch_up.py test quorate
+churn         CPU time of collections under churn, mass expiry and large deletes
+    tests/bench/churn.py test quorate
+console       the web console with 1,000 shards and 1,000,000 keys
+    tests/bench/console.py test quorate
+cost          instructions for one command, beside Redis
+    tests/bench/cost.py bench quorate
+cross-shard   rates and CPU time of transactions across shards
+    tests/bench/cross_shard.py test quorate
+failover      job queues while the leader is killed, beside Sentinel (needs root)
+    tests/bench/failover.py test quorate
+families      each command family at 1,000 and 1,000,000 elements, beside Redis
+    tests/bench/families.py test quorate tools
+follow        rate of import redis --follow, beside a Redis replica
+    tests/bench/follow.py test quorate
+grow          duration of a join and a reshard, and their effect on clients
+    tests/bench/grow.py test quorate tools
+idle          CPU time, messages and memory of 1 and of 1,000 idle shards
+    tests/bench/idle.py test quorate
+import        rate and memory of import rdb, beside redis-cli --pipe
+    tests/bench/import_rdb.py test quorate
+keys          DBSIZE, INFO, KEYS and FLUSHDB in a large keyspace
+    tests/bench/keys.py test quorate
+memory        write rates of a container with and without a 256 MB limit (needs root)
+    tests/bench/memory.py test-long quorate tools
+overload      1 MiB writes, a million arguments and long pipelines
+    tests/bench/overload.py test quorate
+refill        CPU time, memory and disk for sending and receiving one snapshot
+    tests/bench/refill.py test quorate
+restart       start-up time with 1,000,000 keys, and when lagging in 300 shards
+    tests/bench/restart.py test quorate tools
+scale         traffic between 10, 30 and 100 nodes, in simulated time
+    build/release/tools/scale test tools
+scaling       large scripts and commands at two sizes; fails unless the cost is linear
+    tests/bench/scaling.py test quorate tools
+slow-readers  memory and latency while 10,000 clients do not read their replies
+    tests/chaos/slow_readers_test.py test quorate tools
+tokens        size of causal tokens, also in a partitioned cluster of 30 nodes
+    build/release/tools/tokens test tools"
+
+list() {
+    printf 'usage: make bench NAME=name [ARGS="..."]    (without NAME: report)\n\n'
+    sed -n 's/^[a-z]/  &/p' <<<"$benchmarks"
+}
+
+wanted=${1:-list}
+if [ "$wanted" = list ]; then
+    list
+    exit
+fi
+shift
+
+while read -r name _ && read -r -a row; do
+    [ "$name" != "$wanted" ] || break
+done <<<"$benchmarks"
+if [ "$name" != "$wanted" ]; then
+    printf "bench: unknown benchmark '%s'\n" "$wanted" >&2
+    list >&2
+    exit 2
+fi
+
+program=("${row[0]}")
+[[ ${row[0]} != *.py ]] || program=(/usr/bin/python3 "${row[0]}")
+scripts/install_deps.sh "${row[1]}"
+[ "$name" != console ] || scripts/console.sh install dev
+scripts/build.sh release "${row[@]:2}"
+
+[ "$name" != slow-readers ] || export SLOW_READERS=10000
+if [ "$name" = restart ] && [ $# -eq 0 ]; then
+    "${program[@]}"
+    set -- --lagging
+fi
+exec "${program[@]}" "$@"
