@@ -4,7 +4,7 @@
  *
  * Every node is started with the same list of peer addresses, in any order and at any time. A node
  * with an empty disk draws a random nonce, stores it, and says HELLO to all the others every 100 ms
- * (protocols section 3, `--bootstrap all`). A hello carries the sender's list and the nonce it
+ * (with `--bootstrap all`). A hello carries the sender's list and the nonce it
  * knows for each address. A node writes map 1 = list + nonces when it knows all nonces AND every
  * other node has agreed: said that it knows exactly the same ones, after it had heard that this
  * node does. Knowing the nonces alone would not do: a node that heard an old nonce and one that

@@ -5,7 +5,7 @@
  *
  * Without `atomic` each is a request of its own and has a result of its own. They take effect in
  * their order as those of a connection do: writes are in flight together, and reads are, never
- * both. With `atomic` they are one log entry (db/transaction.h), for keys of one hash slot: all
+ * both. With `atomic` they are one transaction (db/transaction.h), which may cross shards: all
  * conditions are compared before the first operation, and one that fails undoes the others.
  *
  * The whole body is understood before anything is done.
