@@ -9,10 +9,12 @@
 #include <stdarg.h>
 
 #define FOREVER_MS (UINT64_C(10) * 365 * 24 * 3600 * 1000)
-/* Added to min-replicas-to-write, so that any process can restore the former value. */
-#define UNMET_REPLICAS 1000000
-#define MIN_REPLICAS   "min-replicas-to-write"
-#define MAX_LAG        "min-replicas-max-lag"
+/* Added to min-replicas-to-write, so that any process can restore the former value. The second
+ * offset also records that min-replicas-max-lag was 0. */
+#define UNMET_REPLICAS    1000000
+#define UNMET_WITHOUT_LAG 2000000
+#define MIN_REPLICAS      "min-replicas-to-write"
+#define MAX_LAG           "min-replicas-max-lag"
 /* For replicas to apply their master's last writes before they are paused. */
 #define REPLICATE_MS 500
 #define POLL_MS      5
@@ -102,18 +104,24 @@ static int refuse_writes(struct closing *closing, struct closing_server *server)
     int result = get_setting(closing, server, MIN_REPLICAS, &count);
     result = result == Q_OK ? get_setting(closing, server, MAX_LAG, &lag) : result;
     /* A lag of 0 turns the rule off, whatever the count is. */
-    const int64_t former = lag > 0 ? count % UNMET_REPLICAS : 0;
-    result = result == Q_OK ? set_min_replicas(closing, server, UNMET_REPLICAS + former) : result;
+    if (lag == 0 || count < UNMET_REPLICAS) {
+        count = count % UNMET_REPLICAS + (lag == 0 ? UNMET_WITHOUT_LAG : UNMET_REPLICAS);
+    }
+    result = result == Q_OK ? set_min_replicas(closing, server, count) : result;
     return result == Q_OK && lag == 0 ? ask(closing, server, "CONFIG SET " MAX_LAG " 10") : result;
 }
 
 static int accept_writes(struct closing *closing, struct closing_server *server)
 {
     int64_t count = 0;
-    const int result = get_setting(closing, server, MIN_REPLICAS, &count);
+    int result = get_setting(closing, server, MIN_REPLICAS, &count);
     server->was_refusing = result == Q_OK && count >= UNMET_REPLICAS;
-    return server->was_refusing ? set_min_replicas(closing, server, count % UNMET_REPLICAS)
-                                : result;
+    if (count >= UNMET_WITHOUT_LAG) {
+        result = ask(closing, server, "CONFIG SET " MAX_LAG " 0");
+    }
+    return result == Q_OK && server->was_refusing
+               ? set_min_replicas(closing, server, count % UNMET_REPLICAS)
+               : result;
 }
 
 /* ---- finding the servers ---- */
@@ -170,6 +178,9 @@ static bool survey(struct closing *closing, size_t index)
                     server->link.address);
     }
     server->is_read_only = redis_info_number(info, "slave_read_only") == 1;
+    server->has_min_replicas = resp_info_field(info, "min_slaves_good_slaves").size > 0;
+    server->may_be_paused = redis_release(info, "redis_version") >= 60200 &&
+                            !bytes_equal_word(resp_info_field(info, "paused_actions"), "NONE");
     server->lets_scripts_write = redis_scripts_ignore_min_replicas(info);
     if (closing->skips_replicas || is_cluster) {
         return closing->skips_replicas || is_replica(closing, server) ||
@@ -289,26 +300,43 @@ static void await_replication(struct closing *closing,
     }
 }
 
-/* A cut-over with the same login cannot have used a method that the server denies. */
-static int undo_both(struct closing *closing, struct closing_server *server, bool unpauses)
+static bool undo_refusal(struct closing *closing, struct closing_server *server)
 {
-    const int accepted = accept_writes(closing, server);
-    if (accepted != Q_OK && server->was_refusing) {
-        return accepted;
+    const int result = accept_writes(closing, server);
+    if (result != Q_EINVAL) {
+        return result == Q_OK || fail_at(closing, server);
     }
-    if (accepted == Q_EUNAVAILABLE || !unpauses) {
-        return accepted == Q_EINVAL ? Q_OK : accepted;
+    return !(server->has_min_replicas || server->was_refusing) ||
+           fail(closing,
+                "%s. It has " MIN_REPLICAS
+                " set, as after a cut-over: allow +config|get +config|set",
+                closing->masters->error);
+}
+
+static bool undo_pause(struct closing *closing, struct closing_server *server)
+{
+    const int result = ask(closing, server, "CLIENT UNPAUSE");
+    if (result != Q_EINVAL) {
+        return result == Q_OK || fail_at(closing, server);
     }
-    const int unpaused = ask(closing, server, "CLIENT UNPAUSE");
-    const bool cannot_pause = unpaused == Q_EINVAL && pause_writes(closing, server, 0) == Q_EINVAL;
-    return cannot_pause ? accepted : unpaused;
+    /* A cut-over uses one method at each server, and cannot pause one that lacks the command. */
+    return server->was_refusing || !server->may_be_paused ||
+           resp_connection_failed(server->link.redis->connection, "ERR unknown") ||
+           fail(closing, "%s. Allow +client|unpause", closing->masters->error);
+}
+
+/* The cut-over may have had another login, so a denied command proves nothing. */
+static bool undo_both(struct closing *closing, struct closing_server *server, bool unpauses)
+{
+    const bool accepts = undo_refusal(closing, server);
+    return (!unpauses || undo_pause(closing, server)) && accepts;
 }
 
 static bool reopen_server(struct closing *closing, struct closing_server *server, bool unpauses)
 {
     int result = Q_OK;
     switch (server->method) {
-    case CLOSING_UNPLANNED: result = undo_both(closing, server, unpauses); break;
+    case CLOSING_UNPLANNED: return undo_both(closing, server, unpauses);
     case CLOSING_PAUSE: result = unpauses ? ask(closing, server, "CLIENT UNPAUSE") : Q_OK; break;
     case CLOSING_REFUSE: result = accept_writes(closing, server); break;
     }

@@ -21,6 +21,8 @@ struct closing_server {
     enum closing_method method;
     bool is_read_only;
     bool lets_scripts_write; /* Its scripts ignore min-replicas-to-write. */
+    bool has_min_replicas;   /* INFO shows that min-replicas-to-write is in effect. */
+    bool may_be_paused;      /* INFO does not rule out a pause of writes. */
     bool was_refusing;       /* An earlier cut-over has closed it that way. */
 };
 
