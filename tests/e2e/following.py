@@ -130,7 +130,8 @@ class Importer:
 
     def cut_over(self, *flags):
         # A loaded test machine can take longer than the default.
-        result = json.loads(self.run("--cut-over", "--pause-ms", 20000, "-o", "json", *flags))
+        printed = self.run("--cut-over", "--pause-ms", 20000, "-o", "json", *flags)
+        result = json.JSONDecoder().raw_decode(printed)[0]  # Warnings may follow.
         equal(self.process.wait(), 0, self.process.stderr())
         return result
 

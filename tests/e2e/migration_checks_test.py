@@ -1,46 +1,16 @@
 #!/usr/bin/python3
 # takes: 20 s
 """What import, cut-over and export check before they report success or delete data."""
-import contextlib
 import random
 import signal
 import time
 
-from following import LIMIT_S, Importer, Redis, Relay, database, expect_same, url_of
-from harness import (DEFAULT_SHARDS, QUORATE, Resp, Serve, case, contains, encode, equal, expect,
-                     main, new_directory, resp, run, wait_until)
+from following import LIMIT_S, Importer, Redis, Relay, database, expect_same
+from harness import (QUORATE, case, contains, equal, expect, free_base_port, main, new_directory,
+                     resp, run, wait_until)
+from migration_tools import CUT_OVER, FOLLOW, PAUSE, new_cluster, send, takes_writes, tool
 from redis_sources import REDIS_6, REDIS_8, add_user, redis_cluster, with_replica, with_sentinel
-
-CUT_OVER = ["--cut-over", "--pause-ms", 20000]
-FOLLOW = "+@read +info +psync +replconf "
-PAUSE = FOLLOW + "+client|pause +client|unpause "
-
-
-@contextlib.contextmanager
-def new_cluster(*options, nodes=1):
-    with Serve(nodes, options=list(options) or [DEFAULT_SHARDS]) as cluster:
-        cluster.start_all()
-        yield cluster
-
-
-def send(port, lines):
-    commands = [line.split() for line in lines.split(";")]
-    with Resp(port, LIMIT_S) as server:
-        server.send(b"".join(encode(*words) for words in commands))
-        return [server.read() for _ in commands]
-
-
-def tool(cluster, *words, code=0):
-    got, out, err = run([QUORATE, *words, "--url", url_of(cluster)], LIMIT_S)
-    equal(got, code, out + err)
-    return out + err
-
-
-def takes_writes(server):
-    with contextlib.suppress(TimeoutError), Resp(server.port, 0.2) as client:
-        return client.command("SET", "late", 1) == "OK"
-    return False
-
+from tls_harness import Authority
 
 # --- All keys -----------------------------------------------------------------------------------
 
@@ -55,7 +25,7 @@ def every_slot():
         for flags in [], ["--check"], ["--verify-only"]:
             contains(importer.run("--all", *flags, code=1), "allow +cluster|nodes")
         contains(importer.run(), "other masters were not read")
-        contains(tool(cluster, "export", "redis", low.address, "--flush", code=6), "unfinished")
+        contains(tool(cluster, "export", "redis", low.address, "--flush", code=6), "a tenth")
         add_user(servers, "+@read +info +cluster|nodes")
         importer.run("--all", "--replace")
         equal(send(cluster.resp(1), "DBSIZE; Q.IMPORT"), [2, "copied"])
@@ -142,7 +112,9 @@ def counted_export():
         losing = Relay(source.port, lambda data: b"INFO" in data and resp(source.port, "DEL", "a"))
         contains(tool(cluster, "export", "redis", losing.address, code=1), "1 keys fewer")
         replies = send(cluster.resp(1), "Q.IMPORT x 0; Q.IMPORT COPIED; Q.IMPORT COPIED 65536; "
-                                        "Q.IMPORT NONE 0; Q.IMPORT COPIED 0 x")
+                                        "Q.IMPORT NONE 0; Q.IMPORT COPIED 0 x; "
+                                        "Q.IMPORT COPIED 0 DIGEST; Q.IMPORT COPIED 0 DIGEST -1; "
+                                        "Q.IMPORT COPIED 0 ALL DIGEST 4294967296")
         equal({str(reply) for reply in replies}, {"ERR syntax error"})
 
 
@@ -210,6 +182,36 @@ def incomplete_copy():
         contains(importer.run(*CUT_OVER, "--force"), "may be missing")
 
 
+@case("keys with an expiry time do not hide a missing key")
+def expiring_keys():
+    with Redis() as source, new_cluster() as cluster, \
+            Importer(source.address, cluster, "--all", "--keyspace", "default") as importer:
+        for number in range(2):
+            send(source.port, f"SELECT {number}; SET lasting 1; SET session 1 EX 9000")
+            importer.catch_up(source)
+            send(cluster.resp(1), f"SELECT {number}; DEL lasting")
+            contains(importer.run(*CUT_OVER, code=1), "has only 0 keys without expiry")
+            importer.says("following 127", 2 + number)
+        resp(cluster.resp(1), "DEL", "session")
+        contains(importer.run(*CUT_OVER), "database 0 counts 1 more keys")
+        importer.verify(code=1)
+
+
+@case("expired keys and fields that the source still counts do not fail a cut-over", long_only=True)
+def expired_keys():
+    for program in "redis-server", REDIS_8, "valkey-server":
+        with Redis("--enable-debug-command", "local", program=program) as source, \
+                new_cluster("--shards", 4) as cluster:
+            source.ok("DEBUG", "SET-ACTIVE-EXPIRE", 0)
+            lines = ("SET a# 1 PX 1; SET b# 1 PXAT 1; RPUSH c# 1; PEXPIRE c# 1; HSET d# f 1;"
+                     "HPEXPIRE d# 5 FIELDS 1 f")
+            send(source.port, lines)
+            with Importer(source.address, cluster) as importer:
+                send(source.port, lines.replace("#", ""))
+                importer.catch_up(source)
+                importer.cut_over()
+
+
 # --- Every move can finish ----------------------------------------------------------------------
 
 
@@ -223,6 +225,43 @@ def failover():
         importer.catch_up(master)
         master.ok("FAILOVER")
         importer.says(f"following {replica.address} again")
+
+
+@case("a source with TLS, client certificates and a user is followed through failovers",
+      long_only=True)
+def failover_with_tls():
+    authority = Authority()
+    cert, key = authority.openssl("named", "subjectAltName=DNS:localhost")
+
+    def server():
+        port = free_base_port(1)
+        return Redis("--tls-port", port + 1, "--tls-replication", "yes", "--tls-cert-file", cert,
+                     "--tls-key-file", key, "--tls-ca-cert-file", authority.ca,
+                     "--replica-announce-ip", "localhost", port=port)
+
+    def push(master, job):
+        master.ok("RPUSH", "jobs", job)
+        equal(master.ok("WAIT", 2, 1000 * LIMIT_S // 2), 2)
+
+    with server() as first, server() as second, new_cluster() as cluster:
+        second.ok("REPLICAOF", "localhost", first.port + 1)
+        wait_until(lambda: second.info("master_link_status") == "up", LIMIT_S, "it is in sync")
+        with Importer(f"rediss://localhost:{first.port + 1}", cluster, "--source-tls-ca",
+                      authority.ca, "--source-tls-cert", cert, "--source-tls-key", key,
+                      *add_user([first, second], PAUSE)) as importer:
+            push(first, 1)
+            first.ok("FAILOVER")
+            importer.says(f"following localhost:{second.port + 1} again")
+            push(second, 2)
+            wait_until(lambda: first.info("slave_repl_offset") == second.info("master_repl_offset"),
+                       LIMIT_S, "the replica has everything")
+            second.process.kill()
+            first.ok("REPLICAOF", "NO", "ONE")
+            first.ok("RPUSH", "jobs", 3)
+            importer.says(f"following localhost:{first.port + 1} again")
+            importer.cut_over()
+        equal(database(cluster.resp(1)), {b"jobs": ([b"1", b"2", b"3"], -1)})
+        expect(not takes_writes(first))
 
 
 @case("a batch that keeps failing shrinks until it passes")

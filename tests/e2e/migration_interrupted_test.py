@@ -158,11 +158,13 @@ class Move:
     def go_back(self, step):
         self.disconnect_clients()
         contains(self.importer.run("--reopen"), f"reopened {len(self.servers)} server")
-        code, out, err = run([QUORATE, "export", "redis", self.servers[0].address, *self.flags,
-                              "--flush", "--url", url_of(self.cluster)], LIMIT_S)
+        export = [QUORATE, "export", "redis", self.servers[0].address, *self.flags, "--flush",
+                  "--url", url_of(self.cluster)]
+        code, out, err = run(export, LIMIT_S)
         equal(code, 0 if self.is_switched else 6, out + err)
         for key in KEYS:
             expect(any(self.writer.push(master.port, key, LIMIT_S) for master in self.masters))
+        equal(run(export, LIMIT_S)[0], 6, "an export after writes at the source")
         self.expect_jobs([master.port for master in self.masters])
         for replica in self.servers[len(self.masters):]:
             offset = int(self.masters[0].info("master_repl_offset"))

@@ -111,11 +111,16 @@ static int restore_import_state(struct restore *restore, const json_t *import)
         return Q_OK;
     }
     char scratch[24];
+    uint8_t digest[20];
     struct resp_batch batch = {0};
-    const struct bytes words[] = {
+    struct bytes words[6] = {
         bytes_of_text("Q.IMPORT"), bytes_of_text(cluster_field(import, "state", scratch)),
         bytes_of_text(cluster_field(import, "database", scratch)), bytes_of_text("ALL")};
-    resp_batch_add(&batch, words, cluster_truth(import, "all") ? 4 : 3);
+    size_t count = cluster_truth(import, "all") ? 4 : 3;
+    words[count++] = bytes_of_text("DIGEST");
+    words[count++] =
+        bytes_of(digest, bytes_from_int64(cluster_number(import, "write_digest"), digest));
+    resp_batch_add(&batch, words, count);
     const int result = cluster_session_write(&restore->session, &batch, NULL, NULL);
     resp_batch_deinit(&batch);
     return result;

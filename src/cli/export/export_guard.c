@@ -1,6 +1,8 @@
 #include "cli/export/export_guard.h"
 
-#include "cli/import/import_state.h"
+/* Without an import record, a master with fewer keys may simply have been drained here. */
+#define UNRECORDED_MASTER_KEYS 100
+#define SHRINK_FACTOR_MAX      10
 
 /* What the keyspaces of the backup say about one database of the target. */
 struct evidence {
@@ -8,15 +10,16 @@ struct evidence {
     bool covers_all;    /* ... and each is of a finished import of all databases. */
     bool was_imported;  /* A finished import has brought the database. */
     bool is_unfinished; /* The import of the database, or into its keyspace. */
+    bool is_partial;    /* That import has left out keys. */
     bool is_left_out;   /* It was imported into a keyspace that is not exported. */
     bool has_keyspace;  /* An exported keyspace that has been in use stands for it. */
 };
 
-static bool is_unfinished(const json_t *keyspace)
+static bool has_state(const json_t *keyspace, enum import_state state)
 {
-    const char *state =
+    const char *text =
         json_string_value(json_object_get(json_object_get(keyspace, "import"), "state"));
-    return state != NULL && strcmp(state, IMPORT_STATE_UNFINISHED) == 0;
+    return text != NULL && strcmp(text, import_state_text(state)) == 0;
 }
 
 /* The database that a keyspace is exported as; -1 = none. */
@@ -54,23 +57,15 @@ static struct evidence gather(const struct exporting *exporting, int64_t databas
         }
         const bool is_of_all = cluster_truth(record, "all") && exporting->keyspace == NULL;
         evidence.has_records = true;
-        evidence.covers_all &= is_of_all && !is_unfinished(keyspace);
-        evidence.is_unfinished |= (is_copy || destination == database) && is_unfinished(keyspace);
+        evidence.covers_all &= is_of_all && !has_state(keyspace, IMPORT_UNFINISHED);
+        if (is_copy || destination == database) {
+            evidence.is_unfinished |= has_state(keyspace, IMPORT_UNFINISHED);
+            evidence.is_partial |= has_state(keyspace, IMPORT_PARTIAL);
+        }
         /* An empty keyspace may be left from a trial with --all, before a narrower import. */
         evidence.was_imported |= is_copy && (!is_of_all || has_keys(exporting, keyspace));
     }
     return evidence;
-}
-
-bool export_has_unfinished_import(const struct exporting *exporting)
-{
-    const json_t *keyspaces = json_object_get(exporting->manifest, "keyspaces");
-    bool has_any = exporting->has_import_keys;
-    for (size_t i = 0; i < json_array_size(keyspaces); i++) {
-        const json_t *keyspace = json_array_get(keyspaces, i);
-        has_any |= is_unfinished(keyspace) && destination_of(exporting, keyspace) >= 0;
-    }
-    return has_any;
 }
 
 const char *export_objection(const struct exporting *exporting, int64_t database)
@@ -78,6 +73,9 @@ const char *export_objection(const struct exporting *exporting, int64_t database
     const struct evidence evidence = gather(exporting, database);
     if (exporting->has_import_keys || evidence.is_unfinished) {
         return EXPORT_UNFINISHED;
+    }
+    if (evidence.is_partial) {
+        return "the import left out some of its source's keys";
     }
     if (exporting->job_count == 0) {
         return "the export has no keys";
@@ -92,4 +90,51 @@ const char *export_objection(const struct exporting *exporting, int64_t database
     return (evidence.has_records ? evidence.covers_all : evidence.has_keyspace)
                ? NULL
                : "it was outside the move; --keyspace and --db export into one database";
+}
+
+/* The record of the next exported keyspace with that state, from *index on; NULL at the end. */
+static const json_t *next_record(const struct exporting *exporting,
+                                 enum import_state state,
+                                 size_t *index)
+{
+    const json_t *keyspaces = json_object_get(exporting->manifest, "keyspaces");
+    while (*index < json_array_size(keyspaces)) {
+        const json_t *keyspace = json_array_get(keyspaces, (*index)++);
+        if (has_state(keyspace, state) && destination_of(exporting, keyspace) >= 0) {
+            return json_object_get(keyspace, "import");
+        }
+    }
+    return NULL;
+}
+
+bool export_has_import(const struct exporting *exporting, enum import_state state)
+{
+    size_t index = 0;
+    return next_record(exporting, state, &index) != NULL;
+}
+
+bool export_has_unfinished_import(const struct exporting *exporting)
+{
+    return exporting->has_import_keys || export_has_import(exporting, IMPORT_UNFINISHED);
+}
+
+bool export_has_writes(const struct exporting *exporting, uint32_t write_digest)
+{
+    size_t index = 0;
+    for (const json_t *record;
+         (record = next_record(exporting, IMPORT_CUT_OVER, &index)) != NULL;) {
+        if (cluster_number(record, "write_digest") == write_digest) {
+            return true;
+        }
+    }
+    return write_digest == 0;
+}
+
+bool export_may_lack_master(const struct exporting *exporting, int64_t keys, int64_t share)
+{
+    if (share * SHRINK_FACTOR_MAX >= keys) {
+        return false;
+    }
+    return export_has_import(exporting, IMPORT_COPIED) ||
+           (keys >= UNRECORDED_MASTER_KEYS && !export_has_import(exporting, IMPORT_CUT_OVER));
 }

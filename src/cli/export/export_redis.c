@@ -8,7 +8,9 @@
 #include "cli/export/export_guard.h"
 #include "cli/follow/closing.h"
 #include "cli/follow/masters.h"
+#include "cli/import/write_digest.h"
 #include "cli/resp_batch.h"
+#include "core/cluster/slot.h"
 
 #include <inttypes.h>
 
@@ -23,11 +25,15 @@ struct target {
     struct exporting *exporting;
     const struct import_redis_options *peer;
     struct export_server server;
-    struct masters *masters; /* Owned; NULL if the peer is no cluster. */
-    struct redis *redis;     /* Owned: the current connection. */
-    uint64_t evictions;      /* Summed over the masters. */
-    bool is_refused;         /* The server's keys must stay. */
-    size_t job;              /* The index of the one that is being written. */
+    struct masters *masters;     /* Owned; NULL if the peer is no cluster. */
+    struct redis *redis;         /* Owned: the current connection. */
+    uint64_t evictions;          /* Summed over the masters. */
+    bool is_refused;             /* The server's keys must stay. */
+    bool lacks_statistics;       /* A master does not count its commands. */
+    uint32_t write_digest;       /* Of all masters. */
+    const char *write_objection; /* NULL, or a static text about writes after the cut-over. */
+    uint32_t *slot_keys;         /* Owned: exported keys by slot. */
+    size_t job;                  /* The index of the one that is being written. */
     int64_t *missing; /* Owned. By job: keys without expiry that were sent, less those counted. */
     bool is_dry;      /* Values are encoded and not sent. */
     struct resp_batch batch;
@@ -59,6 +65,14 @@ static bool fail_unanswered(struct target *target)
 {
     return fail_with(target, "a write was not answered; if its clients are paused, send CLIENT "
                              "UNPAUSE, or run `quorate import redis --reopen`");
+}
+
+/* Under Sentinel, a cut-over leaves the server refusing writes. Returns false. */
+static bool explain_refusal(struct target *target)
+{
+    return resp_connection_failed(target->redis->connection, "NOREPLICAS") &&
+           fail_with(target, "if a cut-over has closed it, CLIENT UNPAUSE is not enough: run "
+                             "`quorate import redis --reopen` with the cut-over's login");
 }
 
 static bool connect_to(struct target *target, const char *address)
@@ -167,15 +181,69 @@ static bool is_empty(struct target *target)
            fail_with(target, "it has keys, and nothing was written. --flush deletes them first");
 }
 
+static bool add_write_digest(struct target *target)
+{
+    if (!ask(target, "INFO ALL")) {
+        return false;
+    }
+    target->lacks_statistics |= !write_digest_add(&target->write_digest, last_reply(target));
+    return true;
+}
+
+/* Sets write_objection. False after a message. */
+static bool find_later_writes(struct target *target)
+{
+    if (!export_has_import(target->exporting, IMPORT_CUT_OVER)) {
+        return true;
+    }
+    if (!for_each_master(target, add_write_digest)) {
+        return false;
+    }
+    if (target->lacks_statistics) {
+        target->write_objection =
+            "without INFO commandstats, writes since the cut-over cannot be ruled out";
+    } else if (!export_has_writes(target->exporting, target->write_digest)) {
+        target->write_objection =
+            "the target has taken writes since the cut-over, or has another master now. Such "
+            "writes would be lost; `quorate import redis --verify-only` names keys that differ";
+    }
+    return true;
+}
+
+/* The number of exported keys for the current master. The last reply is CLUSTER NODES. */
+static int64_t count_share(const struct target *target)
+{
+    struct bytes ranges = redis_own_master(last_reply(target)).slots;
+    int64_t first = 0;
+    int64_t last = 0;
+    int64_t count = 0;
+    while (redis_next_slots(&ranges, &first, &last)) {
+        for (int64_t slot = first; slot <= last; slot++) {
+            count += target->slot_keys[slot];
+        }
+    }
+    return count;
+}
+
 static bool may_flush(struct target *target)
 {
     int64_t database = 0;
     int64_t keys = 0;
+    if (target->masters != NULL && !ask(target, "CLUSTER NODES")) {
+        return false;
+    }
+    const int64_t share = target->masters != NULL ? count_share(target) : -1;
     if (!ask(target, "INFO keyspace")) {
         return false;
     }
     for (struct bytes info = last_reply(target); next_replaced(target, &info, &database, &keys);) {
         const char *objection = export_objection(target->exporting, database);
+        if (objection == NULL && share >= 0 &&
+            export_may_lack_master(target->exporting, keys, share)) {
+            objection = "the export has under a tenth as many in its slots, so this master may "
+                        "never have been imported";
+        }
+        objection = objection != NULL ? objection : target->write_objection;
         if (objection != NULL) {
             target->is_refused = true;
             cluster_complain(&target->exporting->request->client,
@@ -224,6 +292,10 @@ static bool flush_keys(struct target *target)
     const char *name = is_all ? "FLUSHALL" : "FLUSHDB";
     const struct bytes words[] = {bytes_of_text(name), bytes_of_text("ASYNC")};
     const int err = redis_ask(target->redis, words, 2, name);
+    if (err == Q_EINVAL) {
+        (void)fail(target, target->redis->source.error);
+        return explain_refusal(target);
+    }
     return err == Q_EUNKNOWN ? fail_unanswered(target)
                              : err == Q_OK || fail(target, target->redis->source.error);
 }
@@ -254,7 +326,8 @@ static bool fail_command(struct target *target, struct bytes command)
     char problem[IMPORT_ERROR_SIZE];
     (void)snprintf(problem, sizeof problem, "%s was refused: %.*s", what, (int)reply.size,
                    (const char *)reply.data);
-    return fail_with(target, problem);
+    (void)fail_with(target, problem);
+    return explain_refusal(target);
 }
 
 /* Sends the batch once. What belongs to other masters stays in it, and `out_next` is one of these.
@@ -356,6 +429,7 @@ static void begin_key(void *context, enum rdb_type type, struct bytes key, uint6
 {
     struct target *target = context;
     target->key = key;
+    target->slot_keys[slot_of_key(key)] += target->is_dry;
     target->expires_ms = expires_ms;
     target->missing[target->job] += !target->is_dry && expires_ms == 0 &&
                                     type != RDB_TYPE_EXPIRING_HASH &&
@@ -442,7 +516,9 @@ static void reopen_servers(const struct target *target)
     struct masters *masters = heap_alloc(sizeof *masters);
     struct closing closing = {.masters = masters};
     masters->options = target->peer;
-    if (masters_find(masters, "") != Q_OK || !closing_undo(&closing, false)) {
+    /* A master that stays closed fails the export. */
+    if (masters_find(masters, "") != Q_OK ||
+        (!closing_undo(&closing, false) && closing.count > masters->count)) {
         cluster_complain(&target->exporting->request->client,
                          "warning: if a cut-over has closed the target's replicas, they may still "
                          "be closed; see `quorate import redis --reopen`");
@@ -485,9 +561,11 @@ enum cli_exit export_redis(const struct export_request *request,
     /* The server may close a connection that is idle while the backup is taken. */
     if (identify(&target) && export_open(&exporting, request, spool_directory()) &&
         connect_to(&target, server->address)) {
+        target.slot_keys = heap_alloc(SLOT_COUNT * sizeof *target.slot_keys);
         target.missing = heap_alloc((exporting.job_count + 1) * sizeof *target.missing);
         if ((flushes || for_each_master(&target, is_empty)) && walk(&target, true) &&
-            (!flushes || request->is_forced || for_each_master(&target, may_flush)) &&
+            (!flushes || request->is_forced ||
+             (find_later_writes(&target) && for_each_master(&target, may_flush))) &&
             write_all(&target, flushes)) {
             code = export_report(&exporting, server->address, request->client.out);
         }
@@ -501,5 +579,6 @@ enum cli_exit export_redis(const struct export_request *request,
     }
     buf_deinit(&target.payload);
     heap_free(target.missing);
+    heap_free(target.slot_keys);
     return target.is_refused ? CLI_CONDITION_FAILED : code;
 }

@@ -43,6 +43,11 @@ static int check_keyspace(struct follower *follower, unsigned database)
     char scratch[16];
     int64_t count = 0;
     int result = ask_keyspace(follower, database, "DBSIZE", &count);
+    if (result == Q_OK && count > 0) {
+        int64_t markers = 0;
+        result = ask_keyspace(follower, database, "EXISTS " IMPORT_MARKER, &markers);
+        count -= markers;
+    }
     if (result == Q_OK && count > (has_head ? 1 : 0)) {
         return target_fail(
             target, Q_EEXIST,
@@ -122,7 +127,7 @@ int attach_database(struct follower *follower, unsigned database, struct space *
     if (result != Q_OK) {
         return result;
     }
-    result = lanes_record_state(&follower->lanes, *out_space, IMPORT_STATE_UNFINISHED);
+    result = lanes_record_state(&follower->lanes, *out_space, IMPORT_UNFINISHED, 0);
     if (result != Q_OK) {
         return result;
     }

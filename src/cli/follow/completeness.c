@@ -8,24 +8,61 @@
 #include <poll.h>
 
 #define POLL_MS 5
+/* For the replicas that answer INFO to apply the last writes. */
+#define SETTLE_MS 300
 
-static int check_count(struct lanes *lanes, struct space *space, int64_t wanted)
+/* The fields of a keyspace's line, such as "db0:name=default,...,keys=51,expires=12". Empty if it
+ * has none. */
+static struct bytes fields_of(struct bytes info, const char *keyspace)
 {
-    int64_t count = 0;
-    const int result = lanes_count_data(lanes, space, &count);
-    return result != Q_OK || count >= wanted
-               ? result
-               : target_fail(lanes->target, Q_ESTALE,
-                             "database %u has %lld keys without expiry, but its keyspace has only "
-                             "%lld keys",
-                             space->database, (long long)wanted, (long long)count);
+    const struct bytes label = bytes_of_text(keyspace);
+    int64_t wanted = -1;
+    int64_t number = 0;
+    struct bytes fields;
+    const bool is_number = bytes_to_int64(label, &wanted);
+    while (redis_next_database(&info, &number, &fields)) {
+        (void)resp_info_take(&fields, '=');
+        if (is_number ? number == wanted : bytes_equal(resp_info_take(&fields, ','), label)) {
+            return fields;
+        }
+    }
+    return bytes_of_text("");
 }
 
-int completeness_check_counts(struct observer *observer, struct lanes *lanes, json_t *left_out)
+/* Only INFO counts expiring keys. It omits keyspaces without a number and may be stale; then all
+ * keys count as lasting. *is_settled is cleared if INFO is stale. */
+static int count_copy(struct lanes *lanes,
+                      struct redis_counts counts[DATABASES_MAX],
+                      bool *is_settled)
+{
+    struct target *target = lanes->target;
+    int64_t own[DATABASES_MAX] = {0};
+    int result = Q_OK;
+    for (size_t i = 0; i < lanes->space_count && result == Q_OK; i++) {
+        result = lanes_count_data(lanes, &lanes->spaces[i], &counts[i].keys, &own[i]);
+    }
+    result = result == Q_OK
+                 ? target_ask(target, &target->first, bytes_of_text("INFO keyspaces\r\n"), 1)
+                 : result;
+    for (size_t i = 0; i < lanes->space_count && result == Q_OK; i++) {
+        const struct bytes fields =
+            fields_of(target->first.connection->items[0].bytes, lanes->spaces[i].reader.label);
+        const int64_t listed = redis_statistic(fields, "keys");
+        const bool is_current = listed == counts[i].keys + own[i];
+        counts[i].lasting = counts[i].keys - (is_current ? redis_statistic(fields, "expires") : 0);
+        *is_settled &= is_current || listed < 0;
+    }
+    return result;
+}
+
+/* Adds up the masters' counts for each open keyspace. */
+static int count_source(struct observer *observer,
+                        struct lanes *lanes,
+                        json_t *left_out,
+                        struct redis_counts sums[DATABASES_MAX])
 {
     const struct bytes words[] = {bytes_of_text("INFO"), bytes_of_text("keyspace")};
     struct masters *masters = &observer->masters;
-    int64_t wanted[DATABASES_MAX] = {0};
     for (size_t i = 0; i < masters->count; i++) {
         if (masters_ask(masters, &masters->items[i], words, 2) != Q_OK) {
             return target_fail(&observer->target, Q_EUNAVAILABLE, "%s", masters->error);
@@ -36,7 +73,9 @@ int completeness_check_counts(struct observer *observer, struct lanes *lanes, js
         for (struct bytes rest = info; redis_next_database(&rest, &database, &statistics);) {
             const struct space *space = lanes_find(lanes, (unsigned)database);
             if (space != NULL) {
-                wanted[space - lanes->spaces] += redis_counts_of(info, database).lasting;
+                const struct redis_counts counts = redis_counts_of(info, database);
+                sums[space - lanes->spaces].keys += counts.keys;
+                sums[space - lanes->spaces].lasting += counts.lasting;
             } else if (observer->checkpoint.database < 0) {
                 return target_fail(&observer->target, Q_ESTALE, "the copy lacks database %lld",
                                    (long long)database);
@@ -45,9 +84,43 @@ int completeness_check_counts(struct observer *observer, struct lanes *lanes, js
             }
         }
     }
+    return Q_OK;
+}
+
+int completeness_check_counts(struct observer *observer, struct lanes *lanes, json_t *left_out)
+{
+    struct redis_counts copied[DATABASES_MAX] = {0};
+    struct redis_counts wanted[DATABASES_MAX] = {0};
+    const uint64_t until_ms = clock_monotonic_ms() + SETTLE_MS;
+    bool is_settled = false;
     int result = Q_OK;
+    do {
+        is_settled = true;
+        memset(wanted, 0, sizeof wanted);
+        /* The copy is counted first, because a closed source can only shrink. */
+        result = count_copy(lanes, copied, &is_settled);
+        result = result == Q_OK ? count_source(observer, lanes, left_out, wanted) : result;
+        for (size_t i = 0; i < lanes->space_count; i++) {
+            is_settled &= copied[i].lasting >= wanted[i].lasting;
+        }
+        (void)poll(NULL, 0, is_settled ? 0 : POLL_MS);
+    } while (result == Q_OK && !is_settled && clock_monotonic_ms() < until_ms);
     for (size_t i = 0; i < lanes->space_count && result == Q_OK; i++) {
-        result = check_count(lanes, &lanes->spaces[i], wanted[i]);
+        const unsigned database = lanes->spaces[i].database;
+        if (copied[i].lasting < wanted[i].lasting) {
+            return target_fail(lanes->target, Q_ESTALE,
+                               "database %u has %lld keys without expiry, but its keyspace has "
+                               "only %lld keys without expiry",
+                               database, (long long)wanted[i].lasting,
+                               (long long)copied[i].lasting);
+        }
+        /* Redis counts an expired key until it deletes it, so a lower total is no proof of loss. */
+        if (copied[i].keys < wanted[i].keys) {
+            cluster_complain(lanes->target->client,
+                             "warning: database %u counts %lld more keys than its keyspace. They "
+                             "may have expired; --verify-only names any that are missing",
+                             database, (long long)(wanted[i].keys - copied[i].keys));
+        }
     }
     return result;
 }

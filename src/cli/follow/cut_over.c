@@ -14,6 +14,7 @@
 #include "cli/follow/lanes.h"
 #include "cli/follow/observer.h"
 #include "cli/import/import_state.h"
+#include "cli/import/write_digest.h"
 
 #include <poll.h>
 
@@ -29,6 +30,7 @@ struct cut_over {
     struct closing closing;
     json_t *left_out;      /* Owned: the databases that have keys and were not imported. */
     uint64_t closed_at_ms; /* 0 = the source was not asked. */
+    uint32_t write_digest; /* Of the closed source. */
 };
 
 /* ---- closing the source ---- */
@@ -70,6 +72,21 @@ static int await_small_lag(struct cut_over *cut_over)
     }
 }
 
+static int read_write_digest(struct cut_over *cut_over)
+{
+    const struct bytes words[] = {bytes_of_text("INFO"), bytes_of_text("ALL")};
+    struct masters *masters = &cut_over->observer->masters;
+    for (size_t i = 0; i < masters->count; i++) {
+        if (masters_ask(masters, &masters->items[i], words, 2) != Q_OK) {
+            return target_fail(&cut_over->observer->target, Q_EUNAVAILABLE, "%s", masters->error);
+        }
+        /* An export notices missing statistics by itself. */
+        (void)write_digest_add(&cut_over->write_digest,
+                               redis_reply(masters->items[i].redis)->bytes);
+    }
+    return Q_OK;
+}
+
 /* On success no write can reach the source any more, and the target has all that did. */
 static int drain_source(struct cut_over *cut_over)
 {
@@ -83,6 +100,7 @@ static int drain_source(struct cut_over *cut_over)
     result = result == Q_OK ? observer_catch_up(observer, until_ms) : result;
     observer->target.first.timeout_ms = timeout_ms;
     result = result == Q_OK ? result_of(cut_over, closing_complete(&cut_over->closing)) : result;
+    result = result == Q_OK ? read_write_digest(cut_over) : result;
     /* The first pause may have ended or been lifted, and let writes in. */
     return result == Q_OK ? observer_catch_up(observer, clock_monotonic_ms() + pause_ms) : result;
 }
@@ -179,9 +197,9 @@ static int finish(struct cut_over *cut_over)
         result = result == Q_OK ? target_ask_number(&observer->target, &lanes->spaces[i].reader,
                                                     "Q.RESUMEEXPIRY", &shards)
                                 : result;
-        result = result == Q_OK
-                     ? lanes_record_state(lanes, &lanes->spaces[i], IMPORT_STATE_CUT_OVER)
-                     : result;
+        result = result == Q_OK ? lanes_record_state(lanes, &lanes->spaces[i], IMPORT_CUT_OVER,
+                                                     cut_over->write_digest)
+                                : result;
     }
     return result == Q_OK ? target_ask(&observer->target, &observer->target.first,
                                        bytes_of_text("DEL " CHECKPOINT_HEAD "\r\n"), 1)
@@ -241,6 +259,7 @@ static int close_source_again(struct cut_over *cut_over)
     cut_over->closed_at_ms = clock_monotonic_ms();
     int result = result_of(cut_over, closing_plan(&cut_over->closing) &&
                                          closing_complete(&cut_over->closing));
+    result = result == Q_OK ? read_write_digest(cut_over) : result;
     if (result == Q_OK && masters_refresh(masters) != Q_OK) {
         return target_fail(&observer->target, Q_EUNAVAILABLE, "%s", masters->error);
     }
@@ -282,7 +301,10 @@ static void print_sentence(const struct cut_over *cut_over, uint64_t paused_ms)
     if (replicas > 0) {
         (void)fprintf(out, ", with its %zu replica%s", replicas, replicas == 1 ? "" : "s");
     }
-    (void)fputs(" (--reopen undoes that). Point the clients at Quorate now\n", out);
+    (void)fprintf(out, " (--reopen undoes that%s). Point the clients at Quorate now\n",
+                  replicas > 0 || closing_refuses(&cut_over->closing)
+                      ? ", and CLIENT UNPAUSE alone does not"
+                      : "");
 }
 
 static void report(const struct cut_over *cut_over)
@@ -385,7 +407,7 @@ enum cli_exit reopen_run(const struct follow_request *request)
     } else {
         (void)fprintf(client->out,
                       "reopened %zu server%s of %s. What clients wrote to Quorate is not there "
-                      "until you export it\n",
+                      "until you export it; do that before they write to the source\n",
                       closing.count, closing.count == 1 ? "" : "s", request->source->address);
     }
     closing_deinit(&closing);

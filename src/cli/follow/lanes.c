@@ -95,28 +95,35 @@ int lanes_delete_keys(struct lanes *lanes, struct space *space)
     return result;
 }
 
-int lanes_count_data(struct lanes *lanes, struct space *space, int64_t *out_count)
+int lanes_count_data(struct lanes *lanes, struct space *space, int64_t *out_count, int64_t *out_own)
 {
     int64_t count = 0;
     int64_t own = 0;
     int result = target_ask_number(lanes->target, &space->reader, "DBSIZE", &count);
-    result = result == Q_OK
-                 ? target_ask_number(lanes->target, &space->reader, "EXISTS " CHECKPOINT_HEAD, &own)
-                 : result;
+    result = result == Q_OK ? target_ask_number(lanes->target, &space->reader,
+                                                "EXISTS " CHECKPOINT_HEAD " " IMPORT_MARKER, &own)
+                            : result;
     for (size_t from = 0; from < space->lane_count && result == Q_OK; from += PAGE_COUNT) {
         result = ask_page(lanes, space, "EXISTS", from);
         own += result == Q_OK ? space->reader.connection->items[0].number : 0;
     }
     *out_count = count - own;
+    *out_own = own;
     return result;
 }
 
 /* ---- keyspaces ---- */
 
-int lanes_record_state(struct lanes *lanes, struct space *space, const char *state)
+int lanes_record_state(struct lanes *lanes,
+                       struct space *space,
+                       enum import_state state,
+                       uint32_t write_digest)
 {
-    return import_state_set(lanes->target->client, &space->reader, state, space->database,
-                            lanes->checkpoint->database < 0) == Q_OK
+    const struct import_record record = {.database = (uint16_t)space->database,
+                                         .state = (uint8_t)state,
+                                         .is_all = lanes->checkpoint->database < 0,
+                                         .write_digest = write_digest};
+    return import_state_set(lanes->target->client, &space->reader, record) == Q_OK
                ? Q_OK
                : target_fail(lanes->target, Q_EUNAVAILABLE, "keyspace %s: %s", space->reader.label,
                              space->reader.error);

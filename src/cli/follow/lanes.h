@@ -11,6 +11,7 @@
 
 #include "cli/follow/checkpoint.h"
 #include "cli/retry.h"
+#include "core/cluster/import_record.h"
 
 #define LANE_CONNECTIONS 256
 
@@ -59,10 +60,17 @@ int lanes_open(struct lanes *lanes, unsigned database, struct space **out_space)
 struct space *lanes_find(struct lanes *lanes, unsigned database);
 /* Deletes the keys of a keyspace's lanes. Results as of target_ask. */
 int lanes_delete_keys(struct lanes *lanes, struct space *space);
-/* Counts a keyspace's keys, without those of the import's state. Results as of target_ask. */
-int lanes_count_data(struct lanes *lanes, struct space *space, int64_t *out_count);
+/* Counts a keyspace's keys, without those of the import's state. Results as of target_ask. *out_own
+ * counts the import's keys. */
+int lanes_count_data(struct lanes *lanes,
+                     struct space *space,
+                     int64_t *out_count,
+                     int64_t *out_own);
 /* Sets a keyspace's import record. Q_OK, or Q_EUNAVAILABLE with target->error. */
-int lanes_record_state(struct lanes *lanes, struct space *space, const char *state);
+int lanes_record_state(struct lanes *lanes,
+                       struct space *space,
+                       enum import_state state,
+                       uint32_t write_digest);
 
 /* `key` matters only in a sharded keyspace. */
 struct lane *lane_of(struct space *space, const struct origin *origin, struct bytes key);

@@ -76,7 +76,7 @@ int target_ask_number(struct target *target,
                       const char *command,
                       int64_t *out_number)
 {
-    char line[32];
+    char line[64];
     (void)snprintf(line, sizeof line, "%s\r\n", command);
     const int result = target_ask(target, reader, bytes_of_text(line), 1);
     if (result == Q_OK) {

@@ -38,7 +38,7 @@ static bool pass(struct import *import,
 static bool ask_size(struct import *import, uint64_t *out_count)
 {
     int64_t count = 0;
-    const int result = cluster_session_ask_number(&import->reader, "DBSIZE", &count);
+    const int result = import_state_count_keys(&import->reader, &count);
     *out_count = (uint64_t)count;
     if (result != Q_OK) {
         cluster_complain(&import->request->client, "%s: %s", import->request->resp,
@@ -241,12 +241,14 @@ static enum cli_exit check_pruning(struct import *imports, size_t count)
 }
 
 /* False after a message. */
-static bool record_state(struct import *imports, size_t count, const char *state)
+static bool record_state(struct import *imports, size_t count, enum import_state state)
 {
     const struct import_request *request = imports->request;
     for (size_t i = 0; i < count && request->server != NULL && !request->verify_only; i++) {
-        if (import_state_set(&request->client, &imports[i].reader, state,
-                             imports[i].source->keyspace, request->is_of_many) != Q_OK) {
+        const struct import_record record = {.database = (uint16_t)imports[i].source->keyspace,
+                                             .state = (uint8_t)state,
+                                             .is_all = request->is_of_many};
+        if (import_state_set(&request->client, &imports[i].reader, record) != Q_OK) {
             import_complain(&imports[i], imports[i].reader.error);
             return false;
         }
@@ -254,15 +256,17 @@ static bool record_state(struct import *imports, size_t count, const char *state
     return true;
 }
 
-static bool has_every_key(const struct import *imports, size_t count)
+static enum import_state final_state(const struct import *imports, size_t count)
 {
-    bool has_all = true;
+    enum import_state state = IMPORT_COPIED;
     for (const struct import *import = imports; import < imports + count; import++) {
-        has_all = has_all && import->check.missing.count == 0 &&
-                  import->check.different.count <= import->writer.kept &&
-                  import->source->left_count == 0 && !import->source->lacks_slots;
+        if (import->check.missing.count > 0 ||
+            import->check.different.count > import->writer.kept) {
+            return IMPORT_UNFINISHED;
+        }
+        state = import->source->left_count > 0 ? IMPORT_PARTIAL : state;
     }
-    return has_all;
+    return state;
 }
 
 static enum cli_exit write_and_compare(struct import *imports, size_t count)
@@ -281,7 +285,7 @@ static enum cli_exit write_and_compare(struct import *imports, size_t count)
     if (code == CLI_OK && request->prunes) {
         code = check_pruning(imports, count);
     }
-    if (code == CLI_OK && !record_state(imports, count, IMPORT_STATE_UNFINISHED)) {
+    if (code == CLI_OK && !record_state(imports, count, IMPORT_UNFINISHED)) {
         code = CLI_ERROR;
     }
     for (size_t i = 0; i < count && code == CLI_OK && !request->verify_only; i++) {
@@ -291,8 +295,7 @@ static enum cli_exit write_and_compare(struct import *imports, size_t count)
         !compare_both_ways(imports, count, request->server != NULL ? follower : NULL)) {
         code = CLI_ERROR;
     }
-    if (code == CLI_OK && has_every_key(imports, count) &&
-        !record_state(imports, count, IMPORT_STATE_COPIED)) {
+    if (code == CLI_OK && !record_state(imports, count, final_state(imports, count))) {
         code = CLI_ERROR;
     }
     if (follower != NULL) {

@@ -53,17 +53,6 @@ static bool is(struct bytes bytes, const char *text)
     return bytes_equal(bytes, bytes_of_text(text));
 }
 
-/* `name` is among the words of `list`. */
-static bool is_among(struct bytes name, const char *list)
-{
-    for (struct bytes rest = bytes_of_text(list); rest.size > 0;) {
-        if (bytes_equal(resp_info_take(&rest, ' '), name)) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* Q_OK with *out_is_answered false if the server refuses, which is noted. */
 static int ask(struct assessment *assessment,
                const char *area,
@@ -94,12 +83,10 @@ static void assess_command(struct assessment *assessment, struct bytes name, int
     const bool exists =
         command != NULL && (subcommand.size == 0 || command->subcommand_count == 0 ||
                             commands_find_sub(command, subcommand) != NULL);
-    if (exists || calls <= 0 || is_among(parent, "psync sync replconf restore-asking")) {
+    if (exists || calls <= 0 || redis_is_among(parent, REDIS_REPLICATION_COMMANDS)) {
         return;
     }
-    const bool is_administration =
-        is_among(parent, "acl cluster commandlog config debug failover latency memory migrate "
-                         "module pfdebug pfselftest shutdown slowlog");
+    const bool is_administration = redis_is_among(parent, REDIS_ADMIN_COMMANDS);
     add(assessment, is_administration ? WARNING : BLOCKER, "commands",
         "%.*s is not supported (%lld calls)", (int)name.size, (const char *)name.data,
         (long long)calls);
@@ -154,7 +141,7 @@ static int assess_sentinels(struct assessment *assessment)
     if (sentinels != REDIS_SENTINELS_NONE) {
         add(assessment, WARNING, "cut-over",
             "Sentinel %s the server. The cut-over then needs +config|get +config|set, and writers "
-            "get errors instead of waiting",
+            "get errors instead of waiting. --reopen undoes it, and CLIENT UNPAUSE does not",
             sentinels == REDIS_SENTINELS_FOUND ? "monitors" : "may monitor");
     }
     return result;

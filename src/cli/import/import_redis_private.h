@@ -110,6 +110,8 @@ struct cluster_line {
 struct cluster_line redis_take_cluster_line(struct bytes *nodes);
 /* The line of the server that has answered, or of its master if it is a replica. */
 struct cluster_line redis_own_master(struct bytes nodes);
+/* Takes the next range, such as "0-5460" or "7", from a line's slots. False: there is none. */
+bool redis_next_slots(struct bytes *ranges, int64_t *out_first, int64_t *out_last);
 struct redis_slots redis_slots_of(const struct cluster_line *line);
 /* Whether masters with so many slots are a whole cluster. False with `error`. */
 bool redis_has_all_slots(size_t count, char error[IMPORT_ERROR_SIZE]);

@@ -183,18 +183,24 @@ struct cluster_line redis_own_master(struct bytes nodes)
 }
 
 /* Slots that are being moved follow the ranges, in brackets. */
+bool redis_next_slots(struct bytes *ranges, int64_t *out_first, int64_t *out_last)
+{
+    struct bytes range = resp_info_take(ranges, ' ');
+    const struct bytes first = resp_info_take(&range, '-');
+    return bytes_to_int64(first, out_first) &&
+           bytes_to_int64(range.size > 0 ? range : first, out_last) && *out_first <= *out_last &&
+           *out_last < SLOT_COUNT;
+}
+
 struct redis_slots redis_slots_of(const struct cluster_line *line)
 {
     struct bytes moving = line->slots;
     struct bytes ranges = resp_info_take(&moving, '[');
     struct redis_slots slots = {.digest = hash_bytes(ranges), .are_moving = moving.size > 0};
-    while (ranges.size > 0) {
-        struct bytes range = resp_info_take(&ranges, ' ');
-        int64_t first = 0;
-        int64_t last = 0;
-        if (bytes_to_int64(resp_info_take(&range, '-'), &first)) {
-            slots.count += bytes_to_int64(range, &last) ? (size_t)last - (size_t)first + 1 : 1;
-        }
+    int64_t first = 0;
+    int64_t last = 0;
+    while (redis_next_slots(&ranges, &first, &last)) {
+        slots.count += (size_t)(last - first + 1);
     }
     return slots;
 }

@@ -4,18 +4,19 @@
 
 #include "cli/cluster_client.h"
 #include "cli/cluster_session.h"
+#include "core/cluster/import_record.h"
 
-#define IMPORT_STATE_UNFINISHED "unfinished"
-#define IMPORT_STATE_COPIED     "copied"
-#define IMPORT_STATE_CUT_OVER   "cut-over"
+/* This key marks an unfinished import where no record can be set: before cluster version 4, or for
+ * a user without Q.IMPORT. It begins with CHECKPOINT_PREFIX, so exports recognize it. */
+#define IMPORT_MARKER "__quorate_import__:unfinished"
 
-/* Records the state in the reader's keyspace. A cluster before version 4 records nothing, and a
- * user without Q.IMPORT gets a warning. Results as of cluster_session_ask. */
+/* Sets the record of the reader's keyspace, or else IMPORT_MARKER; any state but IMPORT_UNFINISHED
+ * deletes the marker. Warns if neither can be set. Results as of cluster_session_ask. */
 int import_state_set(const struct cluster_client *client,
                      struct cluster_session *reader,
-                     const char *state,
-                     uint64_t database,
-                     bool is_all);
+                     struct import_record record);
+/* DBSIZE without IMPORT_MARKER. Results as of cluster_session_ask. */
+int import_state_count_keys(struct cluster_session *reader, int64_t *out_count);
 /* Whether the keyspace's last import is known to have been cut over. */
 bool import_state_is_cut_over(struct cluster_session *reader);
 

@@ -6,6 +6,16 @@
 
 #include <stdio.h>
 
+bool redis_is_among(struct bytes name, const char *list)
+{
+    for (struct bytes rest = bytes_of_text(list); rest.size > 0;) {
+        if (bytes_equal(resp_info_take(&rest, ' '), name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 int64_t redis_info_number(struct bytes info, const char *name)
 {
     int64_t number = 0;

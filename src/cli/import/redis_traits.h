@@ -9,6 +9,13 @@
     "the "                                                                                         \
     "clients that run scripts and send CONFIG RESETSTAT, or upgrade to 6.0.17 or 6.2.7"
 
+#define REDIS_REPLICATION_COMMANDS "psync sync replconf restore-asking"
+#define REDIS_ADMIN_COMMANDS                                                                       \
+    "acl cluster commandlog config debug failover latency memory migrate module pfdebug "          \
+    "pfselftest shutdown slowlog"
+
+/* Whether a space-separated list has the name. */
+bool redis_is_among(struct bytes name, const char *list);
 /* 0 if INFO lacks the field. */
 int64_t redis_info_number(struct bytes info, const char *name);
 /* A version field of INFO as a number: 60216 for 6.2.16, and 0 if it is absent. */

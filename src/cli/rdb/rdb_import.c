@@ -86,7 +86,7 @@ static enum cli_exit check_keyspace(const struct importing *importing,
     int64_t count = 0;
     int err = cluster_session_open(&session); /* It does not wait for a missing keyspace. */
     if (err == Q_OK && !request->replaces) {
-        err = cluster_session_ask_number(&session, "DBSIZE", &count);
+        err = import_state_count_keys(&session, &count);
     }
     cluster_session_close(&session);
     if (err != Q_OK) {
@@ -105,7 +105,7 @@ static enum cli_exit check_keyspace(const struct importing *importing,
 }
 
 /* Records the state in the keyspace of each database that is known so far. */
-static enum cli_exit record_state(const struct importing *importing, const char *state)
+static enum cli_exit record_state(const struct importing *importing, enum import_state state)
 {
     const struct rdb_import_request *request = importing->request;
     int err = Q_OK;
@@ -116,7 +116,9 @@ static enum cli_exit record_state(const struct importing *importing, const char 
         (void)snprintf(number, sizeof number, "%" PRIu64, database);
         struct cluster_session reader = cluster_session_for(
             request->client.locator, database == request->database ? request->keyspace : number);
-        err = import_state_set(&request->client, &reader, state, database, request->is_all);
+        const struct import_record record = {
+            .database = (uint16_t)database, .state = (uint8_t)state, .is_all = request->is_all};
+        err = import_state_set(&request->client, &reader, record);
         if (err != Q_OK) {
             cluster_complain(&request->client, "keyspace %s: %s", reader.label, reader.error);
         }
@@ -138,7 +140,7 @@ static const char *keyspace_of(void *context, uint64_t database)
         importing->refusal = is_wanted ? check_keyspace(importing, database, keyspace) : CLI_OK;
     }
     if (is_wanted && importing->refusal == CLI_OK && !importing->loader.is_dry) {
-        importing->refusal = record_state(importing, IMPORT_STATE_UNFINISHED);
+        importing->refusal = record_state(importing, IMPORT_UNFINISHED);
     }
     return is_wanted && importing->refusal == CLI_OK ? keyspace : NULL;
 }
@@ -283,9 +285,9 @@ static enum cli_exit import_file(struct importing *importing)
         return CLI_USAGE;
     }
     const enum cli_exit code = run_pass(importing, false);
-    const bool is_whole = importing->loader.module_keys == 0 && !importing->is_aof_base &&
-                          !importing->loader.is_of_cluster;
-    return code == CLI_OK && is_whole ? record_state(importing, IMPORT_STATE_COPIED) : code;
+    const bool is_whole = importing->loader.module_keys == 0 && !importing->is_aof_base;
+    return code == CLI_OK ? record_state(importing, is_whole ? IMPORT_COPIED : IMPORT_PARTIAL)
+                          : code;
 }
 
 enum cli_exit rdb_import_run(const struct rdb_import_request *request)

@@ -8,13 +8,21 @@
 
 #include "base/cursor.h"
 
-enum import_state { IMPORT_NONE, IMPORT_UNFINISHED, IMPORT_COPIED, IMPORT_CUT_OVER };
+enum import_state {
+    IMPORT_NONE,
+    IMPORT_UNFINISHED,
+    IMPORT_COPIED,
+    IMPORT_CUT_OVER,
+    IMPORT_PARTIAL, /* Finished, but some of the source's keys were left out. */
+    IMPORT_STATE_MAX = IMPORT_PARTIAL
+};
 
 /* All zero with IMPORT_NONE. */
 struct import_record {
-    uint16_t database; /* The source's database that filled the keyspace. */
-    uint8_t state;     /* An enum import_state. */
-    bool is_all;       /* The import covered every database of the source. */
+    uint16_t database;     /* The source's database that filled the keyspace. */
+    uint8_t state;         /* An enum import_state. */
+    bool is_all;           /* The import covered every database of the source. */
+    uint32_t write_digest; /* Of the source at the cut-over: cli/import/write_digest.h. */
 };
 
 /* The state's name in Q.IMPORT and in JSON. */

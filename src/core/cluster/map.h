@@ -121,8 +121,8 @@ struct cluster_keyspace {
     struct import_record import;
     /* A reshard: the number of shards that it will have (0 = there is none), and the version in
      * which that began. Until it is over the map has the shards of both numbers. */
-    uint16_t next_count;
     uint64_t reshard;
+    uint16_t next_count;
     /* A leaderless keyspace is resharded by a successor: one without a name that is filled beside
      * it and then gives it its shards (change_successor.c). Of the successor: whose it is, and
      * since which version that one takes no writes (0 = it does). */
@@ -209,7 +209,7 @@ struct cluster_map {
 };
 
 /* The whole of the largest map, encoded. A delta of one change is some 100 bytes to 2 KiB. */
-#define CLUSTER_MAP_ENCODED_MAX ((size_t)2216 * 1024)
+#define CLUSTER_MAP_ENCODED_MAX ((size_t)2217 * 1024)
 
 /* The initial map of a cluster: the nodes of `genesis`, all normal, and keyspace `default`, number
  * 0, in `shard_count` equal ranges of slots with min(replication, nodes) replicas each. The same on

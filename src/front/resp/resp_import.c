@@ -50,16 +50,22 @@ static bool parse_record(const struct call *call, struct import_record *out_reco
     enum import_state state = IMPORT_NONE;
     while (
         !glob_matches(bytes_of_text(import_state_text(state)), call->args[1], GLOB_IGNORE_CASE)) {
-        if (state++ == IMPORT_CUT_OVER) {
+        if (state++ == IMPORT_STATE_MAX) {
             return false;
         }
     }
     int64_t database = 0;
-    const bool is_all = call->arg_count == 4 && bytes_equal_word(call->args[3], "ALL");
-    const bool has_database = (call->arg_count == 3 || is_all) &&
+    int64_t digest = 0;
+    const bool is_all = call->arg_count > 3 && bytes_equal_word(call->args[3], "ALL");
+    const size_t end = is_all ? 4 : 3;
+    const bool has_digest =
+        call->arg_count == end + 2 && bytes_equal_word(call->args[end], "DIGEST") &&
+        bytes_to_int64(call->args[end + 1], &digest) && digest >= 0 && digest <= UINT32_MAX;
+    const bool has_database = (call->arg_count == end || has_digest) &&
                               bytes_to_int64(call->args[2], &database) && database >= 0 &&
                               database <= UINT16_MAX;
-    *out_record = (struct import_record){(uint16_t)database, (uint8_t)state, is_all};
+    *out_record =
+        (struct import_record){(uint16_t)database, (uint8_t)state, is_all, (uint32_t)digest};
     return state == IMPORT_NONE ? call->arg_count == 2 : has_database;
 }
 

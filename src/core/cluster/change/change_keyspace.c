@@ -585,7 +585,8 @@ int change_import(struct change *change)
         return change_refuse(change, "an import record needs cluster version 4");
     }
     if (keyspace->import.state == wanted->state && keyspace->import.database == wanted->database &&
-        keyspace->import.is_all == wanted->is_all) {
+        keyspace->import.is_all == wanted->is_all &&
+        keyspace->import.write_digest == wanted->write_digest) {
         return change_none(change, keyspace->id);
     }
     if (keyspace->changed != change->command->made_for) {

@@ -156,8 +156,9 @@ json_t *http_keyspace_json(const struct control *control,
     if (keyspace->import.state != IMPORT_NONE) {
         (void)json_object_set_new(
             json, "import",
-            json_pack("{ss si sb}", "state", import_state_text(keyspace->import.state), "database",
-                      keyspace->import.database, "all", keyspace->import.is_all));
+            json_pack("{ss si sb sI}", "state", import_state_text(keyspace->import.state),
+                      "database", keyspace->import.database, "all", keyspace->import.is_all,
+                      "write_digest", (json_int_t)keyspace->import.write_digest));
     }
     if (keyspace->refuses_cross_shard) {
         (void)json_object_set_new(json, "cross_shard", json_string("refuse"));

@@ -100,7 +100,7 @@ TEST(an_import_record_needs_version_4_and_a_late_command_cannot_undo_it)
     struct cluster_command begin = {
         .kind = CLUSTER_COMMAND_IMPORT,
         .made_for = map.keyspaces[0].changed,
-        .keyspace = {.id = map.keyspaces[0].id, .import = {300, IMPORT_UNFINISHED, true}}};
+        .keyspace = {.id = map.keyspaces[0].id, .import = {300, IMPORT_UNFINISHED, true, 0}}};
     EXPECT(apply(&begin) == Q_EINVAL);
     map.cluster_version = CLUSTER_VERSION_4;
     EXPECT(apply(&begin) == Q_OK && answer.changed);
@@ -111,6 +111,9 @@ TEST(an_import_record_needs_version_4_and_a_late_command_cannot_undo_it)
     EXPECT(apply(&end) == Q_OK && apply(&begin) == Q_ESTALE);
     const struct import_record *record = &follower.keyspaces[0].import;
     EXPECT(record->state == IMPORT_CUT_OVER && record->database == 300 && record->is_all);
+    end.made_for = map.keyspaces[0].changed;
+    end.keyspace.import.write_digest = UINT32_MAX;
+    EXPECT(apply(&end) == Q_OK && record->write_digest == UINT32_MAX);
 }
 
 TEST_MAIN(CASE(a_second_select_finds_the_keyspace_of_the_first),

@@ -1,0 +1,35 @@
+"""Rights, clusters and commands that the tests of a move's checks share."""
+import contextlib
+
+from following import LIMIT_S, url_of
+from harness import DEFAULT_SHARDS, QUORATE, Resp, Serve, encode, equal, run
+
+CUT_OVER = ["--cut-over", "--pause-ms", 20000]
+FOLLOW = "+@read +info +psync +replconf "
+PAUSE = FOLLOW + "+client|pause +client|unpause "
+
+
+@contextlib.contextmanager
+def new_cluster(*options, nodes=1):
+    with Serve(nodes, options=list(options) or [DEFAULT_SHARDS]) as cluster:
+        cluster.start_all()
+        yield cluster
+
+
+def send(port, lines):
+    commands = [line.split() for line in lines.split(";")]
+    with Resp(port, LIMIT_S) as server:
+        server.send(b"".join(encode(*words) for words in commands))
+        return [server.read() for _ in commands]
+
+
+def tool(cluster, *words, code=0):
+    got, out, err = run([QUORATE, *words, "--url", url_of(cluster)], LIMIT_S)
+    equal(got, code, out + err)
+    return out + err
+
+
+def takes_writes(server):
+    with contextlib.suppress(TimeoutError), Resp(server.port, 0.2) as client:
+        return client.command("SET", "late", 1) == "OK"
+    return False
