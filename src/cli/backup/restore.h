@@ -96,7 +96,7 @@ const json_t *restore_find_first(const json_t *keyspaces);
 /* Whether the cluster's `keyspaces`, or any keyspace of the backup, have that number. */
 bool restore_number_is_used(const struct restore *restore, const json_t *keyspaces, int64_t number);
 /* The settings that a keyspace other than the first gets when it is filled. The caller owns it. */
-json_t *restore_final_settings(const json_t *keyspace);
+json_t *restore_final_settings(const struct restore *restore, const json_t *keyspace);
 /* Creates or alters a keyspace, through failovers, and takes over `body`. Returns the HTTP status,
  * and reports any but 200 and `expected`. */
 int restore_change(const struct restore *restore,

@@ -341,6 +341,31 @@ static void copy_restrictions(json_t *to, const json_t *from)
     }
 }
 
+/* The new cluster may have other zones, or be too old for leader zones. */
+static void copy_leader_zone(const struct restore *restore, json_t *to, const json_t *from)
+{
+    const json_t *zone = json_object_get(from, "leader_zone");
+    if (!json_is_string(zone)) {
+        return;
+    }
+    const json_t *nodes = json_object_get(restore->cluster, "nodes");
+    bool has_zone = false;
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        has_zone = has_zone || json_equal(json_object_get(json_array_get(nodes, i), "zone"), zone);
+    }
+    if (has_zone && cluster_number(restore->cluster, "cluster_version") >= 4) {
+        copy_field(to, from, "leader_zone");
+        return;
+    }
+    char quoted[80] = "";
+    (void)json_dumpb(zone, quoted, sizeof quoted - 1, JSON_ENCODE_ANY | JSON_ENSURE_ASCII);
+    cluster_complain(&restore->request->client,
+                     "warning: the leader zone %s is not restored, because %s. Set one with "
+                     "`quorate keyspace alter %s --leader-zone ZONE`",
+                     quoted, has_zone ? "it needs cluster version 4" : "no node is in it",
+                     restore->name[0] != '\0' ? restore->name : name_of(from));
+}
+
 /* `there` is the restored keyspace, and `name` what it is going to be called. */
 static void keep_cross_slot(const struct cluster_client *client,
                             const json_t *there,
@@ -395,13 +420,14 @@ bool restore_mark_cross_slot(const struct restore *restore)
     return true;
 }
 
-json_t *restore_final_settings(const json_t *keyspace)
+json_t *restore_final_settings(const struct restore *restore, const json_t *keyspace)
 {
     json_t *body = json_object();
     copy_field(body, keyspace, "number");
     copy_field(body, keyspace, "value_size_max");
     copy_full_order(body, keyspace);
     copy_restrictions(body, keyspace);
+    copy_leader_zone(restore, body, keyspace);
     return body;
 }
 
@@ -413,7 +439,8 @@ bool restore_name_keyspaces(struct restore *restore)
     for (size_t i = 0; i < json_array_size(keyspaces) && is_done; i++) {
         const json_t *keyspace = json_array_get(keyspaces, i);
         if (keyspace != first) {
-            is_done = restore_alter(restore, name_of(keyspace), restore_final_settings(keyspace));
+            is_done = restore_alter(restore, name_of(keyspace),
+                                    restore_final_settings(restore, keyspace));
         }
     }
     /* Its name last: as long as it has the other one, all of this may be done again. */
@@ -425,6 +452,7 @@ bool restore_name_keyspaces(struct restore *restore)
         copy_field(body, first, "value_size_max");
         copy_full_order(body, first);
         copy_restrictions(body, first);
+        copy_leader_zone(restore, body, first);
     } else {
         (void)json_object_set_new(body, "name", unused_name(keyspaces));
     }

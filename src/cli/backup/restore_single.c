@@ -158,7 +158,7 @@ void restore_single_advise(const struct restore *restore)
 
 static json_t *final_settings(const struct restore *restore)
 {
-    json_t *body = restore_final_settings(chosen_keyspace(restore));
+    json_t *body = restore_final_settings(restore, chosen_keyspace(restore));
     (void)json_object_set_new(body, "name", json_string(restore->name));
     if (restore->number >= 0) {
         (void)json_object_set_new(body, "number", json_integer(restore->number));
