@@ -129,7 +129,7 @@ enum snapshot_failure snapshot_note_refusal(struct groups *groups,
 static void refuse_stream(struct groups *groups, int err)
 {
     struct installation *installation = &groups->snapshots->installation;
-    if (installation->replica != NULL) {
+    if (installation->replica != NULL && groups->snapshots->incoming.is_complete) {
         replica_touch(installation->replica);
         *installation = (struct installation){0};
     }
@@ -196,6 +196,8 @@ static void continue_stream(struct replica *replica, const struct snapshot_data 
     struct incoming *incoming = &groups->snapshots->incoming;
     const uint32_t next = incoming->at.sequence;
     const bool is_chunk = data->kind != SNAPSHOT_DATA_OFFER;
+    /* One snapshot is installed at a time. The sender repeats a chunk that is not taken. */
+    const bool must_wait = data->kind == SNAPSHOT_DATA_LAST && snapshot_installs_any(groups);
     incoming->heard_at_ms = groups->ctx->now_ms;
     incoming->total = data->total;
     incoming->round = data->round > incoming->round ? data->round : incoming->round;
@@ -208,7 +210,7 @@ static void continue_stream(struct replica *replica, const struct snapshot_data 
         return;
     } else if (data->sequence > next && data->round == incoming->round) {
         reply.kind = data->acked > next ? SNAPSHOT_REPLY_RESTARTED : SNAPSHOT_REPLY_GAP;
-    } else if (data->sequence == next && is_chunk && room_of(groups) > 0) {
+    } else if (data->sequence == next && is_chunk && !must_wait && room_of(groups) > 0) {
         const int err = take_chunk(replica, data);
         if (err != Q_OK) {
             refuse_stream(groups, err);

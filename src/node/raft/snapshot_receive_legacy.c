@@ -1,5 +1,6 @@
 /* Receives the uncompressed snapshots of clusters before version 4, and stages them in the file
- * that releases up to 0.3.0 can install after a rollback.
+ * that releases up to 0.3.0 can install after a rollback. Later clusters send group 0 this way
+ * while snapshot_receive.c is busy with a shard.
  *
  *   chunks -> snapshots/incoming --(complete, checksum right, synced)--> rename snapshots/install
  *   install: delete the group's range, write its records in batches, META (applied index) last;
@@ -458,7 +459,7 @@ static bool must_wait(const struct replica *replica, node_id from)
     struct groups *groups = replica->groups;
     const struct legacy_receiver *receiver = groups->snapshots->legacy;
     if (receiver == NULL || receiver->replica == replica) {
-        return groups->snapshots->incoming.at.index > 0;
+        return groups->snapshots->incoming.at.index > 0 && replica->group != CLUSTER_GROUP_ROOT;
     }
     return receiver->phase != RECEIVE_CHUNKS ||
            (!is_same_sender(groups, from) &&
@@ -520,7 +521,9 @@ void snapshot_receive_chunk(struct replica *replica,
     if (err == Q_OK) {
         groups->snapshots->legacy->heard_at_ms = groups->ctx->now_ms;
     }
-    if (err == Q_OK && chunk->sequence == groups->snapshots->legacy->next_sequence) {
+    /* One snapshot is installed at a time. The sender repeats a chunk that is not taken. */
+    const bool is_early = chunk->last && groups->snapshots->incoming.is_complete;
+    if (err == Q_OK && !is_early && chunk->sequence == groups->snapshots->legacy->next_sequence) {
         err = receive_data(groups, chunk);
     }
     if (err == Q_OK) {

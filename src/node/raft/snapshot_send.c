@@ -3,6 +3,9 @@
  * There is one stream at a time to each node, so that a slow receiver delays no other, and a few in
  * all. Only a leader begins a stream, but an accepted one continues when it no longer leads.
  * snapshot_stream.h delivers the chunks.
+ *
+ * Group 0 does not wait for its turn, which can take hours. It is then sent uncompressed, because
+ * the receiver stages that format separately.
  */
 #include "base/check.h"
 #include "base/mark.h"
@@ -59,6 +62,17 @@ static struct snapshot_sender *sender_to(const struct groups *groups, node_id to
     return NULL;
 }
 
+/* The stream of that group to that node, or NULL. */
+static struct snapshot_sender *find_sender(const struct groups *groups, group_id group, node_id to)
+{
+    for (struct list *at = groups->streams.next; at != &groups->streams; at = at->next) {
+        if (sender_at(at)->stream.to == to && sender_at(at)->stream.header.group == group) {
+            return sender_at(at);
+        }
+    }
+    return NULL;
+}
+
 /* ---- taking turns ---- */
 
 static bool is_free(const struct groups *groups, node_id to)
@@ -109,6 +123,10 @@ static void call_next(struct groups *groups)
 static bool is_its_turn(struct replica *replica, node_id to)
 {
     struct groups *groups = replica->groups;
+    /* A node that takes nothing (its disk hangs) must not keep a stream from the others. */
+    if (groups->ctx->now_ms < links_peer(groups->links, to)->raft->stream_after_ms) {
+        return false;
+    }
     replica->stream_asked_ms = groups->ctx->now_ms;
     replica->stream_to = to;
     if (list_is_empty(&replica->stream_link)) {
@@ -121,16 +139,14 @@ static bool is_its_turn(struct replica *replica, node_id to)
     return is_way_free && is_first;
 }
 
-/* One that takes nothing (its disk hangs) must not keep a stream from the others; and what is wrong
- * or being replaced here is not for others. */
+/* State that is wrong or being replaced here is not sent. */
 static bool may_begin(struct replica *replica, node_id to)
 {
     struct groups *groups = replica->groups;
     const struct peer *peer = links_peer(groups->links, to);
     const struct transfer_record *record = transfer_find(groups, replica->group, to);
     return peer != NULL && (record == NULL || groups->ctx->now_ms >= record->retry_at_ms) &&
-           groups->ctx->now_ms >= peer->raft->stream_after_ms && !snapshot_is_installing(replica) &&
-           !replica->fence.is_up && is_its_turn(replica, to);
+           !snapshot_is_installing(replica) && !replica->fence.is_up;
 }
 
 /* ---- ending ---- */
@@ -252,8 +268,8 @@ static uint64_t expected_size(const struct replica *replica, node_id to)
 static struct snapshot_sender *find_or_begin(struct replica *replica, node_id to)
 {
     struct groups *groups = replica->groups;
-    struct snapshot_sender *sender = sender_to(groups, to);
-    if (sender != NULL && sender->stream.replica == replica) {
+    struct snapshot_sender *sender = find_sender(groups, replica->group, to);
+    if (sender != NULL) {
         return sender;
     }
     const raft_index index = replica->raft.applied_index;
@@ -261,10 +277,16 @@ static struct snapshot_sender *find_or_begin(struct replica *replica, node_id to
     if (index == 0 || !raft_log_term(&replica->raft.log, index, &term) || !may_begin(replica, to)) {
         return NULL;
     }
+    const bool is_legacy = !node_has_version(groups->ctx, CLUSTER_VERSION_4);
+    const bool overtakes = !is_its_turn(replica, to);
+    if (overtakes && (is_legacy || replica->group != CLUSTER_GROUP_ROOT)) {
+        return NULL;
+    }
     list_remove(&replica->stream_link);
     Q_CHECK(replica->machine.meta.applied_index == index);
     sender = heap_alloc(sizeof *sender);
-    snapshot_stream_init(&sender->stream, replica, to, term, expected_size(replica, to));
+    snapshot_stream_init(&sender->stream, replica, to, term, expected_size(replica, to),
+                         is_legacy || overtakes);
     Q_MARK_IF(SNAPSHOT_SEND_BESIDE, !list_is_empty(&groups->streams));
     list_append(&groups->streams, &sender->link);
     return sender;
@@ -316,7 +338,7 @@ void snapshot_send_reply(struct groups *groups, node_id from, struct reader *r)
     if (!snapshot_reply_read(r, &reply)) {
         return;
     }
-    struct snapshot_sender *sender = sender_to(groups, from);
+    struct snapshot_sender *sender = find_sender(groups, reply.group, from);
     if (sender != NULL && sender->stream.header.id == reply.id &&
         !sender->stream.source.is_legacy) {
         take_reply(sender, &reply);
@@ -336,7 +358,7 @@ void snapshot_send_ack(struct groups *groups, node_id from, const struct snapsho
         [SNAPSHOT_REFUSED] = SNAPSHOT_REPLY_REFUSED,
         [SNAPSHOT_BUSY] = SNAPSHOT_REPLY_BUSY,
     };
-    struct snapshot_sender *sender = sender_to(groups, from);
+    struct snapshot_sender *sender = find_sender(groups, ack->group, from);
     if (sender == NULL || sender->stream.header.id != ack->id) {
         return;
     }

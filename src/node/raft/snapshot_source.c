@@ -10,6 +10,8 @@
 /* Bytes of rows. LZ4 looks no further back than this. */
 #define CHUNK_SIZE        ((size_t)64 * 1024)
 #define LEGACY_CHUNK_SIZE ((size_t)256 * 1024)
+/* Of group 0, whose window is small. */
+#define MAP_CHUNK_SIZE ((size_t)16 * 1024)
 /* A restart of the receiver loses at most one of so many parts. */
 #define PART_COUNT    16
 #define PART_SIZE_MAX ((uint64_t)64 * 1024 * 1024)
@@ -97,11 +99,13 @@ void source_init(struct snapshot_source *source,
                  bool is_legacy)
 {
     struct engine *engine = ctx->engine;
-    const size_t size =
-        ctx->options.snapshot_chunk_size > 0 ? ctx->options.snapshot_chunk_size : CHUNK_SIZE;
+    const size_t size = !node_has_version(ctx, CLUSTER_VERSION_4) ? LEGACY_CHUNK_SIZE
+                        : ctx->options.snapshot_chunk_size > 0    ? ctx->options.snapshot_chunk_size
+                        : group == CLUSTER_GROUP_ROOT             ? MAP_CHUNK_SIZE
+                                                                  : CHUNK_SIZE;
     *source = (struct snapshot_source){.engine = engine,
                                        .group = group,
-                                       .chunk_size = is_legacy ? LEGACY_CHUNK_SIZE : size,
+                                       .chunk_size = size,
                                        .is_legacy = is_legacy,
                                        .snapshot = engine->ops->snapshot_new(engine)};
     list_init(&source->positions);

@@ -27,9 +27,30 @@
  */
 #define COMPRESSION_MAX 4
 
-static bool send_data(struct links *links, node_id to, const struct snapshot_data *data)
+/* Group 0's window is small, because it shares the control channel with heartbeats. */
+#define CONTROL_WINDOW_SIZE     ((uint64_t)64 * 1024)
+#define CONTROL_FLIGHT_SIZE_MAX ((uint64_t)96 * 1024)
+
+static bool prefers_control(const struct snapshot_stream *stream)
 {
-    struct buf *out = links_send_begin(links, to, PEER_SNAPSHOT_DATA);
+    return stream->header.group == CLUSTER_GROUP_ROOT &&
+           link_channels_are_separate(stream->replica->ctx);
+}
+
+/* A chunk with a large script uses the data channel. It fills the window, so none overtakes it. */
+static enum channel channel_of(const struct snapshot_stream *stream)
+{
+    const uint64_t flight_size = source_head(&stream->source)->offset - stream->acked_size;
+    return prefers_control(stream) && flight_size <= CONTROL_FLIGHT_SIZE_MAX ? CHANNEL_CONTROL
+                                                                             : CHANNEL_DATA;
+}
+
+static bool send_data(struct links *links,
+                      node_id to,
+                      enum channel channel,
+                      const struct snapshot_data *data)
+{
+    struct buf *out = links_send_begin_on(links, to, PEER_SNAPSHOT_DATA, channel);
     if (out != NULL) {
         snapshot_data_append(out, data);
         links_send_end(links, to);
@@ -37,7 +58,10 @@ static bool send_data(struct links *links, node_id to, const struct snapshot_dat
     return out != NULL;
 }
 
-static bool send_legacy_chunk(struct links *links, node_id to, const struct snapshot_data *data)
+static bool send_legacy_chunk(struct links *links,
+                              node_id to,
+                              enum channel channel,
+                              const struct snapshot_data *data)
 {
     const struct snapshot_chunk header = {
         .group = data->group,
@@ -49,7 +73,7 @@ static bool send_legacy_chunk(struct links *links, node_id to, const struct snap
         .last = data->kind == SNAPSHOT_DATA_LAST,
         .checksum = data->checksum,
     };
-    struct buf *out = links_send_begin(links, to, PEER_SNAPSHOT_CHUNK);
+    struct buf *out = links_send_begin_on(links, to, PEER_SNAPSHOT_CHUNK, channel);
     if (out == NULL) {
         return false;
     }
@@ -117,8 +141,9 @@ static void send_chunk(struct snapshot_stream *stream, const struct snapshot_dat
     after->sent_at_ms = now_ms;
     after->flight_size = after->offset - stream->acked_size;
     if (stream->source.is_legacy) {
-        (void)send_legacy_chunk(links, stream->to, chunk); /* The timer repeats a lost one. */
-    } else if (!send_data(links, stream->to, chunk)) {
+        /* The timer repeats a lost one. */
+        (void)send_legacy_chunk(links, stream->to, channel_of(stream), chunk);
+    } else if (!send_data(links, stream->to, channel_of(stream), chunk)) {
         /* The link is full or down. The next reply opens the window again. */
         Q_CHECK(source_rewind(&stream->source, chunk->sequence));
         stream->room = 0;
@@ -132,8 +157,10 @@ static uint64_t chunk_due_ms(const struct snapshot_stream *stream)
 {
     const struct source_position *head = source_head(&stream->source);
     const uint64_t flight_size = head->offset - stream->acked_size;
+    const uint64_t window_size =
+        prefers_control(stream) ? CONTROL_WINDOW_SIZE : stream->window_size;
     const bool is_open = head->sequence - stream->header.acked < stream->window_count &&
-                         flight_size < stream->window_size && flight_size < stream->room;
+                         flight_size < window_size && flight_size < stream->room;
     if (source_is_at_end(&stream->source) || (stream->phase != STREAM_MEASURING && !is_open)) {
         return UINT64_MAX;
     }
@@ -184,7 +211,8 @@ static void ask(struct snapshot_stream *stream)
         resend_legacy(stream);
     } else {
         const struct snapshot_data offer = offer_of(stream);
-        (void)send_data(stream->replica->groups->links, stream->to, &offer); /* Or next time. */
+        (void)send_data(stream->replica->groups->links, stream->to, channel_of(stream),
+                        &offer); /* Or next time. */
     }
 }
 
@@ -235,7 +263,8 @@ void snapshot_stream_init(struct snapshot_stream *stream,
                           struct replica *replica,
                           node_id to,
                           raft_term index_term,
-                          uint64_t estimate)
+                          uint64_t estimate,
+                          bool is_legacy)
 {
     const struct node_context *ctx = replica->ctx;
     *stream = (struct snapshot_stream){
@@ -252,7 +281,6 @@ void snapshot_stream_init(struct snapshot_stream *stream,
         .ask_at_ms = UINT64_MAX,
         .progress_at_ms = ctx->now_ms,
     };
-    const bool is_legacy = !node_has_version(ctx, CLUSTER_VERSION_4);
     source_init(&stream->source, ctx, replica->group, is_legacy);
     stream->source.total = estimate;
     stream->is_exact = estimate == 0 && !is_legacy;
@@ -333,5 +361,6 @@ struct snapshot_transfer snapshot_stream_transfer(const struct snapshot_stream *
 void snapshot_stream_cancel(struct links *links, node_id to, group_id group, uint64_t id)
 {
     const struct snapshot_data cancel = {.kind = SNAPSHOT_DATA_CANCEL, .group = group, .id = id};
-    (void)send_data(links, to, &cancel); /* The receiver asks when another stream is waiting. */
+    /* The receiver asks when another stream is waiting. */
+    (void)send_data(links, to, CHANNEL_DATA, &cancel);
 }

@@ -38,7 +38,8 @@ void snapshot_stream_init(struct snapshot_stream *stream,
                           struct replica *replica,
                           node_id to,
                           raft_term index_term,
-                          uint64_t estimate);
+                          uint64_t estimate,
+                          bool is_legacy);
 void snapshot_stream_deinit(struct snapshot_stream *stream);
 /* Sends what is due. Returns the engine's errors. */
 int snapshot_stream_tick(struct snapshot_stream *stream);

@@ -1,7 +1,7 @@
 /* Snapshots from node to node: a bad network, crashes in every phase, a leader that steps down. */
 #include "base/os/heap.h"
 #include "harness/node_inside.h"
-#include "harness/node_world.h"
+#include "harness/root_world.h"
 #include "node/raft/disk_space.h"
 #include "node/raft/snapshot_private.h"
 
@@ -170,6 +170,56 @@ TEST(a_node_that_does_not_come_on_keeps_no_other_behind)
     }
     EXPECT(has_caught_up(&scene));
     EXPECT(is_sending(&scene));
+    world_close(world);
+}
+
+static enum world_verdict drop_data(struct world *world, const struct world_message *message)
+{
+    (void)world;
+    const bool is_data = world_message_type(message) == PEER_SNAPSHOT_DATA;
+    return is_data ? WORLD_DROP : WORLD_PASS;
+}
+
+static const struct raft *root_at(const struct scene *scene, node_id id)
+{
+    return node_raft(scene->world.places[id].node->groups, CLUSTER_GROUP_ROOT);
+}
+
+TEST(the_cluster_map_overtakes_the_snapshot_of_a_shard_which_then_resumes)
+{
+    struct scene scene;
+    scene_open(&scene);
+    struct world *world = &scene.world;
+    world_start(world, scene.lagging);
+    for (int i = 0; i < 5000 && !is_partly_staged(&scene); i++) {
+        world_step(world);
+    }
+    world->judge = drop_data;
+    const raft_index had = root_at(&scene, scene.lagging)->log.last_index;
+    world_crash(world, scene.lagging, 0);
+    node_transfer(world->places[root_leader(world)].node->groups, CLUSTER_GROUP_ROOT, scene.leader);
+    for (uint32_t i = 1; root_at(&scene, scene.leader)->log.start_index <= had; i++) {
+        const struct cluster_keyspace *keyspace =
+            &node_map(world->places[scene.leader].node->ctx)->keyspaces[0];
+        struct cluster_command alter = {
+            .kind = CLUSTER_COMMAND_ALTER, .made_for = keyspace->changed, .keyspace = *keyspace};
+        alter.keyspace.value_size_max = VALUE_SIZE_DEFAULT + i;
+        REQUIRE(i < 200 && root_change(world, scene.leader, &alter) == Q_OK);
+        write_keys(world, scene.leader, 0, 4);
+        world_run_for(world, 100);
+    }
+    world->log_reads_fail = true;
+    world_start(world, scene.lagging);
+    world_run_for(world, 3000);
+    EXPECT(root_at(&scene, scene.lagging)->log.start_index > had);
+    EXPECT(root_at(&scene, scene.lagging)->applied_index ==
+           root_at(&scene, scene.leader)->applied_index);
+    const struct snapshot_progress *at =
+        &world->places[scene.lagging].node->groups->snapshots->incoming.at;
+    EXPECT(at->group == GROUP_FIRST && at->sequence > 0);
+    world->judge = NULL;
+    world->log_reads_fail = false;
+    expect_caught_up(&scene);
     world_close(world);
 }
 
@@ -644,6 +694,7 @@ TEST(the_protocol_of_older_releases_survives_the_same_faults)
 
 TEST_MAIN(CASE(a_follower_behind_the_log_gets_a_snapshot),
           CASE(a_node_that_does_not_come_on_keeps_no_other_behind),
+          CASE(the_cluster_map_overtakes_the_snapshot_of_a_shard_which_then_resumes),
           CASE(lost_repeated_and_reordered_chunks_do_no_harm),
           CASE(a_lost_report_of_the_installation_is_made_good),
           CASE(a_crash_while_chunks_arrive_does_no_harm),
