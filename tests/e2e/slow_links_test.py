@@ -88,19 +88,19 @@ def large_library():
             equal(client.command("FUNCTION", "LOAD", code), b"large")
 
 
-@case("the cluster map changes while a large write is still on the links", long_only=True)
+@case("any node changes the cluster map while large writes are still on the links", long_only=True)
 def map_overtakes():
-    with started() as cluster:
-        cluster.limit(200_000)
-        leader = wait_until(lambda: cluster.status(1)["map_group"]["leader"], 30, "a leader")
+    with started() as cluster, contextlib.ExitStack() as stack:
+        cluster.limit(400_000)
         before = terms(cluster)
-        with cluster.client(leader) as client:
+        for node in cluster.all_nodes():
+            client = stack.enter_context(cluster.client(node))
             client.send(encode("SET", "large", random.randbytes(SIZE)))
-            wait_until(lambda: cluster.bytes_sent() > SIZE, 30, "the write is queued")
-            cluster.admin(leader, "keyspace", "alter", "default", "--quota", "10G")
-            version = cluster.status(leader)["map_version"]
-            wait_until(lambda: all(cluster.status(node)["map_version"] >= version
-                                   for node in cluster.all_nodes()), 20, "all have the map")
+        wait_until(lambda: cluster.bytes_sent() > 4 * SIZE, 30, "the writes are queued")
+        for node in cluster.all_nodes():
+            cluster.admin(node, "keyspace", "alter", "default", "--quota", f"{node}0G")
+            wait_until(lambda: len({cluster.status(other)["map_version"]
+                                    for other in cluster.all_nodes()}) == 1, 20, "all have the map")
         equal(terms(cluster), before)
 
 

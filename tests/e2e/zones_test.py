@@ -9,8 +9,8 @@ import statistics
 import threading
 import time
 
-from harness import (LONG, QUORATE, Error, case, contains, encode, equal, expect, limits_case, main,
-                     note, record_limit, run, wait_until)
+from harness import (LONG, QUORATE, Error, Serve, case, contains, encode, equal, expect,
+                     limits_case, main, note, record_limit, run, wait_until)
 from slow_link import SlowServe
 from tls_harness import Authority, TlsServe, context
 
@@ -24,9 +24,9 @@ class Cluster(SlowServe, TlsServe):
     def command(self, node, **changes):
         return super().command(node, zone=ZONES[node], **changes)
 
-    def tool(self, *words, fails=False):
+    def tool(self, *words, fails=False, wait_s=WAIT_S):
         code, out, err = run([QUORATE, *words, "--url", f"https://127.0.0.1:{self.http(2)}",
-                              "--tls-ca", self.ca], WAIT_S)
+                              "--tls-ca", self.ca], wait_s)
         equal(code != 0, fails, err)
         return err if fails else out
 
@@ -158,6 +158,70 @@ def large_key():
         for first in range(0, len(numbers), 5000):
             expect(client.ok("LRANGE", "a", first, first + 4999)
                    == list(map(item, numbers[first:first + 5000])), f"items from {first} differ")
+
+
+@case("a large hash moves although its writers outrun the copy, and none starves", long_only=True)
+def rewritten_hash():
+    count = 100000
+    noise = random.randbytes(1 << 20)
+    stop = threading.Event()
+    versions = [0] * count
+
+    def value(field):
+        at = (field + versions[field]) * 997 % 1000000
+        return noise[at:at + 1000]
+
+    def rewrite(node, depth):
+        longest = 0
+        with cluster.client(node) as user:
+            while not stop.is_set():
+                fields = random.sample(range(node - 1, count, len(ZONES)), depth)
+                for field in fields:
+                    versions[field] += 1
+                _, wait = timed(user, [("HSET", "a", field, value(field)) for field in fields])
+                longest = max(longest, wait)
+        return longest
+
+    with started(1) as cluster, cluster.client(1) as client:
+        cluster.prefer("a")
+        batches = [range(first, first + 500) for first in range(0, count, 500)]
+        for fields in batches:
+            client.ok("HSET", "a", *(word for field in fields for word in (field, value(field))))
+        cluster.limit(0, DELAY_S)
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            users = pool.map(rewrite, ZONES, (400, 400, 50, 1))
+            began = time.monotonic()
+            try:
+                cluster.tool("reshard", "default", "--shards", 2, wait_s=5 * WAIT_S)
+            finally:
+                stop.set()
+            note(f"resharded in {time.monotonic() - began:.1f} s, under {sum(versions)} writes")
+        waits = list(users)
+        note("longest waits by node, s: " + ", ".join(f"{wait:.2f}" for wait in waits))
+        record_limit("longest wait for the hash, s", max(waits), 1)
+        cluster.limit(0)
+        equal(client.ok("HLEN", "a"), count)
+        for fields in batches:
+            expect(client.ok("HMGET", "a", *fields) == list(map(value, fields)), f"{fields} differ")
+
+
+@case("a restore sets the leader zone, or warns that the cluster lacks it")
+def restored_zone():
+    with started(1) as cluster:
+        cluster.prefer("b")
+        backup = cluster.directory / "backup"
+        cluster.tool("backup", backup)
+        cluster.tool("keyspace", "alter", "default", "--leader-zone", "none")
+        cluster.tool("restore", backup)
+        cluster.tool("restore", backup, "--keyspace", "default", "--as", "copy")
+        wait_until(lambda: [keyspace.get("leader_zone") for keyspace
+                            in cluster.status(2)["keyspaces"]] == ["b", "b"], WAIT_S, "two zones")
+        with Serve(1) as other:
+            other.start_all()
+            code, _, err = run([QUORATE, "restore", backup, "--url",
+                                f"http://127.0.0.1:{other.http(1)}"], WAIT_S)
+            equal(code, 0, err)
+            contains(err, 'the leader zone "b" is not restored, because no node is in it')
 
 
 limits_case("scripts and moving keys stay within their time limits")

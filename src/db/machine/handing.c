@@ -13,6 +13,7 @@
 /* What one entry deletes, and looks at for it, of keys that have gone. */
 #define CLEAN_MAX        1024
 #define CLEAN_VISITS_MAX 8192
+#define CLEAN_SIZE_MAX   ((size_t)1024 * 1024)
 
 /* ---- stored ---- */
 
@@ -185,11 +186,19 @@ static int read_walked(struct machine *machine,
 }
 
 /* Deletes keys that have gone, from `cleaned` on. The engine holds the rows of all earlier entries
- * (machine_apply). */
-static int clean(struct machine *machine)
+ * (machine_apply). Entries before cluster version 4 are not bounded, and must stay so. */
+static int clean(struct machine *machine, bool is_bounded)
 {
     struct handover *handover = &machine->handover;
     const uint64_t end = (uint64_t)handover->passed << KEY_PLACE_HASH_BITS;
+    if (is_bounded && handover->cleaned < end) {
+        const uint16_t slot = (uint16_t)(handover->cleaned >> KEY_PLACE_HASH_BITS);
+        const uint64_t next = (uint64_t)handover_next_leaving(handover, slot)
+                              << KEY_PLACE_HASH_BITS;
+        if (next > handover->cleaned) {
+            handover->cleaned = next < end ? next : end;
+        }
+    }
     if (handover->cleaned >= end) {
         return Q_OK;
     }
@@ -202,6 +211,7 @@ static int clean(struct machine *machine)
         ops->iterator_new(machine->engine, NULL, storage_key_bytes(&from), storage_key_bytes(&to));
     const size_t most = machine_step_limit(machine, CLEAN_MAX);
     size_t removed = 0;
+    size_t size = 0;
     size_t visited = 0;
     uint64_t place = 0;
     uint64_t last_place = KEY_PLACE_END;
@@ -214,12 +224,14 @@ static int clean(struct machine *machine)
             break;
         }
         /* Keys of one place go together, or the next entry could begin with them for ever. */
-        if ((removed >= most || visited >= CLEAN_VISITS_MAX) && place != last_place) {
+        if ((removed >= most || visited >= CLEAN_VISITS_MAX || size >= CLEAN_SIZE_MAX) &&
+            place != last_place) {
             Q_MARK(HANDOVER_CLEANS_LATER);
             handover->cleaned = place;
             break;
         }
         visited++;
+        size += is_bounded ? ops->iterator_value(iterator).size : 0;
         last_place = place;
         if (!handover_has_gone(handover, key)) {
             continue;
@@ -244,7 +256,7 @@ int handover_clean(struct machine *machine, const struct request *request, struc
     if (machine->handover.tables == NULL) {
         return Q_OK;
     }
-    const int err = clean(machine);
+    const int err = clean(machine, true);
     store(machine);
     return err;
 }
@@ -282,7 +294,7 @@ int handover_pass(struct machine *machine, const struct request *request, struct
     for (size_t i = 0; settles && i < handover->tables->before.shard_count; i++) {
         handover->received[i] = SLOT_COUNT;
     }
-    const int err = clean(machine);
+    const int err = clean(machine, (request->b & HANDOVER_BOUNDED) != 0);
     store(machine);
     reply_status(reply, "OK");
     return err;

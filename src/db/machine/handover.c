@@ -181,6 +181,27 @@ bool handover_has(const struct handover *handover, struct bytes key)
                                  placement_index_of_key(&tables->after, key), slot_of_key(key));
 }
 
+uint16_t handover_next_leaving(const struct handover *handover, uint16_t slot)
+{
+    const struct placement *before = &handover->tables->before;
+    const struct placement *after = &handover->tables->after;
+    if (handover->index >= before->shard_count) {
+        return SLOT_COUNT;
+    }
+    while (before->kind == CLUSTER_PLACEMENT_SLOTS && slot < SLOT_COUNT) {
+        const size_t from = placement_place_of(before, slot);
+        const size_t to = placement_place_of(after, slot);
+        if (before->points[from].index != handover->index) {
+            slot = (uint16_t)(placement_range(before, from).last + 1);
+        } else if (after->points[to].index == handover->index) {
+            slot = (uint16_t)(placement_range(after, to).last + 1);
+        } else {
+            break;
+        }
+    }
+    return slot;
+}
+
 bool handover_has_gone(const struct handover *handover, struct bytes key)
 {
     const struct handover_tables *tables = handover->tables;

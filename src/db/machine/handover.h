@@ -83,6 +83,8 @@ void handover_deinit(struct handover *handover);
 
 /* The key is this shard's now. One on its way counts: it is not anywhere else yet. */
 bool handover_has(const struct handover *handover, struct bytes key);
+/* The first slot from `slot` on that may have keys which leave this shard; SLOT_COUNT if none. */
+uint16_t handover_next_leaving(const struct handover *handover, uint16_t slot);
 /* It was this shard's until it was handed over in this reshard. */
 bool handover_has_gone(const struct handover *handover, struct bytes key);
 /* Keyspaces in slots: the first slot from `slot` on that is not this shard's; `slot` itself, if it
@@ -123,6 +125,8 @@ int handover_weigh(struct machine *machine, size_t size_max, size_t visits_max, 
  * HANDOVER_SETTLE the reshard is over, and what has not come by now never will: all that is left of
  * its shard after a disaster is older than what others remember. */
 #define HANDOVER_SETTLE (INT64_C(1) << 32)
+/* Cluster version 4: the entry deletes moved keys as OP_CLEAN does, with a limit on bytes. */
+#define HANDOVER_BOUNDED (INT64_C(1) << 33)
 /* OP_TAKE: arguments plan, head, rows; a = the giver's stamp, b = its offset
  * (shard_time.h). */
 struct handover_head {

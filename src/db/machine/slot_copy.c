@@ -19,7 +19,9 @@
 #define FEW_PAGES 127
 /* The range also ends with the slot in which so many bytes are deferred. */
 #define DEFERRED_SIZE_MAX ((size_t)256 * 1024)
-#define NO_TARGET         UINT16_MAX
+/* SLOT_COPY_DIRTY_ROWS_MAX with the tiny pages of tests (machine.purge_max). */
+#define TINY_DIRTY_ROWS_MAX 16
+#define NO_TARGET           UINT16_MAX
 
 enum phase { PHASE_KEYS, PHASE_IDS, PHASE_CHANGES, PHASE_DEFERRED, PHASE_ELEMENTS, PHASE_GARBAGE };
 
@@ -68,6 +70,7 @@ struct slot_copy {
     size_t size_max;
     size_t deferred_size;
     uint32_t tree_count;
+    uint32_t delay_ms;
     uint16_t target_count;
     int err;
 };
@@ -428,6 +431,17 @@ static void visit(struct slot_copy *copy, enum space space, struct bytes name, s
     }
 }
 
+static void skip_staying_slots(struct slot_copy *copy)
+{
+    const uint16_t slot = slot_of_row(storage_key_bytes(&copy->cursor));
+    const uint16_t end = copy->status.is_end_final ? copy->status.end : SLOT_COUNT;
+    const uint16_t next = handover_next_leaving(&copy->machine->handover, slot);
+    if (next > slot && slot + 1 < end) {
+        storage_key_slot(&copy->cursor, copy->machine->group, SPACE_KEY,
+                         next < end ? next : (uint16_t)(end - 1));
+    }
+}
+
 /* Goes on from the cursor. True at the end of the range. */
 static bool scan(struct slot_copy *copy, enum space space)
 {
@@ -523,6 +537,10 @@ static bool send_change(struct slot_copy *copy)
 /* False: there is nothing to do now. */
 static bool step(struct slot_copy *copy, bool is_frozen)
 {
+    if (copy->status.dirty_count >
+        (copy->machine->purge_max > 0 ? TINY_DIRTY_ROWS_MAX : SLOT_COPY_DIRTY_ROWS_MAX)) {
+        return send_change(copy);
+    }
     if (!list_is_empty(&copy->unscanned)) {
         scan_pages(copy, tree_of(copy->unscanned.next));
         return true;
@@ -532,6 +550,7 @@ static bool step(struct slot_copy *copy, bool is_frozen)
     }
     switch (copy->phase) {
     case PHASE_KEYS:
+        skip_staying_slots(copy);
         if (scan(copy, SPACE_KEY)) {
             enter(copy, PHASE_IDS, SPACE_ID);
         }
@@ -688,8 +707,9 @@ Q_NOINLINE void slot_copy_track(struct slot_copy *copy,
     }
 }
 
-void slot_copy_throttle(struct slot_copy *copy, uint64_t until_ms)
+void slot_copy_throttle(struct slot_copy *copy, uint64_t until_ms, uint32_t delay_ms)
 {
+    copy->delay_ms = delay_ms;
     copy->throttled_until_ms = until_ms;
 }
 
@@ -701,11 +721,13 @@ static bool is_outside(void *context, struct bytes key)
 
 Q_NOINLINE bool slot_copy_holds_back(struct slot_copy *copy,
                                      const struct request *request,
-                                     uint64_t now_ms)
+                                     uint64_t now_ms,
+                                     uint32_t waited_ms)
 {
     struct bytes *args = copy->machine->args;
-    return now_ms < copy->throttled_until_ms && op_writes(request->op) &&
-           !op_has(request->op, COMMAND_UPKEEP) && request_is_well_formed(request, args) &&
+    return now_ms < copy->throttled_until_ms && waited_ms < copy->delay_ms &&
+           op_writes(request->op) && !op_has(request->op, COMMAND_UPKEEP) &&
+           request_is_well_formed(request, args) &&
            !request_all_keys(request, args + request->arg_count,
                              REQUEST_ARGS_MAX - request->arg_count, is_outside, copy);
 }

@@ -17,6 +17,9 @@
 
 #include "db/machine/machine.h"
 
+/* Dirty rows take memory, so those beyond this number are sent before the scan goes on. */
+#define SLOT_COPY_DIRTY_ROWS_MAX 100000
+
 struct slot_copy_status {
     uint16_t from;
     uint16_t end;      /* All records are of slots below it. */
@@ -50,8 +53,11 @@ int slot_copy_produce(struct slot_copy *copy, size_t size, bool is_frozen);
 void slot_copy_track(struct slot_copy *copy,
                      const struct engine_operation *operations,
                      size_t count);
-/* Asks the leader to hold back writes to the range until then, because they outrun the copy. */
-void slot_copy_throttle(struct slot_copy *copy, uint64_t until_ms);
-bool slot_copy_holds_back(struct slot_copy *copy, const struct request *request, uint64_t now_ms);
+/* Until `until_ms`, the leader admits a write to the range only once it has waited `delay_ms`. */
+void slot_copy_throttle(struct slot_copy *copy, uint64_t until_ms, uint32_t delay_ms);
+bool slot_copy_holds_back(struct slot_copy *copy,
+                          const struct request *request,
+                          uint64_t now_ms,
+                          uint32_t waited_ms);
 
 #endif

@@ -41,7 +41,7 @@ void check_message_write(struct buf *out, const struct check_message *message)
 bool check_message_read(struct reader *r, struct check_message *out_message)
 {
     const uint8_t kind = read_u8(r);
-    if (kind < CHECK_ASK_PENDING || kind > CHECK_STOPPING) {
+    if (kind < CHECK_ASK_PENDING || kind > CHECK_CONTROL) {
         return false;
     }
     struct check_message message = {.kind = (enum check_kind)kind};
@@ -51,7 +51,8 @@ bool check_message_read(struct reader *r, struct check_message *out_message)
     } else if (message.kind != CHECK_STOPPING) {
         message.asked_ms = read_u64(r);
         message.last_id = read_u64(r);
-        message.pending = read_bytes(r, kind == CHECK_ASK_PENDING ? 0 : reader_left(r));
+        const bool is_question = kind == CHECK_ASK_PENDING || kind == CHECK_ASK_CONTROL;
+        message.pending = read_bytes(r, is_question ? 0 : reader_left(r));
     }
     if (!reader_is_done(r) || !are_ascending(message.pending)) {
         return false;

@@ -6,6 +6,7 @@
  *     ASK_LEADER             group u32
  *     LEADER                 group u32, node u32
  *     STOPPING               nothing
+ *     ASK_CONTROL, CONTROL   as ASK_PENDING and PENDING; cluster version 4
  */
 #ifndef Q_NODE_ROUTER_CHECK_MESSAGE_H
 #define Q_NODE_ROUTER_CHECK_MESSAGE_H
@@ -20,7 +21,10 @@ enum check_kind {
     CHECK_RECONNECTED = 3, /* The same, unasked, as the first message on a new connection. */
     CHECK_ASK_LEADER = 4,
     CHECK_LEADER = 5,
-    CHECK_STOPPING = 6 /* The sender will end soon: forward to other replicas. */
+    CHECK_STOPPING = 6, /* The sender will end soon: forward to other replicas. */
+    /* The question and its answer on the control channel, about the forwards that use it. */
+    CHECK_ASK_CONTROL = 7,
+    CHECK_CONTROL = 8
 };
 
 struct check_message {

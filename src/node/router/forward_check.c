@@ -38,7 +38,11 @@ static void send(struct router *router,
                  node_id via,
                  const struct check_message *message)
 {
-    struct buf *out = relay_send_begin(router->links, to, via, PEER_FORWARD_CHECK);
+    const bool is_control = message->kind == CHECK_ASK_CONTROL || message->kind == CHECK_CONTROL;
+    struct buf *out =
+        is_control && via == NODE_NONE
+            ? links_send_begin_on(router->links, to, PEER_FORWARD_CHECK, CHANNEL_CONTROL)
+            : relay_send_begin(router->links, to, via, PEER_FORWARD_CHECK);
     if (out != NULL) {
         check_message_write(out, message);
         relay_send_end(router->links, to, via);
@@ -261,6 +265,11 @@ static bool is_lost(const struct router *router,
     if (request->forwarded_to != report->peer || request->id > report->message->last_id) {
         return false;
     }
+    /* A report may overtake the forwards and replies of the other channel. */
+    if (forward_uses_control(router->ctx, request, request->attempt.via) !=
+        (report->message->kind == CHECK_CONTROL)) {
+        return false;
+    }
     /* A large leaderless reply is sent in pieces, which an answer to a question overtakes. */
     if (group_is_leaderless(router->groups, request->group) &&
         report->message->kind != CHECK_RECONNECTED) {
@@ -303,10 +312,12 @@ void forward_check_receive(struct router *router,
     }
     switch (message.kind) {
     case CHECK_ASK_PENDING:
-        message.kind = CHECK_PENDING;
+    case CHECK_ASK_CONTROL:
+        message.kind = message.kind == CHECK_ASK_PENDING ? CHECK_PENDING : CHECK_CONTROL;
         tell_pending(router, peer, header->via, message);
         return;
     case CHECK_PENDING:
+    case CHECK_CONTROL:
     case CHECK_RECONNECTED:
         if (header->to_incarnation == router->ctx->identity.incarnation) {
             take_pending(router, peer, header->via, &message);
@@ -364,12 +375,22 @@ static bool has_waited_too_long(const struct router *router,
 static void check_route(struct router *router, struct route *route)
 {
     (void)forward_give_up(router, route, has_waited_too_long, route);
+    node_id asked = NODE_NONE;
     for (struct list *link = route->router->forwarded.next; link != &route->router->forwarded;
          link = link->next) {
-        struct peer *peer = links_peer(router->links, request_at(link)->forwarded_to);
-        if (peer != NULL &&
-            router->ctx->now_ms >= request_at(link)->attempt.sent_ms + interval_ms(router->ctx)) {
-            peer->router->path.is_wanted = true;
+        const struct node_request *request = request_at(link);
+        struct peer *peer = links_peer(router->links, request->forwarded_to);
+        if (peer == NULL ||
+            router->ctx->now_ms < request->attempt.sent_ms + interval_ms(router->ctx)) {
+            continue;
+        }
+        peer->router->path.is_wanted = true;
+        if (peer->id != asked && forward_uses_control(router->ctx, request, request->attempt.via) &&
+            can_check(router)) {
+            asked = peer->id;
+            send(router, asked, NODE_NONE,
+                 &(struct check_message){.kind = CHECK_ASK_CONTROL,
+                                         .last_id = router->last_request_id});
         }
     }
     if (misses_leader(route) && can_check(router)) {

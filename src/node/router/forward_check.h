@@ -4,7 +4,7 @@
  * When a forward stays unanswered, its node asks the peer which forwards it is still working on.
  * The question follows the forwards and the answer follows their replies, so every other forward is
  * lost: a read is sent again, and a write is repeated by its id or resolved. A node whose
- * connection was replaced sends that list unasked.
+ * connection was replaced sends that list unasked. The control channel has its own questions.
  *
  * When the question stays unanswered too, it is also sent through other nodes (node/links/relay.h).
  * The first path that brings an answer carries the requests, until the direct one answers again. A
@@ -15,6 +15,7 @@
 #ifndef Q_NODE_ROUTER_FORWARD_CHECK_H
 #define Q_NODE_ROUTER_FORWARD_CHECK_H
 
+#include "node/links/channels.h"
 #include "node/router/requests.h"
 
 /* The time that a request is allowed for its size: a second for each 2 MiB. At 100 Mbit/s that
@@ -22,6 +23,15 @@
 static inline uint64_t request_transfer_ms(const struct node_request *request)
 {
     return (uint64_t)request->body_size * 1000 / ((uint64_t)2 * 1024 * 1024);
+}
+
+/* Whether the forward and its reply use the control channel: only direct changes of the map do. */
+static inline bool forward_uses_control(const struct node_context *ctx,
+                                        const struct node_request *request,
+                                        node_id via)
+{
+    return request->request.op == OP_MAP_CHANGE && via == NODE_NONE &&
+           link_channels_are_separate(ctx);
 }
 
 /* Schedules forward_check_tick, because a request now waits for a leader or a reply. */

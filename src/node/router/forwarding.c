@@ -29,6 +29,7 @@
 #include "node/raft/replica.h"
 #include "node/router/blocking/blocking.h"
 #include "node/router/forward_check.h"
+#include "node/router/forward_window.h"
 #include "node/router/pipeline_lanes.h"
 #include "node/router/private.h"
 #include "node/router/request_body.h"
@@ -42,7 +43,7 @@
 #define HOPS_MAX 2
 
 /* The size of the fields before the request in a FORWARD_ORDERED. */
-#define FORWARD_HEAD_MAX 33
+#define FORWARD_HEAD_MAX 35
 
 /* A larger write that the leader would reject for lack of a term is sent without its body. */
 #define TERM_QUERY_BODY_MAX 256
@@ -51,6 +52,8 @@
 
 /* A flag in the stream number: reads are attached to this write. */
 #define STREAM_HAS_READS 0x80U
+/* Another, of cluster version 4: request_waited_ms follows, as a u16. */
+#define STREAM_HAS_WAITED 0x40U
 
 /* The largest reply that fits into a frame, with room for headers. */
 #define FORWARD_REPLY_MAX (FRAME_SIZE_MAX - 128)
@@ -77,6 +80,18 @@ bool request_is_remote(const struct node_request *request)
 static struct remote_request *remote_of(struct node_request *request)
 {
     return LIST_ITEM(request, struct remote_request, base);
+}
+
+/* Begins the request's forward or its reply. End with relay_send_end. */
+static struct buf *begin_message(struct router *router,
+                                 const struct node_request *request,
+                                 node_id to,
+                                 node_id via,
+                                 enum peer_message_type type)
+{
+    return forward_uses_control(router->ctx, request, via)
+               ? links_send_begin_on(router->links, to, type, CHANNEL_CONTROL)
+               : relay_send_begin(router->links, to, via, type);
 }
 
 /* ---- the asking side ---- */
@@ -121,7 +136,13 @@ static void write_order(struct router *router,
     write_u64(w, is_write && previous != NULL ? previous->id : 0);
     const uint64_t stream = (request->pipeline->id * 7 + request->group) % FORWARD_STREAMS;
     const bool has_reads = is_write && attached_reads_add(router, request);
-    write_u8(w, (uint8_t)(stream | (has_reads ? STREAM_HAS_READS : 0)));
+    const bool has_waited = is_write && request->attempt.sent_ms != 0 &&
+                            node_has_version(router->ctx, CLUSTER_VERSION_4);
+    write_u8(w, (uint8_t)(stream | (has_reads ? STREAM_HAS_READS : 0) |
+                          (has_waited ? STREAM_HAS_WAITED : 0)));
+    if (has_waited) {
+        write_u16(w, request_waited_ms(router->ctx, request));
+    }
 }
 
 /* Whether a forward can be sent to the peer now, and on which path. */
@@ -155,7 +176,7 @@ Q_NOINLINE bool forward_send(struct router *router, struct node_request *request
                             (request->order.is_queued || request_is_write(request)) &&
                             node_has_version(router->ctx, CLUSTER_VERSION_2);
     struct buf *out =
-        relay_send_begin(router->links, to, via, is_ordered ? PEER_FORWARD_ORDERED : PEER_FORWARD);
+        begin_message(router, request, to, via, is_ordered ? PEER_FORWARD_ORDERED : PEER_FORWARD);
     if (out == NULL) {
         return false;
     }
@@ -503,10 +524,10 @@ static void send_reply(struct router *router,
     }
     const size_t size = buf_size(&remote->hint) + reply.size;
     const bool is_large = goes_in_pieces(router, remote, size);
-    struct buf *out =
-        is_large ? router->leaderless->begin_large_reply(router->copies, remote,
-                                                         22 + TOKEN_SIZE_MAX + size)
-                 : relay_send_begin(router->links, remote->origin, remote->via, PEER_FORWARD_REPLY);
+    struct buf *out = is_large ? router->leaderless->begin_large_reply(router->copies, remote,
+                                                                       22 + TOKEN_SIZE_MAX + size)
+                               : begin_message(router, &remote->base, remote->origin, remote->via,
+                                               PEER_FORWARD_REPLY);
     if (out == NULL) {
         return;
     }
@@ -582,44 +603,6 @@ Q_NOINLINE void forward_reply_retry(struct router *router, struct node_request *
     heap_free(remote);
 }
 
-static bool bit_is_set(const uint64_t *window, uint64_t id)
-{
-    return (window[id % FORWARD_WINDOW / 64] >> id % 64 & 1) != 0;
-}
-
-static void bit_set(uint64_t *window, uint64_t id, bool value)
-{
-    uint64_t *word = &window[id % FORWARD_WINDOW / 64];
-    *word = (*word & ~(UINT64_C(1) << id % 64)) | (uint64_t)value << id % 64;
-}
-
-static bool is_in_window(const struct forwards_taken *taken, uint64_t id)
-{
-    return id <= taken->id_max && taken->id_max - id < FORWARD_WINDOW;
-}
-
-/* True the first time an id of the peer's current incarnation is seen. */
-static bool forward_is_new(struct forwards_taken *taken, uint64_t id)
-{
-    if (id > taken->id_max && id - taken->id_max >= FORWARD_WINDOW) {
-        memset(taken->seen, 0, sizeof taken->seen);
-        memset(taken->chainable, 0, sizeof taken->chainable);
-        taken->id_max = id;
-    }
-    while (taken->id_max < id) {
-        taken->id_max++;
-        bit_set(taken->seen, taken->id_max, false);
-        bit_set(taken->chainable, taken->id_max, false);
-    }
-    if (!is_in_window(taken, id)) {
-        return false; /* Too old to tell: the asker will say "outcome unknown". */
-    }
-    const bool seen = bit_is_set(taken->seen, id);
-    Q_MARK_IF(FORWARD_COPY, seen);
-    bit_set(taken->seen, id, true);
-    return !seen;
-}
-
 bool forward_is_ordered(const struct node_request *request)
 {
     return request_is_remote(request) && ((const struct remote_request *)request)->is_ordered;
@@ -647,6 +630,7 @@ void forward_note_chainable(struct router *router, const struct node_request *re
 struct forward_order {
     raft_term term;
     uint64_t predecessor; /* Id of the write that must be in the log before it; 0 = none. */
+    uint16_t waited_ms;
     uint8_t stream;
 };
 
@@ -741,10 +725,13 @@ void forward_receive(struct router *router,
         order.term = read_u64(r);
         order.predecessor = read_u64(r);
         order.stream = read_u8(r);
+        order.waited_ms = (order.stream & STREAM_HAS_WAITED) != 0 ? read_u16(r) : 0;
     }
     const struct bytes body = read_bytes(r, reader_left(r));
+    struct router_peer *peer = links_peer(router->links, from)->router;
+    const bool is_for_map = group == CLUSTER_GROUP_ROOT && header->type == PEER_FORWARD;
     if (r->failed || header->to_incarnation != router->ctx->identity.incarnation ||
-        !forward_is_new(&links_peer(router->links, from)->router->forwards, id)) {
+        !forward_is_new(is_for_map ? &peer->map_forwards : &peer->forwards, id)) {
         return;
     }
     struct remote_request *remote = heap_alloc(sizeof *remote);
@@ -756,6 +743,7 @@ void forward_receive(struct router *router,
     remote->is_ordered = header->type == PEER_FORWARD_ORDERED;
     remote->has_reads = (order.stream & STREAM_HAS_READS) != 0;
     remote->origin_term = order.term;
+    remote->waited_ms = order.waited_ms;
     remote->base.done = remote_done;
     remote->base.owner = router;
     remote->base.timeout_ms = timeout_ms > 0 ? timeout_ms : 1;
@@ -770,7 +758,7 @@ void forward_receive(struct router *router,
         return;
     }
     if (remote->base.request.op == OP_RESOLVE) {
-        refuse_earlier_forwards(&links_peer(router->links, from)->router->forwards, id);
+        refuse_earlier_forwards(&peer->forwards, id);
     }
     if (remote->base.request.token.size > 0) {
         struct reader token = reader_of(remote->base.request.token);

@@ -180,7 +180,8 @@ static void take_as_leader(struct router *router,
                (request_is_write(request) && is_being_removed(replica)) ||
                (replica->machine.slot_copy != NULL &&
                 slot_copy_holds_back(replica->machine.slot_copy, &request->request,
-                                     router->ctx->now_ms))) {
+                                     router->ctx->now_ms,
+                                     request_waited_ms(router->ctx, request)))) {
         (forward_is_ordered(request) ? forward_reply_retry : request_park)(router, request);
     } else if (request_is_write(request)) {
         propose(router, replica, request);

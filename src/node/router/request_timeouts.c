@@ -208,6 +208,22 @@ uint64_t requests_deadline(const struct router *router)
     return resolver_ms < at_ms ? resolver_ms : at_ms;
 }
 
+uint16_t request_waited_ms(const struct node_context *ctx, const struct node_request *request)
+{
+    if (forward_is_ordered(request)) {
+        return ((const struct remote_request *)request)->waited_ms;
+    }
+    /* The timeout of a pipelined request starts again when its predecessor is answered. */
+    const uint64_t fresh_deadline_ms =
+        ctx->now_ms +
+        (request->timeout_ms > 0 ? request->timeout_ms : ctx->options.request_timeout_ms);
+    if (request->order.previous != NULL || fresh_deadline_ms < request->deadline_ms) {
+        return 0;
+    }
+    const uint64_t waited_ms = fresh_deadline_ms - request->deadline_ms;
+    return waited_ms < UINT16_MAX ? (uint16_t)waited_ms : UINT16_MAX;
+}
+
 void requests_retry_parked(struct router *router)
 {
     router->parked_retry_at_ms = router->ctx->now_ms;

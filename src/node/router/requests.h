@@ -133,14 +133,17 @@ struct remote_request {
     node_id via; /* The node that relayed it, and will relay the reply; NODE_NONE = none. */
     uint64_t origin_incarnation;
     uint64_t origin_id;
-    bool is_ordered; /* It may be proposed when it arrives, and never later. */
-    bool has_reads;  /* Its origin has reads that wait for this write to be applied there. */
+    bool is_ordered;    /* It may be proposed when it arrives, and never later. */
+    bool has_reads;     /* Its origin has reads that wait for this write to be applied there. */
+    uint16_t waited_ms; /* An ordered write: request_waited_ms at its origin. */
     /* A read: the term of the origin's replica when it was sent; 0 = none. */
     raft_term origin_term;
     struct token token; /* base.token, where the request brought one. */
     struct buf hint;    /* Owned: encoded, to go with the reply; empty = none. */
 };
 bool request_is_remote(const struct node_request *request);
+/* For how long the request has held up its client; 0 if it is behind another one of its lane. */
+uint16_t request_waited_ms(const struct node_context *ctx, const struct node_request *request);
 /* Moves an unlisted request to FORWARDED. Returns false if it cannot be sent now. */
 bool forward_send(struct router *router, struct node_request *request, node_id to);
 void forward_receive(struct router *router,

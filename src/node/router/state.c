@@ -64,6 +64,7 @@ void router_peer_freed(struct peer *peer)
 void router_peer_restarted(struct peer *peer)
 {
     peer->router->forwards = (struct forwards_taken){0};
+    peer->router->map_forwards = (struct forwards_taken){0};
 }
 
 void router_route_added(struct route *route)

@@ -33,6 +33,8 @@ struct peer_path {
 
 struct router_peer {
     struct forwards_taken forwards;
+    /* Unordered ones to group 0, which may overtake more than a window of the others. */
+    struct forwards_taken map_forwards;
     struct peer_path path;
 };
 

@@ -32,11 +32,13 @@
 #define HEARD_MS 1000
 /* A copy without progress is given up, because it remembers ever more dirty rows. */
 #define GIVE_UP_MS 60000
-/* Writes are held back for at most the first time, and then admitted for at least the second. */
-#define HOLD_MS_MAX  250
-#define ADMIT_MS_MIN 30
-/* From this many dirty rows on, writes are held back even during the scan. */
-#define DIRTY_ROWS_MAX 100000
+/* A held write waits for the first time. That grows after each period in which the writes have
+ * still kept up with the copy, up to a part of the request timeout. */
+#define DELAY_MS_MIN       100
+#define DELAY_PERIOD_MS    1000
+#define DELAY_TIMEOUT_PART 4
+/* Writes are admitted again if the sender makes no step for this long. */
+#define HOLD_MS 250
 /* The range is frozen regardless once its dirty rows have taken this many times the scan. */
 #define RESENT_FACTOR_MAX 8
 
@@ -88,7 +90,9 @@ struct copy_sender {
     bool is_lost; /* A target has discarded the copy. */
     /* Holding writes back. */
     int64_t balance_max; /* The highest value so far of produced - 2 * dirtied. */
-    uint64_t switched_ms;
+    int64_t period_lead; /* The value of `lead_of` at `period_began_ms`. */
+    uint64_t period_began_ms;
+    uint32_t delay_ms;
     bool is_holding;
 };
 
@@ -258,15 +262,38 @@ static void feed(struct copy_sender *sender, uint16_t target)
 
 static void hold_writes(struct copy_sender *sender, bool is_on)
 {
-    if (sender->is_holding == is_on) {
-        return;
-    }
-    sender->is_holding = is_on;
-    sender->switched_ms = now_of(sender);
-    slot_copy_throttle(sender->copy, is_on ? now_of(sender) + HOLD_MS_MAX : 0);
-    if (!is_on) {
+    if (is_on) {
+        slot_copy_throttle(sender->copy, now_of(sender) + HOLD_MS, sender->delay_ms);
+    } else if (sender->is_holding) {
+        slot_copy_throttle(sender->copy, 0, 0);
         requests_retry_parked(sender->control->router);
     }
+    sender->is_holding = is_on;
+}
+
+/* Grows while clients dirty less than three quarters of what is sent. */
+static int64_t lead_of(const struct slot_copy_status *status)
+{
+    return 3 * (int64_t)status->produced - 4 * (int64_t)status->dirtied;
+}
+
+/* Each connection gets one write through for each delay. Many or large writes need a longer one. */
+static void adjust_delay(struct copy_sender *sender)
+{
+    const int64_t lead = lead_of(slot_copy_status(sender->copy));
+    if (sender->is_holding) {
+        if (now_of(sender) < sender->period_began_ms + DELAY_PERIOD_MS + sender->delay_ms) {
+            return;
+        }
+        const uint32_t most = sender->control->ctx->options.request_timeout_ms / DELAY_TIMEOUT_PART;
+        const uint32_t delay_ms =
+            lead < sender->period_lead ? sender->delay_ms * 3 / 2 : sender->delay_ms * 7 / 8;
+        sender->delay_ms = delay_ms < DELAY_MS_MIN ? DELAY_MS_MIN
+                           : delay_ms < most       ? delay_ms
+                                                   : most;
+    }
+    sender->period_began_ms = now_of(sender);
+    sender->period_lead = lead;
 }
 
 /* Whether resending dirty rows has taken more than that many quarters of the scan. */
@@ -280,17 +307,17 @@ static bool has_resent(const struct copy_sender *sender, uint64_t quarters)
 static bool limit_writes(struct copy_sender *sender, bool is_frozen)
 {
     const struct slot_copy_status *status = slot_copy_status(sender->copy);
-    const bool is_limited = !is_frozen && now_of(sender) < sender->progress_ms + HEARD_MS &&
-                            (has_resent(sender, 1) || status->dirty_count > DIRTY_ROWS_MAX);
+    const bool is_limited =
+        !is_frozen && now_of(sender) < sender->progress_ms + HEARD_MS &&
+        (has_resent(sender, 1) || status->dirty_count > SLOT_COPY_DIRTY_ROWS_MAX);
     const int64_t balance = (int64_t)status->produced - 2 * (int64_t)status->dirtied;
-    if (!is_limited || balance > sender->balance_max ||
-        status->dirty_size + undelivered(sender) <= sender->window / 2) {
+    if (!is_limited || balance > sender->balance_max) {
         sender->balance_max = balance;
     }
-    const uint64_t lasted_ms = now_of(sender) - sender->switched_ms;
-    hold_writes(sender,
-                balance < sender->balance_max &&
-                    (sender->is_holding ? lasted_ms < HOLD_MS_MAX : lasted_ms >= ADMIT_MS_MIN));
+    /* A burst just before the freeze would have to be sent while the range is frozen. */
+    const bool is_ending = is_limited && status->is_scanned && status->dirty_size <= sender->window;
+    adjust_delay(sender);
+    hold_writes(sender, is_ending || balance < sender->balance_max);
     return is_limited;
 }
 
@@ -311,6 +338,7 @@ static void begin(struct copy_sender *sender, uint16_t end)
                                       .from = machine->handover.passed,
                                       .frozen = machine->handover.frozen};
     sender->progress_ms = now_of(sender);
+    sender->delay_ms = DELAY_MS_MIN;
 }
 
 /* Begins a copy if there is none, or if it no longer fits the logs of the source and the targets:

@@ -7,8 +7,8 @@
  * missing. The window grows until the answers take about twice their shortest time: that fills a
  * long link, and keeps the queue short in which the last changes wait while their keys are frozen.
  *
- * If clients dirty rows faster than they are sent, their writes to the range are held back in short
- * intervals, so that the copy ends.
+ * If clients dirty rows faster than they are sent, their writes to the range are delayed, so that
+ * the copy ends. A write that has waited for the delay is always admitted, so no client starves.
  */
 #ifndef Q_NODE_CONTROL_REBALANCE_COPY_SENDER_H
 #define Q_NODE_CONTROL_REBALANCE_COPY_SENDER_H

@@ -254,6 +254,11 @@ static void entry_applied(struct node_request *request, struct bytes reply)
     answered(job, is_ok(reply));
 }
 
+static int64_t entry_flags(const struct replica *replica)
+{
+    return node_has_version(replica->ctx, CLUSTER_VERSION_4) ? HANDOVER_BOUNDED : 0;
+}
+
 /* Slots below `passed` have gone, those below `frozen` are on their way. */
 static void write_entry(struct resharding_job *job, uint16_t passed, uint16_t frozen)
 {
@@ -264,7 +269,7 @@ static void write_entry(struct resharding_job *job, uint16_t passed, uint16_t fr
         .op = OP_HAND_OVER,
         .keyspace = shard->keyspace,
         .a = shard->index,
-        .b = passed | (int64_t)frozen << 16,
+        .b = passed | (int64_t)frozen << 16 | entry_flags(replica),
         .args = args,
         .arg_count = 1,
     };
@@ -428,7 +433,7 @@ static void settle(struct resharding_job *job)
         .op = OP_HAND_OVER,
         .keyspace = cluster_map_shard(replica->ctx->view.map, replica->group)->keyspace,
         .a = handover->index,
-        .b = SLOT_COUNT | (int64_t)SLOT_COUNT << 16 | HANDOVER_SETTLE,
+        .b = SLOT_COUNT | (int64_t)SLOT_COUNT << 16 | HANDOVER_SETTLE | entry_flags(replica),
         .args = args,
         .arg_count = 1,
     };

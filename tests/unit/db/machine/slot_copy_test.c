@@ -255,6 +255,49 @@ TEST(a_reshard_that_ends_without_the_last_part_leaves_nothing_of_the_copy)
     move_close(&move);
 }
 
+TEST(dirty_rows_do_not_pile_up_during_the_scan_of_a_large_key)
+{
+    struct move move;
+    move_open(&move, 1);
+    bench_use_trees(&move.source);
+    fill_tree(&move.source, move.keys[0], 8000);
+    begin_copy(&move);
+    unsigned pushed = 0;
+    for (; !slot_copy_status(move.copy)->is_scanned; pushed++) {
+        char line[96];
+        (void)snprintf(line, sizeof line, "RPUSH %.31s 1 2 3 4 5 6 7 8", move.keys[0]);
+        (void)line_run(&move.source, line);
+        send_part(&move, 1500, false);
+        REQUIRE(slot_copy_status(move.copy)->dirty_count <= 16);
+    }
+    EXPECT(pushed > 32);
+    (void)finish(&move);
+    expect_same_keys_and_no_other_rows(&move);
+    move_close(&move);
+}
+
+TEST(an_entry_reads_a_megabyte_of_moved_keys_and_skips_the_slots_that_stay)
+{
+    static const uint8_t value[256 * 1024];
+    struct move move;
+    move_open(&move, 0);
+    for (int i = 0; i < 32; i++) {
+        char key[48];
+        (void)snprintf(key, sizeof key, "%.31s:%d", move.keys[i < 12 ? 0 : KEY_COUNT - 1], i);
+        (void)write_one(
+            &move.source,
+            (struct request){.op = OP_SET, ARGS(T(key), bytes_of(value, sizeof value))});
+    }
+    hand_over(&move, &move.source, SLOT_COUNT | (int64_t)SLOT_COUNT << 16 | HANDOVER_BOUNDED);
+    EXPECT(rows_of_space(&move.source, SPACE_KEY) == 28);
+    for (int i = 0; i < 3; i++) {
+        (void)write_one(&move.source, (struct request){.op = OP_CLEAN});
+    }
+    EXPECT(handover_is_done(&move.source.machine.handover));
+    EXPECT(rows_of_space(&move.source, SPACE_KEY) == 20);
+    move_close(&move);
+}
+
 TEST(a_throttle_holds_back_only_writes_to_moving_keys_and_ends_by_itself)
 {
     struct move move;
@@ -262,15 +305,18 @@ TEST(a_throttle_holds_back_only_writes_to_moving_keys_and_ends_by_itself)
     const struct request moving = {.op = OP_DEL, ARGS(T(move.keys[0]))};
     const struct request staying = {.op = OP_DEL, ARGS(T(move.keys[KEY_COUNT - 1]))};
     const struct request read = {.op = OP_GET, ARGS(T(move.keys[0]))};
-    slot_copy_throttle(move.copy, 100);
-    EXPECT(slot_copy_holds_back(move.copy, &moving, 99) &&
-           !slot_copy_holds_back(move.copy, &moving, 100));
-    EXPECT(!slot_copy_holds_back(move.copy, &staying, 99) &&
-           !slot_copy_holds_back(move.copy, &read, 99));
+    slot_copy_throttle(move.copy, 100, 50);
+    EXPECT(!slot_copy_holds_back(move.copy, &moving, 99, 50));
+    EXPECT(slot_copy_holds_back(move.copy, &moving, 99, 49) &&
+           !slot_copy_holds_back(move.copy, &moving, 100, 49));
+    EXPECT(!slot_copy_holds_back(move.copy, &staying, 99, 49) &&
+           !slot_copy_holds_back(move.copy, &read, 99, 49));
     move_close(&move);
 }
 
 TEST_MAIN(CASE(the_target_ends_with_exactly_the_keys_of_the_source_whatever_is_written_meanwhile),
           CASE(a_large_key_is_frozen_only_for_its_last_changes_even_if_it_expires_or_is_renamed),
           CASE(a_reshard_that_ends_without_the_last_part_leaves_nothing_of_the_copy),
+          CASE(dirty_rows_do_not_pile_up_during_the_scan_of_a_large_key),
+          CASE(an_entry_reads_a_megabyte_of_moved_keys_and_skips_the_slots_that_stay),
           CASE(a_throttle_holds_back_only_writes_to_moving_keys_and_ends_by_itself))

@@ -24,7 +24,7 @@ TEST(a_list_of_pending_ids_reads_back_with_exactly_its_ids)
                 buf_append_uint(&ids, id, 8);
             }
         }
-        const struct check_message sent = {.kind = CHECK_PENDING,
+        const struct check_message sent = {.kind = round % 2 == 0 ? CHECK_PENDING : CHECK_CONTROL,
                                            .asked_ms = prng_next(&prng),
                                            .last_id = prng_next(&prng),
                                            .pending = buf_bytes(&ids)};
