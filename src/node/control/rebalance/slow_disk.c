@@ -43,10 +43,24 @@ static uint32_t mean(uint64_t sum, uint64_t count)
     return sum / count < UINT32_MAX ? (uint32_t)(sum / count) : UINT32_MAX;
 }
 
-/* The sample counts as good until a peer's answer shows otherwise. */
+/* A sample is bad if most answers show it, so one very fast peer does not keep this node marked. A
+ * sample without answers proves nothing. */
+static void judge_sample(struct slow_disk *disk)
+{
+    const bool is_bad = 2 * disk->bad_answer_count > disk->answer_count;
+    disk->good_count = is_bad ? 0 : disk->good_count + (disk->answer_count > 0);
+    disk->answer_count = 0;
+    disk->bad_answer_count = 0;
+    if (disk->is_marked && disk->good_count >= disk->good_count_min) {
+        disk->is_marked = false;
+        log_event(LOG_INFO, "disk_recovered", "write_us=%u", disk->sample.write_us);
+    }
+}
+
 static void take_sample(struct control *control)
 {
     struct slow_disk *disk = &control->rebalance->slow_disk;
+    judge_sample(disk);
     disk->sample = (struct disk_sample){mean(disk->write_us, disk->write_count),
                                         mean(disk->write_size, disk->write_count)};
     disk->sampled_ms = control->ctx->now_ms;
@@ -57,10 +71,6 @@ static void take_sample(struct control *control)
     if ((disk->is_marked || disk->sample.write_us > SLOW_MARGIN_US) &&
         node_has_version(control->ctx, CLUSTER_VERSION_4)) {
         disk->report_at_ms = control->ctx->now_ms;
-    }
-    if (disk->is_marked && disk->good_count++ >= disk->good_count_min) {
-        disk->is_marked = false;
-        log_event(LOG_INFO, "disk_recovered", "write_us=%u", disk->sample.write_us);
     }
 }
 
@@ -96,9 +106,8 @@ static void compare(struct control *control, struct slow_disk_peer *peer, struct
     const uint32_t in_a_row = peer->compared + 1 == disk->sample_count ? peer->faster_count : 0;
     peer->faster_count = disk->sample.write_us > limit_us ? in_a_row + 1 : 0;
     peer->compared = disk->sample_count;
-    if (disk->sample.write_us > limit_us / 2) {
-        disk->good_count = 0;
-    }
+    disk->answer_count++;
+    disk->bad_answer_count += disk->sample.write_us > limit_us / 2;
     control->rebalance->placing.is_stale |= peer->faster_count >= SLOW_SAMPLES;
 }
 
@@ -165,6 +174,7 @@ void slow_disk_mark(struct control *control)
         return;
     }
     disk->is_marked = true;
+    disk->good_count = 0;
     disk->report_at_ms = control->ctx->now_ms;
     if (disk->good_count_min < GOOD_SAMPLES_MAX) {
         disk->good_count_min =

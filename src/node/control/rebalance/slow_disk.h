@@ -34,7 +34,9 @@ struct slow_disk {
     uint64_t write_size;
     uint64_t durable; /* The log's position after the last write. */
     bool is_marked;
-    uint32_t good_count; /* Samples since the last bad one. */
+    uint32_t answer_count; /* To the newest sample. */
+    uint32_t bad_answer_count;
+    uint32_t good_count; /* Good samples since the last bad one. */
     uint32_t good_count_min;
     uint64_t report_at_ms; /* 0 = no report is due. */
 };

@@ -58,6 +58,16 @@ TEST(a_slow_leader_hands_over_once_and_returns_later_after_each_relapse)
     world_close(&world);
 }
 
+TEST(a_node_recovers_although_one_peer_is_still_much_faster)
+{
+    open_world(CLUSTER_VERSION_4);
+    write_for(7, 300, 15, 1);
+    EXPECT(world_leader(&world) != 1);
+    write_for(36, 15, 15, 1);
+    EXPECT(world_leader(&world) == 1);
+    world_close(&world);
+}
+
 TEST(shared_load_small_differences_and_short_stalls_move_no_leader)
 {
     open_world(CLUSTER_VERSION_4);
@@ -89,5 +99,6 @@ TEST(a_slow_leader_stays_if_it_is_pinned_or_the_cluster_is_not_finalized)
 }
 
 TEST_MAIN(CASE(a_slow_leader_hands_over_once_and_returns_later_after_each_relapse),
+          CASE(a_node_recovers_although_one_peer_is_still_much_faster),
           CASE(shared_load_small_differences_and_short_stalls_move_no_leader),
           CASE(a_slow_leader_stays_if_it_is_pinned_or_the_cluster_is_not_finalized))
