@@ -439,6 +439,10 @@ static void draw_steward(struct sim_options *out, uint64_t seed)
     if (out->upgrades && out->steward_every_us > out->duration_us / 50) {
         out->steward_every_us = out->duration_us / 50; /* Enough steps to finalize in most runs. */
     }
+    if (prng_chance(&prng, 1, 3) && !out->permanent && !out->has_cells) {
+        out->zone_count = (uint32_t)prng_between(&prng, 2, 3);
+        out->prefer_after_ms = (uint32_t)prng_below(&prng, 3) * 1000;
+    }
 }
 
 /* Backups are taken, too. */

@@ -40,6 +40,7 @@
     X(bool, replaces_stopped, "replace_stopped", 0, 1, 0, "... at once when its process is down")  \
     X(uint32_t, prefer_after_ms, "prefer_after_ms", 0, 3600000, 0,                                 \
       "a leader hands over to the preferred one")                                                  \
+    X(uint32_t, zone_count, "zones", 0, 3, 0, "nodes are in so many, and keyspaces prefer one")    \
     X(uint32_t, joiner_count, "joiners", 0, 2, 0, "nodes that may join, if there is a steward")    \
     X(bool, has_cells, "cells", 0, 1, 0, "those that join are cells of the founders' processes")   \
     X(uint64_t, steward_every_us, "steward_every_us", 0, 3600000000, 0,                            \

@@ -1,9 +1,10 @@
-/* The steward's pins and evictions of leaders (core/cluster/leadership.h), and whether the leaders
- * follow them once the faults have ended. */
+/* The steward's pins, evictions and zones of leaders (core/cluster/leadership.h), and whether the
+ * leaders follow them once the faults have ended. */
 #ifndef Q_SIM_WORKLOAD_LEADER_MOVES_H
 #define Q_SIM_WORKLOAD_LEADER_MOVES_H
 
 #include "core/cluster/change/change.h"
+#include "core/raft/log.h"
 
 struct world;
 
@@ -15,5 +16,11 @@ bool leader_moves_draw(struct world *world,
 /* No group is led from the wrong node while a replica could take over. Part of convergence; the
  * quiet phase then shows that no leader returns. */
 bool leader_moves_are_done(const struct world *world);
+/* Whether `term` began with a handover from `leader` to a replica that the map prefers. Convergence
+ * does not wait for the default preference, whose attempts back off for minutes. */
+bool leader_moves_explain(const struct world *world,
+                          group_id group,
+                          node_id leader,
+                          raft_term term);
 
 #endif

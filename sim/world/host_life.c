@@ -110,6 +110,9 @@ static void set_node_options(struct host *host, struct node_options *out)
                                  .checksum_step_bytes = options->checksum_step,
                                  .version_max = rollout_version_max(host),
                                  .seed = prng_next(&host->world->prng)};
+    if (options->zone_count > 0) {
+        out->zone[0] = (char)('a' + host->id % options->zone_count);
+    }
     set_address(out->self, host->id);
     for (node_id id = 1; id <= host->world->founder_count; id++) {
         set_address(out->addresses[id - 1], id);

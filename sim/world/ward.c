@@ -4,6 +4,7 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "compat/common/node/policy.h"
+#include "node/control/rebalance/slow_disk.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -108,7 +109,14 @@ static void flush(void *context)
 
 static void log_start(void *context)
 {
-    ((struct ward_place *)context)->has_job = true;
+    struct ward_place *place = context;
+    place->has_job = true;
+    place->job_began_ms = place->ward->now_ms;
+}
+
+static bool is_job_due(const struct ward_place *place)
+{
+    return place->has_job && place->ward->now_ms >= place->job_began_ms + place->sync_ms;
 }
 
 struct node_options ward_default_options(void)
@@ -285,12 +293,13 @@ static void tell_links(struct ward_place *place)
 static void take_turn(struct ward_place *place)
 {
     node_turn(place->node);
-    for (size_t jobs = 0; place->has_job; jobs++) {
+    for (size_t jobs = 0; is_job_due(place); jobs++) {
         Q_CHECK(jobs < LIVELOCK_LOG_JOBS);
         place->has_job = false;
         int err = wal_job_write(node_wal(place->node->ctx));
         err = err == Q_OK ? wal_job_sync(node_wal(place->node->ctx)) : err;
         node_log_done(place->node, err);
+        slow_disk_note_write(place->node->control, place->sync_ms * 1000);
         node_turn(place->node);
     }
     tell_links(place);
@@ -306,7 +315,8 @@ void ward_step(struct ward *ward)
     for (node_id id = 1; id <= SIM_NODES_MAX; id++) {
         struct ward_place *place = &ward->places[id];
         redial(place);
-        if (place->node != NULL && !is_paused(place) && ward->now_ms >= place->turn_at_ms) {
+        if (place->node != NULL && !is_paused(place) &&
+            (ward->now_ms >= place->turn_at_ms || (place->sync_ms > 0 && is_job_due(place)))) {
             take_turn(place);
         }
     }

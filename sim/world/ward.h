@@ -25,6 +25,8 @@ struct ward_place {
     struct node *node; /* Owned; NULL = none runs there. */
     struct buf out;
     bool has_job;
+    uint64_t sync_ms; /* The time that a log job takes; usually 0. */
+    uint64_t job_began_ms;
     uint64_t links_version;
     uint64_t paused_until_ms; /* It accepts connections, but reads and does nothing. */
     bool is_isolated;    /* Its connections stay open, and all messages to and from it vanish. */

@@ -8,6 +8,7 @@
 #include "sim/audit/footprint.h"
 #include "sim/audit/heap_count.h"
 #include "sim/fault/atlas.h"
+#include "sim/workload/leader_moves.h"
 #include "sim/world/cold_engine.h"
 #include "sim/world/draw.h"
 #include "sim/world/host_history.h"
@@ -216,6 +217,7 @@ static void look_for_change(struct world *world)
         }
         if (!atlas_is_in_core(world, before->leader) ||
             is_outdated_outside(world, group, before->term) ||
+            leader_moves_explain(world, group, before->leader, now.term) ||
             before->map_version != world->maps.map->version) {
             enter(world, PHASE_CLOSING, LIVENESS_US);
             return;
