@@ -8,6 +8,7 @@ import time
 from harness import Serve, wait_until
 
 CHUNK_SIZE = 32768
+PACKET_SIZE = 1500  # As with fair queueing, one packet does not wait for other connections.
 
 
 def spawn(function, *arguments):
@@ -53,7 +54,7 @@ class SlowLink:
                 if rate := self.rate:
                     with self.lock:
                         self.free_at = max(self.free_at, time.monotonic() - 0.02) + len(data) / rate
-                        due = max(due, self.free_at)
+                        due = max(due, self.free_at) if len(data) > PACKET_SIZE else due
                 time.sleep(max(0, due - time.monotonic()))
                 sink.sendall(data)
             sink.shutdown(socket.SHUT_RDWR)
