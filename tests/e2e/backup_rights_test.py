@@ -33,9 +33,11 @@ def own_right():
         own.ok("FUNCTION", "LOAD", LIBRARY)
         for rules, code in (("+@backup -@admin +info", 1), ("+@backup -@backup +info", 1),
                             ("+@all -@admin ~*", 1), ("+@backup ~* keyspace=default", 1),
-                            ("+@admin +info", 0)):
+                            ("+@admin +info", 0), ("-@backup +@admin +info", 0),
+                            ("+@all -@backup +info", 1), ("+@all -@backup", 1)):
             own.ok("ACL", "SETUSER", "other", "reset", "on", "nopass", *rules.split())
             quorate(cluster, "backup", new_directory(), login="other:any@", code=code)
+        quorate(cluster, "status", login="other:any@")  # -@backup has left it INFO.
         own.ok("ACL", "SETUSER", "copier", "on", "nopass", "+@backup")
         expect("warning" not in quorate(cluster, "backup", backup, login="copier:any@"))
         quorate(cluster, "export", "rdb", backup.parent / "dump.rdb", login="copier:any@")

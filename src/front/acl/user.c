@@ -29,16 +29,21 @@ static void remove_cluster_commands(struct command_set *commands)
     }
 }
 
-/* Whether +@backup is in force. Denying a category that includes administration revokes it. */
-static bool grants_backups(const char *rules)
+/* Backups are part of @admin and @dangerous too, and the last rule that covers them decides. Those
+ * two grant them only to a user that keeps all commands of @admin. */
+static bool grants_backups(const char *rules, bool is_admin)
 {
-    bool is_granted = false;
+    bool is_granted = is_admin;
     struct bytes rule;
     while (rules_take(&rules, &rule)) {
-        const bool revokes =
-            bytes_equal_word(rule, "-@BACKUP") || bytes_equal_word(rule, "-@ADMIN") ||
-            bytes_equal_word(rule, "-@DANGEROUS") || bytes_equal_word(rule, "-@ALL");
-        is_granted = (is_granted && !revokes) || bytes_equal_word(rule, "+@BACKUP");
+        const struct bytes name = bytes_of(rule.data + 1, rule.size - 1);
+        const bool adds = rule.data[0] == '+';
+        if (bytes_equal_word(name, "@BACKUP")) {
+            is_granted = adds;
+        } else if (bytes_equal_word(name, "@ADMIN") || bytes_equal_word(name, "@DANGEROUS") ||
+                   bytes_equal_word(name, "@ALL")) {
+            is_granted = adds ? is_granted || is_admin : is_granted && is_admin;
+        }
     }
     return is_granted;
 }
@@ -53,6 +58,9 @@ void user_init(struct user *user, const struct cluster_user *record)
     struct bytes rule;
     while (rules_take(&rest, &rule)) {
         struct command_set named;
+        if (bytes_equal_word(rule, "-@BACKUP")) {
+            continue; /* +@backup adds INFO only because the tool needs it. */
+        }
         if (!command_set_named(bytes_of(rule.data + 1, rule.size - 1), &named)) {
             continue; /* A command of a newer version. */
         }
@@ -62,7 +70,7 @@ void user_init(struct user *user, const struct cluster_user *record)
         }
     }
     user->is_admin = user_may_run(user, "@admin");
-    user->may_back_up = (user->is_admin || grants_backups(record->commands)) &&
+    user->may_back_up = grants_backups(record->commands, user->is_admin) &&
                         (user->has_all_keyspaces || user->has_all_keys);
     user->is_admin = user->is_admin && user->has_all_keyspaces;
     user->has_cluster_commands = user->has_all_keyspaces || rules_keep_cluster_commands(record);
