@@ -20,7 +20,9 @@ export function effectsOf(typed: Typed, chosen: string, all: SessionKeyspace[]):
   const numbered = all.filter(({ number }) => number !== null);
   if (command === "FLUSHDB" || command === "FLUSHALL") {
     const keyspaces = command === "FLUSHDB" ? [chosen] : numbered.map(({ name }) => name);
-    const sentence = "deletes all keys of the following. This cannot be undone.";
+    // With `clustercommands`, a user can flush keyspaces that its session does not list.
+    const others = command === "FLUSHALL" ? ", and of any other keyspace with a number" : "";
+    const sentence = `deletes all keys of the following${others}. This cannot be undone.`;
     return [{ command, action: "Delete all keys", sentence, keyspaces }];
   }
   if (command === "SWAPDB") {
