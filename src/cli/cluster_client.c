@@ -10,8 +10,7 @@
 #include <poll.h>
 #include <stdarg.h>
 
-#define STATUS_OTHER_CLUSTER 421
-#define CLUSTER_PATH         "/v1/cluster"
+#define CLUSTER_PATH "/v1/cluster"
 /* A map that was just made is everywhere within a message or two. */
 #define VERSION_WAIT_MS 1000
 #define VERSION_POLL_MS 20
@@ -134,25 +133,40 @@ static struct locator *followed_locator(const struct cluster_client *client)
     return follows ? client->locator : NULL;
 }
 
+struct cluster_client cluster_client_at(const struct cluster_client *client, const char *address)
+{
+    struct cluster_client bound = *client;
+    bound.http = address;
+    return bound;
+}
+
+/* Releases before 0.4.0 ignore the header Quorate-Cluster, but two pages show their cluster. */
+static bool is_of_other_cluster(
+    struct locator *locator, const char *path, const json_t *page, char *error, size_t error_size)
+{
+    char id[CLUSTER_ID_TEXT_SIZE] = NO_CLUSTER;
+    const char *named = json_string_value(json_object_get(page, "cluster"));
+    if (strcmp(path, "/status") == 0) {
+        endpoints_cluster_id(page, id);
+    } else if (strcmp(path, CLUSTER_PATH) == 0 && named != NULL) {
+        (void)snprintf(id, sizeof id, "%s", named);
+    }
+    return locator != NULL && locator_check_cluster(locator, id, error, error_size) == Q_EINVAL;
+}
+
 /* One request to one node. As cluster_ask, but it replaces *answer. */
 static int call_node(const struct cluster_client *client, struct http_call call, json_t **answer)
 {
-    struct locator *locator = followed_locator(client);
     struct http_answer raw;
     char error[500];
     call.address = client->http;
     call.timeout_ms = client->timeout_ms;
-    /* `doctor` reads from nodes of other clusters on purpose. */
-    if (client->locator != NULL && (locator != NULL || strcmp(call.method, "GET") != 0)) {
-        call.cluster_id = client->locator->cluster_id;
-    }
+    call.cluster_id = client->locator != NULL ? client->locator->cluster_id : NULL;
     json_decref(*answer);
     int status = http_call(&call, &raw, error, sizeof error);
     if (status == Q_OK) {
         *answer = take_object(&raw);
-        const char *id = json_string_value(json_object_get(*answer, "cluster"));
-        if (locator == NULL || id == NULL || strcmp(call.path, CLUSTER_PATH) != 0 ||
-            locator_check_cluster(locator, id, error, sizeof error) == Q_OK) {
+        if (!is_of_other_cluster(client->locator, call.path, *answer, error, sizeof error)) {
             return raw.status;
         }
         json_decref(*answer);
@@ -160,6 +174,14 @@ static int call_node(const struct cluster_client *client, struct http_call call,
     }
     *answer = json_pack("{s:o}", "message", json_string_nocheck(error));
     return status;
+}
+
+/* A node that has come back with an empty disk answers, but is "not_ready". */
+static bool is_from_member(int status, const json_t *answer)
+{
+    char unused[24];
+    return status >= 0 && status != STATUS_OTHER_CLUSTER &&
+           strcmp(cluster_field(answer, "error", unused), "not_ready") != 0;
 }
 
 /* A GET, at one node after the other until one of the cluster answers. As call_node. */
@@ -170,8 +192,7 @@ static int read_any_node(const struct cluster_client *client, const char *path, 
     int status = 0;
     do {
         status = call_node(client, (struct http_call){.method = "GET", .path = path}, answer);
-    } while ((status < 0 || status == STATUS_OTHER_CLUSTER) && --left > 0 &&
-             locator_fail_over(locator));
+    } while (!is_from_member(status, *answer) && --left > 0 && locator_fail_over(locator));
     return status;
 }
 
@@ -210,6 +231,13 @@ void cluster_learn_members(const struct cluster_client *client)
         }
     }
     json_decref(status);
+}
+
+json_t *cluster_fetch_members(const struct cluster_client *client, FILE *errors)
+{
+    json_t *status = fetch(client, "/status", "nodes", errors);
+    member_addresses_correct(client, status);
+    return status;
 }
 
 json_t *cluster_get(const struct cluster_client *client, const char *path, const char *array)
@@ -263,7 +291,7 @@ bool cluster_keyspace_name(const struct cluster_client *client,
     return is_answered;
 }
 
-static int append_json(const char *text, size_t size, void *out)
+int cluster_append_json(const char *text, size_t size, void *out)
 {
     buf_append(out, bytes_of(text, size));
     return 0;
@@ -277,7 +305,7 @@ int cluster_ask(const struct cluster_client *client,
 {
     struct buf text = {0};
     if (body != NULL) {
-        (void)json_dump_callback(body, append_json, &text, JSON_COMPACT);
+        (void)json_dump_callback(body, cluster_append_json, &text, JSON_COMPACT);
         json_decref(body);
     }
     const struct locator *locator = followed_locator(client);

@@ -10,6 +10,8 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+#define STATUS_OTHER_CLUSTER 421
+
 struct locator;
 
 struct cluster_client {
@@ -24,6 +26,9 @@ struct cluster_client {
     FILE *errors; /* Also for progress, so that `out` can be piped. */
 };
 
+/* A client of the one node at `address`, which it borrows. That must be of the same cluster. */
+struct cluster_client cluster_client_at(const struct cluster_client *client, const char *address);
+
 /* GET of a path, which is to answer an object with an array of that name. NULL after a sentence on
  * client->errors. The caller owns the result. */
 json_t *cluster_get(const struct cluster_client *client, const char *path, const char *array);
@@ -33,6 +38,9 @@ json_t *cluster_fetch(const struct cluster_client *client, FILE *errors);
 /* As cluster_fetch, but waits, for a second, until the node knows this version. */
 json_t *cluster_fetch_version(const struct cluster_client *client, uint64_t version);
 
+/* As cluster_fetch, for a command that visits all members: /status, with the addresses of
+ * cli/member_addresses.h. */
+json_t *cluster_fetch_members(const struct cluster_client *client, FILE *errors);
 /* Lets a long command fail over to members that the user did not list. */
 void cluster_learn_members(const struct cluster_client *client);
 
@@ -87,6 +95,8 @@ bool cluster_truth(const json_t *object, const char *name);
 const json_t *cluster_node(const json_t *cluster, int64_t number);
 bool cluster_list_has(const json_t *list, int64_t number);
 
+/* For json_dump_callback: appends to the struct buf at `out`. */
+int cluster_append_json(const char *text, size_t size, void *out);
 /* Prints JSON, indented, and a newline. */
 void cluster_print_json(const json_t *json, FILE *out);
 

@@ -160,7 +160,7 @@ json_t *endpoints_status(const char *http, int timeout_ms, char error[ENDPOINT_E
 }
 
 /* The id of a node begins with that of its cluster. */
-static void cluster_id_of(const json_t *status, char out[CLUSTER_ID_TEXT_SIZE])
+void endpoints_cluster_id(const json_t *status, char out[CLUSTER_ID_TEXT_SIZE])
 {
     const json_t *node = json_array_get(json_object_get(status, "nodes"), 0);
     const char *id = json_string_value(json_object_get(node, "id"));
@@ -212,7 +212,7 @@ bool endpoints_from_http(const char *http,
     }
     char id[CLUSTER_ID_TEXT_SIZE];
     struct candidates candidates = {0};
-    cluster_id_of(status, id);
+    endpoints_cluster_id(status, id);
     list_resp_candidates(status, http, flags, &candidates);
     json_decref(status);
     char first_reason[ENDPOINT_ERROR_SIZE] = "it does not serve Redis clients";
@@ -303,7 +303,7 @@ static bool find_http(const char *resp,
             continue;
         }
         char id[CLUSTER_ID_TEXT_SIZE];
-        cluster_id_of(status, id);
+        endpoints_cluster_id(status, id);
         json_decref(status);
         if (strcmp(id, endpoints->cluster_id) == 0) {
             memcpy(endpoints->http, candidates.addresses[i], ENDPOINT_SIZE);

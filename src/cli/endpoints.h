@@ -42,6 +42,8 @@ int endpoints_identify(const char *resp,
                        char error[ENDPOINT_ERROR_SIZE]);
 /* GET /status. NULL: `error` says why. The caller owns the result. */
 json_t *endpoints_status(const char *http, int timeout_ms, char error[ENDPOINT_ERROR_SIZE]);
+/* The cluster of that page, or NO_CLUSTER. */
+void endpoints_cluster_id(const json_t *status, char out[CLUSTER_ID_TEXT_SIZE]);
 
 /* False: `error` says why. */
 bool endpoints_from_http(const char *http,

@@ -163,8 +163,7 @@ bool locator_find(struct locator *locator, char error[LOCATOR_ERROR_SIZE])
     return choose(locator, locator->chosen, locator_node_count(locator), error);
 }
 
-/* Returns the entry of that address. A full list stays as it is. */
-static size_t add_entry(struct locator *locator, const struct address *address)
+size_t locator_add(struct locator *locator, const struct address *address)
 {
     const size_t count = locator_node_count(locator);
     for (size_t i = 0; i < count; i++) {
@@ -184,7 +183,7 @@ static size_t add_entry(struct locator *locator, const struct address *address)
 void locator_start_at(struct locator *locator, const char *address, const char *cluster_id)
 {
     const struct address parsed = endpoints_split(address);
-    locator->chosen = add_entry(locator, &parsed);
+    locator->chosen = locator_add(locator, &parsed);
     (void)snprintf(locator->address, sizeof locator->address, "%s", address);
     (void)snprintf(locator->cluster_id, sizeof locator->cluster_id, "%s", cluster_id);
 }
@@ -209,7 +208,7 @@ void locator_learn(struct locator *locator, const char *own, const char *other)
     const struct address member = endpoints_split(other);
     if (member.port != 0 && endpoints_split(own).port == used.port &&
         (address_names_loopback(used.host) || !address_names_loopback(member.host))) {
-        (void)add_entry(locator, &member);
+        (void)locator_add(locator, &member);
     }
 }
 

@@ -43,6 +43,8 @@ void locator_start_at(struct locator *locator, const char *address, const char *
  * is of another cluster; Q_EUNAVAILABLE: it cannot show that it is of this one. */
 int locator_check_cluster(struct locator *locator, const char *id, char *error, size_t error_size);
 
+/* Returns the entry of that address, which is added unless the list is full. */
+size_t locator_add(struct locator *locator, const struct address *address);
 /* Adds the member that advertises `other`; the node in use advertises `own`. Behind a tunnel or a
  * port mapping such addresses may lead anywhere, so they are not added, and get no login. */
 void locator_learn(struct locator *locator, const char *own, const char *other);

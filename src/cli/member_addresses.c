@@ -30,9 +30,7 @@ static bool is_on_foreign_loopback(const json_t *node,
            (is_own || !address_names_loopback(own_http->host));
 }
 
-void member_addresses_correct(const struct cluster_client *client,
-                              const char *asked,
-                              json_t *status)
+void member_addresses_correct(const struct cluster_client *client, json_t *status)
 {
     const json_t *self = cluster_node(status, cluster_number(status, "self"));
     const struct address own_http = address_named(self, "http");
@@ -42,7 +40,7 @@ void member_addresses_correct(const struct cluster_client *client,
         json_t *node = json_array_get(nodes, i);
         json_t *addresses = json_object_get(node, "addresses");
         char scratch[24];
-        const char *given = node == self ? asked : NULL;
+        const char *given = node == self ? client->http : NULL;
         if (given == NULL && client->locator != NULL) {
             given = locator_http_of(client->locator, cluster_field(node, "id", scratch));
         }
@@ -55,6 +53,9 @@ void member_addresses_correct(const struct cluster_client *client,
                              "0.0.0.0, or list a tunnel to it in --url",
                              member_address(node)));
             (void)json_object_del(addresses, "http");
+        } else if (client->locator != NULL && member_address(node) != NULL) {
+            const struct address http = address_named(node, "http");
+            (void)locator_add(client->locator, &http);
         }
     }
 }

@@ -8,12 +8,10 @@
 
 #include "cli/cluster_client.h"
 
-/* Corrects `addresses.http` of the nodes in `status`, which the node at `asked` has sent. A node
+/* Corrects `addresses.http` of the nodes in `status`, which the client's node has sent. A node
  * that cannot be reached from here loses it, and gets the text that member_address_problem reads.
- */
-void member_addresses_correct(const struct cluster_client *client,
-                              const char *asked,
-                              json_t *status);
+ * The client may fail over to the others, since it visits them anyway. */
+void member_addresses_correct(const struct cluster_client *client, json_t *status);
 
 /* Of one of those nodes. NULL: none. Borrowed. */
 const char *member_address(const json_t *node);

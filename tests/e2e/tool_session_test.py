@@ -100,6 +100,14 @@ def other_cluster():
                             "--port", meant.resp(1)])
         equal((code, keyspace_names(other)), (1, ["default"]), err)
         contains(err, "another cluster")
+        forward = Forward(meant.http(1), b"/metrics", other.http(1))
+        contains(run([QUORATE, "top", "--once", "--every-ms", 100, "--http", forward.address])[1],
+                 "another cluster")
+        forward = Forward(meant.http(1), b"may-stop", other.http(1))
+        code, _, err = run([QUORATE, "member", "may-stop", 1, "--wait-s", 30,
+                            "--http", forward.address])
+        equal(code, 1, err)
+        contains(err, "another cluster")
         named = {"Quorate-Cluster": resp(meant.resp(1), "Q.IDENTITY")[0].decode()}
         equal([http_get(cluster.http(1), "/v1/default/own", "PUT", named, b"2")[0] // 100
                for cluster in (meant, other)], [2, 4])

@@ -11,6 +11,7 @@
 #include "cli/admin/upgrade.h"
 #include "cli/admin/user.h"
 #include "cli/credentials.h"
+#include "cli/endpoints.h"
 #include "cli/http_client.h"
 #include "cli/member_addresses.h"
 
@@ -350,23 +351,22 @@ static void check_lag(struct doctor *doctor,
     }
 }
 
+/* /status of whichever node answers there, also of another cluster. The caller owns it. */
+static json_t *status_at(const struct doctor *doctor, const char *address)
+{
+    char error[ENDPOINT_ERROR_SIZE];
+    return endpoints_status(address, doctor->client->timeout_ms, error);
+}
+
 /* The number of the node that answers at that address; -1 when it has no cluster, 0 when it does
  * not say. */
 static int64_t number_at(const struct doctor *doctor, const char *address)
 {
-    struct http_answer answer;
-    char error[FINDING_SIZE];
-    if (http_get(address, "/status", doctor->client->timeout_ms, &answer, error, sizeof error) !=
-        Q_OK) {
-        return 0;
-    }
-    const struct bytes body = buf_bytes(&answer.body);
-    json_t *status = json_loadb((const char *)body.data, body.size, 0, NULL);
+    json_t *status = status_at(doctor, address);
     const bool has_cluster = cluster_number(status, "map_version") > 0;
     const bool is_status = json_is_integer(json_object_get(status, "map_version"));
     const int64_t number = has_cluster ? cluster_number(status, "self") : is_status ? -1 : 0;
     json_decref(status);
-    buf_deinit(&answer.body);
     return number;
 }
 
@@ -425,9 +425,7 @@ static void found_wrong(void *context, const char *check, const char *text)
 
 static void check_founding(struct doctor *doctor, int64_t number, const char *address)
 {
-    struct cluster_client client = *doctor->client;
-    client.http = address;
-    json_t *status = cluster_get(&client, "/status", "nodes");
+    json_t *status = status_at(doctor, address);
     doctor_founding_check(status, found_wrong, &(struct examined){doctor, number});
     json_decref(status);
 }
@@ -508,8 +506,7 @@ static json_t *leader_in(const json_t *cluster, int64_t id)
  * in what `node` knows of those that it holds. */
 static void learn_leaders(const struct doctor *doctor, json_t *status, const json_t *node)
 {
-    struct cluster_client client = *doctor->client;
-    client.http = member_address(node);
+    const struct cluster_client client = cluster_client_at(doctor->client, member_address(node));
     const json_t *shards = json_object_get(status, "shards");
     json_t *cluster = NULL;
     for (size_t i = 0; client.http != NULL && i < json_array_size(shards); i++) {
@@ -756,11 +753,10 @@ json_t *doctor_examine(json_t *status, const char *metrics, bool is_open)
 
 enum cli_exit doctor_run(const struct cluster_client *client)
 {
-    json_t *status = cluster_get(client, "/status", "nodes");
+    json_t *status = cluster_fetch_members(client, client->errors);
     if (status == NULL) {
         return CLI_ERROR;
     }
-    member_addresses_correct(client, client->http, status);
     struct doctor doctor = {.client = client, .findings = json_array(), .held = json_object()};
     const char *said = json_string_value(json_object_get(status, "verdict"));
     const json_t *nodes = json_object_get(status, "nodes");

@@ -40,21 +40,11 @@ static json_t *fetch_view(const struct cluster_client *client, const json_t *sta
     const json_t *member = cluster_node(status, node);
     struct cluster_client own = *client;
     char unused[24];
-    own.locator = NULL;
     own.http = member != NULL && strcmp(cluster_field(member, "state", unused), "unreachable") != 0
                    ? member_address(member)
                    : NULL;
     json_t *cluster = own.http != NULL ? cluster_fetch(&own, NULL) : NULL;
     return cluster != NULL ? cluster : cluster_fetch(client, NULL);
-}
-
-static json_t *fetch_status(const struct cluster_client *client)
-{
-    json_t *status = cluster_get(client, "/status", "nodes");
-    if (status != NULL) {
-        member_addresses_correct(client, client->http, status);
-    }
-    return status;
 }
 
 /* False when the time is up; else after a pause. */
@@ -133,7 +123,7 @@ enum cli_exit leader_move(const struct leader_request *request)
         return code;
     }
     const bool waits = !request->is_undo && request->wait_ms > 0;
-    json_t *status = waits ? fetch_status(&request->client) : NULL;
+    json_t *status = waits ? cluster_fetch_members(&request->client, request->client.errors) : NULL;
     const bool is_done = !waits || (status != NULL && wait_until_led(request, status));
     json_decref(status);
     if (!is_done) {
@@ -197,7 +187,7 @@ static bool wait_until_evicted(const struct leader_request *request, struct lead
 {
     const struct cluster_client *client = &request->client;
     const uint64_t until_ms = clock_monotonic_ms() + request->wait_ms;
-    json_t *status = fetch_status(client);
+    json_t *status = cluster_fetch_members(client, client->errors);
     if (status == NULL) {
         return false;
     }

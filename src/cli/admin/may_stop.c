@@ -83,6 +83,9 @@ enum cli_exit may_stop_run(const struct cluster_client *client, int64_t node, ui
     (void)snprintf(path, sizeof path, "/v1/cluster/nodes/%lld/may-stop", (long long)node);
     const uint64_t end_ms = clock_monotonic_ms() + wait_ms;
     uint64_t progress_at_ms = 0;
+    if (wait_ms > 0) {
+        json_decref(cluster_fetch(client, NULL)); /* It sets the cluster id. */
+    }
     json_t *answer = NULL;
     int status = cluster_ask(client, "GET", path, NULL, &answer);
     while (is_temporary(status) && clock_monotonic_ms() < end_ms) {

@@ -1,9 +1,6 @@
 #include "cli/admin/status.h"
 
-#include "base/err.h"
 #include "cli/admin/upgrade.h"
-#include "cli/credentials.h"
-#include "cli/http_client.h"
 
 #include <string.h>
 
@@ -305,37 +302,17 @@ static void print_plain(const json_t *status, FILE *out)
     }
 }
 
-int status_run(const struct status_request *request, FILE *out, FILE *errors)
+enum cli_exit status_run(const struct cluster_client *client)
 {
-    struct http_answer answer;
-    char error[400];
-    const int result =
-        http_get(request->http, "/status", request->timeout_ms, &answer, error, sizeof error);
-    if (result != Q_OK) {
-        (void)fprintf(
-            errors, "quorate status: %s%s\n", error,
-            result == Q_EUNAVAILABLE || result == Q_EUNKNOWN ? "; --url names another node" : "");
-        return 1;
+    json_t *status = cluster_get(client, "/status", "nodes");
+    if (status == NULL) {
+        return CLI_ERROR;
     }
-    json_error_t reason;
-    const struct bytes body = buf_bytes(&answer.body);
-    json_t *status = json_loadb((const char *)body.data, body.size, 0, &reason);
-    buf_deinit(&answer.body);
-    if (answer.status != 200 || !json_is_object(status)) {
-        (void)fprintf(errors, "quorate status: %s answered %d%s\n", request->http, answer.status,
-                      answer.status == 200 ? ", but not with a status"
-                                           : credentials_hint(answer.status));
-        json_decref(status);
-        return 1;
-    }
-    switch (request->output) {
-    case CLI_TABLE: print_table(status, out); break;
-    case CLI_PLAIN: print_plain(status, out); break;
-    case CLI_JSON:
-        (void)json_dumpf(status, out, JSON_INDENT(2));
-        (void)fputc('\n', out);
-        break;
+    switch (client->output) {
+    case CLI_TABLE: print_table(status, client->out); break;
+    case CLI_PLAIN: print_plain(status, client->out); break;
+    case CLI_JSON: cluster_print_json(status, client->out); break;
     }
     json_decref(status);
-    return ferror(out) != 0 ? 1 : 0;
+    return ferror(client->out) != 0 ? CLI_ERROR : CLI_OK;
 }

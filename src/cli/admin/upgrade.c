@@ -83,10 +83,7 @@ static json_t *fetch(const struct cluster_client *client)
 /* Each node knows only of its own replicas. One that does not answer gets no number. */
 static void ask_converting(const struct cluster_client *client, json_t *upgrade)
 {
-    json_t *status = NULL;
-    if (cluster_ask(client, "GET", "/status", NULL, &status) == 200) {
-        member_addresses_correct(client, client->http, status);
-    }
+    json_t *status = cluster_fetch_members(client, NULL);
     const json_t *nodes = json_object_get(upgrade, "nodes");
     for (size_t i = 0; i < json_array_size(nodes); i++) {
         json_t *node = json_array_get(nodes, i);
@@ -95,7 +92,6 @@ static void ask_converting(const struct cluster_client *client, json_t *upgrade)
         char unused[24];
         const bool is_up = strcmp(cluster_field(member, "state", unused), "unreachable") != 0;
         other.http = member != NULL && is_up ? member_address(member) : NULL;
-        other.locator = NULL;
         json_t *answer = NULL;
         if (other.http != NULL && cluster_ask(&other, "GET", UPGRADE_PATH, NULL, &answer) == 200) {
             (void)json_object_set(node, "converting", json_object_get(answer, "converting"));

@@ -5,44 +5,38 @@
 #include "cli/credentials.h"
 #include "cli/http_client.h"
 #include "cli/member_addresses.h"
+#include "cli/retry.h"
 
 #include <inttypes.h>
-#include <poll.h>
 #include <string.h>
 
 /* For a shard to have a leader: some elections, and a node that comes back. */
 #define OPEN_MS 30000
-/* Between two tries. */
-#define PAUSE_MS 100
 /* A node that is there answers sooner; one that hangs must not take all the time. */
 #define ANSWER_MS 5000
 #define PATH_SIZE 200
 
 /* Each node knows where the others are reached, as soon as it has heard of them. */
-static void note_addresses(struct cut_client *cuts, const char *asked)
+static void note_addresses(struct cut_client *cuts)
 {
-    struct http_answer answer;
-    char error[400];
-    if (http_get(asked, "/status", ANSWER_MS, &answer, error, sizeof error) != Q_OK) {
-        return;
-    }
-    const struct bytes body = buf_bytes(&answer.body);
-    json_t *status = json_loadb((const char *)body.data, body.size, 0, NULL);
-    member_addresses_correct(&cuts->client, asked, status);
+    json_t *status = cluster_fetch_members(&cuts->client, NULL);
     const json_t *nodes = json_object_get(status, "nodes");
     for (size_t i = 0; i < json_array_size(nodes); i++) {
         const json_t *node = json_array_get(nodes, i);
         const char *problem = member_address_problem(node);
         char scratch[24];
         const char *number = cluster_field(node, "number", scratch);
+        const char *known = json_string_value(json_object_get(cuts->addresses, number));
+        if (known != NULL && cluster_number(node, "number") == cuts->home) {
+            continue;
+        }
         if (member_address(node) != NULL) {
             (void)json_object_set_new(cuts->addresses, number, json_string(member_address(node)));
-        } else if (problem != NULL && json_object_get(cuts->addresses, number) == NULL) {
+        } else if (problem != NULL && known == NULL) {
             (void)json_object_set_new(cuts->addresses, number, json_pack("{ss}", "why", problem));
         }
     }
     json_decref(status);
-    buf_deinit(&answer.body);
 }
 
 bool cut_client_init(struct cut_client *cuts, const struct cluster_client *client)
@@ -50,14 +44,14 @@ bool cut_client_init(struct cut_client *cuts, const struct cluster_client *clien
     *cuts = (struct cut_client){.client = *client,
                                 .cluster = cluster_fetch(client, client->errors),
                                 .addresses = json_object(),
-                                .checked = json_object()};
+                                .checked = json_object(),
+                                .pause_timeout_ms = client->timeout_ms};
     if (cuts->cluster == NULL) {
         return false;
     }
+    cuts->client.timeout_ms = client->timeout_ms < ANSWER_MS ? client->timeout_ms : ANSWER_MS;
     cuts->home = cluster_number(cuts->cluster, "self");
-    (void)snprintf(cuts->home_address, sizeof cuts->home_address, "%s", client->http);
-    cuts->client.http = cuts->home_address;
-    note_addresses(cuts, cuts->home_address);
+    note_addresses(cuts);
     return true;
 }
 
@@ -74,67 +68,39 @@ static const char *address_of(const struct cut_client *cuts, int64_t number)
 {
     char text[24];
     (void)snprintf(text, sizeof text, "%" PRId64, number);
-    return number == cuts->home ? cuts->client.http
-                                : json_string_value(json_object_get(cuts->addresses, text));
+    return json_string_value(json_object_get(cuts->addresses, text));
 }
 
-/* /v1/cluster at `address`; NULL unless a node of this cluster answers. An advertised address may
- * lead elsewhere from here, a loopback address for example. The caller owns the result. */
-static json_t *fetch_same_cluster(const struct cut_client *cuts, const char *address)
-{
-    struct cluster_client client = cuts->client;
-    client.http = address;
-    client.timeout_ms = client.timeout_ms < ANSWER_MS ? client.timeout_ms : ANSWER_MS;
-    json_t *cluster = address != NULL ? cluster_fetch(&client, NULL) : NULL;
-    if (cluster == NULL) {
-        return NULL;
-    }
-    const bool is_same =
-        json_equal(json_object_get(cluster, "cluster"), json_object_get(cuts->cluster, "cluster"));
-    if (!is_same && !json_is_false(json_object_get(cuts->checked, address))) {
-        cluster_complain(&cuts->client, "%s leads to another cluster, and is not used", address);
-    }
-    (void)json_object_set_new(cuts->checked, address, json_boolean(is_same));
-    if (!is_same) {
-        json_decref(cluster);
-        return NULL;
-    }
-    return cluster;
-}
-
+/* An advertised address may lead elsewhere from here, a loopback address for example. */
 static bool is_of_cluster(const struct cut_client *cuts, const char *address)
 {
-    if (!json_is_true(json_object_get(cuts->checked, address))) {
-        json_decref(fetch_same_cluster(cuts, address));
+    const json_t *checked = json_object_get(cuts->checked, address);
+    if (json_is_true(checked)) {
+        return true;
     }
-    return json_is_true(json_object_get(cuts->checked, address));
-}
-
-static bool refresh_from(struct cut_client *cuts, const char *address)
-{
-    json_t *cluster = fetch_same_cluster(cuts, address);
-    if (cluster == NULL) {
-        return false;
+    const struct cluster_client node = cluster_client_at(&cuts->client, address);
+    json_t *answer = NULL;
+    const int status = cluster_ask(&node, "GET", "/v1/cluster", NULL, &answer);
+    const bool is_same = status == 200 && json_is_string(json_object_get(answer, "cluster"));
+    json_decref(answer);
+    if (status == STATUS_OTHER_CLUSTER && checked == NULL) {
+        cluster_complain(&node, "%s leads to another cluster, and is not used", address);
     }
-    json_decref(cuts->cluster);
-    cuts->cluster = cluster;
-    note_addresses(cuts, address);
-    return true;
+    if (is_same || status == STATUS_OTHER_CLUSTER) {
+        (void)json_object_set_new(cuts->checked, address, json_boolean(is_same));
+    }
+    return is_same;
 }
 
 bool cut_client_refresh(struct cut_client *cuts)
 {
-    if (refresh_from(cuts, cuts->client.http)) {
-        return true;
+    json_t *cluster = cluster_fetch(&cuts->client, NULL);
+    if (cluster != NULL) {
+        json_decref(cuts->cluster);
+        cuts->cluster = cluster;
+        note_addresses(cuts);
     }
-    const json_t *nodes = json_object_get(cuts->cluster, "nodes");
-    for (size_t i = 0; i < json_array_size(nodes); i++) {
-        const int64_t number = cluster_number(json_array_get(nodes, i), "number");
-        if (number != cuts->home && refresh_from(cuts, address_of(cuts, number))) {
-            return true;
-        }
-    }
-    return false;
+    return cluster != NULL;
 }
 
 /* ---- one request ---- */
@@ -142,7 +108,7 @@ bool cut_client_refresh(struct cut_client *cuts)
 /* The HTTP status; 0 when there was no answer. The caller owns `out_body`. */
 static int ask(const struct cut_client *cuts, struct http_call call, struct buf *out_body)
 {
-    call.timeout_ms = cuts->client.timeout_ms < ANSWER_MS ? cuts->client.timeout_ms : ANSWER_MS;
+    call.timeout_ms = cuts->client.timeout_ms;
     call.cluster_id = json_string_value(json_object_get(cuts->cluster, "cluster"));
     struct http_answer answer;
     char error[400];
@@ -278,10 +244,11 @@ static bool is_out_of_reach(const struct cut_client *cuts, int64_t node, int64_t
 
 int cut_open_share(struct cut_client *cuts, int64_t shard, struct bytes share, struct cut *out_cut)
 {
-    const uint64_t until_ms = clock_monotonic_ms() + OPEN_MS;
+    struct retry retry = retry_begin(cuts->client.locator, OPEN_MS);
+    retry.is_deadline_final = true;
     int64_t node = leader_of(cuts, shard);
     int result = Q_EUNAVAILABLE;
-    while (result == Q_EUNAVAILABLE && clock_monotonic_ms() < until_ms) {
+    while (result == Q_EUNAVAILABLE && clock_monotonic_ms() < retry.until_ms) {
         const char *address = node > 0 ? address_of(cuts, node) : NULL;
         int64_t next = 0;
         if (is_out_of_reach(cuts, node, shard)) {
@@ -290,13 +257,12 @@ int cut_open_share(struct cut_client *cuts, int64_t shard, struct bytes share, s
         if (address != NULL && is_of_cluster(cuts, address)) {
             result = try_open(cuts, address, shard, share, out_cut, &next);
         }
-        if (result == Q_EUNAVAILABLE && (next == 0 || next == node)) {
-            (void)poll(NULL, 0, PAUSE_MS);
+        if (result == Q_EUNAVAILABLE && (next == 0 || next == node) && retry_again(&retry)) {
             (void)cut_client_refresh(cuts);
             next = leader_of(cuts, shard);
             result = has_changed(cuts, shard, share) ? Q_EGONE : result;
         }
-        node = next;
+        node = next != 0 ? next : node;
     }
     if (result == Q_EPROTO) {
         cluster_complain(&cuts->client,
@@ -431,8 +397,8 @@ static int ask_about_pause(const struct cut_client *cuts,
                            const struct cut_pause *pause,
                            int64_t *out_number)
 {
-    struct cluster_client client = cuts->client;
-    client.http = pause->address;
+    struct cluster_client client = cluster_client_at(&cuts->client, pause->address);
+    client.timeout_ms = cuts->pause_timeout_ms;
     json_t *answer = NULL;
     const int status = cluster_ask(&client, method, pause->path, NULL, &answer);
     *out_number = cluster_number(answer, "pause");
@@ -445,21 +411,18 @@ bool cut_pause_begin(struct cut_client *cuts,
                      unsigned factor,
                      struct cut_pause *out_pause)
 {
-    const json_t *nodes = json_object_get(cuts->cluster, "nodes");
     const size_t size = (size_t)snprintf(out_pause->path, sizeof out_pause->path,
                                          "/v1/cluster/shards/%" PRId64 "/pauses", shard);
     (void)snprintf(out_pause->path + size, sizeof out_pause->path - size, "?factor=%u", factor);
     int status = Q_EUNAVAILABLE;
     int64_t number = 0;
-    /* The node that was named, and then the others, until one answers. */
-    for (size_t i = 0; i <= json_array_size(nodes) && status < 0; i++) {
-        const char *address = address_of(
-            cuts, i == 0 ? cuts->home : cluster_number(json_array_get(nodes, i - 1), "number"));
-        if (address != NULL && is_of_cluster(cuts, address)) {
-            (void)snprintf(out_pause->address, sizeof out_pause->address, "%s", address);
+    size_t left = locator_node_count(cuts->client.locator);
+    do {
+        (void)snprintf(out_pause->address, sizeof out_pause->address, "%s", cuts->client.http);
+        if (is_of_cluster(cuts, out_pause->address)) {
             status = ask_about_pause(cuts, "POST", out_pause, &number);
         }
-    }
+    } while (status < 0 && --left > 0 && locator_fail_over(cuts->client.locator));
     (void)snprintf(out_pause->path + size, sizeof out_pause->path - size, "/%" PRId64, number);
     return status == 200;
 }

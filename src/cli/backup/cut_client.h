@@ -11,11 +11,11 @@
 /* The cluster, as long as any of its nodes answers. */
 struct cut_client {
     struct cluster_client client;
-    json_t *cluster;        /* Owned: what was heard last, from whomever. */
-    json_t *addresses;      /* Owned: by number, a node's HTTP address, or {"why"} it has none. */
-    json_t *checked;        /* Owned: by address, whether a node of this cluster answered there. */
-    int64_t home;           /* The node at client.http; others are found by their own addresses. */
-    char home_address[300]; /* What client.http points to: it does not fail over. */
+    json_t *cluster;      /* Owned: what was heard last, from whomever. */
+    json_t *addresses;    /* Owned: by number, a node's HTTP address, or {"why"} it has none. */
+    json_t *checked;      /* Owned: by address, whether a node of this cluster answered there. */
+    int64_t home;         /* The first node keeps its address, which may be a tunnel. */
+    int pause_timeout_ms; /* The command's own: a pause waits for all shards. */
 };
 
 /* False after a sentence. */

@@ -40,30 +40,16 @@ static bool read_hex(const char *text, uint64_t *out_value)
 
 /* ---- writing ---- */
 
-static int append(const char *text, size_t size, void *out)
-{
-    buf_append(out, bytes_of(text, size));
-    return 0;
-}
-
 static int write_file(int fd, struct bytes bytes)
 {
-    size_t written = 0;
-    while (written < bytes.size) {
-        const ssize_t count = write(fd, bytes.data + written, bytes.size - written);
-        if (count < 0 && errno != EINTR) {
-            return Q_EIO;
-        }
-        written += count > 0 ? (size_t)count : 0;
-    }
-    return fsync(fd) == 0 ? Q_OK : Q_EIO;
+    return shard_file_write_all(fd, bytes) == Q_OK && fsync(fd) == 0 ? Q_OK : Q_EIO;
 }
 
 int manifest_store(int directory_fd, const json_t *manifest)
 {
     struct buf body = {0};
     struct buf text = {0};
-    (void)json_dump_callback(manifest, append, &body, JSON_COMPACT);
+    (void)json_dump_callback(manifest, cluster_append_json, &body, JSON_COMPACT);
     buf_append_format(&text, HEAD "%016llx" BETWEEN,
                       (unsigned long long)hash_bytes(buf_bytes(&body)));
     buf_append(&text, buf_bytes(&body));

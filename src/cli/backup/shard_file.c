@@ -110,7 +110,7 @@ int shard_scan_add(struct shard_scan *scan, struct bytes bytes)
 
 /* ---- writing ---- */
 
-static int write_all(int fd, struct bytes bytes)
+int shard_file_write_all(int fd, struct bytes bytes)
 {
     size_t written = 0;
     while (written < bytes.size) {
@@ -128,7 +128,7 @@ static int write_block(struct shard_writer *writer, size_t size)
     const struct bytes block = bytes_of(buf_bytes(&writer->block).data, size);
     writer->checksum = hash_bytes_seeded(block, writer->checksum);
     writer->size += size;
-    const int result = write_all(writer->fd, block);
+    const int result = shard_file_write_all(writer->fd, block);
     buf_trim(&writer->block, size);
     return result;
 }

@@ -118,4 +118,7 @@ bool shard_file_open(int directory_fd,
                      struct shard_table *out_table,
                      uint64_t *out_offset);
 
+/* Writes all of `bytes` to a file of a backup. Q_OK, or Q_EIO with errno. */
+int shard_file_write_all(int fd, struct bytes bytes);
+
 #endif

@@ -2,6 +2,7 @@
 
 #include "base/os/clock.h"
 #include "base/os/heap.h"
+#include "cli/endpoints.h"
 #include "cli/member_addresses.h"
 #include "cli/top/top_fetch.h"
 #include "cli/top/top_picture.h"
@@ -18,12 +19,9 @@
 struct top {
     const struct top_request *request;
     struct top_terminal *terminal; /* NULL: it is drawn once. */
-    char asked[300];               /* HTTP address of the node that gives the status. */
-    char error[TOP_TEXT_SIZE];     /* Why there is none. */
     json_t *status;                /* Owned; NULL = none came. */
     struct top_source *sources;    /* Owned: one for each node. */
     size_t source_count;
-    struct top_page *pages; /* Owned: the status, and the metrics of each source. */
     struct top_picture *picture;
     enum top_order order;
     enum top_view view;
@@ -76,26 +74,17 @@ static void follow_members(struct top *top)
 
 /* ---- asking ---- */
 
-static void take_status(struct top *top, struct top_page *page)
+/* Keys are not read meanwhile, so the nodes are not tried in turn if none has just answered. */
+static void ask_status(struct top *top, bool is_any_up)
 {
+    const struct cluster_client *client = &top->request->client;
+    char address[ENDPOINT_SIZE];
+    (void)snprintf(address, sizeof address, "%s", client->http);
+    const struct cluster_client bound = cluster_client_at(client, address);
     json_decref(top->status);
-    top->status = NULL;
-    if (page->error[0] == '\0') {
-        top->status = json_loads((const char *)buf_bytes(&page->body).data, 0, NULL);
-    }
-    if (json_is_array(json_object_get(top->status, "nodes"))) {
-        member_addresses_correct(&top->request->client, top->asked, top->status);
+    top->status = cluster_fetch_members(is_any_up ? client : &bound, NULL);
+    if (top->status != NULL) {
         follow_members(top);
-        return;
-    }
-    (void)snprintf(top->error, sizeof top->error, "%s",
-                   page->error[0] != '\0' ? page->error : "the answer is not a cluster status");
-    /* Another one is asked the next time. */
-    for (size_t i = 0; i < top->source_count; i++) {
-        if (top->sources[i].answers && strcmp(top->sources[i].address, top->asked) != 0) {
-            (void)snprintf(top->asked, sizeof top->asked, "%s", top->sources[i].address);
-            return;
-        }
     }
 }
 
@@ -153,18 +142,16 @@ static void listen(struct top *top, int fd, uint64_t until_ms)
 /* Asks everybody who is known, and takes what came. */
 static bool ask_all(struct top *top)
 {
-    const size_t count = top->source_count + 1;
-    const int timeout_ms = top->request->client.timeout_ms;
+    const size_t count = top->source_count;
     struct top_fetch fetch;
     const enum top_view view = top->view;
-    top->pages = heap_alloc(count * sizeof *top->pages);
-    top->pages[0] = (struct top_page){.address = top->asked, .path = "/status"};
-    for (size_t i = 1; i < count; i++) {
-        top->pages[i] =
-            (struct top_page){.address = top->sources[i - 1].address, .path = top_view_path(view)};
+    struct top_page *pages = heap_alloc((count + 1) * sizeof *pages);
+    for (size_t i = 0; i < count; i++) {
+        pages[i] =
+            (struct top_page){.address = top->sources[i].address, .path = top_view_path(view)};
     }
-    if (!top_fetch_begin(&fetch, top->pages, count, timeout_ms)) {
-        heap_free(top->pages);
+    if (!top_fetch_begin(&fetch, pages, count, &top->request->client)) {
+        heap_free(pages);
         return false;
     }
     while (!top->is_over && !top_fetch_is_done(&fetch)) {
@@ -174,14 +161,16 @@ static bool ask_all(struct top *top)
     json_decref(top->report);
     top->report = view != TOP_VIEW_NODES ? top_report_new(view) : NULL;
     top->asked_view = view;
-    for (size_t i = 1; i < count; i++) {
-        take_page(top, &top->sources[i - 1], &top->pages[i]);
-    }
-    take_status(top, &top->pages[0]); /* Last: the sources may be others then. */
+    bool is_any_up = false;
     for (size_t i = 0; i < count; i++) {
-        buf_deinit(&top->pages[i].body);
+        take_page(top, &top->sources[i], &pages[i]);
+        is_any_up |= top->sources[i].answers;
+        buf_deinit(&pages[i].body);
     }
-    heap_free(top->pages);
+    heap_free(pages);
+    if (!top->is_over) {
+        ask_status(top, is_any_up); /* Last: the sources may be others then. */
+    }
     return true;
 }
 
@@ -296,12 +285,15 @@ enum cli_exit top_run(const struct top_request *request)
     const struct cluster_client *client = &request->client;
     struct top_terminal terminal;
     struct top top = {.request = request, .order = TOP_BY_NUMBER, .view = request->view};
-    (void)snprintf(top.asked, sizeof top.asked, "%s", client->http);
+    top.status = cluster_fetch_members(client, client->errors);
+    if (top.status == NULL) {
+        return CLI_ERROR;
+    }
     top.picture = heap_alloc(sizeof *top.picture);
-    /* The first answer says who else is to be asked. */
-    bool is_there = ask_all(&top) && top.status != NULL && ask_all(&top);
+    follow_members(&top);
+    bool is_there = ask_all(&top);
     if (!is_there) {
-        cluster_complain(client, "%s; --http names another node", top.error);
+        cluster_complain(client, "no file descriptor is left");
     } else if (request->once || client->output != CLI_TABLE || !top_terminal_open(&terminal)) {
         is_there = run_once(&top);
     } else {

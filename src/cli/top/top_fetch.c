@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "base/os/clock.h"
 #include "cli/credentials.h"
+#include "cli/locator.h"
 
 #include <stdio.h>
 #include <sys/eventfd.h>
@@ -13,8 +14,10 @@ static void *ask(void *context)
     struct top_page *page = context;
     struct http_answer answer;
     const uint64_t began_us = clock_monotonic_us();
-    const int result = http_get(page->address, page->path, page->fetch->timeout_ms, &answer,
-                                page->error, sizeof page->error);
+    const struct http_call call = {page->address, "GET", page->path,
+                                   .timeout_ms = page->fetch->client->timeout_ms,
+                                   .cluster_id = page->fetch->client->locator->cluster_id};
+    const int result = http_call(&call, &answer, page->error, sizeof page->error);
     page->taken_s = (double)(began_us + clock_monotonic_us()) / 2e6;
     if (result == Q_OK) {
         page->body = answer.body;
@@ -22,15 +25,20 @@ static void *ask(void *context)
     }
     if (result == Q_OK && answer.status != 200) {
         (void)snprintf(page->error, sizeof page->error, "%s answered %d%s", page->address,
-                       answer.status, credentials_hint(answer.status));
+                       answer.status,
+                       answer.status == STATUS_OTHER_CLUSTER ? ": another cluster"
+                                                             : credentials_hint(answer.status));
     }
     (void)eventfd_write(page->fetch->done_fd, 1);
     return NULL;
 }
 
-bool top_fetch_begin(struct top_fetch *fetch, struct top_page *pages, size_t count, int timeout_ms)
+bool top_fetch_begin(struct top_fetch *fetch,
+                     struct top_page *pages,
+                     size_t count,
+                     const struct cluster_client *client)
 {
-    *fetch = (struct top_fetch){.pages = pages, .count = count, .timeout_ms = timeout_ms};
+    *fetch = (struct top_fetch){.pages = pages, .count = count, .client = client};
     fetch->done_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
     if (fetch->done_fd < 0) {
         return false;

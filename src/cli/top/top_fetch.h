@@ -3,6 +3,7 @@
 #ifndef Q_CLI_TOP_TOP_FETCH_H
 #define Q_CLI_TOP_TOP_FETCH_H
 
+#include "cli/cluster_client.h"
 #include "cli/http_client.h"
 
 #include <pthread.h>
@@ -24,13 +25,16 @@ struct top_page {
 struct top_fetch {
     struct top_page *pages; /* Borrowed. */
     size_t count;
-    int timeout_ms;
-    int done_fd; /* Can be read as soon as another one has ended. */
+    const struct cluster_client *client; /* Borrowed: has the timeout and the cluster id. */
+    int done_fd;                         /* Can be read as soon as another one has ended. */
     size_t done;
 };
 
 /* False: no descriptor is left. */
-bool top_fetch_begin(struct top_fetch *fetch, struct top_page *pages, size_t count, int timeout_ms);
+bool top_fetch_begin(struct top_fetch *fetch,
+                     struct top_page *pages,
+                     size_t count,
+                     const struct cluster_client *client);
 /* True when all have ended. Call it when done_fd can be read. */
 bool top_fetch_is_done(struct top_fetch *fetch);
 /* Waits for those that have not, and releases what began. */

@@ -22,9 +22,7 @@ const struct option_table status_options = {
 static enum cli_exit run(const struct options *options, const struct cluster_client *client)
 {
     (void)options;
-    const struct status_request request = {
-        .http = client->http, .output = client->output, .timeout_ms = client->timeout_ms};
-    return status_run(&request, client->out, client->errors) == 0 ? CLI_OK : CLI_ERROR;
+    return status_run(client);
 }
 
 int status_main(int argc, char *const *argv, char *const *environment)

@@ -78,8 +78,8 @@ static struct outcome ask(const char *address, enum cli_output output, int timeo
     size_t error_size = 0;
     FILE *out = open_memstream(&outcome.out, &out_size);
     FILE *errors = open_memstream(&outcome.errors, &error_size);
-    const struct status_request request = {address, output, timeout_ms};
-    outcome.code = status_run(&request, out, errors);
+    const struct cluster_client client = {"status", address, NULL, timeout_ms, output, out, errors};
+    outcome.code = (int)status_run(&client);
     (void)fclose(out);
     (void)fclose(errors);
     return outcome;
