@@ -6,7 +6,7 @@ import signal
 
 import released
 import released_0_3
-from harness import case, contains, equal, expect, main
+from harness import Resp, case, contains, encode, equal, expect, main, settled
 from upgrade_cluster import (NODES, cluster, expect_refusal, expect_same_replicas, quorate, replace,
                              start_released_cluster, wait_announced, wait_finalized)
 from upgrade_load import Load
@@ -53,6 +53,36 @@ def old_program_on_finalized_directory():
     process = cluster.start_released(2)
     expect(process.wait() != 0)
     contains(process.stderr(), "has format version 'quorate-data 4'")
+
+
+@case("a leader of 0.3.0 serves the pages that a transaction across shards fetches ahead")
+def pages_fetched_ahead():
+    fields = [word for field in range(400) for word in (field, "x" * 200)]
+    pairs = [(key, field) for field in range(0, 400, 40) for key in range(30)]
+    members = range(0, 60000, 301)
+    with released.Mixed(2, ["--shards", 4, "--replication", 1]) as mixed:
+        mixed.release = "0.3.0"
+        for node in (1, 2):
+            mixed.start_released(node)
+        mixed.wait_ready()
+        mixed.processes[1].stop()
+        mixed.start(1)
+        mixed.wait_ready()
+        for key in range(30):
+            settled(mixed.resp(1), "HSET", key, *fields)
+        for key in "abcd":  # One in each shard, with inner pages.
+            settled(mixed.resp(1), "ZADD", key, *[i // 2 for i in range(120000)])
+        commands = [("HSET", key, field, key + field) for key, field in pairs]
+        commands += [("ZINCRBY", key, 5000, member) for member in members for key in "abcd"]
+        scores = [b"%d" % (member + 5000) for member in members]
+        with Resp(mixed.resp(1)) as client:
+            client.send(b"".join(encode(*words) for words in [("MULTI",), *commands, ("EXEC",)]))
+            equal([client.read() for _ in range(len(commands) + 2)][-1],
+                  [0] * len(pairs) + [score for score in scores for _ in "abcd"])
+        with Resp(mixed.resp(2)) as client:
+            equal([client.ok("HGET", *pair) for pair in pairs],
+                  [b"%d" % sum(pair) for pair in pairs])
+            equal([client.ok("ZMSCORE", key, *members) for key in "abcd"], [scores] * 4)
 
 
 if __name__ == "__main__":
