@@ -262,6 +262,7 @@ static size_t lose_held(struct quorate *db, struct connection *connection, bool 
 static size_t lose_out(struct quorate *db, struct connection *connection, bool is_over)
 {
     size_t kept = 0;
+    recovery_begin(db, connection);
     for (uint64_t i = connection->first_ticket; i < connection->next_ticket; i++) {
         const struct ticket ticket = *connection_ticket(connection, i);
         if (ticket.request == NULL) {

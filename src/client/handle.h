@@ -14,8 +14,8 @@
  * request.c  makes them, ends them, calls back        dispatch.c  chooses a node, writes commands
  * answer.c   takes replies, and connections that fail  learn.c     finds the cluster
  * poll.c     a turn: descriptors and time              watch.c     time-outs, nodes that are silent
- * cover.c    tokens that were lost                    names.c, routes.c, verdict.c  what is known
- * order.c    keeps requests in order
+ * cover.c    tokens that were lost                    routes.c, verdict.c  what is known
+ * order.c    keeps requests in order                  recovery.c  writes of a lost connection
  * handle.c   open, close, settings                     calls.c, many.c, transaction.c
  * encode.c   a command with its options, as bytes
  *
@@ -26,6 +26,7 @@
 #define Q_CLIENT_HANDLE_H
 
 #include "client/connection.h"
+#include "client/recovery.h"
 #include "client/tokens.h"
 #include "client/verdict.h"
 #include "db/command_options.h"
@@ -83,6 +84,7 @@ struct request {
     uint64_t ticket;
     struct connection *holder; /* While it waits there for the token behind its answer. */
 
+    struct recovery recovery;
     struct caller caller;
     int result;                  /* When it is done. */
     struct quorate_reply *reply; /* Owned; NULL without an answer. */
@@ -122,8 +124,9 @@ struct quorate {
     struct list waiting;
     struct list out;
     struct list done;
-    struct list unfinished; /* All that are not done, in the order in which they were begun. */
-    struct list doubts;     /* Owned: writes that were given up in doubt (order.c). */
+    struct list unfinished;   /* All that are not done, in the order in which they were begun. */
+    struct list doubts;       /* Owned: writes that were given up in doubt (order.c). */
+    uint64_t recovered_count; /* The last number of a struct recovery. */
     size_t request_count;
     size_t request_bytes;
     uint64_t look_at_ms; /* When time-outs are due at the earliest. */
@@ -221,6 +224,14 @@ void dispatch_request(struct quorate *db,
 void order_dispatch(struct quorate *db, uint64_t now_ms);
 /* Remembers a write that ends in doubt, so that it is withdrawn before a later one is sent. */
 void order_note_doubt(struct quorate *db, const struct request *request);
+/* Of a request that has a slot; of a transaction, the first argument. Borrowed. */
+struct bytes order_first_key(const struct request *request);
+/* Begins a Q.OUTCOME that is ordered just before `next`, with its deadline. NULL: no memory. */
+struct request *order_ask_outcome(struct quorate *db,
+                                  struct bytes key,
+                                  const char *id,
+                                  const struct caller *caller,
+                                  struct request *next);
 void order_deinit(struct quorate *db);
 
 /* ---- answer.c ---- */

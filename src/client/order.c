@@ -32,6 +32,7 @@ struct lane {
     uint64_t ticket;
     bool is_blocked;
     bool has_read;
+    bool has_question; /* Of recovery.c. */
 };
 
 struct walk {
@@ -103,16 +104,31 @@ static bool is_key_at(const struct key_ranges *keys, size_t index)
     return is_key;
 }
 
+struct bytes order_first_key(const struct request *request)
+{
+    if (request->before_count > 0) {
+        const struct bytes before = stream_bytes(&request->before);
+        struct bytes rest = bytes_of(before.data + request->key_at, before.size - request->key_at);
+        return next_word(&rest);
+    }
+    struct bytes words = stream_bytes(&request->command.words);
+    for (size_t i = 0; i < request->command.word_count - request->command.padding_count; i++) {
+        const struct bytes word = next_word(&words);
+        if (i > 0 && is_key_at(&request->keys, i - 1)) {
+            return word;
+        }
+    }
+    return bytes_of_text("");
+}
+
 void order_note_doubt(struct quorate *db, const struct request *request)
 {
     /* An id that the program chose is left alone: it may repeat the write with it. */
     if (!request->has_made_id || db->is_closing) {
         return;
     }
-    if (request->before_count > 0) {
-        const struct bytes before = stream_bytes(&request->before);
-        struct bytes rest = bytes_of(before.data + request->key_at, before.size - request->key_at);
-        add_doubt(db, request, next_word(&rest));
+    if (request->before_count > 0 || request->slot != SLOT_NONE) {
+        add_doubt(db, request, order_first_key(request));
         return;
     }
     const size_t count = request->command.word_count - request->command.padding_count;
@@ -121,9 +137,6 @@ void order_note_doubt(struct quorate *db, const struct request *request)
         const struct bytes word = next_word(&words);
         if (i > 0 && is_key_at(&request->keys, i - 1)) {
             add_doubt(db, request, word);
-            if (request->slot != SLOT_NONE) {
-                return;
-            }
         }
     }
 }
@@ -144,22 +157,32 @@ static void on_outcome(struct quorate *db,
     }
 }
 
-static void ask_outcome(struct quorate *db, struct doubt *doubt, struct request *write)
+struct request *order_ask_outcome(struct quorate *db,
+                                  struct bytes key,
+                                  const char *id,
+                                  const struct caller *caller,
+                                  struct request *next)
 {
     const struct quorate_bytes words[] = {
-        quorate_text("Q.OUTCOME"), {doubt->key, doubt->key_size}, quorate_text(doubt->id)};
+        quorate_text("Q.OUTCOME"), {key.data, key.size}, quorate_text(id)};
     const struct command_line line = {.words = words, .count = 3};
-    const struct caller caller = {.callback = on_outcome, .context = doubt, .is_unlimited = true};
     struct quorate_options options = QUORATE_OPTIONS_INIT;
-    options.request_id = doubt->id; /* So that it leaves no doubt of its own. */
-    if (request_begin(db, &line, &options, &caller) != QUORATE_OK) {
-        return;
+    options.request_id = id; /* So that it leaves no doubt of its own. */
+    if (request_begin(db, &line, &options, caller) != QUORATE_OK) {
+        return NULL;
     }
     struct request *question = LIST_ITEM(db->unfinished.previous, struct request, order_link);
-    question->deadline_ms = write->deadline_ms;
+    question->deadline_ms = next->deadline_ms;
     list_remove(&question->order_link);
-    list_append(&write->order_link, &question->order_link);
-    doubt->is_asked = true;
+    list_append(&next->order_link, &question->order_link);
+    return question;
+}
+
+static void ask_outcome(struct quorate *db, struct doubt *doubt, struct request *write)
+{
+    const struct caller caller = {.callback = on_outcome, .context = doubt, .is_unlimited = true};
+    const struct bytes key = bytes_of(doubt->key, doubt->key_size);
+    doubt->is_asked = order_ask_outcome(db, key, doubt->id, &caller, write) != NULL;
 }
 
 /* True: a write in doubt could still land after this one, which has to wait. */
@@ -203,6 +226,7 @@ static void lane_add(struct lane *lane, const struct request *request)
                                (lane->connection == connection && lane->ticket < request->ticket));
     lane->is_blocked |= !is_in_order || request->ticket < connection->resumed_at;
     lane->has_read |= !request->tries.writes;
+    lane->has_question |= request->recovery.state == RECOVERY_QUESTION;
     lane->connection = connection;
     lane->ticket = request->ticket;
 }
@@ -218,8 +242,9 @@ static void try_to_send(struct quorate *db,
     const bool is_split =
         own->connection != NULL && all->connection != NULL && own->connection != all->connection;
     const bool awaits_read = request->tries.writes && (own->has_read || all->has_read);
-    if (!own->is_blocked && !all->is_blocked && !is_split && !awaits_read &&
-        !awaits_outcomes(db, request, number)) {
+    const bool awaits_question = own->has_question && request->recovery.state != RECOVERY_QUESTION;
+    if (!own->is_blocked && !all->is_blocked && !is_split && !awaits_read && !awaits_question &&
+        !awaits_outcomes(db, request, number) && recovery_may_send(db, request)) {
         dispatch_request(db, request, own->connection != NULL ? own->connection : all->connection,
                          now_ms);
     }
@@ -242,6 +267,9 @@ void order_dispatch(struct quorate *db, uint64_t now_ms)
         }
         if (is_waiting) {
             try_to_send(db, &walk, request, number, now_ms);
+        }
+        if (request->result != QUORATE_OK) {
+            continue; /* It has just failed, and holds up nothing. */
         }
         lane_add(number == LANE_ALL ? &walk.all : &walk.lanes[number], request);
         lane_add(&walk.any, request);

@@ -272,6 +272,7 @@ void request_complete(struct quorate *db,
     request->reply = reply;
     request->result = result;
     list_remove(&request->order_link);
+    recovery_note_end(db, request);
     if (result == QUORATE_UNKNOWN) {
         order_note_doubt(db, request);
     }
