@@ -13,6 +13,7 @@
 #include "node/leaderless/copy_clock.h"
 #include "node/leaderless/merging.h"
 #include "node/leaderless/private.h"
+#include "node/leaderless/repair/transfer.h"
 #include "node/leaderless/rounds/rounds.h"
 #include "node/raft/disk_space.h"
 
@@ -31,6 +32,8 @@
 #define STATE_HAS_RESUME 8
 /* The unsynced bytes of a copy at which it stops asking for pages. */
 #define BACKLOG_SIZE_MAX ((uint64_t)4 << 20)
+/* A log may grow to this multiple of its usual size for the receiver of a state transfer. */
+#define TRANSFER_KEEPS 3
 
 /* ---- the STATE record ---- */
 
@@ -654,6 +657,13 @@ static void flush(struct copies *copies)
     }
 }
 
+/* A receiver that pauses for its disk and misses a write has all scanned keys read again. */
+static bool is_kept_for_transfer(struct copy *copy, const struct copy_entry *entry, uint64_t keep)
+{
+    return copy->bytes / TRANSFER_KEEPS < keep && !log_memory_exceeds(copy->ctx, 75) &&
+           transfer_needs_write(copy, entry->dot);
+}
+
 /* Drops entries from the front: those that nobody needs, and all up to `wanted` or while there are
  * more than `keep` bytes. None that a crash could still need. */
 static void drop_entries(struct copy *copy, uint64_t keep, raft_index wanted)
@@ -669,8 +679,8 @@ static void drop_entries(struct copy *copy, uint64_t keep, raft_index wanted)
     }
     while (copy->first <= copy->last && copy->first <= persisted) {
         const struct copy_entry *entry = copy_entry_at(copy, copy->first);
-        const bool must_go = copy->bytes > keep || copy->first <= wanted;
-        if (!is_free(copy, entry) && !must_go) {
+        if (!is_free(copy, entry) && copy->first > wanted &&
+            (copy->bytes <= keep || is_kept_for_transfer(copy, entry, keep))) {
             return;
         }
         force_first(copy);

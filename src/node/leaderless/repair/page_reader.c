@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "db/machine/keys.h"
 #include "db/machine/versions.h"
+#include "node/context/context.h"
 #include "node/leaderless/private.h"
 
 /* The bytes of stored versions that one page may skip, so that the event loop is not held up. */
@@ -18,7 +19,30 @@ struct stored_scan {
     const struct vector *known;
     size_t size_max; /* Of the page. */
     size_t skipped_size;
+    uint64_t end; /* Of the range of places that is being read. */
 };
+
+/* Moves *place forward to the next range that may have keys for the page's shard, and returns the
+ * end of that range. Only placement by slots follows the order of the keys. */
+static uint64_t seek_range(const struct page *page, uint64_t *place)
+{
+    const struct placement *placement =
+        page->keyspace != KEYSPACE_NONE ? view_placement(&page->copies->ctx->view, page->keyspace)
+                                        : NULL;
+    if (placement == NULL || placement->kind != CLUSTER_PLACEMENT_SLOTS) {
+        return KEY_PLACE_END;
+    }
+    while (*place < KEY_PLACE_END) {
+        const struct placement_range range = placement_range(
+            placement, placement_place_of(placement, *place >> KEY_PLACE_HASH_BITS));
+        const uint64_t end = (range.last + 1) << KEY_PLACE_HASH_BITS;
+        if (range.group == page->group) {
+            return end;
+        }
+        *place = end;
+    }
+    return KEY_PLACE_END;
+}
 
 static bool visit_stored(void *context, const struct leaderless_record *record)
 {
@@ -28,7 +52,9 @@ static bool visit_stored(void *context, const struct leaderless_record *record)
         (void)page_add(scan->page, record); /* The scan has its own limit. */
     }
     scan->skipped_size += scan->page->count == count ? record->value.size : 0;
-    return buf_size(&scan->page->records) < scan->size_max && scan->skipped_size < SKIPPED_SIZE_MAX;
+    return buf_size(&scan->page->records) < scan->size_max &&
+           scan->skipped_size < SKIPPED_SIZE_MAX &&
+           (scan->end == KEY_PLACE_END || key_place(record->key) < scan->end);
 }
 
 void page_set_keys_max(struct copies *copies, size_t count)
@@ -43,18 +69,18 @@ int page_read_stored(struct copy *copy,
                      uint64_t *place)
 {
     static const struct vector nothing;
+    const uint64_t end = seek_range(page, place);
     if (*place >= KEY_PLACE_END) {
         *place = 0;
         return Q_OK;
     }
     struct stored_scan scan = {
-        .page = page, .known = known, .size_max = buf_size(&page->records) + PAGE_SIZE};
+        .page = page, .known = known, .size_max = buf_size(&page->records) + PAGE_SIZE, .end = end};
     keys_max = copy->copies->page_keys_max > 0 ? copy->copies->page_keys_max : keys_max;
     return stored_walk(&copy->machine, place, &nothing, keys_max, visit_stored, &scan);
 }
 
-/* Whether the streams hold every write that the copy has applied beyond `upto`. */
-static bool streams_reach(const struct leaderless *core, const struct vector *upto)
+bool page_streams_reach(const struct leaderless *core, const struct vector *upto)
 {
     /* A higher floor stands for departed origins, which have no streams. */
     bool reach = upto->floor >= core->applied.floor;
@@ -116,7 +142,7 @@ int page_read_next(struct copy *copy,
     (void)vector_merge(&position->upto, known); /* A full vector says less, which is safe. */
     if (position->place == 0) {
         position->upto = core->applied;
-    } else if (!streams_reach(core, &position->upto)) {
+    } else if (!page_streams_reach(core, &position->upto)) {
         /* This replica may lack writes that the sender of the earlier pages had. */
         vector_lower(&position->upto, &core->applied);
     } else if (!add_writes(core, page, position)) {

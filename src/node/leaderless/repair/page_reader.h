@@ -18,6 +18,8 @@ int page_read_stored(struct copy *copy,
                      const struct vector *known,
                      size_t keys_max,
                      uint64_t *place);
+/* Whether the streams hold every write that the copy has applied beyond `upto`. */
+bool page_streams_reach(const struct leaderless *core, const struct vector *upto);
 /* Adds the page that follows `position`, which any replica may have produced, and advances it. Its
  * vector becomes the copy's own, unless the streams do not reach back to it or hold more than one
  * page of new writes. */

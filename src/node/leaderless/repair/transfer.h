@@ -19,6 +19,9 @@ void transfer_turn(struct copy *copy);
 uint64_t transfer_stalled_ms(const struct copy *copy);
 /* Ends the transfer to this copy; the next one resumes it. */
 void transfer_stop(struct copy *copy);
+/* Whether a transfer from this copy has kept up with the stream of `write`, and has yet to pass it.
+ */
+bool transfer_needs_write(struct copy *copy, struct dot write);
 /* Ends the transfers from this copy. */
 void transfer_stop_sending(struct copy *copy);
 

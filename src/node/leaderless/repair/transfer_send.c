@@ -200,6 +200,19 @@ void transfer_asked(struct copy *copy, node_id from, const struct leaderless_mes
     }
 }
 
+bool transfer_needs_write(struct copy *copy, struct dot write)
+{
+    for (struct list *link = copy->senders.next; link != &copy->senders; link = link->next) {
+        const struct transfer_sender *sender = LIST_ITEM(link, struct transfer_sender, link);
+        if (copy->ctx->now_ms <= sender->heard_at_ms + IDLE_MS &&
+            !vector_covers(&sender->position.upto, write) &&
+            page_streams_reach(&copy->core, &sender->position.upto)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void transfer_stop_sending(struct copy *copy)
 {
     for (struct list *link = copy->senders.next; link != &copy->senders;) {

@@ -226,7 +226,33 @@ TEST(a_stalled_engine_is_not_written_to_and_holds_the_sender_back)
     finish_and_compare();
 }
 
-TEST_MAIN(CASE(one_scan_brings_the_writes_that_are_made_during_it),
+TEST(the_sender_keeps_more_writes_for_a_receiver_that_pauses)
+{
+    static bool stalls;
+    static char value[1000];
+    const struct disk_probe probe = {.context = &stalls,
+                                     .measure = measure,
+                                     .is_stalled = is_stalled,
+                                     .log_shrink_min = UINT32_MAX};
+    open_behind(5);
+    node_watch_disk(loose_node(3)->groups, &probe);
+    write_until_sent(1);
+    stalls = true;
+    root_run_for(&world, 300);
+    const uint32_t scans = loose_node(3)->copies->fetches;
+    memset(value, 'v', sizeof value - 1);
+    for (int i = 0; i < 25; i++) {
+        loose_set(1, LEVEL_ONE, "k", value);
+    }
+    root_run_for(&world, 2500);
+    stalls = false;
+    write_for(2000);
+    EXPECT(receiver()->transfer == NULL && loose_node(3)->copies->fetches == scans);
+    finish_and_compare();
+}
+
+TEST_MAIN(CASE(the_sender_keeps_more_writes_for_a_receiver_that_pauses),
+          CASE(one_scan_brings_the_writes_that_are_made_during_it),
           CASE(a_transfer_resumes_after_a_long_cut),
           CASE(a_transfer_resumes_after_its_receiver_has_lost_power),
           CASE(replicas_agree_whatever_interrupts_a_transfer),
