@@ -5,6 +5,7 @@
 #include "base/check.h"
 #include "node/leaderless/copies.h"
 #include "node/leaderless/copy_time.h"
+#include "node/leaderless/rounds/replica_choice.h"
 
 /* What the leaderless shards keep of a peer. */
 struct copies_peer {
@@ -34,6 +35,9 @@ struct copies {
     struct links *links;
     struct groups *groups;
     struct router *router;
+
+    replica_is_behind_fn is_behind; /* See copies_watch_replicas; may be NULL. */
+    const void *is_behind_context;
 
     struct list all;
     size_t count;
@@ -83,6 +87,7 @@ struct copies {
     struct hints *hints;                 /* Owned. */
     struct origin_operation *operations; /* Owned: scratch for messages. */
     uint32_t fetches;                    /* The last number given to one. */
+    group_id last_filled;                /* The successor that was last read a page of this node. */
     struct copy_time copy_time;
     struct conflicts *conflicts; /* Owned; NULL = there was none. */
 };

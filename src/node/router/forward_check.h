@@ -34,6 +34,9 @@ static inline bool forward_uses_control(const struct node_context *ctx,
            link_channels_are_separate(ctx);
 }
 
+/* Adds request_transfer_ms to the deadline in advance. A caller's own timeout stays. */
+void request_allow_transfer(struct router *router, struct node_request *request);
+
 /* Schedules forward_check_tick, because a request now waits for a leader or a reply. */
 void forward_check_arm(struct router *router);
 /* A request needs another path to the peer than the direct one, or uses one. */

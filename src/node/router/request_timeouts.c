@@ -64,12 +64,23 @@ static bool waits_for_busy_node(struct router *router, struct node_request *requ
     return true;
 }
 
+static bool has_transfer_time_left(const struct node_request *request)
+{
+    return (request->timeout_ms == 0 || request_is_remote(request)) &&
+           request->extended_ms + EXTENSION_MS <= request_transfer_ms(request);
+}
+
+void request_allow_transfer(struct router *router, struct node_request *request)
+{
+    while (has_transfer_time_left(request)) {
+        extend_deadline(router, request);
+    }
+}
+
 /* A large write that is on its way gets time to cross slow links. A caller's own timeout stays. */
 static bool waits_for_transfer(struct router *router, struct node_request *request)
 {
-    if ((request->timeout_ms > 0 && !request_is_remote(request)) ||
-        !request_may_be_logged(request) ||
-        request->extended_ms + EXTENSION_MS > request_transfer_ms(request)) {
+    if (!request_may_be_logged(request) || !has_transfer_time_left(request)) {
         return false;
     }
     extend_deadline(router, request);

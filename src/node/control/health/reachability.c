@@ -6,8 +6,10 @@
 #include "node/context/context.h"
 #include "node/control/health/link_graph.h"
 #include "node/control/health/private.h"
+#include "node/control/health/replica_health.h"
 #include "node/control/health/sight.h"
 #include "node/control/state.h"
+#include "node/leaderless/rounds/replica_choice.h"
 #include "node/links/peer_message.h"
 #include "node/links/peers.h"
 #include "node/raft/group_status.h"
@@ -329,6 +331,7 @@ void node_watch_links(struct control *control, send_back_fn send_back, reset_lin
     }
     control->health->reachability->send_back = send_back;
     control->health->reachability->reset_link = reset_link;
+    copies_watch_replicas(control->copies, replica_health_is_behind, control);
 }
 
 bool node_is_up(const struct control *control, node_id id)

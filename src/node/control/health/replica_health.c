@@ -177,6 +177,15 @@ struct replica_health node_replica_health(const struct control *control,
     return health;
 }
 
+bool replica_health_is_behind(const void *context, group_id group, node_id id)
+{
+    const struct control *control = context;
+    const struct cluster_shard *shard = cluster_map_shard(control->ctx->view.map, group);
+    const enum replica_state state =
+        shard != NULL ? node_replica_health(control, shard, id).state : REPLICA_CURRENT;
+    return state == REPLICA_TRANSFER || state == REPLICA_WRITES;
+}
+
 /* An older release announces nothing, so a process first gets the time to announce its version. */
 bool node_predates_health_reports(const struct control *control, node_id id)
 {

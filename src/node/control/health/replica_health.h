@@ -7,7 +7,7 @@
  *
  * Reports go to every peer that supports cluster version 4, finalized or not, because a rolling
  * upgrade needs them. A node of an older release sends none, and only the others' reports judge it.
- * No protocol depends on any of this.
+ * Leaderless requests avoid replicas that are catching up. No guarantee depends on any of this.
  */
 #ifndef Q_NODE_CONTROL_HEALTH_REPLICA_HEALTH_H
 #define Q_NODE_CONTROL_HEALTH_REPLICA_HEALTH_H
@@ -25,6 +25,8 @@ struct peer_header;
 struct replica_health node_replica_health(const struct control *control,
                                           const struct cluster_shard *shard,
                                           node_id id);
+/* A replica_is_behind_fn (node/leaderless/rounds/replica_choice.h), with a struct control. */
+bool replica_health_is_behind(const void *context, group_id group, node_id id);
 /* The node runs a release that sends no reports. */
 bool node_predates_health_reports(const struct control *control, node_id id);
 /* A static phrase for health->failure; NULL = there is none. */

@@ -11,6 +11,7 @@
 #include "node/links/peers.h"
 #include "node/raft/groups.h"
 #include "node/router/admission.h"
+#include "node/router/forward_check.h"
 #include "node/router/requests.h"
 
 #include <stdarg.h>
@@ -218,6 +219,9 @@ static struct round *round_new(struct copies *copies, struct node_request *reque
      * for it. */
     round->level = round->key.size > 0 ? level_of(copies->ctx, request) : LEADERLESS_ONE;
     round->is_write = op_writes(asked->op);
+    if (round->is_write && request_transfer_ms(request) > 0) {
+        request_allow_transfer(copies->router, request);
+    }
     if (copies->ctx->options.own_copy_ms > 0 && round->level == LEADERLESS_CAUSAL) {
         round->alone_until_ms = copies->ctx->now_ms + copies->ctx->options.own_copy_ms;
     }
@@ -354,30 +358,6 @@ static void take_scan_of_replica(struct copies *copies,
     }
 }
 
-/* One that was heard lately: the same for all requests of this node, so that it has what their
- * clients wrote before, and another one with each attempt. Else one that may answer all the same:
- * nodes that have nothing in common do not talk. */
-static node_id choose_replica(const struct copies *copies, struct node_request *request)
-{
-    const struct holders holders = copy_holders(copies, request->group);
-    const size_t first = (size_t)copies->ctx->self + request->group + request->attempts;
-    node_id chosen = NODE_NONE;
-    for (size_t i = 0; i < holders.count; i++) {
-        const struct holder *holder = &holders.members[(first + i) % holders.count];
-        if (!holder->is_live || !holder->is_now || holder->node == copies->ctx->self) {
-            continue;
-        }
-        const struct peer *peer = links_peer(copies->links, holder->node);
-        if (peer_answers(copies->ctx, peer) && peer->stopping != peer->incarnation) {
-            chosen = holder->node;
-            break;
-        }
-        chosen = chosen != NODE_NONE ? chosen : holder->node;
-    }
-    const uint64_t salt = request->id + request->attempts++;
-    return chosen != NODE_NONE ? chosen : groups_guess_leader(copies->groups, request->group, salt);
-}
-
 void rounds_take(struct copies *copies, struct copy *copy, struct node_request *request)
 {
     if (request->request.op == OP_SCAN && request->request.level == LEVEL_LOCAL &&
@@ -411,7 +391,7 @@ void rounds_take(struct copies *copies, struct copy *copy, struct node_request *
         forward_reply_retry(copies->router, request);
         return;
     }
-    const node_id to = choose_replica(copies, request);
+    const node_id to = copies_choose_replica(copies, request);
     if (to == NODE_NONE || !forward_send(copies->router, request, to)) {
         request_park(copies->router, request);
     }

@@ -271,7 +271,47 @@ TEST(the_newest_sibling_is_shown_with_what_was_counted_on_it)
     loose_close();
 }
 
-TEST_MAIN(CASE(a_value_larger_than_a_frame_is_read_and_repaired_over_a_lossy_network),
+static uint64_t link_free_at_ms;
+
+static enum world_verdict delay_large(struct world *of, const struct world_message *message)
+{
+    return world_message_type(message) == PEER_LEADERLESS && message->size > 1000000 &&
+                   of->now_ms < link_free_at_ms
+               ? WORLD_DROP
+               : WORLD_PASS;
+}
+
+static void allow_large(const struct world_place *place, struct node_options *options)
+{
+    (void)place;
+    options->value_size_max = VALUE_SIZE_MAX;
+    options->log_keep_bytes = 4 * VALUE_SIZE_MAX;
+    options->request_timeout_ms = 1000;
+}
+
+TEST(a_large_write_gets_time_for_its_size_unless_it_has_its_own_timeout)
+{
+    static uint8_t value[4 << 20];
+    loose_open_tweaked(4, 3, allow_large);
+    create_keyspace(false, sizeof value);
+    const struct bytes args[] = {bytes_of_text("k"), bytes_of(value, sizeof value)};
+    const struct request set = {
+        .op = OP_SET, .level = LEVEL_QUORUM, .keyspace = loose, .args = args, .arg_count = 2};
+    world.judge = delay_large;
+    /* One of the four nodes forwards. The fifth write has a timeout. */
+    for (node_id i = 0; i < 5; i++) {
+        link_free_at_ms = world.now_ms + 1500;
+        answer_ask(&world, 1 + i % 4, &answer, set, i < 4 ? 0 : 1000);
+        root_run_for(&world, 3100);
+        REQUIRE(answer.count == 1);
+        EXPECT(i < 4 ? answer.item.kind == REPLY_STATUS
+                     : loose_is_refused(&answer.item, "OUTCOMEUNKNOWN"));
+    }
+    loose_close();
+}
+
+TEST_MAIN(CASE(a_large_write_gets_time_for_its_size_unless_it_has_its_own_timeout),
+          CASE(a_value_larger_than_a_frame_is_read_and_repaired_over_a_lossy_network),
           CASE(whatever_pieces_come_a_message_is_delivered_whole_and_at_most_once),
           CASE(a_transfer_that_gets_no_further_is_reported_across_its_attempts),
           CASE(pieces_of_another_message_do_not_hide_a_stalled_transfer),
