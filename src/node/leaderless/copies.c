@@ -530,14 +530,21 @@ static void show_life(struct copies *copies)
     }
 }
 
-/* Successors go on by themselves: a page after the other, and not all of them in one turn. */
+/* Successors go on by themselves: a page after the other, and not all of them in one turn. They
+ * take turns, because one that waited for another's whole scan would fall behind the streams. */
 static void fill(struct copies *copies)
 {
     copies->fill_at_ms = UINT64_MAX;
     copies->own_pages = 0;
-    for (struct list *link = copies->all.next; link != &copies->all; link = link->next) {
-        successor_turn(LIST_ITEM(link, struct copy, link));
-    }
+    struct copy *last = groups_copy(copies->groups, copies->last_filled);
+    struct list *const end = last != NULL ? &last->link : &copies->all;
+    struct list *link = end;
+    do {
+        link = link->next;
+        if (link != &copies->all) {
+            successor_turn(LIST_ITEM(link, struct copy, link));
+        }
+    } while (link != end);
 }
 
 void copies_turn(struct copies *copies)

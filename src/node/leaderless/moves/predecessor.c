@@ -2,6 +2,7 @@
 
 #include "base/err.h"
 #include "base/mark.h"
+#include "db/machine/keys.h"
 #include "node/context/context.h"
 #include "node/leaderless/private.h"
 #include "node/leaderless/repair/page_reader.h"
@@ -57,47 +58,27 @@ static bool has_everything(const struct copy *copy, const struct holders *holder
 
 /* ---- answers ---- */
 
-/* What came after `upto`, out of the streams; raises it to what is in the page. False when one of
- * them does not reach back that far. */
-static bool add_news(const struct copy *copy, struct page *page, struct vector *upto)
+/* The next page of a scan. A successor that has finished one continues behind the last key, where
+ * pages hold only new writes, unless it has fallen behind the streams. */
+static int read_page(struct copy *copy,
+                     struct page *page,
+                     const struct leaderless_message *question,
+                     struct leaderless_message *message)
 {
-    if (upto->floor < copy->core.applied.floor) {
-        return false; /* An origin has left since: its stream is gone, and its place in V. */
-    }
-    for (size_t i = 0; i < copy->core.applied.count; i++) {
-        const struct dot entry = copy->core.applied.entries[i];
-        const struct origin_stream *stream = &copy->core.origins[i].stream;
-        struct stretch stretch;
-        while (!vector_covers(upto, entry) && buf_size(&page->records) < PAGE_SIZE &&
-               page->count < KEYS_MAX) {
-            const enum stream_found found = leaderless_relay(
-                &copy->core, entry.origin, vector_time(upto, entry.origin), PAGE_SIZE, &stretch);
-            if (found != STREAM_STRETCH) {
-                return false;
-            }
-            for (size_t k = 0; k < stretch.count; k++) {
-                page_add_operation(page, origin_stream_at(stream, stretch.first + k)->payload);
-            }
-            if (!vector_raise(upto, (struct dot){stretch.until, entry.origin})) {
-                return false;
-            }
-        }
-    }
-    return true;
-}
-
-/* The next page of a scan. Before cluster version 4, only the vector of the first one counts. */
-static int add_stored(struct copy *copy,
-                      struct page *page,
-                      const struct leaderless_message *question,
-                      struct leaderless_message *message)
-{
+    const struct vector *known = &question->applied;
+    const bool is_resumable = question->since.size > 0;
+    const bool has_scanned = question->place == 0 && (known->count > 0 || known->floor > 0);
+    const bool follows = has_scanned && page_streams_reach(&copy->core, known);
+    Q_MARK_IF(SUCCESSOR_WALKS_AGAIN, has_scanned && !follows);
     struct scan_position position = {.place = question->place, .upto = copy->core.applied};
-    if (question->since.size > 0) {
+    if (follows) {
+        position = (struct scan_position){.place = KEY_PLACE_END, .upto = *known};
+    } else if (is_resumable) {
         position.upto = leaderless_since_decode(question->since);
     }
-    const int err = page_read_next(copy, page, &question->applied, KEYS_MAX, &position);
-    message->next = position.place;
+    const int err = page_read_next(copy, page, known, KEYS_MAX, &position);
+    /* Before cluster version 4, only the vector of the first page counts. */
+    message->next = follows && !is_resumable ? 0 : position.place;
     message->applied = position.upto;
     message->since = question->since;
     return err;
@@ -115,15 +96,7 @@ void predecessor_asked(struct copy *copy, node_id from, const struct leaderless_
     struct page page = {.copies = copies, .keyspace = copy->successor, .group = question->other};
     struct leaderless_message message = {
         .number = question->number, .place = question->place, .other = copy->group};
-    const bool knows_some = question->applied.count > 0 || question->applied.floor > 0;
-    int err = Q_OK;
-    message.applied = question->applied;
-    if (question->place != 0 || !knows_some || !add_news(copy, &page, &message.applied)) {
-        Q_MARK_IF(SUCCESSOR_WALKS_AGAIN, question->place == 0 && knows_some);
-        buf_clear(&page.records);
-        page.count = 0;
-        err = add_stored(copy, &page, question, &message);
-    }
+    const int err = read_page(copy, &page, question, &message);
     message.is_done =
         has_everything(copy, &holders) && vector_dominates(&message.applied, &copy->core.applied);
     message.are_all_live = holders_live(&holders) == (1u << holders.count) - 1;

@@ -22,6 +22,8 @@
 #define GIVE_UP_MS    1500
 #define FOLLOW_MS     200
 #define SEALED_ASK_MS 5 /* Nobody may write meanwhile. */
+/* Under writes, the streams may reach back for less than FOLLOW_MS. */
+#define FOLLOW_WRITES_MS 40
 /* Questions under way at a time, each of which has an answer of up to a page. */
 #define QUESTIONS_MAX 4
 /* Pages that a node reads for itself in one turn, for all its successors: each may take
@@ -52,7 +54,8 @@ struct source {
     bool has_all;  /* Once. */
     bool has_last; /* Nothing more will come: of this seal. */
     bool will_be_last;
-    bool are_all_live; /* Its replicas, as one of them said. */
+    bool is_written_to; /* The last answer had records. */
+    bool are_all_live;  /* Its replicas, as one of them said. */
 };
 
 struct filling {
@@ -175,6 +178,7 @@ static void ask_here(struct copy *copy,
         copies->fill_at_ms = copies->ctx->now_ms;
     } else if (here != NULL) {
         copies->own_pages++;
+        copies->last_filled = copy->group;
         predecessor_asked(here, copies->ctx->self, question);
     }
 }
@@ -238,7 +242,8 @@ static bool is_due(const struct copy *copy, const struct source *source)
     if (copy->filling->sealed != 0) {
         return !source->has_last && now_ms >= source->asked_ms + SEALED_ASK_MS;
     }
-    return !source->has_all || now_ms >= source->since_ms + FOLLOW_MS;
+    return !source->has_all ||
+           now_ms >= source->since_ms + (source->is_written_to ? FOLLOW_WRITES_MS : FOLLOW_MS);
 }
 
 static void ask_what_is_due(struct copy *copy)
@@ -282,6 +287,7 @@ static void note(struct source *source, const struct leaderless_message *answer,
         source->will_be_last = answer->is_done && answer->map_version >= sealed && sealed != 0;
     }
     source->are_all_live = answer->are_all_live;
+    source->is_written_to = answer->record_count > 0;
     source->place = answer->next;
     if (answer->next == 0) {
         (void)vector_merge(&source->has, &source->will);
