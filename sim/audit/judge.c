@@ -1,6 +1,9 @@
 /* The end of a run: did the cluster come together, and did it tell its clients the truth. */
 #include "core/hlc/hlc.h"
+#include "db/machine/keys.h"
 #include "node/leaderless/copy_status.h"
+#include "node/raft/groups.h"
+#include "node/raft/replica.h"
 #include "sim/audit/stranded.h"
 #include "sim/fault/atlas.h"
 #include "sim/workload/leader_moves.h"
@@ -294,6 +297,43 @@ bool judge_has_purge_backlog(struct world *world)
         judge_expired(world, group, &overdue);
     }
     return overdue.found;
+}
+
+static uint64_t count_pages(struct engine *engine, group_id group)
+{
+    struct storage_key from;
+    struct storage_key to;
+    storage_key_space(&from, group, SPACE_PAGE);
+    storage_key_space(&to, group, SPACE_WORK);
+    struct engine_iterator *iterator =
+        engine->ops->iterator_new(engine, NULL, storage_key_bytes(&from), storage_key_bytes(&to));
+    uint64_t count = 0;
+    while (engine->ops->iterator_next(iterator)) {
+        count++;
+    }
+    engine->ops->iterator_free(iterator);
+    return count;
+}
+
+uint64_t judge_pages_in_sweep(const struct world *world)
+{
+    uint64_t sum = 0;
+    for (group_id group = GROUP_FIRST; group < world->group_end; group++) {
+        const struct machine *newest = NULL;
+        for (node_id id = 1; id <= world->options.node_count; id++) {
+            const struct host *host = &world->hosts[id];
+            if (atlas_is_in_core(world, id) && host_raft(host, group) != NULL) {
+                const struct machine *machine = &groups_replica(host->node->groups, group)->machine;
+                if (newest == NULL || machine->meta.applied_index > newest->meta.applied_index) {
+                    newest = machine;
+                }
+            }
+        }
+        if (newest != NULL && newest->meta.layout.garbage_rows > 0) {
+            sum += count_pages(newest->engine, group);
+        }
+    }
+    return sum;
 }
 
 void judge_run(struct world *world)

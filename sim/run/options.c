@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "core/raft/configuration.h"
 #include "db/machine/machine.h"
+#include "db/machine/meter.h"
 #include "sim/fault/benign.h"
 #include "sim/fault/catch_up.h"
 #include "sim/run/partitions.h"
@@ -408,14 +409,15 @@ static void draw_budget(struct sim_options *out, uint64_t seed)
     }
 }
 
-/* Unequal limits for one command. Fillers would pass them, and with purge_max the results of the
- * large commands would take thousands of entries to delete. */
+/* Unequal limits for one command. The lowest has room for the copies of a filler. */
 static void draw_command_memory(struct sim_options *out, uint64_t seed)
 {
     struct prng prng;
     prng_init(&prng, hash_bytes_seeded(bytes_of_text("command memory"), seed));
-    if (out->purge_max == 0 && out->filler_size <= 1000 && prng_chance(&prng, 1, 6)) {
-        out->command_memory = prng_between(&prng, 500000, 700000);
+    if (prng_chance(&prng, 1, 6)) {
+        const uint64_t drawn = prng_between(&prng, 500000, 700000);
+        const uint64_t least = (uint64_t)(METER_ENTRY_COPIES + 1) * out->filler_size;
+        out->command_memory = drawn > least ? drawn : least;
     }
 }
 

@@ -372,13 +372,27 @@ static void allow_for_work(struct world *world)
     const uint64_t made = work_done(world);
     const uint64_t apart_us = judge_times_apart_us(world);
     const bool waits = apart_us > TIMES_APART_US;
-    const uint64_t most_us = world->options.duration_us + 4 * LIVENESS_US;
+    const uint64_t most_us = world->options.duration_us + world->sweep_us + 4 * LIVENESS_US;
     const uint64_t wanted_us = world->now_us + (waits ? apart_us : 0) + LIVENESS_US / 2;
     const uint64_t until_us = wanted_us < most_us ? wanted_us : most_us;
     if ((waits || made != world->work_done) && world->phase_until_us < until_us) {
         world->phase_until_us = until_us;
     }
     world->work_done = made;
+}
+
+/* With purge_max, a round trip deletes one or two tiny pages, so large lists take minutes (seed
+ * 156). The phase is extended only while the number of pages falls. */
+static bool extend_for_sweep(struct world *world)
+{
+    const uint64_t pages = world->options.purge_max > 0 ? judge_pages_in_sweep(world) : 0;
+    if (world->sweep_us == 0 ? pages == 0 : pages >= world->sweep_pages) {
+        return false;
+    }
+    world->sweep_pages = pages;
+    world->sweep_us += LIVENESS_US;
+    world->phase_until_us = world->now_us + LIVENESS_US;
+    return true;
 }
 
 /* A sync that a slow disk began before the faults ended lasts up to 8 s, and a leader that waits
@@ -432,7 +446,7 @@ static void step_phase(struct world *world)
         if (clients_are_idle(world) && judge_has_converged(world)) {
             enter(world, PHASE_CLOSING, LIVENESS_US);
             wake_clients(world);
-        } else if (late && !hand_over(world)) {
+        } else if (late && !hand_over(world) && !extend_for_sweep(world)) {
             report_liveness(world);
         }
         return;
@@ -452,7 +466,7 @@ static void step_phase(struct world *world)
                  * else happens once more by then (seed 5202300). */
                 world->phase_until_us = world->now_us + LIVENESS_US;
             }
-        } else if (late && !hand_over(world)) {
+        } else if (late && !hand_over(world) && !extend_for_sweep(world)) {
             report_liveness(world);
         }
         return;

@@ -111,6 +111,8 @@ struct world {
     group_id group_end;  /* Ids of the groups are below it. */
     uint64_t phase_until_us;
     uint64_t faults_ended_us;
+    uint64_t sweep_us;                    /* Added to the phases for deleting pages. */
+    uint64_t sweep_pages;                 /* judge_pages_in_sweep when that was last done. */
     uint64_t work_done;                   /* When the phase was last looked at: see world.c. */
     node_id founder_count;                /* They begin; the others join later, or never. */
     struct host hosts[SIM_NODES_MAX + 1]; /* By id, from 1. */
@@ -283,6 +285,8 @@ bool judge_has_converged(struct world *world);
 /* Expired keys are overdue in a run with `purge_max`, where a shard removes only 10 or 20 keys a
  * second (seed 12004653). */
 bool judge_has_purge_backlog(struct world *world);
+/* The stored pages of the shards that are still deleting those of removed collections. */
+uint64_t judge_pages_in_sweep(const struct world *world);
 /* The end: states equal, histories right. */
 void judge_run(struct world *world);
 
