@@ -196,7 +196,7 @@ static void receive_by_type(struct node *node,
         return;
     case PEER_DISK_TIME: slow_disk_receive(node->control, from, r); return;
     case PEER_LEADERS: leader_notices_receive(node->groups, from, r); return;
-    case PEER_BUSY: busy_receive(node->groups, from); return;
+    case PEER_BUSY: busy_receive(node->groups, from, r); return;
     case PEER_CLOCK: cluster_clock_receive(node->links, from, r); return;
     case PEER_ECHO: resend_receive_echo(node->links, from, r); return;
     case PEER_CHANNELS: link_channels_receive(node->links, from, r); return;

@@ -8,6 +8,8 @@
 /* For so long after a node was busy, the work that has queued up behind it may still be under way.
  */
 #define AFTERMATH_MS 2000
+/* The sender still sends its Raft messages, so only requests get more time. */
+#define FLAG_LOOP_RUNS 1
 
 bool node_write_busy(const struct groups *groups, node_id to, struct buf *out)
 {
@@ -27,10 +29,19 @@ void busy_note_own(struct node_context *ctx)
 
 void busy_announce(struct groups *groups)
 {
-    busy_note_own(groups->ctx);
+    struct node_context *ctx = groups->ctx;
+    const bool has_flags = node_has_version(ctx, CLUSTER_VERSION_4);
+    busy_note_own(ctx);
     for (size_t i = 0; i < links_peer_count(groups->links) && groups_take_part(groups); i++) {
         const node_id to = links_peer_at(groups->links, i)->id;
-        if (links_send_begin(groups->links, to, PEER_BUSY) != NULL) {
+        /* A leader whose messages do not arrive here must not count this node as active. */
+        const bool is_heard = links_silent_ms(groups->links, to) < ctx->options.election_max_ms;
+        const bool may_send = has_flags || (is_heard && node_has_version(ctx, CLUSTER_VERSION_2));
+        struct buf *out = may_send ? links_send_begin(groups->links, to, PEER_BUSY) : NULL;
+        if (out != NULL && has_flags) {
+            buf_append_uint(out, FLAG_LOOP_RUNS, 1);
+        }
+        if (out != NULL) {
             links_send_end(groups->links, to);
         }
     }
@@ -66,11 +77,14 @@ void node_was_busy(struct groups *groups)
     }
 }
 
-void busy_receive(struct groups *groups, node_id from)
+void busy_receive(struct groups *groups, node_id from, struct reader *r)
 {
     struct peer *peer = links_peer(groups->links, from);
     if (peer != NULL) {
         peer->busy_until_ms = groups->ctx->now_ms + AFTERMATH_MS;
+    }
+    if (reader_left(r) > 0 && (read_u8(r) & FLAG_LOOP_RUNS) != 0) {
+        return;
     }
     for (size_t i = 0; i < groups_replica_count(groups); i++) {
         raft_peer_is_busy(&groups_replica_at(groups, i)->raft, groups->ctx->now_ms, from);

@@ -7,6 +7,7 @@
 #ifndef Q_NODE_RAFT_BUSY_H
 #define Q_NODE_RAFT_BUSY_H
 
+#include "base/cursor.h"
 #include "base/ids.h"
 #include "base/os/buf.h"
 #include "node/parts.h"
@@ -20,7 +21,7 @@ void busy_note_own(struct node_context *ctx);
 void busy_announce(struct groups *groups);
 /* Before the first turn after BUSY was sent. */
 void node_was_busy(struct groups *groups);
-void busy_receive(struct groups *groups, node_id from);
+void busy_receive(struct groups *groups, node_id from, struct reader *r);
 /* Whether a replica of the Raft group is held up, here or elsewhere, or was a moment ago. */
 bool busy_holds_up_group(const struct groups *groups, group_id group);
 
