@@ -2,6 +2,7 @@
 """Replicas catch up over a limited link while clients write more than the log keeps in memory."""
 # takes: 25 s
 import contextlib
+import time
 
 import harness
 import released
@@ -63,6 +64,21 @@ def killed_newcomer(engine):
             cluster.wait_replaced()
 
 
+def cut_off_newcomer(engine):
+    with LimitedCluster(engine, options=(*OPTIONS, "--dead-after-ms", "2000")) as cluster:
+        data = Data(DATA_SIZE)
+        data.load(cluster)
+        with refill(cluster, data, LINK_RATE / 20) as writes:
+            cluster.network.set_rate(LINK_RATE // 2)
+            new = cluster.begin_replacement(3)
+            wait_until(lambda: cluster.network.received(new) > 0.8 * DATA_SIZE, 60, "most has come")
+            cluster.network.set_cut(new, True)
+            time.sleep(6)
+            cluster.network.set_cut(new, False)
+            cluster.wait_replaced()
+            expect_sent_once(cluster, new, writes)
+
+
 def mixed_cluster(engine, old_nodes):
     programs = dict.fromkeys(old_nodes, released.program("0.3.0"))
     with LimitedCluster(engine, options=OPTIONS, programs=programs) as cluster:
@@ -91,6 +107,12 @@ def _():
 @case("a new leaderless replica that is killed resumes its refill", long_only=True)
 def _():
     killed_newcomer("leaderless")
+
+
+@case("a new replica resumes its refill after a cut longer than dead-after-ms", long_only=True)
+def _():
+    cut_off_newcomer("raft")
+    cut_off_newcomer("leaderless")
 
 
 @case("a leaderless replica of 0.3.0 is refilled under writes")

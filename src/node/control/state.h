@@ -41,7 +41,8 @@ struct control_peer {
     struct about_peer about;
     struct slow_disk_peer disk;
     struct health_peer health;
-    uint64_t invite_at_ms; /* Of a reserved seat: when its address is asked next. */
+    uint64_t invite_at_ms;    /* Of a reserved seat: when its address is asked next. */
+    uint32_t refill_grace_ms; /* See rebalance/refill_grace.h. */
 };
 
 struct control {

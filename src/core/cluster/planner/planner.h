@@ -43,6 +43,8 @@ struct planner_view {
     /* Silent for this long: moves to it are given up, and it is replaced as a voter of group 0.
      * Not 0. */
     uint64_t dead_after_ms;
+    /* By place: moves of data to the node outlast a silence this long, even if it is dead. */
+    uint32_t refill_grace_ms[CLUSTER_NODES_MAX];
     /* Silent for this long: its replicas are made anew elsewhere. 0 = never. */
     uint64_t replace_after_ms;
     size_t moves_max; /* At a time and node, at least 1. */

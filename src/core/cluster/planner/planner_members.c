@@ -79,11 +79,21 @@ bool planner_is_stalled(const struct planner *planner, const struct cluster_shar
     return 2 * live < replicas->count && (awaits_one || live == 0);
 }
 
+static bool may_resume_refill(const struct planner *planner,
+                              const struct cluster_shard *shard,
+                              size_t place)
+{
+    return shard->group != CLUSTER_GROUP_ROOT &&
+           planner->view->silent_ms[place] < planner->view->refill_grace_ms[place] &&
+           !cluster_node_is_lost(&planner->map->nodes[place]);
+}
+
 bool planner_target_is_lost(const struct planner *planner, const struct cluster_shard *shard)
 {
     for (size_t i = 0; i < shard->target.count; i++) {
         const size_t place = planner_place(planner, &shard->target, i);
-        if ((planner->is_dead[place] || !planner->spread.nodes[place].may_keep) &&
+        const bool is_gone = planner->is_dead[place] && !may_resume_refill(planner, shard, place);
+        if ((is_gone || !planner->spread.nodes[place].may_keep) &&
             !cluster_members_have(&shard->replicas, shard->target.nodes[i])) {
             return true;
         }

@@ -8,6 +8,7 @@
 #include "node/context/context.h"
 #include "node/control/rebalance/placing.h"
 #include "node/control/rebalance/private.h"
+#include "node/control/rebalance/refill_grace.h"
 #include "node/control/rebalance/resharding.h"
 #include "node/control/state.h"
 #include "node/links/peers.h"
@@ -93,6 +94,8 @@ static void look_around(const struct control *control, uint64_t since_ms, struct
         const uint64_t silent_ms = links_silent_ms(control->links, map->nodes[i].id);
         const uint64_t most_ms = control->ctx->now_ms - since_ms;
         out->silent_ms[i] = silent_ms < most_ms ? silent_ms : most_ms;
+        const struct peer *peer = links_peer(control->links, map->nodes[i].id);
+        out->refill_grace_ms[i] = peer != NULL ? peer->control->refill_grace_ms : 0;
     }
 }
 
@@ -204,6 +207,7 @@ static void plan(struct planning *planning)
 
 void planning_turn(struct control *control)
 {
+    refill_grace_update(control);
     if (!leads_root(control->groups)) {
         if (control->rebalance->planning != NULL && control->rebalance->planning->open_count == 0) {
             planning_stop(control);

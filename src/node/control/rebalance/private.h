@@ -43,6 +43,7 @@ void resharding_submit_part(struct control *control,
                             struct bytes rows);
 
 struct rebalance {
+    uint64_t grace_update_at_ms; /* See refill_grace.h. */
     struct placings placing;
     struct reshardings resharding;
     struct slow_disk slow_disk;

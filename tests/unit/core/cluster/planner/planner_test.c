@@ -479,6 +479,9 @@ TEST(a_target_whose_new_node_dies_is_given_up)
     }
     EXPECT(pending > 0);
     view.silent_ms[3] = view.dead_after_ms;
+    view.refill_grace_ms[3] = (uint32_t)view.dead_after_ms + 1;
+    EXPECT(propose() == 0);
+    view.refill_grace_ms[3]--;
     EXPECT(propose() == pending);
     EXPECT(propose() == 0);
     for (size_t i = 0; i < map.shard_count; i++) {
