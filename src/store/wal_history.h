@@ -24,8 +24,10 @@
 void wal_retain(struct wal *wal, group_id stream, uint64_t index);
 /* Segments that are retained from now on survive a restart. Needs cluster version 4. */
 void wal_persist_history(struct wal *wal);
-/* Drops the oldest retained segments while no stream asks for them, or they exceed `size_max` bytes
- * in sum. The next jobs delete their files. */
+/* The bytes of the retained segments, from the oldest one that a stream asks for. */
+uint64_t wal_history_wanted_size(const struct wal *wal);
+/* Drops the oldest retained segments while they exceed `size_max` bytes in sum. The next jobs
+ * delete their files. */
 void wal_history_trim(struct wal *wal, uint64_t size_max);
 /* The least `size_max` that keeps the stream's entries after `index`. */
 uint64_t wal_history_size_after(struct wal *wal, group_id stream, uint64_t index);

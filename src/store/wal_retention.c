@@ -118,15 +118,19 @@ static uint64_t size_from(const struct wal_history *history, uint64_t segment)
     return size;
 }
 
+uint64_t wal_history_wanted_size(const struct wal *wal)
+{
+    return size_from(&wal->history, first_wanted(wal));
+}
+
 void wal_history_trim(struct wal *wal, uint64_t size_max)
 {
     struct wal_history *history = &wal->history;
-    const uint64_t wanted = first_wanted(wal);
     uint64_t size = size_from(history, 0);
     size_t span_count = trim_spans(wal, 0);
     while (history->dropped_count < history->count) {
         const struct wal_retained *oldest = &history->segments[history->dropped_count];
-        if (oldest->number >= wanted && size <= size_max && span_count <= SPANS_MAX) {
+        if (size <= size_max && span_count <= SPANS_MAX) {
             break;
         }
         size -= oldest->end;

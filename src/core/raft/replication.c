@@ -1,6 +1,7 @@
 /* Replication (sections 3.5 and 10.2.1): what followers do with appends and heartbeats, and how a
  * leader follows each follower through PROBE, REPLICATE and SNAPSHOT. Sending is in collect.c. */
 #include "base/mark.h"
+#include "core/raft/history.h"
 #include "core/raft/raft_private.h"
 
 /* ---- states of a follower ---- */
@@ -232,7 +233,7 @@ static void on_acknowledgement(struct raft *raft,
     case RAFT_REPLICATE: raft_window_free_to(progress, index); break;
     case RAFT_SNAPSHOT:
         /* It can go on from our log, whatever became of the snapshot (etcd-io/raft d87942f). */
-        if (index >= raft->log.start_index) {
+        if (index >= raft_history_start(raft)) {
             Q_MARK(RAFT_SNAPSHOT_OVERTAKEN);
             enter_state(progress, RAFT_REPLICATE);
         }

@@ -390,8 +390,9 @@ bool disk_space_declines(const struct groups *groups, group_id group)
 
 bool disk_space_fits(const struct groups *groups, uint64_t size)
 {
-    const struct disk_usage *usage = &groups->disk_space->status.usage;
-    return usage->reserve == 0 || usage->free >= usage->floor + size;
+    const struct disk_status *status = &groups->disk_space->status;
+    const struct disk_usage *usage = &status->usage;
+    return usage->reserve == 0 || usage->free + status->retained_bytes >= usage->floor + size;
 }
 
 uint64_t disk_space_log_target(const struct groups *groups)

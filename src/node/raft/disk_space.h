@@ -78,7 +78,8 @@ void disk_space_count_refusal(struct groups *groups);
 bool disk_space_declines(const struct groups *groups, group_id group);
 /* The engine's estimate of the bytes of the local replica; 0 = it has none. */
 uint64_t disk_space_shard_size(const struct groups *groups, group_id group);
-/* True when `size` more bytes can be stored without going below the floor. */
+/* True when `size` more bytes can be stored without going below the floor. The retained log counts
+ * as free, because it is dropped as the disk fills. */
 bool disk_space_fits(const struct groups *groups, uint64_t size);
 /* The log takes space that is needed, or is large beside the data of an idle node: the size to cut
  * it down to. 0 = it is fine. */

@@ -13,6 +13,9 @@
 
 /* A read delivers this part of a window, so that the link has work while the next one runs. */
 #define READ_PART 4
+/* A failed read is repeated, because its cause may pass and a snapshot costs far more. */
+#define READ_RETRY_MS 250
+#define READ_RETRIES  8
 
 /* A follower of one shard that is being served from disk. */
 struct follower {
@@ -20,7 +23,9 @@ struct follower {
     struct replica *leader; /* Borrowed. */
     raft_term term;         /* In which that replica leads. */
     struct wal_cursor cursor;
-    bool is_reading; /* The scan has its cursor. */
+    bool is_reading;        /* The scan has its cursor. */
+    uint32_t read_failures; /* In a row. */
+    uint64_t read_after_ms;
     uint64_t sent_at_ms;
 };
 
@@ -174,10 +179,14 @@ static void serve(struct follower *follower)
 
 /* ---- reading ---- */
 
-/* The follower gets a snapshot instead of the entries up to `index`. */
-static void give_up_entries(struct follower *follower, raft_index index, int err)
+/* If the failure lasts, the follower gets a snapshot instead of the entries up to `index`. */
+static void read_failed(struct follower *follower, raft_index index, int err)
 {
     struct replica *leader = follower->leader;
+    if (err != Q_ECORRUPT && follower->read_failures++ < READ_RETRIES) {
+        follower->read_after_ms = leader->ctx->now_ms + READ_RETRY_MS;
+        return;
+    }
     log_event(LOG_WARN, "log_read_failed", "group=%u to=%u index=%llu reason=\"%s\"", leader->group,
               follower->id, (unsigned long long)index, err_text(err));
     wal_history_discard(leader->ctx->wal, leader->group, index);
@@ -191,6 +200,7 @@ static bool aim(struct follower *follower)
     struct replica *leader = follower->leader;
     const struct raft_progress *progress = progress_of(follower);
     return buf_size(&follower->cursor.records) == 0 && progress->state == RAFT_REPLICATE &&
+           leader->ctx->now_ms >= follower->read_after_ms &&
            wal_cursor_seek(leader->ctx->wal, &follower->cursor, leader->group, progress->next_index,
                            leader->raft.log.start_index);
 }
@@ -341,9 +351,10 @@ void log_sender_read_done(struct groups *groups, int result)
         replica_touch(follower->leader);
         if (!is_stale && (result == Q_OK || cursor->next > cursor->last)) {
             follower->cursor = *cursor;
+            follower->read_failures = 0;
             cursor->records = (struct buf){0};
         } else if (!is_stale) {
-            give_up_entries(follower, cursor->next, result);
+            read_failed(follower, cursor->next, result);
         }
     }
     clear_scan(&all->scan);

@@ -13,6 +13,11 @@
 #define INTERRUPTION_MAX_MS ((uint64_t)10 * 60 * 1000)
 /* So many segments stay free above the reserve, for what is written until the next check. */
 #define MARGIN_SEGMENTS 2
+/* Bytes a millisecond by which the retained log shrinks while the disk has room. Deleting a
+ * gigabyte at once holds up the log's syncs for longer than an election timeout, on all replicas
+ * together. */
+#define SHRINK_RATE   ((uint64_t)32 * 1024)
+#define SHRINK_MS_MAX 1000
 
 static uint64_t lower(uint64_t a, uint64_t b)
 {
@@ -45,12 +50,14 @@ static uint64_t size_after(const struct replica *replica, raft_index index)
     return wal_history_size_after(replica->ctx->wal, replica->group, index);
 }
 
-/* The retained bytes that the group's refills need. Gives up those that need more than `room`. */
+/* The retained bytes that the group's refills need. Gives up those that need more than `room`, or
+ * whose log is lost. */
 static uint64_t size_for_refills(struct replica *replica, uint64_t room)
 {
     const struct raft *raft = &replica->raft;
     uint64_t most = size_after(replica, snapshot_log_needed_after(replica));
-    if (most > room) {
+    if (most > room ||
+        (log_sender_serves(replica) && snapshot_send_index(replica) < raft_history_start(raft))) {
         snapshot_give_up(replica);
         most = 0;
     }
@@ -78,6 +85,16 @@ static uint64_t find_room(const struct groups *groups)
     return available > untouched ? available - untouched : 0;
 }
 
+void retention_limit_update(struct retention_limit *limit,
+                            uint64_t needed,
+                            uint64_t room,
+                            uint64_t now_ms)
+{
+    const uint64_t step = SHRINK_RATE * lower(now_ms - limit->updated_at_ms, SHRINK_MS_MAX);
+    limit->size = lower(higher(needed, limit->size - lower(step, limit->size)), room);
+    limit->updated_at_ms = now_ms;
+}
+
 void retention_update(struct replica *replica)
 {
     if (!log_sender_serves(replica)) {
@@ -95,7 +112,7 @@ void retention_update(struct replica *replica)
     log_sender_refresh(replica);
 }
 
-void retention_enforce(struct groups *groups)
+void retention_enforce(struct groups *groups, struct retention_limit *limit)
 {
     struct node_context *ctx = groups->ctx;
     if (wal_stats(ctx->wal).retained_bytes == 0) {
@@ -109,7 +126,9 @@ void retention_enforce(struct groups *groups)
         retention_update(groups->replicas[i]);
         size_max = higher(size_max, size_for_refills(groups->replicas[i], room));
     }
-    wal_history_trim(ctx->wal, size_max);
+    const uint64_t needed = lower(size_max, wal_history_wanted_size(ctx->wal));
+    retention_limit_update(limit, needed, room, ctx->now_ms);
+    wal_history_trim(ctx->wal, limit->size);
     for (size_t i = 0; i < groups->replica_count; i++) {
         log_sender_refresh(groups->replicas[i]);
     }

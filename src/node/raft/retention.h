@@ -12,12 +12,25 @@
 
 #include "node/parts.h"
 
+#include <stdint.h>
+
 struct replica;
 
+/* The size to which the retained log is trimmed. Starts zeroed. */
+struct retention_limit {
+    uint64_t size;
+    uint64_t updated_at_ms;
+};
+
+/* The limit rises to `needed` at once, falls to it gradually, and never exceeds `room`. */
+void retention_limit_update(struct retention_limit *limit,
+                            uint64_t needed,
+                            uint64_t room,
+                            uint64_t now_ms);
 /* Tells the log which of the replica's entries to retain. Call it before they leave memory. */
 void retention_update(struct replica *replica);
 /* Drops retained segments that are no longer needed or have no room, and gives up the snapshots
  * that needed them. */
-void retention_enforce(struct groups *groups);
+void retention_enforce(struct groups *groups, struct retention_limit *limit);
 
 #endif

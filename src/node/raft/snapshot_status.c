@@ -73,7 +73,12 @@ struct transfer_record *transfer_fail(struct groups *groups,
                                       const struct snapshot_transfer *attempt,
                                       enum snapshot_failure failure)
 {
-    struct transfer_record *record = transfer_update(groups, attempt);
+    struct transfer_record *record = transfer_find(groups, attempt->group, attempt->to);
+    if (record != NULL && attempt->from == groups->ctx->self &&
+        record->transfer.from != attempt->from && record->transfer.index > 0) {
+        return record; /* Another node's transfer goes on, and needs its log. */
+    }
+    record = transfer_update(groups, attempt);
     struct snapshot_transfer *transfer = &record->transfer;
     transfer->phase = SNAPSHOT_PHASE_WAITING;
     transfer->index = 0;

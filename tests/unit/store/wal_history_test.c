@@ -167,7 +167,7 @@ static void random_step(struct prng *prng)
     } else if (choice < 94) {
         stream->retained_after = prng_between(prng, stream->retained_after, stream->released);
         wal_retain(rig.wal, id, stream->retained_after);
-        wal_history_trim(rig.wal, UINT64_MAX);
+        wal_history_trim(rig.wal, wal_history_wanted_size(rig.wal));
     } else if (choice < 95) {
         reset(id, prng_below(prng, stream->last + 3));
     } else if (choice < 98) {
@@ -234,7 +234,7 @@ TEST(trimming_drops_the_oldest_segments_and_makes_their_scans_stale)
     EXPECT(wal_history_start(rig.wal, 1) > 55 && wal_history_start(rig.wal, 1) <= 60);
     wal_retain(rig.wal, 1, WAL_INDEX_NONE);
     wal_retain(rig.wal, 2, WAL_INDEX_NONE);
-    wal_history_trim(rig.wal, UINT64_MAX);
+    wal_history_trim(rig.wal, wal_history_wanted_size(rig.wal));
     fill(20);
     EXPECT(wal_stats(rig.wal).retained_bytes == 0);
     finish();

@@ -398,6 +398,6 @@ void compaction_tick(struct control *control)
         shrink_log(control, target);
     }
     if (control->ctx->failure == Q_OK) {
-        retention_enforce(control->groups);
+        retention_enforce(control->groups, &control->lifecycle->retention);
     }
 }

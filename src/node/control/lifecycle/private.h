@@ -3,6 +3,7 @@
 #define Q_NODE_CONTROL_LIFECYCLE_PRIVATE_H
 
 #include "node/control/lifecycle/lifecycle.h"
+#include "node/raft/retention.h"
 
 /* Ends the message of a start that fails on the contents of the data directory. */
 #define START_ADVICE                                                                               \
@@ -10,6 +11,7 @@
     "comes back as a new member"
 
 struct lifecycle {
+    struct retention_limit retention;
     uint64_t compact_at_ms;    /* Next look at them. */
     uint64_t log_bytes_left;   /* In the logs, after they were last cut for their size. */
     uint64_t log_memory_retry; /* Below this size of the logs, freeing some is not tried again. */

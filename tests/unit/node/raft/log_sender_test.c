@@ -4,7 +4,8 @@
 #include "harness/test.h"
 #include "node/raft/disk_space.h"
 #include "node/raft/log_sender.h"
-#include "node/raft/snapshot_status.h"
+#include "node/raft/retention.h"
+#include "node/raft/snapshot_private.h"
 #include "store/wal_history.h"
 
 #define KEEP       4096
@@ -119,6 +120,21 @@ TEST(a_log_that_cannot_be_read_is_replaced_by_a_snapshot)
     world_close(&world);
 }
 
+TEST(a_read_error_that_passes_costs_no_snapshot)
+{
+    start(UINT32_MAX);
+    write_values(MISSED);
+    world.log_reads_fail = true;
+    world_start(&world, rig.away);
+    for (int i = 0; i < 8000 && world.places[rig.leader].log_scan == NULL; i++) {
+        run_for(1);
+    }
+    run_for(300);
+    world.log_reads_fail = false;
+    EXPECT(catches_up() && !rig.has_seen_snapshot);
+    world_close(&world);
+}
+
 static struct disk_usage measure(void *context)
 {
     (void)context;
@@ -160,7 +176,33 @@ TEST(the_log_for_an_absent_member_follows_the_data_and_the_free_space)
     world_close(&world);
 }
 
-TEST(a_stalled_snapshot_keeps_its_log_until_the_reserve_is_near_and_never_stops_writes)
+TEST(the_retained_log_counts_as_space_for_an_incoming_snapshot)
+{
+    start(UINT32_MAX);
+    watch_disk(60 * SEGMENT);
+    write_values(MISSED);
+    run_for(1000);
+    const struct groups *groups = replica_at(rig.leader)->groups;
+    const uint64_t available = node_disk_status(groups).usage.free + retained(rig.leader);
+    EXPECT(retained(rig.leader) > 10 * SEGMENT);
+    EXPECT(disk_space_fits(groups, available) && !disk_space_fits(groups, available + 1));
+    world_close(&world);
+}
+
+TEST(the_retained_log_is_deleted_gradually_unless_the_disk_needs_its_space)
+{
+    const uint64_t large = (uint64_t)1 << 30;
+    struct retention_limit limit = {0};
+    retention_limit_update(&limit, large, UINT64_MAX, 0);
+    retention_limit_update(&limit, 0, UINT64_MAX, 60000);
+    EXPECT(limit.size < large && limit.size > large - WAL_SEGMENT_SIZE_DEFAULT);
+    retention_limit_update(&limit, 0, SEGMENT, 60000);
+    EXPECT(limit.size == SEGMENT);
+    retention_limit_update(&limit, 0, UINT64_MAX, 60100);
+    EXPECT(limit.size == 0);
+}
+
+static void start_stalled_snapshot(void)
 {
     start(1);
     watch_disk(40 * SEGMENT);
@@ -170,6 +212,39 @@ TEST(a_stalled_snapshot_keeps_its_log_until_the_reserve_is_near_and_never_stops_
         run_for(1);
     }
     world_cut(&world, rig.away, rig.leader, true);
+}
+
+TEST(a_snapshot_ends_when_the_log_after_it_is_lost)
+{
+    start_stalled_snapshot();
+    const struct replica *leader = replica_at(rig.leader);
+    const raft_index index = snapshot_send_index(leader);
+    write_values(MISSED / 2);
+    REQUIRE(snapshot_send_index(leader) == index);
+    wal_history_discard(leader->ctx->wal, GROUP_FIRST, index + 1);
+    run_for(500);
+    EXPECT(snapshot_send_index(leader) > index);
+    world_close(&world);
+}
+
+TEST(a_failed_offer_leaves_the_log_that_another_sender_needs)
+{
+    start_stalled_snapshot();
+    struct replica *leader = replica_at(rig.leader);
+    const struct snapshot_transfer other = {.group = GROUP_FIRST,
+                                            .from = rig.third,
+                                            .to = rig.away,
+                                            .phase = SNAPSHOT_PHASE_COPYING,
+                                            .index = snapshot_send_index(leader) - 1};
+    (void)transfer_update(leader->groups, &other);
+    snapshot_send_abort(leader, SNAPSHOT_FAILURE_SILENCE);
+    EXPECT(snapshot_log_needed_after(leader) == other.index);
+    world_close(&world);
+}
+
+TEST(a_stalled_snapshot_keeps_its_log_until_the_reserve_is_near_and_never_stops_writes)
+{
+    start_stalled_snapshot();
     const struct replica *leader = replica_at(rig.leader);
     const raft_index index = snapshot_log_needed_after(leader);
     write_values(MISSED / 2);
@@ -184,5 +259,10 @@ TEST(a_stalled_snapshot_keeps_its_log_until_the_reserve_is_near_and_never_stops_
 TEST_MAIN(CASE(a_follower_gets_what_it_missed_once_and_the_disk_is_then_given_back),
           CASE(a_former_follower_serves_the_log_after_its_own_restart),
           CASE(a_log_that_cannot_be_read_is_replaced_by_a_snapshot),
+          CASE(a_read_error_that_passes_costs_no_snapshot),
+          CASE(the_retained_log_counts_as_space_for_an_incoming_snapshot),
+          CASE(a_snapshot_ends_when_the_log_after_it_is_lost),
+          CASE(a_failed_offer_leaves_the_log_that_another_sender_needs),
+          CASE(the_retained_log_is_deleted_gradually_unless_the_disk_needs_its_space),
           CASE(the_log_for_an_absent_member_follows_the_data_and_the_free_space),
           CASE(a_stalled_snapshot_keeps_its_log_until_the_reserve_is_near_and_never_stops_writes))
