@@ -127,7 +127,8 @@ static void note_measured(struct snapshot_stream *stream)
     if (stream->is_exact || head->offset > source->total) {
         source->total = head->offset;
     }
-    Q_CHECK(source_rewind(source, 0));
+    const bool is_rewound = source_rewind(source, 0);
+    Q_CHECK(is_rewound);
     stream->phase = STREAM_OFFERING;
     stream->offered_at_ms = stream->progress_at_ms;
     stream->ask_at_ms = stream->progress_at_ms;
@@ -145,7 +146,8 @@ static void send_chunk(struct snapshot_stream *stream, const struct snapshot_dat
         (void)send_legacy_chunk(links, stream->to, channel_of(stream), chunk);
     } else if (!send_data(links, stream->to, channel_of(stream), chunk)) {
         /* The link is full or down. The next reply opens the window again. */
-        Q_CHECK(source_rewind(&stream->source, chunk->sequence));
+        const bool is_rewound = source_rewind(&stream->source, chunk->sequence);
+        Q_CHECK(is_rewound);
         stream->room = 0;
         stream->throttle.free_at_us = (now_ms + LINK_FULL_MS) * 1000;
         stream->ask_at_ms = now_ms + LINK_FULL_MS;
@@ -196,7 +198,8 @@ static void resend_legacy(struct snapshot_stream *stream)
     }
     if (resend_admit(stream->replica->groups->links, stream->to, after->sent_at_ms,
                      after->flight_size)) {
-        Q_CHECK(go_back(stream, first));
+        const bool is_rewound = go_back(stream, first);
+        Q_CHECK(is_rewound);
     } else {
         stream->ask_at_ms = stream->replica->ctx->now_ms + RESEND_POLL_MS;
     }
