@@ -65,7 +65,7 @@ UNSANITIZED_UNITS = re.compile(r"unit_sim_(check_history_linear|crash_crash|faul
                                r"|unit_core_(.*_random|cluster_boot_(boot|known_cluster))$")
 # ASan's check for uses of a returned stack frame nearly doubles the time of these sweeps, so they
 # have it only in the long run.
-SWEEP_UNITS = re.compile(r"nth_failure|_flip|out_of_memory|wal_recovery|moves_parting|raft_fence"
+SWEEP_UNITS = re.compile(r"nth_failure|_flip|out_of_memory|wal_recovery|moves_departed|raft_fence"
                          r"|cross_shard_steps|node_random")
 # The long run repeats these with transactions across shards.
 SHARDED_SCRIPTS = ("applications_test.py", "commands_vs_redis_test.py")

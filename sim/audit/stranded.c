@@ -3,14 +3,14 @@
 #include "base/err.h"
 #include "core/leaderless/cells.h"
 #include "db/machine/versions.h"
-#include "node/leaderless/copy_clock.h"
+#include "node/leaderless/clock_driver.h"
 #include "node/raft/groups.h"
 #include "sim/fault/atlas.h"
 
 struct pair {
     const struct world *world;
     const struct cluster_shard *shard;
-    struct copy *copies[2];
+    struct leaderless_replica *copies[2];
     hlc_time now;  /* Of the copy that is walked. */
     uint64_t hash; /* Of its other keys so far. */
 };
@@ -23,10 +23,12 @@ static bool is_stranded(const struct pair *pair, struct dot dot)
            !vector_covers(&pair->copies[1]->core.applied, dot);
 }
 
-static bool holds_stranded(const struct pair *pair, struct copy *copy, struct bytes key)
+static bool holds_stranded(const struct pair *pair,
+                           struct leaderless_replica *replica,
+                           struct bytes key)
 {
     struct stored_version stored;
-    if (stored_read(&copy->machine, key, &stored) != Q_OK) {
+    if (stored_read(&replica->machine, key, &stored) != Q_OK) {
         return false;
     }
     bool holds = is_stranded(pair, stored.record.version.dot);
@@ -36,7 +38,7 @@ static bool holds_stranded(const struct pair *pair, struct copy *copy, struct by
             holds = holds || is_stranded(pair, cells.seen.entries[i]);
         }
     }
-    stored_release(&copy->machine, &stored);
+    stored_release(&replica->machine, &stored);
     return holds;
 }
 
@@ -51,12 +53,14 @@ static bool add_to_hash(void *context, const struct leaderless_record *record)
     return true;
 }
 
-static bool hash_other_keys(struct pair pair, struct copy *copy, uint64_t *out_hash)
+static bool hash_other_keys(struct pair pair,
+                            struct leaderless_replica *replica,
+                            uint64_t *out_hash)
 {
     uint64_t place = 0;
-    pair.now = hlc_from_ms(copies_time_ms(copy->copies));
+    pair.now = hlc_from_ms(leaderless_clock_peek_ms(replica->shards));
     const int err =
-        stored_walk(&copy->machine, &place, &(struct vector){0}, SIZE_MAX, add_to_hash, &pair);
+        stored_walk(&replica->machine, &place, &(struct vector){0}, SIZE_MAX, add_to_hash, &pair);
     *out_hash = pair.hash;
     return err == Q_OK;
 }
@@ -73,8 +77,8 @@ bool stranded_explains_difference(const struct world *world,
     const struct pair pair = {
         .world = world,
         .shard = shard,
-        .copies = {groups_copy(world->hosts[first].node->groups, shard->group),
-                   groups_copy(world->hosts[second].node->groups, shard->group)}};
+        .copies = {groups_leaderless(world->hosts[first].node->groups, shard->group),
+                   groups_leaderless(world->hosts[second].node->groups, shard->group)}};
     uint64_t hashes[2];
     return is_any_broken && hash_other_keys(pair, pair.copies[0], &hashes[0]) &&
            hash_other_keys(pair, pair.copies[1], &hashes[1]) && hashes[0] == hashes[1];

@@ -5,7 +5,7 @@
 #include "db/machine/keys.h"
 #include "db/machine/versions.h"
 #include "db/reply.h"
-#include "node/leaderless/copy_status.h"
+#include "node/leaderless/replica_status.h"
 #include "node/raft/groups.h"
 #include "node/raft/replica.h"
 #include "sim/fault/atlas.h"
@@ -239,7 +239,7 @@ static struct value_header header_of(struct bytes row, struct dot *out_dot)
 static bool has_inherited_loss(const struct host *host, const struct silent_row *row)
 {
     const struct bytes key = buf_bytes(&row->key);
-    struct copy_status status;
+    struct leaderless_status status;
     struct engine_value value;
     if (!host_copy(host, group_of(key), &status) || !status.is_whole ||
         engine_get(host->engine, key, &value) != Q_OK) {
@@ -314,7 +314,7 @@ void silent_compare(struct world *world)
 
 void silent_check_copies(struct host *host)
 {
-    const uint64_t findings = node_copy_findings(host->node->copies);
+    const uint64_t findings = node_leaderless_findings(host->node->leaderless);
     if (findings > 0 && !host->copy_was_wrong) {
         violation_report(&host->world->violation, "scrub",
                          "node %u found %" PRIu64 " keys of its leaderless copies wrong, and none "

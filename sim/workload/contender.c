@@ -1,8 +1,8 @@
 #include "sim/workload/contender.h"
 
 #include "base/os/heap.h"
-#include "node/leaderless/copy_clock.h"
-#include "node/leaderless/copy_status.h"
+#include "node/leaderless/clock_driver.h"
+#include "node/leaderless/replica_status.h"
 #include "sim/fault/atlas.h"
 #include "sim/world/world.h"
 
@@ -53,14 +53,15 @@ static bool times_agree(const struct world *world)
     uint64_t latest_ms = 0;
     for (node_id id = 1; id <= world->options.node_count; id++) {
         const struct node *node = world->hosts[id].node;
-        if (!atlas_is_in_core(world, id) || node == NULL || !copies_know_time(node->copies)) {
+        if (!atlas_is_in_core(world, id) || node == NULL ||
+            !leaderless_clock_is_set(node->leaderless)) {
             continue;
         }
-        uint64_t ms = copies_time_ms(node->copies);
+        uint64_t ms = leaderless_clock_peek_ms(node->leaderless);
         earliest_ms = ms < earliest_ms ? ms : earliest_ms;
-        for (size_t i = 0; i < node_copy_count(node->copies); i++) {
-            struct copy_status status;
-            node_copy_status(node->copies, i, &status);
+        for (size_t i = 0; i < node_leaderless_count(node->leaderless); i++) {
+            struct leaderless_status status;
+            node_leaderless_status(node->leaderless, i, &status);
             const uint64_t stamped_ms =
                 hlc_to_ms(vector_time(&status.applied, node_self(node->ctx)));
             ms = stamped_ms > ms ? stamped_ms : ms;

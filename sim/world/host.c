@@ -37,11 +37,11 @@ const struct raft *host_raft(const struct host *host, group_id group)
     return replica != NULL ? &replica->raft : NULL;
 }
 
-bool host_copy(const struct host *host, group_id group, struct copy_status *out_status)
+bool host_copy(const struct host *host, group_id group, struct leaderless_status *out_status)
 {
-    const size_t count = host->node != NULL ? node_copy_count(host->node->copies) : 0;
+    const size_t count = host->node != NULL ? node_leaderless_count(host->node->leaderless) : 0;
     for (size_t i = 0; i < count; i++) {
-        node_copy_status(host->node->copies, i, out_status);
+        node_leaderless_status(host->node->leaderless, i, out_status);
         if (out_status->group == group) {
             return true;
         }
@@ -51,7 +51,7 @@ bool host_copy(const struct host *host, group_id group, struct copy_status *out_
 
 bool host_has_replica(const struct host *host, group_id group)
 {
-    struct copy_status status;
+    struct leaderless_status status;
     return host_raft(host, group) != NULL || host_copy(host, group, &status);
 }
 

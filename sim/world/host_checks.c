@@ -435,9 +435,9 @@ static void look_who_left(struct host *host, size_t count)
 /* What is applied is durable. */
 static void look_at_copies(struct host *host)
 {
-    for (size_t i = 0; i < node_copy_count(host->node->copies); i++) {
+    for (size_t i = 0; i < node_leaderless_count(host->node->leaderless); i++) {
         group_id group = 0;
-        const uint64_t applied = node_copy_applied(host->node->copies, i, &group);
+        const uint64_t applied = node_leaderless_applied(host->node->leaderless, i, &group);
         if (group < host->world->group_end) {
             host->copy_applied[group] = applied;
         }

@@ -9,7 +9,7 @@
 #include "node/control/health/availability.h"
 #include "node/control/health/sight.h"
 #include "node/leaderless/conflicts.h"
-#include "node/leaderless/copy_status.h"
+#include "node/leaderless/replica_status.h"
 #include "node/links/upgrade.h"
 #include "node/router/cross_shard/stats.h"
 
@@ -346,8 +346,8 @@ static void print_shard_requests(struct buf *out, const struct front *front)
 
 static void print_copies(struct buf *out, const struct front *front)
 {
-    struct copies_summary copies;
-    node_copies_summary(front->node->copies, &copies);
+    struct leaderless_summary copies;
+    node_leaderless_summary(front->node->leaderless, &copies);
     const struct number numbers[] = {
         {"quorate_copies", "gauge", "Replicas of leaderless shards that are here.",
          (double)copies.count},
@@ -370,7 +370,7 @@ static void print_copies(struct buf *out, const struct front *front)
          "Hints given up: over the limit, or their replica left the shard.",
          (double)copies.hints_dropped},
         {"quorate_conflicts_total", "counter", "Writes that lost against another one.",
-         (double)node_conflict_total(front->node->copies)},
+         (double)node_conflict_total(front->node->leaderless)},
         {"quorate_copy_comparisons_total", "counter", "Comparisons of a copy with the others.",
          (double)copies.comparisons},
         {"quorate_copy_repairs_total", "counter", "Keys that were wrong here, and are mended.",

@@ -19,9 +19,9 @@
 #include "node/control/rebalance/placing.h"
 #include "node/control/rebalance/planning.h"
 #include "node/control/rebalance/resharding.h"
-#include "node/leaderless/copies.h"
-#include "node/leaderless/copy_status.h"
 #include "node/leaderless/hints/hints.h"
+#include "node/leaderless/replica_status.h"
+#include "node/leaderless/shards.h"
 #include "node/links/broadcast.h"
 #include "node/links/cluster_clock.h"
 #include "node/links/strangers.h"
@@ -102,8 +102,8 @@ static void start_groups(struct node *node)
     X(control, resharding_turn, resharding_deadline)                                               \
     X(control, planning_turn, planning_deadline)                                                   \
     X(control, retire_tick, retire_deadline)                                                       \
-    X(copies, copies_turn, copies_deadline)                                                        \
-    X(copies, hints_turn, hints_deadline)                                                          \
+    X(leaderless, leaderless_shards_turn, leaderless_shards_deadline)                              \
+    X(leaderless, hints_turn, hints_deadline)                                                      \
     X(links, broadcasts_turn, broadcasts_deadline)
 
 /* Requests may wait for a cluster, so these always run. */
@@ -268,7 +268,7 @@ void node_log_done(struct node *node, int result)
         return;
     }
     schedule_log_done(node->groups);
-    copies_log_done(node->copies);
-    hints_log_done(node->copies);
+    leaderless_shards_log_done(node->leaderless);
+    hints_log_done(node->leaderless);
     raft_batches_send(node->groups);
 }

@@ -109,7 +109,7 @@ enum leaderless_taken leaderless_take(struct leaderless *leaderless,
 {
     const size_t place = vector_place(&leaderless->applied, stretch->origin);
     if (place == leaderless->applied.count) {
-        return LEADERLESS_STRANGER;
+        return LEADERLESS_UNKNOWN_ORIGIN;
     }
     struct leaderless_origin *origin = &leaderless->origins[place];
     if (stretch->until <= origin->accepted) {

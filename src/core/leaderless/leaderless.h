@@ -113,12 +113,12 @@ void leaderless_set_peers(struct leaderless *leaderless,
 void leaderless_write(struct leaderless *leaderless, const struct origin_operation *operation);
 
 enum leaderless_taken {
-    LEADERLESS_TAKEN,    /* Log operations[out_new ...]; there may be none. */
-    LEADERLESS_KNOWN,    /* Nothing new. */
-    LEADERLESS_GAP,      /* Something before it is missing: it will come again. */
-    LEADERLESS_AHEAD,    /* From the future, by this clock. */
-    LEADERLESS_FULL,     /* The stream needs a larger ring first. */
-    LEADERLESS_STRANGER, /* An origin that was not added: the map must say who that is. */
+    LEADERLESS_TAKEN,          /* Log operations[out_new ...]; there may be none. */
+    LEADERLESS_KNOWN,          /* Nothing new. */
+    LEADERLESS_GAP,            /* Something before it is missing: it will come again. */
+    LEADERLESS_AHEAD,          /* From the future, by this clock. */
+    LEADERLESS_FULL,           /* The stream needs a larger ring first. */
+    LEADERLESS_UNKNOWN_ORIGIN, /* An origin that was not added: the map must say who that is. */
 };
 
 /* A stretch (valid) from the origin or from any replica. */

@@ -105,7 +105,7 @@ struct node_options {
     /* `causal` requests to leaderless shards are answered from the one copy that takes them: it
      * waits so long for what their clients have seen, and then refuses. 0 = the others are asked
      * for what it lacks. */
-    uint32_t own_copy_ms;
+    uint32_t own_replica_ms;
     /* Members that were silent for so long are asked for a sign of life, so that links_silent_ms is
      * right whoever has something in common; 0 = only when somebody looks
      * (node/control/health/sight.h). */

@@ -36,14 +36,14 @@ struct control *control_new(struct node_context *ctx,
                             struct links *links,
                             struct groups *groups,
                             struct router *router,
-                            struct copies *copies)
+                            struct leaderless_shards *leaderless)
 {
     struct control *control = heap_alloc(sizeof *control);
     control->ctx = ctx;
     control->links = links;
     control->groups = groups;
     control->router = router;
-    control->copies = copies;
+    control->leaderless = leaderless;
     control->follow_map = follow_map;
     metadata_init(control);
     health_init(control);

@@ -20,7 +20,7 @@
 #define NODE_CONFLICT_VALUE_SIZE 1024
 
 struct conflicts;
-struct copy;
+struct leaderless_replica;
 
 struct node_conflict {
     keyspace_id keyspace;
@@ -39,14 +39,14 @@ struct node_conflict {
 
 /* Records a conflict if `lost`, a write that is being applied, loses to `won`, the stored record of
  * its key. */
-void conflicts_look(const struct copy *copy,
+void conflicts_look(const struct leaderless_replica *replica,
                     const struct leaderless_record *won,
                     const struct leaderless_record *lost);
 void conflicts_free(struct conflicts *conflicts);
 
 /* Since the start; those kept, oldest first. Borrowed until the next turn. */
-uint64_t node_conflict_total(const struct copies *copies);
-size_t node_conflict_count(const struct copies *copies);
-const struct node_conflict *node_conflict_at(const struct copies *copies, size_t place);
+uint64_t node_conflict_total(const struct leaderless_shards *shards);
+size_t node_conflict_count(const struct leaderless_shards *shards);
+const struct node_conflict *node_conflict_at(const struct leaderless_shards *shards, size_t place);
 
 #endif

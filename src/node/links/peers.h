@@ -51,7 +51,7 @@ struct peer {
     /* Each higher part's state of this peer, owned by that part and opaque to the others. */
     struct raft_peer *raft;
     struct router_peer *router;
-    struct copies_peer *leaderless;
+    struct leaderless_shards_peer *leaderless;
     struct control_peer *control;
 };
 

@@ -6,7 +6,7 @@
 #include "db/map_buf.h"
 #include "node/context/context.h"
 #include "node/control/disaster/rescue.h"
-#include "node/leaderless/copy_status.h"
+#include "node/leaderless/replica_status.h"
 #include "node/offline/frozen_files.h"
 #include "node/offline/rescue_jar.h"
 #include "node/raft/groups.h"
@@ -66,7 +66,7 @@ static struct rescue_row look_at_replica(const struct replica *replica)
                                .members = raft->configuration};
 }
 
-static struct rescue_copy look_at_copy(const struct copy_status *status)
+static struct rescue_copy look_at_copy(const struct leaderless_status *status)
 {
     struct rescue_copy copy = {
         .group = status->group,
@@ -81,12 +81,12 @@ static struct rescue_copy look_at_copy(const struct copy_status *status)
     return copy;
 }
 
-static void look_at_copies(const struct copies *copies, struct rescue_survey *out)
+static void look_at_copies(const struct leaderless_shards *leaderless, struct rescue_survey *out)
 {
-    out->copies = heap_alloc((node_copy_count(copies) + 1) * sizeof *out->copies);
-    for (size_t i = 0; i < node_copy_count(copies); i++) {
-        struct copy_status status;
-        node_copy_status(copies, i, &status);
+    out->copies = heap_alloc((node_leaderless_count(leaderless) + 1) * sizeof *out->copies);
+    for (size_t i = 0; i < node_leaderless_count(leaderless); i++) {
+        struct leaderless_status status;
+        node_leaderless_status(leaderless, i, &status);
         const struct rescue_copy copy = look_at_copy(&status);
         size_t at = out->copy_count++;
         for (; at > 0 && out->copies[at - 1].group > copy.group; at--) {
@@ -127,7 +127,7 @@ static void look(struct node *node, struct rescue_survey *out)
     for (size_t i = 0; i < groups_replica_count(node->groups); i++) {
         out->rows[out->row_count++] = look_at_replica(groups_replica_at(node->groups, i));
     }
-    look_at_copies(node->copies, out);
+    look_at_copies(node->leaderless, out);
     out->root_map = replay_root(node->groups);
 }
 

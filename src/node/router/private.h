@@ -24,7 +24,7 @@ struct router {
     struct links *links;
     struct groups *groups;
     const struct leaderless_ops *leaderless;
-    struct copies *copies;
+    struct leaderless_shards *leaderless_shards;
 
     /* Requests. Each is in the list of its state and in `deadlines`. */
     size_t request_count;

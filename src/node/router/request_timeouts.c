@@ -90,7 +90,7 @@ static bool waits_for_transfer(struct router *router, struct node_request *reque
 static void expire(struct router *router, struct node_request *request)
 {
     if (request->state == REQUEST_COORDINATED) {
-        router->leaderless->expire(router->copies, request);
+        router->leaderless->expire(router->leaderless_shards, request);
         return;
     }
     if (request->state == REQUEST_HELD && lanes_extend_deadline(router, request)) {

@@ -16,7 +16,7 @@ static const struct shard_engine *engine_of(const struct router *router, const s
 
 static void *engine_state(struct router *router, const struct route *route)
 {
-    return route->is_leaderless ? (void *)router->copies : router;
+    return route->is_leaderless ? (void *)router->leaderless_shards : router;
 }
 
 Q_NOINLINE void request_park(struct router *router, struct node_request *request)

@@ -224,7 +224,7 @@ void scan_reply_at(const struct scan_stop *stop,
 
 static void add_group(struct scan *scan, group_id group)
 {
-    if (!scan->whole->only_here || groups_copy(scan->router->groups, group) != NULL) {
+    if (!scan->whole->only_here || groups_leaderless(scan->router->groups, group) != NULL) {
         scan->groups[scan->group_count++] = group;
     }
 }

@@ -45,10 +45,10 @@ void router_free(struct router *router)
 
 void router_set_leaderless(struct router *router,
                            const struct leaderless_ops *ops,
-                           struct copies *copies)
+                           struct leaderless_shards *leaderless)
 {
     router->leaderless = ops;
-    router->copies = copies;
+    router->leaderless_shards = leaderless;
 }
 
 void router_peer_added(struct peer *peer)

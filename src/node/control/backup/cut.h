@@ -41,7 +41,7 @@ struct node_cut {
     raft_index index; /* It holds the effects of all entries up to here, ... */
     raft_term term;   /* ... of this term, ... */
     uint64_t time_ms; /* ... and no key whose time has come by then (since 1970). */
-    /* Stored times are so far ahead of the times of day that the cut gives (copy_time.h). */
+    /* Stored times are so far ahead of the times of day that the cut gives (time_lead.h). */
     uint64_t lead_ms;
     /* The newest reshard that a Raft shard knows of, or 0, and its progress (handover.h). */
     uint64_t reshard;

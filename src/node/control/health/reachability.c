@@ -331,7 +331,7 @@ void node_watch_links(struct control *control, send_back_fn send_back, reset_lin
     }
     control->health->reachability->send_back = send_back;
     control->health->reachability->reset_link = reset_link;
-    copies_watch_replicas(control->copies, replica_health_is_behind, control);
+    leaderless_watch_replicas(control->leaderless, replica_health_is_behind, control);
 }
 
 bool node_is_up(const struct control *control, node_id id)

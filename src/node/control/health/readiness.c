@@ -6,7 +6,7 @@
 #include "node/control/health/private.h"
 #include "node/control/health/sight.h"
 #include "node/control/state.h"
-#include "node/leaderless/copies.h"
+#include "node/leaderless/shards.h"
 #include "node/raft/groups.h"
 #include "node/raft/replica.h"
 
@@ -139,11 +139,12 @@ static bool is_behind(const struct control *control, const struct cluster_shard 
         return false; /* Keys are served without the map's group. */
     }
     if (cluster_shard_is_leaderless(control->ctx->view.map, shard)) {
-        const struct copy *copy = groups_copy(control->groups, shard->group);
+        const struct leaderless_replica *leaderless =
+            groups_leaderless(control->groups, shard->group);
         const bool is_used =
             cluster_map_keyspace(control->ctx->view.map, shard->keyspace)->succeeds ==
             KEYSPACE_NONE;
-        return is_used && (copy == NULL || copy->is_new);
+        return is_used && (leaderless == NULL || leaderless->is_new);
     }
     const struct replica *replica = groups_replica(control->groups, shard->group);
     return replica == NULL || snapshot_is_installing(replica) || replica->fence.is_up ||

@@ -5,7 +5,7 @@
 #include "node/context/context.h"
 #include "node/control/health/private.h"
 #include "node/control/state.h"
-#include "node/leaderless/copy_clock.h"
+#include "node/leaderless/clock_driver.h"
 #include "node/links/cluster_clock.h"
 #include "node/links/peer_health.h"
 #include "node/links/peers.h"
@@ -40,7 +40,7 @@ bool node_sees_majority(const struct control *control)
 bool node_takes_writes(struct control *control)
 {
     hlc_time time = 0;
-    return control->ctx->booted && copies_stamp(control->copies, 0, &time);
+    return control->ctx->booted && leaderless_clock_stamp(control->leaderless, 0, &time);
 }
 
 static void ask_silent_for(struct control *control, uint64_t ms)

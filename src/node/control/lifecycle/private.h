@@ -32,7 +32,7 @@ void groups_remove(struct control *control, struct replica *replica);
 /* retire.c */
 /* A copy goes, and all that is left of it: it has passed on what it had. It may come back when that
  * has been deleted for good. */
-void groups_retire_copy(struct control *control, struct copy *copy);
+void groups_retire_copy(struct control *control, struct leaderless_replica *replica);
 /* At a start: one that was retired, and may have rows still. */
 void retire_remember_copy(struct control *control, group_id group);
 /* What an earlier replica of the group left is still being deleted. */

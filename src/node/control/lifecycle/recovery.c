@@ -56,7 +56,7 @@ int recovery_expect_known(struct control *control,
         const struct stream *stream = recovery->streams[i];
         const group_id group = stream->group;
         if (is_forgotten(stream) || groups_replica(control->groups, group) != NULL ||
-            groups_copy(control->groups, group) != NULL || retire_is_busy(control, group)) {
+            groups_leaderless(control->groups, group) != NULL || retire_is_busy(control, group)) {
             continue;
         }
         if (cluster_map_is_gone(control->ctx->view.map, CLUSTER_GONE_SHARD, group)) {
@@ -327,19 +327,19 @@ int recovery_start_copy(struct control *control,
                         size_t error_size)
 {
     struct stream *stream = recovery_find(recovery, group);
-    struct copy_log_found found = {.state = NULL};
+    struct leaderless_log_found found = {.state = NULL};
     if (stream != NULL && stream->has_copy && stream->copy.is_retired) {
         retire_remember_copy(control, group); /* It is started anew when its rows are gone. */
         return Q_OK;
     }
     if (stream != NULL) {
-        found = (struct copy_log_found){.state = stream->has_copy ? &stream->copy : NULL,
-                                        .entries = stream->entries,
-                                        .count = stream->count,
-                                        .first = stream->first};
+        found = (struct leaderless_log_found){.state = stream->has_copy ? &stream->copy : NULL,
+                                              .entries = stream->entries,
+                                              .count = stream->count,
+                                              .first = stream->first};
         stream->count = 0; /* The payloads are the copy's now. */
     }
-    return copy_start(control->copies, group, &found, error, error_size);
+    return leaderless_replica_start(control->leaderless, group, &found, error, error_size);
 }
 
 int recovery_start_anew(struct control *control,

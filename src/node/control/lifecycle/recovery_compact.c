@@ -115,9 +115,9 @@ static bool compact_raft(struct recovery *recovery,
 
 /* ---- leaderless shards ---- */
 
-static enum stream_mode begin_copy(struct copies *copies, struct stream *stream)
+static enum stream_mode begin_copy(struct leaderless_shards *leaderless, struct stream *stream)
 {
-    stream->shadow = copy_new_shadow(copies, stream->group, &stream->copy);
+    stream->shadow = leaderless_replica_new_shadow(leaderless, stream->group, &stream->copy);
     if (stream->shadow == NULL) {
         return STREAM_LOADING;
     }
@@ -131,12 +131,13 @@ static bool compact_copy(struct recovery *recovery,
                          struct stream *stream,
                          const struct wal_entry *entry)
 {
-    struct copy *shadow = stream->shadow;
+    struct leaderless_replica *shadow = stream->shadow;
     const bool is_applied = entry->index <= shadow->machine.meta.applied_index;
     if (!is_applied && !begin_batch(recovery, &shadow->machine)) {
         return false;
     }
-    recovery->failure = copy_replay(shadow, (enum copy_entry_kind)entry->kind, entry->payload);
+    recovery->failure =
+        leaderless_log_replay(shadow, (enum leaderless_entry_kind)entry->kind, entry->payload);
     stream->is_compacted = true;
     return true;
 }
@@ -151,7 +152,7 @@ static enum stream_mode begin(struct control *control, struct stream *stream, ra
     }
     if (route->is_leaderless) {
         return stream->has_copy && first == stream->copy.released + 1
-                   ? begin_copy(control->copies, stream)
+                   ? begin_copy(control->leaderless, stream)
                    : STREAM_LOADING;
     }
     const bool is_whole =
@@ -191,8 +192,8 @@ void recovery_compact_finish(struct recovery *recovery)
             stream->machine = NULL;
         }
         if (stream->shadow != NULL) {
-            stream->copy = copy_state_of(stream->shadow);
-            copy_free(stream->shadow);
+            stream->copy = leaderless_state_of(stream->shadow);
+            leaderless_replica_free(stream->shadow);
             stream->shadow = NULL;
         }
     }

@@ -20,7 +20,7 @@
 #include "node/context/context.h"
 #include "node/control/lifecycle/private.h"
 #include "node/control/state.h"
-#include "node/leaderless/copies.h"
+#include "node/leaderless/shards.h"
 #include "node/raft/disk_space.h"
 #include "node/raft/groups.h"
 #include "node/raft/replica.h"
@@ -159,15 +159,15 @@ void groups_begin_anew(struct control *control, struct replica *replica, raft_te
     find(control, group)->is_wanted = true;
 }
 
-void groups_retire_copy(struct control *control, struct copy *copy)
+void groups_retire_copy(struct control *control, struct leaderless_replica *replica)
 {
-    const group_id group = copy->group;
+    const group_id group = replica->group;
     log_event(LOG_INFO, "copy_retired", "shard=%u", group);
-    copy_free(copy);
-    const struct copy_state state = {.is_retired = true};
-    uint8_t bytes[COPY_STATE_SIZE_MAX];
+    leaderless_replica_free(replica);
+    const struct leaderless_state state = {.is_retired = true};
+    uint8_t bytes[LEADERLESS_STATE_SIZE_MAX];
     struct writer w = writer_of(bytes, sizeof bytes);
-    copy_state_write(&w, &state);
+    leaderless_state_write(&w, &state);
     Q_CHECK(!w.failed);
     (void)wal_append_state(control->ctx->wal, group, bytes_of(bytes, writer_size(&w)));
     (void)wal_append_reset(control->ctx->wal, group);
@@ -192,12 +192,12 @@ bool retire_is_busy(const struct control *control, group_id group)
 void groups_forget(struct control *control, group_id group)
 {
     struct replica *replica = groups_replica(control->groups, group);
-    struct copy *copy = groups_copy(control->groups, group);
-    if (replica == NULL && copy == NULL && find(control, group) == NULL) {
+    struct leaderless_replica *leaderless = groups_leaderless(control->groups, group);
+    if (replica == NULL && leaderless == NULL && find(control, group) == NULL) {
         return;
     }
-    if (copy != NULL) {
-        copy_free(copy);
+    if (leaderless != NULL) {
+        leaderless_replica_free(leaderless);
     }
     if (replica != NULL) {
         stay(control, replica);

@@ -5,15 +5,18 @@
 #include "core/leaderless/message.h"
 #include "node/parts.h"
 
-struct copy;
+struct leaderless_replica;
 
 /* A peer reported its V. */
-void moving_reported(struct copy *copy, node_id from, const struct leaderless_message *report);
-/* All replicas of the shard are lost, and this copy is to be one (node_options.gives_up_lost). */
-bool moving_is_from_nothing(const struct copy *copy);
+void moving_reported(struct leaderless_replica *replica,
+                     node_id from,
+                     const struct leaderless_message *report);
+/* All replicas of the shard are lost, and this replica is to be one (node_options.gives_up_lost).
+ */
+bool moving_is_from_nothing(const struct leaderless_replica *replica);
 /* From time to time, as often as reports are sent. */
-void moving_turn(struct copy *copy);
-/* The copy goes, or its shard has come to rest. */
-void moving_stop(struct copy *copy);
+void moving_turn(struct leaderless_replica *replica);
+/* The replica goes, or its shard has come to rest. */
+void moving_stop(struct leaderless_replica *replica);
 
 #endif

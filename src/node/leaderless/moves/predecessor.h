@@ -7,13 +7,17 @@
 #ifndef Q_NODE_LEADERLESS_MOVES_PREDECESSOR_H
 #define Q_NODE_LEADERLESS_MOVES_PREDECESSOR_H
 
-#include "node/leaderless/copies.h"
+#include "node/leaderless/shards.h"
 
 /* The map has changed: whether the keyspace is sealed. */
-void predecessor_follow_map(struct copy *copy);
+void predecessor_follow_map(struct leaderless_replica *replica);
 /* Another replica says what it has. */
-void predecessor_reported(struct copy *copy, node_id from, const struct leaderless_message *report);
+void predecessor_reported(struct leaderless_replica *replica,
+                          node_id from,
+                          const struct leaderless_message *report);
 /* "What have you got for me that I have not?" By a FETCH with `other`. */
-void predecessor_asked(struct copy *copy, node_id from, const struct leaderless_message *question);
+void predecessor_asked(struct leaderless_replica *replica,
+                       node_id from,
+                       const struct leaderless_message *question);
 
 #endif

@@ -15,15 +15,16 @@
 #ifndef Q_NODE_LEADERLESS_MOVES_SUCCESSOR_H
 #define Q_NODE_LEADERLESS_MOVES_SUCCESSOR_H
 
-#include "node/leaderless/copies.h"
+#include "node/leaderless/shards.h"
 
-/* True of a copy that gets its state in this way: its shard is to take over, or has just done so.
+/* True of a replica that gets its state in this way: its shard is to take over, or has just done
+ * so.
  */
-bool successor_is(const struct copy *copy);
-void successor_turn(struct copy *copy);
-void successor_answered(struct copy *copy,
+bool successor_is(const struct leaderless_replica *replica);
+void successor_turn(struct leaderless_replica *replica);
+void successor_answered(struct leaderless_replica *replica,
                         const struct leaderless_message *answer,
                         const struct origin_operation *records);
-void successor_stop(struct copy *copy);
+void successor_stop(struct leaderless_replica *replica);
 
 #endif

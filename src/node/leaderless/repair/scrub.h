@@ -24,13 +24,13 @@
 #include <stddef.h>
 #include <stdint.h>
 
-struct copy;
+struct leaderless_replica;
 struct leaderless_message;
 struct origin_operation;
 struct scrub;
 
-/* What a copy knows of its comparisons. */
-struct copy_checks {
+/* What a replica knows of its comparisons. */
+struct leaderless_checks {
     bool is_waiting;    /* For its turn, at ... */
     uint64_t due_ms;    /* ... this time. */
     uint64_t place;     /* Where the next step begins; 0 = a round. */
@@ -41,24 +41,26 @@ struct copy_checks {
     uint32_t repeats;   /* Of a round that left something open, without writes since. */
 };
 
-/* The node's part: one copy is compared at a time. */
+/* The node's part: one replica is compared at a time. */
 struct scrubs {
     struct scrub *step;  /* Owned; NULL = none. */
-    uint64_t look_at_ms; /* When a copy may be due; UINT64_MAX = none waits. */
+    uint64_t look_at_ms; /* When a replica may be due; UINT64_MAX = none waits. */
     uint32_t number;     /* Of the last question. */
     uint64_t rounds;     /* Ended since start. */
     uint64_t repairs;    /* Keys that were wrong here, and are right now. */
 };
 
-/* The copy's state has changed: it is compared some time, if it is ever. */
-void scrub_schedule(struct copy *copy);
-void scrubs_turn(struct copies *copies);
-uint64_t scrubs_deadline(const struct copies *copies);
-/* The copy goes. */
-void scrub_leave(struct copy *copy);
+/* The replica's state has changed: it is compared some time, if it is ever. */
+void scrub_schedule(struct leaderless_replica *replica);
+void scrubs_turn(struct leaderless_shards *shards);
+uint64_t scrubs_deadline(const struct leaderless_shards *shards);
+/* The replica goes. */
+void scrub_leave(struct leaderless_replica *replica);
 
-void scrub_asked(struct copy *copy, node_id from, const struct leaderless_message *question);
-void scrub_answered(struct copy *copy,
+void scrub_asked(struct leaderless_replica *replica,
+                 node_id from,
+                 const struct leaderless_message *question);
+void scrub_answered(struct leaderless_replica *replica,
                     node_id from,
                     const struct leaderless_message *answer,
                     const struct origin_operation *records);

@@ -17,7 +17,10 @@ struct slice {
 };
 
 /* Reads up to so many keys and bytes, whole places only. Q_OK or the engine's error. */
-int slice_read(struct copy *copy, struct slice *slice, size_t keys_max, size_t bytes_max);
+int slice_read(struct leaderless_replica *replica,
+               struct slice *slice,
+               size_t keys_max,
+               size_t bytes_max);
 /* Of key, dot and value; 0 when reads find nothing. Not of the token: it is left out when the
  * version is stable. */
 uint64_t version_hash(const struct leaderless_record *record, hlc_time now);

@@ -2,9 +2,9 @@
 #include "base/err.h"
 #include "harness/loose_world.h"
 #include "harness/node_inside.h"
-#include "node/leaderless/copies.h"
-#include "node/leaderless/copy_clock.h"
+#include "node/leaderless/clock_driver.h"
 #include "node/leaderless/repair/transfer.h"
+#include "node/leaderless/shards.h"
 
 /* Less than it takes for a silent node to count as dead. */
 #define PATIENCE_MS 5000
@@ -200,7 +200,7 @@ static void replace_stopped(const struct world_place *place, struct node_options
 
 static const struct vector *vector_at(node_id at)
 {
-    return &groups_copy(loose_node(at)->groups, loose_shard())->core.applied;
+    return &groups_leaderless(loose_node(at)->groups, loose_shard())->core.applied;
 }
 
 TEST(a_restarted_replica_regains_the_beats_that_it_forgot_at_once)
@@ -215,7 +215,8 @@ TEST(a_restarted_replica_regains_the_beats_that_it_forgot_at_once)
     root_run_for(&world, 100);
     root_start(&world, restarts);
     REQUIRE(vector_time(vector_at(restarts), writer) < vector_time(&before, writer));
-    for (int i = 0; i < PATIENCE_MS && !copies_know_time(loose_node(restarts)->copies); i++) {
+    for (int i = 0; i < PATIENCE_MS && !leaderless_clock_is_set(loose_node(restarts)->leaderless);
+         i++) {
         root_step(&world);
     }
     root_run_for(&world, LEADERLESS_ANEW_MS / 2);
@@ -229,8 +230,8 @@ struct leavers {
     node_id stays;
 };
 
-/* Two replicas leave. The writer hands "k" over and drops its copy. The other one is cut off from
- * all leaderless messages, so it lacks "k" and keeps its copy. */
+/* Two replicas leave. The writer hands "k" over and drops its replica. The other one is cut off
+ * from all leaderless messages, so it lacks "k" and keeps its replica. */
 static struct leavers open_with_leavers(void)
 {
     loose_open(4, 3, 1);
@@ -274,14 +275,15 @@ TEST(a_replica_that_returns_is_not_filled_by_a_stale_one)
     root_run_for(&world, 200);
     loose_cut_off(nodes.stale, false);
     root_run_for(&world, 1000);
-    struct copy *copy = groups_copy(loose_node(nodes.writer)->groups, loose_shard());
-    REQUIRE(copy != NULL && copy->is_new);
+    struct leaderless_replica *replica =
+        groups_leaderless(loose_node(nodes.writer)->groups, loose_shard());
+    REQUIRE(replica != NULL && replica->is_new);
     /* The offer arrives between two attempts to fetch from a current replica. */
-    transfer_stop(copy);
+    transfer_stop(replica);
     const struct leaderless_message offer = {.kind = LEADERLESS_MSG_GONE,
                                              .map_version = root_map(&world)->version};
-    REQUIRE(copy_send(loose_node(nodes.stale)->copies, nodes.writer, loose_shard(), &offer, 0) !=
-            NULL);
+    REQUIRE(leaderless_send(loose_node(nodes.stale)->leaderless, nodes.writer, loose_shard(),
+                            &offer, 0) != NULL);
     root_run_for(&world, 100);
     world.judge = NULL;
     REQUIRE(comes_to_be_on(nodes.stays, nodes.writer));

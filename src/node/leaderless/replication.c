@@ -1,0 +1,754 @@
+/* What replicas say to each other by themselves: streams, reports, beats. */
+#include "base/check.h"
+#include "base/err.h"
+#include "base/mark.h"
+#include "base/os/heap.h"
+#include "db/machine/versions.h"
+#include "node/context/context.h"
+#include "node/context/log_memory.h"
+#include "node/leaderless/clock_driver.h"
+#include "node/leaderless/merging.h"
+#include "node/leaderless/moves/moving.h"
+#include "node/leaderless/moves/predecessor.h"
+#include "node/leaderless/moves/successor.h"
+#include "node/leaderless/pieces.h"
+#include "node/leaderless/private.h"
+#include "node/leaderless/repair/transfer.h"
+#include "node/leaderless/rounds/rounds.h"
+#include "node/links/peers.h"
+#include "node/links/resend.h"
+#include "node/raft/disk_space.h"
+#include "node/raft/groups.h"
+#include "node/router/requests.h"
+
+/* Of one stretch, or a single operation. */
+#define STRETCH_SIZE   ((size_t)512 * 1024)
+#define OPERATIONS_MAX (STRETCH_SIZE / ORIGIN_OPERATION_OVERHEAD + 1)
+/* Messages to a peer that leave together, unless one alone is larger. */
+#define SAID_SIZE_MAX ((size_t)1024 * 1024)
+#define GONE_AGAIN_MS 500
+#define ASK_AGAIN_MS  100
+/* Replicas that start together have told each other their stable time by then. */
+#define ASK_STABLE_MS 200
+/* Deletions forgotten at a time and replica. */
+#define PURGE_MAX 1000
+
+/* ---- out ---- */
+
+static void flush_peer(struct leaderless_shards *shards, struct peer *peer)
+{
+    list_remove(&peer->leaderless->said_link);
+    struct buf *out = links_send_begin(shards->links, peer->id, PEER_LEADERLESS);
+    if (out != NULL) {
+        buf_append_uint(out, leaderless_clock_announce(shards), 8);
+        buf_append(out, buf_bytes(&peer->leaderless->said));
+        links_send_end(shards->links, peer->id);
+    }
+    buf_recycle(&peer->leaderless->said, 2 * SAID_SIZE_MAX);
+}
+
+void leaderless_shards_flush(struct leaderless_shards *shards)
+{
+    pieces_turn(shards);
+    struct list *link = list_first(&shards->talking);
+    while (link != NULL) {
+        flush_peer(shards, LIST_ITEM(link, struct leaderless_shards_peer, said_link)->peer);
+        link = list_first(&shards->talking);
+    }
+}
+
+/* Where the next message to that peer goes; NULL when it cannot be sent. */
+static struct buf *said_to(struct leaderless_shards *shards, node_id to)
+{
+    struct peer *peer = links_peer(shards->links, to);
+    if (peer == NULL || !peer->connected) {
+        return NULL;
+    }
+    if (buf_size(&peer->leaderless->said) > SAID_SIZE_MAX) {
+        flush_peer(shards, peer);
+    }
+    if (list_is_empty(&peer->leaderless->said_link)) {
+        list_append(&shards->talking, &peer->leaderless->said_link);
+    }
+    return &peer->leaderless->said;
+}
+
+/* What a repetition of a message that may be large has in common with it. */
+static struct pieces_name name_of(enum leaderless_message_kind kind,
+                                  group_id group,
+                                  const struct leaderless_message *message)
+{
+    if (kind == LEADERLESS_MSG_STRETCH) {
+        return (struct pieces_name){
+            {kind, (uint64_t)group << 32 | message->stretch.origin, message->stretch.prev}};
+    }
+    if (kind == LEADERLESS_MSG_STATE || kind == LEADERLESS_MSG_COMPARED) {
+        return (struct pieces_name){
+            {kind, (uint64_t)message->sequence << 32 | message->number, message->place}};
+    }
+    return (struct pieces_name){{kind, message->request, message->dot.hlc}};
+}
+
+struct buf *leaderless_send(struct leaderless_shards *shards,
+                            node_id to,
+                            group_id group,
+                            const struct leaderless_message *message,
+                            size_t tail_size)
+{
+    const size_t most = LEADERLESS_MESSAGE_HEAD_MAX + message->key.size + message->record.size +
+                        message->receipts.size + message->since.size;
+    struct buf *out =
+        pieces_are_needed(shards, most + tail_size)
+            ? pieces_begin(shards, to, PEER_LEADERLESS, name_of(message->kind, group, message),
+                           8 + most + tail_size)
+            : said_to(shards, to);
+    if (out == NULL) {
+        return NULL;
+    }
+    struct writer w = writer_of(buf_reserve(out, 8 + most), 8 + most);
+    uint8_t *size_at = w.at;
+    write_u32(&w, 0);
+    write_u32(&w, group);
+    leaderless_message_encode(message, &w);
+    Q_CHECK(!w.failed);
+    struct writer size = writer_of(size_at, 4);
+    write_u32(&size, (uint32_t)(writer_size(&w) - 8 + tail_size));
+    buf_added(out, writer_size(&w));
+    return out;
+}
+
+struct buf *leaderless_send_bytes(struct leaderless_shards *shards,
+                                  node_id to,
+                                  group_id group,
+                                  size_t size)
+{
+    struct buf *out = said_to(shards, to);
+    if (out != NULL) {
+        buf_append_uint(out, size, 4);
+        buf_append_uint(out, group, 4);
+    }
+    return out;
+}
+
+void leaderless_append_record(struct buf *out, struct bytes record)
+{
+    buf_append_uint(out, record.size, 4);
+    buf_append(out, record);
+}
+
+static struct leaderless_message message_of(const struct node_context *ctx,
+                                            enum leaderless_message_kind kind)
+{
+    return (struct leaderless_message){.kind = kind, .map_version = ctx->view.map->version};
+}
+
+/* For who waits for a replica that leaves: there is nothing here that it could pass on. Who has
+ * nothing itself waits for nobody, and is not answered: it would answer as well. */
+static void say_nothing_to_pass_on(struct leaderless_shards *shards, node_id to, group_id group)
+{
+    struct leaderless_message message = message_of(shards->ctx, LEADERLESS_MSG_REPORT);
+    message.is_done = true;
+    (void)leaderless_send(shards, to, group, &message, 0);
+}
+
+void leaderless_replica_report(struct leaderless_replica *replica, node_id to, bool asks)
+{
+    const bool has_drained =
+        replica->drained_ticket != 0 && replica->drained_ticket <= wal_durable(replica->ctx->wal);
+    if (replica->is_new) {
+        /* Otherwise it would be sent streams that it cannot take yet. */
+        if (has_drained) {
+            say_nothing_to_pass_on(replica->shards, to, replica->group);
+        }
+        return;
+    }
+    struct leaderless_message message = message_of(replica->ctx, LEADERLESS_MSG_REPORT);
+    const size_t self = vector_place(&replica->core.applied, replica->ctx->self);
+    const bool is_wanted = groups_wants_replica(replica->ctx, replica->group);
+    message.asks = asks;
+    message.is_done =
+        (has_drained || (replica->sealed != 0 && !replica->needs_resync && is_wanted)) &&
+        replica->core.origins[self].logged <= replica->core.applied.entries[self].hlc;
+    const size_t its = vector_place(&replica->core.applied, to);
+    message.written = its < replica->core.applied.count ? replica->core.origins[its].written : 0;
+    message.applied = replica->core.applied;
+    (void)leaderless_send(replica->shards, to, replica->group, &message, 0);
+}
+
+static size_t stretch_size(struct leaderless_replica *replica, const struct stretch *stretch)
+{
+    const struct origin_stream *stream = leaderless_stream(&replica->core, stretch->origin);
+    size_t size = 0;
+    for (size_t i = 0; i < stretch->count; i++) {
+        size += 4 + origin_stream_at(stream, stretch->first + i)->payload.size;
+    }
+    return size;
+}
+
+static void send_stretch(struct leaderless_replica *replica,
+                         node_id to,
+                         const struct stretch *stretch)
+{
+    if (hlc_to_ms(stretch->until) == replica->shards->clock.resume_ms &&
+        leaderless_clock_awaits_ceiling(replica->shards)) {
+        return; /* The stretch is sent again, like a lost one. */
+    }
+    const struct origin_stream *stream = leaderless_stream(&replica->core, stretch->origin);
+    struct leaderless_message message = message_of(replica->ctx, LEADERLESS_MSG_STRETCH);
+    message.stretch = *stretch;
+    message.asks = stretch->origin == replica->ctx->self && stretch->count > 0 &&
+                   replica->awaited > stretch->prev;
+    const size_t size = stretch_size(replica, stretch);
+    struct buf *out = leaderless_send(replica->shards, to, replica->group, &message, size);
+    for (size_t i = 0; i < stretch->count && out != NULL; i++) {
+        leaderless_append_record(out, origin_stream_at(stream, stretch->first + i)->payload);
+    }
+}
+
+/* NULL when that node is no replica of the shard. */
+static struct leaderless_peer *find_peer(struct leaderless_replica *replica, node_id node)
+{
+    for (size_t i = 0; i < replica->core.peer_count; i++) {
+        if (replica->core.peers[i].node == node) {
+            return &replica->core.peers[i];
+        }
+    }
+    return NULL;
+}
+
+static void say_gone(struct leaderless_replica *replica, node_id to)
+{
+    const uint64_t now_ms = replica->ctx->now_ms;
+    struct leaderless_peer *peer = find_peer(replica, to);
+    if (replica->is_new || peer == NULL || now_ms < peer->gone_at_ms) {
+        return;
+    }
+    Q_MARK(LEADERLESS_STREAM_GONE);
+    peer->gone_at_ms = now_ms + GONE_AGAIN_MS;
+    const struct leaderless_message message = message_of(replica->ctx, LEADERLESS_MSG_GONE);
+    (void)leaderless_send(replica->shards, to, replica->group, &message, 0);
+}
+
+/* Postpones a retransmission of this node's stream while the original may still be queued. */
+static void pace_resend(struct leaderless_replica *replica, struct leaderless_peer *peer)
+{
+    const struct node_context *ctx = replica->ctx;
+    if (peer->sent <= peer->has || ctx->now_ms < peer->resend_at_ms) {
+        return;
+    }
+    struct stretch stretch;
+    const enum stream_found found =
+        leaderless_relay(&replica->core, ctx->self, peer->has, RESEND_BUDGET, &stretch);
+    const bool is_whole = found == STREAM_STRETCH && stretch.until >= peer->sent;
+    const size_t size = is_whole ? stretch_size(replica, &stretch) : STRETCH_SIZE;
+    if (size > 0 && !resend_admit(replica->shards->links, peer->node, peer->sent_at_ms, size)) {
+        peer->resend_at_ms = ctx->now_ms + RESEND_POLL_MS;
+    }
+}
+
+void leaderless_replica_push(struct leaderless_replica *replica, size_t place)
+{
+    pace_resend(replica, &replica->core.peers[place]);
+    const node_id to = replica->core.peers[place].node;
+    const struct peer *peer = links_peer(replica->shards->links, to);
+    struct stretch stretch;
+    enum stream_found found = STREAM_NOTHING;
+    while (peer != NULL && peer->connected &&
+           (found = leaderless_push(&replica->core, place, replica->ctx->now_ms, STRETCH_SIZE,
+                                    &stretch)) == STREAM_STRETCH) {
+        send_stretch(replica, to, &stretch);
+    }
+    if (found == STREAM_GONE) {
+        say_gone(replica, to);
+    }
+}
+
+/* ---- time ---- */
+
+void leaderless_shards_beat(struct leaderless_shards *shards)
+{
+    hlc_time time = 0;
+    const bool has_time = leaderless_clock_stamp(shards, 0, &time);
+    for (struct list *link = shards->all.next; link != &shards->all; link = link->next) {
+        struct leaderless_replica *replica = LIST_ITEM(link, struct leaderless_replica, link);
+        if (has_time && leaderless_replica_is_member(replica) && !replica->is_new) {
+            leaderless_beat(&replica->core, time);
+        }
+        leaderless_replica_touch(replica); /* What was lost is sent again, too. */
+    }
+}
+
+/* Somebody may be out of reach, and others have what he wrote; or has not said yet how far he is.
+ */
+static bool misses_anybody(const struct leaderless_replica *replica, const struct holders *holders)
+{
+    bool misses = !replica->shards->is_clock_set || departed_is_due(replica);
+    for (size_t i = 0; i < holders->count; i++) {
+        misses = misses || !holders->members[i].is_live;
+    }
+    for (size_t i = 0; i < replica->core.peer_count; i++) {
+        misses = misses || !replica->core.peers[i].is_heard;
+    }
+    return misses;
+}
+
+void leaderless_await_stable(struct leaderless_shards *shards, hlc_time time)
+{
+    if (time > shards->stable.time && hlc_to_ms(time) <= leaderless_clock_peek_ms(shards)) {
+        leaderless_note_write(shards, time);
+    }
+}
+
+/* Time becomes stable only while all nodes beat, also those that have seen no write. So each node
+ * names a time that it waits for. While it knows of unstable writes that is the next one, which is
+ * in no receiver's future. */
+static hlc_time awaited_time(const struct leaderless_shards *shards)
+{
+    return shards->newest > shards->stable.time ? shards->stable.time + 1
+                                                : hlc_from_ms(shards->clean_at_ms);
+}
+
+static void say_stable(struct leaderless_shards *shards, node_id to)
+{
+    struct leaderless_message message = message_of(shards->ctx, LEADERLESS_MSG_STABLE);
+    message.low = shards->low;
+    message.stable = shards->stable.time;
+    message.due = awaited_time(shards);
+    if (!shards->knows_stable && shards->ctx->now_ms >= shards->clock_asked_ms + ASK_STABLE_MS) {
+        /* It cannot write before it hears a stable time, and idle peers that have none are silent.
+         * Asking for the earliest time makes them talk. */
+        message.due = hlc_from_ms(1);
+    }
+    (void)leaderless_send(shards, to, CLUSTER_GROUP_ROOT, &message, 0);
+}
+
+/* With merged values, a time is reported only when the peers have what this replica wrote before it
+ * had everything up to that time. Otherwise a deleted counter could be forgotten while a concurrent
+ * increment, which carries the whole sum, is in flight; or a checkpoint while a cover is. */
+static hlc_time hold_back(struct leaderless_replica *replica, hlc_time low)
+{
+    const struct leaderless *core = &replica->core;
+    const hlc_time written = core->origins[vector_place(&core->applied, core->self)].logged;
+    hlc_time delivered = UINT64_MAX;
+    for (size_t i = 0; i < core->peer_count; i++) {
+        delivered = core->peers[i].has < delivered ? core->peers[i].has : delivered;
+    }
+    if (written <= delivered || !merging_is_used(replica)) {
+        replica->low = (struct leaderless_replica_low){.reported = low, .next = low};
+    } else if (replica->low.next_after <= delivered) {
+        replica->low = (struct leaderless_replica_low){replica->low.next, low, written};
+    }
+    return replica->low.reported < low ? replica->low.reported : low;
+}
+
+static hlc_time report_replica(struct leaderless_replica *replica)
+{
+    const struct holders holders = leaderless_holders(replica->shards, replica->group);
+    const bool asks = misses_anybody(replica, &holders);
+    for (size_t i = 0; i < holders.count; i++) {
+        if (holders.members[i].node != replica->ctx->self) {
+            leaderless_replica_report(replica, holders.members[i].node, asks);
+        }
+    }
+    /* A lost origin no longer holds the stable time back. Its deletions must not be purged before
+     * every replica has fetched them. */
+    const bool is_incomplete =
+        replica->is_new || replica->needs_resync || departed_is_unsettled(replica);
+    if (is_incomplete || leaderless_clock_awaits_ceiling(replica->shards)) {
+        return 0;
+    }
+    return hold_back(replica, leaderless_low(&replica->core, &holders));
+}
+
+void leaderless_shards_report(struct leaderless_shards *shards)
+{
+    struct stable_report report = {.node = shards->ctx->self,
+                                   .map_version = shards->ctx->view.map->version,
+                                   .low = UINT64_MAX};
+    shards->cleaned = shards->stable.time;
+    shards->clean_at_ms = 0;
+    for (struct list *link = shards->all.next; link != &shards->all; link = link->next) {
+        struct leaderless_replica *replica = LIST_ITEM(link, struct leaderless_replica, link);
+        const hlc_time low = report_replica(replica);
+        report.low = low < report.low ? low : report.low;
+        const int err = stored_purge(&replica->machine, shards->stable.time, PURGE_MAX,
+                                     leaderless_feed_note_purged, replica);
+        if (err != Q_OK) {
+            node_fail_storage(shards->ctx, err, "forgetting deleted keys in db/ failed");
+            return;
+        }
+        const uint64_t due_ms = replica->machine.meta.expiring_from_ms;
+        if (due_ms != 0 && (shards->clean_at_ms == 0 || due_ms < shards->clean_at_ms)) {
+            shards->clean_at_ms = due_ms;
+        }
+        leaderless_log_trim(replica, shards->ctx->options.log_keep_bytes);
+    }
+    stable_reported(&shards->stable, &report);
+    shards->low = report.low;
+    leaderless_await_stable(shards, hlc_from_ms(shards->clean_at_ms));
+    for (size_t i = 0; i < shards->stable.count; i++) {
+        if (shards->stable.reports[i].node != shards->ctx->self) {
+            say_stable(shards, shards->stable.reports[i].node);
+        }
+    }
+}
+
+/* ---- in ---- */
+
+/* The payloads that the stream and the log share: copies, for the frame goes. */
+static void own_operations(struct origin_operation *operations, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        struct payload *payload = payload_new(operations[i].payload.size);
+        memcpy(payload->data, operations[i].payload.data, payload->size);
+        operations[i].payload = payload_bytes(payload);
+    }
+}
+
+static bool knows(const struct leaderless_replica *replica, const struct stretch *stretch)
+{
+    const size_t place = vector_place(&replica->core.applied, stretch->origin);
+    return place < replica->core.applied.count &&
+           replica->core.origins[place].accepted >= stretch->until;
+}
+
+/* One that the map has; it may not have written here so far. Of one that has gone nothing is taken:
+ * others may have forgotten deletions that are newer. */
+static bool meet_origin(struct leaderless_replica *replica, origin_id origin)
+{
+    const struct holders holders = leaderless_holders(replica->shards, replica->group);
+    return holders_has_origin(&holders, origin) &&
+           (vector_place(&replica->core.applied, origin) < replica->core.applied.count ||
+            leaderless_add_origin(&replica->core, origin, 0) != NULL);
+}
+
+/* The peer believes that more is here than is: a restart has forgotten what only beats had told. It
+ * learns that from reports, and nothing else may give a reason for any (seed 4271037). */
+static void report_gap(struct leaderless_replica *replica, node_id to)
+{
+    const uint64_t now_ms = replica->ctx->now_ms;
+    if (now_ms >= replica->ask_at_ms) {
+        replica->ask_at_ms = now_ms + ASK_AGAIN_MS;
+        leaderless_replica_report(replica, to, false);
+    }
+}
+
+/* Whoever was cut off is not up to date at once where that is wanted; what is not taken is sent
+ * again. */
+static bool is_held_back(const struct leaderless_shards *shards, node_id from)
+{
+    const struct peer *peer = links_peer(shards->links, from);
+    return peer != NULL && shards->ctx->now_ms < peer->leaderless->resumes_at_ms;
+}
+
+static void take_stretch(struct leaderless_replica *replica,
+                         node_id from,
+                         const struct leaderless_message *message,
+                         struct origin_operation *operations)
+{
+    struct leaderless_shards *shards = replica->shards;
+    const struct stretch *stretch = &message->stretch;
+    const struct leaderless_return receipt_to = {
+        .node = message->asks && from == stretch->origin ? from : NODE_NONE};
+    const bool has_no_room =
+        stretch->count > 0 &&
+        (log_is_behind(shards->ctx) || disk_space_declines(shards->groups, replica->group) ||
+         (leaderless_shards_are_stalled(shards) && log_is_over_memory(shards->ctx)));
+    /* A new replica first gets what there is: streams do not say what was deleted before. */
+    if (replica->is_new || knows(replica, stretch) || has_no_room || is_held_back(shards, from) ||
+        !meet_origin(replica, stretch->origin)) {
+        return;
+    }
+    leaderless_make_stream_room(replica, stretch->origin, stretch->count);
+    own_operations(operations, stretch->count);
+    size_t new = stretch->count;
+    const enum leaderless_taken taken = leaderless_take(
+        &replica->core, &shards->clock, leaderless_clock_now_ms(shards), stretch, operations, &new);
+    if (taken == LEADERLESS_GAP) {
+        Q_MARK(LEADERLESS_GAP_MET);
+        report_gap(replica, from);
+    }
+    Q_MARK_IF(LEADERLESS_AHEAD_MET, taken == LEADERLESS_AHEAD);
+    const size_t first = taken == LEADERLESS_TAKEN ? new : stretch->count;
+    for (size_t i = 0; i < stretch->count; i++) {
+        struct payload *payload = payload_of(operations[i].payload);
+        if (i < first) {
+            payload_unref(payload);
+        } else {
+            leaderless_note_write(shards, operations[i].hlc);
+            leaderless_log_append(replica, LEADERLESS_ENTRY_WRITE, payload, &receipt_to);
+        }
+    }
+    if (taken == LEADERLESS_TAKEN) {
+        leaderless_answer_held(replica);
+    }
+}
+
+/* A time of this node that is later than its log knew at start, and that this process has not given
+ * out. So an old copy is found out even after it has written alone, beyond what it lacks. */
+static bool is_forgotten(const struct leaderless_replica *replica, hlc_time time, hlc_time found)
+{
+    const hlc_time first = replica->shards->first_stamp;
+    return time > found && time > replica->core.applied.floor && (first == 0 || time < first);
+}
+
+/* A peer has more of this node's writes than the node has made, as far as its log knows: it is a
+ * copy of an earlier day, or has lost its end. (What the floor says is said of everybody.) */
+static bool is_from_before(const struct leaderless_replica *replica,
+                           const struct leaderless_message *report)
+{
+    const node_id self = replica->ctx->self;
+    const struct leaderless_origin *own =
+        &replica->core.origins[vector_place(&replica->core.applied, self)];
+    const hlc_time its = vector_time(&report->applied, self);
+    return (its > report->applied.floor &&
+            (its > own->accepted || is_forgotten(replica, its, replica->found_accepted))) ||
+           (!replica->is_new && report->written > own->logged) ||
+           is_forgotten(replica, report->written, replica->found_logged);
+}
+
+/* A shard that lost all its replicas begins empty. One that it had abandoned before may still know
+ * writes of this node's earlier replica, which says nothing about this directory. */
+static bool predates_replica(const struct leaderless_replica *replica, node_id peer)
+{
+    const struct cluster_shard *shard = cluster_map_shard(replica->ctx->view.map, replica->group);
+    const bool is_made_since_start = replica->found_logged == UINT64_MAX;
+    return is_made_since_start && shard != NULL && cluster_members_have(&shard->abandoned, peer);
+}
+
+/* The peer has more of a replica that is gone: nobody streams that any more. It may have forgotten
+ * it since, together with others, while this one was none of the shard's (seed 5202959). */
+static bool is_left_behind(const struct leaderless_replica *replica, const struct vector *its)
+{
+    const struct holders holders = leaderless_holders(replica->shards, replica->group);
+    const struct vector *own = &replica->core.applied;
+    for (size_t i = 0; i < own->count; i++) {
+        if (own->entries[i].hlc < its->floor) {
+            return true;
+        }
+    }
+    for (size_t i = 0; i < its->count; i++) {
+        if (!vector_covers(&replica->core.applied, its->entries[i]) &&
+            !holders_has_origin(&holders, its->entries[i].origin)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The peer has more of a replica that sends it to this node no more, so it is to pass that on. */
+static bool is_to_ask(struct leaderless_replica *replica, node_id from, const struct vector *its)
+{
+    const struct leaderless_shards *shards = replica->shards;
+    for (size_t i = 0; i < its->count && shards->ctx->now_ms >= replica->ask_at_ms; i++) {
+        const struct dot has = its->entries[i];
+        if (has.origin != from && !vector_covers(&replica->core.applied, has) &&
+            (!peer_is_live(shards->links, has.origin) ||
+             leaderless_is_overdue(&replica->core, has, shards->ctx->now_ms))) {
+            replica->ask_at_ms = shards->ctx->now_ms + ASK_AGAIN_MS;
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Passes on what other replicas wrote; one of them may be away. */
+static void relay(struct leaderless_replica *replica, node_id to, const struct vector *its)
+{
+    struct leaderless_peer *peer = find_peer(replica, to);
+    const uint64_t relayed_at_ms = peer != NULL ? peer->relayed_at_ms : 0;
+    bool is_held = false;
+    bool has_sent = false;
+    for (size_t i = 0; i < replica->core.applied.count; i++) {
+        const origin_id origin = replica->core.applied.entries[i].origin;
+        struct stretch stretch;
+        if (origin == replica->ctx->self || origin == to) {
+            continue;
+        }
+        const enum stream_found found = leaderless_relay(
+            &replica->core, origin, vector_time(its, origin), STRETCH_SIZE, &stretch);
+        const size_t size = found == STREAM_STRETCH ? stretch_size(replica, &stretch) : 0;
+        if (size > 0 && !resend_admit(replica->shards->links, to, relayed_at_ms, size)) {
+            is_held = true;
+        } else if (found == STREAM_STRETCH) {
+            Q_MARK_IF(LEADERLESS_RELAYED, stretch.count > 0);
+            send_stretch(replica, to, &stretch);
+            has_sent = has_sent || size > 0;
+        } else if (found == STREAM_GONE) {
+            say_gone(replica, to);
+        }
+    }
+    /* Small stretches of one origin must not keep renewing the wait of another's large one. */
+    if (peer != NULL && has_sent && !is_held) {
+        peer->relayed_at_ms = replica->ctx->now_ms;
+    }
+}
+
+static void take_report(struct leaderless_replica *replica,
+                        node_id from,
+                        const struct leaderless_message *message)
+{
+    struct node_context *ctx = replica->ctx;
+    moving_reported(replica, from, message);
+    if (message->applied.count == 0 || successor_is(replica)) {
+        return; /* It has nothing, and will not; or this one knows less still. */
+    }
+    predecessor_reported(replica, from, message);
+    if (is_from_before(replica, message) && !predates_replica(replica, from)) {
+        node_fail(
+            ctx, Q_ESTALE,
+            "node %u has writes of this node that are not here: the data directory is an old "
+            "copy of itself, or its disk has lost what was written. Put the newer one back; or "
+            "leave this node stopped and start it on an empty directory, as a new member",
+            from);
+        return;
+    }
+    leaderless_reported(&replica->core, from, vector_time(&message->applied, ctx->self),
+                        ctx->now_ms);
+    departed_reported(replica, from, message);
+    leaderless_replica_touch(replica);
+    if (!replica->is_new && is_left_behind(replica, &message->applied)) {
+        Q_MARK(LEADERLESS_LEFT_BEHIND);
+        transfer_start(replica, from);
+    }
+    const bool asks = !replica->is_new && is_to_ask(replica, from, &message->applied);
+    if (message->asks || asks) {
+        leaderless_replica_report(replica, from, asks);
+    }
+    if (message->asks) {
+        relay(replica, from, &message->applied);
+    }
+}
+
+static void take_stable(struct leaderless_shards *shards,
+                        node_id from,
+                        const struct leaderless_message *message)
+{
+    const struct stable_report report = {from, message->map_version, message->low};
+    if (message->map_version <= shards->ctx->view.map->version) {
+        /* Else it may be of replicas that this node does not know yet, and those without it. */
+        stable_reported(&shards->stable, &report);
+    }
+    stable_adopt(&shards->stable, message->stable);
+    hlc_observe(&shards->clock.hlc, shards->stable.time);
+    shards->knows_stable = true;
+    leaderless_await_stable(shards, message->due);
+    if (message->stable < shards->stable.time && leaderless_shards_pace_ms(shards) == 0) {
+        say_stable(shards, from); /* Who has everything is silent, and others wait for it. */
+    }
+}
+
+static void take_for_replica(struct leaderless_replica *replica,
+                             node_id from,
+                             const struct leaderless_message *message,
+                             struct origin_operation *operations)
+{
+    struct leaderless_shards *shards = replica->shards;
+    switch (message->kind) {
+    case LEADERLESS_MSG_STRETCH: take_stretch(replica, from, message, operations); return;
+    case LEADERLESS_MSG_REPORT: take_report(replica, from, message); return;
+    case LEADERLESS_MSG_CONFIRM: leaderless_asked_to_confirm(replica, from, message); return;
+    case LEADERLESS_MSG_ASK: leaderless_replica_asked(replica, from, message); return;
+    case LEADERLESS_MSG_GONE:
+        /* A new replica chooses its source: a leaver may lack this node's earlier writes. */
+        if (!replica->is_new) {
+            transfer_start(replica, from);
+        }
+        return;
+    case LEADERLESS_MSG_FETCH:
+        if (message->other != 0) {
+            predecessor_asked(replica, from, message);
+        } else {
+            transfer_asked(replica, from, message);
+        }
+        return;
+    case LEADERLESS_MSG_STATE:
+        if (message->other != 0) {
+            successor_answered(replica, message, operations);
+        } else {
+            transfer_answered(replica, from, message, operations);
+        }
+        return;
+    case LEADERLESS_MSG_CONFIRMED: rounds_confirmed(shards, from, message); return;
+    case LEADERLESS_MSG_APPLIED: rounds_applied(shards, from, message); return;
+    case LEADERLESS_MSG_ANSWER: rounds_answered(shards, from, message); return;
+    case LEADERLESS_MSG_COMPARE: scrub_asked(replica, from, message); return;
+    case LEADERLESS_MSG_COMPARED: scrub_answered(replica, from, message, operations); return;
+    case LEADERLESS_MSG_STABLE: return;
+    }
+}
+
+/* A repeated question whose large answer is on its way: reading the value again would be wasted. */
+static bool is_being_answered(const struct leaderless_shards *shards,
+                              node_id from,
+                              const struct leaderless_message *message)
+{
+    if (message->kind == LEADERLESS_MSG_ASK && message->asks) {
+        return pieces_have(shards, from, name_of(LEADERLESS_MSG_ANSWER, 0, message));
+    }
+    return message->kind == LEADERLESS_MSG_FETCH &&
+           pieces_have(shards, from, name_of(LEADERLESS_MSG_STATE, 0, message));
+}
+
+/* False when it is malformed. */
+static bool take_message(struct leaderless_shards *shards,
+                         node_id from,
+                         group_id group,
+                         struct bytes body)
+{
+    struct origin_operation *operations = shards->operations;
+    struct leaderless_message message;
+    if (leaderless_message_decode(body, &message, operations, OPERATIONS_MAX) != Q_OK) {
+        return false;
+    }
+    struct leaderless_replica *replica = groups_leaderless(shards->groups, group);
+    if (message.kind == LEADERLESS_MSG_STABLE) {
+        take_stable(shards, from, &message);
+    } else if (replica == NULL && message.kind == LEADERLESS_MSG_REPORT &&
+               message.applied.count > 0 && group_is_leaderless(shards->groups, group) &&
+               !groups_wants_replica(shards->ctx, group) &&
+               shards->drained_ticket <= wal_durable(shards->ctx->wal)) {
+        say_nothing_to_pass_on(shards, from, group);
+    } else if (replica != NULL && !is_being_answered(shards, from, &message)) {
+        take_for_replica(replica, from, &message, operations);
+    }
+    return true;
+}
+
+static void take_piece(struct leaderless_shards *shards, node_id from, struct bytes piece)
+{
+    struct buf whole;
+    if (!pieces_receive(shards, from, piece, &whole)) {
+        transfer_note_piece(shards, from, pieces_incoming(shards, from));
+        return;
+    }
+    struct reader r = reader_of(buf_bytes(&whole));
+    const uint8_t type = read_u8(&r);
+    if (type == PEER_FORWARD_REPLY) {
+        forward_reply_receive(shards->router, from, &r);
+    } else if (type == PEER_LEADERLESS) {
+        const size_t size = read_u32(&r);
+        const group_id group = read_u32(&r);
+        (void)take_message(shards, from, group, read_bytes(&r, size)); /* Nothing follows it. */
+    }
+    buf_deinit(&whole);
+}
+
+void leaderless_shards_receive(struct leaderless_shards *shards, node_id from, struct reader *r)
+{
+    leaderless_clock_heard(shards, from, read_u64(r));
+    if (shards->operations == NULL) {
+        shards->operations = heap_alloc_raw(OPERATIONS_MAX * sizeof *shards->operations);
+    }
+    while (reader_left(r) > 0 && !r->failed && leaderless_shards_may_run(shards) &&
+           shards->ctx->failure == Q_OK) {
+        const size_t size = read_u32(r);
+        const group_id group = read_u32(r);
+        const struct bytes body = read_bytes(r, size);
+        if (!r->failed && group == PIECES_GROUP) {
+            take_piece(shards, from, body);
+        } else if (r->failed || !take_message(shards, from, group, body)) {
+            return;
+        }
+    }
+}
