@@ -3,7 +3,9 @@
 #define Q_NODE_LEADERLESS_LOG_ENTRY_H
 
 #include "core/leaderless/vector.h"
+#include "core/raft/log.h"
 #include "node/context/payload.h"
+#include "node/leaderless/repair/scan_position.h"
 #include "store/wal.h"
 
 /* What an entry of a replica's log is; the numbers are those in the log, and none of Raft's. */
@@ -40,8 +42,20 @@ struct leaderless_entry {
     bool was_merged;   /* With the value that was there: the key may have parts. */
 };
 
-struct leaderless_state;
-struct raft_entry;
+/* What the log's STATE record of a replica says. */
+struct leaderless_state {
+    raft_index released;         /* Entries up to here are gone, ... */
+    struct vector gone;          /* ... and these are the last operations among them. */
+    bool is_new;                 /* As replica->is_new, unless a JUMP comes behind it. */
+    bool is_retired;             /* The replica has gone; its rows may be there still. */
+    bool needs_resync;           /* As replica->needs_resync. */
+    uint64_t filled;             /* As replica->filled. */
+    struct scan_position resume; /* Of an unfinished transfer, from cluster version 4. */
+};
+#define LEADERLESS_STATE_SIZE_MAX (44 + 24 * VECTOR_MAX)
+void leaderless_state_write(struct writer *w, const struct leaderless_state *state);
+/* False when the bytes are none, as those of Raft groups are. */
+bool leaderless_state_read(struct bytes in, struct leaderless_state *out_state);
 
 /* What the log holds of a replica at start. */
 struct leaderless_log_found {

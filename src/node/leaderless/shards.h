@@ -39,8 +39,6 @@
 #include "node/parts.h"
 #include "store/wal.h"
 
-struct leaderless_state;
-
 struct transfer;
 struct moving;
 struct filling;
@@ -164,20 +162,6 @@ bool leaderless_replica_is_member(const struct leaderless_replica *replica);
 
 /* ---- replica_log.c ---- */
 
-/* What the log's STATE record of a replica says. */
-struct leaderless_state {
-    raft_index released;         /* Entries up to here are gone, ... */
-    struct vector gone;          /* ... and these are the last operations among them. */
-    bool is_new;                 /* As replica->is_new, unless a JUMP comes behind it. */
-    bool is_retired;             /* The replica has gone; its rows may be there still. */
-    bool needs_resync;           /* As replica->needs_resync. */
-    uint64_t filled;             /* As replica->filled. */
-    struct scan_position resume; /* Of an unfinished transfer, from cluster version 4. */
-};
-#define LEADERLESS_STATE_SIZE_MAX (44 + 24 * VECTOR_MAX)
-void leaderless_state_write(struct writer *w, const struct leaderless_state *state);
-/* False when the bytes are none, as those of Raft groups are. */
-bool leaderless_state_read(struct bytes in, struct leaderless_state *out_state);
 struct leaderless_state leaderless_state_of(const struct leaderless_replica *replica);
 /* Writes it to the log. */
 void leaderless_save_state(struct leaderless_replica *replica);
