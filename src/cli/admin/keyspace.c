@@ -1,6 +1,7 @@
 #include "cli/admin/keyspace.h"
 
 #include "base/err.h"
+#include "cli/size_text.h"
 
 #include <string.h>
 
@@ -20,7 +21,8 @@ static const struct {
     {"shards", "shards", 7},
     {"level", "level", 13},
     {"floor", "floor", 13},
-    {"value_size_max", "value size max", 0},
+    {"value_size_max", "value size max", 15},
+    {"size_bytes", "size", 0}, /* Not in plain output, whose columns scripts rely on. */
 };
 
 #define COLUMN_COUNT (sizeof columns / sizeof columns[0])
@@ -38,20 +40,28 @@ static int column_width(const json_t *keyspaces, size_t column)
     return width;
 }
 
+static const char *cell_text(const json_t *keyspace, size_t column, char scratch[SIZE_TEXT_SIZE])
+{
+    const json_t *value = json_object_get(keyspace, columns[column].field);
+    return column + 1 == COLUMN_COUNT && json_is_integer(value)
+               ? size_text(json_integer_value(value), scratch)
+               : cluster_field(keyspace, columns[column].field, scratch);
+}
+
 /* The titles if `keyspace` is NULL. */
 static void print_row(const struct cluster_client *client,
                       const json_t *keyspaces,
                       const json_t *keyspace)
 {
     const bool is_table = client->output == CLI_TABLE;
-    for (size_t i = 0; i < COLUMN_COUNT && (is_table || keyspace != NULL); i++) {
+    const size_t count = is_table ? COLUMN_COUNT : COLUMN_COUNT - 1;
+    for (size_t i = 0; i < count && (is_table || keyspace != NULL); i++) {
         char scratch[24];
         (void)fprintf(client->out, "%-*s%s", is_table ? column_width(keyspaces, i) : 0,
-                      keyspace != NULL ? cluster_field(keyspace, columns[i].field, scratch)
-                                       : columns[i].title,
-                      i + 1 == COLUMN_COUNT ? "\n"
-                      : is_table            ? " "
-                                            : "\t");
+                      keyspace != NULL ? cell_text(keyspace, i, scratch) : columns[i].title,
+                      i + 1 == count ? "\n"
+                      : is_table     ? " "
+                                     : "\t");
     }
 }
 

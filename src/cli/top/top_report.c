@@ -1,6 +1,7 @@
 #include "cli/top/top_report.h"
 
 #include "cli/cluster_client.h"
+#include "cli/size_text.h"
 #include "cli/terminal.h"
 
 #include <time.h>
@@ -206,16 +207,11 @@ static void append_text(struct buf *out, const json_t *value, bool is_encoded)
 
 static void append_readable(struct buf *out, const char *field, int64_t number)
 {
-    static const char *const UNITS[] = {"B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"};
     const time_t seconds = (time_t)(number / 1000);
     struct tm parts;
     if (strcmp(field, "bytes") == 0) {
-        double size = (double)number;
-        size_t unit = 0;
-        for (; size >= 1024; unit++) {
-            size /= 1024;
-        }
-        buf_append_format(out, "%.*f %s", unit > 0, size, UNITS[unit]);
+        char text[SIZE_TEXT_SIZE];
+        buf_append_text(out, size_text(number, text));
     } else if (strcmp(field, "unix_ms") == 0 && gmtime_r(&seconds, &parts) != NULL) {
         buf_append_format(out, "%02d-%02d %02d:%02d:%02d", parts.tm_mon + 1, parts.tm_mday,
                           parts.tm_hour, parts.tm_min, parts.tm_sec);

@@ -2,6 +2,7 @@
 #include "front/http/admin/http_cluster.h"
 #include "front/http/http_answer.h"
 #include "node/control/map/events.h"
+#include "node/raft/disk_space.h"
 
 #include <stdio.h>
 
@@ -234,8 +235,10 @@ void http_cluster_print(struct buf *out, const struct front *front)
     json_t *keyspaces = json_array();
     for (size_t i = 0; i < map->keyspace_count; i++) {
         if (map->keyspaces[i].succeeds == KEYSPACE_NONE) {
-            (void)json_array_append_new(
-                keyspaces, http_keyspace_json(front->node->control, map, &map->keyspaces[i]));
+            json_t *json = http_keyspace_json(front->node->control, map, &map->keyspaces[i]);
+            const uint64_t size = node_keyspace_size(front->node->groups, map->keyspaces[i].id);
+            (void)json_object_set_new(json, "size_bytes", http_json_of_count(size));
+            (void)json_array_append_new(keyspaces, json);
         }
     }
     const node_id leader = node_group_leader(front->node->control, CLUSTER_GROUP_ROOT);
