@@ -41,6 +41,23 @@ void key_sketch_deinit(struct key_sketch *sketch)
     heap_free(sketch->entries);
 }
 
+/* Frees the entry with the least credit among those with more than their share of the bytes. */
+static void drop_long_key(struct key_sketch *sketch)
+{
+    size_t weakest = 0;
+    uint64_t least = UINT64_MAX;
+    for (size_t i = 0; i < ENTRY_COUNT; i++) {
+        const struct sketch_entry *entry = &sketch->entries[i];
+        if (entry->key_size > SKETCH_KEY_BYTES_MAX / ENTRY_COUNT && entry->credit <= least) {
+            weakest = i;
+            least = entry->credit;
+        }
+    }
+    sketch->key_bytes -= sketch->entries[weakest].key_size;
+    heap_free(sketch->entries[weakest].key);
+    sketch->entries[weakest] = (struct sketch_entry){0};
+}
+
 void key_sketch_add(struct key_sketch *sketch, const struct ranked_key *key, uint64_t now_ms)
 {
     age(sketch, now_ms);
@@ -62,6 +79,7 @@ void key_sketch_add(struct key_sketch *sketch, const struct ranked_key *key, uin
         weakest->credit -= key->amount;
         return;
     }
+    sketch->key_bytes = sketch->key_bytes - weakest->key_size + key->key.size;
     uint8_t *copy = heap_realloc(weakest->key, key->key.size + 1);
     if (key->key.size > 0) {
         memcpy(copy, key->key.data, key->key.size);
@@ -72,6 +90,9 @@ void key_sketch_add(struct key_sketch *sketch, const struct ranked_key *key, uin
                                      .key = copy,
                                      .key_size = (uint32_t)key->key.size,
                                      .keyspace = key->keyspace};
+    while (sketch->key_bytes > SKETCH_KEY_BYTES_MAX) {
+        drop_long_key(sketch);
+    }
 }
 
 void key_sketch_rank(struct key_sketch *sketch,

@@ -8,10 +8,13 @@
 
 #include "node/router/diagnosis.h"
 
+#define SKETCH_KEY_BYTES_MAX ((size_t)256 * 1024)
+
 /* The caller sets the first two fields and zeroes the rest. */
 struct key_sketch {
     uint64_t period_ms;
     uint64_t began_ms; /* Of the current period. */
+    size_t key_bytes;  /* Of all entries; at most SKETCH_KEY_BYTES_MAX. */
     bool has_earlier_period;
     struct sketch_entry *entries; /* Owned; NULL until a key is added. */
 };

@@ -49,5 +49,22 @@ TEST(keyspaces_are_counted_apart_and_a_count_lasts_into_the_next_period_only)
     key_sketch_deinit(&sketch);
 }
 
-TEST_MAIN(CASE(a_key_with_one_percent_of_a_stream_comes_first_and_is_not_overcounted),
+TEST(long_keys_take_bounded_memory_and_the_frequent_one_stays)
+{
+    static uint8_t name[16000];
+    struct key_sketch sketch = {.period_ms = 1000};
+    for (uint32_t i = 0; i < 1000; i++) {
+        const uint32_t number = i % 2 * i;
+        memcpy(name, &number, sizeof number);
+        key_sketch_add(&sketch,
+                       &(struct ranked_key){.key = bytes_of(name, sizeof name), .amount = 1}, 0);
+    }
+    struct key_ranking ranking;
+    key_sketch_rank(&sketch, 1, 0, &ranking);
+    EXPECT(ranking.count <= SKETCH_KEY_BYTES_MAX / sizeof name && ranking.keys[0].amount == 500);
+    key_sketch_deinit(&sketch);
+}
+
+TEST_MAIN(CASE(long_keys_take_bounded_memory_and_the_frequent_one_stays),
+          CASE(a_key_with_one_percent_of_a_stream_comes_first_and_is_not_overcounted),
           CASE(keyspaces_are_counted_apart_and_a_count_lasts_into_the_next_period_only))
