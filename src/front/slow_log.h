@@ -22,9 +22,10 @@ struct slow_word {
 
 /* What is kept of a command while it is under way: cheap, because each one is noted. */
 struct slow_command {
-    const struct command *command;
-    const struct command *parent; /* Of a subcommand; else NULL. */
+    const struct command *command; /* NULL = an HTTP request, which `op` names. */
+    const struct command *parent;  /* Of a subcommand; else NULL. */
     uint32_t arg_count;
+    uint16_t op;
     bool is_upper_case; /* As the client began the name. */
     /* The first argument unless it is a key, and then the first keys. */
     uint8_t word_count;
@@ -58,6 +59,11 @@ struct slow_log {
 static inline struct bytes slow_word_start(const struct slow_word *word)
 {
     return bytes_of(word->start, word->size < SLOW_WORD_SIZE_MAX ? word->size : SLOW_WORD_SIZE_MAX);
+}
+
+static inline bool slow_log_takes(const struct slow_log *log, uint64_t took_us)
+{
+    return log->least_us != 0 && took_us >= log->least_us;
 }
 
 /* Lists the entries, newest first, and returns their number. */

@@ -92,6 +92,8 @@ def keys():
     equal(first_row(text, "Most contended"), ["5", "default", "{s}stock"])
     equal(first_row(text, "Largest"), ["3.8", "MiB", "db1", "list", "lines"])
     equal(first_row(text, "Keyspaces")[1:], ["MiB", "db1"])
+    table = run([QUORATE, "keyspace", "list", "--http", f"127.0.0.1:{cluster.http(1)}"])[1]
+    expect(re.search(r"^db1 .* [2-5]\.\d MiB$", table, re.M), table)
 
 
 @case("one command finds a script while it runs, and afterwards among the writes that it held up")
@@ -172,6 +174,40 @@ def rights():
     wait_until(lambda: ("db1", "own:large") in seen("tenant"), 30, "the new key")
     equal(seen("tenant"), {("db1", "own:large"), ("db1", None)})
     equal(seen("monitor"), {("db1", None)})
+
+
+@case("the slow log has HTTP requests, and hides the keys that its reader may not read")
+def slow_rights():
+    long = "x" * 60
+    with connect(4) as client:
+        client.ok("CONFIG", "SET", "slowlog-log-slower-than", 0)
+        client.ok("ACL", "SETUSER", "operator", "on", "nopass", "~own:*", "+@all")
+        client.ok("SLOWLOG", "RESET")
+        for key in ("own:1", "secret", "own:" + long, "secret" + long):
+            expect(http_get(cluster.http(4), f"/v1/default/{key}", "PUT", body=b"v")[0] < 300)
+        client.ok("MGET", "secret", "own:1")
+        client.ok("KEYS", "secret*")
+        equal(client.ok("SLOWLOG", "GET")[-2][3], [b"set", b"secret", b"... (1 more arguments)"])
+        client.ok("AUTH", "operator", "any")
+        equal([entry[3][1][:8] for entry in reversed(client.ok("SLOWLOG", "GET"))],
+              [b"own:1", b"(hidden)", b"own:xxxx", b"(hidden)", b"(hidden)", b"(hidden)"])
+    text = follow("Which command", "-o", "plain", login="operator:any@")
+    expect("secret" not in text and "mget\t(hidden) own:1" in text, text)
+
+
+@case("FUNCTION STATS names a running function, whose key is hidden like those of the slow log")
+def running_function():
+    with connect(1) as client:
+        client.ok("FUNCTION", "LOAD", "#!lua name=l\n"
+                  "redis.register_function('spin', function() while true do end end)")
+        client.send(encode("FCALL", "spin", 1, "secret"))
+        row = wait_until(lambda: first_row(follow("Which command", login="operator:any@"),
+                                           "Running"), 30, "the function")
+        equal(row[3:], ["spin", "(hidden)"])
+        with connect(int(row[1])) as other:
+            equal(other.ok("FUNCTION", "STATS")[1][:2], [b"name", b"spin"])
+            other.ok("FUNCTION", "KILL")
+        contains(str(client.read()), "killed")
 
 
 @case("the scan finds a large leaderless key, which leaves the list when it is deleted",

@@ -11,6 +11,7 @@
 #include "front/metrics.h"
 #include "front/request_level.h"
 #include "front/resp/swap_gate.h"
+#include "front/slow_entries.h"
 
 #include <jansson.h>
 
@@ -75,19 +76,42 @@ void http_ask_node(struct http_session *http,
     http->node_request.owner = http;
     http->node_request.pipeline = &http->session->pipeline;
     http->is_waiting = true;
-    http->began_us = metrics_begin(http->session->front->metrics);
+    http_timer_start(http, &http->timer, &http->node_request);
     router_submit(http->session->front->node->router, &http->node_request);
 }
 
-void http_note_time(const struct http_session *http,
-                    const struct request *request,
-                    uint64_t began_us)
+uint64_t http_note_time(const struct http_session *http,
+                        const struct request *request,
+                        uint64_t began_us)
 {
     const struct front *front = http->session->front;
     const struct cluster_keyspace *keyspace = node_keyspace(front->node->ctx, request->keyspace);
-    if (keyspace != NULL) { /* Else it was dropped meanwhile. */
-        (void)metrics_answered(front->metrics, request->op,
-                               request_level_named(keyspace, request->level), began_us);
+    if (keyspace == NULL) {
+        return 0; /* It was dropped meanwhile. */
+    }
+    return metrics_answered(front->metrics, request->op,
+                            request_level_named(keyspace, request->level), began_us);
+}
+
+void http_timer_start(const struct http_session *http,
+                      struct http_timer *timer,
+                      struct node_request *ask)
+{
+    timer->began_us = metrics_begin(http->session->front->metrics);
+    slow_command_of_request(&timer->what, &ask->request);
+    ask->times = (struct request_times){0};
+}
+
+void http_timer_stop(const struct http_session *http,
+                     const struct http_timer *timer,
+                     const struct node_request *ask)
+{
+    const struct request asked = {.op = (enum op)timer->what.op,
+                                  .level = ask->request.level,
+                                  .keyspace = ask->request.keyspace};
+    const uint64_t took_us = http_note_time(http, &asked, timer->began_us);
+    if (slow_log_takes(&http->session->front->slow_log, took_us)) {
+        slow_entry_add(http->session, &timer->what, ask, took_us, "");
     }
 }
 
@@ -96,7 +120,7 @@ struct http_session *http_node_answered(struct node_request *request)
     struct http_session *http = request->owner;
     Q_CHECK(http->is_waiting && request == &http->node_request);
     http->is_waiting = false;
-    http_note_time(http, &request->request, http->began_us);
+    http_timer_stop(http, &http->timer, request);
     return http;
 }
 

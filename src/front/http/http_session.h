@@ -24,6 +24,12 @@ struct http_errand {
     keyspace_id keyspace;
 };
 
+/* A request to the node, for the metrics and the slow log. */
+struct http_timer {
+    uint64_t began_us; /* By metrics_begin. */
+    struct slow_command what;
+};
+
 struct http_session {
     /* Borrowed. */
     struct session *session;
@@ -52,7 +58,7 @@ struct http_session {
     bool is_overflow;         /* front/http/http_overflow.h */
     bool is_overflow_counted; /* In front->overflow_requests. */
     bool is_older;            /* The dialect `sharded`: the request is in older words. */
-    uint64_t began_us;        /* By metrics_begin. */
+    struct http_timer timer;  /* Of `node_request`. */
 };
 
 /* The caller owns the result; it belongs to `session`. */
@@ -80,11 +86,17 @@ void http_ask_node(struct http_session *http,
 /* The session that the request is of, which waits for it no more. */
 struct http_session *http_node_answered(struct node_request *request);
 
-/* For the metrics: a request of the session's was answered that began then (metrics_begin).
- * http_node_answered does this, an errand for the requests of its own. */
-void http_note_time(const struct http_session *http,
-                    const struct request *request,
-                    uint64_t began_us);
+/* Counts an answered request in the metrics, and returns its time since `began_us`. */
+uint64_t http_note_time(const struct http_session *http,
+                        const struct request *request,
+                        uint64_t began_us);
+/* Surround a request to the node. http_ask_node does this, and an errand for its own requests. */
+void http_timer_start(const struct http_session *http,
+                      struct http_timer *timer,
+                      struct node_request *ask);
+void http_timer_stop(const struct http_session *http,
+                     const struct http_timer *timer,
+                     const struct node_request *ask);
 
 /* The answer comes when the errand is done: there http_errand_ended comes first, then an answer,
  * and last session_wake. */

@@ -11,6 +11,7 @@
 #include "front/resp/resp_session.h"
 #include "front/resp/script_caches.h"
 #include "node/links/upgrade.h"
+#include "node/router/diagnosis.h"
 
 #define QUOTED_MAX 128
 
@@ -122,14 +123,35 @@ static void reply_list(const struct function_errand *errand,
     buf_deinit(&libraries);
 }
 
-/* A node that runs a function does nothing else, so it never reports one as running. */
-static void reply_stats(struct bytes catalog, struct buf *out)
+/* The oldest function that runs on this node. Its keys and arguments are left out. */
+static void reply_running(const struct router *router, struct buf *out)
+{
+    struct running_script scripts[32];
+    const size_t count = node_running_scripts(router, scripts, sizeof scripts / sizeof *scripts);
+    for (size_t i = 0; i < count; i++) {
+        if (scripts[i].is_function) {
+            reply_map(out, 3);
+            reply_text(out, "name");
+            reply_bulk(out, scripts[i].name);
+            reply_text(out, "command");
+            reply_array(out, 2);
+            reply_text(out, "fcall");
+            reply_bulk(out, scripts[i].name);
+            reply_text(out, "duration_ms");
+            reply_integer(out, (int64_t)scripts[i].ms);
+            return;
+        }
+    }
+    reply_nil(out);
+}
+
+static void reply_stats(const struct router *router, struct bytes catalog, struct buf *out)
 {
     struct function_index index;
     function_index_init(&index, catalog);
     reply_map(out, 2);
     reply_text(out, "running_script");
-    reply_nil(out);
+    reply_running(router, out);
     reply_text(out, "engines");
     reply_map(out, 1);
     reply_text(out, "LUA");
@@ -161,7 +183,7 @@ static void succeed(struct function_errand *errand, struct bytes rest)
     if (errand->id == CMD_FUNCTION_LIST) {
         reply_list(errand, catalog, &r, &reply);
     } else if (errand->id == CMD_FUNCTION_STATS) {
-        reply_stats(catalog, &reply);
+        reply_stats(errand->front->node->router, catalog, &reply);
     } else if (errand->id == CMD_FUNCTION_DUMP) {
         reply_dump(&r, &reply);
     } else if (errand->id == CMD_FUNCTION_FLUSH && catalog.size > 0) {

@@ -2,57 +2,25 @@
 #include "front/resp/resp_slow.h"
 
 #include "base/inline.h"
-#include "base/short_bytes.h"
-#include "db/transaction.h"
-#include "front/acl/directory.h"
 #include "front/metrics.h"
 #include "front/resp/resp_handlers.h"
 #include "front/resp/resp_session.h"
-
-#include <stdio.h>
+#include "front/slow_entries.h"
 
 #define SLOWLOG_COUNT_DEFAULT 10
-
-static void keep_word(struct slow_word *out, struct bytes word)
-{
-    out->size = (uint16_t)(word.size < UINT16_MAX ? word.size : UINT16_MAX);
-    word.size = word.size < SLOW_WORD_SIZE_MAX ? word.size : SLOW_WORD_SIZE_MAX;
-    (void)short_bytes_copy(out->start, word);
-}
-
-static bool keep_key(void *context, struct bytes key)
-{
-    struct slow_command *out = context;
-    keep_word(&out->words[out->word_count++], key);
-    return out->word_count - out->first_key < SLOW_KEYS_MAX;
-}
-
-/* The keys of the first commands, or else the key by which the transaction is routed. */
-static void note_transaction(struct slow_command *out, const struct request *exec)
-{
-    for (size_t i = 0; i < transaction_command_count(exec) && i < SLOW_KEYS_MAX; i++) {
-        const struct bytes key = request_peek_key(transaction_command(exec, i));
-        if (key.size > 0) {
-            (void)keep_key(out, key);
-        }
-    }
-    if (out->word_count == 0 && request_first_key(exec).size > 0) {
-        (void)keep_key(out, request_first_key(exec));
-    }
-}
 
 Q_NOINLINE static void note_words(struct slow_command *out, const struct call *call)
 {
     out->word_count = 0;
     if (call->request.op == OP_EXEC) {
-        note_transaction(out, &call->request);
+        slow_command_keep_transaction(out, &call->request);
         return;
     }
     if (call->arg_count > 1 && call->command->keys.first != 1) {
-        keep_word(&out->words[out->word_count++], call->args[1]);
+        slow_word_keep(&out->words[out->word_count++], call->args[1]);
         out->first_key = 1;
     }
-    (void)command_each_key(call->command, call->args, call->arg_count, keep_key, out);
+    (void)command_each_key(call->command, call->args, call->arg_count, slow_command_keep_key, out);
 }
 
 void slow_command_note(struct slow_command *out, const struct call *call)
@@ -64,19 +32,10 @@ void slow_command_note(struct slow_command *out, const struct call *call)
     out->word_count = 1;
     out->first_key = 0;
     if (call->command->keys.first == 1 && !key_spec_has_many(&call->command->keys)) {
-        keep_word(&out->words[0], call->args[1]);
+        slow_word_keep(&out->words[0], call->args[1]);
     } else {
         note_words(out, call);
     }
-}
-
-/* Not snprintf: under overload every request is slow, and would be a tenth slower still. */
-static void copy_name(char out[SLOW_NAME_SIZE], const char *name)
-{
-    const size_t whole = strlen(name);
-    const size_t size = whole < SLOW_NAME_SIZE ? whole : SLOW_NAME_SIZE - 1;
-    memcpy(out, name, size);
-    out[size] = '\0';
 }
 
 static void note_spike(struct latency_spikes *spikes, uint64_t at_s, uint64_t took_ms)
@@ -90,23 +49,6 @@ static void note_spike(struct latency_spikes *spikes, uint64_t at_s, uint64_t to
     spikes->longest_ms = took_ms > spikes->longest_ms ? took_ms : spikes->longest_ms;
 }
 
-Q_NOINLINE static void add_entry(const struct slot *slot, uint64_t took_us)
-{
-    const struct session *session = slot->resp->session;
-    struct front *front = session->front;
-    const struct user *user = session->login.user;
-    const struct cluster_keyspace *keyspace =
-        node_keyspace(front->node->ctx, slot->node_request.request.keyspace);
-    struct slow_entry *entry = slow_log_add(&front->slow_log, &slot->node_request.times);
-    entry->command = slot->what;
-    entry->took_us = took_us;
-    entry->wall_ms = front->env->wall_ms(front->env->context);
-    entry->keyspace = keyspace != NULL ? keyspace->id : slot->node_request.request.keyspace;
-    copy_name(entry->user, user != NULL ? user->record.name : USER_DEFAULT);
-    copy_name(entry->peer, session->peer);
-    copy_name(entry->client, client_name_text(&slot->resp->name));
-}
-
 void slow_command_answered(const struct slot *slot, uint64_t took_us)
 {
     struct front *front = slot->resp->session->front;
@@ -115,8 +57,9 @@ void slow_command_answered(const struct slot *slot, uint64_t took_us)
         note_spike(&front->metrics->spikes, /* Without metrics nothing is timed. */
                    front->env->wall_ms(front->env->context) / 1000, took_us / 1000);
     }
-    if (front->slow_log.least_us != 0 && took_us >= front->slow_log.least_us) {
-        add_entry(slot, took_us);
+    if (slow_log_takes(&front->slow_log, took_us)) {
+        slow_entry_add(slot->resp->session, &slot->what, &slot->node_request, took_us,
+                       client_name_text(&slot->resp->name));
     }
 }
 
@@ -148,9 +91,8 @@ void slow_errand_answered(const struct slot *slot)
 /* Redis has the name as it was sent, which a stand-alone port follows. */
 static void print_name(const struct call *call, const struct slow_command *command)
 {
-    char name[COMMAND_NAME_MAX + 1];
-    (void)snprintf(name, sizeof name, "%s",
-                   (command->parent != NULL ? command->parent : command->command)->name);
+    char name[SLOW_NAME_SIZE];
+    slow_command_name(command, name);
     const bool is_upper_case =
         command->is_upper_case && call->resp->session->listener->mode == LISTENER_STANDALONE;
     for (char *at = name; is_upper_case && *at != '\0'; at++) {
@@ -162,7 +104,8 @@ static void print_name(const struct call *call, const struct slow_command *comma
 /* The name and the first argument. Keys follow only if that is not one. */
 static void print_command(const struct call *call, const struct slow_command *command)
 {
-    const size_t count = command->command->keys.first == 1 ? 1 : command->word_count;
+    const size_t count =
+        command->command != NULL && command->command->keys.first == 1 ? 1 : command->word_count;
     const bool has_more = command->arg_count > 1 + count;
     struct buf text = {0};
     resp_print_array(call->out, 1 + count + has_more);
@@ -205,7 +148,8 @@ void answer_slowlog_get(struct call *call)
         resp_print_integer(call->out, (int64_t)entry->id);
         resp_print_integer(call->out, (int64_t)(entry->wall_ms / 1000));
         resp_print_integer(call->out, (int64_t)entry->took_us);
-        print_command(call, &entry->command);
+        const struct slow_command shown = slow_entry_shown(call->resp->session, entry);
+        print_command(call, &shown);
         resp_print_text(call->out, entry->peer);
         resp_print_text(call->out, entry->client);
     }

@@ -35,6 +35,7 @@ void node_top_keys(struct router *router, struct top_keys *out);
 
 struct running_script {
     keyspace_id keyspace;
+    bool is_function;
     struct bytes name; /* Its SHA-1, or the function. */
     struct bytes key;  /* The first declared one; may be empty. */
     uint64_t ms;

@@ -43,7 +43,7 @@ export function SlowLog({ members, isAllowed }: { members: Member[]; isAllowed: 
     .flatMap(({ number }) => logs[number]?.data?.entries.map((one) => ({ ...one, number })) ?? [])
     .sort((a, b) => compare(a, b, thresholdUs ?? 0));
   const [shown, pager] = usePages(entries, 8);
-  const threshold = thresholdUs ? `Redis commands over ${duration(thresholdUs / 1000)}` : undefined;
+  const threshold = thresholdUs ? `Requests over ${duration(thresholdUs / 1000)}` : undefined;
   return (
     <Card title="Slow log" aside={threshold}>
       {!isAllowed && <Empty title="No permission">The slow log is for administrators.</Empty>}

@@ -1,12 +1,11 @@
 /* What loads a node: its slow commands, and its busiest, most contended and largest keys. */
-#include "db/command.h"
 #include "front/acl/directory.h"
-#include "front/acl/selectors.h"
 #include "front/http/admin/http_cluster.h"
 #include "front/http/admin/http_inspect.h"
 #include "front/http/http_answer.h"
 #include "front/http/json_text.h"
 #include "front/http/keys/http_value.h"
+#include "front/slow_entries.h"
 #include "node/raft/disk_space.h"
 #include "node/router/diagnosis.h"
 
@@ -38,7 +37,8 @@ static json_t *make_keyspace(const struct front *front, keyspace_id id)
 static json_t *make_command(const struct slow_command *command)
 {
     static const struct slow_word NONE = {0};
-    const struct command *parent = command->parent;
+    char name[SLOW_NAME_SIZE];
+    slow_command_name(command, name);
     const bool has_key = command->word_count > command->first_key;
     const struct slow_word *first = command->word_count > 0 ? &command->words[0] : &NONE;
     const struct slow_word *key = has_key ? &command->words[command->first_key] : first;
@@ -46,38 +46,42 @@ static json_t *make_command(const struct slow_command *command)
     for (size_t i = command->first_key; i < command->word_count; i++) {
         (void)json_array_append_new(keys, make_key(slow_word_start(&command->words[i])));
     }
-    return json_pack("{s:s,s:o,s:o,s:i,s:o}", "command",
-                     (parent != NULL ? parent : command->command)->name, "argument",
+    return json_pack("{s:s,s:o,s:o,s:i,s:o}", "command", name, "argument",
                      command->first_key > 0 ? make_key(slow_word_start(first)) : json_null(), "key",
                      make_key(slow_word_start(key)), "key_size", (int)key->size, "keys", keys);
 }
 
-static json_t *make_entry(const struct front *front, const struct slow_entry *entry)
+static json_t *make_entry(const struct session *reader, const struct slow_entry *entry)
 {
     static const char *const TIMES[TIME_CAUSE_COUNT] = {"execution_ms", "disk_ms", "lock_ms",
                                                         "leader_ms"};
-    json_t *json = make_command(&entry->command);
+    const struct slow_command shown = slow_entry_shown(reader, entry);
+    json_t *json = make_command(&shown);
     set_count(json, "id", entry->id);
     set_count(json, "unix_ms", entry->wall_ms);
     set_count(json, "took_us", entry->took_us);
     for (size_t i = 0; i < TIME_CAUSE_COUNT; i++) {
         set_count(json, TIMES[i], entry->times.ms[i]);
     }
-    (void)json_object_set_new(json, "keyspace", make_keyspace(front, entry->keyspace));
+    (void)json_object_set_new(json, "keyspace", make_keyspace(reader->front, entry->keyspace));
     (void)json_object_set_new(json, "user", http_json_of_bytes(bytes_of_text(entry->user)));
     (void)json_object_set_new(json, "client", http_json_of_bytes(bytes_of_text(entry->peer)));
     return json;
 }
 
-static json_t *make_running(const struct front *front)
+static json_t *make_running(const struct session *reader)
 {
+    const struct front *front = reader->front;
     struct running_script scripts[RUNNING_SHOWN_MAX];
     const size_t count = node_running_scripts(front->node->router, scripts, RUNNING_SHOWN_MAX);
     json_t *list = json_array();
     for (size_t i = 0; i < count; i++) {
+        const bool is_shown = scripts[i].key.size == 0 ||
+                              slow_may_show_key(reader, scripts[i].keyspace, scripts[i].key);
         json_t *json =
             json_pack("{s:o,s:o,s:o}", "script", make_key(scripts[i].name), "keyspace",
-                      make_keyspace(front, scripts[i].keyspace), "key", make_key(scripts[i].key));
+                      make_keyspace(front, scripts[i].keyspace), "key",
+                      make_key(is_shown ? scripts[i].key : bytes_of_text(SLOW_KEY_HIDDEN)));
         set_count(json, "execution_ms", scripts[i].ms);
         (void)json_array_append_new(list, json);
     }
@@ -92,21 +96,15 @@ void http_inspect_slow_log(struct http_session *http, const struct http_words *w
     const size_t count = slow_log_list(&front->slow_log, entries);
     json_t *list = json_array();
     for (size_t i = 0; i < count; i++) {
-        (void)json_array_append_new(list, make_entry(front, entries[i]));
+        (void)json_array_append_new(list, make_entry(http->session, entries[i]));
     }
     http_answer_json(http, 200,
                      json_pack("{s:o,s:o,s:o}", "threshold_us",
                                http_json_of_count(front->slow_log.least_us), "entries", list,
-                               "running", make_running(front)));
+                               "running", make_running(http->session)));
 }
 
 /* ---- keys ---- */
-
-static bool may_read(const struct session *session, struct bytes key)
-{
-    return !session->front->checks_access ||
-           selectors_allow_key(session_user(session), "get", key, KEY_ACCESS_READ);
-}
 
 static json_t *make_ranking(const struct session *session,
                             const struct key_ranking *ranking,
@@ -120,9 +118,10 @@ static json_t *make_ranking(const struct session *session,
         if (keyspace == NULL || !session_has_keyspace(session, keyspace)) {
             continue;
         }
-        json_t *json = json_pack("{s:s,s:o,s:s*}", "keyspace", keyspace->name.text, "key",
-                                 may_read(session, key->key) ? make_key(key->key) : json_null(),
-                                 "type", key->type);
+        json_t *json = json_pack(
+            "{s:s,s:o,s:s*}", "keyspace", keyspace->name.text, "key",
+            slow_may_show_key(session, key->keyspace, key->key) ? make_key(key->key) : json_null(),
+            "type", key->type);
         set_count(json, unit, key->amount);
         (void)json_array_append_new(list, json);
     }

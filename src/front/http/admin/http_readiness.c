@@ -28,7 +28,7 @@ static void on_probed(struct node_probe *probe, struct bytes failure)
     const struct request timed = {.op = OP_NOTHING, .level = probe->level};
     char reason[READINESS_TEXT_SIZE];
     http_errand_ended(http);
-    http_note_time(http, &timed, check->began_us);
+    (void)http_note_time(http, &timed, check->began_us);
     if (failure.size > 0) {
         answer_not_ready(http, "this level cannot be served here now", failure);
     } else if (probe->keyspace == KEYSPACE_NONE &&

@@ -102,7 +102,7 @@ struct place {
     struct run *run;
     size_t operation;
     struct node_request ask;
-    uint64_t began_us;
+    struct http_timer timer;
     bool is_busy;
 };
 
@@ -194,7 +194,7 @@ static void begin_next(struct run *run, uint32_t timeout_ms)
     place->run = run;
     place->operation = run->next++;
     place->is_busy = true;
-    place->began_us = metrics_begin(front->metrics);
+    http_timer_start(run->http, &place->timer, &place->ask);
     run->is_writing = writes;
     run->in_flight++;
     router_submit(front->node->router, &place->ask);
@@ -235,7 +235,7 @@ static void on_reply(struct node_request *ask, struct bytes reply)
     struct place *place = ask->owner;
     struct run *run = place->run;
     metrics_judge(run->http->session->front->metrics, reply);
-    http_note_time(run->http, &ask->request, place->began_us);
+    http_timer_stop(run->http, &place->timer, ask);
     const struct http_outcome outcome = http_outcome_of(ask, reply);
     batch_note(&run->batch, &run->batch.operations[place->operation], &outcome);
     place->is_busy = false;

@@ -19,7 +19,7 @@ struct atomic {
     struct http_session *http;
     struct node_request ask;
     struct batch batch;
-    uint64_t began_us; /* By metrics_begin. */
+    struct http_timer timer;
 };
 
 static void atomic_free(struct atomic *atomic)
@@ -114,7 +114,7 @@ static void on_reply(struct node_request *ask, struct bytes reply)
     struct atomic *atomic = ask->owner;
     struct http_session *http = atomic->http;
     metrics_judge(http->session->front->metrics, reply);
-    http_note_time(http, &ask->request, atomic->began_us);
+    http_timer_stop(http, &atomic->timer, ask);
     http_errand_ended(http);
     http_causal_tell(http, ask);
     answer(atomic, reply);
@@ -225,7 +225,7 @@ static void submit(struct atomic *atomic)
     exec->flags = REQUEST_ALL_OR_NONE;
     exec->args = encoding.args;
     exec->arg_count = encoding.arg_count;
-    atomic->began_us = metrics_begin(atomic->http->session->front->metrics);
+    http_timer_start(atomic->http, &atomic->timer, &atomic->ask);
     /* It may end at once, and then the batch is gone. */
     atomic->ask.pipeline = &atomic->http->session->pipeline;
     router_submit(atomic->http->session->front->node->router, &atomic->ask);

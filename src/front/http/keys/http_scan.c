@@ -48,7 +48,7 @@ struct scan {
     bool is_submitting; /* An answer that comes meanwhile is looked at afterwards. */
     bool is_over;
     int64_t left; /* Keys that are still wanted. */
-    uint64_t began_us;
+    struct http_timer timer;
     uint64_t cursor;
     enum scan_order order; /* Of the page that was asked for last. */
     struct buf reply;      /* Of the node, as long as it is not looked at. */
@@ -328,7 +328,7 @@ static void walk(struct scan *scan)
                                       .token = scan->ask.token,
                                       .done = on_reply,
                                       .owner = scan};
-    scan->began_us = metrics_begin(front->metrics);
+    http_timer_start(scan->http, &scan->timer, &scan->ask);
     scan->is_asking = true;
     scan->is_submitting = true;
     if (scan->snapshot != NULL) {
@@ -346,7 +346,7 @@ static void on_reply(struct node_request *ask, struct bytes reply)
 {
     struct scan *scan = ask->owner;
     metrics_judge(scan->http->session->front->metrics, reply);
-    http_note_time(scan->http, &scan->request, scan->began_us);
+    http_timer_stop(scan->http, &scan->timer, ask);
     buf_append(&scan->reply, reply);
     scan->is_asking = false;
     if (!scan->is_submitting && take_reply(scan)) {

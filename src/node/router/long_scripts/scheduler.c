@@ -318,6 +318,7 @@ size_t node_running_scripts(const struct router *router, struct running_script *
     for (struct list *link = all->next; link != all && count < room; link = link->next) {
         const struct long_script *script = long_script_at(link);
         out[count++] = (struct running_script){.keyspace = script->context.keyspace,
+                                               .is_function = script->kill_kinds == KILL_FUNCTIONS,
                                                .name = script->name,
                                                .key = request_first_key(&script->request),
                                                .ms = script->evaluation.usage.ms};
