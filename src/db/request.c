@@ -382,6 +382,12 @@ struct request_origin request_origin_of(struct bytes in)
     return r.failed ? (struct request_origin){0} : origin;
 }
 
+enum op request_peek_op(struct bytes in)
+{
+    struct reader r = reader_of(in);
+    return (enum op)read_op(&r);
+}
+
 Q_FLATTEN struct bytes request_peek_key(struct bytes in)
 {
     struct reader r = reader_of(in);

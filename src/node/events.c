@@ -87,6 +87,12 @@ static void entries_logged(void *owner, struct replica *replica, raft_index firs
     fetching_warm_entries(node->router, replica, first, last);
 }
 
+static void entry_suspended(void *owner, struct replica *replica, raft_index index)
+{
+    struct node *node = owner;
+    requests_entry_suspended(node->router, replica, index);
+}
+
 static void entry_applied(
     void *owner, struct replica *replica, raft_index index, raft_term term, size_t reply_start)
 {
@@ -156,6 +162,7 @@ struct groups_events node_groups_events(struct node *node)
         .time_settled = time_settled,
         .entry_due = entry_due,
         .entries_logged = entries_logged,
+        .entry_suspended = entry_suspended,
         .entry_applied = entry_applied,
         .batch_committed = batch_committed,
         .state_advanced = state_advanced,

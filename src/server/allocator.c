@@ -18,6 +18,8 @@
 #define LOOK_EVERY_MS 50
 /* An empty buffer of the log or of a peer keeps at most this part of the budget. */
 #define KEPT_BUFFER_PART 256
+/* This part of the budget is left to the program's own pages and to other threads. */
+#define HEADROOM_PART 16
 
 struct allocator_trimmer {
     uv_check_t check;    /* Runs in every turn, and wakes no idle loop. */
@@ -121,17 +123,31 @@ void allocator_set_short(bool is_short)
     control_arena(MALLCTL_ARENAS_ALL, "purge", NULL);
 }
 
-uint64_t allocator_resident_size(void)
+static uint64_t read_resident(bool counts_files)
 {
     unsigned long long all = 0;
     unsigned long long resident = 0;
+    unsigned long long files = 0;
     FILE *file = fopen("/proc/self/statm", "re");
     if (file == NULL) {
         return 0;
     }
-    const int found = fscanf(file, "%llu %llu", &all, &resident);
+    const int found = fscanf(file, "%llu %llu %llu", &all, &resident, &files);
     (void)fclose(file);
-    return found == 2 ? resident * (uint64_t)sysconf(_SC_PAGESIZE) : 0;
+    resident -= counts_files ? 0 : files;
+    return found == 3 ? resident * (uint64_t)sysconf(_SC_PAGESIZE) : 0;
+}
+
+uint64_t allocator_resident_size(void)
+{
+    return read_resident(true);
+}
+
+uint64_t allocator_unused(uint64_t budget)
+{
+    const uint64_t used = read_resident(false);
+    const uint64_t usable = budget - budget / HEADROOM_PART;
+    return used != 0 && used < usable ? usable - used : 0;
 }
 
 static uint64_t microseconds_of(struct timeval time)

@@ -308,6 +308,13 @@ static void lend_memory(void *context, uint64_t bytes)
     allocator_set_short(bytes > 0);
 }
 
+/* Cells divide it as they do the limit. */
+static uint64_t unused_memory(void *context)
+{
+    const struct memory_budget *budget = &((const struct server *)context)->config.memory;
+    return allocator_unused(budget->size) / (meter_limit_of_budget(budget->size) / budget->command);
+}
+
 int server_start_node(struct server *server, char *error, size_t error_size)
 {
     uint64_t seeds[2];
@@ -345,6 +352,7 @@ int server_start_node(struct server *server, char *error, size_t error_size)
         .log_read_start = log_reader_start,
         .flush = flush,
         .lend_memory = lend_memory,
+        .unused_memory = unused_memory,
     };
     const struct rescue_disk disk = {server->files, server->table, options->wal_segment_size};
     result = rescue_alone_finish(&disk, error, error_size);

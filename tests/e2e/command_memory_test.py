@@ -1,17 +1,21 @@
 #!/usr/bin/python3
-# takes: 25 s
-# time limit: 600 s
+# takes: 31 s
+# time limit: 2400 s
 """A command runs within the memory budget, or is refused with nothing done.
 
-tests/dialects/image_test.py runs the same sweep under a real limit.
+tests/dialects/image_test.py runs the same sweep under a cgroup's limit.
 """
+import json
 import pathlib
 import re
+import resource
+import select
+import time
 
 import released
-from harness import (LONG, QUORATE, Error, Resp, Serve, case, contains, equal, expect, main, note,
-                     run, settled, wait_until)
-from memory_sweep import BUDGET, COUNTERS, MIB, OPTIONS, VALUE, Sweep, commands_without_recipe
+from harness import (LONG, QUORATE, Error, Resp, Serve, case, contains, encode, equal, expect,
+                     http_get, main, note, run, settled, wait_until)
+from memory_sweep import BUDGET, CALL, COUNTERS, MIB, OPTIONS, VALUE, Sweep, commands_without_recipe
 
 PATIENT = ("--request-timeout-ms", "100000")
 # Nothing is flushed, so a start applies every entry again.
@@ -19,10 +23,14 @@ ROOMY = {"memory": "0", "log_keep_bytes": "4G", "table_memory": "1G"}
 ELEMENT = b"e" * (MIB // 32)
 
 
+def memory_of(nodes, node):
+    status = pathlib.Path(f"/proc/{nodes.processes[node].pid}/status").read_text()
+    return {name: int(kib) << 10 for name, kib in re.findall(r"(\w+):\s*(\d+) kB", status)}
+
+
 def peak(nodes, node):
     """Resident memory without the program's files, which the kernel can drop."""
-    status = pathlib.Path(f"/proc/{nodes.processes[node].pid}/status").read_text()
-    sizes = {name: int(kib) << 10 for name, kib in re.findall(r"(\w+):\s*(\d+) kB", status)}
+    sizes = memory_of(nodes, node)
     return sizes["VmHWM"] - sizes["RssFile"]
 
 
@@ -40,6 +48,11 @@ def fill(port, mib):
         settled(port, "RPUSH", "{k}queue", *[ELEMENT] * 32, limit_s=100)
 
 
+def flush_count(nodes, node):
+    page = http_get(nodes.http(node), "/metrics")[2]
+    return int(re.search(rb"\nquorate_table_flushes_total (\d+)", page)[1])
+
+
 def copy_in_multi(port):
     """Its result is held in memory twice."""
     with Resp(port, 100) as client:
@@ -53,12 +66,31 @@ def expect_refused(reply):
     expect(re.match("TOOBIG .*memory budget", str(reply)), str(reply))
 
 
+def limited_restart(nodes):
+    """Starts node 1, and returns a function that kills it and starts it again.
+
+    The long run sets RLIMIT_DATA, which also counts the untouched pages of stacks, buffers and
+    Lua's arenas. So that limit is four budgets above an idle node; `peak` checks the budget itself.
+    """
+    env = {"MALLOC_CONF": "retain:false"} if LONG else {}
+    start(nodes, 1, env=env)
+    limit = memory_of(nodes, 1)["VmData"] + 4 * BUDGET
+
+    def restart():
+        nodes.processes[1].kill()
+        process = nodes.start(1, env=env)
+        if LONG:
+            resource.prlimit(process.pid, resource.RLIMIT_DATA, (limit, limit))
+        nodes.wait_ready()
+    if LONG:
+        note(f"RLIMIT_DATA is {limit >> 20} MiB")
+        restart()
+    return restart
+
+
 def sweep(**inputs):
     with Serve(1, ["--memory", BUDGET, *OPTIONS]) as nodes:
-        def restart():
-            nodes.processes[1].kill()
-            start(nodes, 1)
-        nodes.start_all()
+        restart = limited_restart(nodes)
         refused = Sweep(nodes.resp(1), **inputs).run(
             restart, lambda what: expect_within(nodes, 1, what), is_short=not LONG)
         note(f"{refused} commands were refused")
@@ -75,6 +107,115 @@ def large_elements():
     sweep(large=tuple(COUNTERS) if LONG else ["list"])
 
 
+@case("large writes work that 0.3.0 served within the smallest budget")
+def large_writes():
+    spread = [word for i in range(6) for word in (f"k{i}", VALUE[:MIB])]
+    for count, words, reply in ((1, ["RPUSH", "list", *[VALUE] * 8], 8),
+                                (3, ["RPUSH", "list", *[VALUE] * 6], 6),
+                                (1, ["MSET", *spread], "OK")):
+        with Serve(count, ["--memory", BUDGET, *OPTIONS]) as nodes:
+            nodes.start_all()
+            with Resp(nodes.resp(1), 100) as client:
+                equal(client.ok(*words), reply)
+            for node in nodes.all_nodes():
+                expect_within(nodes, node, words[0])
+
+
+@case("so do a large reply and a large transaction, and a removal takes little memory")
+def large_lists():
+    with Serve(1, ["--memory", BUDGET, *PATIENT]) as nodes:
+        nodes.start_all()
+        fill(nodes.resp(1), 22)
+        with Resp(nodes.resp(1), 100) as client:
+            wait_until(lambda: client.command("LRANGE", "{k}queue", 0, -1) == [ELEMENT] * 22 * 32,
+                       30, "there is memory for the reply")
+            equal(copy_in_multi(nodes.resp(1)), [1])
+            fill(nodes.resp(1), 38)
+            equal(client.ok("LREM", "{k}queue", 0, ELEMENT), 60 * 32)
+        expect_within(nodes, 1, "the commands")
+
+
+@case("a node serves reads of the earlier state while a large COPY is written")
+def suspended_copy():
+    with Serve(1, ["--memory", BUDGET, *PATIENT]) as nodes:
+        nodes.start_all()
+        fill(nodes.resp(1), 60)
+        with Resp(nodes.resp(1), 100) as writer, Resp(nodes.resp(1), 100) as reader:
+            writer.send(encode("COPY", "{k}queue", "{k}saved"))
+            flushes = set()
+            deadline = time.monotonic() + 100
+            while not select.select([writer.socket], [], [], 0)[0] and time.monotonic() < deadline:
+                flushes.add(flush_count(nodes, 1))
+                expect(reader.ok("Q.WITH", "LEVEL", "local", "LLEN", "{k}saved") in (0, 60 * 32))
+            equal(writer.read(), 1)
+            expect(len(flushes) > 5, f"it answered only after the flushes {flushes}")
+        logged = json.loads(http_get(nodes.http(1), "/v1/cluster/slowlog")[2])["entries"]
+        equal([entry["execution_ms"] > 0 for entry in logged if entry["command"] == "copy"], [True])
+
+
+@case("large copies in two shards survive a stop and a crash, and are notified", long_only=True)
+def interrupted_copy():
+    with Serve(3, ["--memory", BUDGET, *OPTIONS]) as nodes:
+        nodes.start_all()
+        clients = {tag: Resp(nodes.resp(1), 100) for tag in ("{a}", "{b}")}
+        for tag in list(clients) * 30:
+            settled(nodes.resp(1), "RPUSH", tag, *[ELEMENT] * 32, limit_s=100)
+        for name in ("notified", "stop", "kill"):
+            with Resp(nodes.resp(1), 100) as listener:
+                listener.ok("CONFIG", "SET", "notify-keyspace-events", "EA")
+                listener.ok("SUBSCRIBE", "__keyevent@0__:copy_to")
+                before = flush_count(nodes, 3)
+                for tag, client in clients.items():
+                    client.send(encode("COPY", tag, tag + name))
+                if name == "notified":
+                    equal({listener.read()[2] for _ in clients}, {b"{a}notified", b"{b}notified"})
+                else:
+                    wait_until(lambda n=before: flush_count(nodes, 3) > n + 2, 100, "a spill")
+                    getattr(nodes.processes[3], name)()
+                    start(nodes, 3)
+            for tag, client in clients.items():
+                equal(client.read(), 1)
+                wait_until(lambda key=tag + name: settled(nodes.resp(3), "Q.WITH", "LEVEL", "local",
+                                                          "LPOS", key, ELEMENT, "COUNT", 0)
+                           == list(range(30 * 32)), 100, "node 3 has the copy")
+
+
+@case("suspended scripts together stay within the budget", long_only=True)
+def suspended_scripts():
+    script = """for i = 1, 600 do redis.call('COPY', KEYS[1], '{' .. KEYS[1] .. '}' .. i) end
+                while true do end"""
+    with Serve(1, ["--memory", BUDGET, "--shards", 16, "--script-time-ms", 500, *PATIENT]) as nodes:
+        nodes.start_all()
+        clients = [Resp(nodes.resp(1), 100) for _ in range(6)]
+        for i, client in enumerate(clients):
+            client.ok("SET", f"k{i}", ELEMENT)
+        for i, client in enumerate(clients):
+            client.send(encode("EVAL", script, 1, f"k{i}"))
+        for client in clients:
+            with client:
+                contains(str(client.read()), "exceeded script-time-ms")
+        expect_within(nodes, 1, "the scripts")
+
+
+@case("before an upgrade is finalized, a script is judged by the smallest replica", long_only=True)
+def older_script():
+    with released.Mixed(3, ["--shards", 1, *PATIENT]) as nodes:
+        nodes.release = "0.3.0"
+        for node in nodes.all_nodes():
+            nodes.start_released(node)
+        nodes.wait_ready()
+        for node in nodes.all_nodes():
+            nodes.processes[node].stop()
+        for node in (1, 2):
+            nodes.start(node, memory="0")
+        nodes.wait_ready([1, 2])
+        start(nodes, 3, memory="80M")
+        fill(nodes.resp(1), 60)
+        with Resp(nodes.resp(1), 100) as client:
+            expect_refused(client.command("EVAL", CALL, 1, "{k}queue", "SORT", "{k}queue", "ALPHA",
+                                          "LIMIT", 0, 1, "STORE", "{k}first"))
+
+
 @case("the replica with the smallest budget sets the limit, also while it is down")
 def unequal():
     with Serve(3, PATIENT) as nodes:
@@ -88,7 +229,8 @@ def unequal():
         with Resp(nodes.resp(3), 100) as client:
             wait_until(lambda: client.command("Q.WITH", "LEVEL", "local", "LLEN", "{k}saved")
                        == 28 * 32, 100, "node 3 has the copy")
-            expect_refused(client.command("LRANGE", "{k}saved", 0, -1))
+            expect_refused(client.command("Q.WITH", "LEVEL", "local", "SORT_RO", "{k}saved",
+                                          "ALPHA", *["GET", "#"] * 2))
         expect_within(nodes, 3, "the small replica")
         for node in nodes.all_nodes():
             nodes.processes[node].kill()
@@ -135,6 +277,9 @@ def older():
         with Resp(nodes.resp(1), 100) as client:
             expect_refused(client.command("COPY", "{k}queue", "{k}other"))
             expect_refused(copy_in_multi(nodes.resp(1)))
+            client.send(encode("RENAME", "{k}saved", "{k}x") + encode("COPY", "{k}x", "{k}y"))
+            equal(client.read(), "OK")
+            expect_refused(client.read())
             code, _, errors = run([QUORATE, "upgrade", "finalize",
                                    "--http", f"127.0.0.1:{nodes.http(1)}"])
             equal(code, 0, errors)

@@ -140,8 +140,11 @@ class Sweep:
     def call(self, *commands):
         """The last reply, or the first error. A node whose disk lags may answer BUSY."""
         def attempt():
-            self.client.send(b"".join(encode(*command) for command in commands))
-            replies = [self.client.read() for _ in commands]
+            try:
+                self.client.send(b"".join(encode(*command) for command in commands))
+                replies = [self.client.read() for _ in commands]
+            except (OSError, EOFError) as error:
+                raise RuntimeError(f"the node is gone after {commands[0][:2]}") from error
             reply = next((r for r in replies if isinstance(r, Error)), replies[-1])
             return not (isinstance(reply, Error) and str(reply).startswith("BUSY ")) and [reply]
         return wait_until(attempt, 300, f"{commands[0][0]} is admitted")[0]

@@ -30,6 +30,7 @@ struct tree {
     struct page *leaf;     /* That was read last; NULL after a change. */
     uint64_t leaf_rank;    /* Of its first entry, or above all ranks if that was not counted. */
     size_t leaf_index;     /* Where that read ended in it. */
+    struct page *lent;     /* The leaf that was read last, also after a change. */
     struct child *passing; /* It was loaded for a read, and goes when the next one is. */
 };
 
@@ -58,6 +59,7 @@ struct collection {
     struct buf freed;    /* Owned: page references, to be deleted once it is saved. */
     struct meter *meter; /* Of the running command; NULL = it is not metered. */
     uint64_t charged;    /* To that meter. */
+    uint64_t trimmed_to; /* `charged` after the last collection_trim. */
     uint64_t load_count; /* Of pages. */
     uint32_t spill_count;
     group_id group;

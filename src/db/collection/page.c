@@ -376,7 +376,9 @@ static uint8_t *splice(struct page *page, size_t at, size_t removed, size_t adde
 {
     const size_t size = page->bytes.size - removed + added;
     Q_CHECK(at + removed <= page->bytes.size && size <= INT32_MAX);
-    if (page->room == NULL || size > page->room_size || page->is_lent) {
+    /* The memory meter does not count the room that a large entry leaves behind. */
+    const bool leaves_room = added == 0 && removed > PAGE_WEIGHT_MAX;
+    if (page->room == NULL || size > page->room_size || page->is_lent || leaves_room) {
         move_to_new_room(page, at, removed, added);
     } else if (added != removed) {
         memmove(page->room + at + added, page->room + at + removed, size - at - added);

@@ -23,6 +23,9 @@ void collection_drop_page(struct collection *collection, struct page *page);
 /* Loads it if need be. NULL after an error. */
 struct page *collection_child(struct collection *collection, struct page *parent, size_t index);
 
+/* Before a change to a metered collection: may free pages, but none that has lent an entry. */
+void collection_trim(struct collection *collection);
+
 /* Writes the changed pages below the roots. */
 void collection_write_trees(struct collection *collection);
 void collection_write_spilled(struct collection *collection, struct bytes key, struct bytes page);

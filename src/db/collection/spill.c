@@ -7,6 +7,7 @@
 #include "base/err.h"
 #include "base/mark.h"
 #include "db/collection/private.h"
+#include "db/machine/long_entry.h"
 
 /* Pages are spilled from this size on, or from this part of the limit. */
 #define SPILL_BYTES ((uint64_t)8 * 1024 * 1024)
@@ -48,6 +49,7 @@ static void keep_only_roots(struct collection *collection)
     }
     for (size_t i = 0; i < COLLECTION_TREES_MAX; i++) {
         collection->trees[i].leaf = NULL;
+        collection->trees[i].lent = NULL;
         collection->trees[i].passing = NULL;
     }
     collection_refund(collection, collection->charged - kept);
@@ -75,8 +77,12 @@ void collection_spill(struct collection *collection)
 void collection_write_spilled(struct collection *collection, struct bytes key, struct bytes page)
 {
     const struct engine_operation put = {ENGINE_PUT, key, page};
-    const int err = collection->engine->ops->write(collection->engine, &put, 1);
+    int err = collection->meter->engine_err;
+    err = err == Q_OK ? collection->engine->ops->write(collection->engine, &put, 1) : err;
     collection->meter->spilled_id = collection->id;
+    if (err == Q_OK && collection->meter->long_entry != NULL) {
+        err = long_entry_pause(collection->meter->long_entry, page.size);
+    }
     if (err != Q_OK) {
         collection->meter->engine_err = err;
         collection->meter->is_exceeded = true;

@@ -22,6 +22,9 @@ static bool begin_change(struct tree *tree)
     tree->leaf = NULL;
     tree->passing = NULL;
     tree->collection->changes++;
+    if (tree->collection->meter != NULL) {
+        collection_trim(tree->collection);
+    }
     return collection_fits(tree->collection);
 }
 

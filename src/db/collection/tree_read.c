@@ -123,6 +123,7 @@ static void note_read(struct tree *tree, const struct path *path, uint64_t rank)
 {
     const struct step *last = &path->steps[path->depth - 1];
     tree->leaf = last->page;
+    tree->lent = last->page;
     tree->leaf_rank = rank - last->index;
     tree->leaf_index = last->index;
     if (!path->has_loaded_leaf) {

@@ -79,11 +79,32 @@ size_t workspace_bytes_max(const struct workspace *workspace)
     return meter_lower(own_limit(workspace) / 4 * 3, WORKSPACE_BYTES_MAX);
 }
 
+static size_t part_of_limit(const struct workspace *workspace, uint64_t copies)
+{
+    return meter_lower(meter_lower(own_limit(workspace), workspace->shards_memory_max) / copies,
+                       CROSS_SHARD_MESSAGE_MAX);
+}
+
 size_t workspace_writes_max(const struct workspace *workspace)
 {
-    return meter_lower(meter_lower(own_limit(workspace), workspace->shards_memory_max) /
-                           WRITE_SET_COPIES,
-                       CROSS_SHARD_MESSAGE_MAX);
+    return workspace->writes_granted != 0 ? workspace->writes_granted
+                                          : part_of_limit(workspace, WRITE_SET_COPIES);
+}
+
+bool workspace_reserve_writes(struct workspace *workspace, size_t size)
+{
+    const size_t rows = workspace_bytes(workspace);
+    const size_t most = part_of_limit(workspace, METER_ENTRY_COPIES);
+    workspace->writes_granted = 0;
+    if (size <= workspace_writes_max(workspace)) {
+        meter_borrow(workspace->memory, rows + METER_ENTRY_COPIES * size);
+        return true;
+    }
+    if (size <= most &&
+        meter_try_borrow(workspace->memory, rows + WRITE_SET_COPIES * size, rows + 2 * size)) {
+        workspace->writes_granted = most;
+    }
+    return workspace->writes_granted != 0;
 }
 
 bool workspace_is_too_big(const struct workspace *workspace)

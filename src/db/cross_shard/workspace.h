@@ -41,7 +41,7 @@ enum run_result {
     RUN_NEEDS_SHARDS,  /* It reads or changes all keys, so all shards must be locked. */
     RUN_NEEDS_LISTING, /* See workspace_ask_listing. */
     RUN_NEEDS_WATCH,   /* See workspace_ask_watches. */
-    RUN_IS_STALE,      /* The rows do not fit together: it has to begin again. */
+    RUN_IS_STALE,      /* The rows do not fit together, or it was interrupted: it begins again. */
     RUN_TOO_BIG
 };
 
@@ -55,7 +55,8 @@ struct workspace {
     const struct key_history *history; /* Borrowed, for its note_conflict; may be NULL. */
     struct command_memory *memory;     /* Of the node, borrowed; NULL = it has no budget. */
     uint64_t shards_memory_max;        /* The lowest limit of its shards' replicas; 0 = none. */
-    bool has_all_shards;               /* They are locked as wholes. */
+    uint64_t writes_granted; /* By workspace_reserve_writes, above the usual bound; else 0. */
+    bool has_all_shards;     /* They are locked as wholes. */
     bool has_watch_failed;
 
     /* Out. The first shard is that of the request's first key. */
@@ -120,6 +121,9 @@ size_t workspace_bytes(const struct workspace *workspace);
 /* The limits on those, and on its write sets. Memory budgets lower both. */
 size_t workspace_bytes_max(const struct workspace *workspace);
 size_t workspace_writes_max(const struct workspace *workspace);
+/* Makes room for writes of `size` bytes, and raises that bound if the node has unused memory.
+ * False: they do not fit. */
+bool workspace_reserve_writes(struct workspace *workspace, size_t size);
 bool workspace_is_too_big(const struct workspace *workspace);
 
 /* Memory that runs share. Zeroed at first. */

@@ -260,12 +260,9 @@ int workspace_collect(struct workspace *workspace, struct machine *machine, uint
 {
     const struct overlay *overlay = &machine->overlay;
     const size_t flushed = overlay->hidden[0]; /* What was written before a FLUSHDB is gone. */
-    if (workspace->memory != NULL) {
-        const size_t size = final_size(overlay, flushed);
-        if (size > workspace_writes_max(workspace)) {
-            return Q_ETOOBIG; /* Before it is copied. */
-        }
-        meter_borrow(workspace->memory, workspace_bytes(workspace) + METER_ENTRY_COPIES * size);
+    if (workspace->memory != NULL &&
+        !workspace_reserve_writes(workspace, final_size(overlay, flushed))) {
+        return Q_ETOOBIG; /* Before it is copied. */
     }
     struct collector collector = {
         .workspace = workspace,

@@ -7,6 +7,7 @@
 #include "base/os/pages.h"
 #include "db/collection/rows.h"
 #include "db/cross_shard/locks.h"
+#include "db/machine/long_entry.h"
 #include "db/machine/machine_private.h"
 #include "db/machine/notify.h"
 #include "db/machine/slot_copy.h"
@@ -108,7 +109,15 @@ int machine_init_with(struct machine *machine,
                                 .tables = &shared->tables,
                                 .history = shared->history,
                                 .meter.node = shared->memory.limit != 0 ? &shared->memory : NULL};
-    const int err = load(machine);
+    return load(machine);
+}
+
+int machine_recover(struct machine *machine,
+                    struct engine *engine,
+                    group_id group,
+                    struct machine_shared *shared)
+{
+    const int err = machine_init_with(machine, engine, group, shared);
     if (err == Q_OK) {
         collection_recover_spill(machine);
     }
@@ -130,6 +139,9 @@ int machine_init(struct machine *machine, struct engine *engine, group_id group)
 
 void machine_deinit(struct machine *machine)
 {
+    if (machine->meter.long_entry != NULL) {
+        long_entry_cancel(machine->meter.long_entry);
+    }
     page_cache_clear(machine);
     overlay_deinit(&machine->overlay);
     buf_deinit(&machine->value);
@@ -336,7 +348,8 @@ Q_FLATTEN int machine_operate(struct machine *machine,
     machine->overlay.tag = (uint16_t)request->op;
     const size_t begun = notify_begin(machine);
     machine->met_key.is_known = false;
-    const int err = machine->meter.node != NULL || machine->meta.layout.memory_limit != 0
+    const int err = machine->meter.node != NULL ||
+                            (machine->meta.layout.memory_limit | machine->meter.caller_limit) != 0
                         ? meter_operate(machine, run_operation, request, reply)
                         : run_operation(machine, request, reply);
     machine->met_key.is_known = false;
@@ -393,15 +406,11 @@ static int prepare(struct machine *machine, const struct request *request, bool 
     /* Each looks through all that the batch has done to its set. */
     const bool pops = request != NULL && request->op == OP_SPOP && pending > POP_OPERATIONS_MAX &&
                       machine->meta.list_count > 0;
-    if (forgets || cleans || pops || (purges && machine->overlay_has_expiry)) {
+    const bool spills =
+        machine->meta.layout.memory_limit != 0 && request != NULL && meter_may_spill(request->op);
+    if (forgets || cleans || pops || spills || (purges && machine->overlay_has_expiry)) {
         Q_MARK_IF(MACHINE_COMMIT_BETWEEN, forgets);
         Q_MARK_IF(MACHINE_COMMIT_TO_PURGE, purges);
-        const int err = machine_commit(machine);
-        if (err != Q_OK) {
-            return err;
-        }
-    }
-    if (machine->meta.layout.memory_limit != 0 && request != NULL && meter_may_spill(request)) {
         const int err = machine_commit(machine);
         if (err != Q_OK) {
             return err;
@@ -480,7 +489,7 @@ Q_FLATTEN int machine_apply(struct machine *machine,
     machine->meter.held = 0;
     machine->meter.is_in_entry = false;
     machine->is_applying = false;
-    if (machine->meta.layout.garbage_rows > 0) {
+    if (machine->meta.layout.garbage_rows > 0 && machine->failure == Q_OK) {
         machine_fail(machine, garbage_sweep(machine, machine_step_limit(machine, SWEEP_PER_ENTRY)));
     }
     const int err = machine->failure;

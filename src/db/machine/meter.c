@@ -19,6 +19,9 @@
 #define BUDGET_KEPT_MIN (38 * MIB)
 /* The ceiling is an eighth above the limit, and at least this much. */
 #define CEILING_MARGIN_MIN (12 * MIB)
+/* An entry needs no interpreter or workspace beside it, so it may exceed a small limit by a
+ * quarter, up to this size. */
+#define ENTRY_RAISED_MAX (50 * MIB)
 /* A row in the overlay or the write-back cache, besides its key and value. */
 #define ROW_COST 96
 /* The node makes room in steps of an eighth of its limit, once a command has taken two. */
@@ -43,6 +46,14 @@ uint64_t meter_budget_of_limit(uint64_t limit)
 {
     const uint64_t budget = (limit + 2) / 3 * 4 + BUDGET_RESERVE;
     return budget > limit + BUDGET_KEPT_MIN ? budget : limit + BUDGET_KEPT_MIN;
+}
+
+uint64_t meter_entry_limit(uint64_t limit)
+{
+    if (limit == 0 || limit >= ENTRY_RAISED_MAX) {
+        return limit;
+    }
+    return meter_lower(limit + limit / 4, ENTRY_RAISED_MAX);
 }
 
 /* ---- counting ---- */
@@ -80,11 +91,45 @@ void meter_borrow(struct command_memory *node, uint64_t bytes)
     }
 }
 
+/* Shrinks the caches first. */
+static uint64_t measure_unused(struct command_memory *node)
+{
+    if (node == NULL || node->unused == NULL) {
+        return 0;
+    }
+    meter_borrow(node, node->limit);
+    return node->unused(node->context);
+}
+
+bool meter_try_borrow(struct command_memory *node, uint64_t bytes, uint64_t allocated)
+{
+    if (node->limit != 0 && bytes > node->limit) {
+        return bytes - allocated <= measure_unused(node);
+    }
+    meter_borrow(node, bytes);
+    return true;
+}
+
+/* Whether a read that is past the limit holds little but its reply, and that fits into unused
+ * memory. The count of other memory is too rough for this. */
+static bool reply_fits_unused(struct machine *machine, uint64_t used)
+{
+    struct meter *meter = &machine->meter;
+    if (machine->is_applying || meter->held > 0 || meter->is_exceeded ||
+        meter->pages + meter->scratch > meter->limit / LEND_PART) {
+        return false;
+    }
+    if (meter->reply_limit == 0) { /* One copy of the reply exists already. */
+        meter->reply_limit = used / meter->reply_copies + measure_unused(meter->node);
+    }
+    return used <= meter->reply_limit;
+}
+
 Q_NOINLINE bool meter_check(struct machine *machine, uint64_t extra)
 {
     struct meter *meter = &machine->meter;
     const uint64_t used = meter_used(machine) + extra;
-    meter->is_exceeded |= used > meter->limit;
+    meter->is_exceeded |= used > meter->limit && !reply_fits_unused(machine, used);
     if (used > meter->check_above && !meter->is_exceeded) {
         meter_borrow(meter->node, used);
         meter->check_above = room_of(meter->node);
@@ -116,14 +161,14 @@ bool meter_may_refuse(const struct request *request)
            op == OP_MOVE_TO;
 }
 
-bool meter_may_spill(const struct request *request)
+bool meter_may_spill(enum op op)
 {
     static const enum command_id STORES[] = {
         CMD_COPY,        CMD_SORT,           CMD_SDIFFSTORE,  CMD_SINTERSTORE,
         CMD_SUNIONSTORE, CMD_ZDIFFSTORE,     CMD_ZINTERSTORE, CMD_ZUNIONSTORE,
         CMD_ZRANGESTORE, CMD_GEOSEARCHSTORE, CMD_GEORADIUS,   CMD_GEORADIUSBYMEMBER};
-    for (size_t i = 0; request->op >= OP_FIRST_COMMAND && i < sizeof STORES / sizeof *STORES; i++) {
-        if (command_rows[STORES[i]].op == request->op) {
+    for (size_t i = 0; op >= OP_FIRST_COMMAND && i < sizeof STORES / sizeof *STORES; i++) {
+        if (command_rows[STORES[i]].op == op) {
             return true;
         }
     }
@@ -158,7 +203,7 @@ static int operate_inside(struct machine *machine,
     if (meter_check(machine, 0)) {
         return err;
     }
-    if (meter->is_in_entry && meter->limit != meter->shared_limit) {
+    if (meter->is_in_entry && meter->limit != meter_entry_limit(meter->shared_limit)) {
         note_need(machine, request, 3 * TRANSACTION_WRITES_MAX);
     }
     return Q_ENOMEM;
@@ -172,20 +217,23 @@ static uint64_t begin(struct machine *machine, const struct request *request, st
     const struct command_memory *node = meter->node != NULL ? meter->node : &NO_BUDGET;
     const uint64_t logged = machine->meta.layout.memory_limit;
     meter->shared_limit = machine->is_applying ? logged : node->limit;
-    uint64_t refusing = meter_lower(meter->shared_limit, node->limit);
+    uint64_t refusing =
+        meter_lower(meter_lower(meter->shared_limit, node->limit), meter->caller_limit);
     meter->limit = refusing;
     if (meter->is_in_entry) {
         /* The leader has judged a script's effects, and may apply them without the commands. */
-        refusing = request->op == OP_EFFECTS ? 0 : logged;
+        refusing = request->op == OP_EFFECTS ? 0 : meter_entry_limit(logged);
+        /* An entry with neither limit nor ceiling is still metered, which 0 would turn off. */
         meter->limit = meter_lower(meter_lower(refusing, node->ceiling), UINT64_MAX);
     }
-    meter->may_spill = meter->is_in_entry && logged != 0 && meter_may_spill(request);
+    meter->may_spill = meter->is_in_entry && logged != 0 && meter_may_spill(request->op);
     meter->check_above = room_of(node);
     meter->written_before = meter_written(&machine->overlay);
     meter->reply = reply;
     meter->reply_start = buf_size(reply);
     /* The reply to a request with an id is also a row. */
     meter->reply_copies = METER_REPLY_COPIES + (request->request_id.size > 0 ? 2 : 0);
+    meter->reply_limit = 0;
     meter->pages = 0;
     meter->scratch = 0;
     meter->needed = 0;

@@ -15,6 +15,7 @@
 #define Q_DB_MACHINE_METER_H
 
 #include "db/machine/overlay.h"
+#include "db/op.h"
 
 struct machine;
 struct request;
@@ -24,6 +25,8 @@ struct request;
 #define METER_ENTRY_COPIES 5
 /* Without followers there are no messages, but its rows are in memory twice. */
 #define METER_ENTRY_COPIES_MIN 4
+/* While it is applied: the entry, and its rows twice. */
+#define METER_APPLY_COPIES 3
 /* A reply is printed for its client, or copied into a message. */
 #define METER_REPLY_COPIES 2
 /* A batch of entries, or an answer between shards, takes about this part of a limit. */
@@ -36,13 +39,17 @@ struct command_memory {
     uint64_t lent;    /* The last argument of `lend`. */
     /* Shrinks the node's caches for a command of that size; 0 restores them. May be NULL. */
     void (*lend)(void *context, uint64_t bytes);
+    /* Measures the bytes of the budget that are unused now. May be NULL. */
+    uint64_t (*unused)(void *context);
     void *context;
 };
 
 struct meter {
     /* Set by the machine's owner. */
-    struct command_memory *node; /* Borrowed; may be NULL. */
-    uint64_t held;               /* By the caller of machine_operate, for the same request. */
+    struct command_memory *node;   /* Borrowed; may be NULL. */
+    struct long_entry *long_entry; /* Borrowed while that applies an entry; else NULL. */
+    uint64_t held;                 /* By the caller of machine_operate, for the same request. */
+    uint64_t caller_limit;         /* A further limit outside entries; 0 = none. */
     bool is_in_entry;
 
     /* Results of the last command. */
@@ -53,6 +60,7 @@ struct meter {
     uint64_t limit; /* 0 = no command is being metered. */
     uint64_t
         shared_limit; /* The limit that may shape results: the same on all replicas. 0 = none. */
+    uint64_t reply_limit; /* Replaces `limit` for a read's large reply; 0 = not measured. */
     uint64_t check_above;
     uint64_t pages;
     uint64_t scratch;
@@ -70,6 +78,8 @@ struct meter {
 uint64_t meter_limit_of_budget(uint64_t budget);
 uint64_t meter_ceiling_of_limit(uint64_t limit);
 uint64_t meter_budget_of_limit(uint64_t limit);
+/* What a log entry may take in a shard with that limit. */
+uint64_t meter_entry_limit(uint64_t limit);
 
 /* The lower of two limits, of which 0 means none. */
 static inline uint64_t meter_lower(uint64_t a, uint64_t b)
@@ -85,6 +95,9 @@ uint64_t meter_used(const struct machine *machine);
 bool meter_check(struct machine *machine, uint64_t extra);
 /* Lets the node make room for a request that holds so much. `node` may be NULL. */
 void meter_borrow(struct command_memory *node, uint64_t bytes);
+/* As meter_borrow, for a request that the node may still refuse, and of which `allocated` bytes
+ * exist. Above the limit it is true only if the rest fits into memory that is unused now. */
+bool meter_try_borrow(struct command_memory *node, uint64_t bytes, uint64_t allocated);
 
 /* The refusal: its text, and the TOOBIG reply with it. */
 #define METER_REFUSAL_SIZE 192
@@ -94,7 +107,7 @@ void meter_refuse(struct buf *reply, uint64_t limit);
 /* Whether it is a client's command or transaction. Other operations bound their own memory. */
 bool meter_may_refuse(const struct request *request);
 /* Whether it builds a collection from others. The engine must then hold all earlier entries. */
-bool meter_may_spill(const struct request *request);
+bool meter_may_spill(enum op op);
 /* Runs an operation under the meter. Q_OK, the engine's error, or Q_ENOMEM: the ceiling is passed,
  * or the enclosing command is to be undone. */
 int meter_operate(struct machine *machine,

@@ -1,5 +1,7 @@
 /* The memory of a request with scripts. The meter counts each command. This adds what stays
  * between them, and what the log entry will take on each replica. */
+#include "base/err.h"
+#include "db/machine/prefetch.h"
 #include "db/script/calls.h"
 
 uint64_t calls_memory_max(const struct calls *calls)
@@ -37,4 +39,46 @@ bool calls_fit_memory(struct calls *calls, size_t reply_size, struct buf *reply,
     }
     meter_borrow(machine->meter.node, METER_ENTRY_COPIES * entry);
     return true;
+}
+
+bool calls_await_memory(struct calls *calls)
+{
+    struct sandbox *sandbox = calls->evaluation->sandbox;
+    return calls_memory_max(calls) == 0 ||
+           calls_memory_held(calls) <= sandbox_slice_memory(sandbox) ||
+           sandbox_await_memory(sandbox);
+}
+
+static int operate_within(struct calls *calls,
+                          const struct request *request,
+                          struct placed_key key,
+                          uint64_t limit,
+                          struct buf *reply)
+{
+    struct machine *machine = calls->evaluation->machine;
+    const uint64_t held = machine->meter.held;
+    machine->meter.held += calls_memory_held(calls);
+    machine->meter.caller_limit = limit;
+    const int err = machine_operate_placed(machine, request, key, reply);
+    machine->meter.caller_limit = 0;
+    machine->meter.held = held;
+    return err;
+}
+
+int calls_operate_metered(struct calls *calls,
+                          const struct request *request,
+                          struct placed_key key,
+                          struct buf *reply)
+{
+    const struct evaluation *evaluation = calls->evaluation;
+    const uint64_t limit = calls_memory_max(calls);
+    const uint64_t share = sandbox_slice_memory(evaluation->sandbox);
+    const size_t start = buf_size(reply);
+    const int err = operate_within(calls, request, key, meter_lower(limit, share), reply);
+    if (err != Q_OK || !evaluation->machine->meter.is_exceeded || share >= limit ||
+        !sandbox_await_memory(evaluation->sandbox)) {
+        return err;
+    }
+    buf_chop_to(reply, start);
+    return operate_within(calls, request, key, limit, reply);
 }

@@ -188,11 +188,10 @@ static bool operate(struct calls *calls,
     const uint64_t held_ms = machine->meta.layout.expiry_held_ms;
     /* A read is not repeated by the entry, so it must not remove the expired keys that it meets. */
     machine->is_applying = op_writes(request->op);
-    const uint64_t held = machine->meter.held;
-    machine->meter.held += calls_memory_max(calls) != 0 ? calls_memory_held(calls) : 0;
     machine->meter.is_exceeded = false;
-    calls->err = machine_operate_placed(machine, request, key, reply);
-    machine->meter.held = held;
+    calls->err = calls_memory_max(calls) != 0
+                     ? calls_operate_metered(calls, request, key, reply)
+                     : machine_operate_placed(machine, request, key, reply);
     calls->err = calls->err == Q_OK ? machine->failure : calls->err;
     machine->is_applying = false;
     if (calls->err != Q_OK || machine->meter.is_exceeded) {
@@ -480,10 +479,12 @@ struct script_reply calls_run(void *context, struct bytes *args, size_t arg_coun
         trace_call(calls, args, arg_count);
     }
     const bool ends_script = is_valid && !execute(calls, &parse);
+    const bool may_go_on =
+        !ends_script && (buf_size(&calls->publications) == 0 || calls_await_memory(calls));
     return (struct script_reply){.reply = buf_bytes(&calls->reply),
                                  .adapt = parse.adapt,
                                  .steps = calls->steps + steps_so_far(machine) - before,
-                                 .ends_script = ends_script};
+                                 .ends_script = !may_go_on};
 }
 
 struct script_reply calls_check(void *context, struct bytes *args, size_t arg_count)

@@ -45,6 +45,14 @@ uint64_t calls_memory_held(const struct calls *calls);
 /* Whether its writes, its publications and `reply_size` more bytes can be logged and applied. If
  * not, the refusal replaces what `reply` has from `start` on. */
 bool calls_fit_memory(struct calls *calls, size_t reply_size, struct buf *reply, size_t start);
+/* Suspends a script that holds more than its slice allows. False: it is interrupted. */
+bool calls_await_memory(struct calls *calls);
+/* machine_operate_placed within calls_memory_max. A command that needs more than the script's slice
+ * allows is undone, and repeated once the script may be large. */
+int calls_operate_metered(struct calls *calls,
+                          const struct request *request,
+                          struct placed_key key,
+                          struct buf *reply);
 
 /* rights.c: NULL if the ACL that came with the script allows the command, else why not. */
 const char *script_rights_refusal(const struct request *script,

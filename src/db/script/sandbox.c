@@ -87,19 +87,34 @@ static void begin_slice(struct sandbox *sandbox)
 }
 
 /* The time of a suspension is not charged to the script. */
-Q_NOINLINE static void end_slice(struct sandbox *sandbox, size_t memory)
+static bool extend_slice(struct sandbox *sandbox, size_t memory)
 {
     struct script_usage *usage = sandbox->run->usage;
-    if (sandbox->stop != STOP_NONE) {
-        return; /* A deferred stop is under way. */
-    }
     const uint64_t cpu_ms = read_cpu(sandbox);
     const bool goes_on =
         usage->slice->extend != NULL && usage->slice->extend(usage->slice->context, memory);
     usage->cpu_start_ms += read_cpu(sandbox) - cpu_ms;
     begin_slice(sandbox);
-    if (!goes_on) {
-        usage->is_interrupted = true;
+    usage->is_interrupted |= !goes_on;
+    return goes_on;
+}
+
+size_t sandbox_slice_memory(const struct sandbox *sandbox)
+{
+    const bool has_slice =
+        sandbox != NULL && sandbox->run != NULL && sandbox->run->usage->slice != NULL;
+    return has_slice ? sandbox->run->usage->slice->memory : SIZE_MAX;
+}
+
+bool sandbox_await_memory(struct sandbox *sandbox)
+{
+    return extend_slice(sandbox, SIZE_MAX);
+}
+
+/* Does nothing while a deferred stop is under way. */
+Q_NOINLINE static void end_slice(struct sandbox *sandbox, size_t memory)
+{
+    if (sandbox->stop == STOP_NONE && !extend_slice(sandbox, memory)) {
         pass_limit(sandbox, STOP_INTERRUPTED);
     }
 }

@@ -1,6 +1,7 @@
 #include "db/types/stream.h"
 
 #include "base/err.h"
+#include "base/os/pages.h"
 #include "db/machine/machine_private.h"
 #include "db/types/work.h"
 
@@ -207,4 +208,16 @@ void reply_stream_entries(struct stream *stream,
         }
         reply_stream_entry(stream, &entry, reply);
     }
+}
+
+void stream_move_replies(const struct machine *machine, struct buf *to, struct buf *from)
+{
+    const size_t size = buf_size(from);
+    if (machine->meter.node != NULL && size > STREAM_BATCH_BYTES) {
+        pages_move(buf_reserve(to, size), from->data + from->start, size);
+        buf_added(to, size);
+    } else {
+        buf_append(to, buf_bytes(from));
+    }
+    buf_deinit(from);
 }

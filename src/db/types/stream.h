@@ -114,5 +114,7 @@ void reply_stream_entries(struct stream *stream,
                           uint64_t count_max,
                           bool is_backwards,
                           struct buf *reply);
+/* Appends collected replies, and frees them. Under a memory limit they are not held twice. */
+void stream_move_replies(const struct machine *machine, struct buf *to, struct buf *from);
 
 #endif

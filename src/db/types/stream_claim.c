@@ -212,7 +212,7 @@ static void claim_ids(struct stream *stream, struct claim *claim, struct buf *re
         }
     }
     reply_array(reply, claim->claimed_count);
-    buf_append(reply, buf_bytes(&claim->claimed));
+    stream_move_replies(stream->machine, reply, &claim->claimed);
 }
 
 int stream_claim(struct machine *machine, const struct request *request, struct buf *reply)
@@ -278,7 +278,7 @@ static void claim_idle(struct stream *stream, struct claim *claim, struct buf *r
     reply_array(reply, 3);
     reply_stream_id(reply, stream_pending_at(stream, &run, 0, &pending) ? pending.id : 0);
     reply_array(reply, claim->claimed_count);
-    buf_append(reply, buf_bytes(&claim->claimed));
+    stream_move_replies(stream->machine, reply, &claim->claimed);
     reply_array(reply, deleted_count);
     buf_append(reply, buf_bytes(&deleted));
     buf_deinit(&deleted);

@@ -237,7 +237,7 @@ static void serve(struct stream *stream, struct reading *reading, stream_id afte
         reply_entry(&reading->served);
         reply_bulk(&reading->served, stream->key);
         reply_array(&reading->served, batch.count);
-        buf_append(&reading->served, buf_bytes(&batch.entries));
+        stream_move_replies(reading->machine, &reading->served, &batch.entries);
         reading->served_count++;
         reading->delivered += batch.count;
         if (reading->is_for_group) {
@@ -291,7 +291,7 @@ int stream_read(struct machine *machine, const struct request *request, struct b
         reply_nil_array(reply);
     } else if (err == Q_OK && buf_size(reply) == start) {
         reply_entries(reply, reading.served_count);
-        buf_append(reply, buf_bytes(&reading.served));
+        stream_move_replies(machine, reply, &reading.served);
     }
     buf_deinit(&reading.served);
     return err;

@@ -121,12 +121,12 @@ static bool take_room(struct transaction *transaction, struct call *call, size_t
                                 REQUEST_SIZE_MAX);
         return false;
     }
-    const uint64_t memory_max = node_command_memory(front->node->ctx);
-    if (memory_max != 0 && METER_ENTRY_COPIES_MIN * (transaction->bytes + size) > memory_max) {
+    const uint64_t memory_max = meter_entry_limit(node_command_memory(front->node->ctx));
+    if (memory_max != 0 && METER_APPLY_COPIES * (transaction->bytes + size) > memory_max) {
         resp_print_error_format(
             call->out, "TOOBIG",
             "within this node's memory budget a transaction may have at most %zu bytes",
-            (size_t)(memory_max / METER_ENTRY_COPIES_MIN));
+            (size_t)(memory_max / METER_APPLY_COPIES));
         return false;
     }
     const struct budget *clients = front->share.memory;

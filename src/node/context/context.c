@@ -26,6 +26,7 @@ struct node_context *node_context_new(const struct node_options *options, const 
     ctx->shared.memory = (struct command_memory){.limit = options->command_memory_max,
                                                  .ceiling = options->entry_memory_max,
                                                  .lend = env->lend_memory,
+                                                 .unused = env->unused_memory,
                                                  .context = env->context};
     list_init(&ctx->shared.tables);
     ctx->started_at_ms = ctx->now_ms;

@@ -1,13 +1,16 @@
 /* Applies committed entries to a replica's state machine, in batches of bounded time and size. */
 #include "base/mark.h"
+#include "db/machine/long_entry.h"
 #include "db/machine/prefetch.h"
 #include "node/context/context.h"
+#include "node/raft/busy.h"
 #include "node/raft/disk_space.h"
 #include "node/raft/groups.h"
 #include "node/raft/private.h"
 
 #define APPLY_LARGE  ((size_t)16 * 1024) /* That takes longer than sending what waits. */
 #define APPLY_MS_MAX 10                  /* Of one batch, and one entry more. */
+#define NOTICE_MS    500                 /* Between two announcements of a long entry. */
 
 static bool is_large(const struct replica *replica, raft_index first, raft_index last)
 {
@@ -83,6 +86,63 @@ static bool serve_reads_before(struct replica *replica,
     return groups->ctx->failure == Q_OK;
 }
 
+static bool may_be_long(const struct replica *replica, const struct raft_entry *entry)
+{
+    return replica->machine.meta.layout.memory_limit != 0 && entry->kind == RAFT_ENTRY_COMMAND &&
+           meter_may_spill(request_peek_op(entry->payload));
+}
+
+static bool engine_is_stalled(void *context)
+{
+    return disk_is_stalled(context);
+}
+
+/* Applies the next slice of an entry that may spill. A node suspends one such entry at a time, and
+ * those of other shards wait for it, unless its replica has stopped applying. */
+static int apply_long(struct replica *replica, raft_index index, const struct raft_entry *entry)
+{
+    struct groups *groups = replica->groups;
+    if (groups->long_entry == NULL) {
+        groups->long_entry = long_entry_new(engine_is_stalled, groups);
+    }
+    const struct machine *suspended = long_entry_machine(groups->long_entry);
+    if (suspended != NULL && suspended != &replica->machine) {
+        const struct replica *other = groups_replica(groups, suspended->group);
+        return other != NULL && replica_is_running(other) && other->is_stalled
+                   ? Q_EAGAIN
+                   : machine_apply(&replica->machine, index, entry, &groups->replies);
+    }
+    if (suspended == NULL) {
+        groups->long_entry_notice_ms = groups->ctx->now_ms + NOTICE_MS;
+    } else if (groups->ctx->now_ms >= groups->long_entry_notice_ms) {
+        groups->long_entry_notice_ms = groups->ctx->now_ms + NOTICE_MS;
+        busy_announce(groups);
+    }
+    return long_entry_apply(groups->long_entry, &replica->machine, entry, &groups->replies);
+}
+
+/* Ends applying at an entry that has returned `err`. False when the node has failed. */
+static bool stop_at(struct replica *replica,
+                    raft_index index,
+                    const struct raft_entry *entry,
+                    int err)
+{
+    struct groups *groups = replica->groups;
+    if (err == Q_EAGAIN && may_be_long(replica, entry)) {
+        replica->is_stalled = true;
+        groups->events.entry_suspended(groups->events.owner, replica, index);
+        return true;
+    }
+    if (err == Q_EPROTO) {
+        fail_undecodable(replica, index, entry->payload);
+    } else if (err == Q_ENOMEM) {
+        memory_limits_fail(groups->ctx, &replica->machine);
+    } else {
+        node_fail_storage(groups->ctx, err, "reading db/ to apply an entry failed");
+    }
+    return false;
+}
+
 /* Stops early when its time is up. False when the node has failed. */
 static bool apply_entries(struct replica *replica, raft_index first, raft_index last)
 {
@@ -101,22 +161,22 @@ static bool apply_entries(struct replica *replica, raft_index first, raft_index 
         if (!serve_reads_before(replica, i, &entry, until_ms)) {
             return groups->ctx->failure == Q_OK && finish_batch(replica, i - 1, began_us);
         }
+        const bool is_long = may_be_long(replica, &entry);
+        if (is_long && (i > first || buf_size(&groups->replies) > 0)) {
+            if (!finish_batch(replica, i - 1, began_us)) {
+                return false;
+            }
+            began_us = apply_timer_begin(&groups->ctx->apply_timer);
+        }
         const size_t start = buf_size(&groups->replies);
         const hlc_time time_before = replica->machine.meta.shard_time;
+        replica->machine.notifications = groups->change_memory.notifications;
         replica->machine.placed = keys[(i - first) % PREFETCH_REQUESTS_MAX];
-        const int err = machine_apply(&replica->machine, i, &entry, &groups->replies);
+        const int err = is_long ? apply_long(replica, i, &entry)
+                                : machine_apply(&replica->machine, i, &entry, &groups->replies);
         replica->machine.placed = (struct placed_key){0};
-        if (err == Q_EPROTO) {
-            fail_undecodable(replica, i, entry.payload);
-            return false;
-        }
-        if (err == Q_ENOMEM) {
-            memory_limits_fail(groups->ctx, &replica->machine);
-            return false;
-        }
         if (err != Q_OK) {
-            node_fail_storage(groups->ctx, err, "reading db/ to apply an entry failed");
-            return false;
+            return stop_at(replica, i, &entry, err);
         }
         changes_note(replica, i);
         const struct bytes replies = buf_bytes(&groups->replies);
@@ -176,7 +236,6 @@ void replica_apply(struct replica *replica, raft_index first, raft_index last)
         raft_batches_send(groups); /* What waits there must not wait for this. */
     }
     machine_borrow(&replica->machine, &groups->ctx->machine_scratch);
-    replica->machine.notifications = groups->change_memory.notifications;
     const bool is_applied = apply_entries(replica, first, last);
     replica->machine.notifications = NULL;
     if (!is_applied) {

@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/mark.h"
 #include "base/os/heap.h"
+#include "db/machine/long_entry.h"
 #include "node/context/context.h"
 #include "node/raft/private.h"
 #include "node/raft/replica.h"
@@ -323,7 +324,8 @@ bool changes_may_have_touched(const struct replica *replica, struct absent_key *
 
 uint64_t changes_expired_count(const struct groups *groups)
 {
-    return notifications_expired_count(groups->change_memory.notifications);
+    return notifications_expired_count(groups->change_memory.notifications) +
+           long_entry_expired_count(groups->long_entry);
 }
 
 void changes_skip_to(struct groups *groups, struct changes *changes, raft_index applied)

@@ -27,6 +27,8 @@ struct groups_events {
                       struct buf *replies);
     /* The entries [first, last] are on their way to the disk; there may be none. */
     void (*entries_logged)(void *owner, struct replica *replica, raft_index first, raft_index last);
+    /* The entry is not finished, and will be due again (db/machine/long_entry.h). */
+    void (*entry_suspended)(void *owner, struct replica *replica, raft_index index);
     /* The entry's reply starts at `reply_start` in replica_batch_replies; it is not committed yet.
      */
     void (*entry_applied)(

@@ -7,6 +7,7 @@
 #include "base/err.h"
 #include "base/mark.h"
 #include "base/os/heap.h"
+#include "db/machine/long_entry.h"
 #include "node/context/context.h"
 #include "node/links/peers.h"
 #include "node/raft/changes.h"
@@ -92,6 +93,7 @@ void groups_free(struct groups *groups)
     outcomes_expire(groups, UINT64_MAX);
     timer_heap_deinit(&groups->timers);
     buf_deinit(&groups->replies);
+    long_entry_free(groups->long_entry);
     notifications_free(groups->change_memory.notifications);
     heap_free(groups->replicas);
     heap_free(groups->routes);

@@ -5,7 +5,6 @@
 #include "node/links/peers.h"
 #include "node/raft/private.h"
 #include "node/raft/shard_clock.h"
-#include "node/raft/speculation.h"
 
 #include <inttypes.h>
 
@@ -13,6 +12,8 @@
 #define MIB          ((uint64_t)1024 * 1024)
 /* A write with fewer arguments changes few pages. */
 #define ARGUMENTS_MANY 1000
+/* The input that a write came in, and its entry. */
+#define COPIES_AT_ADMISSION 2
 
 /* ---- between nodes: PEER_MEMORY is limit u64 | wants an answer u8 ---- */
 
@@ -185,10 +186,21 @@ static bool may_be_large(const struct request *write)
            (op >= OP_FIRST_COMMAND && !op_has(op, COMMAND_FAST));
 }
 
-Q_NOINLINE static bool admit(struct replica *replica,
-                             const struct request *write,
-                             struct bytes encoded,
-                             char out_refusal[METER_REFUSAL_SIZE])
+/* A write whose copies pass the limit is taken if followers can apply it, and the leader has the
+ * memory now. */
+static bool affords_copies(struct replica *replica, uint64_t size, uint64_t limit)
+{
+    const bool is_alone = replica->raft.configuration.voter_count == 1;
+    const uint64_t copies = (is_alone ? METER_ENTRY_COPIES_MIN : METER_ENTRY_COPIES) * size;
+    return METER_APPLY_COPIES * size <= meter_entry_limit(limit) &&
+           copies <= meter_budget_of_limit(limit) &&
+           meter_try_borrow(&replica->ctx->shared.memory, copies, COPIES_AT_ADMISSION * size);
+}
+
+Q_NOINLINE static enum memory_verdict admit(struct replica *replica,
+                                            const struct request *write,
+                                            size_t size,
+                                            uint64_t *out_limit)
 {
     replica->groups->memory_limits.is_in_use = true;
     /* Before cluster version 4 no limit can be logged, so the leader tries the write out. */
@@ -196,29 +208,26 @@ Q_NOINLINE static bool admit(struct replica *replica,
         node_has_version(replica->ctx, CLUSTER_VERSION_4) && update_limit(replica);
     const uint64_t limit = is_logged ? replica->logged_limit.bytes
                                      : memory_limit_of_shard(replica->groups, replica->group);
+    *out_limit = limit;
     if (limit == 0 || !meter_may_refuse(write)) {
-        return true;
+        return MEMORY_FITS;
     }
-    const bool is_alone = replica->raft.configuration.voter_count == 1;
-    const uint64_t copies = (is_alone ? METER_ENTRY_COPIES_MIN : METER_ENTRY_COPIES) * encoded.size;
-    if (copies > limit ||
-        (!is_logged && may_be_large(write) && !speculation_fits(replica, encoded, limit))) {
-        meter_describe(limit, out_refusal);
-        return false;
+    if (!affords_copies(replica, size, limit)) {
+        return MEMORY_REFUSED;
     }
-    meter_borrow(&replica->ctx->shared.memory, copies);
-    return true;
+    return !is_logged && may_be_large(write) ? MEMORY_NEEDS_TRIAL : MEMORY_FITS;
 }
 
-bool memory_limits_admit(struct replica *replica,
-                         const struct request *write,
-                         struct bytes encoded,
-                         char out_refusal[METER_REFUSAL_SIZE])
+enum memory_verdict memory_limits_admit(struct replica *replica,
+                                        const struct request *write,
+                                        size_t size,
+                                        uint64_t *out_limit)
 {
     const bool has_limits =
         is_in_use(replica->groups) || replica->machine.meta.layout.memory_limit != 0;
-    return !has_limits || replica->group == CLUSTER_GROUP_ROOT ||
-           admit(replica, write, encoded, out_refusal);
+    return !has_limits || replica->group == CLUSTER_GROUP_ROOT
+               ? MEMORY_FITS
+               : admit(replica, write, size, out_limit);
 }
 
 void memory_limits_fail(struct node_context *ctx, const struct machine *machine)

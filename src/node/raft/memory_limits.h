@@ -43,11 +43,18 @@ void memory_limits_receive(struct groups *groups,
 uint64_t memory_limit_of_node(const struct groups *groups, node_id id);
 uint64_t memory_limit_of_shard(const struct groups *groups, group_id group);
 
-/* For a leader that is about to propose a write. False, with the text of TOOBIG: it is refused. */
-bool memory_limits_admit(struct replica *replica,
-                         const struct request *write,
-                         struct bytes encoded,
-                         char out_refusal[METER_REFUSAL_SIZE]);
+enum memory_verdict {
+    MEMORY_FITS,
+    MEMORY_REFUSED,
+    MEMORY_NEEDS_TRIAL /* No limit is logged that would stop it (speculation_fits). */
+};
+
+/* For a leader that is about to propose a write of `size` bytes. Unless it fits, *out_limit is the
+ * shard's limit. */
+enum memory_verdict memory_limits_admit(struct replica *replica,
+                                        const struct request *write,
+                                        size_t size,
+                                        uint64_t *out_limit);
 
 /* Stops the node after machine_apply has returned Q_ENOMEM, and names the budget that it needs. */
 void memory_limits_fail(struct node_context *ctx, const struct machine *machine);

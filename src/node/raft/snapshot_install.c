@@ -7,6 +7,7 @@
 #include "base/check.h"
 #include "base/mark.h"
 #include "base/os/log.h"
+#include "db/machine/long_entry.h"
 #include "node/context/context.h"
 #include "node/raft/snapshot_private.h"
 #include "store/ingester.h"
@@ -31,8 +32,8 @@ static void install_end(struct groups *groups)
     struct replica *replica = installation->replica;
     const raft_index index = installation->index;
     machine_deinit(&replica->machine);
-    const int err = machine_init_with(&replica->machine, groups->ctx->engine, replica->group,
-                                      &groups->ctx->shared);
+    const int err = machine_recover(&replica->machine, groups->ctx->engine, replica->group,
+                                    &groups->ctx->shared);
     if (err != Q_OK || replica->machine.meta.applied_index != index) {
         node_fail_storage(groups->ctx, err != Q_OK ? err : Q_ECORRUPT,
                           "a snapshot installed into db/ does not read back");

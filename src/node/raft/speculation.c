@@ -15,14 +15,15 @@
 /* Its rows may take this part of the node's limit for one command. */
 #define MEMORY_PART 8
 
-int speculation_new(const struct replica *replica, struct speculation **out_speculation)
+static int new_above(struct engine *below,
+                     const struct replica *replica,
+                     struct speculation **out_speculation)
 {
     struct node_context *ctx = replica->ctx;
     struct speculation *speculation = heap_alloc(sizeof *speculation);
     struct machine *machine = &speculation->machine;
     list_init(&speculation->link);
-    const int err =
-        machine_init_with(machine, layered_new(ctx->engine), replica->group, &ctx->shared);
+    const int err = machine_init_with(machine, layered_new(below), replica->group, &ctx->shared);
     if (err != Q_OK) {
         speculation_free(speculation);
         return err;
@@ -35,6 +36,11 @@ int speculation_new(const struct replica *replica, struct speculation **out_spec
     speculation->base_index = machine->meta.applied_index;
     *out_speculation = speculation;
     return Q_OK;
+}
+
+int speculation_new(const struct replica *replica, struct speculation **out_speculation)
+{
+    return new_above(replica->ctx->engine, replica, out_speculation);
 }
 
 void speculation_free(struct speculation *speculation)
@@ -114,10 +120,13 @@ int speculation_catch_up(struct speculation *speculation,
     return err;
 }
 
-bool speculation_fits(const struct replica *replica, struct bytes write, uint64_t limit)
+bool speculation_fits(const struct speculation *base,
+                      const struct replica *replica,
+                      struct bytes write,
+                      uint64_t limit)
 {
     struct speculation *speculation = NULL;
-    if (speculation_new(replica, &speculation) != Q_OK) {
+    if (new_above(base->machine.engine, replica, &speculation) != Q_OK) {
         return true; /* The real machine reports storage errors. */
     }
     struct machine *machine = &speculation->machine;

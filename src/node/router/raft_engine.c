@@ -65,15 +65,25 @@ static void note_proposed(struct router *router,
     }
 }
 
-/* False after refusing the write. */
+/* False after refusing or parking the write. */
 static bool fits_in_memory(struct router *router,
                            struct replica *replica,
                            struct node_request *request)
 {
-    char refusal[METER_REFUSAL_SIZE];
-    if (memory_limits_admit(replica, &request->request, payload_bytes(request->payload), refusal)) {
+    uint64_t limit = 0;
+    const enum memory_verdict verdict = memory_limits_admit(
+        replica, &request->request, payload_bytes(request->payload).size, &limit);
+    if (verdict == MEMORY_FITS) {
         return true;
     }
+    const int err = verdict == MEMORY_NEEDS_TRIAL
+                        ? scripting_try_write(router, replica, request, meter_entry_limit(limit))
+                        : Q_ENOMEM;
+    if (err != Q_ENOMEM) {
+        return err == Q_OK;
+    }
+    char refusal[METER_REFUSAL_SIZE];
+    meter_describe(limit, refusal);
     request_refuse(router, request, "TOOBIG", refusal);
     return false;
 }

@@ -62,6 +62,14 @@ void requests_applied(struct router *router,
     measure_entry(router, replica, own);
 }
 
+void requests_entry_suspended(struct router *router, struct replica *replica, raft_index index)
+{
+    struct list *link = list_first(&replica->requests->proposed);
+    const bool is_own = link != NULL && request_at(link)->index == index;
+    timing_end_long_command(router, is_own ? request_at(link) : NULL);
+    router->timing.entry_count = 0;
+}
+
 void requests_deliver(struct router *router, struct replica *replica)
 {
     router->timing.entry_count = 0;

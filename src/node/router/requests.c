@@ -178,9 +178,8 @@ Q_NOINLINE static void submit_to_one_shard(struct router *router, struct node_re
 Q_NOINLINE static bool fits_in_memory(struct command_memory *memory, struct node_request *request)
 {
     const uint64_t copies = request_is_write(request) ? METER_ENTRY_COPIES_MIN : METER_REPLY_COPIES;
-    const uint64_t bytes = copies * request_encoded_size(&request->request);
-    if (bytes <= memory->limit) {
-        meter_borrow(memory, bytes);
+    const uint64_t size = request_encoded_size(&request->request);
+    if (meter_try_borrow(memory, copies * size, size)) {
         return true;
     }
     char refusal[METER_REFUSAL_SIZE];

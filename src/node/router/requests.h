@@ -58,6 +58,8 @@ void requests_applied(struct router *router,
                       size_t reply_start);
 /* The replica is about to apply an entry, or to serve a read that is attached to it. */
 void requests_entry_due(struct router *router, const struct replica *replica);
+/* Counts a slice of that entry as its request's execution. */
+void requests_entry_suspended(struct router *router, struct replica *replica, raft_index index);
 /* Delivers the replies of a batch that has been written to the storage engine. */
 void requests_deliver(struct router *router, struct replica *replica);
 /* Reroutes unconfirmed reads and parked requests after a change of leadership. */

@@ -336,10 +336,10 @@ static void part_done(struct node_request *request, struct bytes reply)
     struct command_memory *memory = &scatter->router->ctx->shared.memory;
     /* The values are in their parts, in the whole reply, and printed. */
     scatter->value_bytes += scatter->op == OP_MGET ? (1 + METER_REPLY_COPIES) * reply.size : 0;
-    if (memory->limit != 0 && scatter->value_bytes > memory->limit) {
+    const uint64_t in_parts = scatter->value_bytes / (1 + METER_REPLY_COPIES);
+    if (!meter_try_borrow(memory, scatter->value_bytes, in_parts)) {
         meter_refuse(&part->reply, memory->limit);
     } else {
-        meter_borrow(memory, scatter->value_bytes);
         buf_append(&part->reply, reply);
     }
     request_times_merge(&scatter->whole->times, &request->times);

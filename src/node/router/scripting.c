@@ -493,6 +493,27 @@ static int speculate(struct router *router,
     return err;
 }
 
+int scripting_try_write(struct router *router,
+                        struct replica *replica,
+                        struct node_request *request,
+                        uint64_t limit)
+{
+    if (request_needs_evaluation(&request->request)) {
+        return Q_OK; /* Its evaluation is metered. */
+    }
+    struct speculation *speculation = NULL;
+    const int err = speculate(router, replica, &speculation);
+    if (err == Q_EAGAIN) {
+        put_off(router, request);
+        return err;
+    }
+    /* The real machine reports storage errors. */
+    return err != Q_OK ||
+                   speculation_fits(speculation, replica, payload_bytes(request->payload), limit)
+               ? Q_OK
+               : Q_ENOMEM;
+}
+
 /* Returns NULL if a replica could not decode the entry. */
 static struct payload *encode_entry(struct node_context *ctx, const struct request *entry)
 {

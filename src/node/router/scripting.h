@@ -28,6 +28,12 @@ struct payload *scripting_evaluate(struct router *router,
                                    struct replica *replica,
                                    struct node_request *request,
                                    hlc_time *stamp);
+/* Tries a write out on the state at the end of the log. Q_OK; Q_ENOMEM: it needs more memory than
+ * `limit`; Q_EAGAIN: that state is not ready, and the request was parked. */
+int scripting_try_write(struct router *router,
+                        struct replica *replica,
+                        struct node_request *request,
+                        uint64_t limit);
 /* Serves OP_SCRIPT_RO from the applied state, or has it tried again. */
 void scripting_read(struct router *router,
                     struct replica *replica,

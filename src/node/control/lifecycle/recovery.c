@@ -9,6 +9,7 @@
 #include "base/check.h"
 #include "base/mark.h"
 #include "base/os/log.h"
+#include "db/machine/long_entry.h"
 #include "node/context/context.h"
 #include "node/control/lifecycle/lifecycle.h"
 #include "node/control/lifecycle/private.h"
@@ -280,7 +281,7 @@ static int start(struct control *control,
     struct replica *replica = replica_new(control->groups, group);
     placing_enter(replica);
     int err =
-        machine_init_with(&replica->machine, control->ctx->engine, group, &control->ctx->shared);
+        machine_recover(&replica->machine, control->ctx->engine, group, &control->ctx->shared);
     replica->machine.purge_max = control->ctx->options.purge_max;
     if (err != Q_OK) {
         (void)snprintf(error, error_size,

@@ -1,6 +1,7 @@
 /* Compacts the old part of a log while recovery reads it: see recovery_log.h. */
 #include "base/check.h"
 #include "base/os/heap.h"
+#include "db/machine/long_entry.h"
 #include "node/control/lifecycle/recovery_log.h"
 #include "node/control/state.h"
 #include "node/raft/groups.h"
@@ -41,7 +42,7 @@ static enum stream_mode begin_raft(struct node_context *ctx, struct stream *stre
 {
     const struct group_state *state = &stream->state;
     stream->machine = heap_alloc(sizeof *stream->machine);
-    if (machine_init_with(stream->machine, ctx->engine, stream->group, &ctx->shared) != Q_OK) {
+    if (machine_recover(stream->machine, ctx->engine, stream->group, &ctx->shared) != Q_OK) {
         return STREAM_LOADING;
     }
     stream->machine->purge_max = ctx->options.purge_max;

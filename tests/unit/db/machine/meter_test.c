@@ -1,4 +1,6 @@
 /* The memory meter: a command under any limit is done whole or not at all, and alike everywhere. */
+#include "db/machine/long_entry.h"
+#include "db/machine/notify.h"
 #include "unit/db/rows.h"
 
 #define ELEMENTS   120
@@ -184,10 +186,76 @@ TEST(a_start_deletes_the_pages_of_a_copy_that_a_crash_has_interrupted)
     struct machine_shared shared = {0};
     struct machine restarted;
     list_init(&shared.tables);
-    REQUIRE(machine_init_with(&restarted, b.engine, 1, &shared) == Q_OK);
+    REQUIRE(machine_recover(&restarted, b.engine, 1, &shared) == Q_OK);
     EXPECT(machine_hash(&restarted) == before && restarted.meta.layout.memory_limit == 100000);
     machine_deinit(&restarted);
     bench_close(&b);
+    bench_close(&origin);
+}
+
+static bool always(void *context)
+{
+    (void)context;
+    return true;
+}
+
+/* Applies the line, and reads all keys at each suspension. Returns their number, at most `most`. */
+static size_t apply_in_slices(
+    struct bench *b, struct long_entry *run, const char *text, hlc_time hlc, size_t most)
+{
+    buf_clear(&b->reply);
+    struct buf before = outcome_of(b);
+    struct line line;
+    REQUIRE(line_parse(b, text, &line));
+    line.request.follows_version_3 = true;
+    uint8_t room[512];
+    struct writer w = writer_of(room, sizeof room);
+    request_encode(&line.request, &w);
+    const struct raft_entry entry = {.term = b->machine.meta.applied_term,
+                                     .hlc = hlc,
+                                     .kind = RAFT_ENTRY_COMMAND,
+                                     .payload = bytes_of(room, writer_size(&w))};
+    size_t count = 0;
+    for (; count < most && long_entry_apply(run, &b->machine, &entry, &b->reply) == Q_EAGAIN;
+         count++) {
+        buf_clear(&b->reply);
+        struct buf seen = outcome_of(b);
+        REQUIRE(bytes_equal(buf_bytes(&seen), buf_bytes(&before)) &&
+                b->machine.meta.applied_index == b->index);
+        buf_deinit(&seen);
+    }
+    buf_deinit(&before);
+    return count;
+}
+
+TEST(a_suspended_entry_is_invisible_and_ends_as_usual_or_is_cancelled_without_a_write)
+{
+    static const char *const STORES[] = {"COPY list to REPLACE", "COPY zset to REPLACE",
+                                         "SUNIONSTORE to set odd"};
+    struct bench origin;
+    open_filled(&origin);
+    struct long_entry *run = long_entry_new(always, NULL);
+    for (size_t i = 0; i < sizeof STORES / sizeof *STORES; i++) {
+        struct bench whole;
+        struct bench b;
+        open_limited(&whole, &origin, 300000);
+        open_limited(&b, &origin, 300000);
+        (void)line_run(&whole, STORES[i]);
+        const hlc_time hlc = whole.machine.meta.shard_time;
+        REQUIRE(apply_in_slices(&b, run, STORES[i], hlc, 2) == 2);
+        const uint64_t suspended = machine_hash(&b.machine);
+        machine_deinit(&b.machine);
+        REQUIRE(machine_init(&b.machine, b.engine, 1) == Q_OK);
+        b.machine.purge_max = 2;
+        EXPECT(long_entry_machine(run) == NULL && machine_hash(&b.machine) == suspended);
+        EXPECT(apply_in_slices(&b, run, STORES[i], hlc, SIZE_MAX) > 2);
+        (void)notifications_take(&b.machine);
+        REQUIRE(machine_commit(&b.machine) == Q_OK);
+        EXPECT(machine_hash(&b.machine) == machine_hash(&whole.machine));
+        bench_close(&whole);
+        bench_close(&b);
+    }
+    long_entry_free(run);
     bench_close(&origin);
 }
 
@@ -205,4 +273,5 @@ TEST_MAIN(CASE(under_any_limit_a_write_has_its_usual_result_or_leaves_no_trace),
           CASE(under_any_limit_a_read_has_its_usual_reply_or_is_refused),
           CASE(replicas_with_other_budgets_and_other_batches_agree),
           CASE(a_start_deletes_the_pages_of_a_copy_that_a_crash_has_interrupted),
+          CASE(a_suspended_entry_is_invisible_and_ends_as_usual_or_is_cancelled_without_a_write),
           CASE(flushdb_keeps_the_limit))
