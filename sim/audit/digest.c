@@ -95,6 +95,18 @@ void digest_of(struct engine *engine, struct digest *out)
     engine->ops->iterator_free(iterator);
 }
 
+uint64_t digest_of_range(struct engine *engine, struct bytes from, struct bytes to)
+{
+    uint64_t sum = 0;
+    struct engine_iterator *iterator = engine->ops->iterator_new(engine, NULL, from, to);
+    while (engine->ops->iterator_next(iterator)) {
+        sum +=
+            hash_pair(engine->ops->iterator_key(iterator), engine->ops->iterator_value(iterator));
+    }
+    engine->ops->iterator_free(iterator);
+    return sum;
+}
+
 int digest_write(struct digest *digest,
                  struct engine *engine,
                  const struct engine_operation *operations,

@@ -18,6 +18,8 @@ struct digest {
 
 /* Of what the engine holds now. O(n). */
 void digest_of(struct engine *engine, struct digest *out);
+/* What the keys [from, to) contribute. */
+uint64_t digest_of_range(struct engine *engine, struct bytes from, struct bytes to);
 /* Writes the batch to the engine and brings `digest` up to date, unless the write fails. Returns
  * what the engine does. */
 int digest_write(struct digest *digest,

@@ -3,9 +3,11 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/hash.h"
+#include "db/machine/long_entry.h"
 #include "node/control/rebalance/resharding.h"
 #include "node/raft/groups.h"
 #include "node/router/requests.h"
+#include "sim/audit/digest.h"
 #include "sim/world/process.h"
 #include "sim/world/world.h"
 
@@ -326,11 +328,23 @@ size_t host_waiting_bytes_max(const struct sim_options *options)
     return options->parked_max < 1000 ? (size_t)256 * 1024 : WAITING_BYTES_MAX;
 }
 
+/* A suspended entry may have written the pages of its new collection, and nothing else. */
+static uint64_t spilled_digest(struct host *host, group_id group)
+{
+    const struct replica *replica = groups_replica(host->node->groups, group);
+    if (replica == NULL) {
+        return 0;
+    }
+    uint8_t rooms[2][STORAGE_KEY_PAGE_SIZE];
+    const struct page_range pages = long_entry_pages(&replica->machine, rooms);
+    return pages.to.size > 0 ? digest_of_range(host->engine, pages.from, pages.to) : 0;
+}
+
 static void compare_digest(struct host *host, group_id group)
 {
     struct host_group *of = &host->groups[group];
     const raft_index applied = mirror_of(host, group)->applied_index;
-    const uint64_t digest = sim_engine_digest(host->engine, group);
+    const uint64_t digest = sim_engine_digest(host->engine, group) - spilled_digest(host, group);
     if (applied == 0 || applied != of->digest_index || digest != of->digest) {
         check_digest(&host->world->oracles[group], host->id, applied, digest);
         of->digest_index = applied;

@@ -151,6 +151,17 @@ uint64_t long_entry_expired_count(const struct long_entry *run)
     return run != NULL ? notifications_expired_count(run->notifications) : 0;
 }
 
+struct page_range long_entry_pages(const struct machine *machine,
+                                   uint8_t rooms[2][STORAGE_KEY_PAGE_SIZE])
+{
+    if (machine->meter.long_entry == NULL) {
+        return (struct page_range){0};
+    }
+    const uint64_t id = machine->meta.layout.last_id + 1;
+    return (struct page_range){storage_key_page(rooms[0], machine->group, id, 0),
+                               storage_key_page(rooms[1], machine->group, id, UINT64_MAX)};
+}
+
 int long_entry_pause(struct long_entry *run, size_t size)
 {
     const uint64_t limit = run->machine->meter.shared_limit;

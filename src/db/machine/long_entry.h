@@ -6,6 +6,7 @@
 #ifndef Q_DB_MACHINE_LONG_ENTRY_H
 #define Q_DB_MACHINE_LONG_ENTRY_H
 
+#include "db/machine/keys.h"
 #include "db/machine/machine.h"
 
 struct long_entry;
@@ -27,6 +28,15 @@ int long_entry_apply(struct long_entry *run,
 const struct machine *long_entry_machine(const struct long_entry *run);
 /* As notifications_expired_count. NULL is fine. */
 uint64_t long_entry_expired_count(const struct long_entry *run);
+
+struct page_range {
+    struct bytes from;
+    struct bytes to;
+};
+/* The keys that the machine's suspended entry may have written, which are not part of the state
+ * yet. They are built in `rooms`. Both are empty if no entry is suspended. */
+struct page_range long_entry_pages(const struct machine *machine,
+                                   uint8_t rooms[2][STORAGE_KEY_PAGE_SIZE]);
 
 /* Called by the entry after it has spilled `size` bytes, and may suspend it. Q_OK, or
  * Q_EUNAVAILABLE: it is cancelled, and must write nothing more. */

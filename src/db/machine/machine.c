@@ -652,8 +652,15 @@ uint64_t machine_hash(struct machine *machine)
     struct engine_iterator *iterator = machine->engine->ops->iterator_new(
         machine->engine, NULL, storage_key_bytes(&from), storage_key_bytes(&to));
     uint64_t hash = 0;
+    uint8_t rooms[2][STORAGE_KEY_PAGE_SIZE];
+    const struct page_range spilled = long_entry_pages(machine, rooms);
     while (machine->engine->ops->iterator_next(iterator)) {
-        hash = hash_bytes_seeded(machine->engine->ops->iterator_key(iterator), hash);
+        const struct bytes key = machine->engine->ops->iterator_key(iterator);
+        if (spilled.to.size > 0 && bytes_compare(key, spilled.from) >= 0 &&
+            bytes_compare(key, spilled.to) < 0) {
+            continue;
+        }
+        hash = hash_bytes_seeded(key, hash);
         hash = hash_bytes_seeded(machine->engine->ops->iterator_value(iterator), hash);
     }
     machine->engine->ops->iterator_free(iterator);

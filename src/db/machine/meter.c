@@ -119,8 +119,10 @@ static bool reply_fits_unused(struct machine *machine, uint64_t used)
         meter->pages + meter->scratch > meter->limit / LEND_PART) {
         return false;
     }
-    if (meter->reply_limit == 0) { /* One copy of the reply exists already. */
-        meter->reply_limit = used / meter->reply_copies + measure_unused(meter->node);
+    if (meter->reply_limit == 0) {
+        /* One copy of the reply exists already. The caches may still grow while it is read. */
+        meter->reply_limit =
+            used / meter->reply_copies - meter->limit / LEND_PART + measure_unused(meter->node);
     }
     return used <= meter->reply_limit;
 }
@@ -221,8 +223,10 @@ static uint64_t begin(struct machine *machine, const struct request *request, st
         meter_lower(meter_lower(meter->shared_limit, node->limit), meter->caller_limit);
     meter->limit = refusing;
     if (meter->is_in_entry) {
+        /* A command that spills also fills the write-back cache, so its limit is not raised. */
+        const uint64_t allowed = meter_may_spill(request->op) ? logged : meter_entry_limit(logged);
         /* The leader has judged a script's effects, and may apply them without the commands. */
-        refusing = request->op == OP_EFFECTS ? 0 : meter_entry_limit(logged);
+        refusing = request->op == OP_EFFECTS ? 0 : allowed;
         /* An entry with neither limit nor ceiling is still metered, which 0 would turn off. */
         meter->limit = meter_lower(meter_lower(refusing, node->ceiling), UINT64_MAX);
     }

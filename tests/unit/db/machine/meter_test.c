@@ -243,7 +243,9 @@ TEST(a_suspended_entry_is_invisible_and_ends_as_usual_or_is_cancelled_without_a_
         (void)line_run(&whole, STORES[i]);
         const hlc_time hlc = whole.machine.meta.shard_time;
         REQUIRE(apply_in_slices(&b, run, STORES[i], hlc, 2) == 2);
-        const uint64_t suspended = machine_hash(&b.machine);
+        struct machine with_pages = {.engine = b.engine, .group = 1};
+        const uint64_t suspended = machine_hash(&with_pages);
+        EXPECT(suspended != machine_hash(&b.machine));
         machine_deinit(&b.machine);
         REQUIRE(machine_init(&b.machine, b.engine, 1) == Q_OK);
         b.machine.purge_max = 2;
