@@ -92,8 +92,9 @@ void round_finish(struct round *round, struct bytes reply);
 /* Ends it: nothing was done. */
 void round_refuse(struct round *round, const char *prefix, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
-/* ... because too few replicas can be reached for its level. */
-void round_refuse_short(struct round *round, const struct holders *holders);
+/* ... because too few replicas can be reached for its level. Returns false instead while a
+ * missing replica may only be stalled: the round then tries again. */
+bool round_refuse_short(struct round *round, const struct holders *holders);
 
 /* round_reply.c: the answer to a read that found this; a record without a version is nothing. */
 void round_reply(const struct round *round,

@@ -263,8 +263,7 @@ bool round_go_on_reading(struct round *round)
         const int err = read_round_begin(&round->read, round->level, round->request->group,
                                          &round->token, &holders, round->request->deadline_ms);
         if (err == Q_EUNAVAILABLE) {
-            round_refuse_short(round, &holders);
-            return true;
+            return round_refuse_short(round, &holders);
         }
         round->is_begun = err == Q_OK;
         if (!round->is_begun) {

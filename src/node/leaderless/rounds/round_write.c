@@ -132,8 +132,7 @@ static bool begin(struct round *round,
     const int err = write_round_begin(&round->write, round->level, holders,
                                       round->token.map_version, round->request->deadline_ms);
     if (err == Q_EUNAVAILABLE) {
-        round_refuse_short(round, holders);
-        *over = true;
+        *over = round_refuse_short(round, holders);
         return false;
     }
     if (err != Q_OK) {

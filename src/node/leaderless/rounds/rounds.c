@@ -21,6 +21,9 @@
 /* Rounds that nothing happens to are looked at so often: half of the time after which a question is
  * asked again. */
 #define LOOK_MS (READ_ROUND_RETRY_MS / 2)
+/* A connected replica may be silent for so many election timeouts before requests that need it are
+ * refused. A busy disk or a full link causes shorter silences, at either end. */
+#define STALL_TIMEOUTS 3
 
 struct rounds {
     struct list open;
@@ -147,11 +150,26 @@ void round_refuse(struct round *round, const char *prefix, const char *format, .
     request_refuse(round->shards->router, round->request, prefix, text);
 }
 
-void round_refuse_short(struct round *round, const struct holders *holders)
+static bool may_be_stalled(const struct round *round, node_id id)
+{
+    const struct links *links = round->shards->links;
+    const struct peer *peer = links_peer(links, id);
+    return peer != NULL && peer->connected &&
+           links_silent_ms(links, id) <
+               (uint64_t)STALL_TIMEOUTS * round->shards->ctx->options.election_max_ms;
+}
+
+bool round_refuse_short(struct round *round, const struct holders *holders)
 {
     static const char *const LEVELS[] = {"one", "causal", "quorum", "all"};
+    const bool has_time =
+        round->shards->ctx->now_ms + READ_ROUND_RETRY_MS < round->request->deadline_ms;
     size_t live = 0;
     for (size_t i = 0; i < holders->count; i++) {
+        if (has_time && !holders->members[i].is_live &&
+            may_be_stalled(round, holders->members[i].node)) {
+            return false;
+        }
         live += holders->members[i].is_live;
     }
     Q_MARK(LEADERLESS_UNAVAILABLE);
@@ -159,6 +177,7 @@ void round_refuse_short(struct round *round, const struct holders *holders)
                  "level %s needs more replicas of the shard than can be reached (%zu of %zu); "
                  "nothing was done",
                  LEVELS[round->level], live, holders->count);
+    return true;
 }
 
 /* ---- the beginning ---- */

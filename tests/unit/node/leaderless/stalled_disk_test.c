@@ -82,6 +82,27 @@ TEST(a_read_repair_that_is_sent_again_is_logged_once)
     loose_close();
 }
 
-TEST_MAIN(CASE(the_state_is_fetched_once_while_the_disk_stalls),
+TEST(a_quorum_request_outlasts_a_stall_of_both_peers)
+{
+    loose_open(3, 3, 1);
+    loose_set(1, LEVEL_ALL, "k", "old");
+    const struct bytes args[] = {bytes_of_text("k")};
+    static const enum op OPS[] = {OP_GET, OP_DEL};
+    for (size_t i = 0; i < 2; i++) {
+        loose_cut_off(1, true);
+        root_run_for(&world, world.options.election_max_ms + 100);
+        const struct request request = {
+            .op = OPS[i], .level = LEVEL_QUORUM, .keyspace = loose, .args = args, .arg_count = 1};
+        answer_ask(&world, 1, &answer, request, 5000);
+        root_run_for(&world, 200);
+        loose_cut_off(1, false);
+        root_run_for(&world, 1000);
+        EXPECT(answer.count == 1 && answer.item.kind == (i == 0 ? REPLY_BULK : REPLY_INTEGER));
+    }
+    loose_close();
+}
+
+TEST_MAIN(CASE(a_quorum_request_outlasts_a_stall_of_both_peers),
+          CASE(the_state_is_fetched_once_while_the_disk_stalls),
           CASE(a_transfer_waits_while_the_log_has_too_much_to_write),
           CASE(a_read_repair_that_is_sent_again_is_logged_once))
