@@ -20,6 +20,8 @@ console       the web console with 1,000 shards and 1,000,000 keys
     tests/bench/console.py test quorate
 cost          instructions for one command, beside Redis
     tests/bench/cost.py bench quorate
+contention    hot keys, job queues and imports on eight shards against one
+    tests/bench/contention.py test quorate
 cross-shard   rates and CPU time of transactions across shards
     tests/bench/cross_shard.py test quorate
 failover      job queues while the leader is killed, beside Sentinel (needs root)
