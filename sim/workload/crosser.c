@@ -438,9 +438,11 @@ void crossers_init(struct world *world)
         actors_add(world, &PAUSER, 0, PAUSE_COUNT);
         world->crossers.pauser = &world->actors.all[world->actors.count - 1];
     }
+    crowd_init(world);
 }
 
 void crossers_deinit(struct world *world)
 {
+    crowd_deinit(world);
     serial_deinit(&world->crossers.serial);
 }

@@ -35,6 +35,7 @@
 #include "sim/workload/contender.h"
 #include "sim/workload/copier.h"
 #include "sim/workload/crosser.h"
+#include "sim/workload/crowd.h"
 #include "sim/workload/expiring.h"
 #include "sim/workload/expiry_hold.h"
 #include "sim/workload/functions.h"
@@ -127,6 +128,7 @@ struct world {
     struct consumers consumers;
     struct actors actors;
     struct model_client model_clients[MODEL_CLIENTS_MAX];
+    struct crowd crowd;
     struct crossers crossers;
     struct pubsub pubsub;
     struct contenders contenders;

@@ -134,6 +134,11 @@
     X(RAFT_BATCH_SENT, "messages of several groups leave in one frame")                            \
     X(FORWARD_HINTED, "the node asked names another leader, which is asked")                       \
     X(PAGES_PREFETCHED, "a transaction gets pages for its later commands")                         \
+    X(GROUP_COMMITTED, "several transactions commit as one")                                       \
+    X(GROUP_OF_PIPELINE, "requests of one pipeline commit as one")                                 \
+    X(GROUP_MEMBER_EXPELLED, "a transaction cannot run in its group")                              \
+    X(GROUP_MEMBER_RETRIED, "a transaction is tried again after its group has ended")              \
+    X(GROUP_DISSOLVED, "a group gives up because some of its members are held up")                 \
     X(LOCK_QUEUED, "a transaction waits for a lock")                                               \
     X(LOCK_ABORTED, "a home aborts a transaction whose coordinator is silent")                     \
     X(SCATTERED, "a request goes to several groups")                                               \

@@ -7,6 +7,7 @@
 #include "core/cluster/slot.h"
 #include "db/collection/page.h"
 #include "db/collection/rows.h"
+#include "db/cross_shard/workspace_group.h"
 #include "db/cross_shard/workspace_private.h"
 
 #define BLOCK_SIZE ((size_t)2048)
@@ -496,6 +497,8 @@ static int get(struct engine *engine, struct bytes storage_key, struct engine_va
         err = get_key(workspace, name.text, &row);
     } else if (name.space == SPACE_PAGE) {
         err = get_page(workspace, &name, &row);
+    } else if (name.space == SPACE_ID && workspace->group != NULL) {
+        row = member_ids_row(workspace->group, (uint16_t)name.number);
     } else if (name.space == SPACE_ID && workspace->has_id_rows) {
         const struct workspace_key *key =
             workspace_key_in_slot(workspace, (uint16_t)name.number, &own->id_search_from);

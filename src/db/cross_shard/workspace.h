@@ -40,7 +40,7 @@ enum run_result {
     RUN_NEEDS_PAGES,   /* See workspace_ask_pages. */
     RUN_NEEDS_SHARDS,  /* It reads or changes all keys, so all shards must be locked. */
     RUN_NEEDS_LISTING, /* See workspace_ask_listing. */
-    RUN_NEEDS_WATCH,   /* See workspace_ask_watches. */
+    RUN_NEEDS_WATCH,   /* See workspace_ask_watches and workspace_ask_ids. */
     RUN_IS_STALE,      /* The rows do not fit together, or it was interrupted: it begins again. */
     RUN_TOO_BIG
 };
@@ -48,7 +48,9 @@ enum run_result {
 struct workspace {
     /* In. */
     struct bytes request; /* Encoded; borrowed. */
-    struct bytes *args;   /* Scratch of REQUEST_ARGS_MAX, good within one call. */
+    /* Borrowed; may be NULL. `request` is then that of one member at a time. */
+    struct workspace_group *group;
+    struct bytes *args; /* Scratch of REQUEST_ARGS_MAX, good within one call. */
     group_id (*locate)(void *context, struct bytes key);
     void *context;
     uint64_t seed;                     /* For the hashes of keys; clients must not know it. */

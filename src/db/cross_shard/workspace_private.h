@@ -10,6 +10,8 @@
 /* The ids of collections are local to their shards. In a workspace, a loaded collection has the
  * number of its key, from 1, and a new one a number above this. */
 #define WORKSPACE_NEW_IDS ((uint64_t)1 << 32)
+/* In a version that stands for the stamp of the key's shard. No stamp has this bit. */
+#define WORKSPACE_PROVISIONAL ((hlc_time)1 << 62)
 
 /* The most that a prefetched page adds to an answer. A larger one is fetched when a run needs it.
  */
@@ -62,6 +64,19 @@ struct row_name {
 };
 
 struct row_name workspace_row_name(struct bytes storage_key);
+
+/* Decodes the workspace's request into its `args`. */
+struct request workspace_request(const struct workspace *workspace);
+bool request_watches_absent_keys(const struct request *request);
+/* Runs that request on the evaluation's machine, and appends to the workspace's reply. */
+int workspace_execute(struct workspace *workspace,
+                      struct evaluation *evaluation,
+                      const struct request *request);
+/* Whether the run has met a key or a page that is not loaded. */
+static inline bool workspace_has_missed(const struct workspace *workspace)
+{
+    return workspace->missed_count > 0 || workspace->missed_page != NULL;
+}
 
 /* Adds it, as missing, if it is new. */
 struct workspace_key *workspace_key_of(struct workspace *workspace, struct bytes name);

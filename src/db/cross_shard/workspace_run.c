@@ -4,14 +4,13 @@
 #include "core/hlc/hlc.h"
 #include "db/collection/rows.h"
 #include "db/command.h"
+#include "db/cross_shard/workspace_group.h"
 #include "db/cross_shard/workspace_private.h"
 #include "db/machine/notify.h"
 #include "db/transaction.h"
 
 /* For counts of which the workspace knows nothing: they never reach 0. */
 #define MANY ((uint64_t)1 << 40)
-/* In a version that stands for the stamp of the key's shard. No stamp has this bit. */
-#define PROVISIONAL ((hlc_time)1 << 62)
 /* Pages that are prefetched in one round. */
 #define PREFETCH_COUNT_MAX 1024
 /* Bytes that the probes of one round may write and reply, and elements that they may go through. */
@@ -40,7 +39,7 @@ bool request_may_reach_all_keys(const struct request *request, struct bytes *spa
     return request_reaches_all_keys(request);
 }
 
-static struct request decode(const struct workspace *workspace)
+struct request workspace_request(const struct workspace *workspace)
 {
     struct request request;
     const int err = request_decode(workspace->request, &request, workspace->args);
@@ -81,7 +80,7 @@ static void note_command(struct workspace *workspace, const struct request *comm
     }
 }
 
-static bool watches_absent_keys(const struct request *request)
+bool request_watches_absent_keys(const struct request *request)
 {
     for (size_t i = 0; request->op == OP_EXEC && i < (size_t)request->a; i++) {
         if (version_is_absent_since(transaction_watched(request, i).version)) {
@@ -91,15 +90,15 @@ static bool watches_absent_keys(const struct request *request)
     return false;
 }
 
-void workspace_init(struct workspace *workspace)
+static void add_request(struct workspace *workspace)
 {
-    const struct request request = decode(workspace);
+    const struct request request = workspace_request(workspace);
     (void)add_key(workspace, request_first_key(&request));
     (void)request_all_keys(&request, workspace->args + request.arg_count,
                            REQUEST_ARGS_MAX - request.arg_count, add_key, workspace);
-    workspace->has_script = request_has_script(&request);
-    workspace->detail = ROWS_WITHOUT_VALUES;
-    workspace->is_read_only = request.request_id.size == 0 && !watches_absent_keys(&request);
+    workspace->has_script |= request_has_script(&request);
+    workspace->is_read_only &=
+        request.request_id.size == 0 && !request_watches_absent_keys(&request);
     if (request.op != OP_EXEC) {
         note_command(workspace, &request);
     }
@@ -109,12 +108,27 @@ void workspace_init(struct workspace *workspace)
     }
 }
 
-void workspace_ask_watches(struct workspace *workspace,
-                           const struct workspace_shard *shard,
-                           struct buf *out)
+void workspace_init(struct workspace *workspace)
 {
-    const struct request exec = decode(workspace);
-    for (size_t i = 0; i < (size_t)exec.a; i++) {
+    workspace->detail = ROWS_WITHOUT_VALUES;
+    workspace->is_read_only = true;
+    for (size_t at = 0; workspace_next_request(workspace, &at);) {
+        add_request(workspace);
+    }
+    if (workspace->key_count == 0) {
+        add_request(workspace); /* A group without members still needs a home. */
+    }
+    if (workspace->group != NULL) {
+        workspace_group_begin(workspace);
+    }
+}
+
+static void add_watches(struct workspace *workspace,
+                        const struct workspace_shard *shard,
+                        struct buf *out)
+{
+    const struct request exec = workspace_request(workspace);
+    for (size_t i = 0; exec.op == OP_EXEC && i < (size_t)exec.a; i++) {
         const struct watched watched = transaction_watched(&exec, i);
         uint64_t since = 0;
         if (version_is_absent_since(watched.version) &&
@@ -124,6 +138,15 @@ void workspace_ask_watches(struct workspace *workspace,
             buf_append_uint(out, since, 8);
             buf_append_sized(out, watched.key);
         }
+    }
+}
+
+void workspace_ask_watches(struct workspace *workspace,
+                           const struct workspace_shard *shard,
+                           struct buf *out)
+{
+    for (size_t at = 0; workspace_next_request(workspace, &at);) {
+        add_watches(workspace, shard, out);
     }
     workspace->has_checked_watches = true;
 }
@@ -242,10 +265,10 @@ static int operate(struct workspace *workspace,
 {
     struct machine *machine = evaluation->machine;
     if (request->op == OP_EXEC) {
-        machine->entry_hlc |= PROVISIONAL;
+        machine->entry_hlc |= WORKSPACE_PROVISIONAL;
         resolve_watches(workspace, request);
     }
-    if (workspace->has_script) {
+    if (request_has_script(request)) {
         return evaluate_in_place(evaluation, request, &workspace->reply);
     }
     const int err = machine_operate(machine, request, &workspace->reply);
@@ -257,9 +280,9 @@ static int operate(struct workspace *workspace,
     return err;
 }
 
-static int execute(struct workspace *workspace,
-                   struct evaluation *evaluation,
-                   const struct request *request)
+int workspace_execute(struct workspace *workspace,
+                      struct evaluation *evaluation,
+                      const struct request *request)
 {
     struct machine *machine = evaluation->machine;
     struct buf *reply = &workspace->reply;
@@ -368,7 +391,7 @@ static void find_later_misses(struct workspace *workspace,
                               struct workspace_scratch *scratch)
 {
     struct workspace_page *first = workspace->missed_page;
-    const struct request exec = decode(workspace);
+    const struct request exec = workspace_request(workspace);
     const size_t used = workspace_bytes(workspace);
     const size_t limit = workspace_bytes_max(workspace) / 2; /* The rest is for certain needs. */
     size_t count = 0;
@@ -425,11 +448,13 @@ enum run_result workspace_run(struct workspace *workspace,
                               struct evaluation *evaluation,
                               struct workspace_scratch *scratch)
 {
-    struct request request = decode(workspace);
+    struct request request = workspace_request(workspace);
     if (workspace_is_too_big(workspace)) {
         return RUN_TOO_BIG;
     }
-    if (!workspace->has_checked_watches && watches_absent_keys(&request)) {
+    const struct workspace_group *group = workspace->group;
+    if (!workspace->has_checked_watches &&
+        (group != NULL ? group->needs_checks : request_watches_absent_keys(&request))) {
         return RUN_NEEDS_WATCH;
     }
     struct workspace_engine engine;
@@ -455,14 +480,16 @@ enum run_result workspace_run(struct workspace *workspace,
     workspace->missed_count = 0;
     workspace->missed_page = NULL;
     workspace->missed_place = KEY_PLACE_END;
-    machine_fail(&machine, execute(workspace, evaluation, &request));
+    machine_fail(&machine, group != NULL ? workspace_group_execute(workspace, evaluation)
+                                         : workspace_execute(workspace, evaluation, &request));
     workspace->version =
         op_writes(request.op) ? workspace->shards[0]->state.stamp : machine.met_hlc;
     const enum run_result result =
         evaluation->usage.is_interrupted ? RUN_IS_STALE : finish(workspace, evaluation, held_ms);
     machine_end(&machine, scratch);
     evaluation->machine = NULL;
-    if (result == RUN_NEEDS_PAGES && request.op == OP_EXEC && !workspace->has_script) {
+    if (result == RUN_NEEDS_PAGES && group == NULL && request.op == OP_EXEC &&
+        !workspace->has_script) {
         find_later_misses(workspace, &meta, scratch);
     }
     return result;

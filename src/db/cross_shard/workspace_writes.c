@@ -7,6 +7,7 @@
 #include "base/os/heap.h"
 #include "core/cluster/slot.h"
 #include "db/collection/rows.h"
+#include "db/cross_shard/workspace_group.h"
 #include "db/cross_shard/workspace_private.h"
 #include "db/machine/notify.h"
 
@@ -211,6 +212,10 @@ static int add_rows(struct collector *collector, size_t first)
         } else if (name.space == SPACE_ID) {
             collector->request_id = name.text;
         }
+    }
+    if (collector->workspace->group != NULL) {
+        member_ids_collect(collector->workspace->group, collector->machine);
+        return err;
     }
     for (size_t i = 0; collector->request_id.size > 0 && i < collector->workspace->shard_count;
          i++) {

@@ -42,6 +42,7 @@ bool resp_causal_has_meta(const struct call *call)
 bool resp_causal_may_have_meta(struct call *call)
 {
     if (resp_causal_has_meta(call) && call->arg_count >= 2) {
+        call->resp->session->pipeline.shows_versions = true;
         return true;
     }
     resp_print_error_format(call->out, "ERR",

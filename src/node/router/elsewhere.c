@@ -80,7 +80,7 @@ static bool is_scan_without_shard(const struct node_context *ctx,
            cluster_map_shard(ctx->view.map, request->group) == NULL;
 }
 
-static void wait_a_moment(struct router *router, struct node_request *request)
+void request_wait_a_moment(struct router *router, struct node_request *request)
 {
     const uint32_t tries = request->turned_away;
     request->again_ms =
@@ -140,22 +140,9 @@ Q_NOINLINE void request_regroup(struct router *router, struct node_request *requ
         request_refuse_gone(router, request);
         return;
     }
-    const bool spans = request->group == GROUP_SEVERAL;
-    if (spans && !router->ctx->booted) {
-        request->turned_away++; /* Until the cluster's version is known. */
-        wait_a_moment(router, request);
-        return;
-    }
-    const bool is_one =
-        !(spans && cross_shard_can_take(router->ctx, request)) && find_group(&finder, asked);
+    const bool is_one = find_group(&finder, asked);
     if (!is_one && cross_shard_can_take(router->ctx, request)) {
         cross_shard_take(router->cross_shard, request);
-        return;
-    }
-    if (spans && cross_shard_is_only_way(router->ctx, asked)) {
-        request_refuse(router, request, "ERR",
-                       "with several shards this needs cluster version 3: run `quorate upgrade "
-                       "finalize` first; nothing was done");
         return;
     }
     const bool stays = asked->op == OP_SCAN || request_has_script(asked);
@@ -173,7 +160,7 @@ Q_NOINLINE void request_regroup(struct router *router, struct node_request *requ
         part(router, request);
     } else if (finder.group == request->group || request->turned_away > HOPS_MAX) {
         request->group = finder.group;
-        wait_a_moment(router, request);
+        request_wait_a_moment(router, request);
     } else {
         Q_MARK(ELSEWHERE_FOLLOWED);
         request->group = finder.group;
@@ -198,7 +185,7 @@ Q_NOINLINE void request_elsewhere(struct router *router,
     }
     request->index = 0;
     request->turned_away++;
-    request_regroup(router, request);
+    (request->group == GROUP_SEVERAL ? cross_shard_route : request_regroup)(router, request);
 }
 
 bool elsewhere_turns_away(struct router *router,

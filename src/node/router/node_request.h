@@ -82,7 +82,10 @@ struct node_request {
     bool refused;           /* The request has ended and certainly had no effect. */
     struct round *round;    /* COORDINATED: owned. */
     void *counting;         /* COUNTING: the count under way. */
-    void *parts;            /* SCATTERED: the state of the module that runs the parts. */
+    union {
+        void *parts;           /* SCATTERED: the state of the module that runs the parts. */
+        struct member *member; /* TRANSACTING: NULL = it cannot be in a group. */
+    };
     request_cancel_fn cancel_parts; /* SCATTERED: cancels the parts. */
     struct waiter *waiter;          /* BLOCKED: owned. */
     /* From here on, nothing is read before it is written. */

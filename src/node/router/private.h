@@ -138,6 +138,11 @@ bool leasing_read(struct router *router, struct replica *replica, struct node_re
 /* answering.c */
 /* Takes the request out of all lists and releases its body. */
 void request_unlink(struct router *router, struct node_request *request);
+/* Moves a request in flight to TRANSACTING, with its body, and from there back to HELD. */
+void request_enter_transaction(struct router *router,
+                               struct node_request *request,
+                               struct member *member);
+void request_leave_transaction(struct router *router, struct node_request *request);
 /* Ends the request with another node's refusal, unless an earlier attempt is in doubt. */
 void request_refused_elsewhere(struct router *router,
                                struct node_request *request,
@@ -172,6 +177,8 @@ group_id keyspace_group_of(const struct node_context *ctx, const struct request 
 
 /* elsewhere.c */
 void elsewhere_init(struct router *router);
+/* Routes the request again after a delay that grows with `turned_away`. */
+void request_wait_a_moment(struct router *router, struct node_request *request);
 /* Handles an ELSEWHERE reply: the shard did nothing, because the keys have moved or are locked. */
 void request_elsewhere(struct router *router,
                        struct node_request *request,

@@ -1,10 +1,10 @@
 /* The states of a request, and the one function that changes them.
  *
  * A request is idle (NEW, DONE), in flight, or a whole that other requests carry out (BLOCKED,
- * SCATTERED). A request in flight is counted, owns its payload and is in the list of deadlines. It
- * begins as SUBMITTED and goes from there into a state in which it waits. Any of those leads back
- * to SUBMITTED (request_unlink_state), from where the request is routed again or ends.
- * docs/internals/request-path.md has the diagram.
+ * SCATTERED, TRANSACTING). A request in flight is counted, owns its payload and is in the list of
+ * deadlines. It begins as SUBMITTED and goes from there into a state in which it waits. Any of
+ * those leads back to SUBMITTED (request_unlink_state), from where the request is routed again or
+ * ends. docs/internals/request-path.md has the diagram.
  *
  * state        waits for                          entered by            list
  * HELD         earlier requests of its pipeline   pipeline_lanes.c      lanes.ready, if due
@@ -54,8 +54,9 @@ enum request_state {
     REQUEST_COUNTING,
     REQUEST_RUNNING,
     REQUEST_COORDINATED,
-    REQUEST_BLOCKED,   /* A blocking command: its waiter submits requests (blocking/waiters.c). */
-    REQUEST_SCATTERED, /* Done by requests to several shards (scatter.c, scan.c, cross_shard/). */
+    REQUEST_BLOCKED,     /* A blocking command: its waiter submits requests (blocking/waiters.c). */
+    REQUEST_SCATTERED,   /* Done by requests to several shards (scatter.c, scan.c). */
+    REQUEST_TRANSACTING, /* Runs as a transaction across shards, or in a group (cross_shard/). */
     REQUEST_DONE
 };
 

@@ -5,6 +5,7 @@
 #include "base/os/heap.h"
 #include "base/os/log.h"
 #include "db/computed.h"
+#include "db/cross_shard/workspace_group.h"
 #include "db/script/catalog.h"
 #include "db/script/evaluate.h"
 #include "db/script/function_store.h"
@@ -652,6 +653,21 @@ Q_NOINLINE void scripting_read(struct router *router,
     node_judge_read(router->ctx, err);
 }
 
+/* A group waits only for the texts of its first member. */
+static void defer_members_without_text(struct router *router,
+                                       struct workspace *workspace,
+                                       size_t at)
+{
+    while (workspace_next_request(workspace, &at)) {
+        struct request decoded;
+        const int err = request_decode(workspace->request, &decoded, router->ctx->args);
+        Q_CHECK(err == Q_OK);
+        if (!script_texts_are_ready(router->scripting->texts, &decoded)) {
+            workspace->group->members[at - 1].state = MEMBER_DEFERRED;
+        }
+    }
+}
+
 bool scripting_run_in(struct router *router,
                       keyspace_id keyspace,
                       struct workspace *workspace,
@@ -661,6 +677,8 @@ bool scripting_run_in(struct router *router,
     if (workspace->long_script != NULL) {
         return long_scripts_collect(workspace, out_result);
     }
+    size_t at = 0;
+    (void)workspace_next_request(workspace, &at); /* An empty group runs nothing. */
     struct request decoded;
     const int err = request_decode(workspace->request, &decoded, router->ctx->args);
     Q_CHECK(err == Q_OK);
@@ -677,6 +695,7 @@ bool scripting_run_in(struct router *router,
     const struct script_slice slice = long_scripts_direct_slice(router, &decoded);
     struct evaluation evaluation = {
         .sandbox = sandbox_for(router), .host = &host, .usage.slice = &slice};
+    defer_members_without_text(router, workspace, at);
     *out_result = workspace_run(workspace, &evaluation, scratch);
     workspace->is_long = evaluation.usage.is_interrupted;
     note_evaluation(router, NULL, &evaluation);

@@ -1,4 +1,5 @@
 /* The requests that a transaction sends to its shards, and what their answers mean for it. */
+#include "db/cross_shard/workspace_group.h"
 #include "node/router/cross_shard/coordination.h"
 
 #include <stdio.h>
@@ -297,8 +298,36 @@ void call_to_validate(struct coordination *transaction, struct workspace_shard *
     send_validation(transaction, shard, (struct request){.a = (int64_t)earliest_ms});
 }
 
+static void ids_answered(void *owner, void *first, const struct call_result *result)
+{
+    struct coordination *transaction = owner;
+    if (!is_ok(result)) {
+        take_setback(transaction, member_id_shard(first), result);
+    } else if (workspace_is_too_big(&transaction->workspace)) {
+        coordination_fail_too_big(transaction);
+    } else if (!workspace_load_ids(first, result->rest)) {
+        conclude(transaction, VERDICT_RESTART);
+    }
+    coordination_answered(transaction);
+}
+
+static void call_for_ids(struct coordination *transaction, const struct workspace_shard *shard)
+{
+    for (size_t at = 0;;) {
+        struct request request;
+        struct bytes arg;
+        struct member_id *first = workspace_ask_ids(&transaction->workspace, shard, &at, &request,
+                                                    &arg, begin_body(transaction));
+        if (first == NULL) {
+            return;
+        }
+        send_with_detail(transaction, shard, &request, ids_answered, first);
+    }
+}
+
 void call_to_check_watches(struct coordination *transaction, struct workspace_shard *shard)
 {
+    call_for_ids(transaction, shard);
     workspace_ask_watches(&transaction->workspace, shard, begin_body(transaction));
     send_validation(transaction, shard, (struct request){.b = 1});
 }

@@ -113,6 +113,7 @@ void call_to_renew(struct coordination *transaction, struct workspace_shard *sha
 void call_for_pages(struct coordination *transaction);
 void call_for_listing(struct coordination *transaction, struct workspace_shard *shard);
 void call_to_validate(struct coordination *transaction, struct workspace_shard *shard);
+/* Also looks up the request ids of a group. */
 void call_to_check_watches(struct coordination *transaction, struct workspace_shard *shard);
 void call_to_decide(struct coordination *transaction);
 /* An answer unloads the shard. */

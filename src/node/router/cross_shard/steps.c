@@ -71,7 +71,7 @@ static void end(struct coordination *transaction, enum transaction_outcome outco
 {
     struct cross_shard_stats *stats = &transaction->coordinator->stats;
     const bool is_done = outcome == TRANSACTION_DONE;
-    if (!is_pause(transaction) && crosses_shards(transaction)) {
+    if (!is_pause(transaction) && crosses_shards(transaction) && transaction->order.group == NULL) {
         ++*(!is_done                   ? &stats->failed
             : transaction->takes_locks ? &stats->committed
                                        : &stats->read);
@@ -191,6 +191,7 @@ static void begin_attempt(struct coordination *transaction)
         return;
     }
     *workspace = (struct workspace){.request = buf_bytes(&transaction->request),
+                                    .group = transaction->order.group,
                                     .args = host->args,
                                     .memory = host->memory,
                                     .history = host->history,
