@@ -196,7 +196,7 @@ static void go_with_the_others(struct leaderless_shards *shards, uint64_t elapse
     }
     shards->time_ahead_ms += change_ms < -counted_ms ? -counted_ms : change_ms;
     leaderless_time_follow(shards, median(&clocks));
-    tell_if_off(shards, own_wall_ahead(shards->ctx));
+    tell_if_off(shards, shards->wall_ahead_ms);
 }
 
 /* Nodes whose time is awaited, this one included. One that resumes alone has waited already for
@@ -218,7 +218,7 @@ static size_t count_awaited(const struct leaderless_shards *shards)
  * is ahead has to wait. */
 static int64_t time_alone(const struct leaderless_shards *shards, int64_t least_ms)
 {
-    const int64_t plain_ms = own_wall_ahead(shards->ctx) + (int64_t)shards->leaderless_time.lead_ms;
+    const int64_t plain_ms = shards->wall_ahead_ms + (int64_t)shards->leaderless_time.lead_ms;
     const bool was_behind = plain_ms + ORIGIN_CLOCK_RESERVE_MS_MAX < shards->time_ahead_ms;
     return was_behind && plain_ms >= least_ms ? plain_ms : shards->time_ahead_ms;
 }
@@ -259,7 +259,7 @@ static void set_clock(struct leaderless_shards *shards)
         shards->clock_asked_ms = shards->ctx->now_ms;
         /* Read once: what others were told is what they go by, if the wall clock is set meanwhile.
          */
-        shards->time_ahead_ms = own_wall_ahead(shards->ctx) - shards->wall_off_ms;
+        shards->time_ahead_ms = shards->wall_ahead_ms - shards->wall_off_ms;
     }
     if (!cluster_clock_is_settled(shards->links)) {
         return;
@@ -296,11 +296,21 @@ static void set_clock(struct leaderless_shards *shards)
     shards->looked_at_ms = shards->ctx->now_ms;
 }
 
+static void read_clocks(struct leaderless_shards *shards)
+{
+    const struct env *env = shards->ctx->env;
+    const uint64_t cluster_ms = cluster_clock_now(shards->links);
+    shards->cluster_ahead_ms = (int64_t)(cluster_ms - env->monotonic_ms(env->context));
+    shards->wall_ahead_ms = own_wall_ahead(shards->ctx);
+}
+
 uint64_t leaderless_clock_now_ms(struct leaderless_shards *shards)
 {
     if (!shards->is_clock_set) {
+        read_clocks(shards);
         set_clock(shards);
     } else if (shards->ctx->now_ms >= shards->looked_at_ms + LOOK_MS) {
+        read_clocks(shards);
         go_with_the_others(shards, shards->ctx->now_ms - shards->looked_at_ms);
         shards->looked_at_ms = shards->ctx->now_ms;
     }

@@ -61,6 +61,9 @@ struct leaderless_shards {
     bool has_departed;        /* Some replica remembers an origin that has left. */
     int64_t wall_off_ms;      /* The wall clock here is so far ahead of it, as the log remembers. */
     uint64_t wall_saved_at_ms;
+    /* The wall clock and cluster time at the last adjustment, minus the monotonic clock. */
+    int64_t wall_ahead_ms;
+    int64_t cluster_ahead_ms;
     int64_t time_ahead_ms; /* The nodes' common time, against the monotonic clock. */
     uint64_t looked_at_ms; /* At those of the others. */
     bool is_clock_set;

@@ -12,15 +12,9 @@
 /* Between two polls of the clocks while no majority confirms a change. */
 #define POLL_MS 1000
 
-static int64_t cluster_ahead_ms(struct leaderless_shards *shards)
-{
-    const uint64_t now_ms = cluster_clock_now(shards->links);
-    return (int64_t)(now_ms - shards->ctx->env->monotonic_ms(shards->ctx->env->context));
-}
-
 int64_t leaderless_time_target(struct leaderless_shards *shards)
 {
-    return cluster_ahead_ms(shards) + (int64_t)shards->leaderless_time.lead_ms;
+    return shards->cluster_ahead_ms + (int64_t)shards->leaderless_time.lead_ms;
 }
 
 void leaderless_time_step(struct leaderless_shards *shards, int64_t ahead_ms)
@@ -52,14 +46,14 @@ static bool is_proven(struct leaderless_shards *shards)
 
 uint64_t leaderless_time_lead_of(struct leaderless_shards *shards, int64_t ahead_ms)
 {
-    const int64_t over_ms = ahead_ms - cluster_ahead_ms(shards) + LEAD_UNIT_MS / 2;
+    const int64_t over_ms = ahead_ms - shards->cluster_ahead_ms + LEAD_UNIT_MS / 2;
     return over_ms > 0 ? (uint64_t)over_ms / LEAD_UNIT_MS * LEAD_UNIT_MS : 0;
 }
 
 void leaderless_time_follow(struct leaderless_shards *shards, int64_t median_ahead_ms)
 {
     struct leaderless_time *time = &shards->leaderless_time;
-    const int64_t cluster_ms = cluster_ahead_ms(shards);
+    const int64_t cluster_ms = shards->cluster_ahead_ms;
     const int64_t own_ms = shards->time_ahead_ms;
     const bool is_behind = own_ms < cluster_ms - LEAD_UNIT_MS / 2;
     const uint64_t lead_ms = leaderless_time_lead_of(shards, median_ahead_ms);
