@@ -30,7 +30,7 @@ static struct leaderless_replica *copy_at(const struct world *world, node_id id,
     const struct host *host = &world->hosts[id];
     struct leaderless_replica *replica =
         host_has_booted(host) ? groups_leaderless(host->node->groups, group) : NULL;
-    return replica != NULL && !replica->is_new ? replica : NULL;
+    return replica != NULL && leaderless_has_state(replica) ? replica : NULL;
 }
 
 /* False when the key cannot be read. */

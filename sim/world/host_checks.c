@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "db/machine/long_entry.h"
 #include "node/control/rebalance/resharding.h"
+#include "node/leaderless/shards.h"
 #include "node/raft/groups.h"
 #include "node/router/requests.h"
 #include "sim/audit/digest.h"
@@ -475,6 +476,7 @@ void host_check_turn(struct host *host)
     silent_look(host);
     if (is_healthy) { /* What could not be stored is not lived by. */
         requests_check(host->node->router);
+        leaderless_shards_check(host->node->leaderless);
         look_at_map(host);
     }
     look_who_left(host, count);

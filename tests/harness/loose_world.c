@@ -133,7 +133,7 @@ bool loose_agrees(void)
         struct node *node = loose_node(found->replicas.nodes[i]);
         const struct leaderless_replica *replica =
             node != NULL ? groups_leaderless(node->groups, found->group) : NULL;
-        const uint64_t here = replica != NULL && !replica->is_new
+        const uint64_t here = replica != NULL && leaderless_has_state(replica)
                                   ? node_leaderless_hash(node->leaderless, loose_shard())
                                   : 0;
         if (here == 0 || (hash != 0 && here != hash)) {

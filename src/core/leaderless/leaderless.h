@@ -52,9 +52,11 @@
 
 struct leaderless_origin {
     hlc_time accepted; /* Everything up to here is applied or on its way through the log ... */
-    hlc_time logged;   /* ... and this is the last operation among it, or later. */
-    hlc_time written;  /* The last one that came as an operation since the start; 0 = none did. */
-    hlc_time awaited;  /* Others have it, and it has not been accepted here, ... */
+    /* ... and this is the last operation among it. After a state transfer it is only an upper
+     * bound, which V covers: a vector does not tell writes from heartbeats. */
+    hlc_time logged;
+    hlc_time written; /* The last one that came as an operation since the start; 0 = none did. */
+    hlc_time awaited; /* Others have it, and it has not been accepted here, ... */
     uint64_t awaited_since_ms; /* ... since then. */
     struct origin_stream stream;
 };
@@ -175,6 +177,10 @@ enum stream_found leaderless_relay(const struct leaderless *leaderless,
 
 /* ---- the rest ---- */
 
+/* This replica's own origin. Borrowed until an origin is dropped. */
+const struct leaderless_origin *leaderless_own(const struct leaderless *leaderless);
+/* Whether V covers every write that this replica has made. */
+bool leaderless_has_applied_own(const struct leaderless *leaderless);
 /* The stream of an origin that was added. */
 struct origin_stream *leaderless_stream(struct leaderless *leaderless, origin_id origin);
 /* Forgets operations that everybody has, and more while a stream is larger than `bytes_max`. */

@@ -107,7 +107,7 @@ void leaderless_replica_asked(struct leaderless_replica *replica,
     }
     /* Nothing is written here up to now: who asks may depend on that. */
     hlc_time time = 0;
-    if (!replica->is_new && leaderless_clock_stamp(replica->shards, 0, &time)) {
+    if (leaderless_has_state(replica) && leaderless_clock_stamp(replica->shards, 0, &time)) {
         leaderless_beat(&replica->core, time);
     }
     leaderless_replica_answer(replica, &answer_to, question->key, question->asks);

@@ -46,10 +46,10 @@ struct leaderless_entry {
 struct leaderless_state {
     raft_index released;         /* Entries up to here are gone, ... */
     struct vector gone;          /* ... and these are the last operations among them. */
-    bool is_new;                 /* As replica->is_new, unless a JUMP comes behind it. */
+    bool is_new;                 /* No complete state, unless a JUMP follows. */
     bool is_retired;             /* The replica has gone; its rows may be there still. */
-    bool needs_resync;           /* As replica->needs_resync. */
-    uint64_t filled;             /* As replica->filled. */
+    bool needs_resync;           /* As in struct replica_life. */
+    uint64_t filled;             /* As in struct replica_life. */
     struct scan_position resume; /* Of an unfinished transfer, from cluster version 4. */
 };
 #define LEADERLESS_STATE_SIZE_MAX (44 + 24 * VECTOR_MAX)

@@ -12,6 +12,7 @@
 #include "node/leaderless/clock_driver.h"
 #include "node/leaderless/conflicts.h"
 #include "node/leaderless/merging.h"
+#include "node/leaderless/moves/life_driver.h"
 #include "node/leaderless/private.h"
 #include "node/leaderless/repair/transfer.h"
 #include "node/leaderless/rounds/rounds.h"
@@ -78,10 +79,10 @@ struct leaderless_state leaderless_state_of(const struct leaderless_replica *rep
     return (struct leaderless_state){
         .released = replica->first - 1,
         .gone = replica->gone,
-        .is_new = replica->is_new,
-        .is_retired = replica->drained_ticket != 0,
-        .needs_resync = replica->needs_resync,
-        .filled = replica->filled,
+        .is_new = !leaderless_has_state(replica),
+        .is_retired = replica_life_is_retired(&replica->life),
+        .needs_resync = replica->life.needs_resync,
+        .filled = replica->life.filled,
         .resume = resume->earlier.place > resume->current.place ? resume->earlier : resume->current,
     };
 }
@@ -95,28 +96,6 @@ void leaderless_save_state(struct leaderless_replica *replica)
     Q_CHECK(!w.failed);
     (void)wal_append_state(replica->ctx->wal, replica->group, bytes_of(bytes, writer_size(&w)));
     replica->released = state.released;
-}
-
-void leaderless_save_drained(struct leaderless_replica *replica)
-{
-    replica->drained_ticket = UINT64_MAX; /* For the STATE, which has no ticket yet. */
-    leaderless_save_state(replica);
-    replica->drained_ticket = wal_appended(replica->ctx->wal);
-    replica->shards->drained_ticket = replica->drained_ticket;
-}
-
-void leaderless_begin_resync(struct leaderless_replica *replica)
-{
-    Q_MARK(LEADERLESS_RESYNC);
-    replica->needs_resync = true;
-    replica->asked_count = 0;
-    leaderless_save_state(replica);
-}
-
-void leaderless_end_resync(struct leaderless_replica *replica)
-{
-    replica->needs_resync = false;
-    leaderless_save_state(replica);
 }
 
 bool leaderless_state_read(struct bytes in, struct leaderless_state *out_state)
@@ -241,7 +220,7 @@ static struct vector vector_of(const struct leaderless_entry *entry)
 const struct vector *leaderless_replica_vector(const struct leaderless_replica *replica)
 {
     static const struct vector nothing;
-    return replica->is_new ? &nothing : &replica->core.applied;
+    return !leaderless_has_state(replica) ? &nothing : &replica->core.applied;
 }
 
 static uint32_t key_tag_of(struct bytes key)
@@ -341,14 +320,14 @@ static void recover_entry(struct leaderless_replica *replica, const struct leade
 {
     if (entry->kind == LEADERLESS_ENTRY_JUMP) {
         const struct vector to = vector_of(entry);
-        departed_recover(replica, &to);
+        life_driver_make_room(replica, &to);
         leaderless_jump(&replica->core, &to);
-        replica->is_new = false;
+        life_driver_notify(replica, (struct life_event){.kind = LIFE_VECTOR_ADOPTED});
     } else if (entry->kind == LEADERLESS_ENTRY_WRITE &&
                !vector_covers(&replica->core.applied, entry->dot)) {
         const origin_id origin = entry->dot.origin;
         if (vector_place(&replica->core.applied, origin) == replica->core.applied.count) {
-            departed_recover(replica, &(struct vector){.count = 1, .entries = {entry->dot}});
+            life_driver_make_room(replica, &(struct vector){.count = 1, .entries = {entry->dot}});
             (void)leaderless_add_origin(&replica->core, origin, 0);
         }
         leaderless_make_stream_room(replica, origin, 1);
@@ -395,7 +374,7 @@ static void raise_vector(struct leaderless_replica *replica, const struct leader
         Q_MARK(LEADERLESS_JUMPED);
         const struct vector to = vector_of(entry);
         leaderless_jump(&replica->core, &to);
-        replica->is_new = false;
+        life_driver_notify(replica, (struct life_event){.kind = LIFE_VECTOR_ADOPTED});
         /* A new origin must stamp above every replica's floor, which may exceed the stable time. */
         for (size_t i = 0; i < to.count; i++) {
             hlc_observe(&replica->shards->clock.hlc, to.entries[i].hlc);
@@ -415,7 +394,7 @@ bool leaderless_replica_is_writing(const struct leaderless_replica *replica, str
 static uint64_t keep_share(const struct leaderless_replica *replica, uint64_t keep_bytes)
 {
     const struct leaderless_shards *shards = replica->shards;
-    const bool counts_all = replica->is_new || shards->new_count >= shards->count;
+    const bool counts_all = !leaderless_has_state(replica) || shards->new_count >= shards->count;
     return keep_bytes / (counts_all ? shards->count : shards->count - shards->new_count);
 }
 

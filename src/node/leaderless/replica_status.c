@@ -69,8 +69,8 @@ void node_leaderless_status(const struct leaderless_shards *shards,
     const struct leaderless_replica *replica = replica_at(shards, place);
     *out_status = (struct leaderless_status){
         .group = replica->group,
-        .is_whole = !replica->is_new,
-        .filled = replica->filled,
+        .is_whole = leaderless_has_state(replica),
+        .filled = replica->life.filled,
         .last_entry = replica->last,
         .log_entries = replica->last + 1 - replica->first,
         .log_bytes = replica->bytes,

@@ -8,7 +8,7 @@
 #include "node/context/log_memory.h"
 #include "node/leaderless/clock_driver.h"
 #include "node/leaderless/merging.h"
-#include "node/leaderless/moves/moving.h"
+#include "node/leaderless/moves/life_driver.h"
 #include "node/leaderless/moves/predecessor.h"
 #include "node/leaderless/moves/successor.h"
 #include "node/leaderless/pieces.h"
@@ -153,22 +153,19 @@ static void say_nothing_to_pass_on(struct leaderless_shards *shards, node_id to,
 
 void leaderless_replica_report(struct leaderless_replica *replica, node_id to, bool asks)
 {
-    const bool has_drained =
-        replica->drained_ticket != 0 && replica->drained_ticket <= wal_durable(replica->ctx->wal);
-    if (replica->is_new) {
-        /* Otherwise it would be sent streams that it cannot take yet. */
-        if (has_drained) {
+    const bool is_wanted = groups_wants_replica(replica->ctx, replica->group);
+    const bool is_saved = replica->drained_ticket <= wal_durable(replica->ctx->wal);
+    const bool is_done = replica_life_is_done(&replica->life, &replica->core, is_wanted, is_saved);
+    if (!leaderless_has_state(replica)) {
+        /* A vector would make the peer send streams, which this replica cannot accept yet. */
+        if (is_done) {
             say_nothing_to_pass_on(replica->shards, to, replica->group);
         }
         return;
     }
     struct leaderless_message message = message_of(replica->ctx, LEADERLESS_MSG_REPORT);
-    const size_t self = vector_place(&replica->core.applied, replica->ctx->self);
-    const bool is_wanted = groups_wants_replica(replica->ctx, replica->group);
     message.asks = asks;
-    message.is_done =
-        (has_drained || (replica->sealed != 0 && !replica->needs_resync && is_wanted)) &&
-        replica->core.origins[self].logged <= replica->core.applied.entries[self].hlc;
+    message.is_done = is_done;
     const size_t its = vector_place(&replica->core.applied, to);
     message.written = its < replica->core.applied.count ? replica->core.origins[its].written : 0;
     message.applied = replica->core.applied;
@@ -220,7 +217,7 @@ static void say_gone(struct leaderless_replica *replica, node_id to)
 {
     const uint64_t now_ms = replica->ctx->now_ms;
     struct leaderless_peer *peer = find_peer(replica, to);
-    if (replica->is_new || peer == NULL || now_ms < peer->gone_at_ms) {
+    if (!leaderless_has_state(replica) || peer == NULL || now_ms < peer->gone_at_ms) {
         return;
     }
     Q_MARK(LEADERLESS_STREAM_GONE);
@@ -271,7 +268,7 @@ void leaderless_shards_beat(struct leaderless_shards *shards)
     const bool has_time = leaderless_clock_stamp(shards, 0, &time);
     for (struct list *link = shards->all.next; link != &shards->all; link = link->next) {
         struct leaderless_replica *replica = LIST_ITEM(link, struct leaderless_replica, link);
-        if (has_time && leaderless_replica_is_member(replica) && !replica->is_new) {
+        if (has_time && leaderless_replica_is_member(replica) && leaderless_has_state(replica)) {
             leaderless_beat(&replica->core, time);
         }
         leaderless_replica_touch(replica); /* What was lost is sent again, too. */
@@ -282,7 +279,7 @@ void leaderless_shards_beat(struct leaderless_shards *shards)
  */
 static bool misses_anybody(const struct leaderless_replica *replica, const struct holders *holders)
 {
-    bool misses = !replica->shards->is_clock_set || departed_is_due(replica);
+    bool misses = !replica->shards->is_clock_set || life_driver_has_departed(replica);
     for (size_t i = 0; i < holders->count; i++) {
         misses = misses || !holders->members[i].is_live;
     }
@@ -328,7 +325,7 @@ static void say_stable(struct leaderless_shards *shards, node_id to)
 static hlc_time hold_back(struct leaderless_replica *replica, hlc_time low)
 {
     const struct leaderless *core = &replica->core;
-    const hlc_time written = core->origins[vector_place(&core->applied, core->self)].logged;
+    const hlc_time written = leaderless_own(core)->logged;
     hlc_time delivered = UINT64_MAX;
     for (size_t i = 0; i < core->peer_count; i++) {
         delivered = core->peers[i].has < delivered ? core->peers[i].has : delivered;
@@ -350,11 +347,7 @@ static hlc_time report_replica(struct leaderless_replica *replica)
             leaderless_replica_report(replica, holders.members[i].node, asks);
         }
     }
-    /* A lost origin no longer holds the stable time back. Its deletions must not be purged before
-     * every replica has fetched them. */
-    const bool is_incomplete =
-        replica->is_new || replica->needs_resync || departed_is_unsettled(replica);
-    if (is_incomplete || leaderless_clock_awaits_ceiling(replica->shards)) {
+    if (!life_driver_may_purge(replica) || leaderless_clock_awaits_ceiling(replica->shards)) {
         return 0;
     }
     return hold_back(replica, leaderless_low(&replica->core, &holders));
@@ -455,8 +448,8 @@ static void take_stretch(struct leaderless_replica *replica,
         (log_is_behind(shards->ctx) || disk_space_declines(shards->groups, replica->group) ||
          (leaderless_shards_are_stalled(shards) && log_is_over_memory(shards->ctx)));
     /* A new replica first gets what there is: streams do not say what was deleted before. */
-    if (replica->is_new || knows(replica, stretch) || has_no_room || is_held_back(shards, from) ||
-        !meet_origin(replica, stretch->origin)) {
+    if (!leaderless_has_state(replica) || knows(replica, stretch) || has_no_room ||
+        is_held_back(shards, from) || !meet_origin(replica, stretch->origin)) {
         return;
     }
     leaderless_make_stream_room(replica, stretch->origin, stretch->count);
@@ -482,58 +475,6 @@ static void take_stretch(struct leaderless_replica *replica,
     if (taken == LEADERLESS_TAKEN) {
         leaderless_answer_held(replica);
     }
-}
-
-/* A time of this node that is later than its log knew at start, and that this process has not given
- * out. So an old copy is found out even after it has written alone, beyond what it lacks. */
-static bool is_forgotten(const struct leaderless_replica *replica, hlc_time time, hlc_time found)
-{
-    const hlc_time first = replica->shards->first_stamp;
-    return time > found && time > replica->core.applied.floor && (first == 0 || time < first);
-}
-
-/* A peer has more of this node's writes than the node has made, as far as its log knows: it is a
- * copy of an earlier day, or has lost its end. (What the floor says is said of everybody.) */
-static bool is_from_before(const struct leaderless_replica *replica,
-                           const struct leaderless_message *report)
-{
-    const node_id self = replica->ctx->self;
-    const struct leaderless_origin *own =
-        &replica->core.origins[vector_place(&replica->core.applied, self)];
-    const hlc_time its = vector_time(&report->applied, self);
-    return (its > report->applied.floor &&
-            (its > own->accepted || is_forgotten(replica, its, replica->found_accepted))) ||
-           (!replica->is_new && report->written > own->logged) ||
-           is_forgotten(replica, report->written, replica->found_logged);
-}
-
-/* A shard that lost all its replicas begins empty. One that it had abandoned before may still know
- * writes of this node's earlier replica, which says nothing about this directory. */
-static bool predates_replica(const struct leaderless_replica *replica, node_id peer)
-{
-    const struct cluster_shard *shard = cluster_map_shard(replica->ctx->view.map, replica->group);
-    const bool is_made_since_start = replica->found_logged == UINT64_MAX;
-    return is_made_since_start && shard != NULL && cluster_members_have(&shard->abandoned, peer);
-}
-
-/* The peer has more of a replica that is gone: nobody streams that any more. It may have forgotten
- * it since, together with others, while this one was none of the shard's (seed 5202959). */
-static bool is_left_behind(const struct leaderless_replica *replica, const struct vector *its)
-{
-    const struct holders holders = leaderless_holders(replica->shards, replica->group);
-    const struct vector *own = &replica->core.applied;
-    for (size_t i = 0; i < own->count; i++) {
-        if (own->entries[i].hlc < its->floor) {
-            return true;
-        }
-    }
-    for (size_t i = 0; i < its->count; i++) {
-        if (!vector_covers(&replica->core.applied, its->entries[i]) &&
-            !holders_has_origin(&holders, its->entries[i].origin)) {
-            return true;
-        }
-    }
-    return false;
 }
 
 /* The peer has more of a replica that sends it to this node no more, so it is to pass that on. */
@@ -589,29 +530,13 @@ static void take_report(struct leaderless_replica *replica,
                         const struct leaderless_message *message)
 {
     struct node_context *ctx = replica->ctx;
-    moving_reported(replica, from, message);
-    if (message->applied.count == 0 || successor_is(replica)) {
-        return; /* It has nothing, and will not; or this one knows less still. */
-    }
-    predecessor_reported(replica, from, message);
-    if (is_from_before(replica, message) && !predates_replica(replica, from)) {
-        node_fail(
-            ctx, Q_ESTALE,
-            "node %u has writes of this node that are not here: the data directory is an old "
-            "copy of itself, or its disk has lost what was written. Put the newer one back; or "
-            "leave this node stopped and start it on an empty directory, as a new member",
-            from);
+    if (!life_driver_reported(replica, from, message)) {
         return;
     }
     leaderless_reported(&replica->core, from, vector_time(&message->applied, ctx->self),
                         ctx->now_ms);
-    departed_reported(replica, from, message);
     leaderless_replica_touch(replica);
-    if (!replica->is_new && is_left_behind(replica, &message->applied)) {
-        Q_MARK(LEADERLESS_LEFT_BEHIND);
-        transfer_start(replica, from);
-    }
-    const bool asks = !replica->is_new && is_to_ask(replica, from, &message->applied);
+    const bool asks = leaderless_has_state(replica) && is_to_ask(replica, from, &message->applied);
     if (message->asks || asks) {
         leaderless_replica_report(replica, from, asks);
     }
@@ -650,10 +575,7 @@ static void take_for_replica(struct leaderless_replica *replica,
     case LEADERLESS_MSG_CONFIRM: leaderless_asked_to_confirm(replica, from, message); return;
     case LEADERLESS_MSG_ASK: leaderless_replica_asked(replica, from, message); return;
     case LEADERLESS_MSG_GONE:
-        /* A new replica chooses its source: a leaver may lack this node's earlier writes. */
-        if (!replica->is_new) {
-            transfer_start(replica, from);
-        }
+        life_driver_notify(replica, (struct life_event){.kind = LIFE_STREAM_TRIMMED, .peer = from});
         return;
     case LEADERLESS_MSG_FETCH:
         if (message->other != 0) {

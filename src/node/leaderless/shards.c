@@ -9,8 +9,8 @@
 #include "node/leaderless/conflicts.h"
 #include "node/leaderless/hints/hints.h"
 #include "node/leaderless/merging.h"
+#include "node/leaderless/moves/life_driver.h"
 #include "node/leaderless/moves/lost_replicas.h"
-#include "node/leaderless/moves/moving.h"
 #include "node/leaderless/moves/predecessor.h"
 #include "node/leaderless/moves/successor.h"
 #include "node/leaderless/pieces.h"
@@ -147,7 +147,7 @@ bool leaderless_replica_is_member(const struct leaderless_replica *replica)
 
 bool leaderless_replica_may_serve(const struct leaderless_replica *replica)
 {
-    return leaderless_shards_may_run(replica->shards) && !replica->is_new &&
+    return leaderless_shards_may_run(replica->shards) && leaderless_has_state(replica) &&
            leaderless_replica_is_member(replica);
 }
 
@@ -203,14 +203,14 @@ static bool has_yet_to_speak(const struct leaderless_replica *replica)
 {
     const struct vector *applied = &replica->core.applied;
     const size_t own = vector_place(applied, replica->ctx->self);
-    return !replica->is_new && leaderless_replica_is_member(replica) && own < applied->count &&
-           applied->entries[own].hlc < replica->shards->stable.time;
+    return leaderless_has_state(replica) && leaderless_replica_is_member(replica) &&
+           own < applied->count && applied->entries[own].hlc < replica->shards->stable.time;
 }
 
 /* A new replica on a seat that was vacant has to be filled although the map moves nothing. */
 static bool is_moving(const struct leaderless_replica *replica)
 {
-    return replica->is_new || replica->needs_resync || successor_is(replica) ||
+    return !replica_life_is_synced(&replica->life) || successor_is(replica) ||
            replica->successor != KEYSPACE_NONE ||
            cluster_shard_is_moving(cluster_map_shard(replica->ctx->view.map, replica->group));
 }
@@ -232,11 +232,11 @@ void leaderless_shards_follow_map(struct leaderless_shards *shards)
         struct leaderless_replica *replica = LIST_ITEM(link, struct leaderless_replica, link);
         const struct holders holders = leaderless_holders(shards, replica->group);
         if (has_lost_a_peer(replica, &holders)) {
-            leaderless_begin_resync(replica);
+            life_driver_notify(replica, (struct life_event){.kind = LIFE_PEER_LOST});
         }
         leaderless_set_peers(&replica->core, &holders, shards->ctx->self);
         predecessor_follow_map(replica);
-        shards->has_departed = shards->has_departed || departed_is_due(replica);
+        shards->has_departed = shards->has_departed || life_driver_has_departed(replica);
         shards->is_moving = shards->is_moving || is_moving(replica);
         for (size_t i = 0; i < replica->core.peer_count; i++) {
             struct peer *peer = links_peer(shards->links, replica->core.peers[i].node);
@@ -326,14 +326,6 @@ static void note_what_is_left(const struct leaderless_replica *replica)
     }
 }
 
-static void note_own_stream(struct leaderless_replica *replica, bool was_whole)
-{
-    const struct leaderless *core = &replica->core;
-    const struct leaderless_origin *own = &core->origins[vector_place(&core->applied, core->self)];
-    replica->found_accepted = was_whole ? own->accepted : UINT64_MAX;
-    replica->found_logged = was_whole ? own->logged : UINT64_MAX;
-}
-
 static struct leaderless_replica *leaderless_replica_new(struct leaderless_shards *shards,
                                                          group_id group)
 {
@@ -395,9 +387,7 @@ static void take_state(struct leaderless_replica *replica, const struct leaderle
     replica->first = state->released + 1;
     replica->last = state->released;
     replica->gone = state->gone;
-    replica->is_new = state->is_new;
-    replica->needs_resync = state->needs_resync;
-    replica->filled = state->filled;
+    replica_life_init(&replica->life, !state->is_new, state->needs_resync, state->filled);
     replica->resume.current = state->resume;
 }
 
@@ -412,8 +402,9 @@ int leaderless_replica_start(struct leaderless_shards *shards,
         take_state(replica, found->state);
     } else {
         /* A replica that comes later is one of the shard's only when it has everything. */
-        replica->is_new = !leaderless_replica_is_member(replica) || is_of_successor(replica) ||
-                          is_seated_late(replica);
+        const bool has_state = leaderless_replica_is_member(replica) && !is_of_successor(replica) &&
+                               !is_seated_late(replica);
+        replica_life_init(&replica->life, has_state, false, 0);
     }
     const raft_index log_first = take_entries(replica, found);
     int err =
@@ -441,9 +432,10 @@ int leaderless_replica_start(struct leaderless_shards *shards,
     note_what_is_left(replica);
     /* What others have told of times without writes is forgotten, and comes again. */
     leaderless_recovered(&replica->core, &shards->clock, shards->ctx->self, 0);
-    note_own_stream(replica, found->state != NULL && !replica->is_new);
     if (found->state == NULL) {
         leaderless_save_state(replica);
+    } else if (leaderless_has_state(replica)) {
+        replica->life.rollback = rollback_baseline(&replica->core);
     }
     add(replica);
     return Q_OK;
@@ -470,14 +462,14 @@ void leaderless_replica_free(struct leaderless_replica *replica)
     struct route *route = groups_route(shards->groups, replica->group);
     transfer_stop(replica);
     transfer_stop_sending(replica);
-    moving_stop(replica);
+    life_driver_stop(replica);
     successor_stop(replica);
     scrub_leave(replica);
     leaderless_drop_held(replica);
     if (route != NULL && route->leaderless == replica) {
         route->leaderless = NULL;
         shards->count--;
-        rounds_leave(shards, replica->group, replica->sealed);
+        rounds_leave(shards, replica->group, replica->life.sealed);
     }
     leaderless_feed_deinit(replica); /* Those who ask again must not find it. */
     list_remove(&replica->link);
@@ -583,12 +575,10 @@ void leaderless_shards_turn(struct leaderless_shards *shards)
         shards->is_moving = false;
         for (struct list *link = shards->all.next; link != &shards->all; link = link->next) {
             struct leaderless_replica *replica = LIST_ITEM(link, struct leaderless_replica, link);
-            transfer_turn(replica);
-            moving_turn(replica);
-            departed_turn(replica);
-            shards->has_departed = shards->has_departed || departed_is_due(replica);
+            life_driver_tick(replica);
+            shards->has_departed = shards->has_departed || life_driver_has_departed(replica);
             shards->is_moving = shards->is_moving || is_moving(replica);
-            new_count += replica->is_new;
+            new_count += !leaderless_has_state(replica);
         }
         shards->new_count = new_count;
     } else if (shards->ctx->now_ms >= shards->fill_at_ms) {
@@ -627,6 +617,13 @@ uint64_t leaderless_shards_deadline(const struct leaderless_shards *shards)
     at_ms = shards->apply_at_ms < at_ms ? shards->apply_at_ms : at_ms;
     at_ms = shards->fill_at_ms < at_ms ? shards->fill_at_ms : at_ms;
     return shards->life_at_ms < at_ms ? shards->life_at_ms : at_ms;
+}
+
+void leaderless_shards_check(const struct leaderless_shards *shards)
+{
+    for (struct list *link = shards->all.next; link != &shards->all; link = link->next) {
+        life_driver_check(LIST_ITEM(link, struct leaderless_replica, link));
+    }
 }
 
 void leaderless_shards_peer_added(struct peer *peer)

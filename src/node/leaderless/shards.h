@@ -28,12 +28,12 @@
 #include "base/list.h"
 #include "core/leaderless/leaderless.h"
 #include "core/leaderless/message.h"
+#include "core/leaderless/replica_life.h"
 #include "core/leaderless/stable.h"
 #include "db/machine/machine.h"
 #include "node/context/payload.h"
 #include "node/leaderless/change_feed.h"
 #include "node/leaderless/log_entry.h"
-#include "node/leaderless/moves/departed.h"
 #include "node/leaderless/repair/scan_position.h"
 #include "node/leaderless/repair/scrub.h"
 #include "node/parts.h"
@@ -63,6 +63,7 @@ struct leaderless_replica {
     struct holders holders; /* The cache of leaderless_holders, for one version of the map. */
     group_id group;
     struct leaderless core;
+    struct replica_life life;
     struct machine machine;
     struct leaderless_entry *entries; /* Owned ring: [first, last]. */
     size_t capacity;
@@ -79,44 +80,29 @@ struct leaderless_replica {
     struct transfer *transfer; /* Owned; NULL = none is under way. */
     struct moving *moving;     /* Owned; NULL = it stays where it is. */
     uint64_t ask_at_ms;        /* Peers are not asked before for what they have of others. */
-    bool is_new;               /* It has never had a whole state. */
-    /* It is leaving, and the others have all that it had (moving.c). Its STATE says "retired" once
-     * this ticket is durable; 0 = it has not drained. */
-    wal_ticket drained_ticket;
-    /* A replica was lost with what it had not passed on. Some of that may have come to others by
-     * other ways than its stream, and no vector tells: each is asked for its state once. */
-    bool needs_resync;
-    size_t asked_count;
-    node_id asked[REPLICAS_MAX]; /* Those who have given it. */
-    struct list news_link;       /* In shards->news: peers may lack something. */
-    hlc_time awaited;            /* The newest own write that waits for receipts. */
+    wal_ticket drained_ticket; /* Of the STATE that retires the replica; 0 = none. */
+    raft_index floor_index;    /* The last entry that was logged to raise the floor. */
+    struct list news_link;     /* In shards->news: peers may lack something. */
+    hlc_time awaited;          /* The newest own write that waits for receipts. */
     /* The highest level of the durable writes that wait for the stream to leave; else ONE. */
     enum leaderless_level urgency;
-    /* Of a keyspace that is resharded, its successor, the seal (0 = none), and how far the others
-     * had got when they found it sealed (predecessor.h). */
-    keyspace_id successor;
-    uint64_t sealed;
-    struct vector seals;
-    /* Of a successor (successor.h): what it is doing, owned, for which seal it has everything, as
-     * the log knows, and that its end is on its way through the log. */
-    struct filling *filling;
-    uint64_t filled;
-    bool takes_over;
+    keyspace_id successor;   /* While the keyspace is resharded (predecessor.h). */
+    struct filling *filling; /* Owned; NULL unless a reshard fills this replica (successor.h). */
     hlc_time since;          /* What is written is stamped above: cluster_keyspace.since. */
     raft_index merged_until; /* The last entry whose value merges with others. */
-    /* What its log knew of this node's own stream at start: the time up to which it was complete,
-     * and its last write. UINT64_MAX: the replica had no whole state then. */
-    hlc_time found_accepted;
-    hlc_time found_logged;
     struct leaderless_replica_low low;
     struct transfer_progress progress;
     struct transfer_resume resume;
     uint64_t transfer_at_ms; /* Peers cannot start another transfer before. */
     struct list senders;     /* Owned: transfers from this replica (transfer_send.c). */
-    struct departed departed;
     struct leaderless_checks checks;
     struct leaderless_feed feed;
 };
+
+static inline bool leaderless_has_state(const struct leaderless_replica *replica)
+{
+    return replica_life_has_state(&replica->life);
+}
 
 /* ---- shards.c: life ---- */
 
@@ -151,6 +137,8 @@ void leaderless_shards_follow_map(struct leaderless_shards *shards);
 void leaderless_shards_met(struct leaderless_shards *shards, node_id peer);
 void leaderless_shards_turn(struct leaderless_shards *shards);
 uint64_t leaderless_shards_deadline(const struct leaderless_shards *shards);
+/* Asserts the invariants of all replicas, between two turns. */
+void leaderless_shards_check(const struct leaderless_shards *shards);
 /* The replicas of the shard as this node sees them, itself first. */
 struct holders leaderless_holders(const struct leaderless_shards *shards, group_id group);
 /* Its disk is no old copy of itself, as far as the Raft groups here know, so it may speak. */
@@ -167,11 +155,6 @@ struct leaderless_state leaderless_state_of(const struct leaderless_replica *rep
 void leaderless_save_state(struct leaderless_replica *replica);
 /* Writes it, and lets the log forget the entries that the replica has dropped. */
 void leaderless_log_release(struct leaderless_replica *replica);
-/* Sets replica->drained_ticket. No start will use this replica again. */
-void leaderless_save_drained(struct leaderless_replica *replica);
-/* See replica->needs_resync. */
-void leaderless_begin_resync(struct leaderless_replica *replica);
-void leaderless_end_resync(struct leaderless_replica *replica);
 /* Takes the payload. The stream of a LEADERLESS_ENTRY_WRITE's origin has been told
  * (leaderless_write, _take).
  */

@@ -18,7 +18,7 @@
 #include "node/control/disaster/rescue.h"
 #include "node/control/disaster/rescued.h"
 #include "node/control/lifecycle/lifecycle.h"
-#include "node/leaderless/moves/successor.h"
+#include "node/leaderless/moves/life_driver.h"
 #include "node/offline/rescue_jar.h"
 #include "node/raft/groups.h"
 #include "node/raft/replica.h"
@@ -257,8 +257,7 @@ static void go_on_with_copy(const struct rescue *rescue,
     if (replica == NULL || !cluster_members_have(&group->copies, rescue->survey->self)) {
         return;
     }
-    replica->is_new = successor_is(replica); /* Then it takes over by itself. */
-    leaderless_begin_resync(replica);
+    life_driver_rescued(replica);
 }
 
 static void change_log(const struct rescue *rescue, struct node *node)

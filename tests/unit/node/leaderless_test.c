@@ -4,7 +4,7 @@
 #include "base/err.h"
 #include "harness/loose_world.h"
 #include "harness/node_inside.h"
-#include "node/leaderless/moves/moving.h"
+#include "node/leaderless/moves/life_driver.h"
 #include "node/leaderless/repair/transfer.h"
 #include "node/leaderless/replica_status.h"
 
@@ -555,7 +555,7 @@ TEST(replicas_change_when_a_majority_knows_of_it)
                 const struct leaderless_message old = {.kind = LEADERLESS_MSG_REPORT,
                                                        .map_version = shard_now()->changed - 1,
                                                        .applied = replica->core.applied};
-                moving_reported(replica, replicas.nodes[1], &old);
+                life_driver_reported(replica, replicas.nodes[1], &old);
             }
         }
     }
@@ -628,7 +628,7 @@ static node_id who_is_new(void)
     for (node_id at = 1; at <= world.count; at++) {
         const struct leaderless_replica *replica =
             groups_leaderless(loose_node(at)->groups, loose_shard());
-        if (replica != NULL && replica->is_new) {
+        if (replica != NULL && !leaderless_has_state(replica)) {
             return at;
         }
     }

@@ -144,7 +144,7 @@ static bool is_behind(const struct control *control, const struct cluster_shard 
         const bool is_used =
             cluster_map_keyspace(control->ctx->view.map, shard->keyspace)->succeeds ==
             KEYSPACE_NONE;
-        return is_used && (leaderless == NULL || leaderless->is_new);
+        return is_used && (leaderless == NULL || !leaderless_has_state(leaderless));
     }
     const struct replica *replica = groups_replica(control->groups, shard->group);
     return replica == NULL || snapshot_is_installing(replica) || replica->fence.is_up ||

@@ -256,7 +256,7 @@ static void observe_leaderless(struct update *update, const struct cluster_shard
         own.health.state = REPLICA_WAITING;
     }
     record(update, &own);
-    if (replica != NULL && !replica->is_new) {
+    if (replica != NULL && leaderless_has_state(replica)) {
         observe_streams(update, replica);
     }
 }

@@ -132,7 +132,7 @@ static void follow_replicas(struct control *control)
         const bool is_kept = groups_keeps_replica(control->ctx, route->group);
         /* A copy that has drained may have been dropped meanwhile: a new one takes its place. */
         const bool is_outdated = route->leaderless != NULL &&
-                                 route->leaderless->drained_ticket != 0 &&
+                                 replica_life_is_retired(&route->leaderless->life) &&
                                  groups_wants_replica(control->ctx, route->group);
         if (route->is_leaderless && route->leaderless != NULL && (!is_kept || is_outdated)) {
             groups_retire_copy(control, route->leaderless);

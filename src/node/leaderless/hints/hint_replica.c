@@ -66,8 +66,8 @@ static bool can_take(const struct leaderless_replica *replica, uint64_t map_vers
 {
     const struct leaderless_shards *shards = replica->shards;
     return (leaderless_shards_may_run(shards) || shards->ctx->options.resume_alone) &&
-           !replica->is_new && replica->sealed == 0 && leaderless_replica_is_member(replica) &&
-           map_version <= shards->ctx->view.map->version &&
+           leaderless_has_state(replica) && replica->life.sealed == 0 &&
+           leaderless_replica_is_member(replica) && map_version <= shards->ctx->view.map->version &&
            wal_appended(shards->ctx->wal) - wal_durable(shards->ctx->wal) <= LOG_PENDING_MAX;
 }
 

@@ -4,6 +4,7 @@
 #include "base/mark.h"
 #include "db/machine/keys.h"
 #include "node/context/context.h"
+#include "node/leaderless/moves/life_driver.h"
 #include "node/leaderless/private.h"
 #include "node/leaderless/repair/page_reader.h"
 
@@ -21,41 +22,9 @@ void predecessor_follow_map(struct leaderless_replica *replica)
     const uint64_t sealed = successor != NULL ? successor->sealed : 0;
     replica->successor = successor != NULL ? successor->id : KEYSPACE_NONE;
     replica->since = cluster_map_keyspace(map, shard->keyspace)->since;
-    if (replica->sealed != sealed) {
-        replica->sealed = sealed;
-        replica->seals = (struct vector){0};
+    if (replica->life.sealed != sealed) {
+        life_driver_notify(replica, (struct life_event){.kind = LIFE_SEAL_CHANGED, .seal = sealed});
     }
-}
-
-static bool has_logged_all(const struct leaderless_replica *replica)
-{
-    const size_t self = vector_place(&replica->core.applied, replica->ctx->self);
-    return replica->core.origins[self].logged <= replica->core.applied.entries[self].hlc;
-}
-
-void predecessor_reported(struct leaderless_replica *replica,
-                          node_id from,
-                          const struct leaderless_message *report)
-{
-    const bool is_sealed = replica->sealed != 0 && report->map_version >= replica->sealed;
-    const bool is_first = vector_place(&replica->seals, from) == replica->seals.count;
-    if (is_sealed && report->is_done && is_first) {
-        (void)vector_add(&replica->seals, (struct dot){vector_time(&report->applied, from), from});
-    }
-}
-
-/* Everything that was ever written to this shard is in the state. */
-static bool has_everything(const struct leaderless_replica *replica, const struct holders *holders)
-{
-    bool has = replica->sealed != 0 && !replica->needs_resync && has_logged_all(replica);
-    for (size_t i = 0; i < holders->count && has; i++) {
-        const origin_id origin = holders->members[i].origin;
-        const size_t place = vector_place(&replica->seals, origin);
-        has = holders->members[i].node == replica->ctx->self ||
-              (place < replica->seals.count &&
-               vector_covers(&replica->core.applied, replica->seals.entries[place]));
-    }
-    return has;
 }
 
 /* ---- answers ---- */
@@ -92,7 +61,7 @@ void predecessor_asked(struct leaderless_replica *replica,
 {
     struct leaderless_shards *shards = replica->shards;
     const struct cluster_shard *asks = cluster_map_shard(shards->ctx->view.map, question->other);
-    if (replica->is_new || replica->needs_resync ||
+    if (!replica_life_is_synced(&replica->life) ||
         question->map_version > shards->ctx->view.map->version || asks == NULL ||
         asks->keyspace != replica->successor || replica->successor == KEYSPACE_NONE) {
         return;
@@ -102,7 +71,7 @@ void predecessor_asked(struct leaderless_replica *replica,
     struct leaderless_message message = {
         .number = question->number, .place = question->place, .other = replica->group};
     const int err = read_page(replica, &page, question, &message);
-    message.is_done = has_everything(replica, &holders) &&
+    message.is_done = replica_life_has_all_writes(&replica->life, &replica->core, &holders) &&
                       vector_dominates(&message.applied, &replica->core.applied);
     message.are_all_live = holders_live(&holders) == (1u << holders.count) - 1;
     if (err == Q_OK) {

@@ -11,10 +11,6 @@
 
 /* The map has changed: whether the keyspace is sealed. */
 void predecessor_follow_map(struct leaderless_replica *replica);
-/* Another replica says what it has. */
-void predecessor_reported(struct leaderless_replica *replica,
-                          node_id from,
-                          const struct leaderless_message *report);
 /* "What have you got for me that I have not?" By a FETCH with `other`. */
 void predecessor_asked(struct leaderless_replica *replica,
                        node_id from,

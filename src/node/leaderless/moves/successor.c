@@ -6,6 +6,7 @@
 #include "base/os/log.h"
 #include "node/context/context.h"
 #include "node/leaderless/clock_driver.h"
+#include "node/leaderless/moves/life_driver.h"
 #include "node/leaderless/moves/predecessor.h"
 #include "node/leaderless/pieces.h"
 #include "node/leaderless/private.h"
@@ -113,25 +114,13 @@ static void start(struct leaderless_replica *replica, const struct cluster_keysp
 
 static bool is_filled(const struct leaderless_replica *replica)
 {
-    return replica->filled != 0 && replica->filled == keyspace_of(replica)->filled;
+    return replica->life.filled != 0 && replica->life.filled == keyspace_of(replica)->filled;
 }
 
 bool successor_is(const struct leaderless_replica *replica)
 {
-    return replica->is_new &&
+    return !leaderless_has_state(replica) &&
            (keyspace_of(replica)->succeeds != KEYSPACE_NONE || is_filled(replica));
-}
-
-/* The shard is in force: from now on it has everything that was written before. */
-static void take_over(struct leaderless_replica *replica)
-{
-    if (replica->takes_over) {
-        return; /* It is on its way through the log. */
-    }
-    Q_MARK(SUCCESSOR_TAKES_OVER);
-    const struct vector all = {.floor = keyspace_of(replica)->since};
-    replica->takes_over = true;
-    leaderless_log_jump(replica, &all);
 }
 
 /* ---- questions ---- */
@@ -439,8 +428,8 @@ static bool has_the_last(struct leaderless_replica *replica)
         return false;
     }
     if (filling->ticket == 0) {
-        replica->filled = filling->sealed;
-        leaderless_save_state(replica);
+        life_driver_notify(replica,
+                           (struct life_event){.kind = LIFE_FILLED, .seal = filling->sealed});
         filling->ticket = wal_appended(replica->ctx->wal);
     }
     return filling->ticket <= wal_durable(replica->ctx->wal);
@@ -451,8 +440,9 @@ void successor_turn(struct leaderless_replica *replica)
     const struct cluster_keyspace *keyspace = keyspace_of(replica);
     if (keyspace->succeeds == KEYSPACE_NONE) {
         successor_stop(replica);
-        if (replica->is_new && is_filled(replica)) {
-            take_over(replica);
+        if (!leaderless_has_state(replica) && is_filled(replica)) {
+            life_driver_notify(
+                replica, (struct life_event){.kind = LIFE_RESHARDED, .time = keyspace->since});
         }
         return;
     }

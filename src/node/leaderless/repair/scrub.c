@@ -63,7 +63,7 @@ void scrub_schedule(struct leaderless_replica *replica)
 static bool may_compare(const struct leaderless_replica *replica)
 {
     const struct cluster_shard *shard = cluster_map_shard(replica->ctx->view.map, replica->group);
-    return !replica->is_new && !replica->needs_resync && replica->transfer == NULL &&
+    return replica_life_is_synced(&replica->life) && replica->transfer == NULL &&
            leaderless_replica_is_member(replica) && !cluster_shard_is_moving(shard);
 }
 

@@ -18,8 +18,7 @@
 #include "db/machine/keys.h"
 #include "node/context/context.h"
 #include "node/leaderless/clock_driver.h"
-#include "node/leaderless/moves/moving.h"
-#include "node/leaderless/moves/successor.h"
+#include "node/leaderless/moves/life_driver.h"
 #include "node/leaderless/pieces.h"
 #include "node/leaderless/private.h"
 #include "node/leaderless/repair/page.h"
@@ -89,12 +88,12 @@ static void acknowledge(struct leaderless_replica *replica)
     }
 }
 
-static void begin(struct leaderless_replica *replica, node_id from)
+void transfer_start(struct leaderless_replica *replica, node_id from)
 {
     struct leaderless_shards *shards = replica->shards;
     Q_CHECK(replica->transfer == NULL);
     log_event(LOG_INFO, "transfer_begins", "shard=%u from=%u new=%d", replica->group, from,
-              replica->is_new);
+              !leaderless_has_state(replica));
     replica->transfer = heap_alloc(sizeof *replica->transfer);
     shards->transfer_count++;
     leaderless_shards_are_busy(shards);
@@ -124,12 +123,10 @@ static bool is_end_pending(const struct leaderless_replica *replica)
     return false;
 }
 
-void transfer_start(struct leaderless_replica *replica, node_id from)
+bool transfer_may_start(const struct leaderless_replica *replica)
 {
-    if (replica->transfer == NULL && replica->ctx->now_ms >= replica->transfer_at_ms &&
-        !is_end_pending(replica)) {
-        begin(replica, from);
-    }
+    return replica->transfer == NULL && replica->ctx->now_ms >= replica->transfer_at_ms &&
+           !is_end_pending(replica);
 }
 
 void transfer_stop(struct leaderless_replica *replica)
@@ -171,8 +168,7 @@ void transfer_note_piece(struct leaderless_shards *shards, node_id from, struct 
     }
 }
 
-/* Any replica that has everything, but that one. */
-static node_id choose_source(const struct leaderless_replica *replica, node_id but)
+node_id transfer_choose_source(const struct leaderless_replica *replica, node_id but)
 {
     const struct holders holders = leaderless_holders(replica->shards, replica->group);
     const size_t salt = (size_t)(replica->ctx->now_ms / GIVE_UP_MS);
@@ -190,46 +186,10 @@ static node_id choose_source(const struct leaderless_replica *replica, node_id b
  * cut in one direction (seed 8300176). Somebody else has it, too. */
 static void give_up(struct leaderless_replica *replica)
 {
-    const node_id other = choose_source(replica, replica->transfer->from);
+    const node_id other = transfer_choose_source(replica, replica->transfer->from);
     transfer_stop(replica);
     if (other != NODE_NONE) {
-        begin(replica, other);
-    }
-}
-
-/* The next replica whose state is to be asked for; NODE_NONE when that has to wait. */
-static node_id choose_other_part(struct leaderless_replica *replica)
-{
-    const struct holders holders = leaderless_holders(replica->shards, replica->group);
-    bool waits = false;
-    for (size_t i = 0; i < holders.count; i++) {
-        const struct holder *holder = &holders.members[i];
-        size_t at = 0;
-        while (at < replica->asked_count && replica->asked[at] != holder->node) {
-            at++;
-        }
-        if (!holder->is_now || holder->node == replica->ctx->self || at < replica->asked_count) {
-            continue;
-        }
-        if (holder->is_live) {
-            return holder->node;
-        }
-        waits = true;
-    }
-    if (!waits) {
-        leaderless_end_resync(replica);
-    }
-    return NODE_NONE;
-}
-
-/* Nobody has anything that could be asked for: what this replica has is the whole. */
-static void begin_empty(struct leaderless_replica *replica)
-{
-    static const struct vector nothing;
-    if (!replica->takes_over) {
-        replica->takes_over = true; /* It is on its way through the log. */
-        log_event(LOG_WARN, "lost_shard", "shard=%u", replica->group);
-        leaderless_log_jump(replica, &nothing);
+        transfer_start(replica, other);
     }
 }
 
@@ -237,29 +197,15 @@ void transfer_turn(struct leaderless_replica *replica)
 {
     const struct node_context *ctx = replica->ctx;
     const struct transfer *transfer = replica->transfer;
-    if (successor_is(replica)) {
-        return;
-    }
-    if (transfer != NULL &&
-        (ctx->now_ms >= or_last_piece(replica, transfer->heard_at_ms) + GIVE_UP_MS ||
-         cluster_node_is_lost(cluster_map_node(ctx->view.map, transfer->from)))) {
+    if (ctx->now_ms >= or_last_piece(replica, transfer->heard_at_ms) + GIVE_UP_MS ||
+        cluster_node_is_lost(cluster_map_node(ctx->view.map, transfer->from))) {
         give_up(replica);
-    } else if (transfer != NULL && transfer->owes_acknowledgement) {
+    } else if (transfer->owes_acknowledgement) {
         acknowledge(replica);
-    } else if (transfer != NULL && ctx->now_ms >= transfer->asked_at_ms + ASK_AGAIN_MS &&
+    } else if (ctx->now_ms >= transfer->asked_at_ms + ASK_AGAIN_MS &&
                resend_admit(replica->shards->links, transfer->from, transfer->asked_at_ms,
                             PAGE_SIZE)) {
         ask(replica);
-    } else if (transfer == NULL && replica->is_new &&
-               choose_source(replica, NODE_NONE) != NODE_NONE) {
-        transfer_start(replica, choose_source(replica, NODE_NONE));
-    } else if (transfer == NULL && replica->is_new && moving_is_from_nothing(replica)) {
-        begin_empty(replica);
-    } else if (transfer == NULL && replica->needs_resync && !replica->is_new) {
-        const node_id other = choose_other_part(replica);
-        if (other != NODE_NONE) {
-            begin(replica, other);
-        }
     }
 }
 
@@ -300,8 +246,9 @@ static void finish(struct leaderless_replica *replica, const struct vector *upto
     leaderless_log_jump(replica, upto);
     replica->progress.tried_at_ms = 0;
     /* Only a whole scan of one replica brings its versions that no vector covers. */
-    if (replica->needs_resync && transfer->has_first && replica->asked_count < REPLICAS_MAX) {
-        replica->asked[replica->asked_count++] = transfer->from;
+    if (transfer->has_first) {
+        life_driver_notify(replica,
+                           (struct life_event){.kind = LIFE_FETCHED, .peer = transfer->from});
     }
     if (replica->resume.current.place != 0 || replica->resume.earlier.place != 0) {
         replica->resume = (struct transfer_resume){0};

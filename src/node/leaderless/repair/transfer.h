@@ -5,7 +5,11 @@
 
 #include "node/leaderless/shards.h"
 
-/* A peer says that its stream does not reach back to what this replica has. */
+/* False while a transfer runs, and until peers can have seen the result of the last one. */
+bool transfer_may_start(const struct leaderless_replica *replica);
+/* A live replica other than `but` and this one; NODE_NONE if there is none. */
+node_id transfer_choose_source(const struct leaderless_replica *replica, node_id but);
+/* Fetches the state of `from`. No transfer to this replica may be running. */
 void transfer_start(struct leaderless_replica *replica, node_id from);
 void transfer_asked(struct leaderless_replica *replica,
                     node_id from,
@@ -17,6 +21,7 @@ void transfer_answered(struct leaderless_replica *replica,
 /* The start of a large message from that peer: progress, if it is the page that a transfer awaits.
  */
 void transfer_note_piece(struct leaderless_shards *shards, node_id from, struct bytes incoming);
+/* Repeats a request of the running transfer, or changes its source. */
 void transfer_turn(struct leaderless_replica *replica);
 /* For how long the transfer that is under way has got no further, over all its attempts. */
 uint64_t transfer_stalled_ms(const struct leaderless_replica *replica);

@@ -198,7 +198,8 @@ void transfer_asked(struct leaderless_replica *replica,
 {
     /* Under an older map deletions might still be forgotten without regard to who asks. */
     const bool is_map_old = question->map_version > replica->ctx->view.map->version;
-    if (replica->is_new || is_map_old || leaderless_clock_awaits_ceiling(replica->shards)) {
+    if (!leaderless_has_state(replica) || is_map_old ||
+        leaderless_clock_awaits_ceiling(replica->shards)) {
         return;
     }
     if (question->since.size > 0) {

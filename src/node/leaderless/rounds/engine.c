@@ -83,7 +83,7 @@ static enum local_replica local_replica(const struct route *route)
     if (route->leaderless == NULL) {
         return LOCAL_REPLICA_NONE;
     }
-    return route->leaderless->is_new ? LOCAL_REPLICA_FILLING : LOCAL_REPLICA_WHOLE;
+    return !leaderless_has_state(route->leaderless) ? LOCAL_REPLICA_FILLING : LOCAL_REPLICA_WHOLE;
 }
 
 static hlc_time stable_time(const struct leaderless_shards *shards)

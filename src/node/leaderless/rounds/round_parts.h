@@ -34,7 +34,7 @@ struct round {
     bool is_streamed;  /* Writes: durable here, and the stream was hurried. */
     bool has_replaced; /* Writes: the key had a value. */
     int64_t answer;    /* Of what adds to a value that merges. */
-    uint64_t sealed;   /* replica->sealed, when the replica has gone. */
+    uint64_t sealed;   /* replica->life.sealed, when the replica has gone. */
     struct token token;
     struct bytes key;   /* Borrowed from the request's payload, as ... */
     struct bytes value; /* ... of a SET, or the member asked for. */

@@ -257,7 +257,7 @@ bool round_go_on_reading(struct round *round)
         return round_go_on_scanning(round, replica);
     }
     if (!round->is_begun) {
-        if (replica->sealed != 0 && round->level >= LEADERLESS_QUORUM) {
+        if (replica->life.sealed != 0 && round->level >= LEADERLESS_QUORUM) {
             return false; /* New shards may be in force, and this node has yet to hear of it. */
         }
         const int err = read_round_begin(&round->read, round->level, round->request->group,

@@ -86,7 +86,7 @@ static enum written write_once(struct round *round, struct leaderless_replica *r
         after = times[i] > after ? times[i] : after;
     }
     hlc_time time = 0;
-    if (replica->sealed != 0) {
+    if (replica->life.sealed != 0) {
         Q_MARK(SUCCESSOR_WRITE_WAITS);
         return NOT_YET;
     }
@@ -142,7 +142,7 @@ static bool begin(struct round *round,
     gathering_note_write(round->shards->groups);
     /* A sealed replica writes nothing, so it asks nothing either. */
     const enum past_outcome past =
-        replica->sealed == 0 ? round_learn_past(round, replica, holders) : PAST_DONE;
+        replica->life.sealed == 0 ? round_learn_past(round, replica, holders) : PAST_DONE;
     if (past == PAST_UNAVAILABLE) {
         round_refuse(round, "NOREPLICAS",
                      "too few replicas have answered in time; nothing was done");

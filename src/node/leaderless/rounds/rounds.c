@@ -100,7 +100,7 @@ static bool has_successor_taken_over(const struct round *round)
     const struct node_context *ctx = round->shards->ctx;
     const struct cluster_keyspace *keyspace = node_keyspace(ctx, round->request->request.keyspace);
     const struct leaderless_replica *replica = round_replica(round);
-    const uint64_t sealed = replica != NULL ? replica->sealed : round->sealed;
+    const uint64_t sealed = replica != NULL ? replica->life.sealed : round->sealed;
     return cluster_map_shard(ctx->view.map, round->request->group) == NULL && keyspace != NULL &&
            sealed != 0 && sealed == keyspace->filled;
 }
@@ -428,7 +428,7 @@ void round_expire(struct leaderless_shards *shards, struct node_request *request
         round_refuse(round, "TRYAGAIN",
                      "this node has an older cluster map than the client has met; nothing was "
                      "done");
-    } else if (round_replica(round)->sealed != 0) {
+    } else if (round_replica(round)->life.sealed != 0) {
         round_refuse(round, "TRYAGAIN",
                      "the keyspace is about to have other shards, and one of its nodes does not "
                      "answer; nothing was done");

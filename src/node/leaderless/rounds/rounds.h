@@ -47,8 +47,8 @@ void rounds_applied(struct leaderless_shards *shards,
 /* Goes on with those that wait for time, for a map, or for an answer that does not come. */
 void rounds_turn(struct leaderless_shards *shards);
 uint64_t rounds_deadline(const struct leaderless_shards *shards);
-/* The node's replica of the group has gone, sealed like that (replica->sealed): others are asked,
- * or the outcome is not known. */
+/* The node's replica of the group has gone, sealed like that (replica->life.sealed): others are
+ * asked, or the outcome is not known. */
 void rounds_leave(struct leaderless_shards *shards, group_id group, uint64_t sealed);
 /* Something has changed that many may wait for. */
 void rounds_hurry(struct leaderless_shards *shards);

@@ -277,7 +277,7 @@ TEST(a_replica_that_returns_is_not_filled_by_a_stale_one)
     root_run_for(&world, 1000);
     struct leaderless_replica *replica =
         groups_leaderless(loose_node(nodes.writer)->groups, loose_shard());
-    REQUIRE(replica != NULL && replica->is_new);
+    REQUIRE(replica != NULL && !leaderless_has_state(replica));
     /* The offer arrives between two attempts to fetch from a current replica. */
     transfer_stop(replica);
     const struct leaderless_message offer = {.kind = LEADERLESS_MSG_GONE,
