@@ -144,7 +144,7 @@ bool leaderless_replica_repair(struct leaderless_replica *replica,
     struct leaderless_shards *shards = replica->shards;
     const hlc_time time = leaderless_record_dot(record).hlc;
     if (log_is_behind(shards->ctx) ||
-        !origin_clock_take(&shards->clock, leaderless_clock_now_ms(shards), time)) {
+        !origin_clock_take(&shards->clock.stamps, leaderless_clock_now_ms(shards), time)) {
         return false;
     }
     if (join_pending_repair(replica, record, answer_to)) {

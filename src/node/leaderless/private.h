@@ -3,6 +3,7 @@
 #define Q_NODE_LEADERLESS_PRIVATE_H
 
 #include "base/check.h"
+#include "core/leaderless/median_clock.h"
 #include "node/leaderless/rounds/replica_choice.h"
 #include "node/leaderless/shards.h"
 #include "node/leaderless/time_lead.h"
@@ -18,14 +19,7 @@ struct leaderless_shards_peer {
     struct list said_link;  /* In shards->talking. */
     /* How much of its present silence passed while this node was not isolated. */
     uint64_t confirmed_silence_ms;
-
-    /* Its clock (clock_driver.h). */
-    bool has_wall;          /* It has reported its time. */
-    bool is_wall_set;       /* It goes by the nodes' common time already. */
-    bool has_unstored_step; /* A restart would undo its last step. */
-    bool is_stepping;      /* Its time has stepped to cluster time, and the others are to follow. */
-    int64_t wall_ahead_ms; /* Its time minus this node's monotonic clock. */
-    uint64_t wall_heard_at_ms;
+    struct median_sample clock;
 };
 
 /* The node's replicas. */
@@ -45,30 +39,18 @@ struct leaderless_shards {
     size_t new_count;      /* Of them: had no whole state at the last beat. */
     struct list logging;
     struct list news;
-    struct origin_clock clock;
+    struct median_clock clock;
     struct stable stable;
-    bool knows_stable;       /* Of the others: no time below it is given out. */
     wal_ticket clock_ticket; /* Of a ceiling on its way into the log; 0 = none is. */
-    hlc_time ceiling;        /* That one. */
-    hlc_time first_stamp;    /* Of this process; 0 = none was given out yet. */
     hlc_time low;            /* Of all replicas here, as reported last. */
     hlc_time newest;         /* Written by anybody, as far as is known. */
     hlc_time cleaned;        /* What was stable when deletions were forgotten last ... */
     uint64_t clean_at_ms;    /* ... and when the next key may be due, in ms since 1970; 0 = none. */
-    uint64_t wanted_until_ms; /* The clock is in use. */
-    uint64_t busy_until_ms;   /* Something is written, read or moved. */
-    bool is_moving;           /* Some shard with a replica here, or that replica is apart. */
-    bool has_departed;        /* Some replica remembers an origin that has left. */
-    int64_t wall_off_ms;      /* The wall clock here is so far ahead of it, as the log remembers. */
-    uint64_t wall_saved_at_ms;
-    /* The wall clock and cluster time at the last adjustment, minus the monotonic clock. */
-    int64_t wall_ahead_ms;
-    int64_t cluster_ahead_ms;
-    int64_t time_ahead_ms; /* The nodes' common time, against the monotonic clock. */
-    uint64_t looked_at_ms; /* At those of the others. */
-    bool is_clock_set;
-    uint64_t clock_asked_ms;   /* When it was needed first; 0 = never. */
-    bool is_wall_off;          /* The wall clock is far from it. */
+    uint64_t wanted_until_ms;  /* The clock is in use. */
+    uint64_t busy_until_ms;    /* Something is written, read or moved. */
+    bool is_moving;            /* Some shard with a replica here, or that replica is apart. */
+    bool has_departed;         /* Some replica remembers an origin that has left. */
+    bool is_wall_off;          /* The wall clock was last logged as far from leaderless time. */
     bool is_urgent;            /* One of `news` has an `urgency`. */
     uint64_t push_at_ms;       /* Until then `news` linger. */
     uint64_t spares_at_ms;     /* Until then spare peers are not sent quorum writes. */
@@ -91,8 +73,7 @@ struct leaderless_shards {
     struct origin_operation *operations; /* Owned: scratch for messages. */
     uint32_t fetches;                    /* The last number given to one. */
     group_id last_filled;                /* The successor that was last read a page of this node. */
-    struct leaderless_time leaderless_time;
-    struct conflicts *conflicts; /* Owned; NULL = there was none. */
+    struct conflicts *conflicts;         /* Owned; NULL = there was none. */
 };
 
 /* Durable entries wait for the engine to finish a flush. */

@@ -260,7 +260,8 @@ static void merge(struct leaderless_replica *replica,
         !vector_covers(leaderless_replica_vector(replica), news->version.dot)) {
         merging_store(replica, before, news);
     }
-    entry->has_replaced = !version_is_gone(&before->version, replica->shards->clock.hlc.last);
+    entry->has_replaced =
+        !version_is_gone(&before->version, replica->shards->clock.stamps.hlc.last);
     entry->was_merged = true;
     entry->newest = merging_newest(replica, news);
     if (version_exists(&before->version)) {
@@ -297,7 +298,7 @@ static int store(struct leaderless_replica *replica, struct leaderless_entry *en
         stored_write(&replica->machine, &record, &before.record);
         leaderless_feed_note(replica, &current, &record, &record.version);
     }
-    entry->has_replaced = !version_is_gone(&current, replica->shards->clock.hlc.last);
+    entry->has_replaced = !version_is_gone(&current, replica->shards->clock.stamps.hlc.last);
     entry->newest = write_round_newest(stays, replica->shards->stable.time);
     stored_release(&replica->machine, &before);
     return Q_OK;
@@ -377,7 +378,7 @@ static void raise_vector(struct leaderless_replica *replica, const struct leader
         life_driver_notify(replica, (struct life_event){.kind = LIFE_VECTOR_ADOPTED});
         /* A new origin must stamp above every replica's floor, which may exceed the stable time. */
         for (size_t i = 0; i < to.count; i++) {
-            hlc_observe(&replica->shards->clock.hlc, to.entries[i].hlc);
+            hlc_observe(&replica->shards->clock.stamps.hlc, to.entries[i].hlc);
         }
     }
 }

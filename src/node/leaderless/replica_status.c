@@ -32,7 +32,7 @@ static void backlog_of(const struct leaderless_replica *replica,
             continue;
         }
         if (out->operations == 0) {
-            const uint64_t now_ms = hlc_to_ms(shards->clock.hlc.last);
+            const uint64_t now_ms = hlc_to_ms(shards->clock.stamps.hlc.last);
             const uint64_t then_ms = hlc_to_ms(operation->hlc);
             out->age_ms = now_ms > then_ms ? now_ms - then_ms : 1;
         }
@@ -152,7 +152,8 @@ uint64_t node_leaderless_hash(struct leaderless_shards *shards, group_id group)
     struct leaderless_replica *replica = groups_leaderless(shards->groups, group);
     uint64_t hash = 0;
     if (replica != NULL) {
-        node_judge_read(shards->ctx, stored_hash(&replica->machine, shards->clock.hlc.last, &hash));
+        node_judge_read(shards->ctx,
+                        stored_hash(&replica->machine, shards->clock.stamps.hlc.last, &hash));
     }
     return hash;
 }

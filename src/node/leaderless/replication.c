@@ -186,7 +186,7 @@ static void send_stretch(struct leaderless_replica *replica,
                          node_id to,
                          const struct stretch *stretch)
 {
-    if (hlc_to_ms(stretch->until) == replica->shards->clock.resume_ms &&
+    if (hlc_to_ms(stretch->until) == replica->shards->clock.stamps.resume_ms &&
         leaderless_clock_awaits_ceiling(replica->shards)) {
         return; /* The stretch is sent again, like a lost one. */
     }
@@ -279,7 +279,8 @@ void leaderless_shards_beat(struct leaderless_shards *shards)
  */
 static bool misses_anybody(const struct leaderless_replica *replica, const struct holders *holders)
 {
-    bool misses = !replica->shards->is_clock_set || life_driver_has_departed(replica);
+    bool misses =
+        !median_clock_is_set(&replica->shards->clock) || life_driver_has_departed(replica);
     for (size_t i = 0; i < holders->count; i++) {
         misses = misses || !holders->members[i].is_live;
     }
@@ -311,7 +312,8 @@ static void say_stable(struct leaderless_shards *shards, node_id to)
     message.low = shards->low;
     message.stable = shards->stable.time;
     message.due = awaited_time(shards);
-    if (!shards->knows_stable && shards->ctx->now_ms >= shards->clock_asked_ms + ASK_STABLE_MS) {
+    if (!shards->clock.knows_stable &&
+        shards->ctx->now_ms >= shards->clock.started_at_ms + ASK_STABLE_MS) {
         /* It cannot write before it hears a stable time, and idle peers that have none are silent.
          * Asking for the earliest time makes them talk. */
         message.due = hlc_from_ms(1);
@@ -455,8 +457,9 @@ static void take_stretch(struct leaderless_replica *replica,
     leaderless_make_stream_room(replica, stretch->origin, stretch->count);
     own_operations(operations, stretch->count);
     size_t new = stretch->count;
-    const enum leaderless_taken taken = leaderless_take(
-        &replica->core, &shards->clock, leaderless_clock_now_ms(shards), stretch, operations, &new);
+    const enum leaderless_taken taken =
+        leaderless_take(&replica->core, &shards->clock.stamps, leaderless_clock_now_ms(shards),
+                        stretch, operations, &new);
     if (taken == LEADERLESS_GAP) {
         Q_MARK(LEADERLESS_GAP_MET);
         report_gap(replica, from);
@@ -555,8 +558,8 @@ static void take_stable(struct leaderless_shards *shards,
         stable_reported(&shards->stable, &report);
     }
     stable_adopt(&shards->stable, message->stable);
-    hlc_observe(&shards->clock.hlc, shards->stable.time);
-    shards->knows_stable = true;
+    hlc_observe(&shards->clock.stamps.hlc, shards->stable.time);
+    shards->clock.knows_stable = true;
     leaderless_await_stable(shards, message->due);
     if (message->stable < shards->stable.time && leaderless_shards_pace_ms(shards) == 0) {
         say_stable(shards, from); /* Who has everything is silent, and others wait for it. */

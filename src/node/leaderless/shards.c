@@ -48,7 +48,7 @@ struct leaderless_shards *leaderless_shards_new(struct node_context *ctx,
     shards->fill_at_ms = UINT64_MAX;
     shards->apply_at_ms = UINT64_MAX;
     shards->scrubs.look_at_ms = UINT64_MAX;
-    origin_clock_init(&shards->clock, 0, ORIGIN_CLOCK_DRIFT_MS);
+    median_clock_init(&shards->clock, NULL, false);
     shards->merging = merging_new();
     shards->pieces = pieces_new();
     shards->hints = hints_new();
@@ -177,7 +177,7 @@ static void find_stable_nodes(struct leaderless_shards *shards)
     }
     stable_set_nodes(&shards->stable, since, nodes, count);
     if (count == 1 && nodes[0] == shards->ctx->self) {
-        shards->knows_stable = true;
+        shards->clock.knows_stable = true;
     }
 }
 
@@ -431,7 +431,7 @@ int leaderless_replica_start(struct leaderless_shards *shards,
     }
     note_what_is_left(replica);
     /* What others have told of times without writes is forgotten, and comes again. */
-    leaderless_recovered(&replica->core, &shards->clock, shards->ctx->self, 0);
+    leaderless_recovered(&replica->core, &shards->clock.stamps, shards->ctx->self, 0);
     if (found->state == NULL) {
         leaderless_save_state(replica);
     } else if (leaderless_has_state(replica)) {
@@ -608,7 +608,7 @@ uint64_t leaderless_shards_deadline(const struct leaderless_shards *shards)
     at_ms = pieces_ms < at_ms ? pieces_ms : at_ms;
     const uint64_t push_ms = leaderless_shards_push_deadline(shards);
     at_ms = push_ms < at_ms ? push_ms : at_ms;
-    const uint64_t clean_at_ms = shards->clean_at_ms - (uint64_t)shards->time_ahead_ms;
+    const uint64_t clean_at_ms = shards->clean_at_ms - (uint64_t)shards->clock.offset_ms;
     if (leaderless_shards_pace_ms(shards) > 0) {
         at_ms = shards->beat_at_ms < at_ms ? shards->beat_at_ms : at_ms;
     } else if (shards->clean_at_ms != 0 && clean_at_ms < at_ms) {
@@ -621,6 +621,7 @@ uint64_t leaderless_shards_deadline(const struct leaderless_shards *shards)
 
 void leaderless_shards_check(const struct leaderless_shards *shards)
 {
+    median_clock_check(&shards->clock);
     for (struct list *link = shards->all.next; link != &shards->all; link = link->next) {
         life_driver_check(LIST_ITEM(link, struct leaderless_replica, link));
     }

@@ -137,7 +137,7 @@ void leaderless_shards_follow_map(struct leaderless_shards *shards);
 void leaderless_shards_met(struct leaderless_shards *shards, node_id peer);
 void leaderless_shards_turn(struct leaderless_shards *shards);
 uint64_t leaderless_shards_deadline(const struct leaderless_shards *shards);
-/* Asserts the invariants of all replicas, between two turns. */
+/* Asserts the invariants of the clock and all replicas, between two turns. */
 void leaderless_shards_check(const struct leaderless_shards *shards);
 /* The replicas of the shard as this node sees them, itself first. */
 struct holders leaderless_holders(const struct leaderless_shards *shards, group_id group);

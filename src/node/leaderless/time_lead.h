@@ -1,10 +1,8 @@
-/* How the common time of leaderless shards (clock_driver.h) follows cluster time
- * (node/links/cluster_clock.h, docs/decisions/0041).
+/* Converts between times of day and leaderless time (core/leaderless/median_clock.h).
  *
- * Versions and stored deadlines are in the common time, which never goes back. When it is behind a
- * confirmed cluster time it steps forward. When it is ahead it keeps its *lead*, which is added to
- * every time of day that comes in (EXAT, PXAT, restore) and taken off every one that goes out
- * (EXPIRETIME, backups). The lead is a whole number of seconds, so that all nodes find the same.
+ * Stored deadlines are in leaderless time, which keeps a lead when the wall clocks are set back.
+ * The lead is added to every time of day that comes in (EXAT, PXAT, restore), and subtracted from
+ * every one that goes out (EXPIRETIME, backups).
  */
 #ifndef Q_NODE_LEADERLESS_TIME_LEAD_H
 #define Q_NODE_LEADERLESS_TIME_LEAD_H
@@ -14,30 +12,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* All zero at first. */
-struct leaderless_time {
-    uint64_t lead_ms;
-    uint64_t saved_lead_ms; /* As the log has it. */
-    uint64_t off_since_ms;  /* A step or another lead seems due since then; 0 = none does. */
-    uint64_t stepped_to_ms; /* The common time after the last step of this process. */
-    bool is_recovered;      /* The lead is from the log. */
-    /* This node has stepped, and tells the others to follow until all have: the clocks may be set
-     * back before they see for themselves, and they would refuse its writes for as long. */
-    bool is_stepping;
-    bool saved_is_stepping;
-};
-
-/* The lead that a common time with that offset from the monotonic clock has. */
-uint64_t leaderless_time_lead_of(struct leaderless_shards *shards, int64_t ahead_ms);
-/* Steps, or finds the lead. `median_ahead_ms`: the median of the nodes' common times, as an offset
- * from the monotonic clock. Does nothing before cluster version 2. */
-void leaderless_time_follow(struct leaderless_shards *shards, int64_t median_ahead_ms);
-/* Sets the common time forward to that offset from the monotonic clock. */
-void leaderless_time_step(struct leaderless_shards *shards, int64_t ahead_ms);
-/* What the common time should be, as an offset from the monotonic clock. */
-int64_t leaderless_time_target(struct leaderless_shards *shards);
-
-/* Between a time of day and the common time, both in ms since 1970; 0 means never, and stays 0. */
+/* Between a time of day and leaderless time, both in ms since 1970; 0 means never, and stays 0. */
 static inline uint64_t leaderless_time_from_real(uint64_t real_ms, uint64_t lead_ms)
 {
     return real_ms == 0 ? 0 : real_ms + lead_ms;
@@ -47,7 +22,7 @@ static inline uint64_t leaderless_time_to_real(uint64_t common_ms, uint64_t lead
 {
     return common_ms > lead_ms ? common_ms - lead_ms : common_ms > 0;
 }
-/* How far the time of replicas is ahead of real time. */
+/* How far leaderless time is ahead of real time. */
 uint64_t leaderless_time_lead_ms(const struct leaderless_shards *shards);
 
 #endif

@@ -37,7 +37,7 @@ static void write_of(origin_id origin, const char *key)
     size_t new = 0;
     REQUIRE(leaderless_add_origin(&replica->core, origin, 0) != NULL);
     leaderless_make_stream_room(replica, origin, 1);
-    REQUIRE(leaderless_take(&replica->core, &node->leaderless->clock,
+    REQUIRE(leaderless_take(&replica->core, &node->leaderless->clock.stamps,
                             leaderless_clock_now_ms(node->leaderless), &stretch, &operation,
                             &new) == LEADERLESS_TAKEN);
     leaderless_note_write(node->leaderless, time);

@@ -183,8 +183,7 @@ TEST(what_was_written_an_hour_ahead_does_not_stop_quorums)
     world.judge = lose_what_copies_of_3_say;
     root_run_for(&world, 6000);
     world.places[3].wall_ahead_ms += 3600000;
-    loose_node(3)->leaderless->is_clock_set = false;
-    loose_node(3)->leaderless->clock_asked_ms = 0;
+    loose_node(3)->leaderless->clock.phase = MEDIAN_IDLE;
     root_run_for(&world, 3000);
     loose_set(3, LEVEL_ONE, "k", "later");
     world.judge = NULL;

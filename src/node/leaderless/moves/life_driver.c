@@ -51,7 +51,7 @@ static bool fill_view(const struct leaderless_replica *replica, struct life_view
         .core = &replica->core,
         .shard = shard,
         .holders = leaderless_holders(replica->shards, replica->group),
-        .first_stamp = replica->shards->first_stamp,
+        .first_stamp = replica->shards->clock.first_stamp,
         .gives_up_lost = ctx->options.gives_up_lost,
         .can_force_floor = node_has_version(ctx, CLUSTER_VERSION_3),
         .is_successor = successor_is(replica),

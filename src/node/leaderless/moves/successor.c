@@ -346,7 +346,7 @@ static void report(struct leaderless_replica *replica)
         .epoch = shard->epoch,
         .filler = shards->ctx->self,
         .sealed = filling->sealed,
-        .time = filling->sealed != 0 ? shards->clock.hlc.last : 0,
+        .time = filling->sealed != 0 ? shards->clock.stamps.hlc.last : 0,
     };
     filling->is_asking = true;
     filling->change.done = answered;

@@ -142,7 +142,7 @@ static void ask(struct scrub *step, uint64_t place, uint64_t end)
     struct leaderless_shards *shards = step->replica->shards;
     step->slice.place = place;
     step->slice.end = end;
-    step->slice.now = shards->clock.hlc.last;
+    step->slice.now = shards->clock.stamps.hlc.last;
     const int err = slice_read(step->replica, &step->slice, SLICE_KEYS, SLICE_BYTES);
     if (err != Q_OK) {
         node_judge_read(shards->ctx, err);
@@ -257,8 +257,8 @@ static bool repair(struct leaderless_replica *replica,
         memcpy(payload->data, right->payload.data, payload->size);
     }
     leaderless_log_append(replica, LEADERLESS_ENTRY_RESTORE, payload, NULL);
-    leaderless_note_write(shards,
-                          shards->clock.hlc.last); /* Deletions are forgotten while it is busy. */
+    leaderless_note_write(
+        shards, shards->clock.stamps.hlc.last); /* Deletions are forgotten while it is busy. */
     return true;
 }
 

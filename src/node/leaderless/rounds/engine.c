@@ -35,8 +35,8 @@ static void describe_replica(const struct leaderless_replica *replica,
     out->size = record->value.size;
     out->time = version->dot.hlc;
     out->origin = version->dot.origin;
-    out->expires_ms = leaderless_time_to_real(hlc_to_ms(version->expires),
-                                              replica->shards->leaderless_time.lead_ms);
+    out->expires_ms =
+        leaderless_time_to_real(hlc_to_ms(version->expires), replica->shards->clock.lead_ms);
     const struct vector *applied = &replica->core.applied;
     for (size_t i = 0; i < applied->count; i++) {
         buf_append_format(&out->has, "%s%" PRIu32 ":%" PRIu64, i > 0 ? " " : "",

@@ -115,9 +115,8 @@ static void reply_getrange(struct read *read, struct buf *reply)
 
 static void reply_ttl(struct read *read, struct buf *reply)
 {
-    const uint64_t lead_ms = (read->request->flags & REQUEST_ABSOLUTE) != 0
-                                 ? read->round->shards->leaderless_time.lead_ms
-                                 : 0;
+    const uint64_t lead_ms =
+        (read->request->flags & REQUEST_ABSOLUTE) != 0 ? read->round->shards->clock.lead_ms : 0;
     const uint64_t expires_ms = leaderless_time_to_real(hlc_to_ms(read->view.expires), lead_ms);
     reply_integer(reply, read->view.kind != CELLS_NOTHING
                              ? expiry_left(read->request, expires_ms, read->now_ms)

@@ -56,8 +56,7 @@ static hlc_time expiry_of(struct leaderless_shards *shards, const struct request
     }
     const uint64_t now_ms = leaderless_clock_now_ms(shards);
     const int64_t from_ms =
-        (int64_t)((request->flags & REQUEST_ABSOLUTE) != 0 ? shards->leaderless_time.lead_ms
-                                                           : now_ms);
+        (int64_t)((request->flags & REQUEST_ABSOLUTE) != 0 ? shards->clock.lead_ms : now_ms);
     int64_t at_ms = 0;
     if (__builtin_add_overflow(from_ms, request->a, &at_ms)) {
         return hlc_from_ms(HLC_MS_MAX);

@@ -207,7 +207,7 @@ static void fall_behind(void)
         links_peer(behind->links, replicas[i])->leaderless->resumes_at_ms =
             behind->ctx->now_ms + 1000;
     }
-    hlc_observe(&ahead->leaderless->clock.hlc,
+    hlc_observe(&ahead->leaderless->clock.stamps.hlc,
                 hlc_from_ms(leaderless_clock_peek_ms(ahead->leaderless) + 400));
 }
 

@@ -26,7 +26,7 @@ static node_id restart_writer(void)
     loose_set(id, LEVEL_ALL, "k", "v");
     world_crash(&world, id, 0);
     root_start(&world, id);
-    REQUIRE(is_in_the_future(loose_node(id)->leaderless->clock.ceiling));
+    REQUIRE(is_in_the_future(loose_node(id)->leaderless->clock.stamps.ceiling));
     for (size_t steps = 0; root_leader(&world) == NODE_NONE; steps++) {
         REQUIRE(steps < WATCH_MS);
         root_step(&world);

@@ -120,19 +120,26 @@ TEST(one_wrong_clock_moves_nothing_also_when_its_node_starts_alone)
     loose_close();
 }
 
+static void step_by_an_hour(struct leaderless_shards *shards)
+{
+    struct median_effects effects = {0};
+    median_clock_step(&shards->clock, shards->ctx->now_ms, shards->clock.offset_ms + HOUR_MS,
+                      &effects);
+    leaderless_note_write(shards, hlc_from_ms(effects.announce_ms));
+}
+
 /* Only node 1 sees the majority before the clocks are set back. */
 TEST(nodes_follow_one_that_has_stepped)
 {
     loose_open(3, 3, 1);
     int64_t version = 0;
     expect_time(0, &version);
-    leaderless_time_step(loose_node(1)->leaderless,
-                         loose_node(1)->leaderless->time_ahead_ms + HOUR_MS);
+    step_by_an_hour(loose_node(1)->leaderless);
     root_run_for(&world, 3000);
     expect_time(0, &version);
     for (node_id id = 1; id <= 3; id++) {
-        const struct leaderless_time *time = &loose_node(id)->leaderless->leaderless_time;
-        EXPECT(time->lead_ms == HOUR_MS && !time->is_stepping);
+        const struct median_clock *time = &loose_node(id)->leaderless->clock;
+        EXPECT(time->lead_ms == HOUR_MS && time->phase == MEDIAN_FOLLOWING);
     }
     loose_close();
 }
@@ -147,17 +154,16 @@ TEST(a_step_is_announced_until_all_nodes_have_followed)
     root_run_for(&world, 6000);
     world.places[2].disk_holds = true;
     world.places[3].disk_holds = true;
-    leaderless_time_step(loose_node(1)->leaderless,
-                         loose_node(1)->leaderless->time_ahead_ms + HOUR_MS);
+    step_by_an_hour(loose_node(1)->leaderless);
     root_run_for(&world, 1000);
     /* Nodes 2 and 3 have followed, and lose that in a power cut. */
     for (node_id id = 2; id <= 3; id++) {
-        REQUIRE(loose_node(id)->leaderless->time_ahead_ms >
-                loose_node(4)->leaderless->time_ahead_ms + 1000);
+        REQUIRE(loose_node(id)->leaderless->clock.offset_ms >
+                loose_node(4)->leaderless->clock.offset_ms + 1000);
         world_crash(&world, id, 0);
         world.places[id].disk_holds = false;
     }
-    EXPECT(loose_node(1)->leaderless->leaderless_time.is_stepping);
+    EXPECT(loose_node(1)->leaderless->clock.phase == MEDIAN_STEPPING);
     root_start(&world, 2);
     root_start(&world, 3);
     loose_cut_off(4, false);
@@ -165,7 +171,7 @@ TEST(a_step_is_announced_until_all_nodes_have_followed)
     root_run_for(&world, 5000);
     expect_time(0, &version);
     EXPECT(hlc_to_ms((hlc_time)version) > WORLD_WALL_MS + HOUR_MS);
-    EXPECT(!loose_node(1)->leaderless->leaderless_time.is_stepping);
+    EXPECT(loose_node(1)->leaderless->clock.phase != MEDIAN_STEPPING);
     loose_close();
 }
 
@@ -176,8 +182,7 @@ TEST(a_step_is_announced_until_all_nodes_have_stored_it)
     expect_time(0, &version);
     world.places[2].disk_holds = true;
     world.places[3].disk_holds = true;
-    leaderless_time_step(loose_node(1)->leaderless,
-                         loose_node(1)->leaderless->time_ahead_ms + HOUR_MS);
+    step_by_an_hour(loose_node(1)->leaderless);
     root_run_for(&world, 3000);
     loose_set(1, LEVEL_ONE, "other", "after the step");
     world.places[2].disk_holds = false;
@@ -186,7 +191,7 @@ TEST(a_step_is_announced_until_all_nodes_have_stored_it)
     root_run_for(&world, 5000);
     EXPECT(loose_holds(2, LEVEL_LOCAL, "other", "after the step"));
     expect_time(0, &version);
-    EXPECT(!loose_node(1)->leaderless->leaderless_time.is_stepping);
+    EXPECT(loose_node(1)->leaderless->clock.phase != MEDIAN_STEPPING);
     loose_close();
 }
 
@@ -224,8 +229,7 @@ TEST(a_step_is_still_announced_after_a_restart_alone)
     expect_time(0, &version);
     loose_cut_off(1, true);
     root_run_for(&world, 6000);
-    leaderless_time_step(loose_node(1)->leaderless,
-                         loose_node(1)->leaderless->time_ahead_ms + HOUR_MS);
+    step_by_an_hour(loose_node(1)->leaderless);
     root_run_for(&world, 2000);
     restart_alone();
     loose_cut_off(1, false);
@@ -252,7 +256,7 @@ static void leave_lead_in_logs(node_id count)
     }
     shift_all(-HOUR_MS);
     root_run_for(&world, 3000);
-    REQUIRE(loose_node(count)->leaderless->leaderless_time.saved_lead_ms == HOUR_MS);
+    REQUIRE(loose_node(count)->leaderless->clock.saved.lead_ms == HOUR_MS);
     shift_all(0);
     for (node_id id = 1; id <= world.count; id++) {
         world_crash(&world, id, 0);
@@ -275,8 +279,8 @@ static void choose_different_times(void)
         root_start(&world, id);
     }
     root_run_for(&world, 3000);
-    REQUIRE(loose_node(1)->leaderless->time_ahead_ms >
-            loose_node(3)->leaderless->time_ahead_ms + 60000);
+    REQUIRE(loose_node(1)->leaderless->clock.offset_ms >
+            loose_node(3)->leaderless->clock.offset_ms + 60000);
     cut_off_first_two(false);
     root_run_for(&world, 5000);
 }
@@ -292,7 +296,7 @@ TEST(nodes_follow_one_that_has_chosen_the_lead_of_a_majority_at_its_start)
     root_run_for(&world, 1000);
     EXPECT(loose_holds(3, LEVEL_LOCAL, "other", "after the start"));
     expect_time(0, &version);
-    EXPECT(!loose_node(1)->leaderless->leaderless_time.is_stepping);
+    EXPECT(loose_node(1)->leaderless->clock.phase != MEDIAN_STEPPING);
     loose_close();
 }
 
@@ -316,7 +320,7 @@ TEST(a_ceiling_from_one_wrong_clock_is_not_announced_with_the_lead_of_all)
     root_run_for(&world, 3000);
     /* As if node 1 had started alone with a wrong wall clock. */
     loose_cut_off(1, true);
-    loose_node(1)->leaderless->time_ahead_ms += HOUR_MS;
+    loose_node(1)->leaderless->clock.offset_ms += HOUR_MS;
     loose_set(1, LEVEL_ONE, "other", "an hour ahead");
     world_crash(&world, 1, 0);
     loose_cut_off(1, false);
@@ -342,7 +346,7 @@ TEST(a_node_that_is_ahead_of_the_only_peer_that_it_hears_waits_for_it)
         loose_set(3, LEVEL_ONE, "other", "node 1 keeps hearing the time of node 3");
         root_run_for(&world, 1000);
         if (second == 6) {
-            loose_node(2)->leaderless->time_ahead_ms += 3000;
+            loose_node(2)->leaderless->clock.offset_ms += 3000;
         }
         if (second >= 6) {
             loose_set(2, LEVEL_ONE, "k", second == 12 ? "ahead" : "earlier");
