@@ -24,8 +24,8 @@ ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 sys.path.insert(0, str(ROOT / "tests" / "e2e"))
 import node_packages  # noqa: E402
 from following import Importer, Redis  # noqa: E402
-from harness import (Error, Resp, Serve, Skip, encode, equal, expect, http_get, need,  # noqa: E402
-                     run, settled)
+from harness import (QUORATE, Error, Resp, Serve, Skip, encode, equal, expect,  # noqa: E402
+                     http_get, need, run, settled)
 from probes import cpu_seconds, machine  # noqa: E402
 
 QUEUES = ROOT / "tests" / "bench" / "queues"
@@ -117,6 +117,25 @@ def sidekiq(cluster: Serve, seconds: float) -> Figures:
                       "-r", QUEUES / "sidekiq.rb"], {"BENCH": f"{cluster.resp(1)} 1 {seconds} 50"})
 
 
+def with_prefixes(load: Callable[[Serve, float], Figures], cluster: Serve,
+                  seconds: float) -> Figures:
+    """Runs the load to be sampled, adds the rules that `reshard` proposes, and runs it again."""
+    def reshard(*flags: str) -> str:
+        code, out, err = run([QUORATE, "reshard", "default", *cluster.options, *flags, "--http",
+                              f"127.0.0.1:{cluster.http(1)}", "-o", "json"])
+        equal(code, 0, err)
+        return out
+    if len(cluster.status(1)["shards"]) > 1:
+        for _ in range(3):
+            load(cluster, seconds)
+            proposed = json.loads(reshard("--dry-run"))["prefixes"]
+            if proposed:
+                break
+        expect(proposed, "no prefix is proposed")
+        reshard(*(f"--prefix={row['prefix']}" for row in proposed))
+    return load(cluster, seconds)
+
+
 def repeat(cluster: Serve, seconds: float, step: Callable[[Resp], None]) -> Figures:
     """Runs the step at each node in turn, once the nodes have finished storing their data."""
     for _ in range(20):
@@ -188,9 +207,14 @@ WORKLOADS = {
                                       {RATE: None, ENTRIES: 5, CPU: 4, ERRORS: 0})
        for clients in (50, 200, 1000)},
     "bullmq": Workload("BullMQ", partial(bullmq, 50, 10), {RATE: 0.5, CPU: None, ENTRIES: None}),
+    "bullmq-prefix": Workload("BullMQ, with the proposed prefix",
+                              partial(with_prefixes, partial(bullmq, 50, 10)),
+                              {RATE: 0.5, CPU: None}),
     "bullmq-serial": Workload("BullMQ, one job at a time", partial(bullmq, 1, 1),
                               {RATE: None, CPU: None}),
     "sidekiq": Workload("Sidekiq with three queues", sidekiq, {RATE: 0.6, CPU: None}),
+    "sidekiq-prefix": Workload("Sidekiq, with the proposed prefix", partial(with_prefixes, sidekiq),
+                               {RATE: 0.6, CPU: None}),
     "large-hash": Workload("100 fields of a 200 MB hash", large_hash, {CPU: 5}),
     "found-keys": Workload("a script that sums 2,000 found keys", found_keys, {CPU: 5}),
     "follow": Workload("`import redis --follow`, writes", follow, {RATE: 0.3, CPU: None}),

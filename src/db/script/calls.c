@@ -143,6 +143,9 @@ static bool key_is_reachable(void *context, struct bytes key)
                     "keys that it declares");
         return false;
     }
+    if (calls->evaluation->note_key != NULL) {
+        (void)calls->evaluation->note_key(calls->evaluation->note_context, key);
+    }
     if (!calls->evaluation->is_cross_slot) {
         const uint16_t slot = slot_of_key(key);
         calls->evaluation->is_cross_slot = calls->has_slot && slot != calls->slot;

@@ -53,13 +53,17 @@ static bool is_there_too(void *context, struct bytes key)
     return agrees;
 }
 
+static bool is_about_slots(const struct request *request)
+{
+    return request->op == OP_SCAN || op_has(request->op, COMMAND_OF_SLOT);
+}
+
 /* Returns false if the keys are in several groups. */
 static bool find_group(struct finder *finder, const struct request *request)
 {
     const struct node_context *ctx = finder->router->ctx;
-    const bool has_slots =
-        view_placement(&ctx->view, finder->keyspace)->kind == CLUSTER_PLACEMENT_SLOTS;
-    if (has_slots && (request->op == OP_SCAN || op_has(request->op, COMMAND_OF_SLOT))) {
+    if (is_about_slots(request) &&
+        placement_has_whole_slots(node_keyspace(ctx, finder->keyspace))) {
         const uint64_t slot = request->op == OP_SCAN ? (uint64_t)request->a >> KEY_PLACE_HASH_BITS
                                                      : (uint64_t)request->a;
         finder->group = view_group_of_slot(&ctx->view, finder->keyspace, (uint16_t)slot);
@@ -219,9 +223,15 @@ bool elsewhere_delays_scan(struct router *router,
                            struct node_request *request)
 {
     const struct handover *handover = &replica->machine.handover;
-    if (request->request.op != OP_SCAN || handover->tables == NULL ||
-        handover->tables->before.kind == CLUSTER_PLACEMENT_SLOTS) {
+    if (handover->tables == NULL || handover->tables->has_whole_slots ||
+        !is_about_slots(&request->request)) {
         return false;
+    }
+    const struct cluster_keyspace *keyspace =
+        node_keyspace(router->ctx, key_stats_keyspace_of(router, replica->group));
+    if (request->request.op != OP_SCAN && keyspace != NULL && placement_has_prefixes(keyspace)) {
+        request_refuse(router, request, "ERR", SLOTS_ARE_SPLIT);
+        return true;
     }
     uint64_t known = router->ctx->view.map->version;
     if (request_is_remote(request)) {

@@ -527,11 +527,24 @@ static struct payload *encode_entry(struct node_context *ctx, const struct reque
     return payload;
 }
 
+static void sample_keys(struct router *router,
+                        const struct request *request,
+                        struct evaluation *evaluation)
+{
+    if (--router->key_stats.scripts_left == 0) {
+        key_sets_sample_script(router, request, evaluation);
+    }
+}
+
 /* `request` is NULL across shards, where the coordinator keeps the times. */
 static void note_evaluation(struct router *router,
                             struct node_request *request,
                             const struct evaluation *evaluation)
 {
+    if (evaluation->note_key != NULL) {
+        const struct script_context *asking = evaluation->host->context;
+        key_sets_end_sample(router, asking->keyspace);
+    }
     note_usage(router, &evaluation->usage);
     timing_note_execution(router, request, evaluation->usage.ms);
     if (evaluation->usage.ms > router->ctx->options.election_min_ms) {
@@ -606,6 +619,7 @@ Q_NOINLINE struct payload *scripting_evaluate(struct router *router,
     const struct script_slice slice = long_scripts_direct_slice(router, decoded);
     struct evaluation evaluation = {
         .sandbox = sandbox, .machine = &speculation->machine, .host = &host, .usage.slice = &slice};
+    sample_keys(router, decoded, &evaluation);
     struct request entry;
     struct payload *payload = NULL;
     *stamp = *stamp > replica->raft.last_hlc ? *stamp : replica->raft.last_hlc + 1;
@@ -636,6 +650,7 @@ Q_NOINLINE void scripting_read(struct router *router,
                                     .machine = &replica->machine,
                                     .host = &host,
                                     .usage.slice = &slice};
+    sample_keys(router, decoded, &evaluation);
     uint64_t due_ms = 0;
     fetching_begin_read(router, request);
     const int err = evaluate_read(&evaluation, decoded, request->read_now_ms, &due_ms);

@@ -15,6 +15,13 @@ void node_top_keys(struct router *router, struct top_keys *out)
     *out = (struct top_keys){.scanned_percent = 100};
 }
 
+void node_key_sets(const struct router *router, keyspace_id keyspace, struct key_set_samples *out)
+{
+    (void)router;
+    (void)keyspace;
+    *out = (struct key_set_samples){0};
+}
+
 size_t node_running_scripts(const struct router *router, struct running_script *out, size_t room)
 {
     (void)router;
