@@ -19,6 +19,7 @@
     X(BOOT_NOT_YET_AGREED, "all nonces are known here and not yet known to be known everywhere")   \
     X(BOOT_MAP_UNASKED, "a map is not believed because it answers no question of this process")    \
     X(BOOT_HELLO_BEFORE_MAP, "a hello arrives after the map was stored by a node that has none")   \
+    X(BOOT_CLUSTER_FORGOTTEN, "all nodes of a known cluster are found empty")                      \
     X(BOOT_REMEMBERED, "a node starts with the map it had stored")                                 \
     X(HLC_COUNTS, "the hybrid clock counts on because the wall clock is behind")                   \
     /* node: life, recovery, replica */                                                            \

@@ -8,6 +8,7 @@
 #include "front/http/http_answer.h"
 #include "node/control/membership/claims.h"
 #include "node/control/membership/joining.h"
+#include "node/control/membership/membership.h"
 
 #define NAME       "partitioned"
 #define PATH       "/kvs"
@@ -254,7 +255,9 @@ static bool is_in_view(struct http_session *http, struct partitioning *out_parti
         }
         partitioned_refuse(http, 404, NOT_MEMBER);
     } else if ((front->awaits_invite || node_is_outside(front->node->control)) &&
-               !node_is_claimed(front->node->control) && !view_explain_wait(front->node, wait)) {
+               !node_is_claimed(front->node->control) &&
+               !membership_is_blocked(front->node->control) &&
+               !view_explain_wait(front->node, wait)) {
         partitioned_refuse(http, 404, NOT_MEMBER);
     } else {
         partitioned_refuse(http, 503, "the nodes of the view have not found each other yet");

@@ -44,6 +44,23 @@ void founding_init(struct founding *founding,
     founding->votes[self - 1] = *vote;
 }
 
+bool founding_restart(struct founding *founding, const uint64_t *nonces)
+{
+    struct founding_vote vote = *own_vote(founding);
+    size_t remaining = 0;
+    for (size_t i = 0; i < founding->count; i++) {
+        remaining += vote.nonces[i] == nonces[i] ? 1 : 0;
+    }
+    const bool is_obsolete = vote.accepted > 0 && !is_majority(founding, remaining);
+    if (is_obsolete) {
+        vote = (struct founding_vote){.promised = vote.promised};
+    }
+    memset(founding->votes, 0, sizeof founding->votes);
+    *own_vote(founding) = vote;
+    founding->ready_at_ms = 0;
+    return is_obsolete;
+}
+
 const struct founding_vote *founding_own(const struct founding *founding)
 {
     return &founding->votes[founding->self - 1];

@@ -71,6 +71,11 @@ void founding_init(struct founding *founding,
                    node_id self,
                    const struct founding_vote *vote);
 
+/* Begins again with the directories that the listed nodes have now, by id - 1. An accepted value is
+ * dropped if it does not name a majority of them: no ballot can choose it any more, and it would
+ * block all others. True: the own vote has changed. */
+bool founding_restart(struct founding *founding, const uint64_t *nonces);
+
 /* The own vote: to be stored whenever one of the functions below returns true, before it is shown.
  */
 const struct founding_vote *founding_own(const struct founding *founding);

@@ -1,8 +1,9 @@
 /* Evidence that a cluster already exists, kept by a node that does not belong to one.
  *
- * A node with such evidence never takes part in founding a cluster (boot.h). It stores the evidence
+ * A node with such evidence takes no part in founding a cluster (boot.h). It stores the evidence
  * and passes it on in a notice, a HELLO body that carries no list and no vote. Members that have no
- * genesis, because they joined later, answer hellos with a notice too.
+ * genesis, because they joined later, answer hellos with a notice too. Only empty_check.h withdraws
+ * it.
  *
  * Layout of a notice: u8 HELLO_NOTICE, u8 standing, u16-sized address of the sender, u64 hash of
  * the sender's list (0 from a member), then the evidence: u64 cluster id, u16-sized address of a

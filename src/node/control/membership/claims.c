@@ -7,6 +7,7 @@
 #include "node/control/disaster/abandoned.h"
 #include "node/control/disaster/rescued.h"
 #include "node/control/membership/claims_file.h"
+#include "node/control/membership/member_reports.h"
 #include "node/control/membership/membership.h"
 #include "node/control/membership/private.h"
 #include "node/control/state.h"
@@ -137,6 +138,9 @@ static size_t write_claim(const struct control *control,
 static void send_to_peer(struct control *control, node_id to, bool is_answer)
 {
     const struct cluster_node *member = cluster_map_node(control->ctx->view.map, to);
+    if (member != NULL && !is_answer) {
+        member_reports_send(control, &member->peer, false);
+    }
     struct buf *out = member != NULL ? links_send_begin(control->links, to, PEER_CLAIM) : NULL;
     if (out == NULL) {
         return;

@@ -127,6 +127,13 @@ void joining_lost_disk(struct control *control, const struct cluster_address *me
     }
 }
 
+void joining_cancel(struct control *control)
+{
+    Q_CHECK(!control->ctx->booted);
+    memset(&control->membership->joining, 0, sizeof control->membership->joining);
+    strangers_forget(control->links);
+}
+
 static void ask(struct control *control)
 {
     struct joining *joining = &control->membership->joining;
@@ -183,7 +190,7 @@ void joining_text(const struct control *control, char *out, size_t size)
         const size_t used = strlen(out);
         struct text text = text_of(out + used, size - used);
         text_word(&text, "; ");
-        known_cluster_explain(&control->membership->boot.existing, &text);
+        boot_explain_existing(&control->membership->boot, control->ctx->now_ms, &text);
     }
 }
 
