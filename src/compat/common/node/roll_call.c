@@ -155,7 +155,12 @@ static void answer_as_empty(struct control *control,
                             const struct probe *probe)
 {
     /* With the member's nonce it is the member, and has only not got its map yet. */
-    if (cluster_id == 0 || probe->member_nonce == control->ctx->identity.nonce) {
+    const bool is_member = probe->member_nonce == control->ctx->identity.nonce;
+    if (cluster_id != 0 && !probe->is_leaving &&
+        (is_member || control->ctx->options.contact_count > 0)) {
+        joining_ask_member(control, &probe->sender); /* Its contacts may have been emptied too. */
+    }
+    if (cluster_id == 0 || is_member) {
         return;
     }
     if (!probe->is_leaving) {

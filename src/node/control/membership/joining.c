@@ -127,6 +127,13 @@ void joining_lost_disk(struct control *control, const struct cluster_address *me
     }
 }
 
+void joining_ask_member(struct control *control, const struct cluster_address *member)
+{
+    if (control->membership->joining.is_wanted) {
+        tell_wish(control, member, NULL);
+    }
+}
+
 void joining_cancel(struct control *control)
 {
     Q_CHECK(!control->ctx->booted);

@@ -30,6 +30,8 @@ int joining_start(struct control *control, char *error, size_t error_size);
 /* Of a node that was to form a cluster: that member knows its address by another data directory.
  * Where it is allowed to (node_options.rejoin) it joins as a new node. */
 void joining_lost_disk(struct control *control, const struct cluster_address *member);
+/* If the node wants to join, it asks that member once, besides its contacts. */
+void joining_ask_member(struct control *control, const struct cluster_address *member);
 /* Undoes joining_lost_disk: that cluster no longer exists. */
 void joining_cancel(struct control *control);
 void joining_tick(struct control *control);
