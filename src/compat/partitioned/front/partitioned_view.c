@@ -216,7 +216,9 @@ static void on_seated(struct seating *seating)
     if (result != Q_OK && go_on_alone(change)) {
         return;
     }
-    if (result == Q_OK || (result == Q_ESTALE && ++change->tries < TRIES_MAX)) {
+    /* Each wish is made from a map, so a refusal also means that the map has changed. */
+    const bool is_outdated = result == Q_ESTALE || result == Q_EINVAL;
+    if (result == Q_OK || (is_outdated && ++change->tries < TRIES_MAX)) {
         go_on(change);
         return;
     }
