@@ -30,7 +30,7 @@ enum refounding_plot {
 
 enum refounding_profile {
     REFOUNDING_PLAIN,
-    REFOUNDING_RAFT_KEYS, /* Also stands for `replicas`, which founds in the same way. */
+    REFOUNDING_RAFT_KEYS,
     REFOUNDING_RING,
     REFOUNDING_SHARDED,
     REFOUNDING_PARTITIONED,
