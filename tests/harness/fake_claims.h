@@ -1,11 +1,13 @@
-/* node/control/membership/claims.h and ignored_list.h for tests that replace the node: it has met
- * no other cluster. */
+/* node/control/membership/claims.h and its neighbours for tests that replace the node: it has met
+ * no other cluster, and waits for nothing. */
 #ifndef Q_TESTS_HARNESS_FAKE_CLAIMS_H
 #define Q_TESTS_HARNESS_FAKE_CLAIMS_H
 
 #include "base/err.h"
+#include "node/control/health/readiness.h"
 #include "node/control/membership/claims.h"
 #include "node/control/membership/ignored_list.h"
+#include "node/control/membership/membership.h"
 
 #include <stdio.h>
 
@@ -26,6 +28,19 @@ bool node_refuses_writes(const struct node_context *ctx)
 bool node_is_claimed(const struct control *control)
 {
     (void)control;
+    return false;
+}
+
+bool membership_is_blocked(const struct control *control)
+{
+    (void)control;
+    return false;
+}
+
+bool node_awaits_keys(const struct control *control, const struct cluster_shard *shard)
+{
+    (void)control;
+    (void)shard;
     return false;
 }
 

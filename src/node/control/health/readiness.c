@@ -187,3 +187,20 @@ bool node_is_ready(struct control *control, bool is_local, char out_reason[READI
     latched->has_caught_up = latched->has_caught_up || has_caught_up(control, out_reason);
     return latched->has_caught_up;
 }
+
+bool node_awaits_keys(const struct control *control, const struct cluster_shard *shard)
+{
+    const struct node_context *ctx = control->ctx;
+    bool is_placed_here = false;
+    bool can_finish_move = node_sees_majority(control);
+    for (size_t i = 0; i < shard->target.count; i++) {
+        const struct cluster_node *member = cluster_map_node(ctx->view.map, shard->target.nodes[i]);
+        const bool is_here = strcmp(member->peer.text, ctx->options.self) == 0;
+        is_placed_here = is_placed_here || is_here;
+        can_finish_move = can_finish_move && (is_here || node_may_answer(control, member->id));
+    }
+    const struct leaderless_replica *replica = groups_leaderless(control->groups, shard->group);
+    return is_placed_here &&
+           (replica == NULL || replica->is_new ||
+            (can_finish_move && !cluster_members_have(&shard->replicas, ctx->self)));
+}
