@@ -7,7 +7,7 @@
 #include "front/session.h"
 #include "node/control/backup/cut.h"
 #include "node/control/health/availability.h"
-#include "node/control/health/sight.h"
+#include "node/control/health/local_status.h"
 #include "node/leaderless/conflicts.h"
 #include "node/leaderless/replica_status.h"
 #include "node/links/upgrade.h"

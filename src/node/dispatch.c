@@ -2,9 +2,9 @@
 #include "base/mark.h"
 #include "node/context/context.h"
 #include "node/control/disaster/rescued.h"
+#include "node/control/health/local_status.h"
 #include "node/control/health/reachability.h"
 #include "node/control/health/replica_health.h"
-#include "node/control/health/sight.h"
 #include "node/control/map/map_exchange.h"
 #include "node/control/membership/about.h"
 #include "node/control/membership/claims.h"
@@ -71,7 +71,7 @@ static bool note_peer(struct node *node, node_id from, const struct peer_header 
 {
     struct peer *peer = links_peer(node->links, from);
     if (header->from_incarnation == peer->incarnation && node->ctx->options.resume_delay_ms > 0 &&
-        sight_was_away(node->control, peer)) {
+        peer_was_away(node->control, peer)) {
         leaderless_ignore_peer_until(peer, node->ctx->now_ms + node->ctx->options.resume_delay_ms);
     }
     if (!note_incarnation(node, from, header)) {

@@ -3,9 +3,9 @@
 #include "base/os/log.h"
 #include "node/context/context.h"
 #include "node/control/backup/cut.h"
+#include "node/control/health/local_status.h"
 #include "node/control/health/reachability.h"
 #include "node/control/health/replica_health.h"
-#include "node/control/health/sight.h"
 #include "node/control/lifecycle/lifecycle.h"
 #include "node/control/map/map_exchange.h"
 #include "node/control/map/root.h"
@@ -79,7 +79,7 @@ static void start_groups(struct node *node)
     X(links, cluster_clock_tick, cluster_clock_deadline)                                           \
     X(groups, resume_driver_tick, resume_driver_deadline)                                          \
     X(groups, liveness_tick, liveness_deadline)                                                    \
-    X(control, sight_tick, sight_deadline)                                                         \
+    X(control, peer_ping_tick, peer_ping_deadline)                                                 \
     X(control, reachability_tick, reachability_deadline)                                           \
     X(control, replica_health_tick, replica_health_deadline)                                       \
     X(groups, disk_space_tick, disk_space_deadline)                                                \

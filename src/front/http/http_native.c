@@ -24,7 +24,7 @@
 #include "front/http/keys/http_keys.h"
 #include "front/http/keys/http_scan.h"
 #include "front/metrics.h"
-#include "node/control/health/sight.h"
+#include "node/control/health/local_status.h"
 
 #include <stdio.h>
 

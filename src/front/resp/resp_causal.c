@@ -5,7 +5,7 @@
 #include "db/version_text.h"
 #include "front/resp/resp_handlers.h"
 #include "node/context/causal.h"
-#include "node/control/health/sight.h"
+#include "node/control/health/local_status.h"
 
 struct token *resp_causal_token(struct resp_session *resp)
 {

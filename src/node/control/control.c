@@ -3,7 +3,7 @@
 #include "base/os/heap.h"
 #include "node/context/context.h"
 #include "node/control/disaster/rescued.h"
-#include "node/control/health/sight.h"
+#include "node/control/health/local_status.h"
 #include "node/control/lifecycle/lifecycle.h"
 #include "node/control/map/events.h"
 #include "node/control/map/root.h"

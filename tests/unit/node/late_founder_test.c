@@ -2,7 +2,7 @@
 #include "base/err.h"
 #include "harness/loose_world.h"
 #include "harness/node_inside.h"
-#include "node/control/health/sight.h"
+#include "node/control/health/local_status.h"
 
 static void run_until_member(node_id place)
 {

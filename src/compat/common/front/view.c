@@ -2,8 +2,8 @@
 
 #include "base/check.h"
 #include "compat/common/node/map_rebuild.h"
+#include "node/control/health/local_status.h"
 #include "node/control/health/routing.h"
-#include "node/control/health/sight.h"
 #include "node/control/membership/claims.h"
 #include "node/node_status.h"
 

@@ -5,7 +5,7 @@
 #include "compat/common/node/private.h"
 #include "compat/common/node/reservation.h"
 #include "node/context/context.h"
-#include "node/control/health/sight.h"
+#include "node/control/health/local_status.h"
 #include "node/control/state.h"
 #include "node/links/peers.h"
 #include "node/raft/liveness.h"

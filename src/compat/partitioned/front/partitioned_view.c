@@ -22,7 +22,7 @@
 #include "compat/partitioned/front/partitioned.h"
 #include "front/going_alone.h"
 #include "front/http/http_answer.h"
-#include "node/control/health/sight.h"
+#include "node/control/health/local_status.h"
 
 /* Clients are answered after 15 s at the latest. */
 #define ANSWER_MS 14000

@@ -8,7 +8,7 @@
 #include "front/http/http_answer.h"
 #include "front/http/json_text.h"
 #include "node/context/causal.h"
-#include "node/control/health/sight.h"
+#include "node/control/health/local_status.h"
 #include "node/control/membership/claims.h"
 
 #include <stdio.h>

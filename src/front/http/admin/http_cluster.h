@@ -19,7 +19,7 @@
 #define Q_FRONT_HTTP_ADMIN_HTTP_CLUSTER_H
 
 #include "front/http/http_routes.h"
-#include "node/control/health/sight.h"
+#include "node/control/health/local_status.h"
 
 #include <jansson.h>
 

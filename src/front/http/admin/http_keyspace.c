@@ -4,7 +4,7 @@
 #include "base/err.h"
 #include "front/dead_nodes.h"
 #include "front/session.h"
-#include "node/control/health/sight.h"
+#include "node/control/health/local_status.h"
 
 /* Where a keyspace says nothing. */
 #define DEFAULT_REPLICATION   3

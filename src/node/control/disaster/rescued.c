@@ -7,7 +7,7 @@
 #include "node/context/context.h"
 #include "node/context/whole_file.h"
 #include "node/control/disaster/abandoned.h"
-#include "node/control/health/sight.h"
+#include "node/control/health/local_status.h"
 #include "node/control/state.h"
 #include "node/links/join_message.h"
 #include "node/links/peer_message.h"

@@ -2,14 +2,14 @@
  *
  * All of it is a hint of the moment, as this node sees it.
  */
-#ifndef Q_NODE_CONTROL_HEALTH_SIGHT_H
-#define Q_NODE_CONTROL_HEALTH_SIGHT_H
+#ifndef Q_NODE_CONTROL_HEALTH_LOCAL_STATUS_H
+#define Q_NODE_CONTROL_HEALTH_LOCAL_STATUS_H
 
 #include "node/control/health/reachability.h"
 #include "node/router/router.h"
 
 /* Whoever was not heard for so long is asked when somebody looks. */
-#define SIGHT_ASK_MS 1000
+#define PEER_PING_AFTER_MS 1000
 
 /* It is heard, and this node does not fail to connect to it. What is shown to operators is
  * node_is_up, which knows the other nodes' links too. */
@@ -25,11 +25,11 @@ uint64_t node_former_cluster(const struct control *control);
 /* Leaderless shards do so some time after a start only. */
 bool node_takes_writes(struct control *control);
 /* Somebody is about to look, or will look again: asks members of which nothing was heard for
- * SIGHT_ASK_MS for a sign of life. */
+ * PEER_PING_AFTER_MS for a sign of life. */
 void node_ask_silent(struct control *control);
 /* The same without anybody who looks, where it is wanted (node_options.watch_ms). */
-void sight_tick(struct control *control);
-uint64_t sight_deadline(const struct control *control);
+void peer_ping_tick(struct control *control);
+uint64_t peer_ping_deadline(const struct control *control);
 /* Who leads a group, group 0 included; NODE_NONE = nobody, or not known here. */
 node_id node_group_leader(const struct control *control, group_id group);
 /* Entries that a member is behind the log of the leader of a group, which is this node, at a place
@@ -46,7 +46,7 @@ bool node_shard_requests(const struct control *control,
                          group_id *out_shard,
                          uint64_t *out_count);
 /* The peer was out of reach, as far as this node can tell: it has not been asleep itself. */
-bool sight_was_away(const struct control *control, const struct peer *peer);
+bool peer_was_away(const struct control *control, const struct peer *peer);
 /* Allocate and free control->health. */
 void health_init(struct control *control);
 void health_deinit(struct control *control);

@@ -1,4 +1,4 @@
-#include "node/control/health/sight.h"
+#include "node/control/health/local_status.h"
 
 #include "base/check.h"
 #include "base/os/heap.h"
@@ -55,10 +55,10 @@ static void ask_silent_for(struct control *control, uint64_t ms)
 
 void node_ask_silent(struct control *control)
 {
-    ask_silent_for(control, SIGHT_ASK_MS);
+    ask_silent_for(control, PEER_PING_AFTER_MS);
 }
 
-void sight_tick(struct control *control)
+void peer_ping_tick(struct control *control)
 {
     const uint32_t watch_ms = control->ctx->options.watch_ms;
     if (watch_ms == 0 || control->ctx->now_ms < control->health->watch_at_ms) {
@@ -68,7 +68,7 @@ void sight_tick(struct control *control)
     ask_silent_for(control, watch_ms);
 }
 
-uint64_t sight_deadline(const struct control *control)
+uint64_t peer_ping_deadline(const struct control *control)
 {
     return control->ctx->options.watch_ms > 0 ? control->health->watch_at_ms : UINT64_MAX;
 }
@@ -161,7 +161,7 @@ bool node_shard_requests(const struct control *control,
     return true;
 }
 
-bool sight_was_away(const struct control *control, const struct peer *peer)
+bool peer_was_away(const struct control *control, const struct peer *peer)
 {
     return peer->heard_at_ms != 0 &&
            control->ctx->now_ms - peer->heard_at_ms >= RESUME_SILENCE_MS &&

@@ -1,7 +1,7 @@
-/* node/control/health/sight: who is heard of, who leads and who lags, as a node can tell. */
+/* node/control/health/local_status: who is heard of, who leads and who lags, as a node can tell. */
 #include "harness/root_world.h"
 #include "harness/test.h"
-#include "node/control/health/sight.h"
+#include "node/control/health/local_status.h"
 
 static void open_three(struct world *world)
 {
