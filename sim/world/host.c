@@ -132,15 +132,15 @@ static struct buf *env_peer_begin_control(void *context, node_id to)
 static void env_peer_end(void *context, node_id to)
 {
     struct host *host = context;
-    const bool is_stranger = to >= LINK_STRANGER_FIRST;
+    const bool is_nonmember = to >= LINK_NONMEMBER_FIRST;
     to = host_place_of(host, to);
     Q_CHECK(host->sending_to == to);
-    /* Until it knows its cluster a process has no number, and strangers have none (net/peer_link).
+    /* Until it knows its cluster a process has no number, and nonmembers have none (net/peer_link).
      */
     const bool has_number = host_has_booted(host);
     const struct frame frame = {.flags = host->sends_control ? FRAME_CONTROL : 0,
                                 .from = has_number ? node_self(host->node->ctx) : NODE_NONE,
-                                .to = has_number && !is_stranger ? to : NODE_NONE,
+                                .to = has_number && !is_nonmember ? to : NODE_NONE,
                                 .cluster_id =
                                     host->node == NULL ? 0 : node_cluster_id(host->node->ctx),
                                 .body = buf_bytes(&host->outgoing)};

@@ -31,7 +31,7 @@ static bool next_part(struct raft_parts *parts, struct raft_part *out)
 
 /* ---- leaving ---- */
 
-/* Strangers may say anything: only what members say counts. */
+/* Nonmembers may say anything: only what members say counts. */
 static void check_header(struct host *host, const struct peer_header *header)
 {
     if (header->type != PEER_HELLO) {

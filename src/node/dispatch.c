@@ -19,11 +19,11 @@
 #include "node/leaderless/shards.h"
 #include "node/links/broadcast.h"
 #include "node/links/cluster_clock.h"
+#include "node/links/nonmembers.h"
 #include "node/links/peer_message.h"
 #include "node/links/peers.h"
 #include "node/links/relay.h"
 #include "node/links/resend.h"
-#include "node/links/strangers.h"
 #include "node/links/upgrade.h"
 #include "node/node.h"
 #include "node/raft/busy.h"
@@ -313,7 +313,7 @@ void node_peer_changed(struct node *node, node_id id, bool connected)
     struct peer *peer = links_peer(node->links, id);
     node->ctx->now_ms = node->ctx->env->monotonic_ms(node->ctx->env->context);
     if (peer == NULL) {
-        strangers_changed(node->links, id, connected);
+        nonmembers_changed(node->links, id, connected);
         return;
     }
     peer->connected = connected;

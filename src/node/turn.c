@@ -24,7 +24,7 @@
 #include "node/leaderless/shards.h"
 #include "node/links/broadcast.h"
 #include "node/links/cluster_clock.h"
-#include "node/links/strangers.h"
+#include "node/links/nonmembers.h"
 #include "node/links/upgrade.h"
 #include "node/node.h"
 #include "node/raft/checksum.h"
@@ -72,7 +72,7 @@ static void start_groups(struct node *node)
     X(control, boot_driver_tick, boot_driver_deadline)                                             \
     X(control, joining_tick, joining_deadline)                                                     \
     X(control, hosting_tick, hosting_deadline)                                                     \
-    X(links, strangers_tick, strangers_deadline)
+    X(links, nonmembers_tick, nonmembers_deadline)
 
 /* These run once the node has its cluster. */
 #define MEMBER_TASKS(X)                                                                            \

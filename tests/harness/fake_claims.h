@@ -53,10 +53,10 @@ int node_keep_cluster(struct control *control, uint64_t cluster_id, char *error,
 }
 
 enum ignored_list node_ignored_list(const struct control *control,
-                                    struct cluster_address *out_stranger)
+                                    struct cluster_address *out_nonmember)
 {
     (void)control;
-    (void)out_stranger;
+    (void)out_nonmember;
     return IGNORED_LIST_NONE;
 }
 

@@ -1,7 +1,7 @@
 /* The other nodes of the cluster, by id.
  *
  * The peers are the members of the newest cluster map, or of the static list before there is a map.
- * Other nodes are reached only as strangers (node/links/strangers.h). */
+ * Other nodes are reached only as nonmembers (node/links/nonmembers.h). */
 #ifndef Q_NODE_LINKS_PEERS_H
 #define Q_NODE_LINKS_PEERS_H
 

@@ -10,8 +10,8 @@
 #include "node/control/membership/membership.h"
 #include "node/control/state.h"
 #include "node/links/join_message.h"
+#include "node/links/nonmembers.h"
 #include "node/links/peers.h"
-#include "node/links/strangers.h"
 #include "node/raft/groups.h"
 #include "node/raft/liveness.h"
 #include "node/raft/replica.h"
@@ -126,7 +126,7 @@ static void answer(struct control *control, node_id to, const struct probe *prob
     if (to != NODE_NONE) {
         send(control, to, PEER_PROBE_ANSWER, body);
     } else {
-        strangers_tell(control->links, &probe->sender, PEER_PROBE_ANSWER, body);
+        nonmembers_tell(control->links, &probe->sender, PEER_PROBE_ANSWER, body);
     }
 }
 

@@ -478,7 +478,7 @@ static void hear_done(struct boot *boot,
         return;
     }
     if (from == NODE_NONE || boot->map.nonces[from - 1] != hello->nonce) {
-        boot_complain_stranger(boot, now_ms, hello, effects);
+        boot_complain_nonmember(boot, now_ms, hello, effects);
         return;
     }
     Q_MARK_IF(BOOT_HELLO_BEFORE_MAP, !hello->has_map);

@@ -11,9 +11,9 @@
 #include "node/control/membership/membership.h"
 #include "node/control/membership/private.h"
 #include "node/control/state.h"
+#include "node/links/nonmembers.h"
 #include "node/links/peer_message.h"
 #include "node/links/peers.h"
-#include "node/links/strangers.h"
 
 #include <stdio.h>
 
@@ -251,7 +251,7 @@ static void reply_hello(struct control *control, const struct cluster_address *a
     }
     struct buf body = {0};
     write_hello(control, false, &body);
-    strangers_tell(control->links, address, PEER_HELLO, buf_bytes(&body));
+    nonmembers_tell(control->links, address, PEER_HELLO, buf_bytes(&body));
     buf_deinit(&body);
 }
 
@@ -398,7 +398,7 @@ void boot_driver_send(struct control *control, const struct cluster_address *to,
         buf_append(out, body);
         links_send_end(control->links, peer);
     } else if (peer == NODE_NONE) {
-        strangers_tell(control->links, to, PEER_HELLO, body);
+        nonmembers_tell(control->links, to, PEER_HELLO, body);
     }
 }
 
