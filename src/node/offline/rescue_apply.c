@@ -175,12 +175,12 @@ static bool is_as_surveyed(const struct node *node, const struct rescue_survey *
                   raft->hard.term == row->term && raft->log.last_index == row->last_index &&
                   raft_log_last_term(&raft->log) == row->last_term;
     }
-    for (size_t i = 0; is_same && i < survey->copy_count; i++) {
+    for (size_t i = 0; is_same && i < survey->leaderless_count; i++) {
         const struct leaderless_replica *replica =
-            groups_leaderless(node->groups, survey->copies[i].group);
-        is_same = replica != NULL && replica->last == survey->copies[i].last_index;
+            groups_leaderless(node->groups, survey->leaderless[i].group);
+        is_same = replica != NULL && replica->last == survey->leaderless[i].last_index;
     }
-    return is_same && leaderless_shards_count(node->leaderless) == survey->copy_count;
+    return is_same && leaderless_shards_count(node->leaderless) == survey->leaderless_count;
 }
 
 /* From here on this replica votes alone. */
@@ -254,7 +254,7 @@ static void go_on_with_copy(const struct rescue *rescue,
                             const struct groups *groups)
 {
     struct leaderless_replica *replica = groups_leaderless(groups, group->group);
-    if (replica == NULL || !cluster_members_have(&group->copies, rescue->survey->self)) {
+    if (replica == NULL || !cluster_members_have(&group->leaderless, rescue->survey->self)) {
         return;
     }
     life_driver_rescued(replica);

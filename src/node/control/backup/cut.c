@@ -16,7 +16,7 @@
 
 /* Of the confirmation: sooner than a client gives up, and long enough for an election to end. */
 #define CONFIRM_MS 2000
-/* Between two looks at whether a copy has what it is to have, and two requests for it. */
+/* Between two looks at whether a replica has what it is to have, and two requests for it. */
 #define WAIT_MS 5
 #define ASK_MS  50
 /* Ids are numbers in JSON, which keeps 53 bits. */
@@ -265,8 +265,8 @@ static void ask_for_more(struct leaderless_replica *replica, struct cut_opening 
     }
 }
 
-/* True when it is over: the copy here has everything, or does not get it in time. */
-static bool look_at_copy(struct control *control, struct cut_opening *opening)
+/* True when it is over: the replica here has everything, or does not get it in time. */
+static bool look_at_leaderless(struct control *control, struct cut_opening *opening)
 {
     struct leaderless_replica *replica = groups_leaderless(control->groups, opening->group);
     if (replica == NULL || control->ctx->now_ms >= opening->until_ms) {
@@ -296,7 +296,7 @@ static void on_seen(struct node_request *question, struct bytes reply)
     if (!reply_read(&r, &item) || item.kind == REPLY_ERROR || question->forwarded_to != NODE_NONE) {
         refuse(opening, Q_EUNAVAILABLE, NODE_NONE);
         end_opening(opening);
-    } else if (look_at_copy(opening->control, opening)) {
+    } else if (look_at_leaderless(opening->control, opening)) {
         end_opening(opening);
     } else {
         list_append(&cuts_of(opening->control)->waiting, &opening->link);
@@ -304,7 +304,7 @@ static void on_seen(struct node_request *question, struct bytes reply)
 }
 
 /* There is no leader who has everything. But a read hears what the replicas have: all of them, or
- * a majority when one cannot be reached. Once that is here, a cut of the copy here has it. */
+ * a majority when one cannot be reached. Once that is here, a cut of the replica here has it. */
 static void open_leaderless(struct control *control, struct cut_opening *opening)
 {
     static const struct bytes key = {(const uint8_t *)"k", 1}; /* Any, and of any type. */
@@ -337,7 +337,7 @@ static void look_at_waiting(struct control *control)
     while (link != &control->cuts->waiting) {
         struct cut_opening *opening = LIST_ITEM(link, struct cut_opening, link);
         link = link->next;
-        if (look_at_copy(control, opening)) {
+        if (look_at_leaderless(control, opening)) {
             end_opening(opening);
         }
     }

@@ -68,7 +68,7 @@ struct cut_opening {
     /* Private. */
     struct control *control; /* NULL = it is over. */
     struct node_request question;
-    struct list link;   /* Of a leaderless shard: waits until its copy here has ... */
+    struct list link;   /* Of a leaderless shard: waits until its replica here has ... */
     struct vector seen; /* ... what its replicas have said they had. */
     uint64_t until_ms;
     uint64_t ask_at_ms;

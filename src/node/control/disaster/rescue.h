@@ -57,7 +57,7 @@ struct rescue_row {
 };
 
 /* What it holds of a leaderless shard. */
-struct rescue_copy {
+struct rescue_leaderless {
     group_id group;
     bool is_whole;         /* It has had all there was once, ... */
     uint64_t filled;       /* ... or before that seal: cluster_keyspace.filled. */
@@ -74,8 +74,8 @@ struct rescue_survey {
     struct cluster_map *root_map;
     struct rescue_row *rows; /* Owned. Sorted by group. */
     size_t row_count;
-    struct rescue_copy *copies; /* Owned. Sorted by group. */
-    size_t copy_count;
+    struct rescue_leaderless *leaderless; /* Owned. Sorted by group. */
+    size_t leaderless_count;
 };
 
 /* Looks at a directory and writes nothing into its files. The engine must be one that nobody else
@@ -88,8 +88,9 @@ int rescue_survey_take(const struct rescue_disk *disk,
 void rescue_survey_deinit(struct rescue_survey *survey);
 /* NULL when the directory has no replica of the group. */
 const struct rescue_row *rescue_survey_row(const struct rescue_survey *survey, group_id group);
-/* NULL when it has no copy of the leaderless shard. */
-const struct rescue_copy *rescue_survey_copy(const struct rescue_survey *survey, group_id group);
+/* NULL when it has no replica of the leaderless shard. */
+const struct rescue_leaderless *rescue_survey_leaderless(const struct rescue_survey *survey,
+                                                         group_id group);
 
 /* docs/formats/recover.md has the bytes. */
 void rescue_survey_write(const struct rescue_survey *survey, struct buf *out);
@@ -114,7 +115,7 @@ struct rescue_group {
     raft_index certain_index;
     uint64_t certain_ms;
     bool is_leaderless;
-    struct cluster_members copies; /* LEADERLESS: who goes on, each with what it has. */
+    struct cluster_members leaderless; /* LEADERLESS: who goes on, each with what it has. */
 };
 
 struct rescue_plan {

@@ -215,8 +215,8 @@ static void compact_all(struct control *control, uint64_t keep)
     }
 }
 
-/* Of replicas and copies alike. True when that was enough, or the node has failed. Small entries
- * take several times their size in memory, so after a flush less than usual may be kept. */
+/* Of Raft and leaderless replicas alike. True when that was enough, or the node has failed. Small
+ * entries take several times their size in memory, so after a flush less than usual may be kept. */
 static bool free_log_memory(struct control *control, bool is_flushed)
 {
     const uint64_t max = control->ctx->options.log_memory_max;

@@ -1,4 +1,5 @@
-/* Starts and stops replicas and copies, so that this node has those that the cluster map wants. */
+/* Starts and stops Raft and leaderless replicas, so that this node has those that the cluster map
+ * wants. */
 #include "node/control/lifecycle/lifecycle.h"
 
 #include "base/check.h"
@@ -23,7 +24,7 @@
 
 #include <stdio.h>
 
-void groups_start_copies(struct control *control)
+void groups_start_leaderless(struct control *control)
 {
     static const struct leaderless_log_found nothing = {.state = NULL};
     bool has_news = false;
@@ -130,12 +131,13 @@ static void follow_replicas(struct control *control)
          i++) {
         const struct route *route = groups_route_at(control->groups, i);
         const bool is_kept = groups_keeps_replica(control->ctx, route->group);
-        /* A copy that has drained may have been dropped meanwhile: a new one takes its place. */
+        /* A leaderless replica that has drained may have been dropped meanwhile: a new one takes
+         * its place. */
         const bool is_outdated = route->leaderless != NULL &&
                                  replica_life_is_retired(&route->leaderless->life) &&
                                  groups_wants_replica(control->ctx, route->group);
         if (route->is_leaderless && route->leaderless != NULL && (!is_kept || is_outdated)) {
-            groups_retire_copy(control, route->leaderless);
+            groups_retire_leaderless(control, route->leaderless);
         } else if (route->is_leaderless) {
             continue;
         } else if (groups_wants_replica(control->ctx, route->group)) {
@@ -144,7 +146,7 @@ static void follow_replicas(struct control *control)
             groups_retire(control, route->replica);
         }
     }
-    groups_start_copies(control);
+    groups_start_leaderless(control);
 }
 
 void groups_take_map(struct control *control)
@@ -191,7 +193,7 @@ static void retire_again(struct control *control, group_id group)
     if (replica != NULL) {
         groups_retire(control, replica);
     } else if (leaderless != NULL) {
-        groups_retire_copy(control, leaderless);
+        groups_retire_leaderless(control, leaderless);
     }
 }
 
@@ -213,7 +215,7 @@ int groups_start(struct control *control, struct recovery *recovery, char *error
         const bool is_wanted = groups_wants_replica(control->ctx, group);
         const bool has_any = is_wanted || recovery_has_replica(recovery, group);
         if (has_any && groups_route_at(control->groups, i)->is_leaderless) {
-            err = recovery_start_copy(control, group, recovery, error, error_size);
+            err = recovery_start_leaderless(control, group, recovery, error, error_size);
         } else if (has_any) {
             err = recovery_start_replica(control, group, recovery, error, error_size);
         }

@@ -118,19 +118,19 @@ static bool compact_raft(struct recovery *recovery,
 
 static enum stream_mode begin_copy(struct leaderless_shards *leaderless, struct stream *stream)
 {
-    stream->shadow = leaderless_replica_new_shadow(leaderless, stream->group, &stream->copy);
+    stream->shadow = leaderless_replica_new_shadow(leaderless, stream->group, &stream->leaderless);
     if (stream->shadow == NULL) {
         return STREAM_LOADING;
     }
     const raft_index applied = stream->shadow->machine.meta.applied_index;
     const bool fits =
-        applied >= stream->copy.released && applied < stream->disk_first + stream->disk_count;
+        applied >= stream->leaderless.released && applied < stream->disk_first + stream->disk_count;
     return fits ? STREAM_COMPACTING : STREAM_LOADING;
 }
 
-static bool compact_copy(struct recovery *recovery,
-                         struct stream *stream,
-                         const struct wal_entry *entry)
+static bool compact_leaderless(struct recovery *recovery,
+                               struct stream *stream,
+                               const struct wal_entry *entry)
 {
     struct leaderless_replica *shadow = stream->shadow;
     const bool is_applied = entry->index <= shadow->machine.meta.applied_index;
@@ -152,7 +152,7 @@ static enum stream_mode begin(struct control *control, struct stream *stream, ra
         return STREAM_LOADING;
     }
     if (route->is_leaderless) {
-        return stream->has_copy && first == stream->copy.released + 1
+        return stream->has_leaderless && first == stream->leaderless.released + 1
                    ? begin_copy(control->leaderless, stream)
                    : STREAM_LOADING;
     }
@@ -172,8 +172,9 @@ bool recovery_compact_entry(struct recovery *recovery,
     if (stream->mode != STREAM_COMPACTING) {
         return stream->mode == STREAM_SKIPPING;
     }
-    const bool is_done = stream->shadow != NULL ? is_old && compact_copy(recovery, stream, entry)
-                                                : compact_raft(recovery, stream, entry, is_old);
+    const bool is_done = stream->shadow != NULL
+                             ? is_old && compact_leaderless(recovery, stream, entry)
+                             : compact_raft(recovery, stream, entry, is_old);
     if (!is_done) {
         stream->mode = STREAM_LOADING;
     }
@@ -193,7 +194,7 @@ void recovery_compact_finish(struct recovery *recovery)
             stream->machine = NULL;
         }
         if (stream->shadow != NULL) {
-            stream->copy = leaderless_state_of(stream->shadow);
+            stream->leaderless = leaderless_state_of(stream->shadow);
             leaderless_replica_free(stream->shadow);
             stream->shadow = NULL;
         }

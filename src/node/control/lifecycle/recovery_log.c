@@ -125,8 +125,8 @@ static void visit_state(void *context, group_id group, struct bytes state)
         return;
     }
     struct stream *known = stream_of(all, group);
-    if (leaderless_state_read(state, &known->copy)) {
-        known->has_copy = true;
+    if (leaderless_state_read(state, &known->leaderless)) {
+        known->has_leaderless = true;
         return;
     }
     all->malformed = !group_state_read(state, &known->state) || all->malformed;
@@ -152,7 +152,7 @@ static void visit_forget(void *context, group_id group)
     keep_first(stream, 0);
     stream->state = (struct group_state){.start_index = 0};
     stream->has_state = false;
-    stream->has_copy = false;
+    stream->has_leaderless = false;
 }
 
 /* ---- the second pass ---- */
@@ -203,7 +203,8 @@ static bool revisit_entry(void *context, const struct wal_entry *record)
     }
     struct wal_entry entry = *record;
     entry.index = stream->disk_first + stream->seen_count++;
-    if (entry.index <= (stream->has_copy ? stream->copy.released : stream->state.start_index)) {
+    if (entry.index <=
+        (stream->has_leaderless ? stream->leaderless.released : stream->state.start_index)) {
         Q_MARK(RECOVERY_BEFORE_START);
     } else if (!recovery_compact_entry(recovery, stream, &entry, is_old)) {
         load(stream, &entry);
@@ -218,7 +219,7 @@ static int load_entries(struct recovery *recovery, char *error, size_t error_siz
     for (size_t i = 0; i < recovery->stream_count; i++) {
         struct stream *stream = recovery->streams[i];
         stream->record_count = 0;
-        if ((stream->has_copy && stream->copy.is_retired) ||
+        if ((stream->has_leaderless && stream->leaderless.is_retired) ||
             cluster_map_is_gone(ctx->view.map, CLUSTER_GONE_SHARD, stream->group)) {
             stream->mode = STREAM_SKIPPING;
         }
