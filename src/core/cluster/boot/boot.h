@@ -1,14 +1,13 @@
-/* Boot from a static list: turns equal lists on empty disks into one cluster with one identity.
+/* Bootstrap: nodes with empty disks and the same address list agree on one first cluster map.
  *
- * DESIGN
+ * The list alone cannot identify a cluster. A node that lost its disk would take its old place,
+ * having forgotten its votes. So each data directory stores a random nonce, and map 1 is the list
+ * with one nonce per address. Collecting the nonces is not enough either: if a disk is replaced
+ * meanwhile, two nodes may collect different sets and write different maps.
  *
- * Every node is started with the same list of peer addresses, in any order and at any time. A node
- * with an empty disk draws a random nonce, stores it, and says HELLO to all the others every 100 ms
- * (with `--bootstrap all`). A hello carries the sender's list and the nonce it
- * knows for each address. A node writes map 1 = list + nonces when it knows all nonces AND every
- * other node has agreed: said that it knows exactly the same ones, after it had heard that this
- * node does. Knowing the nonces alone would not do: a node that heard an old nonce and one that
- * heard the nonce of the replaced disk would write two different maps.
+ * Every 100 ms a node sends the others a HELLO with its list and the nonces that it knows. With
+ * `--bootstrap all`, it writes map 1 when it knows all nonces, and every other node has confirmed
+ * exactly those after hearing that this node knows them.
  *
  * "After" is told by rounds. A round is a number of this process that changes whenever a nonce it
  * knows changes; hellos carry the sender's round and the last round heard from each other node.

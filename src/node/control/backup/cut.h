@@ -1,19 +1,16 @@
-/* Cuts: the state of a shard as of one applied index, held still for somebody who copies it.
+/* Backup snapshots ("cuts"): a shard's state at one applied index (docs/internals/backup.md).
  *
- * DESIGN (docs/internals/backup.md)
+ * A scan of live data would mix states, and a snapshot on a deposed leader would lack acknowledged
+ * writes. So the leader confirms its leadership with a ReadIndex round, and then takes an engine
+ * snapshot. That holds every write acknowledged before the request, and nothing uncommitted. From
+ * then on the cut needs neither leadership nor the replica.
  *
- * The leader of a shard has its leadership confirmed by a ReadIndex round, as for any read, and
- * then takes a snapshot of the engine: what it has applied by then holds every write that was
- * acknowledged before the cut was asked for, and nothing that is not committed. From there on the
- * cut needs neither leadership nor replica.
+ * A cut is read in pages of records (base/record), in slot order; a page may end inside a record.
+ * The node keeps the position, so pages are read in sequence, and only the first can be read again.
+ * A page is built over several turns.
  *
- * It is read in pages: records (base/record) of a range of hash slots, in the order of slots, cut
- * anywhere. The node keeps its place between two pages, so they are read one after the other; the
- * first one can be read again at any time. A page is made in slices, one a turn.
- *
- * A cut that nobody reads is dropped after a while, because it keeps the engine from forgetting
- * what was overwritten; and a process that ends takes its cuts along. Whoever copies begins anew
- * then, perhaps elsewhere.
+ * A cut pins overwritten data in the engine, so it is dropped when it is not read for a while. It
+ * also ends with the process. The reader then starts again, possibly at another node.
  *
  * During a reshard a key may be stored in two shards, so a cut must say which keys it is for. That
  * of a source has the keys that it has not handed over, and tells how far it is. That of a target

@@ -1,15 +1,14 @@
-/* The way back when a majority of a cluster's disks is gone for ever.
+/* Disaster recovery: makes a new cluster from the surviving directories when a majority is lost.
  *
- * DESIGN (docs/internals/recover.md, decision 0021)
+ * Raft cannot change its membership without a majority, and forcing a change on running nodes could
+ * leave two clusters with one identity. So recovery is offline, and gives the cluster a new id
+ * (docs/internals/recover.md, decision 0021):
  *
- * Three steps, none of which a running node takes part in:
- *
- *   survey   what one directory holds of each group. A node is started on it and looked at, without
- *            time, peers, or leave to write: so it is judged by the same code as at every start.
- *   plan     a pure function of all surveys: for each group whether its survivors can still elect a
- *            leader, and else whose log is the best by Raft's order; and the map of a new cluster
- *            without the nodes that were not surveyed. Whoever has the surveys comes to the same.
- *   apply    makes one directory a member of that cluster.
+ *   survey   reports what one directory holds of each group. It uses the ordinary startup code,
+ *            without a clock, peers or writes.
+ *   plan     a pure function of all surveys: whether each group can still elect a leader, or else
+ *            which log is the most up to date; and a map without the nodes that were not surveyed.
+ *   apply    makes one directory a member of the new cluster.
  *
  * A group without a majority goes on from one replica: its log gets one more entry, a configuration
  * in which that replica votes alone, in a later term than any survivor knows. What was in the log

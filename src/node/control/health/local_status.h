@@ -1,6 +1,10 @@
-/* What a node can tell operators of the others: who is heard of, who leads, and who lags.
+/* This node's own view of its peers and groups: which peers answer, who leads, and who lags.
  *
- * All of it is a hint of the moment, as this node sees it.
+ * Silence does not show that a peer is down, because nodes that share no group rarely exchange
+ * messages. So silent peers are pinged when a status is requested, or periodically with
+ * node_options.watch_ms.
+ *
+ * The results may be out of date. reachability.h adds what other nodes report.
  */
 #ifndef Q_NODE_CONTROL_HEALTH_LOCAL_STATUS_H
 #define Q_NODE_CONTROL_HEALTH_LOCAL_STATUS_H
