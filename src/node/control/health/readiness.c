@@ -6,6 +6,7 @@
 #include "node/control/health/local_status.h"
 #include "node/control/health/private.h"
 #include "node/control/state.h"
+#include "node/leaderless/moves/successor.h"
 #include "node/leaderless/shards.h"
 #include "node/raft/groups.h"
 #include "node/raft/replica.h"
@@ -201,6 +202,6 @@ bool node_awaits_keys(const struct control *control, const struct cluster_shard 
     }
     const struct leaderless_replica *replica = groups_leaderless(control->groups, shard->group);
     return is_placed_here &&
-           (replica == NULL || replica->is_new ||
+           (replica == NULL || (!leaderless_has_state(replica) && !successor_is(replica)) ||
             (can_finish_move && !cluster_members_have(&shard->replicas, ctx->self)));
 }

@@ -310,9 +310,8 @@ static void store_vote(struct control *control)
 
 static void forget_existing(struct control *control)
 {
-    log_event(
-        LOG_WARN, "cluster_forgotten", "reason=\"%s\"",
-        "all nodes of the previous cluster have empty data directories, so its keys are lost");
+    log_event(LOG_WARN, "cluster_forgotten", "reason=\"%s\"",
+              "all nodes of the previous cluster are empty, so its keys are lost");
     founding_file_remove_known(control->ctx->files);
     joining_cancel(control);
 }
