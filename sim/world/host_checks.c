@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/hash.h"
+#include "db/cross_shard/locks.h"
 #include "db/machine/long_entry.h"
 #include "node/control/rebalance/resharding.h"
 #include "node/leaderless/shards.h"
@@ -493,6 +494,11 @@ void host_check_turn(struct host *host)
             violation_report(&host->world->violation, "runaway", "node %u has group %u", host->id,
                              group);
             return;
+        }
+        if (is_healthy && !snapshot_is_installing(replica)) {
+            locks_check(&replica->machine);
+            check_lock_entries(&host->world->lock_entries, &replica->machine,
+                               &host->world->violation);
         }
         if (!damage_is_judged_here(host, group)) {
             check_group(host, replica, &turn);

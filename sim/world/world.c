@@ -692,6 +692,7 @@ struct world *world_new(const struct sim_options *options)
     contenders_init(world);
     functions_init(world);
     killer_init(world);
+    rushes_init(world);
     cachers_init(world);
     large_commands_init(world);
     mover_init(world);

@@ -17,6 +17,7 @@
 #include "sim/audit/timekeeping.h"
 #include "sim/check/checks.h"
 #include "sim/check/history/history.h"
+#include "sim/check/lock_entries.h"
 #include "sim/check/maps.h"
 #include "sim/check/progress.h"
 #include "sim/fault/benign.h"
@@ -47,6 +48,7 @@
 #include "sim/workload/pipeliner.h"
 #include "sim/workload/pubsub.h"
 #include "sim/workload/rover.h"
+#include "sim/workload/rush.h"
 #include "sim/workload/steward.h"
 #include "sim/workload/swapper.h"
 #include "sim/workload/teller.h"
@@ -132,6 +134,8 @@ struct world {
     struct crossers crossers;
     struct pubsub pubsub;
     struct contenders contenders;
+    struct rushes rushes;
+    struct lock_entries lock_entries;
     struct functions functions;
     struct killer killer;
     struct cacher cachers[CACHERS];

@@ -141,6 +141,11 @@
     X(GROUP_MEMBER_RETRIED, "a transaction is tried again after its group has ended")              \
     X(GROUP_DISSOLVED, "a group gives up because some of its members are held up")                 \
     X(LOCK_QUEUED, "a transaction waits for a lock")                                               \
+    X(LOCK_GRANTED_AT_RELEASE, "the entry that releases a lock grants it to a waiter")             \
+    X(LOCK_SHARED, "two transactions hold one key")                                                \
+    X(LOCK_UPGRADED, "a transaction writes a key that it has locked as shared")                    \
+    X(LOCK_YIELDED, "a waiting transaction passes its keys to an older one")                       \
+    X(LOCK_RESERVED, "waiting commands get their turn between two transactions")                   \
     X(LOCK_ABORTED, "a home aborts a transaction whose coordinator is silent")                     \
     X(SCATTERED, "a request goes to several groups")                                               \
     X(SCATTER_IN_DOUBT, "a write of several groups is not whole")                                  \

@@ -41,6 +41,18 @@ struct lock_head {
     enum lock_scope scope;
 };
 
+/* The first byte of ACQUIRE's second argument. A bit for each key follows: 1 = shared. */
+enum {
+    ACQUIRE_YIELDS = 1,  /* What it holds passes to older transactions that wait for it. */
+    ACQUIRE_RESERVES = 2 /* It keeps only transactions from the keys, so that commands can run. */
+};
+
+/* The first byte of AWAIT's second argument. The longest wait in ms follows, as a u32. */
+enum {
+    AWAIT_HOLDS = 1,          /* It has its grant, and asks to be told when it should yield. */
+    AWAIT_NEEDS_OWN_STAMP = 2 /* No other transaction may write under the same version. */
+};
+
 /* As `a` of LOCK and READ_KEYS: how much of the values the commands look at. What is left out is
  * sent as an empty value of its type. */
 enum row_detail {
@@ -57,7 +69,7 @@ enum shard_answer {
     ANSWER_WAIT,    /* Then u32: how many are queued before it; u8: 1 if one locks the shard. */
     ANSWER_MOVED,   /* Then the reshard u64 and the slots passed u16. */
     ANSWER_ABORTED, /* Then u64: the number that the next attempt must exceed. */
-    ANSWER_CHANGED, /* What was read is no longer there. */
+    ANSWER_CHANGED, /* What was read is no longer there. To AWAIT: send another ACQUIRE. */
     ANSWER_FORGOTTEN,
     ANSWER_TOO_BIG,
     ANSWER_MALFORMED

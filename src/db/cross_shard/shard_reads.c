@@ -329,7 +329,7 @@ int cross_shard_read_keys(struct machine *machine, const struct request *request
     }
     for (struct reader r = reader_of(keys); machine->has_locks && reader_left(&r) > 0;) {
         const struct bytes key = read_sized(&r);
-        if (locks_hold_key(machine, key)) {
+        if (lock_holder_of(machine, key) != NULL) {
             machine_note_conflict(machine, key);
             return answer_queued(reply, 0, locks_hold_shard(machine));
         }
@@ -388,7 +388,8 @@ int cross_shard_validate(struct machine *machine, const struct request *request,
         const struct lock_owner *holder = lock_holder_of(machine, key);
         holds = holder != NULL
                     ? attempt_id_equal(holder->head.id, id)
-                    : machine->handover.tables == NULL || handover_may_change(machine, key);
+                    : machine->handover.tables == NULL || handover_may_change(machine, key) ||
+                          locks_hold_key(machine, key);
     }
     const struct key_history *history = machine->history;
     if (holds && !r.failed && has_advanced) {

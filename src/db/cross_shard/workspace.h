@@ -21,6 +21,15 @@ struct workspace_shard {
     bool is_loaded;    /* `state` is that of a read or a grant that still holds. */
     struct buf writes; /* After a complete run: its write set. */
 
+    /* For the coordinator (node/router/cross_shard/queue.c). */
+    struct {
+        struct open_await *await; /* NULL = none is unanswered. */
+        uint64_t asked_ms;        /* When the last ACQUIRE or AWAIT was sent. */
+        uint32_t round;           /* Of the last ACQUIRE; 0 = there was none. */
+        uint32_t ahead;           /* Of the transaction in the shard's queues. */
+        bool needs_round;
+    } lock;
+
     /* Private. */
     struct workspace_key *keys; /* In the order in which they were added. */
     struct workspace_key *last_key;

@@ -26,12 +26,14 @@
 #define DOUBLINGS_MAX 6
 /* How many groups are tried without a delay. */
 #define HOPS_MAX 3
-/* A smaller write is logged although its key is locked: the release may be in the log before it. */
+/* With cluster version 3 a smaller write is logged although its key is locked: the release may be
+ * in the log before it. */
 #define LARGE_WRITE_SIZE ((size_t)64 * 1024)
 
 void elsewhere_init(struct router *router)
 {
     list_init(&router->unsettled);
+    list_init(&router->reservations.all);
     router->unsettled_at_ms = UINT64_MAX;
 }
 
@@ -89,6 +91,13 @@ void request_wait_a_moment(struct router *router, struct node_request *request)
     const uint32_t tries = request->turned_away;
     request->again_ms =
         router->ctx->now_ms + (UINT64_C(1) << (tries < DOUBLINGS_MAX ? tries : DOUBLINGS_MAX));
+    if (tries > 0 && request->reservation != 0 && request->reservation != RESERVATION_NONE) {
+        request->again_ms = router->ctx->now_ms + RESERVED_RETRY_MS;
+        /* A try that the deadline cuts short would end without its cause, or in doubt. */
+        if (request->again_ms + RESERVED_RETRY_MS > request->deadline_ms) {
+            request->again_ms += 2 * RESERVED_RETRY_MS;
+        }
+    }
     if (list_is_empty(&router->unsettled) || request->again_ms < router->unsettled_at_ms) {
         router->unsettled_at_ms = request->again_ms;
     }
@@ -184,6 +193,7 @@ Q_NOINLINE void request_elsewhere(struct router *router,
         request_wait_for_pause(router, request);
     }
     request_unlink_state(router, request);
+    reservations_join(router, request, elsewhere);
     if (cross_shard_takes_over(router->cross_shard, request, elsewhere)) {
         request->group = GROUP_SEVERAL;
     }
@@ -199,7 +209,8 @@ bool elsewhere_turns_away(struct router *router,
     struct machine *machine = &replica->machine;
     const bool checks_locks =
         machine->has_locks && request_is_write(request) &&
-        (locks_stop_all_writes(machine) || request->body_size >= LARGE_WRITE_SIZE);
+        (locks_stop_all_writes(machine) || request->body_size >= LARGE_WRITE_SIZE ||
+         node_has_version(router->ctx, CLUSTER_VERSION_4));
     /* Outside a handover, requests for moved keys are too rare to check for. But a write's keys
      * must be known to be here before another write may follow it into the log. */
     if ((machine->handover.tables == NULL && !checks_locks) ||
@@ -252,6 +263,9 @@ bool elsewhere_delays_scan(struct router *router,
 
 void elsewhere_turn(struct router *router)
 {
+    if (router->reservations.is_due) {
+        reservations_turn(router);
+    }
     if (list_is_empty(&router->unsettled) || router->ctx->now_ms < router->unsettled_at_ms) {
         return;
     }
@@ -269,16 +283,13 @@ void elsewhere_turn(struct router *router)
             router->unsettled_at_ms = request->again_ms;
         }
     }
-    link = list_first(&due);
-    while (link != NULL) {
-        struct node_request *request = LIST_ITEM(link, struct node_request, link);
-        list_remove(link);
-        request_route(router, request);
-        link = list_first(&due);
-    }
+    requests_route_all(router, &due);
 }
 
 uint64_t elsewhere_deadline(const struct router *router)
 {
+    if (router->reservations.is_due) {
+        return router->ctx->now_ms;
+    }
     return list_is_empty(&router->unsettled) ? UINT64_MAX : router->unsettled_at_ms;
 }

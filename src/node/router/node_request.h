@@ -56,6 +56,7 @@ struct node_request {
     uint64_t id;
     uint64_t deadline_ms;
     group_id group;          /* The shard that the request is routed to. */
+    uint32_t reservation;    /* UNSETTLED: cross_shard/reservations.h; 0 = it has met no lock. */
     struct payload *payload; /* One reference. NULL only for a small read (request_body.h). */
     size_t body_size;        /* The request's share of router->request_bytes. */
     uint64_t key_place;      /* Cached key_place of a read's key; 0 = not computed. */

@@ -33,6 +33,7 @@ struct router *router_new(struct node_context *ctx, struct links *links, struct 
 void router_free(struct router *router)
 {
     cross_shard_free(router->cross_shard);
+    reservations_deinit(&router->reservations);
     lanes_deinit(router);
     attached_reads_deinit(router);
     fetching_deinit(router);

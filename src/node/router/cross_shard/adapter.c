@@ -123,6 +123,12 @@ static uint64_t map_version(void *context)
     return router->ctx->view.map->version;
 }
 
+static bool grants_at_release(void *context)
+{
+    const struct router *router = context;
+    return node_has_version(router->ctx, CLUSTER_VERSION_4);
+}
+
 static const struct cluster_keyspace *keyspace(void *context, keyspace_id id)
 {
     struct router *router = context;
@@ -249,6 +255,7 @@ struct cross_shard *cross_shard_new(struct router *router)
         .process = process,
         .send = send,
         .map_version = map_version,
+        .grants_at_release = grants_at_release,
         .keyspace = keyspace,
         .locate = locate,
         .next_shard = next_shard,
@@ -405,7 +412,8 @@ bool cross_shard_can_take(const struct node_context *ctx, const struct node_requ
            node_keyspace(ctx, request->request.keyspace) != NULL;
 }
 
-/* Whatever a lock can turn away may queue for it, also WATCH and a part of a split request. */
+/* Whatever a lock can turn away may queue for it, also WATCH and a part of a split request. From
+ * cluster version 4 on, it stays in its shard instead (reservations.h). */
 bool cross_shard_takes_over(struct cross_shard *cross_shard,
                             const struct node_request *request,
                             const struct reply_elsewhere *elsewhere)
@@ -417,7 +425,8 @@ bool cross_shard_takes_over(struct cross_shard *cross_shard,
     const bool waits_for_shard =
         elsewhere->cause == ELSEWHERE_PAUSED && request->turned_away >= PAUSED_TRIES_MAX &&
         keyspace_crosses_shards(ctx, node_keyspace(ctx, request->request.keyspace));
-    if (!(waits_for_key || waits_for_shard) || stays_split(&request->request)) {
+    if (!(waits_for_key || waits_for_shard) || stays_split(&request->request) ||
+        grants_at_release(cross_shard->router)) {
         return elsewhere->cause == ELSEWHERE_SPANS;
     }
     const uint64_t hash = waits_for_shard ? 0 : hash_bytes(request_first_key(&request->request));
@@ -466,6 +475,11 @@ static uint32_t transaction_paused(void *router, void *owner)
     return request->extended_ms - before_ms;
 }
 
+static uint32_t transaction_advanced(void *router, void *request)
+{
+    return request_advance_in_queue(router, request);
+}
+
 static void transaction_stamped(void *owner, group_id shard, hlc_time version)
 {
     struct node_request *request = owner;
@@ -484,6 +498,7 @@ static struct member_order order_of(const struct node_context *ctx, struct node_
                   .token = request->token,
                   .done = transaction_done,
                   .paused = transaction_paused,
+                  .advanced = transaction_advanced,
                   .stamped = request->stamped != NULL ? transaction_stamped : NULL,
                   .owner = request},
         .decoded = &request->request,

@@ -112,12 +112,7 @@ static void take_setback(struct coordination *transaction,
         transaction->unreached = shard->group;
         conclude(transaction, VERDICT_UNREACHED);
     } else if (result->answer == ANSWER_WAIT) {
-        const uint32_t ahead = read_u32(&r);
-        transaction->ahead = ahead > transaction->ahead ? ahead : transaction->ahead;
-        struct transaction_order *order = &transaction->order;
-        if (read_u8(&r) == 1 && order->done != NULL && order->paused != NULL) {
-            order->deadline_ms += order->paused(host->context, order->owner);
-        }
+        queue_note_place(transaction, shard, result->rest);
         workspace_unload(&transaction->workspace, shard);
         conclude(transaction, VERDICT_WAIT);
     } else if (result->answer == ANSWER_MOVED) {
@@ -158,33 +153,62 @@ static void take_answer(struct coordination *transaction,
     coordination_answered(transaction);
 }
 
-static void rows_answered(void *owner, void *shard, const struct call_result *result)
+void call_take_rows(void *transaction, void *shard, const struct call_result *result)
 {
-    take_answer(owner, shard, result, workspace_load);
+    take_answer(transaction, shard, result, workspace_load);
+}
+
+/* `lock` is a LOCK, whose arguments are set here. From cluster version 4 on it is sent as an
+ * ACQUIRE. */
+static void send_lock(struct coordination *transaction,
+                      struct workspace_shard *shard,
+                      struct request lock,
+                      struct bytes keys,
+                      answer_fn done)
+{
+    struct coordinator *coordinator = transaction->coordinator;
+    struct buf *head = begin_head(transaction);
+    lock_head_write(head, &transaction->head);
+    struct bytes args[] = {buf_bytes(head), keys, keys};
+    lock.args = args;
+    lock.arg_count = 2;
+    if (transaction->awaits_grants) {
+        const size_t head_size = buf_size(head);
+        buf_append_uint(head, shard->lock.needs_round ? ACQUIRE_YIELDS : 0, 1);
+        sharing_choose(&transaction->shared, &coordinator->uses, shard->group, keys, head);
+        args[0] = bytes_of(buf_bytes(head).data, head_size);
+        args[1] = bytes_of(args[0].data + head_size, buf_size(head) - head_size);
+        lock.op = lock.op == OP_LOCK ? OP_ACQUIRE : OP_ACQUIRE_TO_FREE;
+        lock.arg_count = 3;
+        shard->lock.round = transaction->head.round;
+        shard->lock.asked_ms = coordinator->host->now_ms(coordinator->host->context);
+        shard->lock.needs_round = false;
+    }
+    transaction->may_hold_locks = true;
+    send(transaction, shard, &lock, done);
 }
 
 void call_for_rows(struct coordination *transaction, struct workspace_shard *shard)
 {
     const struct workspace *workspace = &transaction->workspace;
-    struct buf *head = begin_head(transaction);
-    struct buf *keys = begin_body(transaction);
-    lock_head_write(head, &transaction->head);
-    workspace_missing_keys(shard, keys);
-    if (buf_size(keys) > CROSS_SHARD_MESSAGE_MAX) {
+    struct buf *body = begin_body(transaction);
+    workspace_missing_keys(shard, body);
+    const struct bytes keys = buf_bytes(body);
+    if (keys.size > CROSS_SHARD_MESSAGE_MAX) {
         coordination_fail(transaction, "TOOBIG", "the keys of the transaction exceed 36 MiB");
         return;
     }
-    const struct bytes args[] = {buf_bytes(head), buf_bytes(keys)};
-    const bool locks = transaction->takes_locks;
-    const enum op lock = workspace->adds_data ? OP_LOCK : OP_LOCK_TO_FREE;
-    transaction->may_hold_locks |= locks;
-    send(transaction, shard,
-         &(struct request){.op = locks ? lock : OP_READ_KEYS,
-                           .a = workspace->detail,
-                           .request_id = buf_bytes(&transaction->request_id),
-                           .args = locks ? args : args + 1,
-                           .arg_count = locks ? 2 : 1},
-         rows_answered);
+    struct request request = {.op = OP_READ_KEYS,
+                              .a = workspace->detail,
+                              .request_id = buf_bytes(&transaction->request_id),
+                              .args = &keys,
+                              .arg_count = 1};
+    if (transaction->takes_locks) {
+        request.op = workspace->adds_data ? OP_LOCK : OP_LOCK_TO_FREE;
+        send_lock(transaction, shard, request, keys, call_take_rows);
+    } else {
+        send(transaction, shard, &request, call_take_rows);
+    }
 }
 
 static void renewal_answered(void *owner, void *detail, const struct call_result *result)
@@ -203,16 +227,10 @@ static void renewal_answered(void *owner, void *detail, const struct call_result
 
 void call_to_renew(struct coordination *transaction, struct workspace_shard *shard)
 {
-    struct buf *head = begin_head(transaction);
-    lock_head_write(head, &transaction->head);
-    const struct bytes args[] = {buf_bytes(head), bytes_of_text("")};
     if (shard->is_loaded) {
-        send(transaction, shard,
-             &(struct request){.op = OP_LOCK_TO_FREE,
-                               .a = transaction->workspace.detail,
-                               .args = args,
-                               .arg_count = 2},
-             renewal_answered);
+        send_lock(transaction, shard,
+                  (struct request){.op = OP_LOCK_TO_FREE, .a = transaction->workspace.detail},
+                  bytes_of_text(""), renewal_answered);
     }
 }
 

@@ -188,20 +188,30 @@ void commit_group_cancel(struct commit_group *group, struct member *member)
 
 /* ---- while it runs ---- */
 
-static uint32_t group_paused(void *context, void *owner)
+static uint32_t extend_deadlines(void *context, struct commit_group *group, bool is_paused)
 {
-    struct commit_group *group = owner;
     uint64_t deadline_ms = UINT64_MAX;
     for (struct list *link = group->members.next; link != &group->members; link = link->next) {
         struct transaction_order *order = &member_at(link)->order;
         if (order->done != NULL) {
-            order->deadline_ms += order->paused(context, order->owner);
+            order->deadline_ms +=
+                (is_paused ? order->paused : order->advanced)(context, order->owner);
             deadline_ms = smaller(deadline_ms, order->deadline_ms);
         }
     }
     const uint64_t added_ms = deadline_ms != UINT64_MAX ? deadline_ms - group->deadline_ms : 0;
     group->deadline_ms += added_ms;
     return (uint32_t)added_ms;
+}
+
+static uint32_t group_paused(void *context, void *group)
+{
+    return extend_deadlines(context, group, true);
+}
+
+static uint32_t group_advanced(void *context, void *group)
+{
+    return extend_deadlines(context, group, false);
 }
 
 /* Members must not fail for a shard that only others need, nor for a lock that only later requests
@@ -335,6 +345,7 @@ void commit_group_start(struct grouping *grouping, struct member_queue *queue)
                                       .token = first->token,
                                       .done = group_done,
                                       .paused = group_paused,
+                                      .advanced = group_advanced,
                                       .gives_up = group_gives_up,
                                       .owner = group};
     struct token token = {0};

@@ -311,6 +311,8 @@ void coordination_free(struct coordination *transaction)
     count_rows(transaction, 0);
     list_remove(&transaction->link);
     list_remove(&transaction->due_link);
+    queue_leave(transaction);
+    buf_deinit(&transaction->shared.keys);
     transaction->coordinator->host->abandon(&transaction->workspace);
     workspace_deinit(&transaction->workspace);
     buf_deinit(&transaction->request);

@@ -47,6 +47,8 @@ struct transaction_order {
     /* It waits behind a lock on a whole shard. Returns the ms to add to its deadline. May be NULL.
      */
     uint32_t (*paused)(void *context, void *owner);
+    /* The same when it has moved up in a queue for a lock. */
+    uint32_t (*advanced)(void *context, void *owner);
     /* Called for each shard before DECIDE, with the version of the writes there. May be NULL. */
     void (*stamped)(void *owner, group_id shard, hlc_time version);
     /* It is held up before its decision, by a lock or by the shard `unreached`. True refuses it.
