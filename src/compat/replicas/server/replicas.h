@@ -114,6 +114,8 @@ void replicas_find_members(struct replicas *replicas, size_t requested);
 void replicas_note_founded(struct replicas *replicas);
 /* Whether the node's directory belongs to a cluster. */
 bool replicas_has_data(const struct replicas *replicas, size_t place);
+/* It has no data, and none that is only partly deleted. */
+bool replicas_is_erased(const struct replicas *replicas, size_t place);
 /* It runs, and has no data yet. */
 bool replicas_is_joining(struct replicas *replicas, size_t place);
 bool replicas_has_joiners(struct replicas *replicas);

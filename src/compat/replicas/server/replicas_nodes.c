@@ -15,6 +15,8 @@
 
 #define LOOK_MS 10
 #define STOP_MS 10000 /* From TERM to KILL. */
+/* For whoever is deleting the rest of the node's directory. */
+#define PLACEHOLDER_DELAY_MS 500
 
 static void pause_ms(int time_ms)
 {
@@ -183,7 +185,10 @@ void replicas_look_after(struct replicas *replicas)
             end_empty(node);
         }
         const bool is_to_run =
-            !node->is_failed || (has_placeholders && !replicas_has_data(replicas, i));
+            !node->is_failed || (has_placeholders && replicas_is_erased(replicas, i));
+        if (!is_to_run) {
+            node->child.restart_at_ms = now_ms + PLACEHOLDER_DELAY_MS;
+        }
         if (dev_child_reap(&node->child, &status)) {
             report_end(node, status);
             dev_child_plan_restart(&node->child, now_ms);
