@@ -205,9 +205,9 @@ static struct peer_link *dial(struct server *server, const struct node_link *wan
     return peer_link_new(server->loop, &options);
 }
 
-static bool is_isolated(const struct server *server, uint16_t peer_port)
+static bool is_isolated(const struct server *server, const struct address *peer)
 {
-    return lab_board_isolates(server->lab, server->partition, peer_port, server->config.cell_count,
+    return lab_board_isolates(server->lab, server->partition, peer, server->config.cell_count,
                               server->config.cell_port_step);
 }
 
@@ -216,7 +216,7 @@ static bool is_cut(const struct server *server, const struct node_link *wanted)
 {
     struct address address;
     return server->partition != 0 && address_parse(wanted->address, &address) &&
-           is_isolated(server, address.port) != is_isolated(server, server->config.peer.port);
+           is_isolated(server, &address) != is_isolated(server, &server->config.peer);
 }
 
 /* Takes a link that is still wanted over into `out`, or dials a new one. */
