@@ -44,6 +44,8 @@ overload      1 MiB writes, a million arguments and long pipelines
     tests/bench/overload.py test quorate
 refill        CPU time, memory and disk for sending and receiving one snapshot
     tests/bench/refill.py test quorate
+replicas      the replica manager with full replication and consistent hashing, with a chart
+    tests/bench/replicas.py chart quorate
 restart       start-up time with 1,000,000 keys, and when lagging in 300 shards
     tests/bench/restart.py test quorate tools
 scale         traffic between 10, 30 and 100 nodes, in simulated time
