@@ -689,6 +689,7 @@ struct world *world_new(const struct sim_options *options)
     model_clients_init(world);
     pubsub_init(world);
     crossers_init(world);
+    deadlines_init(world);
     contenders_init(world);
     functions_init(world);
     killer_init(world);
