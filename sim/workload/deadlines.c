@@ -23,8 +23,8 @@ static const char EXTEND_SCRIPT[] =
 
 static unsigned draw_ttl_ms(struct actor *actor)
 {
-    return 1 +
-           (unsigned)prng_below(&actor->prng, 2 * (uint64_t)actor->world->deadlines.took_ms + 2);
+    return 1 + (unsigned)prng_below(&actor->prng,
+                                    2 * (uint64_t)actor->world->crossers.deadlines.took_ms + 2);
 }
 
 static void say_count(struct actor *actor, const char *keys)
@@ -41,7 +41,7 @@ static void say_count(struct actor *actor, const char *keys)
 
 static void act(struct actor *actor)
 {
-    struct deadlines *deadlines = &actor->world->deadlines;
+    struct deadlines *deadlines = &actor->world->crossers.deadlines;
     if (!actor_has_version_3(actor)) {
         return;
     }
@@ -65,12 +65,12 @@ static void act(struct actor *actor)
 
 static void lose(struct actor *actor)
 {
-    actor->world->deadlines.step = DEADLINE_CREATES;
+    actor->world->crossers.deadlines.step = DEADLINE_CREATES;
 }
 
 static void judge(struct world *world, int64_t count)
 {
-    const struct deadlines *deadlines = &world->deadlines;
+    const struct deadlines *deadlines = &world->crossers.deadlines;
     if (deadlines->has_rewound || count == 0) {
         return;
     }
@@ -88,7 +88,7 @@ static void judge(struct world *world, int64_t count)
 static void hear(struct actor *actor, uint32_t at, const struct resp_reply *reply)
 {
     struct world *world = actor->world;
-    struct deadlines *deadlines = &world->deadlines;
+    struct deadlines *deadlines = &world->crossers.deadlines;
     if (reply->kind == RESP_INTEGER) {
         judge(world, reply->integer);
     } else if (!resp_is_refusal(reply) && !resp_is_error(reply, "OUTCOMEUNKNOWN") &&

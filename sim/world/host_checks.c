@@ -270,7 +270,7 @@ static void check_state(struct host *host, group_id group, const struct raft *ra
     check_leader_quorum(oracle, mirror, raft);
     check_match(oracle, mirror, raft);
     check_handover(oracle, mirror, raft);
-    world->deadlines.has_rewound |=
+    world->crossers.deadlines.has_rewound |=
         groups_replica(host->node->groups, group)->machine.time.rewound_by_ms != 0;
     /* A key may get its time to live and be due within one turn. */
     const uint64_t expiring_before = of->expiring_keys;

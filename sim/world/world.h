@@ -37,7 +37,6 @@
 #include "sim/workload/copier.h"
 #include "sim/workload/crosser.h"
 #include "sim/workload/crowd.h"
-#include "sim/workload/deadlines.h"
 #include "sim/workload/expiring.h"
 #include "sim/workload/expiry_hold.h"
 #include "sim/workload/functions.h"
@@ -133,7 +132,6 @@ struct world {
     struct model_client model_clients[MODEL_CLIENTS_MAX];
     struct crowd crowd;
     struct crossers crossers;
-    struct deadlines deadlines;
     struct pubsub pubsub;
     struct contenders contenders;
     struct rushes rushes;

@@ -134,7 +134,11 @@
     X(COMPACT_REWRITTEN, "uncommitted entries are written again to free the oldest segment")       \
     X(RAFT_BATCH_SENT, "messages of several groups leave in one frame")                            \
     X(FORWARD_HINTED, "the node asked names another leader, which is asked")                       \
-    X(PAGES_PREFETCHED, "a transaction gets pages for its later commands")                         \
+    X(PAGES_PREFETCHED, "a transaction asks for several missed pages at once")                     \
+    X(REPLY_GUESSED, "a script goes on with a guessed reply after a miss")                         \
+    X(SHARD_LAGS_DEADLINE, "a shard has not reached a deadline that a transaction has passed")     \
+    X(COLLECTION_TRANSFERRED, "a transaction has staged a large collection in a shard")            \
+    X(STAGED_PAGES_DISCARDED, "a shard discards the staged pages of an aborted transaction")       \
     X(GROUP_COMMITTED, "several transactions commit as one")                                       \
     X(GROUP_OF_PIPELINE, "requests of one pipeline commit as one")                                 \
     X(GROUP_MEMBER_EXPELLED, "a transaction cannot run in its group")                              \

@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "base/hash.h"
 #include "base/os/heap.h"
+#include "db/cross_shard/participant.h"
 #include "db/machine/machine_private.h"
 
 #define ROWS_FIRST 16
@@ -12,8 +13,9 @@ enum {
     ROW_STATE_MASK = 0x03,
     ROW_KIND_SHIFT = 2,
     ROW_KIND_MASK = 0x0c,
-    ROW_SHARES = 0x10, /* Each key is followed by its shared_until_ms. */
-    ROW_KNOWN_BITS = ROW_STATE_MASK | ROW_KIND_MASK | ROW_SHARES
+    ROW_SHARES = 0x10,     /* Each key is followed by its shared_until_ms. */
+    ROW_HAS_STAGED = 0x80, /* The stamp is followed by staged_id. */
+    ROW_KNOWN_BITS = ROW_STATE_MASK | ROW_KIND_MASK | ROW_SHARES | ROW_HAS_STAGED
 };
 
 struct lock_table *lock_table_of(struct machine *machine)
@@ -297,8 +299,11 @@ void lock_owner_store(struct machine *machine, const struct lock_owner *owner)
     struct buf *row = &machine->value;
     buf_clear(row);
     lock_head_write(row, &owner->head);
-    buf_append_uint(row, flags, 1);
+    buf_append_uint(row, flags | (owner->staged_id != 0 ? ROW_HAS_STAGED : 0), 1);
     buf_append_uint(row, owner->stamp, 8);
+    if (owner->staged_id != 0) {
+        buf_append_uint(row, owner->staged_id, 8);
+    }
     for (const struct key_claim *claim = owner->claims; claim != NULL; claim = claim->next) {
         buf_append_sized(row, claim_key(claim));
         if ((flags & ROW_SHARES) != 0) {
@@ -327,6 +332,9 @@ void lock_owner_remove(struct machine *machine, struct lock_owner *owner)
     struct storage_key key;
     storage_key_lock(&key, machine->group, owner->row);
     overlay_delete(&machine->overlay, storage_key_bytes(&key));
+    if (owner->staged_id != 0) {
+        staged_pages_discard(machine, owner->staged_id);
+    }
     free_owner(machine, owner);
     uint64_t *rows = &machine->meta.layout.lock_rows;
     while (*rows > 0 && lock_owner_at(machine, *rows - 1) == NULL) {
@@ -340,6 +348,7 @@ static bool load_row(struct machine *machine, size_t row, struct bytes contents)
     const struct lock_head head = lock_head_read(&r);
     const uint8_t flags = read_u8(&r);
     const hlc_time stamp = read_u64(&r);
+    const uint64_t staged_id = (flags & ROW_HAS_STAGED) != 0 ? read_u64(&r) : 0;
     const int state = flags & ROW_STATE_MASK;
     const int kind = (flags & ROW_KIND_MASK) >> ROW_KIND_SHIFT;
     if (r.failed || state > LOCK_COMMITTED || kind > OWNER_RESERVES ||
@@ -348,6 +357,7 @@ static bool load_row(struct machine *machine, size_t row, struct bytes contents)
     }
     struct lock_owner *owner = add_at(lock_table_of(machine), &head, row);
     owner->stamp = stamp;
+    owner->staged_id = staged_id;
     if (state == LOCK_COMMITTED) {
         owner->state = LOCK_COMMITTED;
         buf_append(&owner->deliveries, read_bytes(&r, reader_left(&r)));

@@ -65,6 +65,7 @@ struct lock_owner {
     struct key_claim *claims; /* Owned. */
     struct key_claim *last_claim;
     struct buf deliveries; /* Owned; once committed. */
+    uint64_t staged_id;    /* The first collection id for STAGE_PAGES; 0 = it has staged nothing. */
     size_t row;
     /* For the leader; no part of the state. */
     uint64_t recover_at_ms;
@@ -141,7 +142,7 @@ void lock_owner_set(struct machine *machine,
 void lock_owner_set_kind(struct machine *machine, struct lock_owner *owner, enum owner_kind kind);
 /* Writes its row into the overlay. */
 void lock_owner_store(struct machine *machine, const struct lock_owner *owner);
-/* Deletes its row, and frees it. */
+/* Deletes its row and its staged pages, and frees it. */
 void lock_owner_remove(struct machine *machine, struct lock_owner *owner);
 
 /* ---- lock_conflicts.c ---- */

@@ -14,9 +14,10 @@
 /* Of the rows that a transaction writes in all shards, and of one answer with rows. With its
  * envelope it must fit a frame. */
 #define CROSS_SHARD_MESSAGE_MAX (REQUEST_SIZE_MAX + (size_t)4 * 1024 * 1024)
-/* Added to the bytes of a READ_PAGES: only the named pages, and only those that fit. Release 0.3.0
- * drops it as it reduces that number, and reads ahead as usual. */
-#define READ_PAGES_EXACT CROSS_SHARD_MESSAGE_MAX
+/* Of one answer with pages, unless its first page is larger. */
+#define PAGES_ANSWER_MAX ((size_t)16 * 1024 * 1024)
+/* The large collections that one transaction moves or copies. A shard reserves an id for each. */
+#define TRANSFERS_MAX 4096
 
 /* Names one attempt. A coordinator's numbers rise, roughly with the time in microseconds. */
 struct attempt_id {
@@ -136,5 +137,10 @@ void delivery_write(struct buf *out, const struct delivery *delivery);
 struct delivery delivery_read(struct reader *r);
 /* Whether it is a list of keys, each with a size u32. */
 bool key_list_is_sound(struct bytes keys);
+/* Whether it is a list of pages, as in a key_change. */
+bool page_list_is_sound(struct bytes pages);
+/* Appends room for a size u32, which sized_end fills in with that of what has followed. */
+size_t sized_begin(struct buf *out);
+void sized_end(struct buf *out, size_t start);
 
 #endif

@@ -239,6 +239,7 @@ int cross_shard_decide(struct machine *machine, const struct request *request, s
                    ? answer(reply, ANSWER_FORGOTTEN)
                    : answer_aborted(machine, reply);
     }
+    owner->staged_id = 0; /* The write set refers to those pages. */
     lock_owner_set(machine, owner, LOCK_COMMITTED, owner->head.scope);
     buf_append(&owner->deliveries, request->args[2]);
     store_renewed(machine, owner);
@@ -261,6 +262,7 @@ int cross_shard_commit(struct machine *machine, const struct request *request, s
         return Q_OK;
     }
     const bool is_granted = owner->state == LOCK_HELD && owner->stamp == outcome.stamp;
+    owner->staged_id = is_granted ? 0 : owner->staged_id;
     lock_owner_remove(machine, owner);
     const int err = is_granted ? write_set_apply(machine, &outcome.writes, outcome.stamp) : Q_OK;
     return err == Q_OK ? locks_grant(machine) : err;

@@ -47,8 +47,15 @@ int answer_rows(struct machine *machine,
                 hlc_time stamp,
                 struct buf *reply);
 
+/* ---- shard_pages.c ---- */
+
+/* Deletes the pages that a transaction has staged from that collection id on. */
+void staged_pages_discard(struct machine *machine, uint64_t first_id);
+
 /* ---- write_set.c ---- */
 
+/* Writes a sound list of pages into the overlay. */
+void page_list_put(struct machine *machine, uint64_t id, struct bytes pages);
 /* Writes it into the overlay, with `stamp` as the keys' version. Q_OK or the engine's error. */
 int write_set_apply(struct machine *machine, const struct write_set *set, hlc_time stamp);
 

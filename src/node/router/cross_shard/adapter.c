@@ -179,6 +179,8 @@ static bool run(void *context, keyspace_id id, struct workspace *workspace, enum
             meter_lower(workspace->shards_memory_max,
                         memory_limit_of_shard(router->groups, workspace->shards[i]->group));
     }
+    workspace->has_version_4 = node_has_version(router->ctx, CLUSTER_VERSION_4);
+    workspace->has_tiny_parts = router->ctx->options.purge_max > 0;
     if (!workspace->has_script) {
         struct evaluation evaluation = {0};
         *out = workspace_run(workspace, &evaluation, scratch);

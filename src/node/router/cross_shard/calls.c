@@ -4,6 +4,12 @@
 
 #include <stdio.h>
 
+/* A transfer's parts are resized so that a step takes between these shares of a call's time. */
+#define QUICK_STEP_SHARE 16
+#define SLOW_STEP_SHARE  4
+/* They also shrink unless the node has room for so many copies. */
+#define PART_COPIES 16
+
 typedef void (*answer_fn)(void *owner, void *detail, const struct call_result *result);
 
 static void conclude(struct coordination *transaction, enum verdict verdict)
@@ -134,6 +140,23 @@ static bool is_ok(const struct call_result *result)
     return result->outcome == CALL_ANSWERED && result->answer == ANSWER_OK;
 }
 
+/* False after noting in the transaction why the answer is not taken. */
+static bool may_load(struct coordination *transaction,
+                     struct workspace_shard *shard,
+                     const struct call_result *result)
+{
+    if (!is_ok(result)) {
+        take_setback(transaction, shard, result);
+    } else if (workspace_is_too_big(&transaction->workspace)) {
+        coordination_fail_too_big(transaction);
+    } else if (!coordination_has_room(transaction, result->rest.size)) {
+        conclude(transaction, VERDICT_RESTART);
+    } else {
+        return true;
+    }
+    return false;
+}
+
 typedef bool (*load_fn)(struct workspace *, struct workspace_shard *, struct bytes answer);
 
 static void take_answer(struct coordination *transaction,
@@ -141,13 +164,8 @@ static void take_answer(struct coordination *transaction,
                         const struct call_result *result,
                         load_fn load)
 {
-    struct workspace *workspace = &transaction->workspace;
-    if (!is_ok(result)) {
-        take_setback(transaction, shard, result);
-    } else if (workspace_is_too_big(workspace)) {
-        coordination_fail_too_big(transaction);
-    } else if (!coordination_has_room(transaction, result->rest.size) ||
-               !load(workspace, shard, result->rest)) {
+    if (may_load(transaction, shard, result) &&
+        !load(&transaction->workspace, shard, result->rest)) {
         conclude(transaction, VERDICT_RESTART);
     }
     coordination_answered(transaction);
@@ -234,36 +252,25 @@ void call_to_renew(struct coordination *transaction, struct workspace_shard *sha
     }
 }
 
-static void pages_answered(void *owner, void *shard, const struct call_result *result)
-{
-    take_answer(owner, shard, result, workspace_load_pages);
-}
-
-/* Without the answer, a later run asks for what it needs. */
-static void prefetch_answered(void *owner, void *key, const struct call_result *result)
+static void pages_answered(void *owner, void *key, const struct call_result *result)
 {
     struct coordination *transaction = owner;
-    if (is_ok(result) && coordination_has_room(transaction, result->rest.size) &&
-        !workspace_load_prefetch(key, result->rest)) {
+    if (may_load(transaction, workspace_key_shard(key), result) &&
+        !workspace_load_pages(&transaction->workspace, key, result->rest)) {
         conclude(transaction, VERDICT_RESTART);
     }
     coordination_answered(transaction);
 }
 
-void call_for_pages(struct coordination *transaction)
+void call_for_pages(struct coordination *transaction, struct workspace_shard *shard)
 {
-    struct request request;
-    struct bytes args[2];
-    struct workspace_shard *shard =
-        workspace_ask_pages(&transaction->workspace, &request, args, begin_body(transaction));
-    send(transaction, shard, &request, pages_answered);
-    for (;;) {
-        struct workspace_key *key = workspace_ask_prefetch(&transaction->workspace, &request, args,
-                                                           begin_body(transaction));
-        if (key == NULL) {
-            return;
-        }
-        send_with_detail(transaction, workspace_key_shard(key), &request, prefetch_answered, key);
+    for (struct workspace_key *next = shard->wanting; next != NULL;) {
+        struct workspace_key *key = next;
+        struct request request;
+        struct bytes args[2];
+        next = workspace_ask_pages(&transaction->workspace, key, &request, args,
+                                   begin_body(transaction));
+        send_with_detail(transaction, shard, &request, pages_answered, key);
     }
 }
 
@@ -348,6 +355,90 @@ void call_to_check_watches(struct coordination *transaction, struct workspace_sh
     call_for_ids(transaction, shard);
     workspace_ask_watches(&transaction->workspace, shard, begin_body(transaction));
     send_validation(transaction, shard, (struct request){.b = 1});
+}
+
+/* ---- transfers of large collections ---- */
+
+static uint64_t now_ms_of(const struct coordination *transaction)
+{
+    const struct cross_shard_host *host = transaction->coordinator->host;
+    return host->now_ms(host->context);
+}
+
+/* True if the answer is ANSWER_OK. Without an answer, the next step repeats the call. */
+static bool has_succeeded(struct coordination *transaction,
+                          struct workspace_shard *shard,
+                          const struct call_result *result)
+{
+    if (result->outcome == CALL_ANSWERED && result->answer == ANSWER_OK) {
+        return true;
+    }
+    if (result->outcome == CALL_ANSWERED || result->outcome == CALL_REFUSED) {
+        take_setback(transaction, shard, result);
+    }
+    return false;
+}
+
+static void part_answered(void *owner, void *shard, const struct call_result *result)
+{
+    struct coordination *transaction = owner;
+    if (has_succeeded(transaction, shard, result) &&
+        !workspace_load_part(&transaction->workspace, result->rest)) {
+        conclude(transaction, VERDICT_RESTART);
+    }
+    coordination_answered(transaction);
+}
+
+static void staging_answered(void *owner, void *shard, const struct call_result *result)
+{
+    struct coordination *transaction = owner;
+    if (has_succeeded(transaction, shard, result)) {
+        if (!workspace_note_staged(&transaction->workspace, result->rest)) {
+            conclude(transaction, VERDICT_RESTART);
+        }
+        const uint64_t now_ms = now_ms_of(transaction);
+        transaction->order.deadline_ms += now_ms - transaction->transfer.credited_ms;
+        transaction->transfer.credited_ms = now_ms;
+    }
+    coordination_answered(transaction);
+}
+
+static void pace(struct coordination *transaction)
+{
+    struct transfer_pace *pace = &transaction->transfer;
+    const uint64_t now_ms = now_ms_of(transaction);
+    const uint64_t took_ms = now_ms - pace->step_ms;
+    const uint32_t patience_ms = transaction->coordinator->host->patience_ms;
+    if (pace->attempt != transaction->head.id.number) {
+        pace->attempt = transaction->head.id.number;
+        pace->credited_ms = now_ms;
+    } else if (took_ms > patience_ms / SLOW_STEP_SHARE ||
+               !coordination_has_room(transaction, PART_COPIES * transaction->row_bytes)) {
+        workspace_resize_parts(&transaction->workspace, false);
+    } else if (took_ms < patience_ms / QUICK_STEP_SHARE) {
+        workspace_resize_parts(&transaction->workspace, true);
+    }
+    pace->step_ms = now_ms;
+}
+
+void call_to_transfer(struct coordination *transaction)
+{
+    struct workspace *workspace = &transaction->workspace;
+    struct buf *room = &transaction->coordinator->head;
+    struct request request;
+    pace(transaction);
+    buf_clear(room);
+    attempt_id_write(room, transaction->head.id);
+    struct bytes args[2] = {buf_bytes(room)};
+    struct workspace_shard *shard = workspace_ask_to_stage(workspace, &request, args);
+    if (shard != NULL) {
+        send(transaction, shard, &request, staging_answered);
+    }
+    buf_clear(room);
+    shard = workspace_ask_part(workspace, &request, args, room);
+    if (shard != NULL) {
+        send(transaction, shard, &request, part_answered);
+    }
 }
 
 /* ---- the decision ---- */

@@ -31,6 +31,12 @@ enum verdict {
     VERDICT_FAIL /* `error` has the reply. */
 };
 
+struct transfer_pace {
+    uint64_t attempt;     /* The number of the attempt that the times are of. */
+    uint64_t step_ms;     /* When the last step began. */
+    uint64_t credited_ms; /* The time up to here was added to the deadline. */
+};
+
 struct coordination {
     struct coordinator *coordinator;
     struct list link;     /* In coordinator->all. */
@@ -42,6 +48,7 @@ struct coordination {
     struct workspace workspace;
     struct lock_head head;
     struct shared_keys shared;
+    struct transfer_pace transfer;
     enum phase phase;
     enum verdict verdict;
     struct buf error;
@@ -127,7 +134,10 @@ void call_for_rows(struct coordination *transaction, struct workspace_shard *sha
 void call_take_rows(void *transaction, void *shard, const struct call_result *result);
 /* Renews the locks without touching the rows, which a long script is reading. */
 void call_to_renew(struct coordination *transaction, struct workspace_shard *shard);
-void call_for_pages(struct coordination *transaction);
+void call_for_pages(struct coordination *transaction, struct workspace_shard *shard);
+/* Stages one part and reads the next. A step that succeeds does not count against the request's
+ * time, so a collection may have any size, and a transfer that stalls still ends in time. */
+void call_to_transfer(struct coordination *transaction);
 void call_for_listing(struct coordination *transaction, struct workspace_shard *shard);
 void call_to_validate(struct coordination *transaction, struct workspace_shard *shard);
 /* Also looks up the request ids of a group. */

@@ -311,13 +311,30 @@ static void call_each(struct coordination *transaction,
     coordination_wait(transaction, phase, 0);
 }
 
+static bool confirm_sharing(struct coordination *transaction)
+{
+    return !transaction->awaits_grants ||
+           sharing_confirm(&transaction->shared, &transaction->coordinator->uses,
+                           &transaction->workspace);
+}
+
+/* Upgrading a shared lock after the transfer would repeat it. */
+static void transfer(struct coordination *transaction)
+{
+    const bool has_begun = transaction->transfer.attempt == transaction->head.id.number;
+    if (!has_begun && !confirm_sharing(transaction)) {
+        restart(transaction);
+        return;
+    }
+    call_to_transfer(transaction);
+    coordination_wait(transaction, PHASE_FETCHING, 0);
+}
+
 static void act_on(struct coordination *transaction, enum run_result result)
 {
     switch (result) {
     case RUN_COMPLETE:
-        if (transaction->awaits_grants &&
-            !sharing_confirm(&transaction->shared, &transaction->coordinator->uses,
-                             &transaction->workspace)) {
+        if (!confirm_sharing(transaction)) {
             ask_for_rows(transaction, false);
         } else if (transaction->takes_locks) {
             announce_stamps(transaction);
@@ -330,10 +347,12 @@ static void act_on(struct coordination *transaction, enum run_result result)
         transaction->key_rounds++;
         ask_for_rows(transaction, false);
         return;
-    case RUN_NEEDS_PAGES:
-        call_for_pages(transaction);
-        coordination_wait(transaction, PHASE_FETCHING, 0);
+    case RUN_NEEDS_TIME:
+        ask_for_rows(transaction, true);
+        coordination_wait(transaction, PHASE_LOCKING, transaction->workspace.lag_ms / 2);
         return;
+    case RUN_NEEDS_PAGES: call_each(transaction, call_for_pages, PHASE_FETCHING); return;
+    case RUN_NEEDS_TRANSFER: transfer(transaction); return;
     case RUN_NEEDS_LISTING: call_each(transaction, call_for_listing, PHASE_FETCHING); return;
     case RUN_NEEDS_WATCH: call_each(transaction, call_to_check_watches, PHASE_WATCHING); return;
     case RUN_NEEDS_SHARDS:

@@ -227,6 +227,58 @@ TEST(a_damaged_write_set_is_refused_whole_or_applied_whole)
     EXPECT(refused > 0);
 }
 
+/* Page 1 of the transaction's collection with that index. */
+static int stage(struct shard *shard, uint64_t number, int64_t index, size_t size)
+{
+    struct buf head = {0};
+    attempt_id_write(&head, (struct attempt_id){number, 1});
+    const struct bytes args[] = {buf_bytes(&head), bytes_of("\1\0\0\0\0\0\0\0\1\0\0\0p", size)};
+    const int answer = apply(shard, OP_STAGE_PAGES, index, args, 2);
+    buf_deinit(&head);
+    return answer;
+}
+
+static bool has_page(const struct shard *shard, uint64_t id)
+{
+    uint8_t room[STORAGE_KEY_PAGE_SIZE];
+    struct engine_value value;
+    if (engine_get(shard->machine.engine, storage_key_page(room, GROUP, id, 1), &value) != Q_OK) {
+        return false;
+    }
+    engine_value_release(shard->machine.engine, &value);
+    return true;
+}
+
+TEST(staged_pages_outlive_only_a_commit_also_after_a_restart)
+{
+    static const struct {
+        enum op op;
+        bool commits;
+    } ENDS[] = {{OP_DECIDE, true}, {OP_COMMIT, true}, {OP_COMMIT, false}, {OP_ABORT, false}};
+    for (size_t i = 0; i < sizeof ENDS / sizeof ENDS[0]; i++) {
+        struct shard shard;
+        shard_open(&shard);
+        EXPECT(stage(&shard, 10, 0, 13) == ANSWER_CHANGED && lock(&shard, 10, 1) == ANSWER_OK);
+        const hlc_time stamp = last_stamp(&shard);
+        EXPECT(stage(&shard, 10, 0, 12) == ANSWER_MALFORMED);
+        EXPECT(stage(&shard, 10, TRANSFERS_MAX, 13) == ANSWER_MALFORMED);
+        EXPECT(stage(&shard, 10, 0, 13) == ANSWER_OK);
+        restart(&shard);
+        EXPECT(stage(&shard, 10, TRANSFERS_MAX - 1, 13) == ANSWER_OK);
+        (void)conclude(&shard, ENDS[i].op, 10, ENDS[i].commits ? stamp : 0, NOTHING);
+        EXPECT(stage(&shard, 10, 0, 13) == ANSWER_CHANGED);
+        /* Late copies of its messages make a row with other ids, which is then released. */
+        (void)conclude(&shard, OP_FORGET, 10, 0, NOTHING);
+        (void)lock(&shard, 10, 1);
+        (void)stage(&shard, 10, 0, 13);
+        (void)conclude(&shard, OP_COMMIT, 10, 0, NOTHING);
+        EXPECT(has_page(&shard, 1) == ENDS[i].commits);
+        EXPECT(has_page(&shard, TRANSFERS_MAX) == ENDS[i].commits);
+        EXPECT(!has_page(&shard, TRANSFERS_MAX + 1));
+        shard_close(&shard);
+    }
+}
+
 /* ---- grants at release ---- */
 
 /* Each letter is a key; a capital one is exclusive. */
@@ -422,6 +474,7 @@ TEST_MAIN(CASE(a_release_grants_the_oldest_waiter_without_an_entry_of_its_own),
           CASE(nobody_sees_a_key_expire_under_a_shared_lock),
           CASE(a_reservation_stops_transactions_and_lets_commands_pass),
           CASE(random_rounds_give_the_same_state_on_a_replica_that_keeps_restarting),
+          CASE(staged_pages_outlive_only_a_commit_also_after_a_restart),
           CASE(a_waiting_holder_yields_to_an_older_transaction_also_after_a_restart),
           CASE(a_home_never_commits_what_it_has_aborted_and_never_denies_a_commit),
           CASE(a_commit_that_is_repeated_behind_a_late_lock_writes_nothing),

@@ -10,7 +10,8 @@
 #define LOOPERS_MAX 300
 #define T(text)     bytes_of_text(text)
 /* Finds so many keys in the shard of "b", one in each round. */
-#define FIND(count) "for i = 1, " #count " do local n = #redis.call('GET', '{b}' .. i) end "
+#define FIND(count)                                                                                \
+    "local k = 1 for i = 1, " #count " do k = redis.call('GET', '{b}' .. k) + 0 end "
 #define WALK(count) FIND(count) "return redis.call('SET', 'a', 1)"
 
 static struct world world;
@@ -57,7 +58,7 @@ static void fill(int count)
 {
     for (int i = 1; i <= count; i++) {
         char line[32];
-        (void)snprintf(line, sizeof line, "SET {b}%d v", i);
+        (void)snprintf(line, sizeof line, "SET {b}%d %d", i, i + 1);
         REQUIRE(node_says(&world, 1, line, "OK"));
     }
 }
