@@ -20,11 +20,11 @@ struct life_view {
     uint32_t wiped;         /* Of those, the ones whose directory the map records as lost. */
     uint64_t wiped_version; /* The last map that recorded that of a present or leaving replica. */
 
-    bool gives_up_lost;    /* A shard whose replicas are all lost may restart empty. */
-    bool can_force_floor;  /* The cluster version allows a floor above the stable time. */
-    bool is_successor;     /* A reshard fills this replica, not its peers. */
-    bool is_proposing;     /* A PLACED is in flight, or was answered just now. */
-    bool is_floor_pending; /* A higher floor is logged and not yet applied. */
+    bool gives_up_lost;     /* A shard whose replicas are all lost may restart empty. */
+    bool can_force_floor;   /* The cluster version allows a floor above the stable time. */
+    bool is_successor;      /* A reshard fills this replica, not its peers. */
+    bool is_proposing;      /* A PLACED is in flight, or was answered just now. */
+    bool is_vector_pending; /* A fetched vector or a floor is logged and not yet applied. */
 };
 
 static inline bool life_view_is_lost(const struct life_view *view, node_id id)

@@ -42,6 +42,11 @@ static bool has_unstreamed_writes(const struct life_view *view, const struct vec
     return false;
 }
 
+static bool has_unsettled_origin(const struct life_view *view)
+{
+    return departed_newest(view->core, &view->holders) > view->core->applied.floor;
+}
+
 unsigned replica_life_must_fetch(const struct replica_life *life,
                                  const struct life_view *view,
                                  const struct vector *reported)
@@ -49,7 +54,8 @@ unsigned replica_life_must_fetch(const struct replica_life *life,
     if (!replica_life_has_state(life)) {
         return view->is_successor ? 0 : LIFE_FETCH_ANY;
     }
-    unsigned needs = life->needs_resync ? LIFE_FETCH_ALL : 0;
+    const bool suspects_loss = life->may_have_missed_loss && has_unsettled_origin(view);
+    unsigned needs = life->needs_resync || suspects_loss ? LIFE_FETCH_ALL : 0;
     if (reported == NULL) {
         return needs;
     }
@@ -57,9 +63,10 @@ unsigned replica_life_must_fetch(const struct replica_life *life,
         needs |= LIFE_FETCH_PEER;
     }
     /* A floor above the stable time may cover deletions by origins that this replica has never
-     * heard of. A resync keeps their tombstones until it has them. */
+     * heard of. A resync keeps their tombstones until it has them. A running one may have scanned
+     * that peer too early. */
     if (reported->floor > view->core->applied.floor && reported->floor > view->holders.stable) {
-        needs |= LIFE_FETCH_ALL;
+        needs |= LIFE_FETCH_ALL | LIFE_FETCH_PEER;
     }
     return needs;
 }
@@ -68,7 +75,7 @@ bool replica_life_may_purge(const struct replica_life *life, const struct life_v
 {
     /* The stable time ignores departed origins, so it must wait until their writes have spread. */
     const bool has_departed = departed_newest(view->core, &view->holders) != 0;
-    return replica_life_is_synced(life) &&
+    return replica_life_has_state(life) && replica_life_must_fetch(life, view, NULL) == 0 &&
            (!has_departed || departed_all_agree(&life->departed, view));
 }
 
@@ -86,6 +93,8 @@ static void begin_resync(struct replica_life *life, struct life_effects *effects
 {
     Q_MARK(LEADERLESS_RESYNC);
     life->needs_resync = true;
+    life->is_fetch_stale = true;
+    life->may_have_missed_loss = false;
     life->resynced_count = 0;
     effects->saves = true;
 }
@@ -100,13 +109,24 @@ static bool has_resynced_with(const struct replica_life *life, node_id peer)
     return false;
 }
 
-/* The holders whose state the resync has yet to fetch, a bit each. */
+/* NULL if the peer has not reported in the present step of a move. */
+static const struct move_report *move_report_of(const struct replica_life *life, node_id peer)
+{
+    return life->move != NULL ? move_step_report_of(life->move, peer) : NULL;
+}
+
+/* The holders whose state the resync has yet to fetch, a bit each. A drain hands over only what
+ * vectors cover, so leaving replicas count too, unless they have reported that they have nothing.
+ */
 static uint32_t resync_sources(const struct replica_life *life, const struct life_view *view)
 {
     uint32_t sources = 0;
     for (size_t i = 0; i < view->holders.count; i++) {
         const struct holder *holder = &view->holders.members[i];
-        if (holder->is_now && holder->node != view->core->self &&
+        const struct move_report *report = move_report_of(life, holder->node);
+        const bool is_empty = report != NULL && report->applied.count == 0;
+        const bool is_source = holder->is_now || (!holder->is_next && !is_empty);
+        if (is_source && holder->node != view->core->self &&
             !has_resynced_with(life, holder->node)) {
             sources |= 1U << i;
         }
@@ -120,7 +140,8 @@ static void continue_resync(struct replica_life *life,
 {
     const uint32_t sources = resync_sources(life, view);
     const uint32_t live = sources & holders_live(&view->holders);
-    if (sources == 0) {
+    /* Peers purge tombstones once the resync ends, so the fetched ones must be durable by then. */
+    if (sources == 0 && !view->is_vector_pending) {
         life->needs_resync = false;
         effects->saves = true;
     } else if (live != 0) {
@@ -135,6 +156,10 @@ static void choose_fetch(struct replica_life *life,
                          struct life_effects *effects)
 {
     const unsigned needs = replica_life_must_fetch(life, view, NULL);
+    if (needs == LIFE_FETCH_ALL && !life->needs_resync) {
+        begin_resync(life, effects);
+    }
+    life->is_fetch_stale = false;
     if (needs == LIFE_FETCH_ALL) {
         continue_resync(life, view, effects);
     } else if (needs == LIFE_FETCH_ANY && source != NODE_NONE) {
@@ -147,8 +172,22 @@ static void choose_fetch(struct replica_life *life,
 
 static void note_fetched(struct replica_life *life, node_id peer)
 {
-    if (life->needs_resync && life->resynced_count < REPLICAS_MAX) {
+    if (life->needs_resync && !life->is_fetch_stale && !has_resynced_with(life, peer) &&
+        life->resynced_count < REPLICAS_MAX) {
         life->resynced[life->resynced_count++] = peer;
+    }
+}
+
+static void note_departure(struct replica_life *life,
+                           const struct life_event *event,
+                           struct life_effects *effects)
+{
+    const struct move_report *last = move_report_of(life, event->peer);
+    const bool has_drained = event->kind == LIFE_PEER_DRAINED || (last != NULL && last->is_done);
+    /* The peer may have passed a lost origin's writes to a replica that is already scanned. */
+    const bool was_awaited = life->needs_resync && !has_resynced_with(life, event->peer);
+    if (!has_drained || was_awaited) {
+        begin_resync(life, effects);
     }
 }
 
@@ -190,6 +229,9 @@ static void take_report(struct replica_life *life,
     if ((needs & LIFE_FETCH_ALL) != 0 && !life->needs_resync) {
         begin_resync(life, effects);
     }
+    if (needs == 0 && departed_all_agree(&life->departed, view)) {
+        life->may_have_missed_loss = false;
+    }
     if ((needs & LIFE_FETCH_PEER) != 0) {
         Q_MARK(LEADERLESS_LEFT_BEHIND);
         effects->fetch_from = from;
@@ -203,7 +245,7 @@ static void take_report(struct replica_life *life,
 static void raise_floor(const struct life_view *view, hlc_time limit, struct life_effects *effects)
 {
     const hlc_time floor = departed_newest(view->core, &view->holders);
-    if (floor > view->core->applied.floor && floor <= limit && !view->is_floor_pending) {
+    if (floor > view->core->applied.floor && floor <= limit && !view->is_vector_pending) {
         effects->logs_floor = true;
         effects->floor = floor;
     }
@@ -290,6 +332,7 @@ void replica_life_init(struct replica_life *life,
     *life = (struct replica_life){
         .phase = has_state ? LIFE_ACTIVE : LIFE_JOINING,
         .needs_resync = needs_resync,
+        .may_have_missed_loss = true,
         .filled = filled,
     };
 }
@@ -312,6 +355,8 @@ struct life_effects replica_life_step(struct replica_life *life,
         (void)advance(life, ON_VECTOR); /* Needs no save: a replay adopts the vector again. */
         break;
     case LIFE_PEER_LOST: begin_resync(life, &effects); break;
+    case LIFE_PEER_REMOVED:
+    case LIFE_PEER_DRAINED: note_departure(life, event, &effects); break;
     case LIFE_SEAL_CHANGED:
         life->sealed = event->seal;
         life->seals = (struct vector){0};

@@ -41,6 +41,10 @@ enum life_phase {
 struct replica_life {
     enum life_phase phase;
     bool needs_resync;
+    bool is_fetch_stale; /* A running state transfer may have begun before the resync. */
+    /* The replica has just started, so it cannot tell whether a departed origin had drained. The
+     * map that drops a lost replica is stored before `needs_resync` is. */
+    bool may_have_missed_loss;
     size_t resynced_count;
     node_id resynced[REPLICAS_MAX]; /* The peers whose state the last resync has fetched. */
     struct departed departed;
@@ -61,6 +65,8 @@ enum life_event_kind {
     LIFE_FETCHED,        /* A scan of `peer` from its first key to its last is logged. */
     LIFE_VECTOR_ADOPTED, /* A logged vector has been applied (leaderless_jump). */
     LIFE_PEER_LOST,      /* A replica has left the shard without draining. */
+    LIFE_PEER_REMOVED,   /* `peer` has left the shard, and others may have counted it as lost. */
+    LIFE_PEER_DRAINED,   /* `peer` has left the shard, and stays in the cluster. */
     LIFE_SEAL_CHANGED,   /* The keyspace's seal is now `seal`. */
     LIFE_FILLED,         /* This successor has all writes up to `seal`. */
     LIFE_RESHARDED,      /* This successor takes over, with all writes up to `time`. */

@@ -183,6 +183,7 @@ void leaderless_log_jump(struct leaderless_replica *replica, const struct vector
     Q_CHECK(!w.failed);
     payload->size = writer_size(&w);
     leaderless_log_append(replica, LEADERLESS_ENTRY_JUMP, payload, NULL);
+    replica->jump_index = replica->last;
 }
 
 void leaderless_log_again(struct leaderless_replica *replica,

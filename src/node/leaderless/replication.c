@@ -366,8 +366,10 @@ void leaderless_shards_report(struct leaderless_shards *shards)
         struct leaderless_replica *replica = LIST_ITEM(link, struct leaderless_replica, link);
         const hlc_time low = report_replica(replica);
         report.low = low < report.low ? low : report.low;
-        const int err = stored_purge(&replica->machine, shards->stable.time, PURGE_MAX,
-                                     leaderless_feed_note_purged, replica);
+        const int err = transfer_has_pending_pages(replica)
+                            ? Q_OK
+                            : stored_purge(&replica->machine, shards->stable.time, PURGE_MAX,
+                                           leaderless_feed_note_purged, replica);
         if (err != Q_OK) {
             node_fail_storage(shards->ctx, err, "forgetting deleted keys in db/ failed");
             return;

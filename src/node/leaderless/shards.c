@@ -181,20 +181,28 @@ static void find_stable_nodes(struct leaderless_shards *shards)
     }
 }
 
-/* A replica is one no more, its node is to go, and it does not answer: it has passed on nothing. */
-static bool has_lost_a_peer(const struct leaderless_replica *replica, const struct holders *holders)
+static enum life_event_kind departure_of(const struct leaderless_shards *shards, node_id id)
 {
-    const struct leaderless_shards *shards = replica->shards;
+    const struct cluster_node *member = cluster_map_node(shards->ctx->view.map, id);
+    if (member != NULL && member->state != CLUSTER_NODE_REMOVING) {
+        return LIFE_PEER_DRAINED;
+    }
+    return peer_is_live(shards->links, id) ? LIFE_PEER_REMOVED : LIFE_PEER_LOST;
+}
+
+/* Handles the peers that are no longer among `holders`. Nothing more is fetched from them, because
+ * the resyncs of other replicas would miss it. */
+static void note_departures(struct leaderless_replica *replica, const struct holders *holders)
+{
     for (size_t i = 0; i < replica->core.peer_count; i++) {
         const node_id id = replica->core.peers[i].node;
-        const struct cluster_node *member = cluster_map_node(shards->ctx->view.map, id);
-        const bool is_going = member == NULL || member->state == CLUSTER_NODE_REMOVING;
-        if (holders_place(holders, id) == holders->count && is_going &&
-            !peer_is_live(shards->links, id)) {
-            return true;
+        if (holders_place(holders, id) == holders->count) {
+            replica->departure_index = replica->last;
+            transfer_stop_from(replica, id);
+            life_driver_notify(replica, (struct life_event){
+                                            .kind = departure_of(replica->shards, id), .peer = id});
         }
     }
-    return false;
 }
 
 /* A replica that is new to a shard in which nobody writes any more. All others are known to have
@@ -231,9 +239,7 @@ void leaderless_shards_follow_map(struct leaderless_shards *shards)
     for (struct list *link = shards->all.next; link != &shards->all; link = link->next) {
         struct leaderless_replica *replica = LIST_ITEM(link, struct leaderless_replica, link);
         const struct holders holders = leaderless_holders(shards, replica->group);
-        if (has_lost_a_peer(replica, &holders)) {
-            life_driver_notify(replica, (struct life_event){.kind = LIFE_PEER_LOST});
-        }
+        note_departures(replica, &holders);
         leaderless_set_peers(&replica->core, &holders, shards->ctx->self);
         predecessor_follow_map(replica);
         shards->has_departed = shards->has_departed || life_driver_has_departed(replica);

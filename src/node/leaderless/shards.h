@@ -77,13 +77,15 @@ struct leaderless_replica {
     struct list log_link;   /* In shards->logging: entries wait for the log. */
     struct list held;       /* Questions about writes that have not come yet. */
     size_t held_count;
-    struct transfer *transfer; /* Owned; NULL = none is under way. */
-    struct moving *moving;     /* Owned; NULL = it stays where it is. */
-    uint64_t ask_at_ms;        /* Peers are not asked before for what they have of others. */
-    wal_ticket drained_ticket; /* Of the STATE that retires the replica; 0 = none. */
-    raft_index floor_index;    /* The last entry that was logged to raise the floor. */
-    struct list news_link;     /* In shards->news: peers may lack something. */
-    hlc_time awaited;          /* The newest own write that waits for receipts. */
+    struct transfer *transfer;  /* Owned; NULL = none is under way. */
+    struct moving *moving;      /* Owned; NULL = it stays where it is. */
+    uint64_t ask_at_ms;         /* Peers are not asked before for what they have of others. */
+    wal_ticket drained_ticket;  /* Of the STATE that retires the replica; 0 = none. */
+    raft_index jump_index;      /* The last JUMP that this process has logged. */
+    raft_index transfer_index;  /* `last` when a state transfer last ended. */
+    raft_index departure_index; /* `last` when a peer last left the shard. */
+    struct list news_link;      /* In shards->news: peers may lack something. */
+    hlc_time awaited;           /* The newest own write that waits for receipts. */
     /* The highest level of the durable writes that wait for the stream to leave; else ONE. */
     enum leaderless_level urgency;
     keyspace_id successor;   /* While the keyspace is resharded (predecessor.h). */

@@ -55,7 +55,7 @@ static bool fill_view(const struct leaderless_replica *replica, struct life_view
         .gives_up_lost = ctx->options.gives_up_lost,
         .can_force_floor = node_has_version(ctx, CLUSTER_VERSION_3),
         .is_successor = successor_is(replica),
-        .is_floor_pending = replica->machine.meta.applied_index < replica->floor_index,
+        .is_vector_pending = replica->machine.meta.applied_index < replica->jump_index,
     };
     if (cluster_shard_is_moving(shard) || !leaderless_has_state(replica)) {
         add_losses(replica, out_view);
@@ -160,7 +160,6 @@ static bool step(struct leaderless_replica *replica,
     }
     if (effects.logs_floor) {
         leaderless_log_jump(replica, &(struct vector){.floor = effects.floor});
-        replica->floor_index = replica->last;
     }
     if (effects.fetch_from != NODE_NONE && (effects.is_resync || transfer_may_start(replica))) {
         transfer_start(replica, effects.fetch_from);

@@ -115,12 +115,7 @@ void transfer_start(struct leaderless_replica *replica, node_id from)
  * state would be fetched and logged again and again. */
 static bool is_end_pending(const struct leaderless_replica *replica)
 {
-    for (raft_index i = replica->last; i > replica->machine.meta.applied_index; i--) {
-        if (leaderless_entry_at(replica, i)->kind == LEADERLESS_ENTRY_JUMP) {
-            return true;
-        }
-    }
-    return false;
+    return replica->machine.meta.applied_index < replica->jump_index;
 }
 
 bool transfer_may_start(const struct leaderless_replica *replica)
@@ -132,8 +127,22 @@ bool transfer_may_start(const struct leaderless_replica *replica)
 void transfer_stop(struct leaderless_replica *replica)
 {
     replica->shards->transfer_count -= replica->transfer != NULL;
+    replica->transfer_index = replica->last;
     heap_free(replica->transfer);
     replica->transfer = NULL;
+}
+
+bool transfer_has_pending_pages(const struct leaderless_replica *replica)
+{
+    return replica->transfer != NULL ||
+           replica->machine.meta.applied_index < replica->transfer_index;
+}
+
+void transfer_stop_from(struct leaderless_replica *replica, node_id from)
+{
+    if (replica->transfer != NULL && replica->transfer->from == from) {
+        transfer_stop(replica);
+    }
 }
 
 /* A page may be arriving in pieces, or be queued behind other large messages. */

@@ -27,6 +27,11 @@ void transfer_turn(struct leaderless_replica *replica);
 uint64_t transfer_stalled_ms(const struct leaderless_replica *replica);
 /* Ends the transfer to this replica; the next one resumes it. */
 void transfer_stop(struct leaderless_replica *replica);
+/* The same, if its source is `from`. */
+void transfer_stop_from(struct leaderless_replica *replica, node_id from);
+/* Whether pages may be on the link or in the log. No tombstone may be purged then: a page that was
+ * read before the deletion can hold a lost origin's version, which V does not cover. */
+bool transfer_has_pending_pages(const struct leaderless_replica *replica);
 /* Whether a transfer from this replica has kept up with the stream of `write`, and has yet to pass
  * it.
  */

@@ -202,6 +202,11 @@ void transfer_asked(struct leaderless_replica *replica,
         leaderless_clock_awaits_ceiling(replica->shards)) {
         return;
     }
+    /* A peer's resync scans this replica only once. It must find the lost origin's writes that
+     * still wait for the disk. */
+    if (question->place == 0 && replica->machine.meta.applied_index < replica->departure_index) {
+        return;
+    }
     if (question->since.size > 0) {
         send_pages(replica, from, question);
     } else {
