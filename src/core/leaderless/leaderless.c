@@ -149,12 +149,12 @@ static void jump(struct leaderless *leaderless, struct dot dot)
     }
     struct leaderless_origin *origin = &leaderless->origins[place];
     const bool is_own = dot.origin == leaderless->self;
-    if (is_own && dot.hlc > origin->logged) { /* Of an earlier replica on this node. */
+    if (is_own && dot.hlc > origin->logged) { /* A heartbeat, or an earlier replica's write. */
         origin->logged = dot.hlc;
         origin->accepted = dot.hlc > origin->accepted ? dot.hlc : origin->accepted;
     }
     if (is_own || origin->accepted >= dot.hlc) {
-        return; /* Nothing is missing between: what is on its way will do. */
+        return; /* The stream has no gap, so V follows when its pending operations are applied. */
     }
     origin_stream_trim(&origin->stream, dot.hlc);
     origin->stream.start = dot.hlc;

@@ -1,4 +1,4 @@
-/* What a replica answers when the rounds of other nodes, or of its own, ask it. */
+/* A replica's answers to coordinators: reads, read repairs and confirmations of writes. */
 #include "base/check.h"
 #include "base/err.h"
 #include "base/mark.h"
@@ -13,7 +13,7 @@
 #include "node/leaderless/private.h"
 #include "node/leaderless/rounds/rounds.h"
 
-/* Questions about writes that are on their way; whoever is forgotten asks again. */
+/* The CONFIRMs that may wait for their writes. A coordinator repeats one that is dropped. */
 #define HELD_MAX 4096
 #define HELD_MS  1000
 /* So many of the newest entries are searched for a repair that is sent again. */
@@ -87,8 +87,8 @@ void leaderless_replica_answer(struct leaderless_replica *replica,
     stored_release(&replica->machine, &stored);
 }
 
-/* Who asks knows of the last change of replicas. Else the version that came along may be of a time
- * that is over: of a replica that has gone, or older than deletions that were forgotten. */
+/* Whether the sender knows of the last change of replicas. Otherwise the version that it sends may
+ * be from a departed origin, or older than a purged tombstone. */
 static bool is_up_to_date(const struct leaderless_replica *replica,
                           const struct leaderless_message *question)
 {
@@ -105,7 +105,7 @@ void leaderless_replica_asked(struct leaderless_replica *replica,
         (void)leaderless_replica_repair(replica, question->record, &answer_to);
         return;
     }
-    /* Nothing is written here up to now: who asks may depend on that. */
+    /* A heartbeat brings V up to the present, which the reader's token may require. */
     hlc_time time = 0;
     if (leaderless_has_state(replica) && leaderless_clock_stamp(replica->shards, 0, &time)) {
         leaderless_beat(&replica->core, time);

@@ -43,7 +43,7 @@ static void add(struct leaderless_replica *replica, struct change change)
     changes_add(replica->shards->groups, &replica->feed.changes, &change);
 }
 
-/* What a write was, by the cells that it has left; OP_NOTHING when there are none. */
+/* Infers a write's operation from its cells; OP_NOTHING when there are none. */
 static enum op op_of(const struct cells *cells, struct dot write)
 {
     enum op op = OP_NOTHING;
@@ -109,7 +109,7 @@ void leaderless_feed_note_purged(void *context, const struct leaderless_record *
 
 void leaderless_feed_wake(struct leaderless_replica *replica)
 {
-    /* Moved aside first: who is answered may ask again, or end others. */
+    /* The list is detached first, because an answer may add or cancel waiting requests. */
     struct list due;
     list_init(&due);
     struct list *link = replica->feed.waiting.next;

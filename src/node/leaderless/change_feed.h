@@ -1,11 +1,12 @@
-/* What has changed in a replica, for those who watch keys (docs/decisions/0034).
+/* A replica's recent changes, for clients that watch keys (docs/decisions/0034).
  *
- * Replicas have no common order of writes, so each numbers the changes of its own state, and a
- * position names the replica whose numbers it has: its source. Any node passes a question on to the
- * source. When that has restarted, moved or cannot be reached, another replica answers with its own
- * name and its present place, and by that the watcher knows that it has missed something.
+ * A watcher needs a position to resume from, but replicas have no common order of writes. So each
+ * replica numbers the changes of its own state, and a position names that replica as its source.
+ * Any node forwards a request to the source. If the source has restarted, moved or is unreachable,
+ * another replica answers with its own position, which tells the watcher that it has missed
+ * changes.
  *
- * Nothing is remembered before somebody has asked: there is no position to come from.
+ * A replica records no changes before its first watcher.
  */
 #ifndef Q_NODE_LEADERLESS_CHANGE_FEED_H
 #define Q_NODE_LEADERLESS_CHANGE_FEED_H
@@ -17,12 +18,12 @@ struct leaderless_replica;
 struct node_request;
 
 struct leaderless_feed {
-    struct changes changes; /* Without a source: nobody has asked yet. */
+    struct changes changes; /* Has no source before the first watcher. */
     struct list waiting;    /* Requests, for the next change. */
 };
 
 void leaderless_feed_init(struct leaderless_replica *replica);
-/* Those who wait end at their deadline. */
+/* Waiting requests end at their deadline. */
 void leaderless_feed_deinit(struct leaderless_replica *replica);
 
 /* The key was `before`, has taken in `news`, and is `after`. V does not cover the entry yet. */
@@ -32,7 +33,7 @@ void leaderless_feed_note(struct leaderless_replica *replica,
                           const struct version *after);
 /* A stored_forget_fn; the context is the replica. */
 void leaderless_feed_note_purged(void *context, const struct leaderless_record *record);
-/* Answers those who wait, if there is something for them. */
+/* Answers the waiting requests for which there are changes. */
 void leaderless_feed_wake(struct leaderless_replica *replica);
 
 /* Sends OP_CHANGES on to its source. False: that is here, or of no use; any replica is to answer.

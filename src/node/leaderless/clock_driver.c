@@ -17,8 +17,8 @@
 #define STATE_SIZE_MAX    34
 /* After the last write times are given out for so long without being asked for. */
 #define WANTED_MS 5000
-/* Beats and reports, while something was written lately or replicas move, and while somebody who is
- * away has not got it yet. */
+/* The interval of heartbeats and reports: after recent writes or during a move, and while only an
+ * absent replica lacks writes. */
 #define PACE_MS      50
 #define PACE_SLOW_MS 1000
 

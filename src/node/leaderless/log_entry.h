@@ -10,9 +10,8 @@
 
 /* What an entry of a replica's log is; the numbers are those in the log, and none of Raft's. */
 enum leaderless_entry_kind {
-    LEADERLESS_ENTRY_WRITE = 64, /* An operation of some origin, in its order: a record. */
-    LEADERLESS_ENTRY_REPAIR =
-        65, /* A version that came in another way: a record, and V is left alone. */
+    LEADERLESS_ENTRY_WRITE = 64,  /* An operation of some origin, in its order: a record. */
+    LEADERLESS_ENTRY_REPAIR = 65, /* A record from outside a stream; V is left alone. */
     LEADERLESS_ENTRY_JUMP = 66,   /* All versions of another replica have come: its V. */
     LEADERLESS_ENTRY_RESTORE = 67 /* What the key should be, whatever V says: a record (scrub.h). */
 };
@@ -21,10 +20,10 @@ static inline bool leaderless_entry_is_known(unsigned kind)
     return kind >= LEADERLESS_ENTRY_WRITE && kind <= LEADERLESS_ENTRY_RESTORE;
 }
 
-/* Who waits for an entry. Of a peer's LEADERLESS_ENTRY_WRITE only `node` is set: its origin wants a
- * receipt. */
+/* The coordinator that waits for an entry. For a peer's write only `node` is set: the origin wants
+ * a receipt. */
 struct leaderless_return {
-    node_id node;     /* NODE_NONE = nobody. */
+    node_id node;     /* NODE_NONE = none waits. */
     uint64_t request; /* Its name for what it asked. */
     uint32_t number;  /* Of a question; 0 = a write is to be confirmed. */
 };

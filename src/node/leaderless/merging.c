@@ -90,7 +90,7 @@ static struct cells merge(struct leaderless_replica *replica,
 
 /* ---- in the state ---- */
 
-/* What both rest on that is not everywhere yet. */
+/* Merges the dependencies of both versions that are not yet stable. */
 static void merge_tokens(const struct leaderless_replica *replica,
                          const struct leaderless_record *before,
                          const struct leaderless_record *news,
@@ -310,7 +310,7 @@ static int compare_elements(const void *left, const void *right)
     return order != 0 ? order : (a.data > b.data) - (a.data < b.data);
 }
 
-/* Those of a request, ascending, and of each name the last. Returns how many. */
+/* Sorts a request's elements, keeping the last of each name. Returns their number. */
 static size_t sort_elements(const struct request *request,
                             bool has_values,
                             struct cells_element *out_elements)

@@ -1,9 +1,9 @@
-/* Values that merge (core/leaderless/cells.h) in the state of a replica, and the writes that make
- * them.
+/* Stores CRDTs (core/leaderless/cells.h) in a replica, and turns requests into their deltas.
  *
- * What comes in, by whatever way, is merged with what is there when it is applied. A write is made
- * from what the key will be by then: two that follow each other faster than the disk must not count
- * from the same number. Keyspaces pay for this only where they have such values.
+ * An incoming version is merged with the stored one when it is applied. A delta cannot be computed
+ * from the stored value alone, because two increments within one sync would start from the same
+ * number. So it also takes the logged, unapplied entries into account. Keyspaces without CRDTs skip
+ * that work.
  */
 #ifndef Q_NODE_LEADERLESS_MERGING_H
 #define Q_NODE_LEADERLESS_MERGING_H
@@ -23,7 +23,7 @@ void merging_store(struct leaderless_replica *replica,
                    const struct leaderless_record *news);
 /* The most bytes of tombstones that are not stable yet in any one value here. */
 size_t merging_tombstones_size(const struct leaderless_shards *shards);
-/* What a replica that has a write says of the key since (write_round_newest). */
+/* The key's newest dot, as a confirmation reports it (write_round_newest). */
 struct dot merging_newest(const struct leaderless_replica *replica,
                           const struct leaderless_record *record);
 
@@ -44,7 +44,7 @@ struct merging_stored merging_stored_of(struct leaderless_replica *replica, stru
  * has. */
 bool merging_is_news(struct leaderless_replica *replica, const struct leaderless_record *record);
 
-/* Of a write that was just begun: what its stamp must be above, and whether it is an addition. */
+/* Finds what a new write's timestamp must exceed, and whether the write is an addition. */
 void merging_begin(struct round *round);
 /* The write merges, or the shard or the client's past has such values: its write has to be made by
  * merging_write. */

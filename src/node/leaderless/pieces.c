@@ -11,7 +11,7 @@
 /* The largest plain value with its key and a full page or stretch before it goes whole. */
 #define WHOLE_SIZE_MAX (VALUE_SIZE_MAX + (size_t)1024 * 1024)
 #define PIECE_SIZE     ((size_t)1024 * 1024)
-/* Of a message: what one batch of the log could not hold is of no use. */
+/* A larger message would not fit into one batch of the log. */
 #define MESSAGE_SIZE_MAX ((uint64_t)1 << 30)
 /* What may wait for one peer, unless it is a single message. */
 #define QUEUE_COUNT_MAX 16

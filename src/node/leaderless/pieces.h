@@ -46,7 +46,7 @@ void pieces_set_limit(struct leaderless_shards *shards, size_t size);
 
 /* A message of that size has to go in pieces. */
 bool pieces_are_needed(const struct leaderless_shards *shards, size_t size);
-/* One of that name is on its way to the peer, or has only just arrived. */
+/* Whether a message of that name is on its way to the peer, or has only just arrived. */
 bool pieces_have(const struct leaderless_shards *shards, node_id to, struct pieces_name name);
 /* Queues a message, which the caller appends to the result at once. NULL: it is lost, because it is
  * queued already or the queue is full. */

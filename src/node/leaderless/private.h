@@ -35,20 +35,20 @@ struct leaderless_shards {
 
     struct list all;
     size_t count;
-    size_t transfer_count; /* Of them: are given a state. */
-    size_t new_count;      /* Of them: had no whole state at the last beat. */
+    size_t transfer_count; /* Replicas that fetch a state. */
+    size_t new_count;      /* Replicas without a state at the last heartbeat. */
     struct list logging;
     struct list news;
     struct median_clock clock;
     struct stable stable;
     wal_ticket clock_ticket; /* Of a ceiling on its way into the log; 0 = none is. */
-    hlc_time low;            /* Of all replicas here, as reported last. */
-    hlc_time newest;         /* Written by anybody, as far as is known. */
-    hlc_time cleaned;        /* What was stable when deletions were forgotten last ... */
+    hlc_time low;            /* This node's last reported bound on the stable time. */
+    hlc_time newest;         /* The latest write known, of any origin. */
+    hlc_time cleaned;        /* The stable time at the last purge, ... */
     uint64_t clean_at_ms;    /* ... and when the next key may be due, in ms since 1970; 0 = none. */
     uint64_t wanted_until_ms;  /* The clock is in use. */
     uint64_t busy_until_ms;    /* Something is written, read or moved. */
-    bool is_moving;            /* Some shard with a replica here, or that replica is apart. */
+    bool is_moving;            /* A replica here moves, joins, resyncs or is resharded. */
     bool has_departed;         /* Some replica remembers an origin that has left. */
     bool is_wall_off;          /* The wall clock was last logged as far from leaderless time. */
     bool is_urgent;            /* One of `news` has an `urgency`. */

@@ -1,4 +1,4 @@
-/* A replica's log: what it holds of it, and how entries get into the state. */
+/* A replica's log: appending entries, applying them to the state, and trimming them. */
 #include "base/check.h"
 #include "base/err.h"
 #include "base/hash.h"
@@ -209,7 +209,7 @@ void leaderless_make_stream_room(struct leaderless_replica *replica, origin_id o
 
 /* ---- into the state ---- */
 
-/* Of a JUMP: it is written as a STATE is. */
+/* Decodes a JUMP, which has the format of a STATE. */
 static struct vector vector_of(const struct leaderless_entry *entry)
 {
     struct leaderless_state state;
@@ -317,7 +317,7 @@ static int apply_entry(struct leaderless_replica *replica, raft_index index)
     return Q_OK;
 }
 
-/* What the entry makes of V, while the log is read again. */
+/* Applies the entry to V during log replay. */
 static void recover_entry(struct leaderless_replica *replica, const struct leaderless_entry *entry)
 {
     if (entry->kind == LEADERLESS_ENTRY_JUMP) {
@@ -465,15 +465,15 @@ static int apply_batch(struct leaderless_replica *replica, raft_index *out_last)
     return err;
 }
 
-/* Those who wait hear of it, and so do the origins of operations: their streams go on from there.
- */
+/* Answers the requests that wait for these entries, and reports to their origins, so that their
+ * streams continue. */
 static void tell_of(struct leaderless_replica *replica, raft_index first, raft_index last)
 {
     node_id origins[VECTOR_MAX];
     size_t count = 0;
     for (raft_index i = first; i <= last; i++) {
         const struct leaderless_entry entry =
-            *leaderless_entry_at(replica, i); /* Who is answered may ask for more. */
+            *leaderless_entry_at(replica, i); /* By value: an answer may grow the ring. */
         size_t at = 0;
         while (at < count && origins[at] != entry.dot.origin) {
             at++;
@@ -659,8 +659,8 @@ static bool is_kept_for_transfer(struct leaderless_replica *replica,
            transfer_needs_write(replica, entry->dot);
 }
 
-/* Drops entries from the front: those that nobody needs, and all up to `wanted` or while there are
- * more than `keep` bytes. None that a crash could still need. */
+/* Drops entries from the front: those in no stream, and all up to `wanted` or beyond `keep` bytes.
+ * Keeps those that recovery would need. */
 static void drop_entries(struct leaderless_replica *replica, uint64_t keep, raft_index wanted)
 {
     uint64_t persisted = 0;

@@ -1,4 +1,4 @@
-/* What a node can say of its replicas of leaderless shards: for status pages and the simulator. */
+/* The status of a node's leaderless replicas, for status pages and the simulator. */
 #ifndef Q_NODE_LEADERLESS_REPLICA_STATUS_H
 #define Q_NODE_LEADERLESS_REPLICA_STATUS_H
 
@@ -64,14 +64,14 @@ struct leaderless_summary {
     uint64_t hints_delivered; /* Since start. */
     uint64_t hints_dropped;
     uint64_t stalled_ms; /* The longest that a state transfer to this node has got no further. */
-    node_id waits_for;   /* Deletions are kept until this node has had them; NODE_NONE = nobody. */
+    node_id waits_for;   /* The node that delays purging; NODE_NONE = none. */
     size_t peer_count;
     struct leaderless_backlog peers[CLUSTER_NODES_MAX]; /* In order of number. */
 };
 /* O(writes that are kept for peers). */
 void node_leaderless_summary(const struct leaderless_shards *shards,
                              struct leaderless_summary *out_summary);
-/* Keys that were found to be wrong here since the start, and those of which nobody can tell. */
+/* The keys repaired here since the start, plus those that differ without a majority. */
 uint64_t node_leaderless_findings(const struct leaderless_shards *shards);
 
 #endif

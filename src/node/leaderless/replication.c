@@ -1,4 +1,4 @@
-/* What replicas say to each other by themselves: streams, reports, beats. */
+/* Background replication: sends and receives streams, reports and heartbeats. */
 #include "base/check.h"
 #include "base/err.h"
 #include "base/mark.h"
@@ -73,7 +73,7 @@ static struct buf *said_to(struct leaderless_shards *shards, node_id to)
     return &peer->leaderless->said;
 }
 
-/* What a repetition of a message that may be large has in common with it. */
+/* A name for a large message that is the same for its retransmissions. */
 static struct pieces_name name_of(enum leaderless_message_kind kind,
                                   group_id group,
                                   const struct leaderless_message *message)
@@ -142,8 +142,8 @@ static struct leaderless_message message_of(const struct node_context *ctx,
     return (struct leaderless_message){.kind = kind, .map_version = ctx->view.map->version};
 }
 
-/* For who waits for a replica that leaves: there is nothing here that it could pass on. Who has
- * nothing itself waits for nobody, and is not answered: it would answer as well. */
+/* Tells a peer that waits for a drain that this node has nothing to hand over. Such an empty report
+ * is never answered, or two nodes would answer each other for ever. */
 static void say_nothing_to_pass_on(struct leaderless_shards *shards, node_id to, group_id group)
 {
     struct leaderless_message message = message_of(shards->ctx, LEADERLESS_MSG_REPORT);
@@ -271,12 +271,12 @@ void leaderless_shards_beat(struct leaderless_shards *shards)
         if (has_time && leaderless_replica_is_member(replica) && leaderless_has_state(replica)) {
             leaderless_beat(&replica->core, time);
         }
-        leaderless_replica_touch(replica); /* What was lost is sent again, too. */
+        leaderless_replica_touch(replica); /* This also retransmits lost stretches. */
     }
 }
 
-/* Somebody may be out of reach, and others have what he wrote; or has not said yet how far he is.
- */
+/* Whether to ask peers for relays and reports: an origin is unreachable or has departed, or a
+ * peer's position or time is still unknown. */
 static bool misses_anybody(const struct leaderless_replica *replica, const struct holders *holders)
 {
     bool misses =
@@ -392,7 +392,7 @@ void leaderless_shards_report(struct leaderless_shards *shards)
 
 /* ---- in ---- */
 
-/* The payloads that the stream and the log share: copies, for the frame goes. */
+/* Moves the payloads out of the frame, into memory that the stream and the log share. */
 static void own_operations(struct origin_operation *operations, size_t count)
 {
     for (size_t i = 0; i < count; i++) {
@@ -409,8 +409,8 @@ static bool knows(const struct leaderless_replica *replica, const struct stretch
            replica->core.origins[place].accepted >= stretch->until;
 }
 
-/* One that the map has; it may not have written here so far. Of one that has gone nothing is taken:
- * others may have forgotten deletions that are newer. */
+/* Adds the origin to V if the map names it. A departed origin's stream is refused, because newer
+ * tombstones may have been purged. */
 static bool meet_origin(struct leaderless_replica *replica, origin_id origin)
 {
     const struct holders holders = leaderless_holders(replica->shards, replica->group);
@@ -419,8 +419,8 @@ static bool meet_origin(struct leaderless_replica *replica, origin_id origin)
             leaderless_add_origin(&replica->core, origin, 0) != NULL);
 }
 
-/* The peer believes that more is here than is: a restart has forgotten what only beats had told. It
- * learns that from reports, and nothing else may give a reason for any (seed 4271037). */
+/* Corrects a peer that overestimates V, because a restart here has forgotten heartbeats. An idle
+ * shard would send no other report. */
 static void report_gap(struct leaderless_replica *replica, node_id to)
 {
     const uint64_t now_ms = replica->ctx->now_ms;
@@ -430,8 +430,8 @@ static void report_gap(struct leaderless_replica *replica, node_id to)
     }
 }
 
-/* Whoever was cut off is not up to date at once where that is wanted; what is not taken is sent
- * again. */
+/* Whether the streams of a reconnected peer are still ignored (node_options.resume_delay_ms). The
+ * peer sends them again. */
 static bool is_held_back(const struct leaderless_shards *shards, node_id from)
 {
     const struct peer *peer = links_peer(shards->links, from);
@@ -556,7 +556,7 @@ static void take_stable(struct leaderless_shards *shards,
 {
     const struct stable_report report = {from, message->map_version, message->low};
     if (message->map_version <= shards->ctx->view.map->version) {
-        /* Else it may be of replicas that this node does not know yet, and those without it. */
+        /* A report under a newer map may be about other replicas than this node knows. */
         stable_reported(&shards->stable, &report);
     }
     stable_adopt(&shards->stable, message->stable);
@@ -564,7 +564,7 @@ static void take_stable(struct leaderless_shards *shards,
     shards->clock.knows_stable = true;
     leaderless_await_stable(shards, message->due);
     if (message->stable < shards->stable.time && leaderless_shards_pace_ms(shards) == 0) {
-        say_stable(shards, from); /* Who has everything is silent, and others wait for it. */
+        say_stable(shards, from); /* An idle node would not tell it otherwise. */
     }
 }
 

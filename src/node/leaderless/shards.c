@@ -28,7 +28,7 @@
 #define ADVICE                                                                                     \
     "leave this node stopped and let the others go on; started on an empty data directory it "     \
     "comes back as a new member"
-/* Signs of life to those who share a shard with this node, in an election timeout. */
+/* Keepalives in an election timeout, to each peer that shares a shard with this node. */
 #define SIGNS_PER_TIMEOUT 3
 
 struct leaderless_shards *leaderless_shards_new(struct node_context *ctx,
@@ -205,8 +205,8 @@ static void note_departures(struct leaderless_replica *replica, const struct hol
     }
 }
 
-/* A replica that is new to a shard in which nobody writes any more. All others are known to have
- * written nothing that is missing up to the stable time, and tokens ask for that of each. */
+/* Whether a new replica of an idle shard still owes its first heartbeat. Tokens require every
+ * origin's entry to reach the stable time. */
 static bool has_yet_to_speak(const struct leaderless_replica *replica)
 {
     const struct vector *applied = &replica->core.applied;
@@ -257,7 +257,7 @@ void leaderless_shards_follow_map(struct leaderless_shards *shards)
     }
     if (shards->is_moving) {
         leaderless_shards_are_busy(shards);
-        shards->beat_at_ms = shards->ctx->now_ms; /* Somebody may wait for what there is to say. */
+        shards->beat_at_ms = shards->ctx->now_ms; /* A move may wait for this node's report. */
     }
     rounds_hurry(shards);
 }
@@ -318,7 +318,7 @@ static void add_origins(struct leaderless_replica *replica)
     }
 }
 
-/* Others may not have it all yet, and there may be deletions to be forgotten. */
+/* After a start: peers may lack recovered writes, and tombstones may be due for purging. */
 static void note_what_is_left(const struct leaderless_replica *replica)
 {
     struct leaderless_shards *shards = replica->shards;
@@ -436,7 +436,7 @@ int leaderless_replica_start(struct leaderless_shards *shards,
         return err;
     }
     note_what_is_left(replica);
-    /* What others have told of times without writes is forgotten, and comes again. */
+    /* Peers' heartbeats were not logged. They send new ones. */
     leaderless_recovered(&replica->core, &shards->clock.stamps, shards->ctx->self, 0);
     if (found->state == NULL) {
         leaderless_save_state(replica);
@@ -477,7 +477,7 @@ void leaderless_replica_free(struct leaderless_replica *replica)
         shards->count--;
         rounds_leave(shards, replica->group, replica->life.sealed);
     }
-    leaderless_feed_deinit(replica); /* Those who ask again must not find it. */
+    leaderless_feed_deinit(replica); /* After the route is cleared: watchers may ask again. */
     list_remove(&replica->link);
     list_remove(&replica->log_link);
     list_remove(&replica->news_link);
@@ -519,7 +519,7 @@ static void greet_peers(struct leaderless_shards *shards)
     }
 }
 
-/* Others count on a node for their quorums as long as they hear something of it. */
+/* Peers count this node towards their quorums only while they hear from it. */
 static void show_life(struct leaderless_shards *shards)
 {
     const uint64_t every_ms = shards->ctx->options.election_min_ms / SIGNS_PER_TIMEOUT + 1;

@@ -1,26 +1,20 @@
-/* Replicas: this node's replicas of leaderless shards (docs/internals/leaderless.md).
+/* This node's replicas of leaderless shards (docs/internals/leaderless.md).
  *
- * DESIGN
- *
- * core/leaderless says which operations a replica takes, has and passes on; a replica is that with
- * a log, a state and peers. There is no leader: whoever has a replica takes writes and answers
- * reads (rounds.h).
+ * core/leaderless decides which writes a replica accepts and sends, and when it joins or leaves.
+ * This part gives it a log, a state and peers. Any node with a replica coordinates reads and writes
+ * (rounds.h).
  *
  *   own write ─┐
- *   stretch  ──┼─> leaderless_log_append ─> the node's log ─> copy_applied ─> db/, V ─> rounds,
- * reports, peers repair   ──┘
+ *   stretch  ──┼─> leaderless_log_append ─> the node's log ─> db/, V ─> rounds, reports, peers
+ *   repair   ──┘
  *
- * The log of a replica is its own: entries count up from 1 and nobody else has the same ones, for
- * each replica hears of operations in another order. They go through the same device, and the same
- * fdatasync, as those of Raft. What is kept of them in memory are the streams for peers that lack
- * something; when that becomes too much, or too old for the log on disk, the oldest goes, and who
- * still wanted it is sent the state instead (transfer.c).
+ * Replicas receive writes in different orders, so they cannot share a log as in Raft. Each numbers
+ * its own entries from 1. They share the node's log files and syncs with the Raft groups. Entries
+ * stay in memory for peers that lack them, up to a limit; a peer that needs older ones gets a state
+ * transfer (transfer.h).
  *
- * One clock stamps the writes of a node (core/leaderless/origin_clock). Its ceiling, and the stable
- * time, are in a stream of the log of their own.
- *
- * While nothing is written all of it is quiet: beats and reports go on until everything that was
- * written is stable, and no longer.
+ * One clock stamps all writes of the node (clock_driver.h). Heartbeats and reports continue until
+ * every write is stable, so an idle shard sends nothing.
  */
 #ifndef Q_NODE_LEADERLESS_SHARDS_H
 #define Q_NODE_LEADERLESS_SHARDS_H
@@ -90,7 +84,7 @@ struct leaderless_replica {
     enum leaderless_level urgency;
     keyspace_id successor;   /* While the keyspace is resharded (predecessor.h). */
     struct filling *filling; /* Owned; NULL unless a reshard fills this replica (successor.h). */
-    hlc_time since;          /* What is written is stamped above: cluster_keyspace.since. */
+    hlc_time since;          /* Writes are stamped above cluster_keyspace.since. */
     raft_index merged_until; /* The last entry whose value merges with others. */
     struct leaderless_replica_low low;
     struct transfer_progress progress;
@@ -133,7 +127,7 @@ struct leaderless_replica *leaderless_replica_new_shadow(struct leaderless_shard
                                                          group_id group,
                                                          const struct leaderless_state *state);
 void leaderless_replica_free(struct leaderless_replica *replica);
-/* Peers, and whom stable time is about, as the map has them now. */
+/* Updates each replica's peers, and the nodes that the stable time depends on, from the map. */
 void leaderless_shards_follow_map(struct leaderless_shards *shards);
 /* A connection came up. */
 void leaderless_shards_met(struct leaderless_shards *shards, node_id peer);
@@ -143,11 +137,11 @@ uint64_t leaderless_shards_deadline(const struct leaderless_shards *shards);
 void leaderless_shards_check(const struct leaderless_shards *shards);
 /* The replicas of the shard as this node sees them, itself first. */
 struct holders leaderless_holders(const struct leaderless_shards *shards, group_id group);
-/* Its disk is no old copy of itself, as far as the Raft groups here know, so it may speak. */
+/* Whether the node has booted, and its Raft groups have passed the rollback check. */
 bool leaderless_shards_may_run(const struct leaderless_shards *shards);
-/* Until it has, and is one of the shard's replicas, others are asked. */
+/* Whether the replica may run, has a complete state, and is a member of its shard. */
 bool leaderless_replica_may_serve(const struct leaderless_replica *replica);
-/* One of the shard's replicas by this node's map; else it is to come, or to go. */
+/* Whether this node's map lists it as a present replica, not as a joining or leaving one. */
 bool leaderless_replica_is_member(const struct leaderless_replica *replica);
 
 /* ---- replica_log.c ---- */
@@ -191,7 +185,7 @@ bool leaderless_replica_is_backlogged(const struct leaderless_replica *replica);
 /* V, as far as others may go by it, and versions are held against it: a new replica has had
  * nothing, not even what its node wrote as an earlier replica. */
 const struct vector *leaderless_replica_vector(const struct leaderless_replica *replica);
-/* Lets go of what nobody needs, and of more above its part of the node's `keep_bytes`. */
+/* Drops the entries that no peer needs, and more beyond the replica's share of `keep_bytes`. */
 void leaderless_log_trim(struct leaderless_replica *replica, uint64_t keep_bytes);
 /* The same for all replicas. */
 void leaderless_shards_trim(struct leaderless_shards *shards, uint64_t keep_bytes);
@@ -223,7 +217,7 @@ void leaderless_shards_flush(struct leaderless_shards *shards);
 /* Streams to core.peers[place] what it lacks. */
 void leaderless_replica_push(struct leaderless_replica *replica, size_t place);
 void leaderless_replica_report(struct leaderless_replica *replica, node_id to, bool asks);
-/* Tells the time, V and what is stable to whom it concerns. */
+/* Send heartbeats, and each replica's V and the stable time. */
 void leaderless_shards_beat(struct leaderless_shards *shards);
 void leaderless_shards_report(struct leaderless_shards *shards);
 /* Has all nodes beat and report until that time is stable; nothing if it is in the future. */
@@ -248,7 +242,7 @@ uint64_t leaderless_shards_push_deadline(const struct leaderless_shards *shards)
 
 /* ---- answers.c ---- */
 
-/* An entry that somebody waits for is in the state. */
+/* Answers the coordinator that waits for an applied entry. */
 void leaderless_answer_entry(struct leaderless_replica *replica,
                              const struct leaderless_entry *entry);
 /* Entries [first, last] are in the state: sends `origin` the receipts that it has asked for. */

@@ -8,8 +8,8 @@
 #include "node/leaderless/private.h"
 #include "node/leaderless/repair/page_reader.h"
 
-/* Looked at for one page. Fewer than for a transfer: a successor on the same node takes them in
- * before anybody else is heard. */
+/* The keys read for one page. Fewer than in a transfer, because a successor on the same node logs
+ * them in the same turn. */
 #define KEYS_MAX 1024
 
 /* ---- the seal ---- */

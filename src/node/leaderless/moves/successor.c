@@ -22,7 +22,7 @@
 #define ASK_AGAIN_MS  300
 #define GIVE_UP_MS    1500
 #define FOLLOW_MS     200
-#define SEALED_ASK_MS 5 /* Nobody may write meanwhile. */
+#define SEALED_ASK_MS 5 /* Short, because writes are paused. */
 /* Under writes, the streams may reach back for less than FOLLOW_MS. */
 #define FOLLOW_WRITES_MS 40
 /* Questions under way at a time, each of which has an answer of up to a page. */
@@ -32,7 +32,7 @@
 #define OWN_PAGES_MAX 2
 /* After so many scans, only a seal lets a successor catch up. */
 #define SCANS_MAX 3
-/* As long as nobody may write; somebody is away, or it takes too long to fetch the last of it. */
+/* The longest pause of writes. The seal is then lifted, because a replica is down or slow. */
 #define SEALED_MS 2000
 /* Then the next try has to wait, each time twice as long, up to a minute. */
 #define REST_MS     2000
@@ -44,12 +44,12 @@ struct source {
     group_id group;
     uint64_t epoch;     /* Of the shard, when the first page was asked for. */
     node_id from;       /* Which of its replicas is asked. */
-    uint32_t number;    /* Of the question, whatever times it was asked. */
+    uint32_t number;    /* Identifies the request, and its repeats. */
     bool is_asked;      /* There is no answer yet. */
     uint64_t since_ms;  /* Of the question, ... */
     uint64_t asked_ms;  /* ... and when it was asked last. */
     uint64_t place;     /* Of the page that is asked for; 0 = the first, or what is new. */
-    struct vector has;  /* Of that shard, what was to come here has come up to this. */
+    struct vector has;  /* The successor has that shard's writes up to here. */
     struct vector will; /* The same when the last page is here. */
     uint32_t scan_count;
     bool has_all;  /* Once. */
@@ -145,8 +145,8 @@ static node_id choose_replica(const struct leaderless_replica *replica, const st
     return NODE_NONE;
 }
 
-/* Of a replica that is lost others may have something that no vector tells: everything is looked at
- * again. */
+/* Scans the source again after its replicas have changed: a lost one may have left writes that no
+ * vector covers. */
 static void follow_epoch(const struct leaderless_replica *replica, struct source *source)
 {
     const struct cluster_shard *shard = cluster_map_shard(replica->ctx->view.map, source->group);
@@ -241,7 +241,7 @@ static void ask_what_is_due(struct leaderless_replica *replica)
     struct filling *filling = replica->filling;
     size_t open = 0;
     if (leaderless_replica_is_backlogged(replica)) {
-        return; /* What comes would only wait in memory. */
+        return; /* More pages would only wait in memory. */
     }
     for (size_t i = 0; i < filling->count; i++) {
         struct source *source = &filling->sources[i];
@@ -306,8 +306,7 @@ void successor_answered(struct leaderless_replica *replica,
     }
     source->is_asked = false;
     note(source, answer, replica->filling->sealed);
-    /* The next question need not wait for the next beat; nor, when nobody may write, what others
-     * have to be told. */
+    /* The next request does not wait for a heartbeat. Under a seal, reports do not either. */
     const uint64_t sealed_ms = shards->ctx->now_ms + SEALED_ASK_MS;
     if (source->place != 0) {
         shards->fill_at_ms = shards->ctx->now_ms;
@@ -399,13 +398,13 @@ static void note_seal(struct leaderless_replica *replica, uint64_t sealed)
     }
 }
 
-/* All that came is in the state, durably: who has reported may crash. */
+/* Whether all fetched versions are durable and applied, so that a report survives a crash. */
 static bool is_applied(const struct leaderless_replica *replica)
 {
     return replica->machine.meta.applied_index == replica->last;
 }
 
-/* Before the seal: nobody is to wait for those who are away. */
+/* Whether the successor is ready for the seal. Writes must not pause for a replica that is down. */
 static bool is_following(const struct leaderless_replica *replica)
 {
     const struct filling *filling = replica->filling;

@@ -44,7 +44,7 @@ void page_add_operation(struct page *page, struct bytes operation)
     }
 }
 
-/* To a successor on this node: nobody else asks himself. */
+/* Delivers a page to a successor on this node. */
 static void deliver(const struct page *page,
                     struct groups *groups,
                     group_id group,

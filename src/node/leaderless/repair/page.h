@@ -5,7 +5,7 @@
 #include "base/os/buf.h"
 #include "node/leaderless/shards.h"
 
-/* Of one page, or a single version, and how many keys are looked at for it. */
+/* The bytes of a page, unless it is a single version, and the keys read for it. */
 #define PAGE_SIZE     ((size_t)256 * 1024)
 #define PAGE_KEYS_MAX 8192
 

@@ -1,4 +1,4 @@
-/* Comparing replicas: when, with whom, and what comes of it. */
+/* Anti-entropy: its schedule, its messages and its repairs. */
 #include "node/leaderless/repair/scrub.h"
 
 #include "base/check.h"
@@ -11,7 +11,7 @@
 #include "node/leaderless/private.h"
 #include "node/leaderless/repair/scrub_parts.h"
 
-/* Looked at in one turn. Who is asked may have more there, and says so up to a limit. */
+/* The keys read in one turn. A peer may have more in that range, and lists them up to a limit. */
 #define SLICE_KEYS   256
 #define SLICE_BYTES  ((size_t)256 * 1024)
 #define ANSWER_KEYS  ((size_t)4 * SLICE_KEYS)
@@ -59,7 +59,7 @@ void scrub_schedule(struct leaderless_replica *replica)
     }
 }
 
-/* It has a whole state, and so have the others; nobody comes or goes. */
+/* Whether all replicas have a complete state, and none joins or leaves. */
 static bool may_compare(const struct leaderless_replica *replica)
 {
     const struct cluster_shard *shard = cluster_map_shard(replica->ctx->view.map, replica->group);

@@ -1,18 +1,16 @@
-/* Scrubbing: do the replicas of a leaderless shard hold the same, and if not, who is wrong?
+/* Anti-entropy: finds and repairs keys that differ between replicas (docs/internals/leaderless.md).
  *
- * DESIGN (docs/internals/leaderless.md)
+ * Version vectors cannot reveal a flipped bit or a bug. But replicas also differ whenever a write
+ * is in flight, or a tombstone is purged at different times, so unequal hashes alone prove nothing.
  *
- * Each replica looks after its own state. It goes through its keys a slice at a time, and asks the
- * others whether they have the same hash of that slice. Who has another one answers with its
- * versions. A key is damaged when the replicas differ though all of them have had every version of
- * it that is there, and do so twice in a row: whatever is under way, or was deleted and is
- * forgotten at different moments, passes one of these tests at most. Then a replica takes for
- * itself what a majority has. It never changes another one, so damage cannot spread this way; who
- * is wrong is told to look for itself.
+ * Each replica hashes its keys a slice at a time. A peer with another hash answers with its
+ * versions. A key counts as damaged only if every replica's V covers all those versions, and it
+ * differs twice in a row. The replica then adopts the majority's version. It never changes a peer,
+ * so damage cannot spread; it only tells a peer in the minority to check itself.
  *
- *   scrub.c        when, whom, and the messages
- *   scrub_slice.c  a slice as one replica has it
- *   scrub_judge.c  the same key at all of them
+ *   scrub.c        the schedule and the messages
+ *   scrub_slice.c  one replica's slice
+ *   scrub_judge.c  one key at all replicas
  */
 #ifndef Q_NODE_LEADERLESS_REPAIR_SCRUB_H
 #define Q_NODE_LEADERLESS_REPAIR_SCRUB_H
@@ -36,7 +34,7 @@ struct leaderless_checks {
     uint64_t place;     /* Where the next step begins; 0 = a round. */
     uint64_t begun;     /* Entries that were applied when the last round began. */
     bool is_open;       /* Something in this round could not be judged, or a peer has a doubt. */
-    uint64_t splits;    /* Keys of which nobody can tell who is right: in this round, ... */
+    uint64_t splits;    /* Keys that differ without a majority: in this round, ... */
     uint64_t differing; /* ... and in the last whole one. */
     uint32_t repeats;   /* Of a round that left something open, without writes since. */
 };

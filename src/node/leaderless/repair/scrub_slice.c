@@ -30,7 +30,7 @@ static bool add_version(void *context, const struct leaderless_record *record)
     if (hash != 0) {
         slice->hash = hash_bytes_seeded(bytes_of(&hash, sizeof hash), slice->hash);
     }
-    (void)page_add(&slice->page, record); /* Its limit is that of who asks for a state. */
+    (void)page_add(&slice->page, record); /* The page's limit applies only to transfers. */
     return buf_size(&slice->page.records) < reading->bytes_max;
 }
 

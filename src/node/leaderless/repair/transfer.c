@@ -191,8 +191,8 @@ node_id transfer_choose_source(const struct leaderless_replica *replica, node_id
     return NODE_NONE;
 }
 
-/* Who has offered its state does not hear that it is wanted, and goes on offering it: links can be
- * cut in one direction (seed 8300176). Somebody else has it, too. */
+/* Changes to another source. A link can fail in one direction, so that the present source keeps
+ * offering its state and never hears the requests. */
 static void give_up(struct leaderless_replica *replica)
 {
     const node_id other = transfer_choose_source(replica, replica->transfer->from);

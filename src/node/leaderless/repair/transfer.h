@@ -1,4 +1,9 @@
-/* The whole state of a leaderless shard, for a replica that is new or too far behind (transfer.c).
+/* State transfer: fills a replica that is new, or behind the start of its peers' streams.
+ *
+ * Streams are bounded, so they cannot replay a shard's history. A snapshot cannot replace the
+ * receiver's state either, which may hold writes that the sender lacks. So the sender scans its
+ * keys, and the receiver merges the versions that its V does not cover, and then adopts the
+ * sender's V. transfer.c is the receiver, and transfer_send.c the sender.
  */
 #ifndef Q_NODE_LEADERLESS_REPAIR_TRANSFER_H
 #define Q_NODE_LEADERLESS_REPAIR_TRANSFER_H

@@ -196,7 +196,7 @@ void transfer_asked(struct leaderless_replica *replica,
                     node_id from,
                     const struct leaderless_message *question)
 {
-    /* Under an older map deletions might still be forgotten without regard to who asks. */
+    /* Under an older map, this replica could purge tombstones that the receiver still needs. */
     const bool is_map_old = question->map_version > replica->ctx->view.map->version;
     if (!leaderless_has_state(replica) || is_map_old ||
         leaderless_clock_awaits_ceiling(replica->shards)) {

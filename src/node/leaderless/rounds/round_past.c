@@ -7,11 +7,11 @@
 #include "node/leaderless/rounds/round_parts.h"
 #include "node/links/resend.h"
 
-/* Of a larger value only the version is asked for at first: most often the replica has the same. */
+/* For a larger value, only its version is requested at first, because it is usually the same. */
 #define SMALL_VALUE_SIZE 4096
 
-/* Of the writes in the client's token, those up to `limit` that neither the replica nor any answer
- * has. What is stable is here, or was lost with its origin; own writes are in the log. */
+/* Finds the token's writes up to `limit` that neither the replica nor any answer has. Stable writes
+ * are here or were lost with their origin, and own writes are in the log. */
 static bool find_gap(const struct round *round,
                      const struct leaderless_replica *replica,
                      hlc_time limit,

@@ -10,7 +10,7 @@
 #include "node/leaderless/rounds/round_parts.h"
 #include "node/links/resend.h"
 
-/* What came with the chosen version; a record without one when there is none. */
+/* The record of the chosen version; one without a version if the key is missing. */
 static struct leaderless_record found(const struct round *round)
 {
     const struct read_round *read = &round->read;

@@ -206,7 +206,7 @@ bool round_go_on_scanning(struct round *round, struct leaderless_replica *replic
         return true;
     }
     if (scan->has_lost_replica) {
-        round_drop(request); /* Others may suffice: it begins again in a moment. */
+        round_drop(request); /* The scan restarts shortly; other replicas may suffice. */
         request_unlink_state(shards->router, request);
         request_park(shards->router, request);
         return true;

@@ -266,7 +266,7 @@ bool round_go_on_writing(struct round *round)
                      "may not take effect");
         return true;
     case WRITE_WAITS:
-        /* Nobody else can have it before it is durable here. */
+        /* No peer can have the write before it is durable here. */
         if (write_round_has(&round->write, shards->ctx->self) &&
             write_round_is_due(&round->write, shards->ctx->now_ms)) {
             call_on_peers(round, replica, &holders);

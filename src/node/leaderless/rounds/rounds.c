@@ -93,8 +93,8 @@ void round_drop(struct node_request *request)
     heap_free(round);
 }
 
-/* Of another seal than the last one nothing is known: the replica was none of the shard's any more,
- * or slept through it. */
+/* Only the last seal counts. A replica with an earlier one had left the shard, or has missed maps.
+ */
 static bool has_successor_taken_over(const struct round *round)
 {
     const struct node_context *ctx = round->shards->ctx;
@@ -533,7 +533,7 @@ void rounds_applied(struct leaderless_shards *shards,
     }
 }
 
-/* What is to be returned is not given up for what the key has become since. */
+/* Whether the answer holds the chosen version, which a later answer must not replace. */
 static bool is_chosen(const struct round *round, const struct payload *answer)
 {
     return round->read.is_chosen && answer != NULL &&
@@ -558,8 +558,8 @@ static void keep_answer(struct round *round, node_id from, struct bytes bytes, b
     }
 }
 
-/* Written with a clock that was wrong. Nobody else takes it before its time has come, so no quorum
- * can hold it until then: whoever answers with it is no help, and others are asked. */
+/* Whether a wrong clock stamped the version. Other replicas refuse it until its time has come, so
+ * no quorum can hold it, and the round asks another replica. */
 static bool is_from_the_future(struct leaderless_shards *shards, const struct version *version)
 {
     return hlc_to_ms(version->dot.hlc) >
@@ -641,7 +641,7 @@ void rounds_turn(struct leaderless_shards *shards)
     if (shards->ctx->now_ms < rounds->look_at_ms) {
         return;
     }
-    /* Moved aside first: who goes on waiting comes to the same list again. */
+    /* The list is detached first, because a round that still waits joins it again. */
     struct list due;
     list_init(&due);
     struct list *link = list_first(&rounds->open);

@@ -1,12 +1,12 @@
-/* Rounds: requests about keys of leaderless shards, from the node that was asked to their answer.
+/* Coordinates requests for keys of leaderless shards. A *round* is one read or write.
  *
- * A node that has a replica of the shard coordinates: it stamps and logs a write, or asks replicas
- * for what they have, itself first, until as many have answered as the request's level wants. What
- * that means is in core/leaderless (write_round, read_round); here are the messages, the records
- * and the words. A node without a replica sends the request on to one that has one, as to a leader.
+ * There is no leader, so any node with a replica coordinates. It stamps and logs a write, or asks
+ * replicas for a key, itself first, until enough have answered for the request's level. The rules
+ * are in core/leaderless (write_round.h, read_round.h); this module adds messages, timers and
+ * replies. A node without a replica forwards the request to one that has.
  *
- * The client's token comes with the request, and what it depends on from now on goes back with the
- * answer (struct node_request: token).
+ * The client's token comes with the request, and returns updated with the reply
+ * (node_request.token).
  */
 #ifndef Q_NODE_LEADERLESS_ROUNDS_ROUNDS_H
 #define Q_NODE_LEADERLESS_ROUNDS_ROUNDS_H

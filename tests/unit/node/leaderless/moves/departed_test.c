@@ -97,7 +97,7 @@ static bool is_whole(void)
 
 static void open_cluster(uint16_t version_max)
 {
-    const bool is_traced = getenv("PARTING_TRACE") != NULL;
+    const bool is_traced = getenv("DEPARTED_TRACE") != NULL;
     log_configure(is_traced ? LOG_INFO : LOG_OFF, false);
     violation = (struct violation){0};
     session = heap_alloc(sizeof *session);
