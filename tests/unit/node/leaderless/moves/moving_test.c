@@ -291,7 +291,54 @@ TEST(a_replica_that_returns_is_not_filled_by_a_stale_one)
     loose_close();
 }
 
-TEST_MAIN(CASE(one_of_two_replicas_is_enough_to_move_and_the_other_drains_later),
+/* A read repair brings node `at` a write to "k" that the stream of `origin` has not delivered. */
+static void repair_write_of(node_id origin, node_id at)
+{
+    const struct leaderless_record record = {
+        .version.dot = {vector_time(vector_at(at), origin) + hlc_from_ms(100), origin},
+        .key = bytes_of_text("k"),
+        .value = bytes_of_text("stranded"),
+    };
+    uint8_t bytes[LEADERLESS_RECORD_HEAD_MAX + 16];
+    struct writer w = writer_of(bytes, sizeof bytes);
+    leaderless_record_encode(&record, &w);
+    struct leaderless_replica *replica = groups_leaderless(loose_node(at)->groups, loose_shard());
+    REQUIRE(!w.failed &&
+            leaderless_replica_repair(replica, bytes_of(bytes, writer_size(&w)), NULL));
+}
+
+TEST(a_resync_waits_for_a_lost_origins_write_that_is_not_yet_on_its_peers_disk)
+{
+    loose_open(5, 3, 1);
+    move_to((node_id[]){3, 4, 5}, 3);
+    root_run_for(&world, 3000);
+    loose_set(4, LEVEL_ALL, "k", "old");
+    world_crash(&world, 4, 0);
+    root_run_for(&world, 2000);
+    move_to((node_id[]){3, 2, 5}, 3);
+    root_run_for(&world, DEAD_AFTER_MS + 2000);
+    REQUIRE(cluster_members_have(&shard_now()->abandoned, 4));
+    const node_id slow = root_leader(&world) == 5 ? 3 : 5;
+    REQUIRE(cluster_members_have(&shard_now()->replicas, slow));
+    world.places[slow].disk_holds = true;
+    repair_write_of(4, slow);
+    const struct cluster_node *node = cluster_map_node(root_map(&world), 4);
+    struct cluster_command command = {
+        .kind = CLUSTER_COMMAND_STATE, .made_for = node->changed, .node = *node};
+    command.node.state = CLUSTER_NODE_REMOVING;
+    REQUIRE(root_change(&world, root_leader(&world), &command) == Q_OK);
+    root_run_for(&world, 4000);
+    REQUIRE(!cluster_members_have(&shard_now()->abandoned, 4));
+    world.places[slow].disk_holds = false;
+    root_run_for(&world, 3000);
+    for (size_t i = 0; i < shard_now()->replicas.count; i++) {
+        EXPECT(loose_holds(shard_now()->replicas.nodes[i], LEVEL_ONE, "k", "stranded"));
+    }
+    loose_close();
+}
+
+TEST_MAIN(CASE(a_resync_waits_for_a_lost_origins_write_that_is_not_yet_on_its_peers_disk),
+          CASE(one_of_two_replicas_is_enough_to_move_and_the_other_drains_later),
           CASE(a_dead_node_in_the_target_does_not_block_reads_with_a_token),
           CASE(a_node_that_refuses_connections_is_replaced_only_where_that_is_set),
           CASE(a_move_is_planned_anew_when_the_replica_that_was_to_stay_is_given_up),
