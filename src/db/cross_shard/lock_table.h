@@ -14,7 +14,8 @@
 #include "db/cross_shard/locks.h"
 #include "db/cross_shard/messages.h"
 
-#define PENDING_LOCK_BUCKETS 1024
+#define PENDING_LOCK_BUCKETS    1024
+#define PENDING_RELEASE_BUCKETS 61
 
 /* As shared_until_ms of a claim. */
 #define CLAIM_EXCLUSIVE 0
@@ -89,6 +90,7 @@ struct lock_table {
      * and for the whole shard. */
     raft_index *proposed; /* Owned: PENDING_LOCK_BUCKETS, or NULL. */
     raft_index proposed_wide;
+    raft_index released[PENDING_RELEASE_BUCKETS]; /* Likewise a release, by attempt number. */
 };
 
 static inline struct key_claim *claim_at(struct list *link)

@@ -109,6 +109,10 @@ void locks_note_proposed(struct machine *machine, const struct request *lock, ra
         table->proposed = heap_alloc(PENDING_LOCK_BUCKETS * sizeof *table->proposed);
     }
     struct reader head = reader_of(lock->args[0]);
+    if (op_has(lock->op, COMMAND_UNLOCKS)) {
+        table->released[attempt_id_read(&head).number % PENDING_RELEASE_BUCKETS] = index;
+        return;
+    }
     if (lock_head_read(&head).scope != LOCK_KEYS) {
         table->proposed_wide = index;
     }
@@ -119,12 +123,26 @@ void locks_note_proposed(struct machine *machine, const struct request *lock, ra
     machine->last_lock_index = index;
 }
 
+/* Whether a reservation holds the key, and its release is not in the log yet. */
+static bool stays_reserved(const struct machine *machine, struct key_queue *queue)
+{
+    struct list *link = list_first(&queue->holders);
+    const struct lock_owner *holder = link != NULL ? claim_at(link)->owner : NULL;
+    return holder != NULL && holder->kind == OWNER_RESERVES &&
+           machine->locks->released[holder->head.id.number % PENDING_RELEASE_BUCKETS] <=
+               machine->meta.applied_index;
+}
+
 /* Any entry that is still to be applied may grant a key to its waiters. */
 static bool stays_unlocked(void *context, struct bytes key)
 {
     const struct visit *visit = context;
     const raft_index *proposed = visit->machine->locks->proposed;
-    return !visit->is_paused && key_queue_find(visit->machine->locks, key) == NULL &&
+    struct key_queue *queue = key_queue_find(visit->machine->locks, key);
+    if (queue != NULL) {
+        return stays_reserved(visit->machine, queue);
+    }
+    return !visit->is_paused &&
            (proposed == NULL ||
             proposed[hash_bytes(key) % PENDING_LOCK_BUCKETS] <= visit->machine->meta.applied_index);
 }

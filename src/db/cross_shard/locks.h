@@ -28,7 +28,7 @@ uint32_t locks_begin_await(const struct machine *machine, const struct request *
 /* Whether it has an answer after the entries since. It takes constant time. */
 bool locks_can_answer(const struct machine *machine, const struct request *await);
 
-/* A leader has proposed this LOCK. */
+/* A leader has proposed this entry, which takes or releases locks. */
 void locks_note_proposed(struct machine *machine, const struct request *lock, raft_index index);
 bool locks_may_stop_write(const struct machine *machine, const struct request *write);
 /* Whether a write that a leader proposes now may find a key locked when it is applied. The leader

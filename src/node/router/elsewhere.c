@@ -34,6 +34,7 @@ void elsewhere_init(struct router *router)
 {
     list_init(&router->unsettled);
     list_init(&router->reservations.all);
+    router->reservations.due_ms = UINT64_MAX;
     router->unsettled_at_ms = UINT64_MAX;
 }
 
@@ -263,7 +264,7 @@ bool elsewhere_delays_scan(struct router *router,
 
 void elsewhere_turn(struct router *router)
 {
-    if (router->reservations.is_due) {
+    if (router->reservations.due_ms <= router->ctx->now_ms) {
         reservations_turn(router);
     }
     if (list_is_empty(&router->unsettled) || router->ctx->now_ms < router->unsettled_at_ms) {
@@ -288,8 +289,8 @@ void elsewhere_turn(struct router *router)
 
 uint64_t elsewhere_deadline(const struct router *router)
 {
-    if (router->reservations.is_due) {
-        return router->ctx->now_ms;
-    }
-    return list_is_empty(&router->unsettled) ? UINT64_MAX : router->unsettled_at_ms;
+    const uint64_t due_ms = router->reservations.due_ms;
+    return list_is_empty(&router->unsettled) || due_ms < router->unsettled_at_ms
+               ? due_ms
+               : router->unsettled_at_ms;
 }

@@ -30,7 +30,9 @@ struct reservation {
     struct list link;
     struct lock_head head; /* Its home is the shard. */
     struct buf keys;       /* Without keys it queues only among locks on the whole shard. */
+    uint64_t began_ms;
     uint64_t wanted_until_ms;
+    uint64_t kept_until_ms; /* For the pipelines of its commands; 0 = they have none. */
     keyspace_id keyspace;
     uint32_t id;
     uint32_t ahead;
@@ -60,7 +62,7 @@ static struct reservation *add(struct router *router, const struct node_request 
     const uint64_t wall_us = cluster_clock_now(router->links) * 1000;
     all->last_number = wall_us > all->last_number ? wall_us : all->last_number + 1;
     all->last_id = all->last_id % (RESERVATION_NONE - 1) + 1;
-    all->is_due = true;
+    all->due_ms = router->ctx->now_ms;
     const uint64_t waited_us = (uint64_t)request->times.ms[TIME_LOCK] * 1000;
     struct reservation *reservation = heap_alloc(sizeof *reservation);
     /* The node's transactions are numbered under its process id, so these take the complement. */
@@ -71,6 +73,7 @@ static struct reservation *add(struct router *router, const struct node_request 
                                            .round = 1,
                                            .patience_ms = 2 * router->ctx->options.election_max_ms};
     reservation->keyspace = request->request.keyspace;
+    reservation->began_ms = router->ctx->now_ms;
     reservation->id = all->last_id;
     reservation->is_due = true;
     list_append(&all->all, &reservation->link);
@@ -162,7 +165,7 @@ static void call_done(struct node_request *call, struct bytes reply)
     reservation->has_advanced = answer <= ANSWER_WAIT && ahead < reservation->ahead;
     reservation->ahead = ahead;
     reservation->is_due = true;
-    router->reservations.is_due = true;
+    router->reservations.due_ms = router->ctx->now_ms;
 }
 
 static void send(struct router *router, struct reservation *reservation, enum step step, enum op op)
@@ -199,8 +202,36 @@ static void send(struct router *router, struct reservation *reservation, enum st
 
 /* ---- steps ---- */
 
+/* The commands behind one in its lane would each have to queue again. They may keep the keys for as
+ * long as the transactions before them did. */
+static void add_followers(const struct router *router,
+                          struct reservation *reservation,
+                          const struct node_request *request)
+{
+    const uint64_t waited_ms = router->ctx->now_ms - reservation->began_ms;
+    const uint64_t most_ms = reservation->head.patience_ms / 8;
+    for (struct node_request *next = request->order.next;
+         next != NULL && next->group == request->group; next = next->order.next) {
+        next->reservation = reservation->id;
+        reservation->kept_until_ms =
+            router->ctx->now_ms + (waited_ms < most_ms ? waited_ms : most_ms);
+    }
+}
+
+static bool is_in_use(const struct router *router, const struct reservation *reservation)
+{
+    for (struct list *link = router->deadlines.next;
+         router->ctx->now_ms < reservation->kept_until_ms && link != &router->deadlines;
+         link = link->next) {
+        if (LIST_ITEM(link, struct node_request, deadline_link)->reservation == reservation->id) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Gives its commands more time if the queue has moved, and sends them if it is granted. */
-static void tell_commands(struct router *router, const struct reservation *reservation)
+static void tell_commands(struct router *router, struct reservation *reservation)
 {
     struct list granted;
     list_init(&granted);
@@ -211,6 +242,7 @@ static void tell_commands(struct router *router, const struct reservation *reser
             (void)request_advance_in_queue(router, request);
         }
         if (request->reservation == reservation->id && reservation->step == STEP_GRANTED) {
+            add_followers(router, reservation, request);
             list_remove(&request->link);
             list_append(&granted, &request->link);
         }
@@ -235,6 +267,11 @@ static void advance(struct router *router, struct reservation *reservation)
                router->ctx->now_ms < reservation->wanted_until_ms) {
         tell_commands(router, reservation);
         send(router, reservation, STEP_QUEUED, OP_AWAIT);
+    } else if (reservation->answer == ANSWER_OK && is_in_use(router, reservation)) {
+        reservation->is_due = true;
+        if (router->reservations.due_ms == UINT64_MAX) {
+            router->reservations.due_ms = router->ctx->now_ms + 1;
+        }
     } else {
         send(router, reservation, STEP_RELEASED, OP_COMMIT);
     }
@@ -243,7 +280,7 @@ static void advance(struct router *router, struct reservation *reservation)
 Q_NOINLINE void reservations_turn(struct router *router)
 {
     struct list *all = &router->reservations.all;
-    router->reservations.is_due = false;
+    router->reservations.due_ms = UINT64_MAX;
     for (struct list *link = all->next; link != all;) {
         struct reservation *reservation = reservation_at(link);
         link = link->next;

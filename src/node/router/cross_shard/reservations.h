@@ -21,8 +21,8 @@ struct reply_elsewhere;
 struct reservations {
     struct list all;
     uint64_t last_number;
+    uint64_t due_ms; /* When one of them has its next step; UINT64_MAX = all wait for answers. */
     uint32_t last_id;
-    bool is_due; /* One of them has an answer to act on. */
 };
 
 /* Sets request->reservation of a request that was turned away. */

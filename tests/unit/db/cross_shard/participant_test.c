@@ -434,6 +434,16 @@ TEST(a_reservation_stops_transactions_and_lets_commands_pass)
     EXPECT(await(&shard, 20, 1, 0) == ANSWER_OK && await(&shard, 21, 1, 0) == ANSWER_OK);
     release(&shard, 20);
     EXPECT(!is_turned_away(&shard, OP_SET) && await(&shard, 30, 1, 0) == ANSWER_WAIT);
+    /* A pipeline may send writes early until the release is proposed. */
+    const struct bytes set[] = {bytes_of("k", 1), bytes_of("v", 1)};
+    const struct request write = {.op = OP_SET, .args = set, .arg_count = 2};
+    const uint8_t id[16] = {21, [8] = 1};
+    const struct bytes head = bytes_of(id, sizeof id);
+    EXPECT(!locks_may_stop(&shard.machine, &write));
+    locks_note_proposed(&shard.machine,
+                        &(struct request){.op = OP_COMMIT, .args = &head, .arg_count = 1},
+                        shard.machine.meta.applied_index + 1);
+    EXPECT(locks_may_stop(&shard.machine, &write));
     release(&shard, 21);
     EXPECT(await(&shard, 30, 1, 0) == ANSWER_OK);
     shard_close(&shard);

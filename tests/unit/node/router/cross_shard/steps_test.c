@@ -3,6 +3,7 @@
 #include "harness/root_world.h"
 #include "node/router/cross_shard/pause.h"
 #include "node/router/cross_shard/stats.h"
+#include "node/router/private.h"
 #include "unit/node/router/caller.h"
 
 #include <stdio.h>
@@ -277,6 +278,31 @@ TEST(commands_get_their_turn_on_a_key_that_transactions_keep_locked)
     expect_turns_on_locked_key(state_, CLUSTER_VERSION_4);
 }
 
+TEST(a_pipeline_on_a_key_that_transactions_keep_locked_queues_once_and_keeps_its_order)
+{
+    static const char READ_ALL[] = FIND(10) "return redis.call('INCRBY', 'a', 0)";
+    open_two_shards(3);
+    fill(10);
+    (void)loop_for(6, send_script, READ_ALL, 100);
+    for (node_id id = 1; id <= 3; id++) {
+        struct caller caller = {.world = &world, .node = id};
+        for (size_t i = 0; i < CALLER_COMMANDS_MAX; i++) {
+            (void)caller_send(&caller, "INCR a");
+        }
+        while (caller.answers[CALLER_COMMANDS_MAX - 1].count == 0) {
+            EXPECT(loop_for(6, send_script, READ_ALL, 10) == 0);
+        }
+        for (int64_t i = 0; i < CALLER_COMMANDS_MAX; i++) {
+            EXPECT(caller.answers[i].item.integer ==
+                   ((int64_t)id - 1) * CALLER_COMMANDS_MAX + i + 1);
+        }
+        EXPECT(world.places[id].node->router->reservations.last_id == 1);
+        caller_close(&caller);
+    }
+    close_loopers(6);
+    world_close(&world);
+}
+
 static raft_index entry_count(void)
 {
     return replica_of(1, "a")->raft.log.last_index + replica_of(1, "b")->raft.log.last_index;
@@ -375,7 +401,8 @@ TEST(a_blocked_pop_takes_its_first_key_although_that_shard_commits_last)
     world_close(&world);
 }
 
-TEST_MAIN(CASE(a_long_queue_on_slow_links_costs_no_errors_and_no_more_entries),
+TEST_MAIN(CASE(a_pipeline_on_a_key_that_transactions_keep_locked_queues_once_and_keeps_its_order),
+          CASE(a_long_queue_on_slow_links_costs_no_errors_and_no_more_entries),
           CASE(transactions_that_only_read_a_key_do_not_wait_and_can_still_write_it),
           CASE(a_request_that_runs_out_of_time_behind_a_lock_is_told_of_contention),
           CASE(a_blocked_pop_takes_its_first_key_although_that_shard_commits_last),
