@@ -1,14 +1,15 @@
 #!/usr/bin/python3
 """Transactions across shards that commit as a group keep what each has when it runs alone."""
-# takes: 5 s
+# takes: 8 s
 import contextlib
 import re
 import time
 
 from harness import (STEADY_LEADERS, Error, Resp, Serve, case, contains, encode, equal, expect,
-                     http_get, main, settled)
+                     http_get, main, settled, wait_until)
 
-cluster = Serve(3, options=["--shards", "8", *STEADY_LEADERS, "--request-timeout-ms", 30000])
+OPTIONS = ["--shards", "8", *STEADY_LEADERS, "--request-timeout-ms", 30000]
+cluster = Serve(3, options=OPTIONS)
 # {a}, {b} and {c} are in different shards.
 TICKET = "redis.call('SET', KEYS[2], 1) local n = redis.call('INCR', KEYS[1]) "
 
@@ -53,16 +54,20 @@ def crowd(count, nodes=1):
         yield [stack.enter_context(connect(1 + i % nodes)) for i in range(count)]
 
 
-def together(clients, requests):
+def release_together(clients, requests):
     """A pause lets each node read all its requests before it serves one."""
     with crowd(3, 3) as admins:
         for admin in admins:
             admin.ok("CLIENT", "PAUSE", 30000, "WRITE")
         for client, request in zip(clients, requests):
             send(client, request)
-        before = metric("cross_shard_grouped_total")
         for admin in admins:
             admin.ok("CLIENT", "UNPAUSE")
+
+
+def together(clients, requests):
+    before = metric("cross_shard_grouped_total")
+    release_together(clients, requests)
     replies = [reply(client, request) for client, request in zip(clients, requests)]
     expect(metric("cross_shard_grouped_total") > before, "no group was formed")
     return replies
@@ -107,6 +112,30 @@ def isolation():
         replies = pipeline(clients[0], [script(code, "{a}piped") for code in codes])
         contains(str(replies.pop(1)), "WRONGTYPE")
         equal(replies, [1, *range(3, 10)])
+
+
+@case("the other members commit before an endless script runs")
+def endless():
+    requests = [script("while true do end" if i == 2 else "return n", "{a}kill") for i in range(5)]
+    with crowd(5) as clients:
+        release_together(clients, requests)
+        equal(sorted(clients[i].read() for i in (0, 1, 3, 4)), [1, 2, 3, 4])
+        wait_until(lambda: clients[0].command("SCRIPT", "KILL") == "OK", 30, "the script runs")
+        contains(str(clients[2].read()), "killed")
+        equal(clients[0].ok("GET", "{a}kill"), b"4")
+
+
+@case("members that fit the memory budget one by one all succeed")
+def memory():
+    code = "return redis.call('SET', KEYS[2], string.rep('x', 2^19) .. redis.call('INCR', KEYS[1]))"
+    keys = [f"{{b}}{i}" for i in range(24)]
+    with Serve(1, options=[*OPTIONS, "--memory", "80M"]) as small:
+        small.start_all()
+        settled(small.resp(1), "FLUSHDB")
+        with Resp(small.resp(1), 60) as client:
+            equal(pipeline(client, [[("EVAL", code, 2, "{a}n", key)] for key in keys]), ["OK"] * 24)
+            reads = [multi(("GETRANGE", key, 2**19, -1), ("DECR", "{a}n")) for key in keys]
+            equal(pipeline(client, reads), [[b"%d" % i, 24 - i] for i in range(1, 25)])
 
 
 @case("only the member beyond a limit is refused")

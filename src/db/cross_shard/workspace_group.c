@@ -196,6 +196,9 @@ int workspace_group_execute(struct workspace *workspace, struct evaluation *eval
     for (size_t at = 0; workspace_next_request(workspace, &at);) {
         struct workspace_member *member = &group->members[at - 1];
         const bool would_overtake = member->follows && member[-1].state != MEMBER_INCLUDED;
+        if (run.is_full && group->must_rerun && group->run_count <= RUNS_MAX) {
+            break; /* Deferred members would have to wait for the expelled one. */
+        }
         if (run.is_full || member->is_withdrawn || would_overtake) {
             member->state = MEMBER_DEFERRED;
         } else {
