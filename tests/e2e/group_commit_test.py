@@ -125,7 +125,7 @@ def endless():
         equal(clients[0].ok("GET", "{a}kill"), b"4")
 
 
-@case("members that fit the memory budget one by one all succeed")
+@case("members that fit the memory budget one by one all succeed", long_only=True)
 def memory():
     code = "return redis.call('SET', KEYS[2], string.rep('x', 2^19) .. redis.call('INCR', KEYS[1]))"
     keys = [f"{{b}}{i}" for i in range(24)]
@@ -138,7 +138,7 @@ def memory():
             equal(pipeline(client, reads), [[b"%d" % i, 24 - i] for i in range(1, 25)])
 
 
-@case("only the member beyond a limit is refused")
+@case("only the member beyond a limit is refused", long_only=True)
 def limits():
     large = "for i = 1, 40 do redis.call('SET', '{c}big' .. i, string.rep('x', 2^20)) end"
     with crowd(5) as clients:
