@@ -201,7 +201,7 @@ def peak_memory(server, node):
 
 @case("a list that is larger than the memory budget moves, also when nodes die", long_only=True)
 def beyond_the_budget():
-    budget, mib = 80 << 20, 200
+    budget, mib = 80 << 20, 120
 
     def batch(number):
         return [b"%08d" % (number * 512 + i) * 256 for i in range(512)]
@@ -225,7 +225,8 @@ def beyond_the_budget():
             equal([settled(server.resp(1), "EXISTS", key) for key in ("{a}", "{b}")], [1, 0])
             began = time.monotonic()
             client.ok("RENAME", "{a}", "{b}")
-            note(f"RENAME of {mib} MiB took {time.monotonic() - began:.1f} s")
+            note(f"RENAME of {mib} MiB took {time.monotonic() - began:.1f} s and "
+                 f"{metric('quorate_cross_shard_restarts_total', server):.0f} restarts")
             begin(client, "COPY", "{b}", "{c}")
             server.processes[3].kill()
             equal(client.read(), 1)

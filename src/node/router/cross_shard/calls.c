@@ -4,9 +4,11 @@
 
 #include <stdio.h>
 
-/* A transfer's parts are resized so that a step takes between these shares of a call's time. */
-#define QUICK_STEP_SHARE 16
-#define SLOW_STEP_SHARE  4
+/* A transfer asks for so many times the usual patience: an abort would lose all its parts. */
+#define TRANSFER_PATIENCE_FACTOR 2
+/* Parts grow while a step takes less than this share of the usual patience, and shrink beyond all
+ * of it. A lower bound would mistake latency for a lack of bandwidth. */
+#define QUICK_STEP_SHARE 3
 /* They also shrink unless the node has room for so many copies. */
 #define PART_COPIES 16
 
@@ -412,7 +414,10 @@ static void pace(struct coordination *transaction)
     if (pace->attempt != transaction->head.id.number) {
         pace->attempt = transaction->head.id.number;
         pace->credited_ms = now_ms;
-    } else if (took_ms > patience_ms / SLOW_STEP_SHARE ||
+        if (transaction->head.patience_ms < TRANSFER_PATIENCE_FACTOR * patience_ms) {
+            transaction->head.patience_ms = TRANSFER_PATIENCE_FACTOR * patience_ms;
+        }
+    } else if (took_ms > patience_ms ||
                !coordination_has_room(transaction, PART_COPIES * transaction->row_bytes)) {
         workspace_resize_parts(&transaction->workspace, false);
     } else if (took_ms < patience_ms / QUICK_STEP_SHARE) {
