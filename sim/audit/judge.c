@@ -4,7 +4,6 @@
 #include "node/leaderless/replica_status.h"
 #include "node/raft/groups.h"
 #include "node/raft/replica.h"
-#include "sim/audit/stranded.h"
 #include "sim/fault/atlas.h"
 #include "sim/workload/leader_moves.h"
 #include "sim/world/world.h"
@@ -165,7 +164,7 @@ bool judge_is_placed(const struct world *world)
 
 bool judge_copies_agree(const struct world *world, const struct cluster_shard *shard)
 {
-    uint64_t hashes[SIM_NODES_MAX + 1] = {0}; /* 0 = not compared. */
+    uint64_t first = 0;
     for (node_id id = 1; id <= world->options.node_count; id++) {
         const struct host *host = &world->hosts[id];
         struct leaderless_status status;
@@ -176,13 +175,11 @@ bool judge_copies_agree(const struct world *world, const struct cluster_shard *s
             status.unapplied > 0) {
             return false;
         }
-        hashes[id] = node_leaderless_hash(host->node->leaderless, shard->group);
-        for (node_id other = 1; other < id; other++) {
-            if (hashes[other] != 0 && hashes[other] != hashes[id] &&
-                !stranded_explains_difference(world, shard, other, id)) {
-                return false;
-            }
+        const uint64_t hash = node_leaderless_hash(host->node->leaderless, shard->group);
+        if (first != 0 && hash != first) {
+            return false;
         }
+        first = hash;
     }
     return true;
 }

@@ -12,6 +12,7 @@
 #include "node/leaderless/merging.h"
 #include "node/leaderless/private.h"
 #include "node/leaderless/rounds/rounds.h"
+#include "node/raft/disk_space.h"
 
 /* The CONFIRMs that may wait for their writes. A coordinator repeats one that is dropped. */
 #define HELD_MAX 4096
@@ -280,6 +281,10 @@ void leaderless_asked_to_confirm(struct leaderless_replica *replica,
         const struct leaderless_return answer_to = {from, question->request, 0};
         if (!is_up_to_date(replica, question)) {
             return; /* It will have the new map soon, and ask again. */
+        }
+        if (stranded_owns_request(question->request) &&
+            disk_space_declines(replica->shards->groups, replica->group)) {
+            return; /* Stranded writes wait for space, as streams do. */
         }
         (void)leaderless_replica_repair(replica, question->record, &answer_to);
     } else {

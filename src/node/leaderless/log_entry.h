@@ -39,6 +39,7 @@ struct leaderless_entry {
     struct dot newest;
     bool has_replaced; /* A value that was there. */
     bool was_merged;   /* With the value that was there: the key may have parts. */
+    bool has_changed;  /* The key is not as it was. */
 };
 
 /* What the log's STATE record of a replica says. */
@@ -47,6 +48,7 @@ struct leaderless_state {
     struct vector gone;          /* ... and these are the last operations among them. */
     bool is_new;                 /* No complete state, unless a JUMP follows. */
     bool is_retired;             /* The replica has gone; its rows may be there still. */
+    bool has_stranded_in_log;    /* As stranded_are_in_log; from cluster version 4. */
     bool needs_resync;           /* As in struct replica_life. */
     uint64_t filled;             /* As in struct replica_life. */
     struct scan_position resume; /* Of an unfinished transfer, from cluster version 4. */

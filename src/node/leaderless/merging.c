@@ -122,7 +122,7 @@ static void note_tombstones(struct leaderless_shards *shards,
     }
 }
 
-void merging_store(struct leaderless_replica *replica,
+bool merging_store(struct leaderless_replica *replica,
                    const struct leaderless_record *before,
                    const struct leaderless_record *news)
 {
@@ -139,10 +139,12 @@ void merging_store(struct leaderless_replica *replica,
     merge_tokens(replica, before, news, &record);
     note_tombstones(replica->shards, &cells, record.version.dot.hlc);
     Q_MARK(LEADERLESS_MERGED);
-    if (!bytes_equal(cells.bytes, held.bytes)) {
+    const bool has_changed = !bytes_equal(cells.bytes, held.bytes);
+    if (has_changed) {
         leaderless_feed_note(replica, &before->version, news, &record.version);
     }
     stored_write(&replica->machine, &record, before);
+    return has_changed || !vector_dominates(&held.seen, &cells.seen);
 }
 
 struct dot merging_newest(const struct leaderless_replica *replica,

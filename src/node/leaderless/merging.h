@@ -17,8 +17,8 @@ struct merging *merging_new(void);
 void merging_free(struct merging *merging);
 
 /* Puts what both make together in the place of `before`, which may be nothing. Either may be a
- * plain version. */
-void merging_store(struct leaderless_replica *replica,
+ * plain version. True if `news` has changed the value or the writes that it names. */
+bool merging_store(struct leaderless_replica *replica,
                    const struct leaderless_record *before,
                    const struct leaderless_record *news);
 /* The most bytes of tombstones that are not stable yet in any one value here. */

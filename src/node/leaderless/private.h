@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "core/leaderless/median_clock.h"
+#include "node/leaderless/repair/stranded.h"
 #include "node/leaderless/rounds/replica_choice.h"
 #include "node/leaderless/shards.h"
 #include "node/leaderless/time_lead.h"
@@ -20,6 +21,8 @@ struct leaderless_shards_peer {
     /* How much of its present silence passed while this node was not isolated. */
     uint64_t confirmed_silence_ms;
     struct median_sample clock;
+    /* When it was sent a batch of stranded writes that it has not confirmed; 0 = none. */
+    uint64_t stranded_sent_ms;
 };
 
 /* The node's replicas. */
@@ -65,6 +68,7 @@ struct leaderless_shards {
     uint64_t life_at_ms;
     wal_ticket drained_ticket; /* The last that any replica was given, also one that has gone. */
     struct scrubs scrubs;
+    struct stranded stranded;
     struct list talking;                 /* Peers with messages that have not left yet. */
     struct rounds *rounds;               /* Owned. */
     struct merging *merging;             /* Owned. */

@@ -31,6 +31,8 @@
 #define STALLED_POLL_MS 2
 /* The flag of a STATE that ends with the position of a transfer. */
 #define STATE_HAS_RESUME 8
+/* The flag for leaderless_state.has_stranded_in_log. */
+#define STATE_STRANDED_IN_LOG 16
 /* The unsynced bytes of a replica at which it stops asking for pages. */
 #define BACKLOG_SIZE_MAX ((uint64_t)4 << 20)
 /* A log may grow to this multiple of its usual size for the receiver of a state transfer. */
@@ -64,7 +66,8 @@ void leaderless_state_write(struct writer *w, const struct leaderless_state *sta
     write_u8(w, STATE_FORMAT);
     write_u64(w, state->released);
     write_u8(w, (uint8_t)(state->is_new | state->is_retired << 1 | state->needs_resync << 2 |
-                          (has_resume ? STATE_HAS_RESUME : 0)));
+                          (has_resume ? STATE_HAS_RESUME : 0) |
+                          (state->has_stranded_in_log ? STATE_STRANDED_IN_LOG : 0)));
     write_u64(w, state->filled);
     write_vector(w, &state->gone);
     if (has_resume) {
@@ -83,6 +86,8 @@ struct leaderless_state leaderless_state_of(const struct leaderless_replica *rep
         .is_retired = replica_life_is_retired(&replica->life),
         .needs_resync = replica->life.needs_resync,
         .filled = replica->life.filled,
+        .has_stranded_in_log =
+            node_has_version(replica->ctx, CLUSTER_VERSION_4) && stranded_are_in_log(replica),
         .resume = resume->earlier.place > resume->current.place ? resume->earlier : resume->current,
     };
 }
@@ -110,13 +115,14 @@ bool leaderless_state_read(struct bytes in, struct leaderless_state *out_state)
     out_state->is_new = (flags & 1) != 0;
     out_state->is_retired = (flags & 2) != 0;
     out_state->needs_resync = (flags & 4) != 0;
+    out_state->has_stranded_in_log = (flags & STATE_STRANDED_IN_LOG) != 0;
     out_state->filled = read_u64(&r);
     read_vector(&r, &out_state->gone);
     if ((flags & STATE_HAS_RESUME) != 0) {
         out_state->resume.place = read_u64(&r);
         read_vector(&r, &out_state->resume.upto);
     }
-    return flags < 2 * STATE_HAS_RESUME && reader_is_done(&r);
+    return flags < 2 * STATE_STRANDED_IN_LOG && reader_is_done(&r);
 }
 
 /* ---- entries ---- */
@@ -259,7 +265,7 @@ static void merge(struct leaderless_replica *replica,
 {
     if (entry->kind != LEADERLESS_ENTRY_WRITE ||
         !vector_covers(leaderless_replica_vector(replica), news->version.dot)) {
-        merging_store(replica, before, news);
+        entry->has_changed = merging_store(replica, before, news);
     }
     entry->has_replaced =
         !version_is_gone(&before->version, replica->shards->clock.stamps.hlc.last);
@@ -301,6 +307,7 @@ static int store(struct leaderless_replica *replica, struct leaderless_entry *en
     }
     entry->has_replaced = !version_is_gone(&current, replica->shards->clock.stamps.hlc.last);
     entry->newest = write_round_newest(stays, replica->shards->stable.time);
+    entry->has_changed = replaces;
     stored_release(&replica->machine, &before);
     return Q_OK;
 }
@@ -317,10 +324,13 @@ static int apply_entry(struct leaderless_replica *replica, raft_index index)
     return Q_OK;
 }
 
-/* Applies the entry to V during log replay. */
-static void recover_entry(struct leaderless_replica *replica, const struct leaderless_entry *entry)
+/* Applies the entry to V and the lists of stranded writes during log replay. */
+static void recover_entry(struct leaderless_replica *replica, raft_index index)
 {
-    if (entry->kind == LEADERLESS_ENTRY_JUMP) {
+    const struct leaderless_entry *entry = leaderless_entry_at(replica, index);
+    if (entry->kind == LEADERLESS_ENTRY_REPAIR) {
+        stranded_note(replica, index);
+    } else if (entry->kind == LEADERLESS_ENTRY_JUMP) {
         const struct vector to = vector_of(entry);
         life_driver_make_room(replica, &to);
         leaderless_jump(&replica->core, &to);
@@ -346,7 +356,7 @@ int leaderless_log_apply_recovered(struct leaderless_replica *replica)
     for (raft_index i = replica->first; i <= replica->last && err == Q_OK; i++) {
         err = i > applied ? apply_entry(replica, i) : Q_OK;
         if (err == Q_OK) {
-            recover_entry(replica, leaderless_entry_at(replica, i));
+            recover_entry(replica, i);
         }
         if (err == Q_OK && replica->machine.overlay.bytes > APPLY_BYTES_MAX) {
             err = machine_commit(&replica->machine);
@@ -455,8 +465,12 @@ static int apply_batch(struct leaderless_replica *replica, raft_index *out_last)
         if (err != Q_OK) {
             return err;
         }
-        bytes += leaderless_entry_at(replica, next)->payload->size;
-        raise_vector(replica, leaderless_entry_at(replica, next));
+        const struct leaderless_entry *entry = leaderless_entry_at(replica, next);
+        bytes += entry->payload->size;
+        raise_vector(replica, entry);
+        if (entry->kind == LEADERLESS_ENTRY_REPAIR && entry->has_changed) {
+            stranded_note(replica, next);
+        }
         next++;
     }
     *out_last = next - 1;
@@ -599,11 +613,11 @@ int leaderless_log_replay(struct leaderless_replica *shadow,
     Q_CHECK(bytes.size > 0 && shadow->first > shadow->last);
     struct payload *payload = payload_new(bytes.size);
     memcpy(payload->data, bytes.data, bytes.size);
-    const struct leaderless_entry *entry = add_entry(shadow, kind, payload);
+    leaderless_log_again(shadow, kind, payload);
     const bool is_applied = shadow->last <= shadow->machine.meta.applied_index;
     const int err = is_applied ? Q_OK : apply_entry(shadow, shadow->last);
     if (err == Q_OK) {
-        recover_entry(shadow, entry);
+        recover_entry(shadow, shadow->last);
         force_first(shadow);
     }
     return err;

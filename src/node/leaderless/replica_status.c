@@ -127,6 +127,8 @@ void node_leaderless_summary(const struct leaderless_shards *shards,
                                                .hint_bytes = hints->store.bytes,
                                                .hints_delivered = hints->delivered_total,
                                                .hints_dropped = hints->dropped_total,
+                                               .stranded_sent = shards->stranded.sent_count,
+                                               .stranded_scanned = shards->stranded.scanned_count,
                                                .comparisons = scrubs->rounds,
                                                .repairs = scrubs->repairs,
                                                .tombstone_bytes = merging_tombstones_size(shards)};

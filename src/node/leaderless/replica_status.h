@@ -63,6 +63,8 @@ struct leaderless_summary {
     uint64_t hint_bytes;
     uint64_t hints_delivered; /* Since start. */
     uint64_t hints_dropped;
+    uint64_t stranded_sent; /* As in struct stranded. */
+    uint64_t stranded_scanned;
     uint64_t stalled_ms; /* The longest that a state transfer to this node has got no further. */
     node_id waits_for;   /* The node that delays purging; NODE_NONE = none. */
     size_t peer_count;

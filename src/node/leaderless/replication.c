@@ -540,6 +540,7 @@ static void take_report(struct leaderless_replica *replica,
     }
     leaderless_reported(&replica->core, from, vector_time(&message->applied, ctx->self),
                         ctx->now_ms);
+    stranded_reported(replica, from, &message->applied);
     leaderless_replica_touch(replica);
     const bool asks = leaderless_has_state(replica) && is_to_ask(replica, from, &message->applied);
     if (message->asks || asks) {
@@ -596,7 +597,11 @@ static void take_for_replica(struct leaderless_replica *replica,
             transfer_answered(replica, from, message, operations);
         }
         return;
-    case LEADERLESS_MSG_CONFIRMED: rounds_confirmed(shards, from, message); return;
+    case LEADERLESS_MSG_CONFIRMED:
+        if (!stranded_confirmed(replica, from, message->request)) {
+            rounds_confirmed(shards, from, message);
+        }
+        return;
     case LEADERLESS_MSG_APPLIED: rounds_applied(shards, from, message); return;
     case LEADERLESS_MSG_ANSWER: rounds_answered(shards, from, message); return;
     case LEADERLESS_MSG_COMPARE: scrub_asked(replica, from, message); return;

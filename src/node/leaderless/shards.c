@@ -345,6 +345,7 @@ static struct leaderless_replica *leaderless_replica_new(struct leaderless_shard
     list_init(&replica->news_link);
     list_init(&replica->held);
     list_init(&replica->senders);
+    list_init(&replica->stranded);
     leaderless_feed_init(replica);
     return replica;
 }
@@ -395,6 +396,9 @@ static void take_state(struct leaderless_replica *replica, const struct leaderle
     replica->gone = state->gone;
     replica_life_init(&replica->life, !state->is_new, state->needs_resync, state->filled);
     replica->resume.current = state->resume;
+    if (!state->has_stranded_in_log) {
+        stranded_presume(replica);
+    }
 }
 
 int leaderless_replica_start(struct leaderless_shards *shards,
@@ -471,6 +475,7 @@ void leaderless_replica_free(struct leaderless_replica *replica)
     life_driver_stop(replica);
     successor_stop(replica);
     scrub_leave(replica);
+    stranded_stop(replica);
     leaderless_drop_held(replica);
     if (route != NULL && route->leaderless == replica) {
         route->leaderless = NULL;
@@ -591,6 +596,7 @@ void leaderless_shards_turn(struct leaderless_shards *shards)
         fill(shards);
     }
     scrubs_turn(shards);
+    stranded_turn(shards);
     leaderless_shards_push(shards);
     rounds_turn(shards);
     leaderless_shards_flush(shards);
@@ -612,6 +618,8 @@ uint64_t leaderless_shards_deadline(const struct leaderless_shards *shards)
     uint64_t at_ms = rounds_deadline(shards);
     at_ms = scrub_ms < at_ms ? scrub_ms : at_ms;
     at_ms = pieces_ms < at_ms ? pieces_ms : at_ms;
+    const uint64_t stranded_ms = stranded_deadline(shards);
+    at_ms = stranded_ms < at_ms ? stranded_ms : at_ms;
     const uint64_t push_ms = leaderless_shards_push_deadline(shards);
     at_ms = push_ms < at_ms ? push_ms : at_ms;
     const uint64_t clean_at_ms = shards->clean_at_ms - (uint64_t)shards->clock.offset_ms;

@@ -91,6 +91,7 @@ struct leaderless_replica {
     struct transfer_resume resume;
     uint64_t transfer_at_ms; /* Peers cannot start another transfer before. */
     struct list senders;     /* Owned: transfers from this replica (transfer_send.c). */
+    struct list stranded;    /* Owned: struct stranded_list, by origin. */
     struct leaderless_checks checks;
     struct leaderless_feed feed;
 };
