@@ -18,6 +18,12 @@ static struct mirror *mirror_of(const struct host *host, group_id group)
     return &host->world->oracles[group].mirrors[host->id];
 }
 
+static void note_left(struct host *host, group_id group)
+{
+    mirror_left(mirror_of(host, group));
+    mirror_of(host, group)->persisted_index = sim_engine_persisted_index(host->engine, group);
+}
+
 /* ---- after a start ---- */
 
 static void look_at_recovery(struct host *host, group_id group)
@@ -56,7 +62,7 @@ void host_look_at_recovery(struct host *host)
         if (host_raft(host, group) != NULL) {
             look_at_recovery(host, group);
         } else if (has_heard_it_is_gone(host, group)) {
-            mirror_left(mirror_of(host, group));
+            note_left(host, group);
         } else if (mirror_of(host, group)->durable_term > 0 && !mirror_of(host, group)->has_left) {
             oracle_report(&world->oracles[group], "recovered",
                           "node %u had synced term %llu and came back without the group", host->id,
@@ -444,7 +450,7 @@ static void look_who_left(struct host *host, size_t count)
         if ((present >> group & 1) == 0 && mirror->is_up) {
             world_trace(host->world, "node %u%s: its replica has gone", host->id,
                         host->world->group_names[group]);
-            mirror_left(mirror);
+            note_left(host, group);
             host->groups[group].hashed_at = 0;
         }
     }
