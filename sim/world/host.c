@@ -7,6 +7,7 @@
 #include "node/links/channels.h"
 #include "node/links/peer_message.h"
 #include "node/raft/groups.h"
+#include "sim/fault/stranding.h"
 #include "sim/world/draw.h"
 #include "sim/world/host_history.h"
 #include "sim/world/world.h"
@@ -382,7 +383,8 @@ void host_message(struct host *host, struct event *event)
         (err == Q_OK && (frame.flags & FRAME_CONTROL) == 0 && !event->is_sent_back)) {
         link_channels_note_data(host->node->links, from, event->is_partial);
     }
-    if (err != Q_OK || readiness_audit_drops(world, frame.body)) {
+    if (err != Q_OK || readiness_audit_drops(world, frame.body) ||
+        stranding_drops(world, from, host->id, frame.body)) {
         return;
     }
     world_note(world, hash_bytes(frame.body), event->node);

@@ -11,6 +11,7 @@
 #include "front/session.h"
 #include "node/leaderless/replica_status.h"
 #include "node/node.h"
+#include "sim/audit/retained_log.h"
 #include "sim/fault/damage.h"
 #include "sim/run/options.h"
 #include "sim/world/clock.h"
@@ -85,6 +86,7 @@ struct host {
     struct engine *engine;
     struct sim_clock clock;
     struct host_limits limits;
+    struct retained_log retained_log;
     uint64_t slow_until_us;
     uint64_t hung_until_us;  /* The disk does not come back before. */
     bool is_hung_till_power; /* And then only by a power cycle. */

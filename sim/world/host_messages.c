@@ -85,6 +85,9 @@ void host_check_leaving(struct host *host, node_id to, struct bytes body)
     }
     check_header(host, &header);
     host->said_at_us[to] = host->world->now_us;
+    if (header.type == PEER_SNAPSHOT_REPLY || header.type == PEER_SNAPSHOT_ACK) {
+        host->retained_log.snapshot_at_us = host->world->now_us;
+    }
     if (header.type == PEER_LEADERLESS && !host->world->options.upgrades) {
         check_sizes(host, r);
     }
