@@ -16,7 +16,8 @@ struct oddity {
 static const struct oddity ODDITIES[] = {
     {"DBSIZE", NULL, false},
     {"SCAN 0 COUNT 1", NULL, false},
-    {"MGET f0 f1 f2 f3 f4 f5 f6 f7 f8 f9 f10 f11 f12 f13 f14 f15", NULL, false},
+    {"MGET f0 f1 f2 f3 f4 f5 f6 f7 f8 f9 f10 f11 f12 f13 f14 f15",
+     "TOOBIG within the memory budget", false},
     {"EXISTS o0 o1 o2 o3 o4 o5 o6 o7 o8 o9 o10 o11 o12 o13 o14 o15 o16 o17", NULL, false},
     {"SET o0 word", NULL, false},
     {"SET o0 once NX", NULL, false},
