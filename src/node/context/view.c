@@ -72,7 +72,8 @@ static void compile_reshard(struct view_keyspace *out,
                             const struct cluster_keyspace *keyspace,
                             const struct view_reshard *known)
 {
-    const struct cluster_keyspace next = placement_after_reshard(keyspace);
+    struct cluster_keyspace next = *keyspace;
+    next.shard_count = keyspace->next_count;
     const size_t before_size = aligned(placement_size(keyspace));
     const size_t after_size = aligned(placement_size(&next));
     struct view_reshard *reshard = heap_alloc(sizeof *reshard);

@@ -3,7 +3,7 @@
 #define Q_TESTS_UNIT_FRONT_FAKE_REPLICA_VIEW_H
 
 #include "node/control/health/placement_view.h"
-#include "node/leaderless/replica_status.h"
+#include "node/leaderless/copy_status.h"
 #include "node/raft/disk_space.h"
 #include "node/raft/replica_view.h"
 #include "node/router/diagnosis.h"
@@ -13,13 +13,6 @@ void node_top_keys(struct router *router, struct top_keys *out)
 {
     (void)router;
     *out = (struct top_keys){.scanned_percent = 100};
-}
-
-void node_key_sets(const struct router *router, keyspace_id keyspace, struct key_set_samples *out)
-{
-    (void)router;
-    (void)keyspace;
-    *out = (struct key_set_samples){0};
 }
 
 size_t node_running_scripts(const struct router *router, struct running_script *out, size_t room)
@@ -59,17 +52,15 @@ const struct placement *node_placement_view(const struct node_context *ctx, keys
     return NULL;
 }
 
-size_t node_leaderless_count(const struct leaderless_shards *leaderless)
+size_t node_copy_count(const struct copies *copies)
 {
-    (void)leaderless;
+    (void)copies;
     return 1;
 }
 
-uint64_t node_leaderless_applied(const struct leaderless_shards *leaderless,
-                                 size_t place,
-                                 group_id *out_group)
+uint64_t node_copy_applied(const struct copies *copies, size_t place, group_id *out_group)
 {
-    (void)leaderless;
+    (void)copies;
     *out_group = (group_id)(place + 2);
     return 9;
 }

@@ -1,5 +1,4 @@
-/* Starts and stops Raft and leaderless replicas, so that this node has those that the cluster map
- * wants. */
+/* Starts and stops replicas and copies, so that this node has those that the cluster map wants. */
 #include "node/control/lifecycle/lifecycle.h"
 
 #include "base/check.h"
@@ -12,7 +11,7 @@
 #include "node/control/rebalance/placing.h"
 #include "node/control/rebalance/resharding.h"
 #include "node/control/state.h"
-#include "node/leaderless/shards.h"
+#include "node/leaderless/copies.h"
 #include "node/links/peers.h"
 #include "node/links/upgrade.h"
 #include "node/raft/disk_space.h"
@@ -24,21 +23,20 @@
 
 #include <stdio.h>
 
-void groups_start_leaderless(struct control *control)
+void groups_start_copies(struct control *control)
 {
-    static const struct leaderless_log_found nothing = {.state = NULL};
+    static const struct copy_log_found nothing = {.state = NULL};
     bool has_news = false;
     for (size_t i = 0; i < groups_route_count(control->groups) && control->ctx->failure == Q_OK;
          i++) {
         const struct route *route = groups_route_at(control->groups, i);
         char error[512] = "";
-        if (!route->is_leaderless || route->leaderless != NULL ||
+        if (!route->is_leaderless || route->copy != NULL ||
             !groups_wants_replica(control->ctx, route->group) ||
             retire_is_busy(control, route->group)) {
             continue;
         }
-        const int err = leaderless_replica_start(control->leaderless, route->group, &nothing, error,
-                                                 sizeof error);
+        const int err = copy_start(control->copies, route->group, &nothing, error, sizeof error);
         if (err != Q_OK) {
             node_fail(control->ctx, err, "%s", error);
             return;
@@ -47,7 +45,7 @@ void groups_start_leaderless(struct control *control)
         has_news = true;
     }
     if (has_news) {
-        leaderless_shards_follow_map(control->leaderless);
+        copies_follow_map(control->copies);
     }
 }
 
@@ -131,13 +129,11 @@ static void follow_replicas(struct control *control)
          i++) {
         const struct route *route = groups_route_at(control->groups, i);
         const bool is_kept = groups_keeps_replica(control->ctx, route->group);
-        /* A leaderless replica that has drained may have been dropped meanwhile: a new one takes
-         * its place. */
-        const bool is_outdated = route->leaderless != NULL &&
-                                 replica_life_is_retired(&route->leaderless->life) &&
+        /* A copy that has drained may have been dropped meanwhile: a new one takes its place. */
+        const bool is_outdated = route->copy != NULL && route->copy->drained_ticket != 0 &&
                                  groups_wants_replica(control->ctx, route->group);
-        if (route->is_leaderless && route->leaderless != NULL && (!is_kept || is_outdated)) {
-            groups_retire_leaderless(control, route->leaderless);
+        if (route->is_leaderless && route->copy != NULL && (!is_kept || is_outdated)) {
+            groups_retire_copy(control, route->copy);
         } else if (route->is_leaderless) {
             continue;
         } else if (groups_wants_replica(control->ctx, route->group)) {
@@ -146,7 +142,7 @@ static void follow_replicas(struct control *control)
             groups_retire(control, route->replica);
         }
     }
-    groups_start_leaderless(control);
+    groups_start_copies(control);
 }
 
 void groups_take_map(struct control *control)
@@ -161,7 +157,7 @@ void groups_follow_map(struct control *control)
     groups_add_routes(control->groups); /* First: requests of dropped groups go to the new ones. */
     drop_routes(control);
     follow_replicas(control);
-    leaderless_shards_follow_map(control->leaderless);
+    copies_follow_map(control->copies);
     resume_driver_follow_map(control->groups);
     maintenance_follow_map(control->groups);
 }
@@ -189,11 +185,11 @@ void groups_remove(struct control *control, struct replica *replica)
 static void retire_again(struct control *control, group_id group)
 {
     struct replica *replica = groups_replica(control->groups, group);
-    struct leaderless_replica *leaderless = groups_leaderless(control->groups, group);
+    struct copy *copy = groups_copy(control->groups, group);
     if (replica != NULL) {
         groups_retire(control, replica);
-    } else if (leaderless != NULL) {
-        groups_retire_leaderless(control, leaderless);
+    } else if (copy != NULL) {
+        groups_retire_copy(control, copy);
     }
 }
 
@@ -215,7 +211,7 @@ int groups_start(struct control *control, struct recovery *recovery, char *error
         const bool is_wanted = groups_wants_replica(control->ctx, group);
         const bool has_any = is_wanted || recovery_has_replica(recovery, group);
         if (has_any && groups_route_at(control->groups, i)->is_leaderless) {
-            err = recovery_start_leaderless(control, group, recovery, error, error_size);
+            err = recovery_start_copy(control, group, recovery, error, error_size);
         } else if (has_any) {
             err = recovery_start_replica(control, group, recovery, error, error_size);
         }
@@ -231,7 +227,7 @@ int groups_start(struct control *control, struct recovery *recovery, char *error
     }
     control->ctx->booted = err == Q_OK;
     if (control->ctx->booted) {
-        leaderless_shards_follow_map(control->leaderless);
+        copies_follow_map(control->copies);
         events_follow_map(control);
     }
     return err;

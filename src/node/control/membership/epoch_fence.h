@@ -1,10 +1,7 @@
-/* Isolates the epochs of a rebuilt cluster map from each other (core/cluster/epoch.h).
+/* Keeps the epochs of a rebuilt cluster map apart (core/cluster/epoch.h).
  *
- * A rebuild keeps the cluster id, so the id does not keep out the old group 0 or a lost member that
- * returns. A node with a rebuilt map therefore ignores lost members and other epochs, and restarts
- * its replica of group 0 in the new epoch. Only a policy rebuilds a map, but every node follows
- * these rules.
- */
+ * Only a policy rebuilds a map, but every node that has such a map follows these rules: it ignores
+ * lost members and other epochs, and restarts its replica of group 0 in the new epoch. */
 #ifndef Q_NODE_CONTROL_MEMBERSHIP_EPOCH_FENCE_H
 #define Q_NODE_CONTROL_MEMBERSHIP_EPOCH_FENCE_H
 

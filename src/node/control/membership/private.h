@@ -39,8 +39,7 @@ struct claims {
 
 struct membership {
     struct boot boot;
-    bool has_boot;                   /* `boot` runs: this node is a founder, or wants to be one. */
-    struct empty_check *empty_check; /* Owned; may be NULL (member_reports.h). */
+    bool has_boot; /* `boot` runs: this node is a founder, or wants to be one. */
     struct joining joining;
     struct claims claims;
     struct hosting *hosting;  /* Owned. */

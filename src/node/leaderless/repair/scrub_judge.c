@@ -1,4 +1,4 @@
-/* Compares one key across all replicas, and finds the majority's version. */
+/* One key as all replicas of its shard have it: who is right? */
 #include "base/check.h"
 #include "base/err.h"
 #include "base/hash.h"
