@@ -322,11 +322,12 @@ uint64_t judge_pages_in_sweep(const struct world *world)
         const struct machine *newest = NULL;
         for (node_id id = 1; id <= world->options.node_count; id++) {
             const struct host *host = &world->hosts[id];
-            if (atlas_is_in_core(world, id) && host_raft(host, group) != NULL) {
-                const struct machine *machine = &groups_replica(host->node->groups, group)->machine;
-                if (newest == NULL || machine->meta.applied_index > newest->meta.applied_index) {
-                    newest = machine;
-                }
+            if (!atlas_is_in_core(world, id) || host_raft(host, group) == NULL) {
+                continue;
+            }
+            const struct machine *machine = &groups_replica(host->node->groups, group)->machine;
+            if (newest == NULL || machine->meta.applied_index > newest->meta.applied_index) {
+                newest = machine;
             }
         }
         if (newest != NULL && newest->meta.layout.garbage_rows > 0) {

@@ -9,7 +9,7 @@
 #define UPDATE_EVERY_MS 1000
 /* The wait for each second that a refill has run. */
 #define GRACE_MS_PER_SECOND 10000
-#define GRACE_MS_MAX        ((uint32_t)10 * 60 * 1000)
+#define GRACE_MS_MAX        600000U
 
 /* A replica that reports no progress, as when its node is down, keeps the `previous_ms`. */
 static uint32_t grace_of(const struct replica_health *health, uint32_t previous_ms)
