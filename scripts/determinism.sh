@@ -76,9 +76,14 @@ looks() {
         awk -F'\t' -v bad="^($instructions)( |$)" '
             /: +file format / { name = $0; sub(/: +file format .*/, "", name) }
             $2 ~ bad { print "instruction " $2 " in " name }'
-    # The CRC tables of slot.c read as a format.
+    # The CRC tables of slot.c read as a format. So can machine code, which is left out.
     grep -v /cluster/slot.c.o "$scratch/ours" | xargs -d '\n' strings -d --print-file-name |
-        awk '/%[-0-9]*p/ { print "text in " $0 }'
+        awk -F': ' '/%[-0-9]*p/ && !seen[$1]++ { print $1 }' |
+        while read -r object; do
+            objcopy --set-section-flags .text=contents "$object" "$scratch/data.o"
+            strings -d "$scratch/data.o" |
+                awk -v name="$object" '/%[-0-9]*p/ { print "text in " name ": " $0 }'
+        done
 }
 
 # judge OBJECT...: fails and says why when the objects see the machine.
