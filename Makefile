@@ -5,8 +5,6 @@
 
 PYTHON := /usr/bin/python3
 
-NODES     ?= 3
-BASE_PORT ?= 7480
 SEEDS     ?= 100
 SECONDS   ?= 60
 T         ?= resp
@@ -14,16 +12,19 @@ PREFIX    ?= /usr/local
 IMAGE     ?= quorate
 # Not ?=, because some systems export NAME as the host name.
 NAME      := report
+# Other tools export these two as well.
+PROFILE   :=
+PORT      :=
 
 .PHONY: help
 help: ## list the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / {printf "  make %-18s %s\n", $$1, $$2}' Makefile
 
 .PHONY: run
-run: ## set up, build, and run three durable nodes on loopback until Ctrl-C (NODES=, BASE_PORT=)
+run: ## set up, build, and run a cluster until Ctrl-C (PROFILE=, NODES=, BASE_PORT=, PORT=, ARGS=)
 	@scripts/install_deps.sh run
 	@scripts/build.sh release quorate
-	@scripts/run.sh $(NODES) $(BASE_PORT)
+	@scripts/run.sh "$(NODES)" "$(BASE_PORT)" "$(PROFILE)" "$(PORT)" $(ARGS)
 
 .PHONY: test
 test: ## set up, then the tests of every feature; the last line is "N passed, N failed, N skipped"

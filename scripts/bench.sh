@@ -20,6 +20,8 @@ console       the web console with 1,000 shards and 1,000,000 keys
     tests/bench/console.py test quorate
 cost          instructions for one command, beside Redis
     tests/bench/cost.py bench quorate
+contention    hot keys, job queues and imports on eight shards against one
+    tests/bench/contention.py test quorate
 cross-shard   rates and CPU time of transactions across shards
     tests/bench/cross_shard.py test quorate
 failover      job queues while the leader is killed, beside Sentinel (needs root)
@@ -42,6 +44,8 @@ overload      1 MiB writes, a million arguments and long pipelines
     tests/bench/overload.py test quorate
 refill        CPU time, memory and disk for sending and receiving one snapshot
     tests/bench/refill.py test quorate
+replicas      the replica manager with full replication and consistent hashing, with a chart
+    tests/bench/replicas.py chart quorate
 restart       start-up time with 1,000,000 keys, and when lagging in 300 shards
     tests/bench/restart.py test quorate tools
 scale         traffic between 10, 30 and 100 nodes, in simulated time

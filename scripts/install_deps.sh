@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs the Debian packages that a set of targets needs; does nothing when they are all there.
 #
-# usage: scripts/install_deps.sh run|build|runtime|deb|test|test-long|bench|cover [--list]
+# usage: scripts/install_deps.sh run|build|runtime|deb|test|test-long|bench|chart|cover [--list]
 #
 # This is the only place that knows package names: make, .ci/run and the Dockerfile call it. All
 # output goes to stderr, so that the caller's stdout stays its own. --list prints the set instead.
@@ -51,6 +51,7 @@ bench_packages=(
     redis-server redis-tools etcd-server etcd-client python3 procps ruby-sidekiq libcmocka-dev
     valgrind
 )
+chart_packages=(python3 python3-matplotlib)
 cover_packages=(libcmocka-dev gcovr python3)
 
 usage() {
@@ -67,6 +68,7 @@ case ${1:-} in
     test) packages+=("${test_packages[@]}") ;;
     test-long) packages+=("${test_packages[@]}" "${test_long_packages[@]}") ;;
     bench) packages+=("${bench_packages[@]}") ;;
+    chart) packages+=("${chart_packages[@]}") ;;
     cover) packages+=("${cover_packages[@]}") ;;
     *) usage ;;
 esac

@@ -23,7 +23,7 @@ if(QUORATE_LTO AND CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_BUILD_TYPE STREQ
     db/types/strings.c db/types/string_value.c
     node/events.c node/context/context.c
     node/context/payload.c node/context/view.c node/links/cluster_clock.c node/links/upgrade.c
-    core/leaderless/holders.c core/leaderless/write_round.c node/leaderless/copies.c
+    core/leaderless/holders.c core/leaderless/write_round.c node/leaderless/shards.c
     node/leaderless/rounds/round_write.c node/links/peer_health.c node/links/peers.c
     node/raft/applying.c node/raft/changes.c node/raft/groups.c node/raft/outcomes.c
     node/raft/disk_space.c node/raft/maintenance.c node/router/blocking/blocking.c

@@ -1,12 +1,17 @@
 #!/usr/bin/env bash
 # Runs a local cluster of durable nodes in the foreground and says how to talk to it.
 #
-# usage: scripts/run.sh NODES BASE_PORT
+# usage: scripts/run.sh NODES BASE_PORT [PROFILE [PORT [FLAG OF DEV...]]]
+#        An empty argument stands for the default.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
-nodes=$1
-port=$2
+flags=(${1:+--nodes "$1"} ${2:+--base-port "$2"} ${3:+--profile "$3"} ${4:+--port "$4"} "${@:5}")
+# With a profile, the program prints the first requests itself.
+[ -z "${3:-}" ] || exec build/release/quorate dev "${flags[@]}"
+
+nodes=${1:-3}
+port=${2:-7480}
 cat <<HINT
 Quorate: $nodes nodes on 127.0.0.1. Node i serves applications, as one Redis server, on port
 $((port + 3)) + 10 (i - 1). The three ports below are for Redis Cluster clients, HTTP and peers.
@@ -20,4 +25,4 @@ Once "ready" is printed, open the console at http://127.0.0.1:$((port + 1))/ or 
 Data stay in ./quorate-dev. Ctrl-C stops all nodes.
 
 HINT
-exec build/release/quorate dev --nodes "$nodes" --base-port "$port"
+exec build/release/quorate dev "${flags[@]}"

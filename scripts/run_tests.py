@@ -62,10 +62,11 @@ REAL_TIME_CALLS = re.compile(r"harness/child\.h|base/os/clock\.h|\b(usleep|nanos
 # protocol cores that allocate nothing.
 UNSANITIZED_UNITS = re.compile(r"unit_sim_(check_history_linear|crash_crash|fault_damage"
                                r"|fault_faults|history_random|operator_operator)$"
-                               r"|unit_core_(.*_random|cluster_boot_(boot|known_cluster))$")
+                               r"|unit_core_(.*_random|leaderless_.*_search"
+                               r"|cluster_boot_(boot|known_cluster))$")
 # ASan's check for uses of a returned stack frame nearly doubles the time of these sweeps, so they
 # have it only in the long run.
-SWEEP_UNITS = re.compile(r"nth_failure|_flip|out_of_memory|wal_recovery|moves_parting|raft_fence"
+SWEEP_UNITS = re.compile(r"nth_failure|_flip|out_of_memory|wal_recovery|moves_departed|raft_fence"
                          r"|cross_shard_steps|node_random")
 # The long run repeats these with transactions across shards.
 SHARDED_SCRIPTS = ("applications_test.py", "commands_vs_redis_test.py")

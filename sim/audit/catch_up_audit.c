@@ -53,7 +53,7 @@ static bool has_reached(const struct world *world, node_id id, const struct spar
         const struct mirror *mirror = &world->oracles[group].mirrors[id];
         return mirror->is_up && mirror->durable_last >= claim->index;
     }
-    struct copy_status status;
+    struct leaderless_status status;
     return host_copy(&world->hosts[id], group, &status) &&
            vector_dominates(&status.applied, &claim->writes);
 }
@@ -74,7 +74,7 @@ static struct vector newest_writes(const struct world *world)
 {
     struct vector writes = {0};
     for (node_id id = 1; id <= world->options.node_count; id++) {
-        struct copy_status status;
+        struct leaderless_status status;
         const bool has_copy = host_copy(&world->hosts[id], world->catch_up.group, &status);
         for (size_t i = 0; has_copy && i < status.applied.count; i++) {
             const struct dot last = {status.last_writes[i], status.applied.entries[i].origin};
@@ -164,13 +164,13 @@ static bool copy_is_current(const struct world *world, node_id id)
 {
     const group_id group = world->catch_up.group;
     const struct cluster_members *replicas = &cluster_map_shard(world->maps.map, group)->replicas;
-    struct copy_status own;
+    struct leaderless_status own;
     if (!host_copy(&world->hosts[id], group, &own) || !own.is_whole) {
         return false;
     }
     for (size_t i = 0; i < replicas->count; i++) {
         const node_id origin = replicas->nodes[i];
-        struct copy_status other;
+        struct leaderless_status other;
         if (host_copy(&world->hosts[origin], group, &other) &&
             hlc_to_ms(vector_time(&other.applied, origin)) >
                 hlc_to_ms(vector_time(&own.applied, origin)) + RECENT_MS) {

@@ -62,16 +62,17 @@ void footprint_of(const struct sim_options *options,
     const uint64_t log = moved + 3 * keep + segments * options->wal_segment_size +
                          waiting(options, load, batch) + load->filler_size + load->operations * 16 +
                          2 * load->terms * BATCH_ALIGN; /* Two batches: the term, and the vote. */
-    out->disk_max = 2 * log + 2 * data + load->log_retained;
+    out->disk_max = 2 * log + 2 * data;
     if (options->disk_size > 0) {
         out->disk_max = options->disk_size; /* The log may use the space that is free. */
     }
     /* The steward reshards to as many as 8 shards (seed 92000403). */
     const uint64_t shards =
         (uint64_t)options->shard_count + (options->steward_every_us > 0 ? 8 : 0);
+    const uint64_t files = out->disk_max + (options->disk_size > 0 ? 0 : load->log_retained);
     /* A file is there twice, as cached and as durable; data also in states not flushed yet. */
-    const uint64_t machine = (2 + MAPS_MB + shards) * MEGABYTE + 3 * out->disk_max + 6 * data +
-                             3 * log + copies(options) * (2 * out->disk_max + 2 * data);
+    const uint64_t machine = (2 + MAPS_MB + shards) * MEGABYTE + 3 * files + 6 * data + 3 * log +
+                             copies(options) * (2 * files + 2 * data);
     /* Each client keeps its buffer, which may be twice as large as what it needed, and its session
      * another one. */
     const uint64_t clients = (uint64_t)options->client_count * 3 * load->request_size_max;

@@ -26,13 +26,13 @@ struct footprint_load {
     /* Of all groups, the newest one. A node that holds something uncommitted keeps
      * what comes behind it, and each term is a record (seed 4200484: 17 groups, 120 terms). */
     uint64_t terms;
-    /* Bytes of the largest log that a node has retained for lagging replicas. That
-     * includes all that its other groups wrote meanwhile. */
+    /* Bytes of the largest log that a node has retained for lagging replicas. Simulated files
+     * are on the heap. retained_log.h checks this size. */
     uint64_t log_retained;
 };
 
 struct footprint {
-    uint64_t disk_max; /* Bytes of all files of one machine. */
+    uint64_t disk_max; /* Bytes of one machine's files, without its retained log. */
     uint64_t heap_max; /* Of the whole simulation: machines, network, histories. */
 };
 

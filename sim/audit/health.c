@@ -21,18 +21,20 @@ static void send_back(void *context, node_id to, struct bytes body)
     network_carry(&world->network, world->now_us, &way);
 }
 
-/* TCP keeps working in one direction only behind a proxy that discards the other. Such a proxy also
- * accepts a new connection, so dialling again changes nothing. */
-static bool is_one_way(const struct network *network, node_id a, node_id b)
+/* A one-way cut is a proxy that discards one direction, or a firewall. The proxy accepts a new
+ * connection, so dialling again changes nothing. The firewall blocks its handshake. */
+static bool is_behind_proxy(const struct world *world, node_id a, node_id b)
 {
-    return (network->links[a][b].blocks == 0) != (network->links[b][a].blocks == 0);
+    const struct network *network = &world->network;
+    return !world->options.firewalls &&
+           (network->links[a][b].blocks == 0) != (network->links[b][a].blocks == 0);
 }
 
 static void reset_link(void *context, node_id to)
 {
     struct host *host = context;
     const node_id place = host_place_of(host, to);
-    if (place != NODE_NONE && !is_one_way(&host->world->network, host->id, place)) {
+    if (place != NODE_NONE && !is_behind_proxy(host->world, host->id, place)) {
         world_trace(host->world, "node %u dials node %u again", host->id, place);
         faults_break(host->world, host->id, place);
     }
@@ -83,9 +85,9 @@ void health_check(struct world *world, const struct link_map *links)
         faultless |= node_bit(a);
         for (node_id b = 1; b <= count; b++) {
             const bool is_whole = a == b || (links->up[a][b] && links->up[b][a]);
-            /* A reset breaks both connections, and neither is made again. */
-            const bool is_half =
-                !world->options.partition_resets && (links->up[a][b] || links->up[b][a]);
+            /* After a reset, or a redial through a firewall, no connection is made again. */
+            const bool is_half = !world->options.partition_resets && !world->options.firewalls &&
+                                 (links->up[a][b] || links->up[b][a]);
             are_all_informed = are_all_informed && (is_whole || is_half);
             faultless &= is_whole ? UINT32_MAX : ~node_bit(a);
         }

@@ -25,39 +25,44 @@ static struct bytes key_text(uint32_t key, char out[KEY_TEXT_SIZE])
 }
 
 /* The whole copy of a running node; NULL when there is none. */
-static struct copy *copy_at(const struct world *world, node_id id, group_id group)
+static struct leaderless_replica *copy_at(const struct world *world, node_id id, group_id group)
 {
     const struct host *host = &world->hosts[id];
-    struct copy *copy = host_has_booted(host) ? groups_copy(host->node->groups, group) : NULL;
-    return copy != NULL && !copy->is_new ? copy : NULL;
+    struct leaderless_replica *replica =
+        host_has_booted(host) ? groups_leaderless(host->node->groups, group) : NULL;
+    return replica != NULL && leaderless_has_state(replica) ? replica : NULL;
 }
 
 /* False when the key cannot be read. */
-static bool find_stored(struct copy *copy, uint32_t key, struct dot *out_dot, bool *out_is_merged)
+static bool find_stored(struct leaderless_replica *replica,
+                        uint32_t key,
+                        struct dot *out_dot,
+                        bool *out_is_merged)
 {
     char text[KEY_TEXT_SIZE];
     struct stored_version stored;
-    if (stored_read(&copy->machine, key_text(key, text), &stored) != Q_OK) {
+    if (stored_read(&replica->machine, key_text(key, text), &stored) != Q_OK) {
         return false;
     }
     *out_dot = stored.record.version.dot;
     *out_is_merged = stored.record.is_merged;
-    stored_release(&copy->machine, &stored);
+    stored_release(&replica->machine, &stored);
     return true;
 }
 
-static bool lacks(struct copy *copy, const struct audited_write *write)
+static bool lacks(struct leaderless_replica *replica, const struct audited_write *write)
 {
     struct dot stored = {0};
     bool is_merged = false;
-    return !vector_covers(&copy->core.applied, write->dot) &&
-           find_stored(copy, write->key, &stored, &is_merged) &&
+    return !vector_covers(&replica->core.applied, write->dot) &&
+           find_stored(replica, write->key, &stored, &is_merged) &&
            dot_compare(stored, write->dot) < 0;
 }
 
 static bool holds_hint(struct node *node, node_id target, const struct audited_write *write)
 {
-    struct hint_queue *queue = hint_store_queue(hints_store(node->copies), target, write->group);
+    struct hint_queue *queue =
+        hint_store_queue(hints_store(node->leaderless), target, write->group);
     if (queue == NULL) {
         return false;
     }
@@ -82,10 +87,10 @@ static bool audit(struct world *world, struct audited_write *write)
         if ((write->lacking >> id & 1) == 0) {
             continue;
         }
-        struct copy *copy = copy_at(world, id, write->group);
-        if (!is_sound(world, id) || (copy != NULL && !lacks(copy, write))) {
+        struct leaderless_replica *replica = copy_at(world, id, write->group);
+        if (!is_sound(world, id) || (replica != NULL && !lacks(replica, write))) {
             write->lacking &= ~(UINT32_C(1) << id);
-        } else if (copy != NULL && host_has_booted(coordinator) &&
+        } else if (replica != NULL && host_has_booted(coordinator) &&
                    !holds_hint(coordinator->node, id, write)) {
             violation_report(&world->violation, "hints",
                              "node %u acknowledged version %llu.%u of key %u; node %u lacks it, "
@@ -125,12 +130,12 @@ static bool is_promised(const struct rover *rover,
                         struct dot dot)
 {
     const struct world *world = rover->world;
-    struct copy *copy = copy_at(world, dot.origin, shard->group);
+    struct leaderless_replica *replica = copy_at(world, dot.origin, shard->group);
     struct dot stored = {0};
     bool is_merged = false;
     return dot.origin != rover->host && rover->maps.versions[dot.origin] >= shard->changed &&
-           hints_dropped(world->hosts[rover->host].node->copies) == 0 && copy != NULL &&
-           find_stored(copy, rover->ask.key, &stored, &is_merged) &&
+           hints_dropped(world->hosts[rover->host].node->leaderless) == 0 && replica != NULL &&
+           find_stored(replica, rover->ask.key, &stored, &is_merged) &&
            dot_compare(stored, dot) == 0 && !is_merged;
 }
 

@@ -1,10 +1,9 @@
 /* The end of a run: did the cluster come together, and did it tell its clients the truth. */
 #include "core/hlc/hlc.h"
 #include "db/machine/keys.h"
-#include "node/leaderless/copy_status.h"
+#include "node/leaderless/replica_status.h"
 #include "node/raft/groups.h"
 #include "node/raft/replica.h"
-#include "sim/audit/stranded.h"
 #include "sim/fault/atlas.h"
 #include "sim/workload/leader_moves.h"
 #include "sim/world/world.h"
@@ -109,9 +108,9 @@ uint64_t judge_times_apart_us(const struct world *world)
     uint64_t last_ms = 0;
     for (node_id id = 1; id <= world->options.node_count; id++) {
         const struct node *node = world->hosts[id].node;
-        for (size_t i = 0; node != NULL && i < node_copy_count(node->copies); i++) {
-            struct copy_status status;
-            node_copy_status(node->copies, i, &status);
+        for (size_t i = 0; node != NULL && i < node_leaderless_count(node->leaderless); i++) {
+            struct leaderless_status status;
+            node_leaderless_status(node->leaderless, i, &status);
             const uint64_t ms = hlc_to_ms(vector_time(&status.applied, id));
             first_ms = ms > 0 && ms < first_ms ? ms : first_ms;
             last_ms = ms > last_ms ? ms : last_ms;
@@ -165,10 +164,10 @@ bool judge_is_placed(const struct world *world)
 
 bool judge_copies_agree(const struct world *world, const struct cluster_shard *shard)
 {
-    uint64_t hashes[SIM_NODES_MAX + 1] = {0}; /* 0 = not compared. */
+    uint64_t first = 0;
     for (node_id id = 1; id <= world->options.node_count; id++) {
         const struct host *host = &world->hosts[id];
-        struct copy_status status;
+        struct leaderless_status status;
         if (!atlas_is_in_core(world, id) || !cluster_members_have(&shard->replicas, id)) {
             continue;
         }
@@ -176,13 +175,11 @@ bool judge_copies_agree(const struct world *world, const struct cluster_shard *s
             status.unapplied > 0) {
             return false;
         }
-        hashes[id] = node_copy_hash(host->node->copies, shard->group);
-        for (node_id other = 1; other < id; other++) {
-            if (hashes[other] != 0 && hashes[other] != hashes[id] &&
-                !stranded_explains_difference(world, shard, other, id)) {
-                return false;
-            }
+        const uint64_t hash = node_leaderless_hash(host->node->leaderless, shard->group);
+        if (first != 0 && hash != first) {
+            return false;
         }
+        first = hash;
     }
     return true;
 }

@@ -47,6 +47,9 @@ struct mirror {
      * back, but all of it may be, when a crash undid that. */
     bool has_left;
     bool has_ever_left;
+    /* The applied index in its engine's persistent state when it left. It shows a snapshot that was
+     * installed in the replica's last turn. */
+    raft_index persisted_index;
     /* As of the last look at the node. */
     enum raft_role role;
     raft_term term;

@@ -3,7 +3,7 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/os/heap.h"
-#include "node/leaderless/copy_status.h"
+#include "node/leaderless/replica_status.h"
 #include "sim/fault/atlas.h"
 #include "sim/world/world.h"
 
@@ -527,9 +527,9 @@ static bool may_have_forgotten(const struct host *host)
  * nobody has, nobody can. */
 static bool has_forgotten_copy(const struct host *host)
 {
-    for (size_t i = 0; i < node_copy_count(host->node->copies); i++) {
+    for (size_t i = 0; i < node_leaderless_count(host->node->leaderless); i++) {
         group_id group = 0;
-        const uint64_t applied = node_copy_applied(host->node->copies, i, &group);
+        const uint64_t applied = node_leaderless_applied(host->node->leaderless, i, &group);
         if (applied < host->copy_applied[group]) {
             return true;
         }

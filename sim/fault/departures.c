@@ -308,7 +308,7 @@ void departures_run(uint64_t seed, struct violation *violation)
     options.replication = 3;
     options.rejoin = true;
     options.dead_after_ms = loses_a_write ? IDLE_MS : PATIENCE_MS;
-    options.own_copy_ms = prng_chance(&scenario->prng, 3, 4) ? 100 : 0;
+    options.own_replica_ms = prng_chance(&scenario->prng, 3, 4) ? 100 : 0;
     options.seed = prng_next(&scenario->prng);
     for (node_id id = 1; id <= NODES; id++) {
         (void)snprintf(options.addresses[id - 1], NODE_ADDRESS_SIZE_MAX, "10.0.0.%u:7482", id);

@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "sim/fault/atlas.h"
 #include "sim/fault/fault_kinds.h"
+#include "sim/fault/stranding.h"
 #include "sim/world/draw.h"
 
 #define FOREVER_MAP(X)                                                                             \
@@ -145,6 +146,13 @@ static bool has_formed(const struct world *world)
 void faults_stay(struct world *world)
 {
     if (!world->options.permanent || world->options.node_count < 3 || !has_formed(world)) {
+        return;
+    }
+    const node_id origin = stranding_victim(world);
+    if (origin != NODE_NONE && !world->hosts[origin].is_condemned) {
+        world_trace(world, "for ever: node %u is cut off, which strands a write", origin);
+        world->hosts[origin].is_outside = true;
+        stay_broken(&world->hosts[origin], FOREVER_CUT_OFF, 1);
         return;
     }
     /* As each fault, from a source of its own. */

@@ -7,6 +7,7 @@
 #include "node/control/disaster/rescue.h"
 #include "node/control/membership/claims.h"
 #include "node/control/membership/joining.h"
+#include "node/control/membership/membership.h"
 #include "sim/check/one_cluster.h"
 #include "sim/fault/awaited_call.h"
 #include "sim/world/clock.h"
@@ -422,6 +423,108 @@ static void play_recover(struct scenario *scenario)
     expect_reply(scenario, survivor, OP_SET, REPLY_STATUS);
 }
 
+static void expect_one_cluster(struct scenario *scenario)
+{
+    for (node_id id = 1; id <= scenario->founders; id++) {
+        run_until(scenario, id, is_member, "gets a cluster after all nodes were emptied");
+    }
+    for (node_id id = 1; id <= scenario->founders; id++) {
+        expect_reply(scenario, id, OP_SET, REPLY_STATUS);
+    }
+    for (node_id id = 2; id <= scenario->count && !has_failed(scenario); id++) {
+        if (is_member(scenario, id) && node_cluster_id(node_at(scenario, id)->ctx) !=
+                                           node_cluster_id(node_at(scenario, 1)->ctx)) {
+            violation_report(scenario->violation, CHECKER,
+                             "the nodes at 1 and %u have ended in different clusters", id);
+        }
+    }
+}
+
+static void play_recreate(struct scenario *scenario)
+{
+    struct prng *prng = &scenario->prng;
+    const uint64_t first = prng_below(prng, scenario->count);
+    const uint64_t gap_max_ms = UINT64_C(25) << prng_below(prng, 6);
+    for (node_id i = 0; i < scenario->count; i++) {
+        const node_id id = (node_id)((first + i) % scenario->count + 1);
+        wipe(scenario, id);
+        run_for(scenario, prng_below(prng, gap_max_ms));
+        restart(scenario, id);
+        run_for(scenario, prng_below(prng, gap_max_ms));
+    }
+    if (scenario->options.rebuilds_map) {
+        expect_one_cluster(scenario);
+    }
+}
+
+/* No second cluster exists, and every founder but `absent` says `advice`. */
+static void expect_blocked(struct scenario *scenario, node_id absent, const char *advice)
+{
+    if (!has_failed(scenario) && scenario->checker.cluster_count > 1) {
+        violation_report(
+            scenario->violation, CHECKER,
+            "nodes that knew of a cluster founded another, without proof that it is gone");
+    }
+    for (node_id id = 1; id <= scenario->founders && !has_failed(scenario); id++) {
+        char text[1024];
+        if (id == absent) {
+            continue;
+        }
+        membership_text(node_at(scenario, id)->control, text, sizeof text);
+        if (strstr(text, advice) == NULL) {
+            violation_report(scenario->violation, CHECKER, "the node at %u names no remedy: %s", id,
+                             text);
+        }
+    }
+}
+
+static void play_absent(struct scenario *scenario)
+{
+    struct prng *prng = &scenario->prng;
+    if (scenario->count == 2) {
+        add(scenario, ++scenario->count, 1); /* Else the survivor would take node 1 back. */
+    }
+    const node_id absent = (node_id)prng_between(prng, 2, scenario->count);
+    run_for(scenario, 1000); /* Until all know of the last one that joined. */
+    for (node_id id = 1; id <= scenario->count; id++) {
+        if (id != absent) {
+            wipe(scenario, id);
+        }
+    }
+    restart(scenario, 1);
+    run_until(scenario, 1, knows_cluster, "hears of its cluster");
+    for (node_id id = 1; id <= scenario->count; id++) {
+        ward_cut(&scenario->ward, absent, id, id != absent);
+    }
+    if (prng_chance(prng, 1, 2)) {
+        power_off(scenario, absent);
+    }
+    for (node_id id = (node_id)prng_between(prng, 1, 2); id <= scenario->count; id++) {
+        if (id != absent) {
+            restart(scenario, id);
+        }
+    }
+    scenario->ward.loss_percent = (uint32_t)prng_below(prng, 20);
+    run_for(scenario, OBSERVE_MS);
+    const bool may_refound = scenario->options.rebuilds_map;
+    expect_blocked(scenario, absent,
+                   may_refound ? "with or without their data" : "quorate recover");
+    wipe(scenario, absent);
+    for (node_id id = 1; id <= scenario->count; id++) {
+        ward_cut(&scenario->ward, absent, id, false);
+    }
+    restart(scenario, absent);
+    run_for(scenario, prng_below(prng, 1000));
+    restart(scenario, (node_id)prng_between(prng, 1, scenario->count));
+    scenario->ward.loss_percent = 0;
+    if (may_refound) {
+        expect_one_cluster(scenario);
+    } else {
+        run_for(scenario, OBSERVE_MS);
+        expect_blocked(scenario, NODE_NONE, "quorate recover");
+    }
+}
+
 /* ---- a run ---- */
 
 static void set_keyspace(struct node_options *out)
@@ -471,8 +574,8 @@ void refounding_run(uint64_t seed,
                     enum refounding_profile profile,
                     struct violation *violation)
 {
-    static void (*const PLOTS[REFOUNDING_PLOTS])(struct scenario *) = {play_restart, play_meeting,
-                                                                       play_never, play_recover};
+    static void (*const PLOTS[REFOUNDING_PLOTS])(struct scenario *) = {
+        play_restart, play_meeting, play_never, play_recover, play_recreate, play_absent};
     struct scenario *scenario = heap_alloc(sizeof *scenario);
     scenario->violation = violation;
     prng_init(&scenario->prng, seed ^ UINT64_C(0x5245464F554E4402));
@@ -501,9 +604,14 @@ void refounding_judge(uint64_t seed, struct violation *violation)
 {
     struct prng prng;
     prng_init(&prng, seed ^ UINT64_C(0x5245464F554E4401));
+    enum refounding_plot plot = REFOUNDING_PLOTS;
     if (prng_chance(&prng, 1, ONE_SEED_IN)) {
-        const enum refounding_plot plot = (enum refounding_plot)prng_below(&prng, REFOUNDING_PLOTS);
-        refounding_run(seed, plot, (enum refounding_profile)prng_below(&prng, REFOUNDING_PROFILES),
-                       violation);
+        plot = (enum refounding_plot)prng_below(&prng, REFOUNDING_RECREATE);
+    } else if (prng_chance(&prng, 1, 2 * (uint64_t)ONE_SEED_IN)) {
+        plot = prng_chance(&prng, 1, 2) ? REFOUNDING_RECREATE : REFOUNDING_ABSENT;
+    } else {
+        return;
     }
+    refounding_run(seed, plot, (enum refounding_profile)prng_below(&prng, REFOUNDING_PROFILES),
+                   violation);
 }

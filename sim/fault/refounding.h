@@ -9,6 +9,9 @@
  *   NEVER    likewise, but the founders are forbidden to found a cluster
  *   RECOVER  the cluster is recovered from one node, and the abandoned nodes are started again and
  *            again
+ *   RECREATE all nodes are emptied in turn. A leaderless profile ends in one cluster that serves
+ *   ABSENT   likewise, but one member is down or cut off with its data. No cluster is founded until
+ *            it is emptied too, and then only by a leaderless profile
  */
 #ifndef Q_SIM_FAULT_REFOUNDING_H
 #define Q_SIM_FAULT_REFOUNDING_H
@@ -20,12 +23,14 @@ enum refounding_plot {
     REFOUNDING_MEETING,
     REFOUNDING_NEVER,
     REFOUNDING_RECOVER,
+    REFOUNDING_RECREATE,
+    REFOUNDING_ABSENT,
     REFOUNDING_PLOTS
 };
 
 enum refounding_profile {
     REFOUNDING_PLAIN,
-    REFOUNDING_RAFT_KEYS, /* Also stands for `replicas`, which founds in the same way. */
+    REFOUNDING_RAFT_KEYS,
     REFOUNDING_RING,
     REFOUNDING_SHARDED,
     REFOUNDING_PARTITIONED,

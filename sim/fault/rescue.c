@@ -273,7 +273,7 @@ static bool copies_agree(const struct rest *rest, group_id group)
         if (shard == NULL || !cluster_members_have(&shard->replicas, node_self(node->ctx))) {
             continue;
         }
-        const uint64_t here = node_copy_hash(node->copies, group);
+        const uint64_t here = node_leaderless_hash(node->leaderless, group);
         if (here == 0 || (has_any && here != hash)) {
             return false;
         }

@@ -5,7 +5,8 @@
 #include "db/machine/keys.h"
 #include "db/machine/versions.h"
 #include "db/reply.h"
-#include "node/leaderless/copy_status.h"
+#include "node/leaderless/replica_status.h"
+#include "node/leaderless/shards.h"
 #include "node/raft/groups.h"
 #include "node/raft/replica.h"
 #include "sim/fault/atlas.h"
@@ -76,7 +77,7 @@ static bool has_majority_without(const struct host *host, group_id group)
  * registers ("r0"), rovers those of theirs ("rover6"), crossers those of accounts ("xa0"), and MOVE
  * that of its source ("moved1"). A conditional write that leaves an expiring register ("t0") as it
  * is stores that version with its request id. A wrong version there changes what an entry does on
- * one replica, and the damage spreads to rows that this fault does not track. */
+ * one replica, and with it the replies that clients check. spreading_damage.h injects that. */
 static bool has_versions_compared(struct bytes key)
 {
     return key.data[0] == '{' || key.data[0] == 'r' || key.data[0] == 't' ||
@@ -156,20 +157,12 @@ static void spoil_copy(struct world *world, struct silent_row *row, group_id gro
     }
 }
 
-/* A replica that lags would merge its old parts with the rest of a lost value. All three replicas
- * could then differ, which no comparison can repair. */
-static bool could_split_replicas(struct world *world, const struct silent_row *row)
-{
-    const group_id group = group_of(buf_bytes(&row->key));
-    return world_is_leaderless(world, group) && value_is_merged(buf_bytes(&row->right).data[0]) &&
-           !judge_copies_agree(world, cluster_map_shard(world->maps.map, group));
-}
-
 void fault_silent(struct world *world)
 {
     struct silent *silent = &world->silent;
     struct host *host = fault_pick_host(world);
-    const bool of_copy = world->options.rover_count > 0 && prng_chance(&world->prng, 2, 3);
+    const bool of_copy = world->options.rover_count > 0 &&
+                         (world->options.rover_strings || prng_chance(&world->prng, 2, 3));
     const uint64_t count =
         host != NULL && may_strike(world, host) && (!of_copy || atlas_is_sound(world))
             ? walk(host, of_copy, 0, NULL)
@@ -180,12 +173,6 @@ void fault_silent(struct world *world)
     }
     struct silent_row *row = &silent->rows[silent->row_count];
     (void)walk(host, of_copy, prng_between(&world->prng, 1, count), row);
-    if (could_split_replicas(world, row)) {
-        buf_clear(&row->key);
-        buf_clear(&row->right);
-        fault_found_nothing(world);
-        return;
-    }
     silent->row_count++;
     silent->node = host->id;
     silent->group = group_of(buf_bytes(&row->key));
@@ -239,7 +226,7 @@ static struct value_header header_of(struct bytes row, struct dot *out_dot)
 static bool has_inherited_loss(const struct host *host, const struct silent_row *row)
 {
     const struct bytes key = buf_bytes(&row->key);
-    struct copy_status status;
+    struct leaderless_status status;
     struct engine_value value;
     if (!host_copy(host, group_of(key), &status) || !status.is_whole ||
         engine_get(host->engine, key, &value) != Q_OK) {
@@ -300,6 +287,53 @@ void silent_look(struct host *host)
     }
 }
 
+/* Gives the other replicas this one's version of the damaged key, if it has one. */
+static bool overwrite_from(struct world *world, struct leaderless_replica *source)
+{
+    const struct silent *silent = &world->silent;
+    uint64_t place = 0;
+    struct bytes key;
+    struct stored_version stored;
+    if (!storage_key_split(buf_bytes(&silent->rows[silent->row_count - 1].key), &place, &key) ||
+        stored_read(&source->machine, key, &stored) != Q_OK) {
+        return false;
+    }
+    const bool exists = version_exists(&stored.record.version);
+    for (node_id id = 1; id <= world->options.node_count && exists; id++) {
+        struct host *host = &world->hosts[id];
+        struct leaderless_replica *replica =
+            host_has_booted(host) ? groups_leaderless(host->node->groups, silent->group) : NULL;
+        if (replica != NULL && replica != source) {
+            struct payload *payload =
+                payload_new(LEADERLESS_RECORD_HEAD_MAX + key.size + stored.record.value.size);
+            struct writer w = writer_of(payload->data, payload->size);
+            leaderless_record_encode(&stored.record, &w);
+            payload->size = writer_size(&w);
+            leaderless_log_append(replica, LEADERLESS_ENTRY_RESTORE, payload, NULL);
+            host_touch(host);
+        }
+    }
+    stored_release(&source->machine, &stored);
+    return exists;
+}
+
+/* A lagging replica may merge its old parts with the rest of a lost value, so that no majority
+ * agrees. Only after a replica has reported that is the key overwritten, as an operator would. */
+static void overwrite_if_reported(struct world *world)
+{
+    for (node_id id = 1; id <= world->options.node_count; id++) {
+        const struct host *host = &world->hosts[id];
+        struct leaderless_replica *replica =
+            host_has_booted(host) ? groups_leaderless(host->node->groups, world->silent.group)
+                                  : NULL;
+        if (replica != NULL && replica->checks.differing > 0 && overwrite_from(world, replica)) {
+            world_trace(world, "node %u reports that no majority agrees; the key is overwritten",
+                        id);
+            return;
+        }
+    }
+}
+
 void silent_compare(struct world *world)
 {
     const struct silent *silent = &world->silent;
@@ -314,7 +348,7 @@ void silent_compare(struct world *world)
 
 void silent_check_copies(struct host *host)
 {
-    const uint64_t findings = node_copy_findings(host->node->copies);
+    const uint64_t findings = node_leaderless_findings(host->node->leaderless);
     if (findings > 0 && !host->copy_was_wrong) {
         violation_report(&host->world->violation, "scrub",
                          "node %u found %" PRIu64 " keys of its leaderless copies wrong, and none "
@@ -401,6 +435,7 @@ void silent_hurry(struct world *world)
     silent->asked_at_us = world->now_us;
     if (world_is_leaderless(world, silent->group)) {
         struct host *host = &world->hosts[silent->node];
+        overwrite_if_reported(world);
         if (host->node != NULL && !host_is_paused(host)) { /* Copies are compared after a start. */
             host_crash(host, false, MILLISECOND);
         }

@@ -8,8 +8,8 @@
  * fenced, and a fenced replica answers no local read.
  *
  * Leaderless copies lose a version, have another value, or have one again that was deleted, in keys
- * that no client reads. They have to set that right; and a copy that was never wrong may never
- * find anything to be set right.
+ * that no client reads. They have to set that right, or report that no majority agrees; and a copy
+ * that was never wrong may never find anything to be set right.
  *
  * A leader that is not found yet may spread the row in a snapshot. What a majority has nobody can
  * find wrong; so the row is put right then, wherever it comes from a snapshot, and the fault has

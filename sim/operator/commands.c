@@ -4,7 +4,7 @@
 #include "core/cluster/change/member_command.h"
 #include "front/dead_nodes.h"
 #include "node/control/disaster/rescue.h"
-#include "node/control/health/sight.h"
+#include "node/control/health/local_status.h"
 #include "sim/operator/session.h"
 #include "sim/world/engine.h"
 

@@ -56,7 +56,7 @@ static void tune_sharded(struct node_options *options)
     options->joins_formed = true;
     options->goes_on_alone = true;
     options->rebuilds_map = true;
-    options->own_copy_ms = 70;
+    options->own_replica_ms = 70;
     options->watch_ms = 100;
     options->resume_delay_ms = 2000;
 }

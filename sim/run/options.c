@@ -7,6 +7,7 @@
 #include "db/machine/meter.h"
 #include "sim/fault/benign.h"
 #include "sim/fault/catch_up.h"
+#include "sim/run/focused.h"
 #include "sim/run/partitions.h"
 #include "sim/workload/swapper.h"
 #include "sim/workload/teller.h"
@@ -655,7 +656,8 @@ void sim_options_draw(struct sim_options *out, uint64_t seed)
     struct prng prng;
     prng_init(&prng, seed);
     sim_options_plain(out, seed);
-    if (make_scenario(out, seed)) {
+    out->firewalls = (hash_bytes_seeded(bytes_of_text("firewalls"), seed) & 1) != 0;
+    if (make_scenario(out, seed) || focused_draw(out)) {
         return;
     }
     out->node_count = NODE_COUNTS[prng_below(&prng, sizeof NODE_COUNTS / sizeof NODE_COUNTS[0])];

@@ -95,6 +95,8 @@
     X(bool, cachers, "cachers", 0, 1, 0, "clients that cache keys under CLIENT TRACKING")          \
     X(bool, mover, "mover", 0, 1, 0, "a client that MOVEs keys to `database`")                     \
     X(bool, swapper, "swapper", 0, 1, 0, "clients that swap databases 14 and 15, and read one")    \
+    X(uint32_t, rover_replication, "rover_replication", 0, 5, 0, "of their keyspace; 0 = drawn")   \
+    X(bool, rover_strings, "rover_strings", 0, 1, 0, "they write no value that merges")            \
     X(bool, rover_hash, "rover_hash", 0, 1, 0, "they have a hash in the place of their set")       \
     X(uint32_t, page_keys, "page_keys", 0, 1024, 0, "in a leaderless page; 0 = as the product")    \
     X(bool, hints, "hints", 0, 1, 0, "hinted handoff of forwarded leaderless writes")              \
@@ -157,6 +159,8 @@
     X(uint32_t, interruptions, "interruptions", 0, 7, 0, "sum of 1 cut, 2 handover, 4 restart")    \
     X(uint32_t, catch_up_skips, "catch_up_skips", 0, 31, 0, "checks left out (not drawn)")         \
     X(bool, permanent, "permanent", 0, 1, 0, "a minority stays broken after the faults")           \
+    X(bool, strands, "strands", 0, 1, 0, "... namely an origin with undelivered writes")           \
+    X(bool, firewalls, "firewalls", 0, 1, 0, "one-way cuts also block new connections")            \
     X(bool, selftest, "selftest", 0, 1, 0, "drop one acknowledged write (not drawn)")              \
     X(uint32_t, partition_nodes, "partition_nodes", 0, 5, 0, "enumerated partition (not drawn)")   \
     X(uint32_t, partition_pattern, "partition_pattern", 0, 100000, 0, "its links")                 \

@@ -153,6 +153,7 @@ void partitions_options(struct sim_options *out, uint64_t seed)
     out->partition_pattern = (uint32_t)(number / nodes);
     out->partition_leader = (node_id)(number % nodes + 1);
     out->partition_resets = seed / partitions_run_count(nodes) % 2 == 1;
+    out->firewalls = (out->partition_pattern + out->partition_leader) % 2 == 1;
 }
 
 /* ---- before the cut ---- */

@@ -8,6 +8,7 @@
 #include "sim/fault/new_addresses.h"
 #include "sim/fault/refounding.h"
 #include "sim/fault/split_brain.h"
+#include "sim/fault/spreading_damage.h"
 #include "sim/operator/operator.h"
 
 #define OPERATOR_ONE_SEED_IN 8
@@ -15,7 +16,7 @@
 /* Each scenario builds a cluster of its own, for its share of the seeds. */
 static void (*const SCENARIOS[])(uint64_t seed, struct violation *violation) = {
     split_brain_judge, refounding_judge,    new_addresses_judge, empty_restarts_judge,
-    departures_judge,  disk_pressure_judge, leader_zones_judge,
+    departures_judge,  disk_pressure_judge, leader_zones_judge,  spreading_damage_judge,
 };
 
 static void run_operator(const struct sim_options *options, struct violation *violation)

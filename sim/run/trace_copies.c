@@ -1,8 +1,8 @@
 /* What leaderless replicas say, in words. */
 #include "base/err.h"
 #include "core/leaderless/message.h"
-#include "node/leaderless/copy_status.h"
 #include "node/leaderless/pieces.h"
+#include "node/leaderless/replica_status.h"
 #include "node/node.h"
 #include "sim/run/trace.h"
 
@@ -156,14 +156,14 @@ void trace_copies(struct reader *r, struct buf *out)
 
 void trace_copies_of(struct node *node, struct buf *out)
 {
-    const size_t count = node != NULL ? node_copy_count(node->copies) : 0;
+    const size_t count = node != NULL ? node_leaderless_count(node->leaderless) : 0;
     for (size_t i = 0; i < count; i++) {
-        struct copy_status status;
-        node_copy_status(node->copies, i, &status);
+        struct leaderless_status status;
+        node_leaderless_status(node->leaderless, i, &status);
         buf_append_format(out, "; node %u copy %u: %s, %" PRIu64 " to apply, hash %04x, V",
                           node_self(node->ctx), status.group, status.is_whole ? "whole" : "new",
                           status.unapplied,
-                          (unsigned)node_copy_hash(node->copies, status.group) & 0xffff);
+                          (unsigned)node_leaderless_hash(node->leaderless, status.group) & 0xffff);
         trace_vector(&status.applied, out);
     }
 }

@@ -114,10 +114,14 @@ static void send_batch(struct actor *actor)
 {
     struct world *world = actor->world;
     struct connection *connection = &actor->connection;
-    if (connection->host == NODE_NONE ||
+    const node_id first =
+        actor->role->gathers ? (actor - actor->number)->connection.host : NODE_NONE;
+    const bool joins =
+        first != NODE_NONE && first != connection->host && prng_chance(&actor->prng, 3, 4);
+    if (connection->host == NODE_NONE || joins ||
         (world->phase == PHASE_FIRE && !actor->role->stays && prng_chance(&actor->prng, 1, 8))) {
         disconnect(actor);
-        const node_id id = atlas_choose_host(world, &actor->prng);
+        const node_id id = joins ? first : atlas_choose_host(world, &actor->prng);
         if (id == NODE_NONE || !host_has_version_2(&world->hosts[id])) {
             return;
         }

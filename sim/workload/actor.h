@@ -9,7 +9,7 @@
 #include "sim/workload/connection.h"
 #include "sim/workload/resp_reader.h"
 
-#define ACTORS_MAX 32
+#define ACTORS_MAX 40
 /* In place of a reply's number: a message that was not asked for. */
 #define ACTOR_PUSH UINT32_MAX
 
@@ -28,6 +28,7 @@ struct actor_role {
     void (*lose)(struct actor *actor);
     bool takes_pushes;
     bool stays;         /* It changes its node only when it must. */
+    bool gathers;       /* It mostly connects to the node of the first actor of its role. */
     bool wakes_in_step; /* All actors of the role send their batches at the same moments. */
 };
 

@@ -1,7 +1,7 @@
 #include "sim/workload/cache.h"
 
 #include "base/hash.h"
-#include "node/leaderless/copy_status.h"
+#include "node/leaderless/replica_status.h"
 #include "sim/world/draw.h"
 #include "sim/world/world.h"
 
@@ -104,8 +104,8 @@ static void compare(struct cache *cache, struct host *host, const struct feed_pl
         const struct bytes key = bytes_of_text(KEYS[i]);
         uint64_t hash = 0;
         if (node_group_of_key(host->node->ctx, keyspace, key) != place->group ||
-            !node_copy_key_hash(host->node->copies, place->group, place->source, place->next, key,
-                                &hash)) {
+            !node_leaderless_key_hash(host->node->leaderless, place->group, place->source,
+                                      place->next, key, &hash)) {
             continue;
         }
         if (cache->keys[i].is_valid && cache->keys[i].hash != hash) {

@@ -1,9 +1,10 @@
 #include "sim/workload/contender.h"
 
 #include "base/os/heap.h"
-#include "node/leaderless/copy_clock.h"
-#include "node/leaderless/copy_status.h"
+#include "node/leaderless/clock_driver.h"
+#include "node/leaderless/replica_status.h"
 #include "sim/fault/atlas.h"
+#include "sim/workload/session_token.h"
 #include "sim/world/world.h"
 
 #include <stdio.h>
@@ -53,14 +54,15 @@ static bool times_agree(const struct world *world)
     uint64_t latest_ms = 0;
     for (node_id id = 1; id <= world->options.node_count; id++) {
         const struct node *node = world->hosts[id].node;
-        if (!atlas_is_in_core(world, id) || node == NULL || !copies_know_time(node->copies)) {
+        if (!atlas_is_in_core(world, id) || node == NULL ||
+            !leaderless_clock_is_set(node->leaderless)) {
             continue;
         }
-        uint64_t ms = copies_time_ms(node->copies);
+        uint64_t ms = leaderless_clock_peek_ms(node->leaderless);
         earliest_ms = ms < earliest_ms ? ms : earliest_ms;
-        for (size_t i = 0; i < node_copy_count(node->copies); i++) {
-            struct copy_status status;
-            node_copy_status(node->copies, i, &status);
+        for (size_t i = 0; i < node_leaderless_count(node->leaderless); i++) {
+            struct leaderless_status status;
+            node_leaderless_status(node->leaderless, i, &status);
             const uint64_t stamped_ms =
                 hlc_to_ms(vector_time(&status.applied, node_self(node->ctx)));
             ms = stamped_ms > ms ? stamped_ms : ms;
@@ -99,13 +101,48 @@ static enum causal_level level_owed(const struct actor *actor)
     return coordinates && sound > shard->replicas.count / 2 ? CAUSAL_QUORUM : CAUSAL_ONE;
 }
 
+/* Whether the session's token names a write that no healthy replica's vector covers, and whose
+ * origin cannot supply it. Once every replica is healthy, such a write must have been given up. */
+static bool depends_on_unreachable_write(const struct actor *actor)
+{
+    const struct world *world = actor->world;
+    const struct node *node = world->hosts[actor->connection.host].node;
+    const struct token *token = session_token_of(actor->connection.session);
+    if (token == NULL) {
+        return false;
+    }
+    const group_id group = node_group_of_key(node->ctx, find_keyspace(world)->id,
+                                             bytes_of_text(KEYS[contender_of(actor)->key]));
+    struct holders holders = leaderless_holders(node->leaderless, group);
+    holders.stable = 0; /* The coordinator may be another node, which knows less. */
+    struct vector reachable = {0};
+    bool is_any_broken = false;
+    for (size_t i = 0; i < holders.count; i++) {
+        const node_id id = holders.members[i].node;
+        struct leaderless_status status;
+        if (atlas_is_in_core(world, id) && host_copy(&world->hosts[id], group, &status)) {
+            /* A full vector says less, and so only excuses more. */
+            (void)vector_merge(&reachable, &status.applied);
+            (void)vector_raise(&reachable, (struct dot){.hlc = UINT64_MAX, .origin = id});
+        } else {
+            is_any_broken = true;
+        }
+    }
+    struct dot missing;
+    return is_any_broken && !token_is_covered(token, group, &holders, &reachable, &missing);
+}
+
+static bool is_excused_causal(const struct actor *actor, const struct resp_reply *reply)
+{
+    return reply != NULL && resp_is_error(reply, "CAUSAL ") && contender_of(actor)->may_lack_past;
+}
+
 /* `reply` is NULL when there was none. */
 static void check_progress(const struct actor *actor, const struct resp_reply *reply)
 {
     struct world *world = actor->world;
-    /* The connection may depend on a write that is lost, or on a machine that stays broken. */
     if (contender_of(actor)->owed_version != world->maps.map->version ||
-        (reply != NULL && resp_is_error(reply, "CAUSAL "))) {
+        is_excused_causal(actor, reply)) {
         return;
     }
     /* Some runs let a node have so few requests in flight that its clients alone fill it. */
@@ -203,6 +240,7 @@ static void send_request(struct actor *actor)
     contender->kind = reads ? HISTORY_READ : deletes ? HISTORY_DELETE : HISTORY_WRITE;
     contender->value = ++world->contenders.request_count;
     contender->owed_version = world->phase != PHASE_FIRE ? world->maps.map->version : 0;
+    contender->may_lack_past = world->phase != PHASE_FIRE && depends_on_unreachable_write(actor);
     contender->burst_left--;
     char value[16];
     (void)snprintf(value, sizeof value, "%u", contender->value);
@@ -292,7 +330,7 @@ static void hear(struct actor *actor, uint32_t at, const struct resp_reply *repl
     /* A node may not know the keyspace yet. */
     actor->is_greeted = was_greeted || reply->kind == RESP_STATUS;
     /* A connection that depends on a lost write would wait out the timeout of every later read. */
-    if (resp_is_error(reply, "CAUSAL ") ||
+    if (is_excused_causal(actor, reply) ||
         (reply->kind == RESP_ERROR && actor->world->phase == PHASE_FIRE)) {
         contender_of(actor)->burst_left = 0;
     } else if (actor->is_greeted && (!was_greeted || contender_of(actor)->burst_left > 0)) {

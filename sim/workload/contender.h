@@ -28,6 +28,7 @@ struct contender {
     uint32_t value;        /* Of a write. */
     size_t operation;      /* In the history. A deletion has the next one too. */
     uint64_t owed_version; /* Of the map under which it must succeed; 0 = it may fail. */
+    bool may_lack_past;    /* Its session depends on a write that is lost or unreachable. */
 };
 
 struct contenders {

@@ -8,7 +8,7 @@
 #include "db/machine/versions.h"
 #include "db/types/chunks.h"
 #include "db/types/dump.h"
-#include "node/leaderless/copy_time.h"
+#include "node/leaderless/time_lead.h"
 #include "node/raft/groups.h"
 #include "node/raft/replica.h"
 #include "sim/world/draw.h"
@@ -155,7 +155,7 @@ static bool add_merged(struct copier *copier, struct record *record, struct read
                    : has_parts               ? RECORD_SIBLINGS
                                              : RECORD_STRING;
     record->count = parts.count;
-    record->expires_ms = copy_time_to_real(hlc_to_ms(view.expires), cut->lead_ms);
+    record->expires_ms = leaderless_time_to_real(hlc_to_ms(view.expires), cut->lead_ms);
     uint64_t digest = digest_of_head(record);
     if (!has_parts) {
         digest = record_digest_value(digest, cells_text(&view, number));
@@ -215,8 +215,8 @@ static bool add_key(struct copier *copier, struct engine *engine, struct bytes r
     if (value_is_merged(header.type)) {
         return add_merged(copier, &record, contents);
     }
-    record.expires_ms =
-        copy_time_to_real(key_own_expiry(header.expires_ms, &header.field_times), cut->lead_ms);
+    record.expires_ms = leaderless_time_to_real(
+        key_own_expiry(header.expires_ms, &header.field_times), cut->lead_ms);
     if (value_is_tree(header.type)) {
         return add_tree(copier, engine, type_of(header.type), &record,
                         read_bytes(&contents, reader_left(&contents)));

@@ -20,10 +20,13 @@ static const char LISTS_SCRIPT[] =
     "else\tredis.call('RPUSH',ARGV[i+1],ARGV[1])\tend\tend\treturn\tr";
 static const char RENAME_SCRIPT[] =
     "for\ti=0,2\tdo\tif\tredis.call('EXISTS','xs'..i)==1\tthen\t"
-    "redis.call('RENAME','xs'..i,KEYS[1])\tredis.call('SPOP',KEYS[1])\t"
+    "redis.call('SPOP','xs'..i)\tif\tARGV[2]:byte(-1)%2==0\tor\t'xs'..i==KEYS[1]\tthen\t"
+    "redis.call('RENAME','xs'..i,KEYS[1])\t"
+    "else\tredis.call('COPY','xs'..i,KEYS[1])\tredis.call('DEL','xs'..i)\tend\t"
     "return\tredis.call('SADD',KEYS[1],ARGV[2])\tend\tend\t"
     "for\ti=1,ARGV[1]\tdo\tredis.call('SADD',KEYS[1],'m'..i)\tend\treturn\t1";
 static const char COUNT_SCRIPT[] = "local\tn=0\tfor\ti=0,2\tdo\t"
+                                   "for\tj=1,4\tdo\tn=n+redis.call('SISMEMBER','xs'..i,j)\tend\t"
                                    "n=n+#redis.call('SMEMBERS','xs'..i)\tend\treturn\tn";
 
 static const char SUM_SCRIPT[] = "return\tredis.call('MGET','xa',unpack(redis.call('KEYS','xa?')))";
@@ -438,9 +441,11 @@ void crossers_init(struct world *world)
         actors_add(world, &PAUSER, 0, PAUSE_COUNT);
         world->crossers.pauser = &world->actors.all[world->actors.count - 1];
     }
+    crowd_init(world);
 }
 
 void crossers_deinit(struct world *world)
 {
+    crowd_deinit(world);
     serial_deinit(&world->crossers.serial);
 }

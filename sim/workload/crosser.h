@@ -2,8 +2,8 @@
  *
  * They append to lists and read them, which sim/check/models/serial.h judges. They transfer amounts
  * between accounts, whose sum every read must find to be 0, also one that lists them with KEYS.
- * They rename a set of many pages, which must always be whole and in one place. One more client
- * reads the accounts one by one while writes are paused, as a backup reads shards.
+ * They rename or copy a set of many pages, which must always be whole and in one place. One more
+ * client reads the accounts one by one while writes are paused, as a backup reads shards.
  */
 #ifndef Q_SIM_WORKLOAD_CROSSER_H
 #define Q_SIM_WORKLOAD_CROSSER_H
@@ -12,6 +12,7 @@
 #include "sim/check/models/serial.h"
 #include "sim/run/options.h"
 #include "sim/workload/actor.h"
+#include "sim/workload/deadlines.h"
 
 #define CROSSER_ACCOUNTS 5
 
@@ -42,6 +43,7 @@ enum pause_step { PAUSE_NONE, PAUSE_BEGINNING, PAUSE_READING, PAUSE_ENDING };
 struct crossers {
     struct crosser all[CROSSERS_MAX];
     struct serial serial;
+    struct deadlines deadlines;
     uint32_t closing_list; /* At the end the lists are read in turn, ... */
     uint32_t closed_count; /* ... until as many reads in a row have found nothing new. */
     /* Of the one that pauses. */

@@ -90,6 +90,10 @@ static uint8_t draw_replication(struct rover *rover)
 {
     const uint32_t founders = rover->world->founder_count;
     const uint64_t most = founders < 5 ? founders : 5;
+    const uint32_t given = rover->world->options.rover_replication;
+    if (given > 0) {
+        return (uint8_t)(given < most ? given : most);
+    }
     const bool is_pair = prng_chance(&rover->prng, 1, 8);
     return (uint8_t)(most < 3 ? most : is_pair ? 2 : prng_between(&rover->prng, 3, most));
 }
@@ -107,15 +111,16 @@ static void make_keyspace(struct rover *rover)
     struct cluster_command command = {
         .kind = CLUSTER_COMMAND_CREATE,
         .made_for = map->version,
-        .keyspace = {.number = ROVER_KEYSPACE,
-                     .engine = CLUSTER_ENGINE_LEADERLESS,
-                     .keeps_siblings = prng_chance(&rover->prng, 1, 4),
-                     .placement = CLUSTER_PLACEMENT_SLOTS,
-                     .level = CLUSTER_LEVEL_CAUSAL,
-                     .floor = CLUSTER_LEVEL_ONE,
-                     .replication = draw_replication(rover),
-                     .shard_count = (uint16_t)prng_between(&rover->prng, 1, 3),
-                     .value_size_max = world->options.rover_hash ? 4096 : 1024}};
+        .keyspace = {
+            .number = ROVER_KEYSPACE,
+            .engine = CLUSTER_ENGINE_LEADERLESS,
+            .keeps_siblings = !world->options.rover_strings && prng_chance(&rover->prng, 1, 4),
+            .placement = CLUSTER_PLACEMENT_SLOTS,
+            .level = CLUSTER_LEVEL_CAUSAL,
+            .floor = CLUSTER_LEVEL_ONE,
+            .replication = draw_replication(rover),
+            .shard_count = (uint16_t)prng_between(&rover->prng, 1, world->options.strands ? 1 : 3),
+            .value_size_max = world->options.rover_hash ? 4096 : 1024}};
     (void)cluster_name_set(&command.keyspace.name, bytes_of_text("rovers"));
     world->roving.is_changing = true;
     world->roving.change = (struct map_change){.done = answered_change, .owner = world};
@@ -335,8 +340,10 @@ static void draw_deed(struct rover *rover)
     const bool closes = world->phase != PHASE_FIRE;
     const bool writes_on = rover->goes_on && rover->errand == 0 && rover->ask.write != 0;
     const bool reads_on = rover->errand != 0 || (rover->goes_on && rover->ask.write == 0);
-    rover->is_erasing = rover_draw_erasure(rover);
-    rover->is_merging = rover->is_erasing || (!writes_on && !reads_on && draw_merging(rover));
+    const bool may_merge = closes || !world->options.rover_strings;
+    rover->is_erasing = may_merge && rover_draw_erasure(rover);
+    rover->is_merging =
+        rover->is_erasing || (may_merge && !writes_on && !reads_on && draw_merging(rover));
     if (rover->is_merging) {
         rover->deeds_left -= closes || rover->is_erasing ? 0 : 1;
         return;
@@ -415,7 +422,8 @@ static void take_turn(struct rover *rover)
 {
     struct world *world = rover->world;
     rover->is_on_quota = world->phase == PHASE_FIRE && !rover->goes_on && !rover->erasing.goes_on &&
-                         rover->errand == 0 && quota_is_due(&rover->quota, world);
+                         rover->errand == 0 && !world->options.rover_strings &&
+                         quota_is_due(&rover->quota, world);
     if (rover->is_on_quota) {
         greet(rover);
         quota_ask(&rover->quota, world, &rover->request);

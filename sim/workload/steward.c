@@ -1,6 +1,7 @@
 #include "sim/workload/steward.h"
 
 #include "base/err.h"
+#include "base/hash.h"
 #include "sim/fault/atlas.h"
 #include "sim/operator/keyspace_commands.h"
 #include "sim/workload/leader_moves.h"
@@ -125,6 +126,33 @@ static bool draw_replacement(struct world *world,
     return has_room(world, map, 1);
 }
 
+/* Prefixes of the workloads' keys. The steward's other draws do not depend on these. */
+static void draw_prefixes(const struct world *world,
+                          const struct cluster_keyspace *present,
+                          struct cluster_keyspace *wanted)
+{
+    static const char *const PREFIXES[] = {
+        "x", "xa", "xl", "xs", "a", "c", "canary:", "f", "k", "l", "r", "t", "y"};
+    struct prng prng;
+    prng_init(&prng, hash_bytes_seeded(bytes_of_text("prefixes"), world->options.seed));
+    if (!prng_chance(&prng, 1, 3)) {
+        return; /* Most runs keep whole slots. */
+    }
+    prng_init(&prng, world->options.seed + world->now_us);
+    if (prng_chance(&prng, 1, 3)) {
+        wanted->shard_count = present->shard_count;
+    }
+    if (prng_chance(&prng, 1, 3)) {
+        wanted->prefixes = (struct prefix_rules){0};
+    }
+    const bool adds = prng_chance(&prng, 2, 3);
+    for (size_t i = 0; adds && i < sizeof PREFIXES / sizeof PREFIXES[0]; i++) {
+        if (prng_chance(&prng, 1, 2)) {
+            (void)prefix_rules_add(&wanted->prefixes, bytes_of_text(PREFIXES[i])); /* All fit. */
+        }
+    }
+}
+
 /* Another number of shards, or that which it has: then the reshard is to be called off. */
 static bool draw_reshard(struct world *world,
                          const struct cluster_map *map,
@@ -134,6 +162,9 @@ static bool draw_reshard(struct world *world,
     const size_t which =
         prng_chance(&world->prng, 3, 4) ? 0 : (size_t)prng_below(&world->prng, map->keyspace_count);
     keyspace_draw_reshard(&world->prng, &map->keyspaces[which], 8, out);
+    if (which == 0 && map->cluster_version >= CLUSTER_VERSION_4) {
+        draw_prefixes(world, &map->keyspaces[0], &out->keyspace);
+    }
     return has_room(world, map, out->keyspace.shard_count);
 }
 

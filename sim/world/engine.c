@@ -5,6 +5,7 @@
 #include "base/hash.h"
 #include "base/os/buf.h"
 #include "base/os/heap.h"
+#include "db/machine/keys.h"
 #include "sim/audit/digest.h"
 #include "sim/world/draw.h"
 #include "sim/world/wrapped_engine.h"
@@ -25,6 +26,7 @@ struct sim_engine {
     uint64_t rotten_which; /* Keys whose hash mod `rotten_of` is this; rotten_of 0 = none. */
     uint64_t rotten_of;
     struct digest digest; /* Of what the inner one holds. */
+    uint64_t persisted_indexes[SIM_GROUPS_MAX];
 };
 
 static struct sim_engine *of(struct engine *engine)
@@ -84,6 +86,18 @@ static int sim_get(struct engine *engine, struct bytes key, struct engine_value 
     return sim->wrapped.inner->ops->get(sim->wrapped.inner, key, out_value);
 }
 
+static void note_persisted(struct sim_engine *sim, struct bytes key, struct bytes value)
+{
+    /* A key begins with its group, big endian, and the simulator's groups fit in one byte. */
+    const group_id group = key.size > 3 ? key.data[3] % SIM_GROUPS_MAX : 0;
+    struct storage_key meta_key;
+    storage_key_meta(&meta_key, group);
+    if (bytes_equal(key, storage_key_bytes(&meta_key))) {
+        struct reader meta = reader_of(value);
+        sim->persisted_indexes[group] = read_u64(&meta);
+    }
+}
+
 static int sim_get_persisted(struct engine *engine, struct bytes key, struct engine_value *out)
 {
     struct sim_engine *sim = of(engine);
@@ -93,7 +107,11 @@ static int sim_get_persisted(struct engine *engine, struct bytes key, struct eng
             return err;
         }
     }
-    return sim->wrapped.inner->ops->get_persisted(sim->wrapped.inner, key, out);
+    const int err = sim->wrapped.inner->ops->get_persisted(sim->wrapped.inner, key, out);
+    if (err == Q_OK) {
+        note_persisted(sim, key, out->bytes);
+    }
+    return err;
 }
 
 static int sim_write(struct engine *engine, const struct engine_operation *operations, size_t count)
@@ -244,6 +262,12 @@ uint64_t sim_engine_digest(struct engine *engine, group_id group)
 {
     Q_CHECK(group < SIM_GROUPS_MAX);
     return of(engine)->digest.of[group];
+}
+
+uint64_t sim_engine_persisted_index(struct engine *engine, group_id group)
+{
+    Q_CHECK(group < SIM_GROUPS_MAX);
+    return of(engine)->persisted_indexes[group];
 }
 
 uint64_t sim_engine_size(struct engine *engine)

@@ -33,6 +33,9 @@ void sim_engine_wipe(struct engine *engine);
 /* A hash of everything it holds of a group (sim/audit/digest), at no cost. 0 before it was first
  * powered on. */
 uint64_t sim_engine_digest(struct engine *engine, group_id group);
+/* The group's applied index when its persistent state was last read. It outlasts the deletion of
+ * that state. */
+uint64_t sim_engine_persisted_index(struct engine *engine, group_id group);
 /* The bytes of all its keys and values, at no cost. */
 uint64_t sim_engine_size(struct engine *engine);
 

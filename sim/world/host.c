@@ -7,6 +7,7 @@
 #include "node/links/channels.h"
 #include "node/links/peer_message.h"
 #include "node/raft/groups.h"
+#include "sim/fault/stranding.h"
 #include "sim/world/draw.h"
 #include "sim/world/host_history.h"
 #include "sim/world/world.h"
@@ -37,11 +38,11 @@ const struct raft *host_raft(const struct host *host, group_id group)
     return replica != NULL ? &replica->raft : NULL;
 }
 
-bool host_copy(const struct host *host, group_id group, struct copy_status *out_status)
+bool host_copy(const struct host *host, group_id group, struct leaderless_status *out_status)
 {
-    const size_t count = host->node != NULL ? node_copy_count(host->node->copies) : 0;
+    const size_t count = host->node != NULL ? node_leaderless_count(host->node->leaderless) : 0;
     for (size_t i = 0; i < count; i++) {
-        node_copy_status(host->node->copies, i, out_status);
+        node_leaderless_status(host->node->leaderless, i, out_status);
         if (out_status->group == group) {
             return true;
         }
@@ -51,7 +52,7 @@ bool host_copy(const struct host *host, group_id group, struct copy_status *out_
 
 bool host_has_replica(const struct host *host, group_id group)
 {
-    struct copy_status status;
+    struct leaderless_status status;
     return host_raft(host, group) != NULL || host_copy(host, group, &status);
 }
 
@@ -132,15 +133,15 @@ static struct buf *env_peer_begin_control(void *context, node_id to)
 static void env_peer_end(void *context, node_id to)
 {
     struct host *host = context;
-    const bool is_stranger = to >= LINK_STRANGER_FIRST;
+    const bool is_nonmember = to >= LINK_NONMEMBER_FIRST;
     to = host_place_of(host, to);
     Q_CHECK(host->sending_to == to);
-    /* Until it knows its cluster a process has no number, and strangers have none (net/peer_link).
+    /* Until it knows its cluster a process has no number, and nonmembers have none (net/peer_link).
      */
     const bool has_number = host_has_booted(host);
     const struct frame frame = {.flags = host->sends_control ? FRAME_CONTROL : 0,
                                 .from = has_number ? node_self(host->node->ctx) : NODE_NONE,
-                                .to = has_number && !is_stranger ? to : NODE_NONE,
+                                .to = has_number && !is_nonmember ? to : NODE_NONE,
                                 .cluster_id =
                                     host->node == NULL ? 0 : node_cluster_id(host->node->ctx),
                                 .body = buf_bytes(&host->outgoing)};
@@ -382,7 +383,8 @@ void host_message(struct host *host, struct event *event)
         (err == Q_OK && (frame.flags & FRAME_CONTROL) == 0 && !event->is_sent_back)) {
         link_channels_note_data(host->node->links, from, event->is_partial);
     }
-    if (err != Q_OK || readiness_audit_drops(world, frame.body)) {
+    if (err != Q_OK || readiness_audit_drops(world, frame.body) ||
+        stranding_drops(world, from, host->id, frame.body)) {
         return;
     }
     world_note(world, hash_bytes(frame.body), event->node);

@@ -9,8 +9,9 @@
 
 #include "core/cluster/map.h"
 #include "front/session.h"
-#include "node/leaderless/copy_status.h"
+#include "node/leaderless/replica_status.h"
 #include "node/node.h"
+#include "sim/audit/retained_log.h"
 #include "sim/fault/damage.h"
 #include "sim/run/options.h"
 #include "sim/world/clock.h"
@@ -85,6 +86,7 @@ struct host {
     struct engine *engine;
     struct sim_clock clock;
     struct host_limits limits;
+    struct retained_log retained_log;
     uint64_t slow_until_us;
     uint64_t hung_until_us;  /* The disk does not come back before. */
     bool is_hung_till_power; /* And then only by a power cycle. */
@@ -164,7 +166,7 @@ size_t host_group_count(const struct host *host);
 /* That group's raft; NULL when the process has none of it. */
 const struct raft *host_raft(const struct host *host, group_id group);
 /* False when the process has no copy of that leaderless shard. */
-bool host_copy(const struct host *host, group_id group, struct copy_status *out_status);
+bool host_copy(const struct host *host, group_id group, struct leaderless_status *out_status);
 /* It has a replica of the group, or a copy. */
 bool host_has_replica(const struct host *host, group_id group);
 /* The group that a key belongs to, as its process has it. */

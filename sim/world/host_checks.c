@@ -3,8 +3,10 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/hash.h"
+#include "db/cross_shard/locks.h"
 #include "db/machine/long_entry.h"
 #include "node/control/rebalance/resharding.h"
+#include "node/leaderless/shards.h"
 #include "node/raft/groups.h"
 #include "node/router/requests.h"
 #include "sim/audit/digest.h"
@@ -14,6 +16,12 @@
 static struct mirror *mirror_of(const struct host *host, group_id group)
 {
     return &host->world->oracles[group].mirrors[host->id];
+}
+
+static void note_left(struct host *host, group_id group)
+{
+    mirror_left(mirror_of(host, group));
+    mirror_of(host, group)->persisted_index = sim_engine_persisted_index(host->engine, group);
 }
 
 /* ---- after a start ---- */
@@ -54,7 +62,7 @@ void host_look_at_recovery(struct host *host)
         if (host_raft(host, group) != NULL) {
             look_at_recovery(host, group);
         } else if (has_heard_it_is_gone(host, group)) {
-            mirror_left(mirror_of(host, group));
+            note_left(host, group);
         } else if (mirror_of(host, group)->durable_term > 0 && !mirror_of(host, group)->has_left) {
             oracle_report(&world->oracles[group], "recovered",
                           "node %u had synced term %llu and came back without the group", host->id,
@@ -268,6 +276,8 @@ static void check_state(struct host *host, group_id group, const struct raft *ra
     check_leader_quorum(oracle, mirror, raft);
     check_match(oracle, mirror, raft);
     check_handover(oracle, mirror, raft);
+    world->crossers.deadlines.has_rewound |=
+        groups_replica(host->node->groups, group)->machine.time.rewound_by_ms != 0;
     /* A key may get its time to live and be due within one turn. */
     const uint64_t expiring_before = of->expiring_keys;
     of->expiring_keys = node_expiring_keys(host->node->groups, group);
@@ -440,7 +450,7 @@ static void look_who_left(struct host *host, size_t count)
         if ((present >> group & 1) == 0 && mirror->is_up) {
             world_trace(host->world, "node %u%s: its replica has gone", host->id,
                         host->world->group_names[group]);
-            mirror_left(mirror);
+            note_left(host, group);
             host->groups[group].hashed_at = 0;
         }
     }
@@ -449,9 +459,9 @@ static void look_who_left(struct host *host, size_t count)
 /* What is applied is durable. */
 static void look_at_copies(struct host *host)
 {
-    for (size_t i = 0; i < node_copy_count(host->node->copies); i++) {
+    for (size_t i = 0; i < node_leaderless_count(host->node->leaderless); i++) {
         group_id group = 0;
-        const uint64_t applied = node_copy_applied(host->node->copies, i, &group);
+        const uint64_t applied = node_leaderless_applied(host->node->leaderless, i, &group);
         if (group < host->world->group_end) {
             host->copy_applied[group] = applied;
         }
@@ -475,6 +485,7 @@ void host_check_turn(struct host *host)
     silent_look(host);
     if (is_healthy) { /* What could not be stored is not lived by. */
         requests_check(host->node->router);
+        leaderless_shards_check(host->node->leaderless);
         look_at_map(host);
     }
     look_who_left(host, count);
@@ -491,6 +502,11 @@ void host_check_turn(struct host *host)
             violation_report(&host->world->violation, "runaway", "node %u has group %u", host->id,
                              group);
             return;
+        }
+        if (is_healthy && !snapshot_is_installing(replica)) {
+            locks_check(&replica->machine);
+            check_lock_entries(&host->world->lock_entries, &replica->machine,
+                               &host->world->violation);
         }
         if (!damage_is_judged_here(host, group)) {
             check_group(host, replica, &turn);

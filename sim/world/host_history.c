@@ -1,6 +1,7 @@
 #include "sim/world/host_history.h"
 
 #include "node/raft/log_sender.h"
+#include "sim/audit/footprint.h"
 #include "sim/world/draw.h"
 #include "sim/world/world.h"
 #include "store/wal_history.h"
@@ -23,17 +24,18 @@ void host_history_read(struct host *host)
     host_touch(host);
 }
 
-void host_history_sample(const struct host *host)
+void host_history_sample(const struct host *host, const struct footprint *footprint)
 {
-    if (host->node == NULL) {
+    if (!host_has_booted(host)) {
         return;
     }
     struct world *world = host->world;
     const struct wal *wal = node_wal(host->node->ctx);
     const struct wal_stats stats = wal_stats(wal);
-    if (stats.retained_bytes > world->log_retained) {
-        world->log_retained = stats.retained_bytes;
-    }
+    const uint64_t used = disk_used_bytes(host->disk);
+    const uint64_t retained = host->retained_log.size;
+    footprint_check_disk(&world->violation, footprint, host->id,
+                         used > retained ? used - retained : 0);
     struct wal_holder holder;
     if (wal_holders(wal, 1, &holder, 1) > 0) {
         world_trace(world, "node %u: log of %llu bytes; group %u holds its start up to entry %llu",

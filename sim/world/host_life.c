@@ -217,13 +217,13 @@ static bool start_node(struct host *host)
     const int err = node_start(&options, &host->env, &host->node, error, sizeof error);
     host->is_in_start = false;
     if (err == Q_OK && rovers_message_size_max(world) != SIZE_MAX) {
-        pieces_set_limit(host->node->copies, rovers_message_size_max(world));
+        pieces_set_limit(host->node->leaderless, rovers_message_size_max(world));
     }
     if (err == Q_OK) {
         advertise(host);
         health_watch(host);
         host_limits_watch(host);
-        page_set_keys_max(host->node->copies, world->options.page_keys);
+        page_set_keys_max(host->node->leaderless, world->options.page_keys);
         return true;
     }
     host->node = NULL;

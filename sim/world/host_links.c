@@ -2,7 +2,7 @@
  *
  * A machine stands at a place, which is the number its node has or will have: machines join one
  * after the other, in the order of places. A node calls its connections by ids of its own; those of
- * strangers are told by the address.
+ * nonmembers are told by the address.
  */
 #include "base/check.h"
 #include "sim/world/world.h"
@@ -23,7 +23,7 @@ static node_id place_at(const struct world *world, const char *address)
 
 node_id host_place_of(const struct host *host, node_id id)
 {
-    if (id < LINK_STRANGER_FIRST || host->node == NULL) {
+    if (id < LINK_NONMEMBER_FIRST || host->node == NULL) {
         return id <= host->world->options.node_count ? id : NODE_NONE;
     }
     for (size_t i = 0; i < node_link_count(host->node->links); i++) {

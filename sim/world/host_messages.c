@@ -31,7 +31,7 @@ static bool next_part(struct raft_parts *parts, struct raft_part *out)
 
 /* ---- leaving ---- */
 
-/* Strangers may say anything: only what members say counts. */
+/* Nonmembers may say anything: only what members say counts. */
 static void check_header(struct host *host, const struct peer_header *header)
 {
     if (header->type != PEER_HELLO) {
@@ -85,6 +85,9 @@ void host_check_leaving(struct host *host, node_id to, struct bytes body)
     }
     check_header(host, &header);
     host->said_at_us[to] = host->world->now_us;
+    if (header.type == PEER_SNAPSHOT_REPLY || header.type == PEER_SNAPSHOT_ACK) {
+        host->retained_log.snapshot_at_us = host->world->now_us;
+    }
     if (header.type == PEER_LEADERLESS && !host->world->options.upgrades) {
         check_sizes(host, r);
     }

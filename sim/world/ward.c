@@ -86,13 +86,13 @@ static void peer_end(void *context, node_id to)
     const struct bytes body = buf_bytes(&place->out);
     struct letter *letter = heap_alloc_raw(sizeof *letter + body.size);
     const node_id from_id = number_of(place->node);
-    *letter =
-        (struct letter){.from_id = from_id,
-                        .to = receiver->id,
-                        .to_id = from_id == NODE_NONE || to >= LINK_STRANGER_FIRST ? NODE_NONE : to,
-                        .cluster_id = node_cluster_id(place->node->ctx),
-                        .at_ms = place->ward->now_ms + 1,
-                        .size = body.size};
+    *letter = (struct letter){
+        .from_id = from_id,
+        .to = receiver->id,
+        .to_id = from_id == NODE_NONE || to >= LINK_NONMEMBER_FIRST ? NODE_NONE : to,
+        .cluster_id = node_cluster_id(place->node->ctx),
+        .at_ms = place->ward->now_ms + 1,
+        .size = body.size};
     if (place->delayed_until_ms[letter->to] > letter->at_ms) {
         letter->at_ms = place->delayed_until_ms[letter->to];
     }

@@ -8,6 +8,7 @@
 #include "sim/audit/footprint.h"
 #include "sim/audit/heap_count.h"
 #include "sim/fault/atlas.h"
+#include "sim/fault/stranding.h"
 #include "sim/workload/leader_moves.h"
 #include "sim/world/cold_engine.h"
 #include "sim/world/draw.h"
@@ -309,6 +310,7 @@ static void step_fire(struct world *world)
     }
     watch_progress(world);
     catch_up_step(world);
+    stranding_step(world);
     /* What stays broken for ever must not begin while a damaged machine hears what it is told. */
     if (world->now_us < world->phase_until_us || damage_needs_calm(world)) {
         return;
@@ -528,11 +530,10 @@ static void sample(struct world *world)
 {
     struct footprint footprint;
     find_footprint(world, &footprint);
+    retained_log_sample(world);
     for (node_id id = 1; id <= world->options.node_count; id++) {
         host_sample(&world->hosts[id]);
-        host_history_sample(&world->hosts[id]);
-        footprint_check_disk(&world->violation, &footprint, id,
-                             disk_used_bytes(world->hosts[id].disk));
+        host_history_sample(&world->hosts[id], &footprint);
     }
     events_push(&world->events,
                 (struct event){.at_us = world->now_us + SAMPLE_US, .kind = EVENT_SAMPLE});
@@ -689,9 +690,11 @@ struct world *world_new(const struct sim_options *options)
     model_clients_init(world);
     pubsub_init(world);
     crossers_init(world);
+    deadlines_init(world);
     contenders_init(world);
     functions_init(world);
     killer_init(world);
+    rushes_init(world);
     cachers_init(world);
     large_commands_init(world);
     mover_init(world);

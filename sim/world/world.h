@@ -17,6 +17,7 @@
 #include "sim/audit/timekeeping.h"
 #include "sim/check/checks.h"
 #include "sim/check/history/history.h"
+#include "sim/check/lock_entries.h"
 #include "sim/check/maps.h"
 #include "sim/check/progress.h"
 #include "sim/fault/benign.h"
@@ -35,6 +36,7 @@
 #include "sim/workload/contender.h"
 #include "sim/workload/copier.h"
 #include "sim/workload/crosser.h"
+#include "sim/workload/crowd.h"
 #include "sim/workload/expiring.h"
 #include "sim/workload/expiry_hold.h"
 #include "sim/workload/functions.h"
@@ -46,6 +48,7 @@
 #include "sim/workload/pipeliner.h"
 #include "sim/workload/pubsub.h"
 #include "sim/workload/rover.h"
+#include "sim/workload/rush.h"
 #include "sim/workload/steward.h"
 #include "sim/workload/swapper.h"
 #include "sim/workload/teller.h"
@@ -127,9 +130,12 @@ struct world {
     struct consumers consumers;
     struct actors actors;
     struct model_client model_clients[MODEL_CLIENTS_MAX];
+    struct crowd crowd;
     struct crossers crossers;
     struct pubsub pubsub;
     struct contenders contenders;
+    struct rushes rushes;
+    struct lock_entries lock_entries;
     struct functions functions;
     struct killer killer;
     struct cacher cachers[CACHERS];

@@ -8,7 +8,7 @@
 typedef uint32_t node_id;
 #define NODE_NONE ((node_id)0)
 /* Ids of links from here on are not those of nodes: whoever is at that address. */
-#define LINK_STRANGER_FIRST ((node_id)1 << 31)
+#define LINK_NONMEMBER_FIRST ((node_id)1 << 31)
 
 /* A replication group (a shard); also the stream id of its records in the log. From 1. */
 typedef uint32_t group_id;

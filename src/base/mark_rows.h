@@ -19,6 +19,7 @@
     X(BOOT_NOT_YET_AGREED, "all nonces are known here and not yet known to be known everywhere")   \
     X(BOOT_MAP_UNASKED, "a map is not believed because it answers no question of this process")    \
     X(BOOT_HELLO_BEFORE_MAP, "a hello arrives after the map was stored by a node that has none")   \
+    X(BOOT_CLUSTER_FORGOTTEN, "all nodes of a known cluster are found empty")                      \
     X(BOOT_REMEMBERED, "a node starts with the map it had stored")                                 \
     X(HLC_COUNTS, "the hybrid clock counts on because the wall clock is behind")                   \
     /* node: life, recovery, replica */                                                            \
@@ -133,8 +134,22 @@
     X(COMPACT_REWRITTEN, "uncommitted entries are written again to free the oldest segment")       \
     X(RAFT_BATCH_SENT, "messages of several groups leave in one frame")                            \
     X(FORWARD_HINTED, "the node asked names another leader, which is asked")                       \
-    X(PAGES_PREFETCHED, "a transaction gets pages for its later commands")                         \
+    X(PAGES_PREFETCHED, "a transaction asks for several missed pages at once")                     \
+    X(REPLY_GUESSED, "a script goes on with a guessed reply after a miss")                         \
+    X(SHARD_LAGS_DEADLINE, "a shard has not reached a deadline that a transaction has passed")     \
+    X(COLLECTION_TRANSFERRED, "a transaction has staged a large collection in a shard")            \
+    X(STAGED_PAGES_DISCARDED, "a shard discards the staged pages of an aborted transaction")       \
+    X(GROUP_COMMITTED, "several transactions commit as one")                                       \
+    X(GROUP_OF_PIPELINE, "requests of one pipeline commit as one")                                 \
+    X(GROUP_MEMBER_EXPELLED, "a transaction cannot run in its group")                              \
+    X(GROUP_MEMBER_RETRIED, "a transaction is tried again after its group has ended")              \
+    X(GROUP_DISSOLVED, "a group gives up because some of its members are held up")                 \
     X(LOCK_QUEUED, "a transaction waits for a lock")                                               \
+    X(LOCK_GRANTED_AT_RELEASE, "the entry that releases a lock grants it to a waiter")             \
+    X(LOCK_SHARED, "two transactions hold one key")                                                \
+    X(LOCK_UPGRADED, "a transaction writes a key that it has locked as shared")                    \
+    X(LOCK_YIELDED, "a waiting transaction passes its keys to an older one")                       \
+    X(LOCK_RESERVED, "waiting commands get their turn between two transactions")                   \
     X(LOCK_ABORTED, "a home aborts a transaction whose coordinator is silent")                     \
     X(SCATTERED, "a request goes to several groups")                                               \
     X(SCATTER_IN_DOUBT, "a write of several groups is not whole")                                  \

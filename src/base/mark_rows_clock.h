@@ -8,6 +8,6 @@
     X(CLOCK_REWOUND, "a shard that is ahead of cluster time is rewound")                           \
     X(CLOCK_REWIND_WAITS, "a rewind waits for expired keys to be purged, or for a handover")       \
     X(CLOCK_OFFSET_TAKEN, "a shard takes keys from one that was rewound further")                  \
-    X(CLOCK_COPIES_STEP, "leaderless time steps forward to cluster time")
+    X(CLOCK_LEADERLESS_STEP, "leaderless time steps forward to cluster time")
 
 #endif

@@ -23,10 +23,12 @@
     X(LEADERLESS_READ_LATE, "too few replicas have answered a read in time")                       \
     X(LEADERLESS_MOVED, "new replicas of a leaderless shard have all there is")                    \
     X(LEADERLESS_DRAINED, "a replica that leaves has passed on what it wrote")                     \
-    X(LEADERLESS_APART, "replicas compare what they have of one that was lost")                    \
+    X(LEADERLESS_RESYNC, "replicas compare what they have of one that was lost")                   \
     X(LEADERLESS_LEFT_BEHIND, "a replica lacks what one that is gone wrote")                       \
     X(LEADERLESS_ORIGIN_FORGOTTEN, "a replica that has left needs no place in V any more")         \
     X(LEADERLESS_CONFLICT, "of two writes at about the same time one is lost")                     \
+    X(STRANDED_SENT, "a replica spreads a write that no stream has brought")                       \
+    X(STRANDED_SCANNED, "a replica scans its keys for such writes")                                \
     X(RESEND_HELD, "a retransmission waits for an echo")                                           \
     X(SUCCESSOR_TAKES_OVER, "a new shard of a leaderless keyspace has everything")                 \
     X(SUCCESSOR_UNSEALS, "a keyspace takes writes again because its successor is late")            \

@@ -117,8 +117,11 @@ static void complain_of_answer(const struct cluster_client *client, int status, 
     const char *message = json_string_value(json_object_get(json, "message"));
     const char *detail = json_string_value(json_object_get(json, "detail"));
     if (message == NULL) {
-        cluster_complain(client, "%s answered %d%s", client->http, status,
-                         status == 404 ? "; is it an older version?" : "");
+        cluster_complain(
+            client, "%s answered %d%s", client->http, status,
+            status == 404
+                ? "; is it an older version, or the port of a --profile instead of that of --http?"
+                : "");
         return;
     }
     const bool has_detail = detail != NULL && detail[0] != '\0';

@@ -196,6 +196,9 @@ void reply_elsewhere(struct buf *out, struct reply_elsewhere elsewhere)
     /* Both in one number: a map has fewer than 2^48 versions, and there are 2^14 slots. */
     reply_error(out, "ELSEWHERE", "%llu",
                 (unsigned long long)(elsewhere.job << 15 | elsewhere.passed | elsewhere.cause));
+    if (elsewhere.key.size > 0) {
+        reply_bulk(out, elsewhere.key);
+    }
 }
 
 Q_NOINLINE bool reply_is_elsewhere(struct bytes reply, struct reply_elsewhere *out_elsewhere)
@@ -212,6 +215,9 @@ Q_NOINLINE bool reply_is_elsewhere(struct bytes reply, struct reply_elsewhere *o
     }
     if (both > 0 && both <= ELSEWHERE_SPANS) { /* No reshard has the number 0. */
         *out_elsewhere = (struct reply_elsewhere){.cause = (enum elsewhere_cause)both};
+        if (reply_read(&r, &item) && item.kind == REPLY_BULK) {
+            out_elsewhere->key = item.bytes;
+        }
         return true;
     }
     *out_elsewhere =

@@ -98,6 +98,7 @@ struct reply_elsewhere {
     enum elsewhere_cause cause;
     uint64_t job;
     uint16_t passed;
+    struct bytes key; /* ELSEWHERE_LOCKED: the locked key, borrowed. Release 0.3.0 names none. */
 };
 void reply_elsewhere(struct buf *out, struct reply_elsewhere elsewhere);
 bool reply_is_elsewhere(struct bytes reply, struct reply_elsewhere *out_elsewhere);

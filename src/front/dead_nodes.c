@@ -1,6 +1,6 @@
 #include "front/dead_nodes.h"
 
-#include "node/control/health/sight.h"
+#include "node/control/health/local_status.h"
 
 void dead_nodes_name(const struct control *control,
                      const struct cluster_map *map,

@@ -4,7 +4,7 @@
 #include "front/resp/resp_isolation.h"
 #include "front/resp/resp_sentinel.h"
 #include "front/session.h"
-#include "node/control/health/sight.h"
+#include "node/control/health/local_status.h"
 
 #define CHECK_EVERY_MS 100
 

@@ -7,9 +7,9 @@
 #include "front/session.h"
 #include "node/control/backup/cut.h"
 #include "node/control/health/availability.h"
-#include "node/control/health/sight.h"
+#include "node/control/health/local_status.h"
 #include "node/leaderless/conflicts.h"
-#include "node/leaderless/copy_status.h"
+#include "node/leaderless/replica_status.h"
 #include "node/links/upgrade.h"
 #include "node/router/cross_shard/stats.h"
 
@@ -155,6 +155,11 @@ static void print_cross_shard(struct buf *out, const struct front *front)
          (double)crossing.committed},
         {"quorate_cross_shard_reads_total", "counter",
          "Reads across shards that this node served without locks.", (double)crossing.read},
+        {"quorate_cross_shard_groups_total", "counter",
+         "Groups of several transactions that this node completed as one.",
+         (double)crossing.groups},
+        {"quorate_cross_shard_grouped_total", "counter",
+         "Transactions and pipelined commands in those groups.", (double)crossing.grouped},
         {"quorate_cross_shard_failures_total", "counter",
          "Requests across shards that were refused or left in doubt.", (double)crossing.failed},
         {"quorate_cross_shard_lock_waits_total", "counter",
@@ -346,8 +351,8 @@ static void print_shard_requests(struct buf *out, const struct front *front)
 
 static void print_copies(struct buf *out, const struct front *front)
 {
-    struct copies_summary copies;
-    node_copies_summary(front->node->copies, &copies);
+    struct leaderless_summary copies;
+    node_leaderless_summary(front->node->leaderless, &copies);
     const struct number numbers[] = {
         {"quorate_copies", "gauge", "Replicas of leaderless shards that are here.",
          (double)copies.count},
@@ -370,7 +375,11 @@ static void print_copies(struct buf *out, const struct front *front)
          "Hints given up: over the limit, or their replica left the shard.",
          (double)copies.hints_dropped},
         {"quorate_conflicts_total", "counter", "Writes that lost against another one.",
-         (double)node_conflict_total(front->node->copies)},
+         (double)node_conflict_total(front->node->leaderless)},
+        {"quorate_stranded_writes_sent_total", "counter", "Writes sent for a silent origin.",
+         (double)copies.stranded_sent},
+        {"quorate_stranded_keys_scanned_total", "counter", "Keys scanned to find such writes.",
+         (double)copies.stranded_scanned},
         {"quorate_copy_comparisons_total", "counter", "Comparisons of a copy with the others.",
          (double)copies.comparisons},
         {"quorate_copy_repairs_total", "counter", "Keys that were wrong here, and are mended.",

@@ -3,7 +3,7 @@
 #define Q_FRONT_REQUEST_LEVEL_H
 
 #include "db/request.h"
-#include "node/control/health/sight.h"
+#include "node/control/health/local_status.h"
 
 /* In this keyspace: its engine has it, and its floor allows it. */
 bool request_level_is_possible(const struct cluster_keyspace *keyspace,

@@ -14,7 +14,7 @@
 #include "front/session_private.h"
 #include "front/tracking/tracking.h"
 #include "node/context/causal.h"
-#include "node/control/health/sight.h"
+#include "node/control/health/local_status.h"
 
 #include <stdio.h>
 

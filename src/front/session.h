@@ -125,7 +125,8 @@ struct front {
     const char *data_directory; /* For INFO and CONFIG GET dir. */
     /* This node's place among the cluster's first ones, for dialects that number their servers. */
     unsigned place;
-    int64_t last_ring_time; /* That the dialect `ring` gave a value. */
+    int64_t last_ring_time;      /* That the dialect `ring` gave a value. */
+    struct list held_ring_calls; /* Oldest first; all zero before the first. */
     /* Of the dialect `partitioned`: the replicas that a partition is to have; whether this node was
      * started to be added later; and the change of the view that it is making (its own). */
     uint8_t partition_size;

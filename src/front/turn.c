@@ -1,5 +1,6 @@
 #include "front/turn.h"
 
+#include "compat/ring/front/ring_session.h"
 #include "front/acl/directory.h"
 #include "front/metrics.h"
 #include "front/pubsub/audience.h"
@@ -30,6 +31,7 @@ void front_turn(struct front *front)
     resp_functions_turn(front, now_ms);
     script_caches_turn(front, now_ms);
     tracking_turn(front, now_ms);
+    ring_held_turn(front, now_ms);
     if (front->metrics != NULL) {
         command_rate_sample(&front->metrics->commands.rate, front->commands_processed, now_ms);
     }
@@ -49,6 +51,8 @@ uint64_t front_deadline(const struct front *front)
     const uint64_t transfers_ms = transfers_deadline(front);
     at_ms = swap_ms < at_ms ? swap_ms : at_ms;
     at_ms = transfers_ms < at_ms ? transfers_ms : at_ms;
+    const uint64_t ring_ms = ring_held_deadline(front);
+    at_ms = ring_ms < at_ms ? ring_ms : at_ms;
     at_ms = audience_has_work(front) ? 0 : at_ms;
     return tracking_ms < at_ms ? tracking_ms : at_ms;
 }

@@ -513,7 +513,7 @@ void peer_link_end(struct peer_link *link)
     link->in_message = false;
     const size_t size = buf_size(&link->queue) - link->message_at;
     const node_id self = link->options.self(link->options.context);
-    const bool knows_peer = self != NODE_NONE && link->options.peer < LINK_STRANGER_FIRST;
+    const bool knows_peer = self != NODE_NONE && link->options.peer < LINK_NONMEMBER_FIRST;
     const struct frame frame = {
         .flags = link->is_control ? FRAME_CONTROL : 0,
         .cluster_id = link->options.cluster_id(link->options.context),

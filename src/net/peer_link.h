@@ -42,7 +42,7 @@ struct peer_link;
 #define PEER_BACK_SIZE_MAX 1024
 
 struct peer_link_options {
-    node_id peer;                 /* From LINK_STRANGER_FIRST on: whoever is at that address. */
+    node_id peer;                 /* From LINK_NONMEMBER_FIRST on: whoever is at that address. */
     struct address address;       /* Looked up anew for every dial: its numbers may change. */
     size_t queue_size_max;        /* 0 = PEER_QUEUE_SIZE_MAX. */
     const struct tls_policy *tls; /* Borrowed; NULL = plain. */

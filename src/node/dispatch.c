@@ -2,9 +2,9 @@
 #include "base/mark.h"
 #include "node/context/context.h"
 #include "node/control/disaster/rescued.h"
+#include "node/control/health/local_status.h"
 #include "node/control/health/reachability.h"
 #include "node/control/health/replica_health.h"
-#include "node/control/health/sight.h"
 #include "node/control/map/map_exchange.h"
 #include "node/control/membership/about.h"
 #include "node/control/membership/claims.h"
@@ -14,16 +14,16 @@
 #include "node/control/membership/membership.h"
 #include "node/control/membership/policy.h"
 #include "node/control/rebalance/slow_disk.h"
-#include "node/leaderless/copies.h"
-#include "node/leaderless/copy_rejoin.h"
 #include "node/leaderless/hints/hints.h"
+#include "node/leaderless/rejoin.h"
+#include "node/leaderless/shards.h"
 #include "node/links/broadcast.h"
 #include "node/links/cluster_clock.h"
+#include "node/links/nonmembers.h"
 #include "node/links/peer_message.h"
 #include "node/links/peers.h"
 #include "node/links/relay.h"
 #include "node/links/resend.h"
-#include "node/links/strangers.h"
 #include "node/links/upgrade.h"
 #include "node/node.h"
 #include "node/raft/busy.h"
@@ -51,7 +51,7 @@ static bool note_incarnation(struct node *node, node_id from, const struct peer_
     if (header->from_incarnation > peer->incarnation) {
         const bool known_before = peer->incarnation != 0;
         peer->incarnation = header->from_incarnation;
-        copies_ignore_peer_until(peer, 0);
+        leaderless_ignore_peer_until(peer, 0);
         resume_driver_meet(node->groups, from, header->from_incarnation);
         peer->asked_at_ms = 0;
         router_peer_restarted(peer);
@@ -71,8 +71,8 @@ static bool note_peer(struct node *node, node_id from, const struct peer_header 
 {
     struct peer *peer = links_peer(node->links, from);
     if (header->from_incarnation == peer->incarnation && node->ctx->options.resume_delay_ms > 0 &&
-        sight_was_away(node->control, peer)) {
-        copies_ignore_peer_until(peer, node->ctx->now_ms + node->ctx->options.resume_delay_ms);
+        peer_was_away(node->control, peer)) {
+        leaderless_ignore_peer_until(peer, node->ctx->now_ms + node->ctx->options.resume_delay_ms);
     }
     if (!note_incarnation(node, from, header)) {
         return false;
@@ -210,9 +210,9 @@ static void receive_by_type(struct node *node,
         return;
     case PEER_CHECKSUM: receive_report(node->groups, from, r); return;
     case PEER_REBUILD: receive_rebuild(node->groups, from, r); return;
-    case PEER_LEADERLESS: copies_receive(node->copies, from, r); return;
-    case PEER_HINTS: hints_receive(node->copies, from, header->map_version, r); return;
-    case PEER_HINTS_ACK: hints_acknowledged(node->copies, from, r); return;
+    case PEER_LEADERLESS: leaderless_shards_receive(node->leaderless, from, r); return;
+    case PEER_HINTS: hints_receive(node->leaderless, from, header->map_version, r); return;
+    case PEER_HINTS_ACK: hints_acknowledged(node->leaderless, from, r); return;
     case PEER_CHECKSUM_VERDICT: receive_verdict(node, from, header, r); return;
     case PEER_SNAPSHOT_CHUNK: receive_chunk(node->groups, from, r); return;
     case PEER_SNAPSHOT_DATA: snapshot_receive_data(node->groups, from, r); return;
@@ -313,7 +313,7 @@ void node_peer_changed(struct node *node, node_id id, bool connected)
     struct peer *peer = links_peer(node->links, id);
     node->ctx->now_ms = node->ctx->env->monotonic_ms(node->ctx->env->context);
     if (peer == NULL) {
-        strangers_changed(node->links, id, connected);
+        nonmembers_changed(node->links, id, connected);
         return;
     }
     peer->connected = connected;
@@ -328,8 +328,8 @@ void node_peer_changed(struct node *node, node_id id, bool connected)
         forward_check_reconnected(node->router, id);
         claims_connected(node->control, id);
         leader_notices_renew(node->groups);
-        copies_met(node->copies, id);
-        copies_rejoin(node->copies, id);
+        leaderless_shards_met(node->leaderless, id);
+        leaderless_shards_rejoin(node->leaderless, id);
         resume_driver_hurry(node->groups); /* The peer may have missed the last query. */
     } else {
         forward_peer_lost(node->router, id);

@@ -4,7 +4,7 @@
 #include "node/control/control.h"
 #include "node/control/rebalance/placing.h"
 #include "node/control/rebalance/resharding.h"
-#include "node/leaderless/copies.h"
+#include "node/leaderless/shards.h"
 #include "node/links/peers.h"
 #include "node/node.h"
 #include "node/raft/groups.h"
@@ -18,7 +18,7 @@ static void peer_added(struct peer *peer)
 {
     groups_peer_added(peer);
     router_peer_added(peer);
-    copies_peer_added(peer);
+    leaderless_shards_peer_added(peer);
     control_peer_added(peer);
 }
 
@@ -26,7 +26,7 @@ static void peer_freed(struct peer *peer)
 {
     groups_peer_freed(peer);
     router_peer_freed(peer);
-    copies_peer_freed(peer);
+    leaderless_shards_peer_freed(peer);
     control_peer_freed(peer);
 }
 

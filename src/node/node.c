@@ -9,7 +9,7 @@
 #include "node/control/membership/joining.h"
 #include "node/control/membership/policy.h"
 #include "node/events.h"
-#include "node/leaderless/copies.h"
+#include "node/leaderless/shards.h"
 #include "node/links/peers.h"
 #include "node/raft/checksum.h"
 #include "node/raft/groups.h"
@@ -27,8 +27,9 @@ int node_start(const struct node_options *options,
     node->links = links_new(node->ctx, node_links_events(node));
     node->groups = groups_new(node->ctx, node->links, node_groups_events(node));
     node->router = router_new(node->ctx, node->links, node->groups);
-    node->copies = copies_new(node->ctx, node->links, node->groups, node->router);
-    node->control = control_new(node->ctx, node->links, node->groups, node->router, node->copies);
+    node->leaderless = leaderless_shards_new(node->ctx, node->links, node->groups, node->router);
+    node->control =
+        control_new(node->ctx, node->links, node->groups, node->router, node->leaderless);
     const int err = control_start(node->control, error, error_size);
     if (err != Q_OK) {
         node_free(node);
@@ -54,11 +55,11 @@ void node_free(struct node *node)
     snapshot_send_stop(node->groups);
     snapshot_receive_stop(node->groups);
     checksum_stop(node->groups);
-    copies_stop(node->copies);
+    leaderless_shards_stop(node->leaderless);
 
     control_free(node->control);
     links_free(node->links); /* Peers are in lists of the parts that follow. */
-    copies_free(node->copies);
+    leaderless_shards_free(node->leaderless);
     router_free(node->router);
     groups_free(node->groups);
     node_context_free(node->ctx);

@@ -34,7 +34,7 @@ struct node {
     struct links *links;
     struct groups *groups;
     struct router *router;
-    struct copies *copies;
+    struct leaderless_shards *leaderless;
     struct control *control;
 };
 

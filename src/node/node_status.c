@@ -4,8 +4,8 @@
 #include "node/context/context.h"
 #include "node/control/membership/joining.h"
 #include "node/control/membership/membership.h"
-#include "node/leaderless/copy_clock.h"
-#include "node/leaderless/copy_time.h"
+#include "node/leaderless/clock_driver.h"
+#include "node/leaderless/time_lead.h"
 #include "node/links/broadcast.h"
 #include "node/links/cluster_clock.h"
 #include "node/links/peers.h"
@@ -19,8 +19,9 @@
 void node_clock_status(const struct node *node, struct node_clock_status *out_status)
 {
     const uint64_t now_ms = cluster_clock_peek(node->links);
-    const bool has_leaderless = copies_know_time(node->copies);
-    const uint64_t leaderless_ms = copies_time_ms(node->copies) - copy_time_lead_ms(node->copies);
+    const bool has_leaderless = leaderless_clock_is_set(node->leaderless);
+    const uint64_t leaderless_ms =
+        leaderless_clock_peek_ms(node->leaderless) - leaderless_time_lead_ms(node->leaderless);
     *out_status = (struct node_clock_status){
         .now_ms = now_ms,
         .sample_count = cluster_clock_sample_count(node->links),
@@ -28,7 +29,7 @@ void node_clock_status(const struct node *node, struct node_clock_status *out_st
         .is_confirmed = cluster_clock_is_confirmed(node->links, 0),
         .has_leaderless = has_leaderless,
         .leaderless_ahead_ms = has_leaderless ? (int64_t)(leaderless_ms - now_ms) : 0,
-        .leaderless_lead_ms = copy_time_lead_ms(node->copies),
+        .leaderless_lead_ms = leaderless_time_lead_ms(node->leaderless),
     };
 }
 

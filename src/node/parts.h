@@ -5,13 +5,13 @@
 #ifndef Q_NODE_PARTS_H
 #define Q_NODE_PARTS_H
 
-struct node_context; /* Options, clock, storage, identity and the cached cluster map. */
-struct links;        /* Peers, their health, and cluster time. */
-struct groups;       /* Raft shards. */
-struct router;       /* Requests, from admission to reply. */
-struct copies;       /* Leaderless shards. */
-struct control;      /* The cluster map, membership, rebalancing, backup and recovery. */
-struct node;         /* All of them (node/node.h). */
+struct node_context;      /* Options, clock, storage, identity and the cached cluster map. */
+struct links;             /* Peers, their health, and cluster time. */
+struct groups;            /* Raft shards. */
+struct router;            /* Requests, from admission to reply. */
+struct leaderless_shards; /* Leaderless shards. */
+struct control;           /* The cluster map, membership, rebalancing, backup and recovery. */
+struct node;              /* All of them (node/node.h). */
 
 struct peer;
 

@@ -3,9 +3,9 @@
 #include "base/os/log.h"
 #include "node/context/context.h"
 #include "node/control/backup/cut.h"
+#include "node/control/health/local_status.h"
 #include "node/control/health/reachability.h"
 #include "node/control/health/replica_health.h"
-#include "node/control/health/sight.h"
 #include "node/control/lifecycle/lifecycle.h"
 #include "node/control/map/map_exchange.h"
 #include "node/control/map/root.h"
@@ -19,12 +19,12 @@
 #include "node/control/rebalance/placing.h"
 #include "node/control/rebalance/planning.h"
 #include "node/control/rebalance/resharding.h"
-#include "node/leaderless/copies.h"
-#include "node/leaderless/copy_status.h"
 #include "node/leaderless/hints/hints.h"
+#include "node/leaderless/replica_status.h"
+#include "node/leaderless/shards.h"
 #include "node/links/broadcast.h"
 #include "node/links/cluster_clock.h"
-#include "node/links/strangers.h"
+#include "node/links/nonmembers.h"
 #include "node/links/upgrade.h"
 #include "node/node.h"
 #include "node/raft/checksum.h"
@@ -72,14 +72,14 @@ static void start_groups(struct node *node)
     X(control, boot_driver_tick, boot_driver_deadline)                                             \
     X(control, joining_tick, joining_deadline)                                                     \
     X(control, hosting_tick, hosting_deadline)                                                     \
-    X(links, strangers_tick, strangers_deadline)
+    X(links, nonmembers_tick, nonmembers_deadline)
 
 /* These run once the node has its cluster. */
 #define MEMBER_TASKS(X)                                                                            \
     X(links, cluster_clock_tick, cluster_clock_deadline)                                           \
     X(groups, resume_driver_tick, resume_driver_deadline)                                          \
     X(groups, liveness_tick, liveness_deadline)                                                    \
-    X(control, sight_tick, sight_deadline)                                                         \
+    X(control, peer_ping_tick, peer_ping_deadline)                                                 \
     X(control, reachability_tick, reachability_deadline)                                           \
     X(control, replica_health_tick, replica_health_deadline)                                       \
     X(groups, disk_space_tick, disk_space_deadline)                                                \
@@ -102,8 +102,8 @@ static void start_groups(struct node *node)
     X(control, resharding_turn, resharding_deadline)                                               \
     X(control, planning_turn, planning_deadline)                                                   \
     X(control, retire_tick, retire_deadline)                                                       \
-    X(copies, copies_turn, copies_deadline)                                                        \
-    X(copies, hints_turn, hints_deadline)                                                          \
+    X(leaderless, leaderless_shards_turn, leaderless_shards_deadline)                              \
+    X(leaderless, hints_turn, hints_deadline)                                                      \
     X(links, broadcasts_turn, broadcasts_deadline)
 
 /* Requests may wait for a cluster, so these always run. */
@@ -268,7 +268,7 @@ void node_log_done(struct node *node, int result)
         return;
     }
     schedule_log_done(node->groups);
-    copies_log_done(node->copies);
-    hints_log_done(node->copies);
+    leaderless_shards_log_done(node->leaderless);
+    hints_log_done(node->leaderless);
     raft_batches_send(node->groups);
 }

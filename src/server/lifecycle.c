@@ -12,7 +12,7 @@
 #include "base/os/clock.h"
 #include "base/os/log.h"
 #include "core/cluster/processes.h"
-#include "node/leaderless/copy_status.h"
+#include "node/leaderless/replica_status.h"
 #include "server/notify.h"
 #include "server/server_private.h"
 
@@ -70,7 +70,7 @@ static void dump_state(struct server *server)
 static void start_draining(struct server *server, const struct node_status *status)
 {
     server->stage = SERVER_DRAINING;
-    const bool coordinates = node_copy_count(server->node->copies) > 0;
+    const bool coordinates = node_leaderless_count(server->node->leaderless) > 0;
     if (coordinates) {
         router_announce_stop(server->node->router);
     }

@@ -135,7 +135,7 @@ void server_peer_end(void *context, node_id to)
         return;
     }
     const node_id from = self(server);
-    const bool knows_peer = from != NODE_NONE && to < LINK_STRANGER_FIRST;
+    const bool knows_peer = from != NODE_NONE && to < LINK_NONMEMBER_FIRST;
     const struct frame frame = {
         .cluster_id = cluster_id(server), .from = from, .to = knows_peer ? to : NODE_NONE};
     endpoint_end(server->endpoint, link->cell, &frame);
@@ -165,7 +165,7 @@ static bool is_connected(const struct server_link *link)
 }
 
 /* A member is known by its nonce: after a start at another address the map has the old one, until
- * the cells have talked. Of a stranger there is only the address. */
+ * the cells have talked. Of a nonmember there is only the address. */
 static bool find_cell(const struct server *server, const struct node_link *wanted, size_t *out_cell)
 {
     if (server->endpoint == NULL) {
@@ -205,9 +205,9 @@ static struct peer_link *dial(struct server *server, const struct node_link *wan
     return peer_link_new(server->loop, &options);
 }
 
-static bool is_isolated(const struct server *server, uint16_t peer_port)
+static bool is_isolated(const struct server *server, const struct address *peer)
 {
-    return lab_board_isolates(server->lab, server->partition, peer_port, server->config.cell_count,
+    return lab_board_isolates(server->lab, server->partition, peer, server->config.cell_count,
                               server->config.cell_port_step);
 }
 
@@ -216,7 +216,7 @@ static bool is_cut(const struct server *server, const struct node_link *wanted)
 {
     struct address address;
     return server->partition != 0 && address_parse(wanted->address, &address) &&
-           is_isolated(server, address.port) != is_isolated(server, server->config.peer.port);
+           is_isolated(server, &address) != is_isolated(server, &server->config.peer);
 }
 
 /* Takes a link that is still wanted over into `out`, or dials a new one. */

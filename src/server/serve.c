@@ -165,6 +165,15 @@ static int open_process(const struct config *config,
 static void warn_of_profile(const struct config *config)
 {
     const struct http_door_config *own = &config->http[config->http_count - 1];
+    if (config->tls.is_on && config->tls.cert[0] != '\0' && !config->tls.allows_plain) {
+        if (config->admin_password[0] == '\0' && !config->tls.checks_clients) {
+            (void)fprintf(stderr,
+                          "quorate serve: warning: profile %s has no passwords: whoever reaches "
+                          "%s:%u can read and change everything\n",
+                          config->profile, own->listen.host, (unsigned)own->listen.port);
+        }
+        return;
+    }
     if (config->admin_password[0] != '\0') {
         (void)fprintf(stderr,
                       "quorate serve: warning: profile %s has no TLS: whoever reaches the peer "
@@ -274,8 +283,9 @@ int serve_main(int argc, char *const *argv, char *const *environment)
                               "node; leave --cells out\n");
         goto out;
     }
-    if (profile_chosen(&options) != NULL && options_is_set(&options, "tls-cert")) {
-        (void)fprintf(stderr, "quorate serve: tls-cert: the clients of a profile know no TLS\n");
+    if (profile_chosen(&options) != NULL && profile_chosen(&options)->dialect == NULL &&
+        options_is_set(&options, "tls-cert")) {
+        (void)fprintf(stderr, "quorate serve: tls-cert: the clients of this profile have no TLS\n");
         goto out;
     }
     if (profile_chosen(&options) != NULL && profile_chosen(&options)->run != NULL) {

@@ -84,6 +84,7 @@ struct engine_ops {
 struct engine {
     const struct engine_ops *ops;
     struct ingester *ingester; /* Set and owned by the engine's owner; NULL = it is in memory. */
+    struct trial *trial;       /* Borrowed; NULL unless it lacks rows (db/machine/trial.h). */
 };
 
 #define ROCKS_CACHE_SIZE_DEFAULT ((size_t)64 * 1024 * 1024)

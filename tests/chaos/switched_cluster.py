@@ -21,8 +21,9 @@ def mac(node, reachable=True):
 
 
 class SwitchedCluster:
-    def __init__(self, count, options=()):
+    def __init__(self, count, options=(), program=QUORATE):
         self.nodes = list(range(1, count + 1))
+        self.programs = dict.fromkeys(self.nodes, program)
         self.options = list(options)
         self.directory = new_directory()
         self.hosts = {}
@@ -64,8 +65,8 @@ class SwitchedCluster:
         self.starts += 1
         here = address(node)
         self.processes[node] = Process(
-            ["nsenter", "-t", self.hosts[node].pid, "-n", QUORATE, "serve", "--insecure",
-             "--data-dir", self.directory / str(node),
+            ["nsenter", "-t", self.hosts[node].pid, "-n", self.programs[node], "serve",
+             "--insecure", "--data-dir", self.directory / str(node),
              "--cluster", ",".join(f"{address(each)}:{PEER_PORT}" for each in self.nodes),
              "--listen", f"{here}:{RESP_PORT}", "--http", f"{here}:{HTTP_PORT}",
              "--peer", f"{here}:{PEER_PORT}", *sharded(self.options)],

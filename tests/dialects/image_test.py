@@ -24,6 +24,7 @@ from harness import (case, contains, equal, expect, http_get, main, note, resp, 
 from hosts import do  # noqa: E402
 from memory_sweep import BUDGET, OPTIONS, Sweep  # noqa: E402
 from mixed_writes import MixedWrites  # noqa: E402
+from system_pages import commands, paste  # noqa: E402
 
 SETTLE_S = 30
 STOP_S = 5
@@ -250,6 +251,15 @@ def run_lines():
                (200, 201), SETTLE_S, "sharded takes a key")
     wait_until(lambda: ask(8087, "GET", "/kvs/x", {"causal-metadata": None})[1].get("value") == 1,
                SETTLE_S, "sharded has it at another node")
+
+
+@case("the Docker sessions of docs/systems work as pasted")
+def pages():
+    for name in ("partitioned", "sharded"):
+        need_image()
+        (first, _), *rest = commands(name, "bash")
+        equal(first, "docker build -t quorate .")  # The first case has built that image.
+        paste([('docker() { podman "$@"; }', ""), *rest], ROOT)
 
 
 @case("a node that has hardly begun stops at once")

@@ -85,6 +85,11 @@ def give_up_second_cluster(cluster):
     identity = (cluster.directory / "data1" / "identity").read_bytes()
     cluster.processes[2].send_signal(signal.SIGCONT)
     old = wait_until(foreign, SETTLE_S, "the clusters meet")[0]["cluster_id"]
+    wait_until(lambda: cluster.native(1, "/status")["refuses_writes"], SETTLE_S, "the verdict")
+    status, answer = (cluster.ask(1, "PUT", "/kvs/x", value="2") if cluster.profile == "sharded"
+                      else cluster.key(1, "PUT", "x", None, value="2"))
+    expect(status == 503 and answer["error"].startswith("writes are refused")
+           and "split brain" in str(answer) and "--http" in str(answer), f"{answer}")
     code, _, error = run([QUORATE, "split-brain", "keep", old,
                           "--http", f"127.0.0.2:{cluster.port + 1}"])
     equal(code, 0, error)
@@ -152,6 +157,8 @@ def ring():
     for pair in ((0, 1), (0, 2), (1, 2), (2, 3)) if LONG else ((0, 1),):
         wait_until(is_whole, SETTLE_S, "every replica has its keys")
         servers.kill(*pair)
+        output = servers.program("shell", "--profile", "ring", stdin="get 128 one\n")[1]
+        expect("value128" in str(output), f"the shell finds a live server: {output}")
         for server in pair:
             shutil.rmtree(servers.data_directory(server))
         servers.start(*pair)

@@ -283,6 +283,22 @@ def sharded():
             equal((target.ok("DBSIZE"), target.ok("GET", "key:2")), (source.ok("DBSIZE"), b"1"))
 
 
+@case("a large RENAME across shards needs no new snapshot, also if it outlasts --timeout-ms",
+      long_only=True)
+def large_rename():
+    with Redis() as source:
+        following = importer(source, "--keyspace", 27, "--timeout-ms", 1000)
+        create_keyspace(27, "--shards", 8)
+        with following:
+            for _ in range(60):
+                source.ok("RPUSH", "{a}building", *["x" * 2000] * 500)
+                following.catch_up(source)
+            source.ok("RENAME", "{a}building", "{b}live")
+            following.catch_up(source)
+            with here(27) as target:
+                equal((target.ok("LLEN", "{b}live"), source.info("sync_full")), (30_000, "1"))
+
+
 @case("a batch that is too large is split, and SWAPDB or a lost backlog loads a new snapshot",
       long_only=True)
 def new_snapshots():

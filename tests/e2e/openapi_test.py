@@ -229,6 +229,11 @@ def console():
         ask(404, "GET", f"{nowhere}/{name}")
     ask(400, "GET", f"{here}/placement?ttl=1")
     ask(400, "GET", f"{here}/locate")
+    for status, body in ((200, b'{"prefixes": ["a"]}'), (400, b"{}"), (409, b'{"splits": ["m"]}'),
+                         (413, b" " * 70000)):
+        ask(status, "POST", f"{here}/forecast", JSON, body)
+    ask(404, "POST", f"{nowhere}/forecast", JSON, b"{}")
+    ask(415, "POST", f"{here}/forecast", BYTES, b"{}")
     ask(200, "POST", f"{here}/commands", JSON, b'[["LRANGE", "list", 0, -1], ["GET", "list"]]')
     ask(400, "POST", f"{here}/commands", JSON, b'[["SUBSCRIBE", "news"]]')
     ask(404, "POST", f"{nowhere}/commands", JSON, b"[]")

@@ -1,5 +1,6 @@
 /* Fuzz: the messages of transactions across shards. What decodes is encoded to the same bytes. */
 #include "base/check.h"
+#include "db/collection/page_export.h"
 #include "db/cross_shard/messages.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -23,6 +24,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         }
         Q_CHECK(bytes_equal(buf_bytes(&out), set.changes));
     }
+    r = reader_of(in);
+    const struct page_path path = page_path_read(&r);
+    if (reader_is_done(&r)) {
+        buf_clear(&out);
+        page_path_write(&out, &path);
+        Q_CHECK(bytes_equal(buf_bytes(&out), in));
+    }
+    (void)page_list_is_sound(in);
     (void)key_list_is_sound(in);
     buf_deinit(&out);
     return 0;

@@ -38,27 +38,27 @@ static void check_message(struct bytes message, struct bytes piece, struct deliv
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
-    struct copies *copies = heap_alloc(sizeof *copies);
-    copies->ctx = heap_alloc(sizeof *copies->ctx);
+    struct leaderless_shards *leaderless = heap_alloc(sizeof *leaderless);
+    leaderless->ctx = heap_alloc(sizeof *leaderless->ctx);
     struct delivered delivered[PEERS] = {{0}};
     struct reader r = reader_of(bytes_of(data, size));
-    copies->ctx->identity.incarnation = 1;
-    copies->links = heap_alloc(sizeof *copies->links);
-    copies->links->ctx = copies->ctx;
-    copies->pieces = pieces_new();
+    leaderless->ctx->identity.incarnation = 1;
+    leaderless->links = heap_alloc(sizeof *leaderless->links);
+    leaderless->links->ctx = leaderless->ctx;
+    leaderless->pieces = pieces_new();
     while (reader_left(&r) > 0 && !r.failed) {
         const node_id peer = read_u8(&r) % PEERS;
         const struct bytes piece = read_bytes(&r, read_u8(&r));
         struct buf message;
-        if (pieces_receive(copies, peer + 1, piece, &message)) {
+        if (pieces_receive(leaderless, peer + 1, piece, &message)) {
             check_message(buf_bytes(&message), piece, &delivered[peer]);
             buf_deinit(&message);
         }
-        Q_CHECK(pieces_incoming(copies, peer + 1).size <= size);
+        Q_CHECK(pieces_incoming(leaderless, peer + 1).size <= size);
     }
-    pieces_free(copies->pieces);
-    heap_free(copies->ctx);
-    heap_free(copies->links);
-    heap_free(copies);
+    pieces_free(leaderless->pieces);
+    heap_free(leaderless->ctx);
+    heap_free(leaderless->links);
+    heap_free(leaderless);
     return 0;
 }

@@ -22,13 +22,13 @@
 #include "harness/fake_probe.h"
 #include "harness/session_waits.h"
 #include "node/control/backup/cut.h"
+#include "node/control/health/local_status.h"
 #include "node/control/health/readiness.h"
-#include "node/control/health/sight.h"
 #include "node/control/map/events.h"
 #include "node/control/membership/joining.h"
 #include "node/control/rebalance/resharding.h"
 #include "node/leaderless/conflicts.h"
-#include "node/leaderless/copy_status.h"
+#include "node/leaderless/replica_status.h"
 #include "node/links/broadcast.h"
 #include "node/router/blocking/unblock.h"
 #include "node/router/cross_shard/stats.h"
@@ -568,19 +568,20 @@ const struct node_event *node_event_at(const struct control *control, size_t pla
     return &events[place];
 }
 
-uint64_t node_conflict_total(const struct copies *copies)
+uint64_t node_conflict_total(const struct leaderless_shards *leaderless)
 {
-    (void)copies;
+    (void)leaderless;
     return 2;
 }
 
-size_t node_conflict_count(const struct copies *copies)
+size_t node_conflict_count(const struct leaderless_shards *leaderless)
 {
-    (void)copies;
+    (void)leaderless;
     return 1;
 }
 
-const struct node_conflict *node_conflict_at(const struct copies *copies, size_t place)
+const struct node_conflict *node_conflict_at(const struct leaderless_shards *leaderless,
+                                             size_t place)
 {
     static const struct node_conflict conflict = {.keyspace = 1,
                                                   .wall_ms = 1700000000000,
@@ -592,7 +593,7 @@ const struct node_conflict *node_conflict_at(const struct copies *copies, size_t
                                                   .value_size = 3,
                                                   .key = "k",
                                                   .value = "old"};
-    (void)copies;
+    (void)leaderless;
     (void)place;
     return &conflict;
 }
@@ -615,20 +616,23 @@ void node_move_status(const struct control *control, struct node_move_status *ou
     *out_status = (struct node_move_status){.moving = 2, .misplaced = 1, .planned = 1};
 }
 
-void node_copy_status(const struct copies *copies, size_t place, struct copy_status *out_status)
+void node_leaderless_status(const struct leaderless_shards *leaderless,
+                            size_t place,
+                            struct leaderless_status *out_status)
 {
-    (void)copies;
+    (void)leaderless;
     *out_status =
-        (struct copy_status){.group = (group_id)(place + 2),
-                             .is_whole = place == 0,
-                             .applied = {.count = 1, .entries = {{.hlc = 9, .origin = 3}}},
-                             .last_writes = {7}};
+        (struct leaderless_status){.group = (group_id)(place + 2),
+                                   .is_whole = place == 0,
+                                   .applied = {.count = 1, .entries = {{.hlc = 9, .origin = 3}}},
+                                   .last_writes = {7}};
 }
 
-void node_copies_summary(const struct copies *copies, struct copies_summary *out_summary)
+void node_leaderless_summary(const struct leaderless_shards *leaderless,
+                             struct leaderless_summary *out_summary)
 {
-    (void)copies;
-    *out_summary = (struct copies_summary){.count = 1, .peer_count = 1, .peers = {{.node = 2}}};
+    (void)leaderless;
+    *out_summary = (struct leaderless_summary){.count = 1, .peer_count = 1, .peers = {{.node = 2}}};
 }
 
 const struct resharding_stats *node_resharding_stats(const struct control *control)

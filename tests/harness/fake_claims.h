@@ -1,11 +1,13 @@
-/* node/control/membership/claims.h and ignored_list.h for tests that replace the node: it has met
- * no other cluster. */
+/* node/control/membership/claims.h and its neighbours for tests that replace the node: it has met
+ * no other cluster, and waits for nothing. */
 #ifndef Q_TESTS_HARNESS_FAKE_CLAIMS_H
 #define Q_TESTS_HARNESS_FAKE_CLAIMS_H
 
 #include "base/err.h"
+#include "node/control/health/readiness.h"
 #include "node/control/membership/claims.h"
 #include "node/control/membership/ignored_list.h"
+#include "node/control/membership/membership.h"
 
 #include <stdio.h>
 
@@ -29,6 +31,19 @@ bool node_is_claimed(const struct control *control)
     return false;
 }
 
+bool membership_is_blocked(const struct control *control)
+{
+    (void)control;
+    return false;
+}
+
+bool node_awaits_keys(const struct control *control, const struct cluster_shard *shard)
+{
+    (void)control;
+    (void)shard;
+    return false;
+}
+
 int node_keep_cluster(struct control *control, uint64_t cluster_id, char *error, size_t error_size)
 {
     (void)control;
@@ -38,10 +53,10 @@ int node_keep_cluster(struct control *control, uint64_t cluster_id, char *error,
 }
 
 enum ignored_list node_ignored_list(const struct control *control,
-                                    struct cluster_address *out_stranger)
+                                    struct cluster_address *out_nonmember)
 {
     (void)control;
-    (void)out_stranger;
+    (void)out_nonmember;
     return IGNORED_LIST_NONE;
 }
 

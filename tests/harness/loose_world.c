@@ -1,7 +1,7 @@
 #include "harness/loose_world.h"
 
 #include "harness/node_inside.h"
-#include "node/leaderless/copy_status.h"
+#include "node/leaderless/replica_status.h"
 
 #include <stdio.h>
 
@@ -131,9 +131,11 @@ bool loose_agrees(void)
     }
     for (size_t i = 0; i < found->replicas.count; i++) {
         struct node *node = loose_node(found->replicas.nodes[i]);
-        const struct copy *copy = node != NULL ? groups_copy(node->groups, found->group) : NULL;
-        const uint64_t here =
-            copy != NULL && !copy->is_new ? node_copy_hash(node->copies, loose_shard()) : 0;
+        const struct leaderless_replica *replica =
+            node != NULL ? groups_leaderless(node->groups, found->group) : NULL;
+        const uint64_t here = replica != NULL && leaderless_has_state(replica)
+                                  ? node_leaderless_hash(node->leaderless, loose_shard())
+                                  : 0;
         if (here == 0 || (hash != 0 && here != hash)) {
             return false;
         }

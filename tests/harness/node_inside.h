@@ -18,7 +18,7 @@
 #include "node/control/rebalance/planning.h"
 #include "node/control/rebalance/private.h"
 #include "node/control/state.h"
-#include "node/leaderless/copy_clock.h"
+#include "node/leaderless/clock_driver.h"
 #include "node/leaderless/private.h"
 #include "node/links/private.h"
 #include "node/links/upgrade.h"

@@ -97,7 +97,7 @@ static void world_peer_end(void *context, node_id id)
                                       .to_id = id,
                                       .cluster_id = node_cluster_id(place->node->ctx),
                                       .size = body.size};
-    if (message->from_id == NODE_NONE || id >= LINK_STRANGER_FIRST) {
+    if (message->from_id == NODE_NONE || id >= LINK_NONMEMBER_FIRST) {
         message->to_id = NODE_NONE; /* As peer_link_end. */
     }
     memcpy(message->body, body.data, body.size);

@@ -18,7 +18,7 @@ struct world;
 enum world_verdict { WORLD_PASS, WORLD_DROP, WORLD_TWICE };
 
 /* `from` and `to` are places; what the frame would say are numbers: `from_id`, which the sender has
- * or not, and `to_id`, NODE_NONE from a stranger's link. */
+ * or not, and `to_id`, NODE_NONE from a nonmember's link. */
 struct world_message {
     struct list link;
     node_id from;
@@ -91,7 +91,7 @@ static inline bool world_message_finds_losses(const struct world_message *messag
 uint64_t world_wall(void *context);
 /* Puts a copy of `model` into the queue, to arrive at `at_ms`. */
 void world_post(struct world *world, const struct world_message *model, uint64_t at_ms);
-/* The place of the node with that number, or of the stranger at that link's end, as the node of
+/* The place of the node with that number, or of the nonmember at that link's end, as the node of
  * `place` has its address; 0 = none. */
 node_id world_place_of(const struct world_place *place, node_id id);
 /* Starts a node on what its directory and engine hold; returns what node_start does. */

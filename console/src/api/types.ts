@@ -236,6 +236,9 @@ export interface Inspection {
 
 export interface LabNode {
   number: number;
+  /** What `quorate dev` calls the process, which can differ from its member number. */
+  name: string;
+  address: string;
   http: string;
   state: "running" | "paused" | "killed" | "restarting" | "exited";
   isolated: boolean;

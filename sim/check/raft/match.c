@@ -27,9 +27,8 @@ void check_match(struct oracle *oracle, const struct mirror *mirror, const struc
         const struct mirror *holder = &oracle->mirrors[raft->progress[i].id];
         /* A voter of a later term may have dropped them since, and this leader is none. */
         const bool is_deposed = mirror->term < oracle->newest_led;
-        /* The mirror misses a snapshot that was installed in the turn that removed the replica. */
-        const bool is_unknown = holder->has_left && match > holder->last_index;
-        if (is_unknown || (holder->has_ever_left && is_deposed) || holder->term > mirror->term ||
+        const bool was_in_state = holder->has_left && match <= holder->persisted_index;
+        if (was_in_state || (holder->has_ever_left && is_deposed) || holder->term > mirror->term ||
             holder->durable_term > mirror->term ||
             is_durable(holder, match, mirror_at(mirror, match))) {
             continue;

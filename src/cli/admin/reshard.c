@@ -2,6 +2,7 @@
 
 #include "base/os/clock.h"
 #include "cli/admin/keyspace.h"
+#include "cli/admin/reshard_forecast.h"
 
 #include <poll.h>
 #include <string.h>
@@ -114,21 +115,101 @@ static enum cli_exit follow(const struct reshard_request *request, uint64_t vers
     }
 }
 
+static bool changes_prefixes(const struct reshard_request *request)
+{
+    return json_array_size(request->prefixes) + json_array_size(request->dropped_prefixes) > 0;
+}
+
+/* The keyspace's rules afterwards; NULL after a complaint. The caller owns the result. */
+static json_t *wanted_prefixes(const struct reshard_request *request, const json_t *keyspace)
+{
+    json_t *rules = json_array();
+    (void)json_array_extend(rules, json_object_get(keyspace, "prefixes"));
+    for (size_t i = 0; i < json_array_size(request->dropped_prefixes); i++) {
+        const json_t *dropped = json_array_get(request->dropped_prefixes, i);
+        size_t at = 0;
+        while (at < json_array_size(rules) && !json_equal(json_array_get(rules, at), dropped)) {
+            at++;
+        }
+        if (json_array_remove(rules, at) != 0) {
+            cluster_complain(&request->client,
+                             "--drop-prefix names no rule of this keyspace: see quorate status");
+            json_decref(rules);
+            return NULL;
+        }
+    }
+    (void)json_array_extend(rules, request->prefixes);
+    return rules;
+}
+
 /* What to ask for; 0 after a complaint. */
 static int64_t wanted_shards(const struct reshard_request *request, const json_t *keyspace)
 {
     const int64_t present = cluster_number(keyspace, "shards");
     const size_t splits = json_array_size(request->splits);
+    if (request->is_cancelled && (changes_prefixes(request) || request->is_dry)) {
+        cluster_complain(&request->client, "--cancel takes no prefixes and no --dry-run");
+        return 0;
+    }
     if (request->is_cancelled) {
         return present;
     }
-    if (request->shards == 0 && splits == 0) {
+    if (request->shards == 0 && splits == 0 && !changes_prefixes(request)) {
         cluster_complain(
             &request->client,
             "give the new number of shards with --shards N, or split a range with --split KEY");
         return 0;
     }
     return request->shards > 0 ? request->shards : present + (int64_t)splits;
+}
+
+/* NULL after a complaint. The caller owns the result. */
+static json_t *make_body(const struct reshard_request *request, const json_t *keyspace)
+{
+    const int64_t shards = wanted_shards(request, keyspace);
+    json_t *prefixes = shards > 0 ? wanted_prefixes(request, keyspace) : NULL;
+    if (prefixes == NULL) {
+        return NULL;
+    }
+    json_t *body = json_pack("{s:I,s:O*,s:O*,s:O*}", "shards", (json_int_t)shards, "splits",
+                             json_array_size(request->splits) > 0 ? request->splits : NULL,
+                             "prefixes", changes_prefixes(request) ? prefixes : NULL, "force",
+                             request->is_forced ? json_true() : NULL);
+    json_decref(prefixes);
+    return body;
+}
+
+static bool may_have_prefixes(const json_t *keyspace)
+{
+    char scratch[24];
+    return strcmp(cluster_field(keyspace, "engine", scratch), "raft") == 0 &&
+           strcmp(cluster_field(keyspace, "placement", scratch), "slots") == 0 &&
+           json_object_get(keyspace, "cross_shard") == NULL;
+}
+
+/* The result of a dry run; otherwise a warning, if there is a reason for one. */
+static enum cli_exit tell_forecast(const struct reshard_request *request,
+                                   const json_t *keyspace,
+                                   json_t *body)
+{
+    const struct cluster_client *client = &request->client;
+    char path[256];
+    (void)snprintf(path, sizeof path, "/v1/cluster/keyspaces/%s/forecast", request->keyspace);
+    json_t *forecast = reshard_forecast_fetch(client, path, body, may_have_prefixes(keyspace));
+    const json_t *error = json_array_get(json_object_get(forecast, "errors"), 0);
+    const bool is_known = cluster_number(forecast, "nodes") > 0;
+    char scratch[24];
+    if (request->is_dry && is_known) {
+        reshard_forecast_print(forecast, client->output, client->out);
+    } else if (request->is_dry && error != NULL) {
+        cluster_complain(client, "no forecast; node %lld: %s",
+                         (long long)cluster_number(error, "node"),
+                         cluster_field(error, "error", scratch));
+    } else if (is_known && (cluster_number(forecast, "crossing") > 0 || error != NULL)) {
+        reshard_forecast_print(forecast, CLI_TABLE, client->errors);
+    }
+    json_decref(forecast);
+    return is_known ? CLI_OK : CLI_ERROR;
 }
 
 enum cli_exit reshard_run(const struct reshard_request *request)
@@ -145,21 +226,16 @@ enum cli_exit reshard_run(const struct reshard_request *request)
         json_decref(cluster);
         return CLI_ERROR;
     }
-    const int64_t shards = wanted_shards(request, keyspace);
+    json_t *body = make_body(request, keyspace);
+    const enum cli_exit told =
+        body != NULL && request->has_forecast ? tell_forecast(request, keyspace, body) : CLI_USAGE;
     json_decref(cluster);
-    if (shards == 0) {
-        return CLI_USAGE;
+    if (body == NULL || request->is_dry) {
+        json_decref(body);
+        return told;
     }
     char path[256];
     (void)snprintf(path, sizeof path, "/v1/cluster/keyspaces/%s", request->keyspace);
-    json_t *body = json_object();
-    (void)json_object_set_new(body, "shards", json_integer(shards));
-    if (json_array_size(request->splits) > 0) {
-        (void)json_object_set(body, "splits", request->splits);
-    }
-    if (request->is_forced) {
-        (void)json_object_set_new(body, "force", json_true());
-    }
     uint64_t id = 0;
     uint64_t version = 0;
     const enum cli_exit result = cluster_change(client, "PATCH", path, body, &id, &version);

@@ -198,6 +198,22 @@ static void print_leader_settings(const json_t *status, FILE *out)
     }
 }
 
+static void print_prefixes(const json_t *status, FILE *out)
+{
+    const json_t *keyspaces = json_object_get(status, "keyspaces");
+    for (size_t i = 0; i < json_array_size(keyspaces); i++) {
+        const json_t *keyspace = json_array_get(keyspaces, i);
+        const json_t *prefixes = json_object_get(keyspace, "prefixes");
+        char scratch[24];
+        if (json_array_size(prefixes) > 0) {
+            (void)fprintf(out, "keyspace %s keeps each of these prefixes in one shard: ",
+                          field(keyspace, "name", scratch));
+            (void)json_dumpf(prefixes, out, JSON_ENSURE_ASCII);
+            (void)fputc('\n', out);
+        }
+    }
+}
+
 static void print_leader_zones(const json_t *status, FILE *out)
 {
     char scratch[24];
@@ -238,6 +254,7 @@ static void print_table(const json_t *status, FILE *out)
     print_unavailable(status, out);
     print_leader_settings(status, out);
     print_leader_zones(status, out);
+    print_prefixes(status, out);
     print_progress(status, out);
     print_refills(status, out);
     print_backlog(status, out);

@@ -193,14 +193,35 @@ static void copy_full_order(json_t *to, const json_t *from)
     }
 }
 
-/* The first keyspace gets another number of shards, which is quick as long as it is empty. */
-static bool reshard_first(const struct restore *restore)
+/* The prefix rules to restore, borrowed from the backup's keyspace; NULL = none. */
+static json_t *prefixes_of(const struct restore *restore, const json_t *keyspace)
 {
+    json_t *prefixes = json_object_get(keyspace, "prefixes");
+    if (json_array_size(prefixes) == 0) {
+        return NULL;
+    }
+    if (cluster_number(restore->cluster, "cluster_version") < 4) {
+        cluster_complain(
+            &restore->request->client,
+            "warning: prefix rules are not restored, because they need cluster version 4");
+        return NULL;
+    }
+    return prefixes;
+}
+
+/* The first keyspace gets its shards and prefix rules, which is quick as long as it is empty. */
+static bool reshard_first(const struct restore *restore, const json_t *wanted)
+{
+    json_t *prefixes = prefixes_of(restore, wanted);
+    if (restore->request->shards == 0 && prefixes == NULL) {
+        return true;
+    }
     json_t *splits = json_array();
     struct reshard_request request = {.client = restore->request->client,
                                       .keyspace = restore->marker,
                                       .shards = restore->request->shards,
-                                      .splits = splits};
+                                      .splits = splits,
+                                      .prefixes = prefixes};
     request.client.out = request.client.errors; /* It is no result of this command. */
     request.client.output = CLI_TABLE;
     const bool is_done = reshard_run(&request) == CLI_OK;
@@ -220,7 +241,7 @@ static bool take_first(struct restore *restore, const json_t *cluster, int64_t p
         (void)json_object_set_new(body, "value_size_max", json_integer(VALUE_SIZE_ANY));
     }
     return restore_alter(restore, name_of(there), body) &&
-           (wanted == NULL || restore->request->shards == 0 || reshard_first(restore));
+           (wanted == NULL || reshard_first(restore, wanted));
 }
 
 bool restore_number_is_used(const struct restore *restore, const json_t *keyspaces, int64_t number)
@@ -261,6 +282,9 @@ static bool create(struct restore *restore,
     copy_field(body, keyspace, "floor");
     if (json_array_size(json_object_get(keyspace, "splits")) > 0) {
         copy_field(body, keyspace, "splits");
+    }
+    if (prefixes_of(restore, keyspace) != NULL) {
+        copy_field(body, keyspace, "prefixes");
     }
     if (restore->request->shards > 0 && may_have_others) {
         (void)json_object_set_new(body, "shards", json_integer(restore->request->shards));

@@ -7,6 +7,8 @@
 #define BATCH_QUICK_MS 500
 /* A transaction of the source that runs out of time so often by itself will never pass. */
 #define TIMEOUTS_MAX 5
+/* The longest wait for the reply to one unit. */
+#define PATIENCE_MS_MAX (24 * 3600 * 1000)
 
 /* One lane's transaction in a wave. */
 struct attempt {
@@ -55,6 +57,7 @@ static void advance(struct attempt *attempt, size_t end)
     lane->applied = unit_at(lane, end - 1)->offset;
     lane->done = end;
     lane->timeout_count = 0;
+    lane->silence_count = 0;
     attempt->is_active = false;
     attempt->has_advanced = true;
 }
@@ -267,13 +270,29 @@ static int judge_replies(struct attempt *attempt, const struct resp_connection *
     return Q_OK;
 }
 
+/* A large RENAME or COPY across shards may outlast --timeout-ms, and ends with its connection. So
+ * each try of a single unit waits twice as long as the one that timed out before it. */
+static const struct resp_connection *await_reply(struct attempt *attempt)
+{
+    struct lane *lane = attempt->lane;
+    const int usual_ms = attempt->reader->timeout_ms;
+    const int patience_ms = usual_ms << lane->silence_count;
+    attempt->reader->timeout_ms = patience_ms;
+    const struct resp_connection *reply = next_reply(attempt);
+    attempt->reader->timeout_ms = usual_ms;
+    if (reply == NULL && !halve_batch(lane) && patience_ms <= PATIENCE_MS_MAX / 2 &&
+        clock_monotonic_ms() >= attempt->sent_at_ms + (uint64_t)patience_ms) {
+        lane->silence_count++;
+    }
+    return reply;
+}
+
 static int read_transaction(struct attempt *attempt)
 {
     const struct resp_connection *reply = NULL;
     for (size_t i = 0; i < attempt->reply_count; i++) {
-        reply = next_reply(attempt);
+        reply = await_reply(attempt);
         if (reply == NULL) {
-            (void)halve_batch(attempt->lane); /* It may have taken longer than --timeout-ms. */
             return Q_OK;
         }
         if (reply->items[0].type == RESP_TYPE_ERROR) {

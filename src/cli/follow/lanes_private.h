@@ -26,6 +26,7 @@ struct lane {
     size_t sent;        /* The end of the units that the last transaction covered. */
     size_t batch_count; /* Of units in one transaction; it adapts to what the cluster manages. */
     unsigned timeout_count; /* Of the next unit by itself. */
+    unsigned silence_count; /* Its tries whose reply did not come in time. */
 };
 
 struct bytes lane_key(struct lanes *lanes, const struct lane *lane, char out[LANE_TEXT_SIZE]);

@@ -28,6 +28,7 @@
 #include "core/cluster/choices.h"
 #include "core/cluster/genesis.h"
 #include "core/cluster/import_record.h"
+#include "core/cluster/prefix_rules.h"
 #include "core/cluster/user.h"
 #include "core/cluster/version.h"
 
@@ -134,6 +135,8 @@ struct cluster_keyspace {
     hlc_time since;
     uint64_t quota; /* Stored bytes from which writes that add data are refused; 0 = none. */
     struct cluster_name leader_zone; /* leadership.h; empty = none. Cluster version 4. */
+    struct prefix_rules prefixes;
+    struct prefix_rules next_prefixes; /* After the reshard, if there is one. */
 };
 
 struct cluster_split {
@@ -164,8 +167,7 @@ struct cluster_shard {
     struct cluster_members first;
     struct cluster_split split; /* Ranges: the first key; empty for index 0. */
     /* While its keyspace is resharded. It hands over its keys in the order of their hash slots:
-     * those below `passed` are where they are to be. Maybe more of them: this is what was reported.
-     */
+     * those below `passed` were reported to be where they are to be, and more may be. */
     bool is_giving; /* It has begun, or is about to: there is no way back. */
     /* Of a successor: bit i stands for replicas.nodes[i], which has everything. */
     uint16_t passed;
@@ -209,7 +211,7 @@ struct cluster_map {
 };
 
 /* The whole of the largest map, encoded. A delta of one change is some 100 bytes to 2 KiB. */
-#define CLUSTER_MAP_ENCODED_MAX ((size_t)2217 * 1024)
+#define CLUSTER_MAP_ENCODED_MAX ((size_t)2281 * 1024)
 
 /* The initial map of a cluster: the nodes of `genesis`, all normal, and keyspace `default`, number
  * 0, in `shard_count` equal ranges of slots with min(replication, nodes) replicas each. The same on

@@ -90,11 +90,10 @@ static bool levels_are_valid(const struct cluster_keyspace *keyspace)
 static bool reshard_is_valid(const struct cluster_keyspace *keyspace)
 {
     if (keyspace->next_count == 0) {
-        return keyspace->reshard == 0;
+        return keyspace->reshard == 0 && keyspace->next_prefixes.size == 0;
     }
-    struct cluster_keyspace next = *keyspace;
-    next.shard_count = keyspace->next_count;
-    return keyspace->next_count != keyspace->shard_count && keyspace->reshard > keyspace->created &&
+    const struct cluster_keyspace next = placement_after_reshard(keyspace);
+    return !placement_is_same(keyspace, &next) && keyspace->reshard > keyspace->created &&
            keyspace->reshard <= keyspace->changed && placement_fits(&next);
 }
 

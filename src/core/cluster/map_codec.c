@@ -6,6 +6,7 @@
 #include "core/cluster/change/map_edit.h"
 #include "core/cluster/epoch.h"
 #include "core/cluster/map.h"
+#include "core/cluster/placement.h"
 
 #define DELTA_FORMAT 3
 /* The same with all users at its end: written only when one of them has changed. */
@@ -80,6 +81,8 @@ static void write_node(struct writer *w, const struct cluster_node *node)
 #define ENGINE_FULL_ORDER 3
 /* Added to the engine: the leader zone follows; since cluster version 4. */
 #define ENGINE_LEADER_ZONE 0x80
+/* Likewise: the present and the next prefix rules follow. */
+#define ENGINE_PREFIXES 0x40
 /* Bits of the placement byte; since cluster version 2. */
 #define PLACEMENT_PROVISIONAL 0x80U
 #define PLACEMENT_CROSS_SLOT  0x40U
@@ -97,9 +100,14 @@ void map_write_keyspace(struct writer *w, const struct cluster_keyspace *keyspac
     const int engine = keyspace->keeps_siblings ? ENGINE_WITH_SIBLINGS : (int)keyspace->engine;
     const struct bytes zone = cluster_name_bytes(&keyspace->leader_zone);
     write_u8(w, (uint8_t)(engine + (keyspace->is_fully_ordered ? ENGINE_FULL_ORDER : 0) +
-                          (zone.size > 0 ? ENGINE_LEADER_ZONE : 0)));
+                          (zone.size > 0 ? ENGINE_LEADER_ZONE : 0) +
+                          (placement_has_prefixes(keyspace) ? ENGINE_PREFIXES : 0)));
     if (zone.size > 0) {
         write_short(w, zone);
+    }
+    if (placement_has_prefixes(keyspace)) {
+        prefix_rules_write(w, &keyspace->prefixes);
+        prefix_rules_write(w, &keyspace->next_prefixes);
     }
     write_u8(w, (uint8_t)((unsigned)keyspace->placement |
                           (keyspace->is_provisional ? PLACEMENT_PROVISIONAL : 0) |
@@ -355,6 +363,12 @@ void map_read_keyspace(struct reader *r, struct cluster_keyspace *out_keyspace)
         engine -= ENGINE_LEADER_ZONE;
         read_name(r, &out_keyspace->leader_zone);
         r->failed = r->failed || out_keyspace->leader_zone.text[0] == '\0';
+    }
+    if (engine >= ENGINE_PREFIXES) {
+        engine -= ENGINE_PREFIXES;
+        prefix_rules_read(r, &out_keyspace->prefixes);
+        prefix_rules_read(r, &out_keyspace->next_prefixes);
+        r->failed = r->failed || !placement_has_prefixes(out_keyspace);
     }
     r->failed = r->failed || engine < 1 || engine > ENGINE_WITH_SIBLINGS + ENGINE_FULL_ORDER;
     engine = r->failed ? 1 : engine;

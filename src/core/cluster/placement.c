@@ -18,6 +18,10 @@ bool placement_fits(const struct cluster_keyspace *keyspace)
     if (shards == 0 || shards > CLUSTER_SHARDS_MAX) {
         return false;
     }
+    if (keyspace->prefixes.size > 0 && (keyspace->placement != CLUSTER_PLACEMENT_SLOTS ||
+                                        keyspace->engine == CLUSTER_ENGINE_LEADERLESS)) {
+        return false;
+    }
     switch (keyspace->placement) {
     case CLUSTER_PLACEMENT_SLOTS:
         return keyspace->first_count > 0 && keyspace->first_count <= CLUSTER_SHARDS_MAX &&
@@ -33,6 +37,21 @@ bool placement_fits(const struct cluster_keyspace *keyspace)
                keyspace->engine == CLUSTER_ENGINE_LEADERLESS;
     }
     return false;
+}
+
+struct cluster_keyspace placement_after_reshard(const struct cluster_keyspace *keyspace)
+{
+    struct cluster_keyspace next = *keyspace;
+    if (keyspace->next_count > 0) {
+        next.shard_count = keyspace->next_count;
+        next.prefixes = keyspace->next_prefixes;
+    }
+    return next;
+}
+
+bool placement_is_same(const struct cluster_keyspace *a, const struct cluster_keyspace *b)
+{
+    return a->shard_count == b->shard_count && prefix_rules_equal(&a->prefixes, &b->prefixes);
 }
 
 uint16_t placement_label(const struct cluster_split *split, uint16_t index)
@@ -69,6 +88,7 @@ struct layout {
     size_t groups;
     size_t counts; /* Ring: a heap of shards; slots: what each may still keep. */
     size_t runs;   /* Slots. */
+    size_t prefixes;
     size_t splits;
     size_t end;
 };
@@ -86,7 +106,8 @@ static struct layout layout_of(const struct cluster_keyspace *keyspace)
     layout.groups = layout.shares + (is_ring ? shards * sizeof(uint64_t) : 0);
     layout.counts = layout.groups + shards * sizeof(group_id);
     layout.runs = layout.counts + most * sizeof(uint16_t);
-    layout.splits = layout.runs + (is_slots ? SLOT_COUNT * sizeof(struct slot_run) : 0);
+    layout.prefixes = layout.runs + (is_slots ? SLOT_COUNT * sizeof(struct slot_run) : 0);
+    layout.splits = layout.prefixes + (keyspace->prefixes.size > 0 ? sizeof keyspace->prefixes : 0);
     layout.end = layout.splits + (has_splits(keyspace) ? shards * sizeof(struct cluster_split) : 0);
     return layout;
 }
@@ -394,6 +415,10 @@ static struct build begin(struct placement *placement,
     if (has_splits(keyspace)) {
         placement->splits = (void *)(parts + layout.splits);
     }
+    if (keyspace->prefixes.size > 0) {
+        placement->prefixes =
+            memcpy(parts + layout.prefixes, &keyspace->prefixes, sizeof keyspace->prefixes);
+    }
     const struct build build = {.placement = placement,
                                 .keyspace = keyspace,
                                 .lengths = (void *)(parts + layout.lengths),
@@ -481,7 +506,8 @@ void placement_blend(struct placement *placement,
                                     .shard_count = before->shard_count > after->shard_count
                                                        ? before->shard_count
                                                        : after->shard_count,
-                                    .points = memory};
+                                    .points = memory,
+                                    .prefixes = before->prefixes};
     uint64_t end = 0;
     for (uint64_t slot = 0; slot < SLOT_COUNT; slot = end) {
         const size_t old_place = placement_place_of(before, slot);
@@ -543,10 +569,18 @@ static uint64_t highest_scorer(const struct placement *placement, struct bytes k
     return winner;
 }
 
+Q_NOINLINE static uint64_t slot_by_rules(const struct prefix_rules *rules, struct bytes key)
+{
+    const struct bytes prefix = prefix_rules_match(rules, key);
+    return slot_of_key(prefix.size > 0 ? prefix : key);
+}
+
 Q_NOINLINE uint64_t placement_point_of_key(const struct placement *placement, struct bytes key)
 {
     switch (placement->kind) {
-    case CLUSTER_PLACEMENT_SLOTS: return slot_of_key(key);
+    case CLUSTER_PLACEMENT_SLOTS:
+        return placement->prefixes == NULL ? slot_of_key(key)
+                                           : slot_by_rules(placement->prefixes, key);
     case CLUSTER_PLACEMENT_RING: return hash_bytes(slot_hashed_part(key)) >> 1;
     case CLUSTER_PLACEMENT_MOD: return hash_bytes(slot_hashed_part(key)) % placement->shard_count;
     case CLUSTER_PLACEMENT_RANGES: return range_of_key(placement, key);
@@ -657,6 +691,27 @@ static void takers_of_ranges(const struct placement *before,
     }
 }
 
+/* A prefix has keys in every slot. A new rule gathers them, and a dropped one spreads them. */
+static void takers_of_prefixes(const struct placement *before,
+                               const struct placement *after,
+                               uint32_t index,
+                               bool *takes)
+{
+    struct bytes prefix;
+    for (size_t at = 0; prefix_rules_next(after->prefixes, &at, &prefix);) {
+        if (prefix_rules_match(before->prefixes, prefix).size == 0 ||
+            placement_index_of_key(before, prefix) == index) {
+            takes[placement_index_of_key(after, prefix)] = true;
+        }
+    }
+    for (size_t at = 0; prefix_rules_next(before->prefixes, &at, &prefix);) {
+        if (prefix_rules_match(after->prefixes, prefix).size == 0 &&
+            placement_index_of_key(before, prefix) == index) {
+            memset(takes, true, after->shard_count * sizeof *takes);
+        }
+    }
+}
+
 void placement_takers(const struct placement *before,
                       const struct placement *after,
                       uint32_t index,
@@ -668,6 +723,7 @@ void placement_takers(const struct placement *before,
     if (from == to) {
         return;
     }
+    takers_of_prefixes(before, after, index, takes);
     switch (before->kind) {
     case CLUSTER_PLACEMENT_SLOTS: takers_of_points(before, after, index, from, to, takes); break;
     case CLUSTER_PLACEMENT_RING:

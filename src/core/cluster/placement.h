@@ -6,7 +6,8 @@
  * stretch that belongs to one shard. A key has a point, and the last start that is not behind it
  * tells its shard; that is a binary search in a table of some dozens.
  *
- *   slots    point = CRC16 slot of the key, 0..16383 (core/cluster/slot)
+ *   slots    point = CRC16 slot of the key, 0..16383 (core/cluster/slot), or of its prefix
+ *            (core/cluster/prefix_rules)
  *   ring     point = 63 bits of the key's hash; each shard has `virtual_nodes` tokens
  *   mod      point = hash of the key modulo the number of shards
  *   ranges   point = number of the range the key is in, found among the split points; a shard that
@@ -60,6 +61,7 @@ struct placement {
     size_t count; /* Of points, at least 1; the first starts at 0. */
     struct placement_point *points;
     struct cluster_split *splits; /* Ranges: by point; the first is empty. Rendezvous: labels. */
+    const struct prefix_rules *prefixes; /* NULL = none. */
 };
 
 /* A stretch of a table. */
@@ -73,6 +75,23 @@ struct placement_range {
 
 /* True when the numbers of a description fit its kind. */
 bool placement_fits(const struct cluster_keyspace *keyspace);
+
+/* The description that the keyspace has when its reshard, if any, is over. */
+struct cluster_keyspace placement_after_reshard(const struct cluster_keyspace *keyspace);
+/* Whether two descriptions of one keyspace agree in what a reshard can change. */
+bool placement_is_same(const struct cluster_keyspace *a, const struct cluster_keyspace *b);
+
+/* Whether it has prefix rules, now or after its reshard. */
+static inline bool placement_has_prefixes(const struct cluster_keyspace *keyspace)
+{
+    return keyspace->prefixes.size > 0 || keyspace->next_prefixes.size > 0;
+}
+
+/* Whether all keys of a hash slot are in one shard. */
+static inline bool placement_has_whole_slots(const struct cluster_keyspace *keyspace)
+{
+    return keyspace->placement == CLUSTER_PLACEMENT_SLOTS && !placement_has_prefixes(keyspace);
+}
 
 /* Rendezvous: the label with the highest score for a hash wins. */
 uint64_t placement_score(uint64_t hash, uint16_t label);

@@ -401,7 +401,7 @@ bool cells_parts_next(struct cells_parts *parts, struct bytes *out_part)
     return false;
 }
 
-/* Of the text and all siblings: an older sibling may outlive the newest one. */
+/* The latest expiry of the text and all siblings: an older sibling may outlive the newest one. */
 static hlc_time latest_expiry(const struct cells *cells)
 {
     struct reader r = reader_of(cells->bytes);

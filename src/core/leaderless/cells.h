@@ -25,7 +25,7 @@
  * hash, and a hash hides a set.
  *
  * Where siblings are kept a SET replaces the texts that its context names, or the newest one, and
- * all others stay beside it until somebody has seen them (dotted version vectors; Preguica et al.
+ * all others stay beside it until a client has seen them (dotted version vectors; Preguica et al.
  * 2010). A context is a list of siblings and never the client's token: that covers what was not
  * read.
  *
@@ -56,12 +56,11 @@
 #include "base/cursor.h"
 #include "core/leaderless/version.h"
 
-/* Of the result of a merge, besides what both sides have; and of a delta, besides its text or
- * members and what it was made from. */
+/* The bytes that a merge adds to both its inputs, or a delta to its contents and its base. */
 #define CELLS_HEAD_MAX (9 + 12 * VECTOR_MAX + 64 + 37 * CELLS_SIBLINGS_MAX)
 
-/* Of one key: a write that would make more is refused, and a context names no more. A merge of
- * writes from several replicas may exceed it. */
+/* The siblings of one key, or in one context. A write that would make more is refused, but a merge
+ * of concurrent writes may exceed it. */
 #define CELLS_SIBLINGS_MAX ((size_t)64)
 
 /* Bytes of the siblings of one key: one reply can show them all. */
@@ -169,8 +168,7 @@ bool cells_parts_next(struct cells_parts *parts, struct bytes *out_part);
 
 /* Fills in whether the value is gone, or will be. */
 void cells_describe(const struct cells *cells, struct version *version);
-/* What SET wrote last, or the deletion that took its place: which of two is newer is for the last
- * writer to say. Zeroed: neither. */
+/* The dot of the last SET or DEL, whichever is later; zeroed if there was neither. */
 struct dot cells_text_dot(const struct cells *cells);
 /* The same, when that is what reads find at `now`. */
 struct dot cells_shown_dot(const struct cells *cells, hlc_time now);
@@ -199,7 +197,7 @@ struct cells_context {
 #define CELLS_CONTEXT_TEXT_MAX (CELLS_SIBLINGS_MAX * 26)
 size_t cells_context_print(const struct cells_context *context, char *out);
 bool cells_context_parse(struct bytes text, struct cells_context *out_context);
-/* Of the siblings that are there at `now`; of more than a context holds, the newest. */
+/* The context that names the siblings alive at `now`, or the newest that fit. */
 void cells_context_of(const struct cells *cells, hlc_time now, struct cells_context *out_context);
 
 /* SET, or DEL when it is a tombstone, where siblings are kept. Without a context (NULL) a SET

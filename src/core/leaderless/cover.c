@@ -74,7 +74,7 @@ static void drop_shortest(struct checkpoint *checkpoints, size_t count, hlc_time
             (count - shortest - 1) * sizeof *checkpoints);
 }
 
-/* Those of the earlier history that a cover may still ask for, and one for this increment. */
+/* Collects the earlier checkpoints that a cover may still need, and one for this increment. */
 static size_t collect(const struct cells *held,
                       const struct cell *count,
                       hlc_time stable,

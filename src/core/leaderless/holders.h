@@ -1,9 +1,11 @@
-/* Who holds a shard, and how many of them a request needs.
+/* The nodes that hold a shard, and how many of them a request needs.
  *
- * Made by the node from the cluster map and from whom it hears, nearest first: rounds
- * (read_round.h, write_round.h) ask in this order. While replicas are exchanged a shard has two
- * sets, `now` and `next`, and a quorum is a majority of each: otherwise two quorums, one of either
- * set, could miss each other. Quorums are strict: nobody else can stand in for a replica.
+ * During a move a shard has two sets of replicas, `now` and `next`. A majority of one could miss a
+ * majority of the other, so a quorum is a majority of each. Quorums are strict: no other node
+ * stands in for a replica.
+ *
+ * The node builds the list from the cluster map and its failure detector, nearest first. Rounds
+ * (read_round.h, write_round.h) ask in that order.
  */
 #ifndef Q_CORE_LEADERLESS_HOLDERS_H
 #define Q_CORE_LEADERLESS_HOLDERS_H
@@ -20,14 +22,14 @@ enum leaderless_level {
 
 struct holder {
     node_id node;
-    origin_id origin; /* As whom it writes. */
+    origin_id origin; /* The origin of its writes. */
     bool is_now;
     bool is_next; /* Of the set that is to replace the present one. */
     bool is_live; /* Heard lately, as far as this node knows. */
 };
 
 struct holders {
-    uint64_t map_version; /* Of the map they were taken from. */
+    uint64_t map_version; /* The cluster map that names them. */
     hlc_time stable;      /* Every write up to here is on every replica; 0 = not known. */
     size_t count;
     struct holder members[REPLICAS_MAX];

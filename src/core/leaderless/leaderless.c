@@ -109,7 +109,7 @@ enum leaderless_taken leaderless_take(struct leaderless *leaderless,
 {
     const size_t place = vector_place(&leaderless->applied, stretch->origin);
     if (place == leaderless->applied.count) {
-        return LEADERLESS_STRANGER;
+        return LEADERLESS_UNKNOWN_ORIGIN;
     }
     struct leaderless_origin *origin = &leaderless->origins[place];
     if (stretch->until <= origin->accepted) {
@@ -149,12 +149,12 @@ static void jump(struct leaderless *leaderless, struct dot dot)
     }
     struct leaderless_origin *origin = &leaderless->origins[place];
     const bool is_own = dot.origin == leaderless->self;
-    if (is_own && dot.hlc > origin->logged) { /* Of an earlier replica on this node. */
+    if (is_own && dot.hlc > origin->logged) { /* A heartbeat, or an earlier replica's write. */
         origin->logged = dot.hlc;
         origin->accepted = dot.hlc > origin->accepted ? dot.hlc : origin->accepted;
     }
     if (is_own || origin->accepted >= dot.hlc) {
-        return; /* Nothing is missing between: what is on its way will do. */
+        return; /* The stream has no gap, so V follows when its pending operations are applied. */
     }
     origin_stream_trim(&origin->stream, dot.hlc);
     origin->stream.start = dot.hlc;
@@ -321,6 +321,19 @@ bool leaderless_is_overdue(struct leaderless *leaderless, struct dot write, uint
     return now_ms >= origin->awaited_since_ms + LEADERLESS_OVERDUE_MS;
 }
 
+const struct leaderless_origin *leaderless_own(const struct leaderless *leaderless)
+{
+    const size_t place = vector_place(&leaderless->applied, leaderless->self);
+    Q_CHECK(place < leaderless->applied.count);
+    return &leaderless->origins[place];
+}
+
+bool leaderless_has_applied_own(const struct leaderless *leaderless)
+{
+    return leaderless_own(leaderless)->logged <=
+           vector_time(&leaderless->applied, leaderless->self);
+}
+
 struct origin_stream *leaderless_stream(struct leaderless *leaderless, origin_id origin)
 {
     return &origin_of(leaderless, origin)->stream;
@@ -370,7 +383,12 @@ void leaderless_check(const struct leaderless *leaderless)
         Q_CHECK(origin->logged <= origin->accepted);
         Q_CHECK(leaderless->applied.entries[i].hlc <= origin->accepted);
         Q_CHECK(stream->start <= origin->logged);
-        Q_CHECK(stream->count == 0 ||
-                origin_stream_at(stream, stream->count - 1)->hlc == origin->logged);
+        const hlc_time last =
+            stream->count > 0 ? origin_stream_at(stream, stream->count - 1)->hlc : 0;
+        Q_CHECK(last <= origin->logged);
+        /* Heartbeats and drains wait until V reaches `logged`, so an operation must take it there.
+         */
+        Q_CHECK(last == origin->logged || origin->logged <= leaderless->applied.entries[i].hlc);
+        Q_CHECK(leaderless->applied.floor <= leaderless->applied.entries[i].hlc);
     }
 }

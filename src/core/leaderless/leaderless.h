@@ -1,35 +1,28 @@
-/* One replica of a leaderless shard, as a value: which operations it takes, has and passes on.
+/* The replication state of one replica of a leaderless shard: which writes it has, accepts and
+ * sends.
  *
- * DESIGN
+ * Every replica accepts writes, so there is no common log whose index could say what a peer lacks.
+ * Sending each write once would not survive a lost message or a restart. Instead, each origin's
+ * writes form a stream in timestamp order (stream.h), and the version vector V says how far the
+ * replica is in each. version.h decides what a write does to its key, and replica_life.h how
+ * replicas join and leave.
  *
- * Every replica takes writes; there is no leader and no order but that of time. Each write gets a
- * stamp, goes to this node's log and from there to the state and, as a stream (stream.h), to the
- * other replicas. What is here is the bookkeeping of that; what a key becomes is said by
- * version_replaces, when a client gets its answer by the rounds.
- *
- * As with Raft, an operation is applied when it is durable here, never before (decision 0005). So
- * `applied`, the vector V, speaks of durable things only, and whatever rests on it may leave at
- * once: answers to reads and writes, reports, what is streamed on. Between there is
- * `accepted`, so that a stream need not wait for the disk.
+ * An operation is applied only when it is durable here (decision 0005). So V, `applied`, covers
+ * only durable writes, and answers, reports and streams that rest on it can leave at once.
+ * `accepted` runs ahead of V, so that a stream need not wait for the disk.
  *
  *   own write ─> leaderless_write ─┐
  *                                  ├─> log ─> engine, with V ─> leaderless_applied ─> peers, rounds
  *   stretch ───> leaderless_take ──┘
  *
- * A beat writes nothing. After a crash V of other origins falls back to the last operation, and
- * that is harmless: between the two there was none. The own entry is the ceiling of the clock: all
- * writes to come are above.
+ * Heartbeats are not logged. After a crash, V falls back to each origin's last operation, which
+ * loses no write. The replica's own entry becomes the clock's ceiling, because all its later writes
+ * are above that.
  *
- * WHAT THE NODE DOES
- *
- * It logs what it is told to, in order, and applies it in order: for each operation
- * version_replaces, then V and the data in one batch. Versions that come by read repair go the same
- * way, but leave V alone. It sends its own stream to each peer (leaderless_push), and to a peer
- * that reports less of another's stream than is here, that one (leaderless_relay).
- *
- * MEMORY
- *
- * The caller owns the struct, the rings of the streams and the payloads.
+ * The caller logs and applies operations in order, with V and the data in one batch. Read repairs
+ * take the same path, but leave V alone. It sends its own stream to each peer (leaderless_push),
+ * and other origins' streams to peers that lack them (leaderless_relay). It owns the struct, the
+ * rings of the streams and the payloads.
  */
 #ifndef Q_CORE_LEADERLESS_LEADERLESS_H
 #define Q_CORE_LEADERLESS_LEADERLESS_H
@@ -43,8 +36,8 @@
 #define LEADERLESS_RESEND_MS 100
 /* A write that others have should have come from its origin by then. */
 #define LEADERLESS_OVERDUE_MS 2000
-/* Reports may be late, and a restart forgets beats. Who has reported less so many times in a row,
- * for so long, is a new replica on the same node. */
+/* A peer may report less than before, because reports can be late and a restart forgets heartbeats.
+ * The lower value is believed after so many reports in a row, over so long a time. */
 #define LEADERLESS_ANEW    3
 #define LEADERLESS_ANEW_MS 1000
 /* Stretches under way to a peer: 64 MiB of 1 MiB each, if it does not answer. */
@@ -52,9 +45,11 @@
 
 struct leaderless_origin {
     hlc_time accepted; /* Everything up to here is applied or on its way through the log ... */
-    hlc_time logged;   /* ... and this is the last operation among it, or later. */
-    hlc_time written;  /* The last one that came as an operation since the start; 0 = none did. */
-    hlc_time awaited;  /* Others have it, and it has not been accepted here, ... */
+    /* ... and this is the last operation among it. After a state transfer it is only an upper
+     * bound, which V covers: a vector does not tell writes from heartbeats. */
+    hlc_time logged;
+    hlc_time written; /* The last one that came as an operation since the start; 0 = none did. */
+    hlc_time awaited; /* A write that peers have and this replica lacks, ... */
     uint64_t awaited_since_ms; /* ... since then. */
     struct origin_stream stream;
 };
@@ -95,9 +90,8 @@ struct origin_stream *leaderless_add_origin(struct leaderless *leaderless,
 void leaderless_recover(struct leaderless *leaderless,
                         origin_id origin,
                         const struct origin_operation *operation);
-/* Ends recovery: this replica writes as `self`, an origin that was added, with the clock as
- * recovered, or as it runs. `stable` is the stable time that the log has: so much of everybody was
- * here. */
+/* Ends recovery. The replica writes as `self`, an origin that was added. `stable` is the logged
+ * stable time, up to which it has every origin's writes. */
 void leaderless_recovered(struct leaderless *leaderless,
                           struct origin_clock *clock,
                           origin_id self,
@@ -113,12 +107,12 @@ void leaderless_set_peers(struct leaderless *leaderless,
 void leaderless_write(struct leaderless *leaderless, const struct origin_operation *operation);
 
 enum leaderless_taken {
-    LEADERLESS_TAKEN,    /* Log operations[out_new ...]; there may be none. */
-    LEADERLESS_KNOWN,    /* Nothing new. */
-    LEADERLESS_GAP,      /* Something before it is missing: it will come again. */
-    LEADERLESS_AHEAD,    /* From the future, by this clock. */
-    LEADERLESS_FULL,     /* The stream needs a larger ring first. */
-    LEADERLESS_STRANGER, /* An origin that was not added: the map must say who that is. */
+    LEADERLESS_TAKEN,          /* Log operations[out_new ...]; there may be none. */
+    LEADERLESS_KNOWN,          /* Nothing new. */
+    LEADERLESS_GAP,            /* Something before it is missing: it will come again. */
+    LEADERLESS_AHEAD,          /* From the future, by this clock. */
+    LEADERLESS_FULL,           /* The stream needs a larger ring first. */
+    LEADERLESS_UNKNOWN_ORIGIN, /* The origin was not added. */
 };
 
 /* A stretch (valid) from the origin or from any replica. */
@@ -133,11 +127,11 @@ enum leaderless_taken leaderless_take(struct leaderless *leaderless,
  * come to its end. Streams that lack operations before that begin anew there. */
 void leaderless_jump(struct leaderless *leaderless, const struct vector *to);
 
-/* True of an origin that has left, and of which the floor of V says enough. */
+/* Whether that origin has departed, and the floor of V covers its entry. */
 bool leaderless_is_spent(const struct leaderless *leaderless,
                          size_t place,
                          const struct holders *holders);
-/* Such a one gives its place to others. Returns its ring for the caller to free. */
+/* Frees the entry of a spent origin. Returns its ring for the caller to free. */
 struct origin_operation *leaderless_drop_origin(struct leaderless *leaderless, size_t place);
 
 /* An operation is in the state, durably, with V. */
@@ -162,11 +156,10 @@ enum stream_found leaderless_push(struct leaderless *leaderless,
                                   uint64_t now_ms,
                                   size_t bytes_max,
                                   struct stretch *out_stretch);
-/* The same of any origin's stream, for a peer that reported V[origin] = `has`. Remembers nothing.
- */
-/* Another replica has that write. True when it should have come from its origin by now: that may be
- * heard, and not hear (seed 6302797). */
+/* Notes that a peer has `write`. True when its origin should have delivered it by now: a link can
+ * fail in one direction, so that the origin still seems live. */
 bool leaderless_is_overdue(struct leaderless *leaderless, struct dot write, uint64_t now_ms);
+/* The next stretch of any origin's stream, for a peer that reported V[origin] = `has`. */
 enum stream_found leaderless_relay(const struct leaderless *leaderless,
                                    origin_id origin,
                                    hlc_time has,
@@ -175,11 +168,15 @@ enum stream_found leaderless_relay(const struct leaderless *leaderless,
 
 /* ---- the rest ---- */
 
+/* This replica's own origin. Borrowed until an origin is dropped. */
+const struct leaderless_origin *leaderless_own(const struct leaderless *leaderless);
+/* Whether V covers every write that this replica has made. */
+bool leaderless_has_applied_own(const struct leaderless *leaderless);
 /* The stream of an origin that was added. */
 struct origin_stream *leaderless_stream(struct leaderless *leaderless, origin_id origin);
-/* Forgets operations that everybody has, and more while a stream is larger than `bytes_max`. */
+/* Drops stable operations, and more while a stream is larger than `bytes_max`. */
 void leaderless_trim(struct leaderless *leaderless, hlc_time stable, size_t bytes_max);
-/* This replica's part of the stable time: the least it has of anybody who may write. */
+/* This replica's bound on the stable time: the minimum of V over the holders. */
 hlc_time leaderless_low(const struct leaderless *leaderless, const struct holders *holders);
 /* Asserts the invariants. */
 void leaderless_check(const struct leaderless *leaderless);

@@ -258,7 +258,7 @@ static bool is_key(struct bytes key)
     return key.size > 0 && key.size <= KEY_SIZE_MAX;
 }
 
-/* The rest of the input: nothing, or a record, whole unless a head will do. */
+/* Reads the rest of the input: nothing, a whole record, or with `may_be_head` its head. */
 static struct bytes read_record(struct reader *r, bool may_be_head)
 {
     const struct bytes in = read_bytes(r, reader_left(r));

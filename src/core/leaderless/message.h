@@ -1,9 +1,8 @@
-/* What replicas of a leaderless shard say to each other, and its bytes.
+/* The messages between replicas of a leaderless shard, and their encoding.
  *
- * Who sends it and which shard it is about stand around it. Each message carries the version of the
- * sender's cluster map. Operations of a STRETCH are not part of the struct: on the way out they are
- * written one by one behind it, on the way in they are decoded into a caller's array whose payloads
- * borrow from the frame.
+ * The enclosing frame names the sender and the shard. Each message carries the version of the
+ * sender's cluster map. The operations of a STRETCH are not part of the struct: they are encoded
+ * one by one behind it, and decoded into a caller's array whose payloads borrow from the frame.
  */
 #ifndef Q_CORE_LEADERLESS_MESSAGE_H
 #define Q_CORE_LEADERLESS_MESSAGE_H
@@ -14,15 +13,15 @@
 enum leaderless_message_kind {
     /* Operations of an origin, or a beat. `asks`: the sender is the origin, and wants APPLIED. */
     LEADERLESS_MSG_STRETCH = 1,
-    LEADERLESS_MSG_REPORT = 2, /* V of the sender; `asks`: it wants what it lacks, of everybody. */
-    LEADERLESS_MSG_STABLE = 3, /* Of a node, about all its shards: `low`, and its stable time. */
+    LEADERLESS_MSG_REPORT = 2, /* The sender's V; `asks`: relay the writes that it lacks. */
+    LEADERLESS_MSG_STABLE = 3, /* A node's `low` over all its shards, and its stable time. */
     /* Is the write `dot` to `key` in your state? With a record: if not, take that first, durably.
      */
     LEADERLESS_MSG_CONFIRM = 4,
     LEADERLESS_MSG_CONFIRMED = 5, /* It is; `newest` is write_round_newest. */
     LEADERLESS_MSG_ASK = 6,       /* What is `key`? With a record: take that first, durably. */
     LEADERLESS_MSG_ANSWER = 7,    /* Its record, whole or the head; none = there is nothing. */
-    /* State transfer, for who is too far behind for streams. GONE: what you lack of my stream is
+    /* State transfer, for a replica too far behind for streams. GONE: what you lack of my stream is
      * not here any more. FETCH: what do you have from `place` on that is not in `applied`? STATE:
      * this, up to `next` (0 = the end); `applied` is V as of before it was read. With `other`, the
      * successor of the shard (docs/internals/leaderless.md) asks, and gets what goes there.
@@ -61,8 +60,8 @@ struct leaderless_message {
     uint32_t number;  /* ASK, ANSWER: of the question in its round. FETCH, COMPARE: any, and the
                        * answer repeats it. */
     bool asks;        /* STRETCH; REPORT; ASK: the value is wanted; COMPARE. */
-    /* REPORT: it writes nothing here any more, and all it wrote is in V. STATE: nobody does, and
-     * `applied` covers all that was written. */
+    /* REPORT: the sender accepts no more writes, and V covers all of its own. STATE: no replica
+     * accepts any, and `applied` covers all of them. */
     bool is_done;
     bool has_parts;    /* CONFIRMED: of the key (cells_have_parts). From cluster version 2 on. */
     bool are_all_live; /* STATE: the sender hears all replicas of its shard. */

@@ -1,19 +1,13 @@
-/* The clock that stamps a node's writes: never a time twice, not after a crash either.
+/* Issues a node's timestamps, which never repeat or decrease, even across a crash.
  *
- * DESIGN
+ * Each write and heartbeat promises that no earlier write will follow; peers would discard one as
+ * already applied. Logging every promise would cost a sync each. So the log reserves timestamps up
+ * to a *ceiling*, every 750 ms, and a restarted node continues above it. That node stamps nothing
+ * until its clock has reached the old ceiling, or its writes would win over later ones. It still
+ * reads and replicates.
  *
- * What a node tells its peers is "no write of mine up to here but these", by its writes and by
- * beats while it has none. A write below such a promise would be taken for known, and be lost. So
- * the clock gives out times up to a ceiling only, which the log holds, and after a start it goes on
- * above the ceiling. A log record every 750 ms is enough for all writes.
- *
- * Nobody believes a time far ahead of his own wall clock: one node's wrong clock would drag all
- * others along for good. So what comes in is refused when it is ahead by more than the drift, and
- * this clock does not give out such a time either: peers would refuse the write, and it would be
- * stuck.
- *
- * A restarted node stamps nothing until its wall clock has reached the old ceiling, because a write
- * stamped in the future would win over later writes of other nodes. It still reads and replicates.
+ * One wrong clock must not drag the others along for good. So timestamps that are ahead by more
+ * than the allowed drift are neither accepted nor issued.
  */
 #ifndef Q_CORE_LEADERLESS_ORIGIN_CLOCK_H
 #define Q_CORE_LEADERLESS_ORIGIN_CLOCK_H
@@ -53,8 +47,8 @@ int origin_clock_stamp(struct origin_clock *clock,
                        uint64_t wall_ms,
                        hlc_time after,
                        hlc_time *out_time);
-/* A time that came from outside: later stamps are above it. False, and it is not taken, when it is
- * too far ahead of the wall; whoever sent it has to send it again later. */
+/* Observes a peer's timestamp, so that later stamps are above it. False if it is too far ahead of
+ * the wall clock; the peer must then send it again later. */
 bool origin_clock_take(struct origin_clock *clock, uint64_t wall_ms, hlc_time time);
 
 /* How far this clock is ahead of its peers' (behind: negative), in ms: the median, because one of

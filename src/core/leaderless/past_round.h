@@ -2,10 +2,10 @@
  *
  * DESIGN
  *
- * A removal, a reset or a type check is computed from the coordinator's copy of the key, and that
- * copy may lack writes that the request must cover: those in the client's token and, at `quorum`
+ * A removal, a reset or a type check is computed from the coordinator's replica, and that
+ * replica may lack writes that the request must cover: those in the client's token and, at `quorum`
  * and `all`, every write acknowledged at those levels. So the coordinator first asks the other
- * replicas for the key, and merges their answers into its copy.
+ * replicas for the key, and merges their answers into its own.
  *
  * At `quorum` and `all` every write does so, and is stamped above the newest version of all
  * answers. This is the first phase of ABD (Attiya, Bar-Noy and Dolev 1995; Lynch and Shvartsman
@@ -33,7 +33,7 @@ struct past_round {
     uint64_t patience_until_ms; /* Live replicas that the level does not need are waited for. */
     uint64_t deadline_ms;
     uint64_t map_version; /* Newest that was heard of. */
-    uint64_t due_at_ms;   /* When to ask those who have not answered. */
+    uint64_t due_at_ms;   /* When to ask the silent replicas again. */
     bool wants_values;    /* Else versions are enough. */
     hlc_time newest;      /* Of the key's versions in all answers. */
     struct vector seen;   /* V of all answers together. */
@@ -50,14 +50,14 @@ struct past_answer {
     hlc_time time;                /* Of the key's version; 0 = there is none. */
 };
 
-/* The coordinator's own copy has to answer like the others. */
+/* The coordinator's own replica has to answer like the others. */
 void past_round_begin(struct past_round *round,
                       enum leaderless_level level,
                       uint64_t patience_until_ms,
                       uint64_t deadline_ms);
 /* True when every live replica that has not answered is to be asked now. */
 bool past_round_is_due(struct past_round *round, uint64_t now_ms);
-/* A version has turned out to be news: those who have not answered are asked for the value. */
+/* An answer had an unknown version: the remaining replicas are asked for the value too. */
 void past_round_want_values(struct past_round *round);
 bool past_round_has(const struct past_round *round, node_id node);
 /* The coordinator has merged what that replica held, as far as the write does not replace it. */

@@ -64,13 +64,13 @@ static bool is_bound(const struct read_round *round)
     return true;
 }
 
-/* What the round needs of a replica, it has. */
+/* Whether the round needs nothing more from that replica. */
 static bool is_done_with(const struct read_round *round, const struct read_place *place)
 {
     return round->is_chosen ? place->holds : place->answered != 0;
 }
 
-/* Those who have done their part, and those who were asked and may still do it. */
+/* Whether the replicas that have answered, or still may, suffice for the level. */
 static bool is_enough_asked(struct read_round *round, const struct holders *holders)
 {
     uint32_t places = 0;
@@ -101,7 +101,7 @@ static bool is_due(struct read_round *round,
     return is_late && (place->answered < place->asked || round->is_short);
 }
 
-/* What this node lacks of a value that merges, it takes from the answers of others. */
+/* Merges into this node's replica the parts of a CRDT that only other answers have. */
 static bool take_in(struct read_round *round,
                     const struct holders *holders,
                     uint64_t now_ms,

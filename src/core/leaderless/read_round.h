@@ -1,34 +1,27 @@
-/* One read, from the replicas it asks to the version it returns.
+/* One read: which replicas to ask, and which version to return.
  *
- * DESIGN
- *
- * All levels are one procedure; they differ in how many answers they need and in what they ask of
- * them. Replicas answer with the dot of the key's version, with V, and one of them with the value:
- * a dot says which value it is, so it does for a digest.
+ * One replica may lack writes that the client has seen. Even the newest version in a majority is
+ * not enough, because a later read could miss a write that reached only a minority. So a read
+ * collects answers until they suffice for its level and cover its token. At `quorum` and `all` it
+ * then writes the chosen version back until enough replicas hold it (read repair).
  *
  *   begin ──> Q_EUNAVAILABLE
  *     │
  *   WAITS ──> [enough answers] ──> [they cover the token] ──> chosen ──> [enough hold it] ──> DONE
- *     │                               no: ask everybody           no: write it back, and wait
- *     └──> at the deadline UNAVAILABLE, or UNSATISFIED: `missing` says what nobody had
+ *     │                               no: ask all replicas        no: write it back, and wait
+ *     └──> at the deadline UNAVAILABLE, or UNSATISFIED: `missing` is a write that none had
  *
- * Chosen is the newest version of all answers, which then has each effect that the token names:
- * every entry of it is covered by V of one who answered. A `causal` read asks one
- * replica, and the others only when that one lacks something: the origin of a write always has it,
- * so waiting is left for when nobody can be asked. A version that another replica lacks while its V
- * covers the dot was replaced and purged there: it is dead, or an answer from before a
- * deletion and one from after it was purged would bring the value back.
+ * Replicas answer with V and the version's dot, which serves as a digest; one also sends the value.
+ * A `causal` read asks one replica, and the others only if that one does not cover the token. A
+ * write-back is the same request with the version attached. Answers carry the version of the
+ * cluster map, and quorums are counted by the newest.
  *
- * `quorum` and `all` write the chosen version back before they return it, until enough replicas
- * hold it: whoever reads afterwards finds it or something newer, even when the write itself failed.
- * A write-back is the same question with the version in it, and its answer the same answer.
+ * The newest version is chosen, unless a replica lacks it although its V covers it. That replica
+ * has purged a later tombstone, so the version is dead. For a CRDT (cells.h), the answer that
+ * includes all others is chosen. While there is none, this node merges the others' answers and is
+ * asked again.
  *
- * Values that merge (cells.h) have no newest version, but one may have all that the others have:
- * that is chosen. While there is none, this node takes in what others have, and is asked again.
- *
- * Answers carry the version of the cluster map, and sets of replicas are judged by the newest.
- *
- * The caller owns the struct and keeps the values that answers brought, by node, until the end.
+ * The caller owns the struct, and keeps each node's answered value until the end.
  */
 #ifndef Q_CORE_LEADERLESS_READ_ROUND_H
 #define Q_CORE_LEADERLESS_READ_ROUND_H
@@ -80,7 +73,7 @@ struct read_round {
     const struct token *token; /* Borrowed until the end. */
     uint64_t deadline_ms;
     uint64_t map_version; /* Newest that was heard of. */
-    bool is_wide;         /* Everybody is asked ... */
+    bool is_wide;         /* All replicas are asked ... */
     bool is_short;        /* ... and again, because the answers do not cover the token. */
     bool is_merged;       /* The value is one that merges ... */
     bool is_split;        /* ... and no answer has everything. */

@@ -1,14 +1,14 @@
-/* One write as bytes: in the log, in streams, in the state, and in answers.
+/* The encoding of one write, in the log, in streams, in the state and in answers.
  *
  * BYTES, little endian
  *
  *   flags 1 | origin 4 | hlc 8 | [expires 8] | [token] | key size 4 | key | value: the rest
  *
- * Flags: bit 0 a tombstone (no value), bit 1 `expires` follows, bit 2 the token of who wrote it
- * follows (token.h); it is left out when the version is stable, and so is all that it names.
- * Bit 3: only the head, key and value are left out: the answer to who wants to know which version
- * it is. Bit 4: the value merges with others (cells.h); of its head `seen` is not left out. What is
- * written then is a delta, and the version is the write alone.
+ *   bit 0  a tombstone, without a value
+ *   bit 1  `expires` follows
+ *   bit 2  the writer's token follows (token.h); dropped once it and the version are stable
+ *   bit 3  only the head, which identifies the version: key and value are left out
+ *   bit 4  the value is a CRDT (cells.h), whose head keeps `seen`; a write carries a delta
  */
 #ifndef Q_CORE_LEADERLESS_RECORD_H
 #define Q_CORE_LEADERLESS_RECORD_H
@@ -40,7 +40,7 @@ void leaderless_record_encode(const struct leaderless_record *record, struct wri
 int leaderless_record_decode(struct bytes in, struct leaderless_record *out_record);
 /* What its head has of the value. */
 struct bytes leaderless_record_head(const struct leaderless_record *record);
-/* Who has everything up to `known` has had it. */
+/* Whether a replica with the vector `known` has already applied the record. */
 bool leaderless_record_is_covered(const struct leaderless_record *record,
                                   const struct vector *known);
 /* Only the dot, the key, and whether the value merges, of a record that was decoded before. */

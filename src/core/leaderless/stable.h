@@ -1,12 +1,13 @@
-/* Stable time: everything written up to it is at every replica that is to have it.
+/* The stable time: every write up to it has reached all its replicas.
  *
- * The minimum of V over all shards, their replicas and the origins that may write there. Each node
- * reports the minimum over what it holds; who has not reported, and a replica that has not got its
- * first state, count as 0. It only grows. What is below it needs no token, and a deletion below it
- * can be forgotten: over ALL shards, because a client may carry what it saw in one to another.
+ * Tombstones and token entries must be dropped eventually. A fixed grace period would revive
+ * deleted keys after a longer outage. So they are dropped below the minimum of V over all origins
+ * and replicas. The minimum spans all shards, because a client carries dependencies from one to
+ * another.
  *
- * A report says under which cluster map it was made. When the replicas of a shard or the origins
- * change, reports from before count for nothing: they speak of another set.
+ * Each node reports the minimum over its own replicas. A node that has not reported, and a replica
+ * without a state, count as 0. Reports from before the last change of replicas are ignored, because
+ * they describe another set. The stable time never decreases.
  */
 #ifndef Q_CORE_LEADERLESS_STABLE_H
 #define Q_CORE_LEADERLESS_STABLE_H
@@ -19,7 +20,7 @@ struct stable_report {
     hlc_time low;
 };
 
-/* Zeroed: knows of nobody and stays at 0. */
+/* Zeroed: there are no nodes, and the time stays 0. */
 struct stable {
     hlc_time time;
     uint64_t since; /* Map version from which reports count. */

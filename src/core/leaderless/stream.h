@@ -1,25 +1,20 @@
-/* The operations of one origin on one shard, in order: what a replica keeps of them for its peers.
+/* One origin's writes to one shard, in order, as a replica keeps them for its peers.
  *
- * DESIGN
+ * Peers miss writes while they are down or cut off. A queue for each peer would store every write
+ * several times, and would be lost with the origin. A stream is stored once, and a peer's position
+ * in it is that peer's V[origin], which it reports anyway.
  *
- * Replication is one mechanism: each origin's operations go to the other replicas as a stream, and
- * where a peer is in it is that peer's V[origin], which it reports anyway. A peer that was away has
- * a V that stood still, and is sent what follows. There are no hints to replay and no queue per
- * peer.
- *
- * What travels is a stretch: "these are all operations of this origin in (prev, until]". It may be
- * taken by whoever has everything up to `prev`. Then lost, doubled and exchanged messages
- * need no thought, and any replica may pass on what it has of another's stream. A stretch without
- * operations is a beat: time goes on.
+ * A message is a *stretch*: all operations of the origin in (prev, until]. A replica accepts it
+ * only if it has everything up to `prev`. So loss, duplication and reordering are harmless, and any
+ * replica can relay another's stream. A stretch without operations is a heartbeat. `prev` is the
+ * previous operation, not the end of the previous stretch, so a lost heartbeat leaves no gap.
  *
  *     operations      10        13   14             20
  *     stretches     (0 ...      13] (13      16]   (14            23]
- *                                            beat    prev is the last operation before, not the
- * last stretch: a lost beat leaves no gap
  *
- * Like Raft's log, the part that is kept is in memory, as descriptors in a ring that the caller
- * owns; payloads are the node's. Trimmed behind what peers need, or because it has become too
- * large: who then is before `start` needs the state instead.
+ * The stream is a ring of descriptors in memory. The caller owns the ring and the payloads, and
+ * trims it when no peer needs its front, or when it is too large. A peer that is before `start`
+ * then needs a state transfer.
  */
 #ifndef Q_CORE_LEADERLESS_STREAM_H
 #define Q_CORE_LEADERLESS_STREAM_H
@@ -75,7 +70,7 @@ void origin_stream_trim(struct origin_stream *stream, hlc_time upto);
 enum stream_found {
     STREAM_NOTHING, /* The peer has it all. */
     STREAM_STRETCH,
-    STREAM_GONE /* What it lacks is not here any more: it needs the state. */
+    STREAM_GONE /* The operations are trimmed: the peer needs a state transfer. */
 };
 
 /* What follows for a peer that has everything up to `cursor`, out of what is applied here up to
@@ -87,7 +82,7 @@ enum stream_found origin_stream_after(const struct origin_stream *stream,
                                       size_t bytes_max,
                                       struct stretch *out_stretch);
 
-/* What a decoder must see to: times ascend within (prev, until]. */
+/* Whether the times ascend within (prev, until]. Decoders must check it. */
 bool stretch_is_valid(const struct stretch *stretch, const struct origin_operation *operations);
 
 #endif

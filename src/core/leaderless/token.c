@@ -8,8 +8,8 @@ static void raise_to(hlc_time *time, hlc_time other)
     *time = other > *time ? other : *time;
 }
 
-/* Raft groups have clocks of their own, and nobody knows when all their replicas have something:
- * their entries are neither below a floor nor among what was seen. */
+/* Raft groups have their own clocks and no stable time, so neither the floor nor `seen` covers
+ * their entries. */
 static bool is_of_raft(struct dot dot)
 {
     return dot.origin == ORIGIN_RAFT;
@@ -277,7 +277,7 @@ void token_find_missing(const struct token *token,
         }
     }
     for (size_t i = 0; i < token->others_count; i++) {
-        /* One who never wrote to this shard has written to another one. */
+        /* An origin that never wrote to this shard is named for its writes to another. */
         const struct dot dot = token->others[i];
         if (holders_has_origin(holders, dot.origin) ||
             vector_place(applied, dot.origin) < applied->count) {

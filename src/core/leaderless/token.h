@@ -6,7 +6,7 @@
  * ever waits for another shard; the price is paid by a read that arrives where something is
  * missing (Occult, Mehdi et al. 2017; POCC, Spirovska et al. 2017).
  *
- *   floor    every write of everybody up to this time
+ *   floor    every write of every origin up to this time
  *   exact    writes of one origin to one shard, up to a time: at most 16
  *   others   writes of one origin to any shard, up to a time: at most 16
  *   seen     the newest time that the client has met; expiry goes by it, nothing waits for it
@@ -19,7 +19,7 @@
  *
  * A raft group is one writer to its own shard: (its group, ORIGIN_RAFT) among the exact, and all of
  * them share ORIGIN_RAFT among the others. Its times are those of its log's entries, by a clock of
- * its own: they are never compared with floor and seen, and nobody knows when they are stable.
+ * its own: they are never compared with floor and seen, and they have no stable time.
  *
  * Among the others, ORIGIN_MERGED holds the time of the newest write to a counter, set, hash or
  * siblings that the client depends on. No replica has that origin, so nothing waits for it. A plain
@@ -32,8 +32,8 @@
  *   others: u32 origin, u64 hlc                ascending by origin
  *
  * As text: these bytes and their 64-bit hash, seeded with a key of the cluster, in base64 of
- * [A-Za-z0-9_-] without padding. The hash finds mangled tokens and those of other clusters; who
- * knows the key can forge one. The empty text is the empty token.
+ * [A-Za-z0-9_-] without padding. The hash finds mangled tokens and those of other clusters; with
+ * the key, one can be forged. The empty text is the empty token.
  */
 #ifndef Q_CORE_LEADERLESS_TOKEN_H
 #define Q_CORE_LEADERLESS_TOKEN_H
@@ -61,8 +61,8 @@ struct token {
     hlc_time seen;
     uint8_t exact_count;
     uint8_t others_count;
-    /* Its client has asked for causality: what it writes keeps raft shards in mind, too. Not
-     * encoded: whoever shows a token has asked. */
+    /* The client has asked for causality, so its writes also record dependencies on Raft shards.
+     * Not encoded, because presenting a token implies it. */
     bool is_bound;
     struct token_exact exact[TOKEN_EXACT_MAX];
     struct dot others[TOKEN_OTHERS_MAX];
@@ -72,12 +72,12 @@ struct token {
 void token_need(struct token *token, group_id shard, struct dot dot);
 /* ... and on all that the other one depends on. */
 void token_merge(struct token *token, const struct token *other);
-/* One of the writes that it depends on, of that time, is to a value that merges. */
+/* Notes that the token depends on a write to a CRDT at that time. */
 void token_need_merged(struct token *token, hlc_time time);
 /* No such write is later; 0 = all of them are stable. */
 hlc_time token_merged_time(const struct token *token);
-/* The client was shown a version: its dot, and the token of who wrote it. NULL when that was
- * dropped, because the version is stable. */
+/* Adds a version that the client has read: its dot, and its writer's token. That token is NULL once
+ * the version is stable. */
 void token_saw(struct token *token, group_id shard, struct dot dot, const struct token *deps);
 /* Everything up to `stable` is everywhere: entries below it go. */
 void token_settle(struct token *token, hlc_time stable);

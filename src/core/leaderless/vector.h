@@ -1,12 +1,12 @@
-/* Dots and version vectors: the name of one write, and what a replica has of all of them.
+/* Dots and version vectors: the id of one write, and the set of writes that a replica has.
  *
- * A write is named for ever by its dot: who gave it out (an origin) and when (hlc, strictly
- * increasing per origin). A vector V says "every write of this origin to this shard up to this time
- * has been applied here". Compared by their entries, never by their sums or newest times: two
- * vectors may each have what the other lacks.
+ * A dot is the origin that accepted a write and its timestamp, which strictly increases for each
+ * origin. A single timestamp cannot describe a replica, because two replicas may each have writes
+ * that the other lacks. So a vector V has an entry for each origin: all its writes to the shard up
+ * to that time are applied.
  *
- * What is known of everybody at once is the floor. Origins that have left need no entry when it has
- * reached them: a shard may outlive any number of nodes.
+ * The floor is a time up to which V covers every origin. Departed origins below it need no entry,
+ * so a shard can outlive any number of nodes (departed.h).
  */
 #ifndef Q_CORE_LEADERLESS_VECTOR_H
 #define Q_CORE_LEADERLESS_VECTOR_H

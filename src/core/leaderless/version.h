@@ -1,19 +1,16 @@
-/* What a key is at one replica, and what may take its place: the rules of `lww` keyspaces.
+/* Last writer wins: a key's version at one replica, and which versions may replace it.
  *
- * DESIGN
+ * The later dot wins, so replicas that apply the same writes in any order agree. A deletion cannot
+ * simply remove the key, because a replica that missed it would bring the value back. It leaves a
+ * tombstone, which is purged once it is stable (stable.h).
  *
- * A key has one version or none. The last writer wins, by dot; replicas that have seen the same
- * writes in any order hold the same version. A deletion is a version too, a tombstone, or a replica
- * that missed it would bring the old value back. It may be dropped when no older version can arrive
- * any more: when its time is stable (stable.h) over all shards. From then on the vector alone says
- * that it was there: whoever covers a dot and lacks it has had it, and it was replaced or deleted.
- * That is the rule against resurrection, and it has no exception: everything that comes in is
- * held against the vector, whatever way it came.
+ * After that, the vector prevents a resurrection: if V covers a dot that the replica does not
+ * store, that version was replaced or deleted. Every incoming version is tested against V, however
+ * it arrives. The test runs when the version is applied, because V may advance while it waits for
+ * the log.
  *
- * Read repair may store a version that the vector does not cover yet. Nobody raises the vector
- * for it: versions before it may be missing still.
- *
- * Decisions are taken when an operation is applied, not when it arrives: in between others are.
+ * Read repair may store a version that V does not cover. V is not raised for it, because earlier
+ * writes of its origin may be missing.
  */
 #ifndef Q_CORE_LEADERLESS_VERSION_H
 #define Q_CORE_LEADERLESS_VERSION_H
@@ -43,8 +40,8 @@ bool version_replaces(const struct version *current,
  * have seen. */
 bool version_is_gone(const struct version *version, hlc_time now);
 
-/* True when the replica may forget it: gone for everybody, and nothing older can come. Never while
- * its unit of keys is being moved: the other side might not have heard of it. */
+/* Whether the version is stable, and deleted or expired. False while its keys move, because their
+ * new owner may not have it yet. */
 bool version_may_be_purged(const struct version *version, hlc_time stable, bool is_moving);
 
 #endif

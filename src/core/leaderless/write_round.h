@@ -1,24 +1,21 @@
-/* One write, from its stamp to the answer: who has it, and whether that is enough.
+/* One write, from its timestamp to the reply: which replicas have it, and whether they suffice.
  *
- * DESIGN
- *
- * The node that was asked, a replica of the shard, stamps the write, logs it and streams it like
- * any other. A level only says whom to wait for. Replicas are asked to confirm: "is your V beyond
- * this dot?" That can be asked again at any time, so no acknowledgement can be lost; and it is
- * answered by what is durable there. The first answer usually comes unasked, as a receipt
- * (message.h).
+ * The coordinator, a replica, stamps the write, logs it and streams it like any other. The level
+ * only says how many replicas to wait for. They usually confirm with a receipt (message.h). A
+ * receipt can be lost, so the coordinator can also ask at any time whether a replica's durable V
+ * covers the dot.
  *
  *     begin ──> Q_EUNAVAILABLE: too few replicas are live, nothing was written
  *       │
  *     stamped ──> WAITS ──> DONE
  *                   ├─────> UNKNOWN: the deadline came first; the write may yet be seen
- *                   └─────> NEEDS_MAP: a replica has a newer map; fetch it, then judge again
+ *                   └─────> NEEDS_MAP: a replica has a newer map; fetch it, then count again
  *
  * A write is stamped once, because clients can read it from then on. At `quorum` and `all` the
- * stamp is above the versions that past_round.h has found. A newer version that a replica holds by
- * the time it confirms is of a concurrent write, which is ordered after this one.
+ * timestamp is above the versions that past_round.h has found. A newer version that a replica holds
+ * when it confirms belongs to a concurrent write, which is ordered after this one.
  *
- * The caller owns the struct; one write is one of them.
+ * The caller owns the struct, one for each write.
  */
 #ifndef Q_CORE_LEADERLESS_WRITE_ROUND_H
 #define Q_CORE_LEADERLESS_WRITE_ROUND_H
@@ -42,7 +39,7 @@ struct write_round {
     struct dot dot;       /* hlc 0 = to be stamped. */
     size_t confirmed_count;
     node_id confirmed[REPLICAS_MAX];
-    uint64_t due_at_ms; /* When to ask who has not confirmed. */
+    uint64_t due_at_ms; /* When to ask the unconfirmed replicas again. */
 };
 
 enum write_outcome { WRITE_WAITS, WRITE_DONE, WRITE_NEEDS_MAP, WRITE_UNKNOWN };

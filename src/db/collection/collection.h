@@ -6,7 +6,8 @@
  *
  * A command opens a collection, changes it in memory, and saves it. Nothing is visible before that,
  * so closing without saving abandons the changes. Errors are sticky: after one, every tree is
- * empty, changes do nothing, and collection_close returns it.
+ * empty, changes do nothing, and collection_close returns it. Only in a trial run
+ * (db/machine/trial.h), tree_remove and a tree_find without a rank still find loaded entries.
  */
 #ifndef Q_DB_COLLECTION_COLLECTION_H
 #define Q_DB_COLLECTION_COLLECTION_H
@@ -108,6 +109,9 @@ bool tree_find(struct tree *tree,
                struct bytes key,
                uint64_t *out_rank,
                struct tree_entry *out_entry);
+/* For a bounded loop, where tree_at has failed: in a trial run that has missed a page, it still
+ * finds an entry whose page is there. `out_entry` may be NULL. */
+bool tree_look_ahead(struct tree *tree, uint64_t rank, struct tree_entry *out_entry);
 
 /* Changes copy their arguments. True: the key is new. */
 bool tree_put(struct tree *tree, struct bytes key, struct bytes value);

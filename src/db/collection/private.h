@@ -61,6 +61,13 @@ struct page *page_cache_take(struct machine *machine, uint64_t id, uint64_t numb
 /* Takes over a page that was equal to its row at its mark. The overlay is not empty. */
 void page_cache_put(struct machine *machine, uint64_t id, struct page *page);
 
+/* look_ahead.c. These do nothing outside a trial run, and are called only after an error. */
+/* A descent towards the key, or else towards that rank within the child, has failed. */
+void tree_note_miss(const struct tree *tree, struct bytes key, uint64_t rank);
+bool tree_look_ahead_to_key(struct tree *tree, struct bytes key, struct path *out_path);
+/* The key would get a value of that size; 0 = it would be removed. True: it was found. */
+bool tree_look_ahead_to_change(struct tree *tree, struct bytes key, size_t value_size);
+
 /* Each needs a tree with a root, and returns false after an error. */
 
 /* To the entry, or behind the last one for a rank equal to the count. Stops early at a child that

@@ -363,6 +363,7 @@ bool tree_put(struct tree *tree, struct bytes key, struct bytes value)
     }
     struct path path;
     if (!begin_insertion(tree) || !path_to_key(&path, tree, key)) {
+        (void)tree_look_ahead_to_change(tree, key, value.size); /* Only its misses matter. */
         return false;
     }
     if (path_has_key(&path, key)) {
@@ -376,7 +377,10 @@ bool tree_put(struct tree *tree, struct bytes key, struct bytes value)
 bool tree_remove(struct tree *tree, struct bytes key)
 {
     struct path path;
-    if (!begin_change(tree) || !path_to_key(&path, tree, key) || !path_has_key(&path, key)) {
+    if (!begin_change(tree) || !path_to_key(&path, tree, key)) {
+        return tree_look_ahead_to_change(tree, key, 0);
+    }
+    if (!path_has_key(&path, key)) {
         return false;
     }
     if (path.steps[path.depth - 1].page->count == 1) { /* The leaf goes with it. */

@@ -51,6 +51,7 @@ bool path_to_rank(struct path *path, struct tree *tree, uint64_t rank, uint64_t 
             return true;
         }
     }
+    tree_note_miss(tree, bytes_of(NULL, 0), rank);
     return false;
 }
 
@@ -64,6 +65,7 @@ bool path_to_key(struct path *path, struct tree *tree, struct bytes key)
             return true;
         }
     }
+    tree_note_miss(tree, key, 0);
     return false;
 }
 
@@ -147,7 +149,11 @@ uint64_t tree_count(const struct tree *tree)
 
 bool tree_at(struct tree *tree, uint64_t rank, struct tree_entry *out_entry)
 {
-    if (rank >= tree->count || !collection_fits(tree->collection)) {
+    if (rank >= tree->count) {
+        return false;
+    }
+    if (!collection_fits(tree->collection)) {
+        (void)tree_look_ahead(tree, rank, NULL); /* Only its misses matter. */
         return false;
     }
     if (tree->leaf == NULL || rank - tree->leaf_rank >= tree->leaf->count) {
@@ -168,7 +174,9 @@ bool tree_find(struct tree *tree,
 {
     struct path path;
     const bool has_path =
-        tree->count > 0 && collection_fits(tree->collection) && path_to_key(&path, tree, key);
+        tree->count > 0 && (collection_fits(tree->collection)
+                                ? path_to_key(&path, tree, key)
+                                : tree_look_ahead_to_key(tree, key, &path) && out_rank == NULL);
     if (out_rank != NULL) {
         *out_rank = has_path ? path_rank(&path) : 0;
     }

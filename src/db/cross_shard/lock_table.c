@@ -3,16 +3,27 @@
 #include "base/err.h"
 #include "base/hash.h"
 #include "base/os/heap.h"
-#include "db/machine/contention.h"
+#include "db/cross_shard/participant.h"
 #include "db/machine/machine_private.h"
-#include "db/transaction.h"
 
 #define ROWS_FIRST 16
 
-static struct lock_table *table_of(struct machine *machine)
+/* The state byte of a row. */
+enum {
+    ROW_STATE_MASK = 0x03,
+    ROW_KIND_SHIFT = 2,
+    ROW_KIND_MASK = 0x0c,
+    ROW_SHARES = 0x10,     /* Each key is followed by its shared_until_ms. */
+    ROW_HAS_STAGED = 0x80, /* The stamp is followed by staged_id. */
+    ROW_KNOWN_BITS = ROW_STATE_MASK | ROW_KIND_MASK | ROW_SHARES | ROW_HAS_STAGED
+};
+
+struct lock_table *lock_table_of(struct machine *machine)
 {
     if (machine->locks == NULL) {
         machine->locks = heap_alloc(sizeof *machine->locks);
+        list_init(&machine->locks->wide);
+        list_init(&machine->locks->candidates);
     }
     return machine->locks;
 }
@@ -24,80 +35,153 @@ static uint64_t hash_of_id(struct attempt_id id)
 
 /* ---- keys ---- */
 
-static struct bytes key_of(const struct key_claim *claim)
+static struct key_queue *find_queue(const struct lock_table *table, struct bytes key, uint64_t hash)
 {
-    return bytes_of(claim->key, claim->size);
-}
-
-/* The first claim on the key from `link` on. */
-static const struct key_claim *claim_from(const struct hash_entry *link, struct bytes key)
-{
-    while (link != NULL && !bytes_equal(key_of((const struct key_claim *)link), key)) {
-        link = link->next;
-    }
-    return (const struct key_claim *)link;
-}
-
-static const struct key_claim *first_claim(const struct lock_table *table,
-                                           struct bytes key,
-                                           uint64_t hash)
-{
-    return claim_from(hash_table_chain(&table->by_key, hash), key);
-}
-
-static const struct key_claim *next_claim(const struct key_claim *claim)
-{
-    return claim_from(claim->link.next, key_of(claim));
-}
-
-static void claim_key(struct lock_table *table, struct lock_owner *owner, struct bytes key)
-{
-    const uint64_t hash = hash_bytes_seeded(key, table->seed);
-    for (const struct key_claim *at = first_claim(table, key, hash); at != NULL;
-         at = next_claim(at)) {
-        if (at->owner == owner) {
-            return;
+    for (struct hash_entry *link = hash_table_chain(&table->by_key, hash); link != NULL;
+         link = link->next) {
+        struct key_queue *queue = (struct key_queue *)link;
+        if (link->hash == hash && bytes_equal(bytes_of(queue->key, queue->size), key)) {
+            return queue;
         }
     }
-    struct key_claim *claim = heap_alloc_raw(sizeof *claim + key.size);
-    *claim = (struct key_claim){.owner = owner, .size = key.size};
-    memcpy(claim->key, key.data, key.size);
-    hash_table_add(&table->by_key, &claim->link, hash);
+    return NULL;
+}
+
+struct key_queue *key_queue_find(const struct lock_table *table, struct bytes key)
+{
+    return find_queue(table, key, hash_bytes_seeded(key, table->seed));
+}
+
+static struct key_queue *queue_of(struct lock_table *table, struct bytes key)
+{
+    const uint64_t hash = hash_bytes_seeded(key, table->seed);
+    struct key_queue *queue = find_queue(table, key, hash);
+    if (queue == NULL) {
+        queue = heap_alloc_raw(sizeof *queue + key.size);
+        *queue = (struct key_queue){.size = key.size};
+        list_init(&queue->holders);
+        list_init(&queue->waiters);
+        memcpy(queue->key, key.data, key.size);
+        hash_table_add(&table->by_key, &queue->link, hash);
+    }
+    return queue;
+}
+
+static void enqueue(struct key_claim *claim, bool is_held)
+{
+    struct list *all = is_held ? &claim->queue->holders : &claim->queue->waiters;
+    struct list *before = all;
+    while (before->previous != all &&
+           lock_owner_is_older(claim->owner, claim_at(before->previous)->owner)) {
+        before = before->previous;
+    }
+    list_append(before, &claim->link);
+    claim->is_held = is_held;
+}
+
+static struct key_claim *add_claim(struct lock_owner *owner,
+                                   struct key_queue *queue,
+                                   uint64_t shared_until_ms)
+{
+    struct key_claim *claim = heap_alloc_raw(sizeof *claim);
+    *claim = (struct key_claim){.queue = queue, .owner = owner, .shared_until_ms = shared_until_ms};
+    enqueue(claim, false);
     *(owner->claims != NULL ? &owner->last_claim->next : &owner->claims) = claim;
     owner->last_claim = claim;
+    return claim;
 }
 
 static void drop_claims(struct lock_table *table, struct lock_owner *owner)
 {
     while (owner->claims != NULL) {
         struct key_claim *claim = owner->claims;
+        struct key_queue *queue = claim->queue;
         owner->claims = claim->next;
-        hash_table_remove(&table->by_key, &claim->link);
+        list_remove(&claim->link);
         heap_free(claim);
+        if (list_is_empty(&queue->holders) && list_is_empty(&queue->waiters)) {
+            hash_table_remove(&table->by_key, &queue->link);
+            heap_free(queue);
+        }
     }
 }
 
-void lock_owner_claim(struct machine *machine, struct lock_owner *owner, struct bytes keys)
+static void mark_claims(const struct lock_owner *owner, bool is_marked)
 {
-    for (struct reader r = reader_of(keys); reader_left(&r) > 0;) {
-        claim_key(machine->locks, owner, read_sized(&r));
+    for (struct key_claim *claim = owner->claims; claim != NULL; claim = claim->next) {
+        claim->queue->marked = is_marked ? claim : NULL;
     }
 }
 
-const struct lock_owner *lock_holder_of(const struct machine *machine, struct bytes key)
+void lock_owner_claim(struct machine *machine,
+                      struct lock_owner *owner,
+                      struct bytes keys,
+                      struct bytes shared)
 {
-    const struct lock_table *table = machine->locks;
-    if (!machine->has_locks) {
-        return NULL;
+    mark_claims(owner, true);
+    struct reader r = reader_of(keys);
+    for (size_t i = 0; reader_left(&r) > 0; i++) {
+        struct key_queue *queue = queue_of(machine->locks, read_sized(&r));
+        if (queue->marked == NULL) {
+            queue->marked = add_claim(owner, queue, CLAIM_SHARED);
+        }
+        if (i / 8 >= shared.size || (shared.data[i / 8] >> i % 8 & 1) == 0) {
+            queue->marked->shared_until_ms = CLAIM_EXCLUSIVE;
+        }
     }
-    if (locks_hold_shard(machine)) {
-        return table->wide_holder;
+    mark_claims(owner, false);
+}
+
+bool lock_owner_has_claimed(const struct machine *machine,
+                            const struct lock_owner *owner,
+                            struct bytes keys)
+{
+    bool has_all = true;
+    mark_claims(owner, true);
+    for (struct reader r = reader_of(keys); has_all && reader_left(&r) > 0;) {
+        const struct key_queue *queue = key_queue_find(machine->locks, read_sized(&r));
+        has_all = queue != NULL && queue->marked != NULL;
     }
-    const struct key_claim *claim = first_claim(table, key, hash_bytes_seeded(key, table->seed));
-    while (claim != NULL && claim->owner->state != LOCK_HELD) {
-        claim = next_claim(claim);
+    mark_claims(owner, false);
+    return has_all;
+}
+
+/* ---- candidates for a grant ---- */
+
+static void add_candidate(struct lock_table *table, struct lock_owner *owner)
+{
+    if (owner != NULL && owner->state == LOCK_WAITING && list_is_empty(&owner->candidate_link)) {
+        list_append(&table->candidates, &owner->candidate_link);
     }
-    return claim != NULL ? claim->owner : NULL;
+}
+
+/* Nobody passes a transaction that waits for an exclusive lock, so the search ends there. */
+static void add_successors(struct lock_table *table, const struct key_claim *released)
+{
+    const struct list *waiters = &released->queue->waiters;
+    for (struct list *link = waiters->next; link != waiters; link = link->next) {
+        const struct key_claim *claim = claim_at(link);
+        if (claim == released || !claims_conflict(claim, released, CLAIM_SHARED - 1)) {
+            continue;
+        }
+        add_candidate(table, claim->owner);
+        if (claim->shared_until_ms == CLAIM_EXCLUSIVE && claim->owner->kind != OWNER_RESERVES) {
+            return;
+        }
+    }
+}
+
+static void add_all_successors(struct lock_table *table, const struct lock_owner *owner)
+{
+    for (size_t row = 0; lock_owner_is_wide(owner) && row < table->capacity; row++) {
+        add_candidate(table, table->owners[row]);
+    }
+    for (const struct key_claim *claim = owner->claims; claim != NULL; claim = claim->next) {
+        add_successors(table, claim);
+    }
+    for (struct list *link = table->wide.next; link != &table->wide; link = link->next) {
+        add_candidate(table, LIST_ITEM(link, struct lock_owner, wide_link));
+    }
 }
 
 /* ---- owners ---- */
@@ -135,6 +219,8 @@ static struct lock_owner *add_at(struct lock_table *table, const struct lock_hea
     owner->head = *head;
     owner->head.scope = LOCK_KEYS;
     owner->row = row;
+    list_init(&owner->wide_link);
+    list_init(&owner->candidate_link);
     table->owners[row] = owner;
     hash_table_add(&table->by_id, &owner->link, hash_of_id(head->id));
     return owner;
@@ -142,7 +228,7 @@ static struct lock_owner *add_at(struct lock_table *table, const struct lock_hea
 
 struct lock_owner *lock_owner_add(struct machine *machine, const struct lock_head *head)
 {
-    struct lock_table *table = table_of(machine);
+    struct lock_table *table = lock_table_of(machine);
     while (lock_owner_at(machine, table->first_free) != NULL) {
         table->first_free++;
     }
@@ -152,9 +238,17 @@ struct lock_owner *lock_owner_add(struct machine *machine, const struct lock_hea
     return add_at(table, head, table->first_free);
 }
 
-static bool is_wide(const struct lock_owner *owner)
+static void move_claims(const struct lock_owner *owner, bool is_held)
 {
-    return owner->head.scope != LOCK_KEYS && owner->state != LOCK_COMMITTED;
+    for (struct key_claim *claim = owner->claims; claim != NULL; claim = claim->next) {
+        if (claim->is_held != is_held) {
+            list_remove(&claim->link);
+            enqueue(claim, is_held);
+        }
+        if (!is_held && claim->shared_until_ms != CLAIM_EXCLUSIVE) {
+            claim->shared_until_ms = CLAIM_SHARED;
+        }
+    }
 }
 
 void lock_owner_set(struct machine *machine,
@@ -163,94 +257,63 @@ void lock_owner_set(struct machine *machine,
                     enum lock_scope scope)
 {
     struct lock_table *table = machine->locks;
-    table->holder_count -= owner->state == LOCK_HELD;
-    table->wide_count -= is_wide(owner);
+    if ((state != owner->state && state != LOCK_HELD) ||
+        (lock_owner_is_wide(owner) && scope == LOCK_KEYS)) {
+        add_all_successors(table, owner);
+    }
+    list_remove(&owner->candidate_link);
+    list_remove(&owner->wide_link);
+    table->locker_count -= lock_owner_stops_commands(owner);
     table->wide_holder = table->wide_holder == owner ? NULL : table->wide_holder;
     owner->state = state;
     owner->head.scope = scope;
-    table->holder_count += state == LOCK_HELD;
-    table->wide_count += is_wide(owner);
-    if (state == LOCK_HELD && is_wide(owner)) {
-        table->wide_holder = owner;
+    table->locker_count += lock_owner_stops_commands(owner);
+    if (lock_owner_is_wide(owner)) {
+        list_append(&table->wide, &owner->wide_link);
+        table->wide_holder = state == LOCK_HELD ? owner : table->wide_holder;
     }
     if (state == LOCK_COMMITTED) {
         drop_claims(table, owner);
     }
-    machine->has_locks = table->holder_count > 0;
+    move_claims(owner, state == LOCK_HELD);
+    machine->has_locks = table->locker_count > 0;
 }
 
-static bool is_older(const struct lock_head *a, const struct lock_head *b)
+void lock_owner_set_kind(struct machine *machine, struct lock_owner *owner, enum owner_kind kind)
 {
-    if (a->age != b->age) {
-        return a->age < b->age;
-    }
-    return a->id.process != b->id.process ? a->id.process < b->id.process
-                                          : a->id.number < b->id.number;
-}
-
-static bool goes_before(const struct lock_owner *other, const struct lock_owner *owner)
-{
-    return other != owner && (other->state == LOCK_HELD || (other->state == LOCK_WAITING &&
-                                                            is_older(&other->head, &owner->head)));
-}
-
-bool lock_owner_waits_for_shard(const struct machine *machine, const struct lock_owner *owner)
-{
-    const struct lock_table *table = machine->locks;
-    for (size_t row = 0; table->wide_count > 0 && row < machine->meta.layout.lock_rows; row++) {
-        const struct lock_owner *other = table->owners[row];
-        if (other != NULL && is_wide(other) && goes_before(other, owner)) {
-            return true;
-        }
-    }
-    return false;
-}
-
-bool lock_owner_is_blocked(const struct machine *machine,
-                           const struct lock_owner *owner,
-                           uint32_t *out_ahead)
-{
-    const struct lock_table *table = machine->locks;
-    uint32_t longest = 0;
-    for (size_t row = 0; table->wide_count > 0 && row < machine->meta.layout.lock_rows; row++) {
-        const struct lock_owner *other = table->owners[row];
-        if (other != NULL && (is_wide(owner) || is_wide(other)) && goes_before(other, owner)) {
-            longest = 1;
-        }
-    }
-    for (const struct key_claim *own = owner->claims; own != NULL; own = own->next) {
-        uint32_t length = 0;
-        for (const struct key_claim *claim = first_claim(table, key_of(own), own->link.hash);
-             claim != NULL; claim = next_claim(claim)) {
-            length += goes_before(claim->owner, owner);
-        }
-        if (length > 0) {
-            machine_note_conflict(machine, key_of(own));
-        }
-        longest = length > longest ? length : longest;
-    }
-    *out_ahead = longest;
-    return longest > 0;
+    struct lock_table *table = machine->locks;
+    table->locker_count -= lock_owner_stops_commands(owner);
+    owner->kind = kind;
+    table->locker_count += lock_owner_stops_commands(owner);
+    machine->has_locks = table->locker_count > 0;
 }
 
 /* ---- rows ---- */
 
-void lock_owner_store(struct machine *machine, struct lock_owner *owner)
+void lock_owner_store(struct machine *machine, const struct lock_owner *owner)
 {
+    unsigned flags = (unsigned)owner->state | (unsigned)owner->kind << ROW_KIND_SHIFT;
+    for (const struct key_claim *claim = owner->claims; claim != NULL; claim = claim->next) {
+        flags |= claim->shared_until_ms != CLAIM_EXCLUSIVE ? ROW_SHARES : 0;
+    }
     struct buf *row = &machine->value;
     buf_clear(row);
     lock_head_write(row, &owner->head);
-    buf_append_uint(row, owner->state, 1);
+    buf_append_uint(row, flags | (owner->staged_id != 0 ? ROW_HAS_STAGED : 0), 1);
     buf_append_uint(row, owner->stamp, 8);
+    if (owner->staged_id != 0) {
+        buf_append_uint(row, owner->staged_id, 8);
+    }
     for (const struct key_claim *claim = owner->claims; claim != NULL; claim = claim->next) {
-        buf_append_sized(row, key_of(claim));
+        buf_append_sized(row, claim_key(claim));
+        if ((flags & ROW_SHARES) != 0) {
+            buf_append_uint(row, claim->shared_until_ms, 8);
+        }
     }
     buf_append(row, buf_bytes(&owner->deliveries));
     struct storage_key key;
     storage_key_lock(&key, machine->group, owner->row);
     overlay_put(&machine->overlay, storage_key_bytes(&key), buf_bytes(row));
-    owner->recover_at_ms = 0;
-    owner->is_settled = false;
 }
 
 static void free_owner(struct machine *machine, struct lock_owner *owner)
@@ -269,6 +332,9 @@ void lock_owner_remove(struct machine *machine, struct lock_owner *owner)
     struct storage_key key;
     storage_key_lock(&key, machine->group, owner->row);
     overlay_delete(&machine->overlay, storage_key_bytes(&key));
+    if (owner->staged_id != 0) {
+        staged_pages_discard(machine, owner->staged_id);
+    }
     free_owner(machine, owner);
     uint64_t *rows = &machine->meta.layout.lock_rows;
     while (*rows > 0 && lock_owner_at(machine, *rows - 1) == NULL) {
@@ -280,21 +346,32 @@ static bool load_row(struct machine *machine, size_t row, struct bytes contents)
 {
     struct reader r = reader_of(contents);
     const struct lock_head head = lock_head_read(&r);
-    const uint8_t state = read_u8(&r);
+    const uint8_t flags = read_u8(&r);
     const hlc_time stamp = read_u64(&r);
-    const struct bytes rest = read_bytes(&r, reader_left(&r));
-    if (r.failed || state > LOCK_COMMITTED ||
-        (state != LOCK_COMMITTED && !key_list_is_sound(rest))) {
+    const uint64_t staged_id = (flags & ROW_HAS_STAGED) != 0 ? read_u64(&r) : 0;
+    const int state = flags & ROW_STATE_MASK;
+    const int kind = (flags & ROW_KIND_MASK) >> ROW_KIND_SHIFT;
+    if (r.failed || state > LOCK_COMMITTED || kind > OWNER_RESERVES ||
+        (flags & ~ROW_KNOWN_BITS) != 0) {
         return false;
     }
-    struct lock_owner *owner = add_at(table_of(machine), &head, row);
+    struct lock_owner *owner = add_at(lock_table_of(machine), &head, row);
     owner->stamp = stamp;
-    lock_owner_set(machine, owner, (enum lock_state)state, head.scope);
+    owner->staged_id = staged_id;
     if (state == LOCK_COMMITTED) {
-        buf_append(&owner->deliveries, rest);
-    } else {
-        lock_owner_claim(machine, owner, rest);
+        owner->state = LOCK_COMMITTED;
+        buf_append(&owner->deliveries, read_bytes(&r, reader_left(&r)));
     }
+    while (reader_left(&r) > 0) {
+        const struct bytes key = read_sized(&r);
+        const uint64_t until_ms = (flags & ROW_SHARES) != 0 ? read_u64(&r) : CLAIM_EXCLUSIVE;
+        if (r.failed || key.size > KEY_SIZE_MAX) {
+            return false;
+        }
+        (void)add_claim(owner, queue_of(machine->locks, key), until_ms);
+    }
+    lock_owner_set_kind(machine, owner, (enum owner_kind)kind);
+    lock_owner_set(machine, owner, (enum lock_state)state, head.scope);
     return true;
 }
 
@@ -333,109 +410,4 @@ void locks_free(struct machine *machine)
     heap_free(table->proposed);
     heap_free(table);
     machine->locks = NULL;
-}
-
-/* ---- other requests ---- */
-
-bool locks_hold_key(const struct machine *machine, struct bytes key)
-{
-    return lock_holder_of(machine, key) != NULL;
-}
-
-bool locks_stop_all_writes(const struct machine *machine)
-{
-    return machine->has_locks && machine->locks->wide_holder != NULL;
-}
-
-bool locks_hold_shard(const struct machine *machine)
-{
-    const struct lock_owner *holder = machine->has_locks ? machine->locks->wide_holder : NULL;
-    return holder != NULL && holder->head.scope == LOCK_SHARD;
-}
-
-bool locks_hold_frozen_keys(const struct machine *machine)
-{
-    for (size_t row = 0; row < machine->meta.layout.lock_rows; row++) {
-        const struct lock_owner *owner = lock_owner_at(machine, row);
-        const bool holds = owner != NULL && owner->state == LOCK_HELD;
-        for (const struct key_claim *claim = holds ? owner->claims : NULL; claim != NULL;
-             claim = claim->next) {
-            if (!handover_may_change(machine, key_of(claim))) {
-                return true;
-            }
-        }
-    }
-    return locks_hold_shard(machine);
-}
-
-/* The context of the visitors below. */
-struct visit {
-    const struct machine *machine;
-    bool is_paused;
-};
-
-static bool all_keys(struct visit *visit, const struct request *request, key_visit_fn holds)
-{
-    return request_all_keys(request, visit->machine->args + request->arg_count,
-                            REQUEST_ARGS_MAX - request->arg_count, holds, visit);
-}
-
-static bool is_unlocked(void *context, struct bytes key)
-{
-    const struct visit *visit = context;
-    const bool is_locked = visit->is_paused || locks_hold_key(visit->machine, key);
-    if (is_locked && visit->machine->locks->wide_holder == NULL) {
-        machine_note_conflict(visit->machine, key);
-    }
-    return !is_locked;
-}
-
-bool locks_admit(const struct machine *machine, const struct request *request, struct buf *reply)
-{
-    const bool writes = op_writes(request->op);
-    struct visit visit = {machine, writes && machine->locks->wide_holder != NULL};
-    const bool may_be_stale =
-        !writes && (request->level == LEVEL_LOCAL || request->op == OP_INSPECT);
-    if (may_be_stale || all_keys(&visit, request, is_unlocked)) {
-        return true;
-    }
-    const bool is_wide_lock = machine->locks->wide_holder != NULL;
-    reply_elsewhere(reply, (struct reply_elsewhere){.cause = is_wide_lock ? ELSEWHERE_PAUSED
-                                                                          : ELSEWHERE_LOCKED});
-    return false;
-}
-
-void locks_note_proposed(struct machine *machine, const struct request *lock, raft_index index)
-{
-    struct lock_table *table = table_of(machine);
-    if (table->proposed == NULL) {
-        table->proposed = heap_alloc(PENDING_LOCK_BUCKETS * sizeof *table->proposed);
-    }
-    struct reader head = reader_of(lock->args[0]);
-    if (lock_head_read(&head).scope != LOCK_KEYS) {
-        table->proposed_wide = index;
-    }
-    for (struct reader r = reader_of(lock->args[1]); !r.failed && reader_left(&r) > 0;) {
-        table->proposed[hash_bytes(read_sized(&r)) % PENDING_LOCK_BUCKETS] = index;
-    }
-    machine->last_lock_index = index;
-}
-
-static bool stays_unlocked(void *context, struct bytes key)
-{
-    const struct visit *visit = context;
-    const raft_index *proposed = visit->machine->locks->proposed;
-    return is_unlocked(context, key) &&
-           (proposed == NULL ||
-            proposed[hash_bytes(key) % PENDING_LOCK_BUCKETS] <= visit->machine->meta.applied_index);
-}
-
-bool locks_may_stop_write(const struct machine *machine, const struct request *write)
-{
-    const struct lock_table *table = machine->locks;
-    struct visit visit = {machine, table->wide_holder != NULL ||
-                                       table->proposed_wide > machine->meta.applied_index};
-    /* A script is logged as its effects, under its first key. */
-    return write->op == OP_SCRIPT ? !stays_unlocked(&visit, request_first_key(write))
-                                  : !all_keys(&visit, write, stays_unlocked);
 }

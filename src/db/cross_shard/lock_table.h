@@ -1,16 +1,25 @@
-/* The transactions that a shard takes part in: one row each, and an index of their keys in memory.
+/* The transactions that a shard takes part in: one row each, and a queue in memory for each key.
  *
  * Rows are numbered from 0 and reused, so that they are loaded without an iterator and leave few
  * tombstones. META has their number (struct layout).
+ *
+ * An owner holds all its keys in the shard or none. It must wait while it conflicts with a holder
+ * or with an older waiter. Queues are sorted by age, so they are the same after a restart.
  */
 #ifndef Q_DB_CROSS_SHARD_LOCK_TABLE_H
 #define Q_DB_CROSS_SHARD_LOCK_TABLE_H
 
+#include "base/list.h"
 #include "base/os/hash_table.h"
 #include "db/cross_shard/locks.h"
 #include "db/cross_shard/messages.h"
 
-#define PENDING_LOCK_BUCKETS 1024
+#define PENDING_LOCK_BUCKETS    1024
+#define PENDING_RELEASE_BUCKETS 61
+
+/* As shared_until_ms of a claim. */
+#define CLAIM_EXCLUSIVE 0
+#define CLAIM_SHARED    UINT64_MAX
 
 enum lock_state {
     LOCK_WAITING, /* It holds nothing here, and keeps younger transactions from its keys. */
@@ -18,27 +27,52 @@ enum lock_state {
     LOCK_COMMITTED /* At its home: it has no keys any more. */
 };
 
-/* A key that a transaction holds or waits for. */
-struct key_claim {
+enum owner_kind {
+    OWNER_POLLS,   /* Only an entry of its own can grant it its keys. */
+    OWNER_AWAITS,  /* The entry that unblocks it grants them. */
+    OWNER_RESERVES /* Likewise, but it stops neither commands nor other reservations. */
+};
+
+/* The claims on one key. Both lists are sorted by age. */
+struct key_queue {
     struct hash_entry link;
-    struct lock_owner *owner;
-    struct key_claim *next; /* Of the same owner, in the order in which they were asked for. */
+    struct list holders;
+    struct list waiters;
+    struct key_claim *marked; /* Scratch, to find one owner's claim without a search. */
     size_t size;
     uint8_t key[];
 };
 
+/* A key that a transaction holds or waits for. */
+struct key_claim {
+    struct list link;
+    struct key_queue *queue;
+    struct lock_owner *owner;
+    struct key_claim *next; /* Of the same owner, in the order in which they were asked for. */
+    /* A shared lock turns exclusive when its key or one of its fields expires: nobody may see the
+     * key gone while the holder still acts on it. */
+    uint64_t shared_until_ms;
+    bool is_held;
+};
+
 struct lock_owner {
     struct hash_entry link;
+    struct list wide_link;
+    struct list candidate_link;
     struct lock_head head;
     enum lock_state state;
+    enum owner_kind kind;
     hlc_time stamp;           /* Of the last grant. */
     struct key_claim *claims; /* Owned. */
     struct key_claim *last_claim;
     struct buf deliveries; /* Owned; once committed. */
+    uint64_t staged_id;    /* The first collection id for STAGE_PAGES; 0 = it has staged nothing. */
     size_t row;
-    /* For the leader's recovery; no part of the state. Storing the row clears them. */
+    /* For the leader; no part of the state. */
     uint64_t recover_at_ms;
-    bool is_settled; /* It is known to be aborted, or to be applied everywhere. */
+    bool is_settled;    /* It is known to be aborted, or to be applied everywhere. */
+    bool has_own_stamp; /* The entry that granted its keys is known to have granted no others. */
+    bool may_be_wanted; /* An older owner has begun to wait for one of its keys. */
 };
 
 struct lock_table {
@@ -47,39 +81,92 @@ struct lock_table {
     size_t first_free; /* No row below it is free. */
     struct hash_table by_id;
     struct hash_table by_key;
-    uint64_t seed; /* Of by_key: clients choose the keys, so they must not know the hashes. */
-    size_t holder_count;
-    size_t wide_count;              /* Of those that hold or wait for more than keys. */
+    uint64_t seed;       /* Of by_key: clients choose the keys, so they must not know the hashes. */
+    size_t locker_count; /* Of the owners for which lock_owner_stops_commands. */
+    struct list wide;    /* Those that hold or wait for more than keys. */
+    struct list candidates;         /* Waiters that the running entry may have unblocked. */
     struct lock_owner *wide_holder; /* NULL = none. */
     /* Of a leader; no part of the state. The last LOCK that it proposed for a key with that hash,
      * and for the whole shard. */
     raft_index *proposed; /* Owned: PENDING_LOCK_BUCKETS, or NULL. */
     raft_index proposed_wide;
+    raft_index released[PENDING_RELEASE_BUCKETS]; /* Likewise a release, by attempt number. */
 };
 
+static inline struct key_claim *claim_at(struct list *link)
+{
+    return LIST_ITEM(link, struct key_claim, link);
+}
+
+static inline struct bytes claim_key(const struct key_claim *claim)
+{
+    return bytes_of(claim->queue->key, claim->queue->size);
+}
+
+static inline bool lock_owner_is_wide(const struct lock_owner *owner)
+{
+    return owner->head.scope != LOCK_KEYS && owner->state != LOCK_COMMITTED;
+}
+
+/* Whether it keeps commands from its keys, or may after any release. */
+static inline bool lock_owner_stops_commands(const struct lock_owner *owner)
+{
+    return owner->state == LOCK_HELD ? owner->kind != OWNER_RESERVES
+                                     : owner->state == LOCK_WAITING && owner->kind == OWNER_AWAITS;
+}
+
+/* ---- lock_table.c ---- */
+
+/* Makes it if the shard has none. */
+struct lock_table *lock_table_of(struct machine *machine);
+/* NULL = nobody claims the key. */
+struct key_queue *key_queue_find(const struct lock_table *table, struct bytes key);
 /* NULL = the shard has no such row. */
 struct lock_owner *lock_owner_find(const struct machine *machine, struct attempt_id id);
 /* The one in a row below layout.lock_rows; NULL = the row is free. */
 struct lock_owner *lock_owner_at(const struct machine *machine, size_t row);
-/* It is waiting, and has no keys. */
+/* It is waiting, polls, and has no keys. */
 struct lock_owner *lock_owner_add(struct machine *machine, const struct lock_head *head);
-/* Adds those of a sound list of keys that it has not claimed yet. */
-void lock_owner_claim(struct machine *machine, struct lock_owner *owner, struct bytes keys);
+/* Queues it for those of a sound list of keys that it has not claimed yet. `shared` has a bit for
+ * each of the first keys; the others become exclusive. A holder must be set anew afterwards. */
+void lock_owner_claim(struct machine *machine,
+                      struct lock_owner *owner,
+                      struct bytes keys,
+                      struct bytes shared);
+bool lock_owner_has_claimed(const struct machine *machine,
+                            const struct lock_owner *owner,
+                            struct bytes keys);
+/* The waiters that this may unblock become candidates for locks_grant. */
 void lock_owner_set(struct machine *machine,
                     struct lock_owner *owner,
                     enum lock_state state,
                     enum lock_scope scope);
+void lock_owner_set_kind(struct machine *machine, struct lock_owner *owner, enum owner_kind kind);
+/* Writes its row into the overlay. */
+void lock_owner_store(struct machine *machine, const struct lock_owner *owner);
+/* Deletes its row and its staged pages, and frees it. */
+void lock_owner_remove(struct machine *machine, struct lock_owner *owner);
+
+/* ---- lock_conflicts.c ---- */
+
+bool lock_owner_is_older(const struct lock_owner *a, const struct lock_owner *b);
+/* `now_ms` is the time by which keys expire. */
+bool claims_conflict(const struct key_claim *a, const struct key_claim *b, uint64_t now_ms);
 /* Whether it is queued behind a lock on the whole shard. */
 bool lock_owner_waits_for_shard(const struct machine *machine, const struct lock_owner *owner);
-/* Whether it must wait: another one holds one of its keys, or an older one waits for it. *out_ahead
- * is the length of the longest such queue. */
+/* Whether it must wait. A waiter does not block what the owner already holds. */
 bool lock_owner_is_blocked(const struct machine *machine,
                            const struct lock_owner *owner,
-                           uint32_t *out_ahead);
-/* Writes its row into the overlay. */
-void lock_owner_store(struct machine *machine, struct lock_owner *owner);
-/* Deletes its row, and frees it. */
-void lock_owner_remove(struct machine *machine, struct lock_owner *owner);
+                           uint64_t now_ms);
+/* How many are before it in the longest of its queues. */
+uint32_t lock_owner_count_ahead(const struct machine *machine, const struct lock_owner *owner);
+/* Reports the keys that a new waiter is blocked on, and sets may_be_wanted of their holders. */
+void lock_owner_note_waiting(const struct machine *machine, const struct lock_owner *owner);
+/* Whether an older owner waits for what it holds. */
+bool lock_owner_is_wanted(const struct machine *machine, const struct lock_owner *holder);
+
+/* ---- locks.c ---- */
+
 /* Who holds the key against reads; NULL = nobody. */
 const struct lock_owner *lock_holder_of(const struct machine *machine, struct bytes key);
 

@@ -8,7 +8,10 @@
 int locks_load(struct machine *machine);
 void locks_free(struct machine *machine);
 
-/* Whether a transaction holds the key, by name or with the whole shard. */
+/* Asserts the invariants of the lock table. They hold between two entries. */
+void locks_check(const struct machine *machine);
+
+/* Whether a transaction holds the key against writes, by name or with the whole shard. */
 bool locks_hold_key(const struct machine *machine, struct bytes key);
 /* False after replying that a key of the request is locked. Only if machine->has_locks. */
 bool locks_admit(const struct machine *machine, const struct request *request, struct buf *reply);
@@ -19,7 +22,13 @@ bool locks_hold_shard(const struct machine *machine);
 /* Whether a transaction may yet write a key that is frozen for another shard. */
 bool locks_hold_frozen_keys(const struct machine *machine);
 
-/* A leader has proposed this LOCK. */
+/* An AWAIT has reached the leader, which shows that its sender is alive. Returns for how many ms
+ * its answer may be put off; 0 = there is one now. */
+uint32_t locks_begin_await(const struct machine *machine, const struct request *await);
+/* Whether it has an answer after the entries since. It takes constant time. */
+bool locks_can_answer(const struct machine *machine, const struct request *await);
+
+/* A leader has proposed this entry, which takes or releases locks. */
 void locks_note_proposed(struct machine *machine, const struct request *lock, raft_index index);
 bool locks_may_stop_write(const struct machine *machine, const struct request *write);
 /* Whether a write that a leader proposes now may find a key locked when it is applied. The leader

@@ -98,11 +98,6 @@ struct key_change key_change_read(struct reader *r)
 
 static bool change_is_sound(const struct key_change *change)
 {
-    struct reader pages = reader_of(change->pages);
-    while (!pages.failed && reader_left(&pages) > 0) {
-        (void)read_u64(&pages);
-        (void)read_sized(&pages);
-    }
     struct reader row = reader_of(change->row);
     struct value_header header = {0};
     if (change->row.size > 0) {
@@ -113,7 +108,7 @@ static bool change_is_sound(const struct key_change *change)
         (void)varint_read(&row); /* Its id. */
     }
     const bool has_pages = change->needs_id || change->pages.size > 0 || change->garbage.size > 0;
-    return !pages.failed && !row.failed && change->key.size <= KEY_SIZE_MAX &&
+    return page_list_is_sound(change->pages) && !row.failed && change->key.size <= KEY_SIZE_MAX &&
            change->op < OP_LIMIT && change->garbage.size % sizeof(uint64_t) == 0 &&
            (is_tree || !has_pages) && !value_has_elements(header.type);
 }
@@ -190,4 +185,26 @@ bool key_list_is_sound(struct bytes keys)
         r.failed = r.failed || key.size > KEY_SIZE_MAX;
     }
     return !r.failed;
+}
+
+bool page_list_is_sound(struct bytes pages)
+{
+    struct reader r = reader_of(pages);
+    while (!r.failed && reader_left(&r) > 0) {
+        (void)read_u64(&r);
+        (void)read_sized(&r);
+    }
+    return !r.failed;
+}
+
+size_t sized_begin(struct buf *out)
+{
+    buf_append_uint(out, 0, 4);
+    return buf_size(out);
+}
+
+void sized_end(struct buf *out, size_t start)
+{
+    struct writer w = writer_of(out->data + out->start + start - 4, 4);
+    write_u32(&w, (uint32_t)(buf_size(out) - start));
 }

@@ -14,9 +14,10 @@
 /* Of the rows that a transaction writes in all shards, and of one answer with rows. With its
  * envelope it must fit a frame. */
 #define CROSS_SHARD_MESSAGE_MAX (REQUEST_SIZE_MAX + (size_t)4 * 1024 * 1024)
-/* Added to the bytes of a READ_PAGES: only the named pages, and only those that fit. Release 0.3.0
- * drops it as it reduces that number, and reads ahead as usual. */
-#define READ_PAGES_EXACT CROSS_SHARD_MESSAGE_MAX
+/* Of one answer with pages, unless its first page is larger. */
+#define PAGES_ANSWER_MAX ((size_t)16 * 1024 * 1024)
+/* The large collections that one transaction moves or copies. A shard reserves an id for each. */
+#define TRANSFERS_MAX 4096
 
 /* Names one attempt. A coordinator's numbers rise, roughly with the time in microseconds. */
 struct attempt_id {
@@ -41,6 +42,18 @@ struct lock_head {
     enum lock_scope scope;
 };
 
+/* The first byte of ACQUIRE's second argument. A bit for each key follows: 1 = shared. */
+enum {
+    ACQUIRE_YIELDS = 1,  /* What it holds passes to older transactions that wait for it. */
+    ACQUIRE_RESERVES = 2 /* It keeps only transactions from the keys, so that commands can run. */
+};
+
+/* The first byte of AWAIT's second argument. The longest wait in ms follows, as a u32. */
+enum {
+    AWAIT_HOLDS = 1,          /* It has its grant, and asks to be told when it should yield. */
+    AWAIT_NEEDS_OWN_STAMP = 2 /* No other transaction may write under the same version. */
+};
+
 /* As `a` of LOCK and READ_KEYS: how much of the values the commands look at. What is left out is
  * sent as an empty value of its type. */
 enum row_detail {
@@ -57,7 +70,7 @@ enum shard_answer {
     ANSWER_WAIT,    /* Then u32: how many are queued before it; u8: 1 if one locks the shard. */
     ANSWER_MOVED,   /* Then the reshard u64 and the slots passed u16. */
     ANSWER_ABORTED, /* Then u64: the number that the next attempt must exceed. */
-    ANSWER_CHANGED, /* What was read is no longer there. */
+    ANSWER_CHANGED, /* What was read is no longer there. To AWAIT: send another ACQUIRE. */
     ANSWER_FORGOTTEN,
     ANSWER_TOO_BIG,
     ANSWER_MALFORMED
@@ -124,5 +137,10 @@ void delivery_write(struct buf *out, const struct delivery *delivery);
 struct delivery delivery_read(struct reader *r);
 /* Whether it is a list of keys, each with a size u32. */
 bool key_list_is_sound(struct bytes keys);
+/* Whether it is a list of pages, as in a key_change. */
+bool page_list_is_sound(struct bytes pages);
+/* Appends room for a size u32, which sized_end fills in with that of what has followed. */
+size_t sized_begin(struct buf *out);
+void sized_end(struct buf *out, size_t start);
 
 #endif

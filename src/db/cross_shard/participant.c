@@ -1,4 +1,4 @@
-/* The log entries of a transaction in one shard: LOCK, DECIDE, COMMIT, ABORT and FORGET. */
+/* The log entries of a transaction in a shard: LOCK, ACQUIRE, DECIDE, COMMIT, ABORT and FORGET. */
 #include "db/cross_shard/participant.h"
 
 #include "base/err.h"
@@ -24,7 +24,29 @@ static int answer_aborted(const struct machine *machine, struct buf *reply)
     return answer_with(reply, ANSWER_ABORTED, machine->meta.layout.aborted_to, 8);
 }
 
-/* ---- LOCK ---- */
+int answer_waiting(const struct machine *machine, const struct lock_owner *owner, struct buf *reply)
+{
+    return answer_queued(reply, lock_owner_count_ahead(machine, owner),
+                         lock_owner_waits_for_shard(machine, owner));
+}
+
+/* For an entry of the owner's coordinator, which is therefore alive. */
+static void store_renewed(struct machine *machine, struct lock_owner *owner)
+{
+    owner->recover_at_ms = 0;
+    owner->is_settled = false;
+    lock_owner_store(machine, owner);
+}
+
+/* ---- LOCK and ACQUIRE ---- */
+
+struct lock_round {
+    struct lock_head head;
+    struct bytes keys;
+    struct bytes shared; /* A bit for each key. */
+    enum owner_kind kind;
+    bool yields;
+};
 
 /* Removes what has expired of a key, so that it cannot come back at the transaction's time. A
  * collection of 0.1.0 whose elements are needed is converted, by one step in each round. */
@@ -62,15 +84,14 @@ static int make_all_ready(struct machine *machine, const struct request *lock, b
     if (machine->meta.list_count == 0 && machine->meta.expiring_count == 0) {
         return Q_OK;
     }
-    for (struct reader r = reader_of(lock->args[1]);
+    for (struct reader r = reader_of(lock->args[lock->arg_count - 1]);
          err == Q_OK && *out_are_ready && reader_left(&r) > 0;) {
         err = make_ready(machine, read_sized(&r), row_detail_of(lock), out_are_ready);
     }
     return err;
 }
 
-/* A coordinator that locks all shards must know them all. */
-static bool has_scope(const struct machine *machine, const struct lock_head *head)
+bool shard_has_scope(const struct machine *machine, const struct lock_head *head)
 {
     if (head->scope != LOCK_KEYS && handover_job(&machine->handover) > head->map_version) {
         return false;
@@ -80,54 +101,100 @@ static bool has_scope(const struct machine *machine, const struct lock_head *hea
 
 static int begin_round(struct machine *machine,
                        struct lock_owner *owner,
-                       const struct lock_head *head,
-                       const struct request *lock,
-                       uint32_t *out_ahead)
+                       const struct lock_round *round,
+                       const struct request *lock)
 {
-    lock_owner_set(machine, owner, LOCK_WAITING, head->scope);
-    owner->head = *head;
-    lock_owner_claim(machine, owner, lock->args[1]);
-    bool is_granted = !lock_owner_is_blocked(machine, owner, out_ahead);
-    const int err = is_granted ? make_all_ready(machine, lock, &is_granted) : Q_OK;
-    Q_MARK_IF(LOCK_QUEUED, !is_granted);
-    if (is_granted) {
-        lock_owner_set(machine, owner, LOCK_HELD, head->scope);
-        owner->stamp = machine->entry_hlc;
+    const enum lock_scope scope = round->head.scope;
+    const bool may_yield = round->yields && owner->state == LOCK_HELD;
+    if (round->yields || scope != owner->head.scope) {
+        lock_owner_set(machine, owner, LOCK_WAITING, scope);
     }
-    lock_owner_store(machine, owner);
-    return err;
+    const uint64_t age = owner->head.age; /* Its queues are sorted by that. */
+    owner->head = round->head;
+    owner->head.age = age;
+    lock_owner_set_kind(machine, owner, round->kind);
+    lock_owner_claim(machine, owner, round->keys, round->shared);
+    const bool is_blocked = lock_owner_is_blocked(machine, owner, machine_expiry_ms(machine));
+    bool is_ready = true;
+    int err = is_blocked || round->kind == OWNER_RESERVES
+                  ? Q_OK
+                  : make_all_ready(machine, lock, &is_ready);
+    if (is_blocked || !is_ready) {
+        Q_MARK(LOCK_QUEUED);
+        Q_MARK_IF(LOCK_YIELDED, may_yield);
+        lock_owner_set(machine, owner, LOCK_WAITING, scope);
+        /* Each further round does a step of converting or purging a key. */
+        const bool waits = lock_owner_is_blocked(machine, owner, machine_expiry_ms(machine));
+        lock_owner_set_kind(machine, owner, waits ? round->kind : OWNER_POLLS);
+        lock_owner_note_waiting(machine, owner);
+    } else if (err == Q_OK) {
+        err = lock_owner_grant(machine, owner);
+    }
+    store_renewed(machine, owner);
+    return err == Q_OK ? locks_grant(machine) : err;
 }
 
-int cross_shard_lock(struct machine *machine, const struct request *request, struct buf *reply)
+static int apply_round(struct machine *machine,
+                       const struct request *request,
+                       struct lock_round round,
+                       struct buf *reply)
 {
     struct reader r = reader_of(request->args[0]);
-    const struct lock_head head = lock_head_read(&r);
-    const struct bytes keys = request->args[1];
-    if (!reader_is_done(&r) || !key_list_is_sound(keys) || !machine_has_trees(machine)) {
+    round.head = lock_head_read(&r);
+    round.keys = request->args[request->arg_count - 1];
+    const struct lock_head *head = &round.head;
+    const bool reserves = round.kind == OWNER_RESERVES;
+    struct lock_owner *owner = lock_owner_find(machine, head->id);
+    if (!reader_is_done(&r) || !key_list_is_sound(round.keys) || !machine_has_trees(machine) ||
+        (reserves && (head->scope != LOCK_KEYS || round.shared.size > 0)) ||
+        (owner != NULL && reserves != (owner->kind == OWNER_RESERVES))) {
         return answer(reply, ANSWER_MALFORMED);
     }
-    struct lock_owner *owner = lock_owner_find(machine, head.id);
-    const bool may_be_aborted =
-        head.home == machine->group && head.id.number <= machine->meta.layout.aborted_to;
+    const bool may_be_aborted = !reserves && head->home == machine->group &&
+                                head->id.number <= machine->meta.layout.aborted_to;
     if (owner != NULL ? owner->state == LOCK_COMMITTED : may_be_aborted) {
         return answer_aborted(machine, reply);
     }
-    if (!has_scope(machine, &head) || !shard_has_keys(machine, keys)) {
+    if (!shard_has_scope(machine, head) || !shard_has_keys(machine, round.keys)) {
         return answer_moved(machine, reply);
     }
-    uint32_t ahead = 0;
     /* An earlier round must not take away what a later one has granted. */
-    if (owner == NULL || head.round > owner->head.round) {
-        owner = owner != NULL ? owner : lock_owner_add(machine, &head);
-        const int err = begin_round(machine, owner, &head, request, &ahead);
+    const bool is_new = owner == NULL || head->round > owner->head.round;
+    if (is_new) {
+        owner = owner != NULL ? owner : lock_owner_add(machine, head);
+        const int err = begin_round(machine, owner, &round, request);
         if (err != Q_OK) {
             return err;
         }
     }
-    if (owner->state != LOCK_HELD || head.round < owner->head.round) {
-        return answer_queued(reply, ahead, lock_owner_waits_for_shard(machine, owner));
+    /* The first copy of an ACQUIRE may have lost the keys that a release has since given back. Its
+     * coordinator must then read them again. */
+    const bool is_current =
+        is_new || (round.kind == OWNER_POLLS && head->round == owner->head.round);
+    if (owner->state != LOCK_HELD || !is_current) {
+        return answer_waiting(machine, owner, reply);
     }
-    return answer_rows(machine, request, owner->stamp, reply);
+    return reserves ? answer(reply, ANSWER_OK) : answer_rows(machine, request, owner->stamp, reply);
+}
+
+int cross_shard_lock(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    return apply_round(machine, request, (struct lock_round){.kind = OWNER_POLLS, .yields = true},
+                       reply);
+}
+
+int cross_shard_acquire(struct machine *machine, const struct request *request, struct buf *reply)
+{
+    struct reader r = reader_of(request->args[1]);
+    const uint8_t flags = read_u8(&r);
+    if (r.failed || flags > (ACQUIRE_YIELDS | ACQUIRE_RESERVES)) {
+        return answer(reply, ANSWER_MALFORMED);
+    }
+    const struct lock_round round = {.shared = read_bytes(&r, reader_left(&r)),
+                                     .kind = (flags & ACQUIRE_RESERVES) != 0 ? OWNER_RESERVES
+                                                                             : OWNER_AWAITS,
+                                     .yields = (flags & ACQUIRE_YIELDS) != 0};
+    return apply_round(machine, request, round, reply);
 }
 
 /* ---- the outcome ---- */
@@ -172,11 +239,13 @@ int cross_shard_decide(struct machine *machine, const struct request *request, s
                    ? answer(reply, ANSWER_FORGOTTEN)
                    : answer_aborted(machine, reply);
     }
+    owner->staged_id = 0; /* The write set refers to those pages. */
     lock_owner_set(machine, owner, LOCK_COMMITTED, owner->head.scope);
     buf_append(&owner->deliveries, request->args[2]);
-    lock_owner_store(machine, owner);
+    store_renewed(machine, owner);
     (void)answer(reply, ANSWER_OK);
-    return write_set_apply(machine, &outcome.writes, outcome.stamp);
+    const int err = write_set_apply(machine, &outcome.writes, outcome.stamp);
+    return err == Q_OK ? locks_grant(machine) : err;
 }
 
 /* With stamp 0 it only releases. Another stamp than the grant's shows that the writes were applied
@@ -193,8 +262,10 @@ int cross_shard_commit(struct machine *machine, const struct request *request, s
         return Q_OK;
     }
     const bool is_granted = owner->state == LOCK_HELD && owner->stamp == outcome.stamp;
+    owner->staged_id = is_granted ? 0 : owner->staged_id;
     lock_owner_remove(machine, owner);
-    return is_granted ? write_set_apply(machine, &outcome.writes, outcome.stamp) : Q_OK;
+    const int err = is_granted ? write_set_apply(machine, &outcome.writes, outcome.stamp) : Q_OK;
+    return err == Q_OK ? locks_grant(machine) : err;
 }
 
 int cross_shard_abort(struct machine *machine, const struct request *request, struct buf *reply)
@@ -208,12 +279,14 @@ int cross_shard_abort(struct machine *machine, const struct request *request, st
     if (owner != NULL && owner->state == LOCK_COMMITTED) {
         return answer(reply, ANSWER_OK);
     }
-    if (owner != NULL) {
-        Q_MARK(LOCK_ABORTED);
-        lock_owner_remove(machine, owner);
-    }
     raise_to(&machine->meta.layout.aborted_to, id.number); /* Its LOCK may be on its way. */
-    return answer_aborted(machine, reply);
+    (void)answer_aborted(machine, reply);
+    if (owner == NULL) {
+        return Q_OK;
+    }
+    Q_MARK(LOCK_ABORTED);
+    lock_owner_remove(machine, owner);
+    return locks_grant(machine);
 }
 
 /* a = 1: the coordinator may not know the outcome, and may still ask for it. */

@@ -5,6 +5,23 @@
 #include "db/cross_shard/lock_table.h"
 #include "db/machine/machine_private.h"
 
+/* ---- participant.c ---- */
+
+/* Whether the shard can be locked with that scope. A coordinator that locks all shards must know
+ * them all. */
+bool shard_has_scope(const struct machine *machine, const struct lock_head *head);
+/* Answers ANSWER_WAIT with the owner's place in its queues. Returns Q_OK. */
+int answer_waiting(const struct machine *machine,
+                   const struct lock_owner *owner,
+                   struct buf *reply);
+
+/* ---- lock_grants.c: both return Q_OK or the engine's error ---- */
+
+/* Makes it a holder, with the running entry's stamp. The caller stores its row. */
+int lock_owner_grant(struct machine *machine, struct lock_owner *owner);
+/* Ends an entry that has changed the lock table: grants the waiters that it has unblocked. */
+int locks_grant(struct machine *machine);
+
 /* ---- shard_reads.c ---- */
 
 /* An answer is a bulk whose size is filled in at its end. answer_end takes the result of
@@ -30,8 +47,15 @@ int answer_rows(struct machine *machine,
                 hlc_time stamp,
                 struct buf *reply);
 
+/* ---- shard_pages.c ---- */
+
+/* Deletes the pages that a transaction has staged from that collection id on. */
+void staged_pages_discard(struct machine *machine, uint64_t first_id);
+
 /* ---- write_set.c ---- */
 
+/* Writes a sound list of pages into the overlay. */
+void page_list_put(struct machine *machine, uint64_t id, struct bytes pages);
 /* Writes it into the overlay, with `stamp` as the keys' version. Q_OK or the engine's error. */
 int write_set_apply(struct machine *machine, const struct write_set *set, hlc_time stamp);
 

@@ -16,23 +16,10 @@
 
 /* ---- answers ---- */
 
-/* Room for a size u32, which end_sized fills in. */
-static size_t begin_sized(struct buf *out)
-{
-    buf_append_uint(out, 0, 4);
-    return buf_size(out);
-}
-
-static void end_sized(struct buf *out, size_t start)
-{
-    struct writer w = writer_of(out->data + out->start + start - 4, 4);
-    write_u32(&w, (uint32_t)(buf_size(out) - start));
-}
-
 size_t answer_begin(struct buf *reply, enum shard_answer answer)
 {
     buf_append_uint(reply, REPLY_BULK, 1);
-    const size_t start = begin_sized(reply);
+    const size_t start = sized_begin(reply);
     buf_append_uint(reply, answer, 1);
     return start;
 }
@@ -48,7 +35,7 @@ void answer_end(struct buf *reply, size_t start)
         buf_chop_to(reply, start);
         buf_append_uint(reply, ANSWER_TOO_BIG, 1);
     }
-    end_sized(reply, start);
+    sized_end(reply, start);
 }
 
 int answer_with(struct buf *reply, enum shard_answer answer, uint64_t number, size_t width)
@@ -101,11 +88,11 @@ struct page_walk {
     bool must_add_next; /* ... but not before this page. */
 };
 
-enum children { CHILDREN_NONE, CHILDREN_FIRST, CHILDREN_LAST, CHILDREN_ALL };
+enum children { CHILDREN_FIRST, CHILDREN_LAST, CHILDREN_ALL };
 
 static void push_children(struct page_walk *walk, const struct page *page, enum children which)
 {
-    if (page == NULL || page->level == 0 || which == CHILDREN_NONE) {
+    if (page == NULL || page->level == 0) {
         return;
     }
     const size_t from = which == CHILDREN_LAST ? page->count - 1 : 0;
@@ -185,18 +172,17 @@ int cross_shard_read_pages(struct machine *machine,
     }
     const bool is_same = value_is_tree(value.type) && value.hlc == (hlc_time)request->b;
     const size_t start = answer_begin(reply, is_same ? ANSWER_OK : ANSWER_CHANGED);
-    const bool is_exact = (size_t)request->a >= READ_PAGES_EXACT;
     const size_t asked = (size_t)request->a % CROSS_SHARD_MESSAGE_MAX;
     const size_t part = machine->meta.layout.memory_limit / METER_BATCH_PART;
     struct page_walk walk = {.machine = machine,
                              .id = is_same ? collection_id(value.contents) : 0,
                              .out = reply,
                              .end = start + (part != 0 && part < asked ? part : asked),
-                             .must_add_next = !is_exact};
+                             .must_add_next = true};
     for (size_t end = numbers.size; is_same && end > 0; end -= sizeof(uint64_t)) {
         buf_append(&walk.stack, bytes_of(numbers.data + end - sizeof(uint64_t), sizeof(uint64_t)));
     }
-    err = walk_pages(&walk, is_exact ? CHILDREN_NONE : CHILDREN_ALL);
+    err = walk_pages(&walk, CHILDREN_ALL);
     answer_end(reply, start);
     buf_deinit(&walk.stack);
     value_release(machine, &value);
@@ -240,19 +226,20 @@ static int append_key(struct machine *machine,
     if (err != Q_OK) {
         return err;
     }
-    size_t start = begin_sized(out);
+    size_t start = sized_begin(out);
     if (value.exists) {
         err = append_row(machine, &value, detail, out);
-        /* A leader's read waits here for keys that its clock has passed. */
+        /* A leader's read waits here for keys and fields that its clock has passed. */
         (void)expiry_is_over(machine, value.expires_ms);
+        (void)expiry_is_over(machine, value.field_times.due_ms);
     }
-    end_sized(out, start);
-    start = begin_sized(out);
+    sized_end(out, start);
+    start = sized_begin(out);
     if (err == Q_OK && detail == ROWS_WHOLE && value_is_tree(value.type) &&
         collection_id(value.contents) != 0) {
         err = append_edges(machine, &value, out);
     }
-    end_sized(out, start);
+    sized_end(out, start);
     value_release(machine, &value);
     return err;
 }
@@ -329,7 +316,7 @@ int cross_shard_read_keys(struct machine *machine, const struct request *request
     }
     for (struct reader r = reader_of(keys); machine->has_locks && reader_left(&r) > 0;) {
         const struct bytes key = read_sized(&r);
-        if (locks_hold_key(machine, key)) {
+        if (lock_holder_of(machine, key) != NULL) {
             machine_note_conflict(machine, key);
             return answer_queued(reply, 0, locks_hold_shard(machine));
         }
@@ -355,9 +342,9 @@ int cross_shard_list_keys(struct machine *machine, const struct request *request
             struct value_header header;
             value_header_read(&row, &header);
             buf_append_sized(&keys, walk.key);
-            const size_t start = begin_sized(&keys);
+            const size_t start = sized_begin(&keys);
             value_header_append(&keys, &header);
-            end_sized(&keys, start);
+            sized_end(&keys, start);
         }
         place = walk.place;
         err = key_walk_end(&walk);
@@ -388,7 +375,8 @@ int cross_shard_validate(struct machine *machine, const struct request *request,
         const struct lock_owner *holder = lock_holder_of(machine, key);
         holds = holder != NULL
                     ? attempt_id_equal(holder->head.id, id)
-                    : machine->handover.tables == NULL || handover_may_change(machine, key);
+                    : machine->handover.tables == NULL || handover_may_change(machine, key) ||
+                          locks_hold_key(machine, key);
     }
     const struct key_history *history = machine->history;
     if (holds && !r.failed && has_advanced) {

@@ -2,11 +2,11 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/hash.h"
-#include "base/mark.h"
 #include "base/os/heap.h"
 #include "core/cluster/slot.h"
 #include "db/collection/page.h"
 #include "db/collection/rows.h"
+#include "db/cross_shard/workspace_group.h"
 #include "db/cross_shard/workspace_private.h"
 
 #define BLOCK_SIZE ((size_t)2048)
@@ -14,10 +14,6 @@
 #define MISSED_READS_MAX 65536
 /* A write set is collected, encoded, logged and stored in the decision, and logged again. */
 #define WRITE_SET_COPIES 8
-/* Read-ahead grows by so much with each miss in a collection, and doubles with each one in a
- * scan. */
-#define READ_AHEAD_STEP          ((size_t)1024)
-#define READ_AHEAD_DOUBLINGS_MAX 13
 
 struct workspace_block {
     struct workspace_block *next;
@@ -62,7 +58,7 @@ static void free_blocks(struct workspace_block **blocks)
 
 size_t workspace_bytes(const struct workspace *workspace)
 {
-    size_t bytes = 0;
+    size_t bytes = transfers_bytes(workspace->transfers);
     for (size_t i = 0; i < workspace->shard_count; i++) {
         bytes += workspace->shards[i]->bytes;
     }
@@ -131,6 +127,9 @@ void workspace_deinit(struct workspace *workspace)
     hash_table_deinit(&workspace->by_name);
     free_blocks(&workspace->blocks);
     buf_deinit(&workspace->reply);
+    buf_deinit(&workspace->wants);
+    buf_deinit(&workspace->want_keys);
+    transfers_free(workspace->transfers);
     *workspace = (struct workspace){0};
 }
 
@@ -233,7 +232,10 @@ static struct workspace_page *find_page(const struct workspace_key *key, uint64_
     return (struct workspace_page *)link;
 }
 
-static void add_children(struct workspace_key *key, const struct page *parent)
+static void add_children(struct workspace_key *key,
+                         const struct page *parent,
+                         uint8_t tree,
+                         uint64_t first_rank)
 {
     if (parent == NULL || parent->level == 0) {
         return;
@@ -244,14 +246,24 @@ static void add_children(struct workspace_key *key, const struct page *parent)
         children[i] = (struct workspace_page){.key = key,
                                               .number = page_child_number(parent, i),
                                               .place = (uint32_t)i,
-                                              .sibling_count = (uint32_t)parent->count};
+                                              .sibling_count = (uint32_t)parent->count,
+                                              .first_rank = first_rank,
+                                              .entry_count = parent->children[i].count,
+                                              .tree = tree,
+                                              .level = (uint8_t)(parent->level - 1)};
+        first_rank += children[i].entry_count;
         hash_table_add(&key->shard->pages, &children[i].link,
                        hash_of_page(key, children[i].number));
     }
 }
 
-/* `pages` lives as long as the shard's rows. Parents come first. */
-static bool add_pages(struct workspace_key *key, struct bytes pages)
+struct bytes workspace_keep(struct workspace_shard *shard, struct bytes answer)
+{
+    shard->bytes += answer.size;
+    return keep(&shard->blocks, answer);
+}
+
+bool workspace_add_pages(struct workspace_key *key, struct bytes pages)
 {
     for (struct reader r = reader_of(pages); reader_left(&r) > 0;) {
         struct workspace_page *known = find_page(key, read_u64(&r));
@@ -259,11 +271,14 @@ static bool add_pages(struct workspace_key *key, struct bytes pages)
         if (r.failed || known == NULL || bytes.size == 0) {
             return false;
         }
-        const bool is_new_inner = known->bytes.size == 0 && bytes.data[0] > 0;
+        if (known->bytes.size > 0) {
+            continue;
+        }
         known->bytes = bytes;
+        key->page_bytes += bytes.size;
         uint64_t entries = 0;
-        struct page *page = is_new_inner ? page_read(bytes, &entries) : NULL;
-        add_children(key, page);
+        struct page *page = known->level > 0 ? page_read(bytes, &entries) : NULL;
+        add_children(key, page, known->tree, known->first_rank);
         page_free(page);
     }
     return true;
@@ -275,7 +290,7 @@ static bool add_collection(struct workspace_key *key, struct bytes contents)
     struct engine none = {0};
     collection_open_stored(&collection, &none, NULL, 0, contents);
     for (size_t i = 0; i < COLLECTION_TREES_MAX; i++) {
-        add_children(key, collection.trees[i].root);
+        add_children(key, collection.trees[i].root, (uint8_t)i, 0);
     }
     struct buf row = {0};
     buf_append(&row, bytes_of(key->row.data, key->row.size - contents.size));
@@ -301,12 +316,13 @@ static bool load_key(struct workspace_key *key, struct reader *r)
         return false;
     }
     key->stored_id = value_is_tree(key->header.type) ? collection_id(contents) : 0;
-    return key->stored_id == 0 || (add_collection(key, contents) && add_pages(key, pages));
+    return key->stored_id == 0 ||
+           (add_collection(key, contents) && workspace_add_pages(key, pages));
 }
 
 bool workspace_load(struct workspace *workspace, struct workspace_shard *shard, struct bytes answer)
 {
-    struct reader r = reader_of(keep(&shard->blocks, answer));
+    struct reader r = reader_of(workspace_keep(shard, answer));
     const struct shard_state state = shard_state_read(&r);
     /* Keys that were read without locks are validated from the first read on. */
     const bool is_later_read = shard->is_loaded && state.stamp == 0;
@@ -314,12 +330,15 @@ bool workspace_load(struct workspace *workspace, struct workspace_shard *shard, 
     shard->state = state;
     shard->state.applied_index = is_later_read ? first.applied_index : state.applied_index;
     shard->state.reshard = is_later_read ? first.reshard : state.reshard;
+    if (!shard->is_loaded) {
+        workspace_note_time(workspace, shard, 0);
+    }
     shard->is_loaded = true;
-    shard->bytes += answer.size;
     while (shard->first_missing != NULL && reader_left(&r) > 0) {
         if (!load_key(shard->first_missing, &r)) {
             return false;
         }
+        workspace_note_time(workspace, shard, shard->first_missing->header.hlc);
         workspace->has_id_rows |= shard->first_missing->id_row.size > 0;
         shard->first_missing = shard->first_missing->next;
     }
@@ -343,97 +362,11 @@ void workspace_unload(struct workspace *workspace, struct workspace_shard *shard
     shard->first_missing = shard->keys;
     shard->is_loaded = false;
     shard->bytes = 0;
+    shard->wanting = NULL;
+    workspace->time = 0;
+    workspace->has_lost_transfers = workspace->transfers != NULL;
     workspace->has_checked_watches = false;
     workspace->has_watch_failed = false;
-}
-
-struct workspace_shard *workspace_ask_pages(struct workspace *workspace,
-                                            struct request *out_request,
-                                            struct bytes args[2],
-                                            struct buf *room)
-{
-    const struct workspace_page *page = workspace->missed_page;
-    const struct workspace_page *siblings = page - page->place;
-    struct workspace_key *key = page->key;
-    const bool goes_up = page->place > 0 && page[-1].bytes.size > 0;
-    const bool goes_down = page->place + 1 < page->sibling_count && page[1].bytes.size > 0;
-    key->miss_count++;
-    key->scan_count += (goes_up || goes_down) && key->scan_count < READ_AHEAD_DOUBLINGS_MAX;
-    const bool is_backwards = goes_down && !goes_up;
-    for (uint32_t at = page->place; at < page->sibling_count; at = is_backwards ? at - 1 : at + 1) {
-        if (siblings[at].bytes.size == 0) {
-            buf_append_uint(room, siblings[at].number, 8);
-        }
-    }
-    const size_t bytes = READ_AHEAD_STEP * (key->miss_count + ((size_t)1 << key->scan_count));
-    args[0] = key->name;
-    args[1] = buf_bytes(room);
-    *out_request = (struct request){
-        .op = OP_READ_PAGES,
-        .a = (int64_t)meter_lower(
-            bytes, meter_lower(own_limit(workspace) / METER_BATCH_PART, REQUEST_SIZE_MAX)),
-        .b = (int64_t)key->header.hlc,
-        .args = args,
-        .arg_count = 2};
-    return key->shard;
-}
-
-bool workspace_load_pages(struct workspace *workspace,
-                          struct workspace_shard *shard,
-                          struct bytes answer)
-{
-    struct workspace_key *key = workspace->missed_page->key;
-    shard->bytes += answer.size;
-    return add_pages(key, keep(&shard->blocks, answer)) && workspace->missed_page->bytes.size > 0;
-}
-
-void workspace_add_prefetch(struct workspace *workspace, struct workspace_page *page)
-{
-    struct workspace_key *key = page->key;
-    if (key->prefetched == NULL) {
-        key->next_prefetched = workspace->prefetched;
-        workspace->prefetched = key;
-    }
-    page->is_prefetched = true;
-    page->next_prefetched = key->prefetched;
-    key->prefetched = page;
-}
-
-struct workspace_key *workspace_ask_prefetch(struct workspace *workspace,
-                                             struct request *out_request,
-                                             struct bytes args[2],
-                                             struct buf *room)
-{
-    struct workspace_key *key = workspace->prefetched;
-    if (key == NULL) {
-        return NULL;
-    }
-    workspace->prefetched = key->next_prefetched;
-    size_t bytes = 0;
-    for (; key->prefetched != NULL; key->prefetched = key->prefetched->next_prefetched) {
-        buf_append_uint(room, key->prefetched->number, 8);
-        bytes += PREFETCH_PAGE_BYTES;
-    }
-    args[0] = key->name;
-    args[1] = buf_bytes(room);
-    *out_request = (struct request){.op = OP_READ_PAGES,
-                                    .a = (int64_t)(READ_PAGES_EXACT + bytes),
-                                    .b = (int64_t)key->header.hlc,
-                                    .args = args,
-                                    .arg_count = 2};
-    return key;
-}
-
-struct workspace_shard *workspace_key_shard(const struct workspace_key *key)
-{
-    return key->shard;
-}
-
-bool workspace_load_prefetch(struct workspace_key *key, struct bytes answer)
-{
-    Q_MARK_IF(PAGES_PREFETCHED, answer.size > 0);
-    key->shard->bytes += answer.size;
-    return add_pages(key, keep(&key->shard->blocks, answer));
 }
 
 /* ---- the engine ---- */
@@ -465,23 +398,30 @@ struct row_name workspace_row_name(struct bytes storage_key)
 
 static int get_key(struct workspace *workspace, struct bytes name, struct bytes *out_row)
 {
+    const size_t known_count = workspace->key_count;
     const struct workspace_key *key = workspace_key_of(workspace, name);
     *out_row = key->row;
-    return !key->is_loaded && ++workspace->missed_count > MISSED_READS_MAX ? Q_EAGAIN : Q_OK;
+    if (key->is_loaded) {
+        return Q_OK;
+    }
+    workspace->trial.miss_count++;
+    workspace->trial.want_count += workspace->key_count - known_count;
+    if (++workspace->missed_count <= MISSED_READS_MAX) {
+        return Q_OK;
+    }
+    workspace->trial.looks_ahead = false;
+    return Q_EAGAIN;
 }
 
 static int get_page(struct workspace *workspace, const struct row_name *name, struct bytes *out_row)
 {
-    struct workspace_page *page = name->id - 1 < workspace->key_count
-                                      ? find_page(workspace->keys[name->id - 1], name->number)
-                                      : NULL;
+    const struct workspace_key *key = workspace_source_of(workspace, name->id);
+    struct workspace_page *page = key != NULL ? find_page(key, name->number) : NULL;
     if (page == NULL) {
         return Q_ECORRUPT;
     }
+    workspace_note_page(workspace, page);
     *out_row = page->bytes;
-    if (page->bytes.size == 0 && workspace->missed_page == NULL) {
-        workspace->missed_page = page;
-    }
     return page->bytes.size > 0 ? Q_OK : Q_EAGAIN;
 }
 
@@ -496,6 +436,8 @@ static int get(struct engine *engine, struct bytes storage_key, struct engine_va
         err = get_key(workspace, name.text, &row);
     } else if (name.space == SPACE_PAGE) {
         err = get_page(workspace, &name, &row);
+    } else if (name.space == SPACE_ID && workspace->group != NULL) {
+        row = member_ids_row(workspace->group, (uint16_t)name.number);
     } else if (name.space == SPACE_ID && workspace->has_id_rows) {
         const struct workspace_key *key =
             workspace_key_in_slot(workspace, (uint16_t)name.number, &own->id_search_from);
@@ -515,7 +457,7 @@ static void release(struct engine_value *value)
 
 void workspace_engine_init(struct workspace_engine *engine, struct workspace *workspace)
 {
-    *engine = (struct workspace_engine){.engine = {.ops = &engine->ops},
+    *engine = (struct workspace_engine){.engine = {.ops = &engine->ops, .trial = &workspace->trial},
                                         .ops = {.get = get, .value_release = release},
                                         .workspace = workspace};
     workspace_add_iterators(&engine->ops);

@@ -9,6 +9,7 @@
 
 #include "base/os/hash_table.h"
 #include "db/cross_shard/messages.h"
+#include "db/machine/trial.h"
 #include "db/script/evaluate.h"
 
 /* Of the rows that one transaction reads. */
@@ -18,17 +19,29 @@
 struct workspace_shard {
     group_id group;
     struct shard_state state;
-    bool is_loaded;    /* `state` is that of a read or a grant that still holds. */
-    struct buf writes; /* After a complete run: its write set. */
+    bool is_loaded;                /* `state` is that of a read or a grant that still holds. */
+    struct buf writes;             /* After a complete run: its write set. */
+    struct workspace_key *wanting; /* The keys whose pages the last run has missed, as a list. */
+
+    /* For the coordinator (node/router/cross_shard/queue.c). */
+    struct {
+        struct open_await *await; /* NULL = none is unanswered. */
+        uint64_t asked_ms;        /* When the last ACQUIRE or AWAIT was sent. */
+        uint32_t round;           /* Of the last ACQUIRE; 0 = there was none. */
+        uint32_t ahead;           /* Of the transaction in the shard's queues. */
+        bool needs_round;
+    } lock;
 
     /* Private. */
     struct workspace_key *keys; /* In the order in which they were added. */
     struct workspace_key *last_key;
     struct workspace_key *first_missing; /* The keys from here on are not loaded. */
     struct hash_table pages;
+    struct workspace_key *last_wanting;
     struct workspace_block *blocks; /* Owned: what its rows and pages point into. */
     size_t bytes;
-    struct buf listed; /* The ranges of places whose keys are known: struct place_range. */
+    struct buf listed;      /* The ranges of places whose keys are known: struct place_range. */
+    uint64_t listed_due_ms; /* The first deadline among those keys; 0 = none. */
     struct buf changes;
     struct buf ids;
     struct buf events;
@@ -36,19 +49,23 @@ struct workspace_shard {
 
 enum run_result {
     RUN_COMPLETE,
-    RUN_NEEDS_KEYS,    /* Some shards have missing keys. */
-    RUN_NEEDS_PAGES,   /* See workspace_ask_pages. */
-    RUN_NEEDS_SHARDS,  /* It reads or changes all keys, so all shards must be locked. */
-    RUN_NEEDS_LISTING, /* See workspace_ask_listing. */
-    RUN_NEEDS_WATCH,   /* See workspace_ask_watches. */
-    RUN_IS_STALE,      /* The rows do not fit together, or it was interrupted: it begins again. */
+    RUN_NEEDS_KEYS,     /* Some shards have missing keys. */
+    RUN_NEEDS_PAGES,    /* See workspace_ask_pages. */
+    RUN_NEEDS_SHARDS,   /* It reads or changes all keys, so all shards must be locked. */
+    RUN_NEEDS_LISTING,  /* See workspace_ask_listing. */
+    RUN_NEEDS_WATCH,    /* See workspace_ask_watches and workspace_ask_ids. */
+    RUN_NEEDS_TIME,     /* Some shard's time must advance by `lag_ms`, which a renewal shows. */
+    RUN_NEEDS_TRANSFER, /* See workspace_ask_to_stage. */
+    RUN_IS_STALE,       /* The rows do not fit together, or it was interrupted: it begins again. */
     RUN_TOO_BIG
 };
 
 struct workspace {
     /* In. */
     struct bytes request; /* Encoded; borrowed. */
-    struct bytes *args;   /* Scratch of REQUEST_ARGS_MAX, good within one call. */
+    /* Borrowed; may be NULL. `request` is then that of one member at a time. */
+    struct workspace_group *group;
+    struct bytes *args; /* Scratch of REQUEST_ARGS_MAX, good within one call. */
     group_id (*locate)(void *context, struct bytes key);
     void *context;
     uint64_t seed;                     /* For the hashes of keys; clients must not know it. */
@@ -58,11 +75,14 @@ struct workspace {
     uint64_t writes_granted; /* By workspace_reserve_writes, above the usual bound; else 0. */
     bool has_all_shards;     /* They are locked as wholes. */
     bool has_watch_failed;
+    bool has_version_4;  /* Of the cluster, as of the last run. */
+    bool has_tiny_parts; /* For tests: small collections are transferred in several parts. */
 
     /* Out. The first shard is that of the request's first key. */
     struct workspace_shard **shards; /* Owned. */
     size_t shard_count;
     struct buf reply;
+    uint64_t lag_ms;
     hlc_time version;  /* That a write gives its first key, or that a read has met last. */
     bool is_read_only; /* It cannot write, and needs no locks. */
     enum row_detail detail;
@@ -80,13 +100,22 @@ struct workspace {
     size_t key_capacity;
     struct hash_table by_name;
     struct workspace_block *blocks; /* Owned: the keys. */
-    struct workspace_page *missed_page;
-    struct workspace_key *prefetched; /* The keys that have pages to be prefetched, as a list. */
-    size_t probed_count;    /* Commands of its transaction that have nothing left to prefetch. */
-    struct engine *listing; /* Owned: the headers of listed keys; NULL = there are none. */
-    uint64_t missed_place;  /* Where this run has left them; KEY_PLACE_END = it has not. */
-    uint32_t listing_count; /* Runs that did. */
-    size_t missed_count;    /* Reads of missing keys in this run. */
+    struct trial trial;
+    struct buf wants; /* The lookups of this run that missed a page (workspace_fetch.c). */
+    struct buf want_keys;
+    size_t open_want;            /* The one that the last read of a page has added; 0 = none. */
+    struct transfers *transfers; /* Owned; NULL = there are none. */
+    hlc_time horizon;            /* The latest time at which a shard has sent rows. */
+    hlc_time time;               /* Of its runs; 0 = the next one takes the horizon. */
+    hlc_time first_stamp;        /* The home's at the first run. */
+    struct engine *listing;      /* Owned: the headers of listed keys; NULL = there are none. */
+    uint64_t missed_place;       /* Where this run has left them; KEY_PLACE_END = it has not. */
+    uint32_t listing_count;      /* Runs that did. */
+    uint32_t run_count;
+    uint32_t key_run_count;  /* Runs that missed keys. */
+    uint32_t clone_count;    /* In this run. */
+    size_t missed_count;     /* Reads of missing keys in this run. */
+    bool has_lost_transfers; /* A shard was unloaded after they began. */
     bool has_checked_watches;
     bool has_id_rows;
 };
@@ -138,24 +167,34 @@ enum run_result workspace_run(struct workspace *workspace,
                               struct evaluation *evaluation,
                               struct workspace_scratch *scratch);
 
-/* The READ_PAGES for the page that the last run missed, and for those that it may need next. It
- * borrows from `args` and `room`. Returns the shard to ask. */
-struct workspace_shard *workspace_ask_pages(struct workspace *workspace,
-                                            struct request *out_request,
-                                            struct bytes args[2],
-                                            struct buf *room);
-bool workspace_load_pages(struct workspace *workspace,
-                          struct workspace_shard *shard,
-                          struct bytes answer);
-/* As workspace_ask_pages, for the next key with pages that later commands of the transaction will
- * miss. NULL = there are no more; call it until then. The key stays at its address. */
-struct workspace_key *workspace_ask_prefetch(struct workspace *workspace,
-                                             struct request *out_request,
-                                             struct bytes args[2],
-                                             struct buf *room);
+/* A request for the pages that the last run missed in a shard, from `key` on in its `wanting`, and
+ * for those that it may need next. It borrows from `args` and `room`. Returns the key with which
+ * another request begins, or NULL. */
+struct workspace_key *workspace_ask_pages(const struct workspace *workspace,
+                                          struct workspace_key *key,
+                                          struct request *out_request,
+                                          struct bytes args[2],
+                                          struct buf *room);
 struct workspace_shard *workspace_key_shard(const struct workspace_key *key);
-/* False: the answer is malformed. */
-bool workspace_load_prefetch(struct workspace_key *key, struct bytes answer);
+/* Takes its ANSWER_OK. False: it is malformed. */
+bool workspace_load_pages(struct workspace *workspace,
+                          struct workspace_key *key,
+                          struct bytes answer);
+
+/* One step of a transfer is these two requests, in this order. Each function returns the shard to
+ * ask, or NULL. The caller has put the attempt into the first argument of STAGE_PAGES. */
+struct workspace_shard *workspace_ask_to_stage(struct workspace *workspace,
+                                               struct request *out_request,
+                                               struct bytes args[2]);
+struct workspace_shard *workspace_ask_part(struct workspace *workspace,
+                                           struct request *out_request,
+                                           struct bytes args[1],
+                                           struct buf *room);
+/* Their ANSWER_OK. False: the attempt must begin again. */
+bool workspace_note_staged(struct workspace *workspace, struct bytes answer);
+bool workspace_load_part(struct workspace *workspace, struct bytes answer);
+/* Doubles or halves the size of later parts, within bounds. */
+void workspace_resize_parts(struct workspace *workspace, bool grows);
 
 /* The LIST_KEYS for the place that the last run missed. False: the shard has listed it already. */
 bool workspace_ask_listing(const struct workspace *workspace,

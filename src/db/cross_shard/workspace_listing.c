@@ -56,6 +56,10 @@ bool workspace_load_listing(struct workspace *workspace,
         if (r.failed || key.size > KEY_SIZE_MAX) {
             return false;
         }
+        struct reader fields = reader_of(header);
+        struct value_header decoded = {0};
+        value_header_read(&fields, &decoded);
+        shard->listed_due_ms = meter_lower(shard->listed_due_ms, decoded.expires_ms);
         struct storage_key row;
         storage_key_of(&row, WORKSPACE_GROUP, key);
         const struct engine_operation put = {ENGINE_PUT, storage_key_bytes(&row), header};
@@ -71,6 +75,7 @@ void workspace_forget_listing(struct workspace *workspace)
 {
     for (size_t i = 0; i < workspace->shard_count; i++) {
         buf_deinit(&workspace->shards[i]->listed);
+        workspace->shards[i]->listed_due_ms = 0;
     }
     if (workspace->listing != NULL) {
         workspace->listing->ops->close(workspace->listing);
@@ -125,6 +130,7 @@ static bool iterator_next(struct engine_iterator *handle)
     }
     iterator->has_missed = iterator->end < KEY_PLACE_END;
     if (iterator->has_missed) {
+        iterator->workspace->trial.looks_ahead = false;
         iterator->workspace->missed_place = iterator->end;
     }
     return false;

@@ -1,21 +1,23 @@
 /* Runs a request on the rows of a workspace. */
 #include "base/check.h"
 #include "base/err.h"
-#include "core/hlc/hlc.h"
 #include "db/collection/rows.h"
 #include "db/command.h"
+#include "db/cross_shard/workspace_group.h"
 #include "db/cross_shard/workspace_private.h"
 #include "db/machine/notify.h"
 #include "db/transaction.h"
 
 /* For counts of which the workspace knows nothing: they never reach 0. */
 #define MANY ((uint64_t)1 << 40)
-/* In a version that stands for the stamp of the key's shard. No stamp has this bit. */
-#define PROVISIONAL ((hlc_time)1 << 62)
-/* Pages that are prefetched in one round. */
-#define PREFETCH_COUNT_MAX 1024
-/* Bytes that the probes of one round may write and reply, and elements that they may go through. */
-#define PROBE_WORK_MAX ((uint64_t)16 * 1024 * 1024)
+/* A script may name new keys for as long as they seem absent. In one run it may miss so many keys
+ * and pages, so many more for each key that it has, and one for so many bytes that could name one.
+ */
+#define WANTS_FIRST    256
+#define WANTS_PER_KEY  8
+#define BYTES_PER_NAME 2
+/* After so many runs with missing keys, absence has proved a poor guess. */
+#define ABSENT_RUNS_MAX 3
 
 bool request_reaches_all_keys(const struct request *command)
 {
@@ -40,7 +42,7 @@ bool request_may_reach_all_keys(const struct request *request, struct bytes *spa
     return request_reaches_all_keys(request);
 }
 
-static struct request decode(const struct workspace *workspace)
+struct request workspace_request(const struct workspace *workspace)
 {
     struct request request;
     const int err = request_decode(workspace->request, &request, workspace->args);
@@ -81,7 +83,7 @@ static void note_command(struct workspace *workspace, const struct request *comm
     }
 }
 
-static bool watches_absent_keys(const struct request *request)
+bool request_watches_absent_keys(const struct request *request)
 {
     for (size_t i = 0; request->op == OP_EXEC && i < (size_t)request->a; i++) {
         if (version_is_absent_since(transaction_watched(request, i).version)) {
@@ -91,15 +93,15 @@ static bool watches_absent_keys(const struct request *request)
     return false;
 }
 
-void workspace_init(struct workspace *workspace)
+static void add_request(struct workspace *workspace)
 {
-    const struct request request = decode(workspace);
+    const struct request request = workspace_request(workspace);
     (void)add_key(workspace, request_first_key(&request));
     (void)request_all_keys(&request, workspace->args + request.arg_count,
                            REQUEST_ARGS_MAX - request.arg_count, add_key, workspace);
-    workspace->has_script = request_has_script(&request);
-    workspace->detail = ROWS_WITHOUT_VALUES;
-    workspace->is_read_only = request.request_id.size == 0 && !watches_absent_keys(&request);
+    workspace->has_script |= request_has_script(&request);
+    workspace->is_read_only &=
+        request.request_id.size == 0 && !request_watches_absent_keys(&request);
     if (request.op != OP_EXEC) {
         note_command(workspace, &request);
     }
@@ -109,12 +111,27 @@ void workspace_init(struct workspace *workspace)
     }
 }
 
-void workspace_ask_watches(struct workspace *workspace,
-                           const struct workspace_shard *shard,
-                           struct buf *out)
+void workspace_init(struct workspace *workspace)
 {
-    const struct request exec = decode(workspace);
-    for (size_t i = 0; i < (size_t)exec.a; i++) {
+    workspace->detail = ROWS_WITHOUT_VALUES;
+    workspace->is_read_only = true;
+    for (size_t at = 0; workspace_next_request(workspace, &at);) {
+        add_request(workspace);
+    }
+    if (workspace->key_count == 0) {
+        add_request(workspace); /* A group without members still needs a home. */
+    }
+    if (workspace->group != NULL) {
+        workspace_group_begin(workspace);
+    }
+}
+
+static void add_watches(struct workspace *workspace,
+                        const struct workspace_shard *shard,
+                        struct buf *out)
+{
+    const struct request exec = workspace_request(workspace);
+    for (size_t i = 0; exec.op == OP_EXEC && i < (size_t)exec.a; i++) {
         const struct watched watched = transaction_watched(&exec, i);
         uint64_t since = 0;
         if (version_is_absent_since(watched.version) &&
@@ -125,45 +142,16 @@ void workspace_ask_watches(struct workspace *workspace,
             buf_append_sized(out, watched.key);
         }
     }
+}
+
+void workspace_ask_watches(struct workspace *workspace,
+                           const struct workspace_shard *shard,
+                           struct buf *out)
+{
+    for (size_t at = 0; workspace_next_request(workspace, &at);) {
+        add_watches(workspace, shard, out);
+    }
     workspace->has_checked_watches = true;
-}
-
-/* ---- time ---- */
-
-static uint64_t expiry_ms_of(const struct workspace_shard *shard)
-{
-    const uint64_t now_ms = hlc_to_ms(shard->state.time);
-    const uint64_t held_ms = shard->state.expiry_held_ms;
-    return held_ms != 0 && held_ms < now_ms ? held_ms : now_ms;
-}
-
-/* The latest time of the shards at which nothing has expired that is alive in its own shard. False:
- * something that has expired in its own shard would be alive then. */
-static bool choose_time(const struct workspace *workspace, struct shard_meta *meta)
-{
-    uint64_t *held_ms = &meta->layout.expiry_held_ms;
-    for (size_t i = 0; i < workspace->shard_count; i++) {
-        const struct shard_state *state = &workspace->shards[i]->state;
-        meta->shard_time = state->time > meta->shard_time ? state->time : meta->shard_time;
-        if (state->expiry_held_ms != 0 && (*held_ms == 0 || state->expiry_held_ms < *held_ms)) {
-            *held_ms = state->expiry_held_ms;
-        }
-    }
-    uint64_t least_ms = 0;
-    for (size_t i = 0; i < workspace->key_count && *held_ms == 0; i++) {
-        const struct workspace_key *key = workspace->keys[i];
-        const uint64_t own_ms = expiry_ms_of(key->shard);
-        const uint64_t due_ms = key->header.field_times.due_ms;
-        const uint64_t times[] = {key->header.expires_ms, due_ms};
-        for (size_t j = 0; j < 2; j++) {
-            if (times[j] > own_ms && times[j] <= hlc_to_ms(meta->shard_time)) {
-                meta->shard_time = hlc_from_ms(times[j] - 1);
-            } else if (times[j] != 0 && times[j] <= own_ms && own_ms > least_ms) {
-                least_ms = own_ms;
-            }
-        }
-    }
-    return hlc_to_ms(meta->shard_time) >= least_ms;
 }
 
 /* ---- running ---- */
@@ -242,10 +230,10 @@ static int operate(struct workspace *workspace,
 {
     struct machine *machine = evaluation->machine;
     if (request->op == OP_EXEC) {
-        machine->entry_hlc |= PROVISIONAL;
+        machine->entry_hlc |= WORKSPACE_PROVISIONAL;
         resolve_watches(workspace, request);
     }
-    if (workspace->has_script) {
+    if (request_has_script(request)) {
         return evaluate_in_place(evaluation, request, &workspace->reply);
     }
     const int err = machine_operate(machine, request, &workspace->reply);
@@ -257,9 +245,9 @@ static int operate(struct workspace *workspace,
     return err;
 }
 
-static int execute(struct workspace *workspace,
-                   struct evaluation *evaluation,
-                   const struct request *request)
+int workspace_execute(struct workspace *workspace,
+                      struct evaluation *evaluation,
+                      const struct request *request)
 {
     struct machine *machine = evaluation->machine;
     struct buf *reply = &workspace->reply;
@@ -339,56 +327,24 @@ static void machine_end(struct machine *machine, struct workspace_scratch *scrat
     machine_deinit(machine);
 }
 
-/* Runs one command of a transaction by itself, only to set `missed_page`. Returns its work. */
-static uint64_t probe(struct workspace *workspace,
-                      const struct request *command,
-                      const struct shard_meta *meta,
-                      struct workspace_scratch *scratch)
+static void begin_trial(struct workspace *workspace)
 {
-    struct workspace_engine engine;
-    workspace_engine_init(&engine, workspace);
-    struct machine machine;
-    machine_begin(&machine, workspace, &engine.engine);
-    machine.meta = *meta;
-    machine.is_applying = true;
-    machine.notifications = scratch->notifications;
-    machine_borrow(&machine, &scratch->memory);
-    buf_clear(&workspace->reply);
-    workspace->missed_page = NULL;
-    machine_fail(&machine, machine_operate(&machine, command, &workspace->reply));
-    const uint64_t work = machine.overlay.bytes + machine.work_steps + buf_size(&workspace->reply);
-    machine_end(&machine, scratch);
-    return work;
-}
-
-/* A run ends at its first missing page, so a transaction would need a run for each of them. A
- * command by itself mostly reads the pages that it reads in the transaction. */
-static void find_later_misses(struct workspace *workspace,
-                              const struct shard_meta *meta,
-                              struct workspace_scratch *scratch)
-{
-    struct workspace_page *first = workspace->missed_page;
-    const struct request exec = decode(workspace);
-    const size_t used = workspace_bytes(workspace);
-    const size_t limit = workspace_bytes_max(workspace) / 2; /* The rest is for certain needs. */
-    size_t count = 0;
-    uint64_t work = 0;
-    for (size_t i = workspace->probed_count;
-         i < transaction_command_count(&exec) && count < PREFETCH_COUNT_MAX &&
-         work < PROBE_WORK_MAX && used + count * PREFETCH_PAGE_BYTES < limit;
-         i++) {
-        const struct request command = command_at(workspace, &exec, i);
-        work += probe(workspace, &command, meta, scratch);
-        struct workspace_page *page = workspace->missed_page;
-        if (page != NULL && page != first && !page->is_prefetched) {
-            workspace_add_prefetch(workspace, page);
-            count++;
-        }
-        if (count == 0) {
-            workspace->probed_count++;
-        }
-    }
-    workspace->missed_page = first;
+    const struct trial last = workspace->trial;
+    workspace->key_run_count += workspace->missed_count > 0;
+    workspace->trial = (struct trial){
+        .want_count_max = WANTS_FIRST + WANTS_PER_KEY * workspace->key_count +
+                          (workspace->request.size + workspace_bytes(workspace)) / BYTES_PER_NAME,
+        .looks_ahead = true,
+        .is_rerun = workspace->run_count > 0,
+        .guesses_keys = last.guesses_keys || last.has_script_failed ||
+                        workspace->key_run_count >= ABSENT_RUNS_MAX,
+        .note_lookup = workspace_note_lookup,
+        .clone = workspace_clone};
+    workspace->run_count++;
+    workspace->clone_count = 0;
+    workspace->missed_count = 0;
+    workspace->missed_place = KEY_PLACE_END;
+    workspace_forget_wants(workspace);
 }
 
 static enum run_result finish(struct workspace *workspace,
@@ -401,46 +357,57 @@ static enum run_result finish(struct workspace *workspace,
         workspace->listing_count++;
         return RUN_NEEDS_LISTING;
     }
-    if (workspace->missed_count > 0) {
-        return RUN_NEEDS_KEYS;
+    if (workspace->trial.miss_count > 0) {
+        /* Missing keys are loaded before the next run in either case. */
+        return buf_size(&workspace->wants) > 0 ? RUN_NEEDS_PAGES : RUN_NEEDS_KEYS;
     }
     const bool changes_all =
         machine->overlay.hidden[0] > 0 || machine->meta.layout.expiry_held_ms != held_ms;
     if ((changes_all || evaluation->is_turned_away) && !workspace->has_all_shards) {
         return RUN_NEEDS_SHARDS;
     }
-    if (err == Q_OK && workspace->missed_page == NULL && !workspace->is_read_only) {
+    if (err == Q_OK && !workspace->is_read_only) {
         err = workspace_collect(workspace, machine, held_ms);
     }
-    if (workspace->missed_page != NULL) {
+    if (buf_size(&workspace->wants) > 0) {
         return RUN_NEEDS_PAGES;
     }
-    if (err == Q_ETOOBIG || buf_size(&workspace->reply) > REPLY_SIZE_MAX) {
+    /* A group is split, so that its other members do not wait for a transfer. */
+    const bool splits = workspace->group != NULL && workspace->transfers != NULL;
+    if (splits || err == Q_ETOOBIG || buf_size(&workspace->reply) > REPLY_SIZE_MAX) {
         return RUN_TOO_BIG;
     }
-    return err == Q_OK ? RUN_COMPLETE : RUN_IS_STALE;
+    return err == Q_OK ? workspace_judge_transfers(workspace) : RUN_IS_STALE;
 }
 
 enum run_result workspace_run(struct workspace *workspace,
                               struct evaluation *evaluation,
                               struct workspace_scratch *scratch)
 {
-    struct request request = decode(workspace);
+    if (workspace->has_lost_transfers || workspace_is_transferring(workspace)) {
+        return workspace->has_lost_transfers ? RUN_IS_STALE : RUN_NEEDS_TRANSFER;
+    }
+    struct request request = workspace_request(workspace);
     if (workspace_is_too_big(workspace)) {
         return RUN_TOO_BIG;
     }
-    if (!workspace->has_checked_watches && watches_absent_keys(&request)) {
+    const struct workspace_group *group = workspace->group;
+    if (!workspace->has_checked_watches &&
+        (group != NULL ? group->needs_checks : request_watches_absent_keys(&request))) {
         return RUN_NEEDS_WATCH;
     }
     struct workspace_engine engine;
     workspace_engine_init(&engine, workspace);
     struct machine machine;
     machine_begin(&machine, workspace, &engine.engine);
-    if (!choose_time(workspace, &machine.meta)) {
-        return RUN_IS_STALE;
+    const enum run_result timing = workspace_choose_time(workspace, &machine.meta);
+    if (timing != RUN_COMPLETE) {
+        return timing;
     }
-    const struct shard_meta meta = machine.meta;
-    const uint64_t held_ms = meta.layout.expiry_held_ms;
+    /* SPOP draws by the stamp, which each LOCK raises. A script never shows it as a version. */
+    workspace->first_stamp = workspace->run_count == 0 ? machine.entry_hlc : workspace->first_stamp;
+    machine.entry_hlc = workspace->has_script ? workspace->first_stamp : machine.entry_hlc;
+    const uint64_t held_ms = machine.meta.layout.expiry_held_ms;
     if (scratch->notifications == NULL) {
         scratch->notifications = notifications_new();
     }
@@ -452,19 +419,15 @@ enum run_result workspace_run(struct workspace *workspace,
     evaluation->has_all_shards = workspace->has_all_shards;
     request.flags &= ~(uint32_t)REQUEST_PACK_ID;
     buf_clear(&workspace->reply);
-    workspace->missed_count = 0;
-    workspace->missed_page = NULL;
-    workspace->missed_place = KEY_PLACE_END;
-    machine_fail(&machine, execute(workspace, evaluation, &request));
+    begin_trial(workspace);
+    machine_fail(&machine, group != NULL ? workspace_group_execute(workspace, evaluation)
+                                         : workspace_execute(workspace, evaluation, &request));
     workspace->version =
         op_writes(request.op) ? workspace->shards[0]->state.stamp : machine.met_hlc;
     const enum run_result result =
         evaluation->usage.is_interrupted ? RUN_IS_STALE : finish(workspace, evaluation, held_ms);
     machine_end(&machine, scratch);
     evaluation->machine = NULL;
-    if (result == RUN_NEEDS_PAGES && request.op == OP_EXEC && !workspace->has_script) {
-        find_later_misses(workspace, &meta, scratch);
-    }
     return result;
 }
 

@@ -1,12 +1,13 @@
 /* Divides what a run has written among the shards.
  *
  * A collection that stays in its shard sends only its changed pages. One that is new, or that was
- * renamed into another shard, sends all of them.
+ * renamed into another shard, sends all of them, unless it is large (workspace_transfer.c).
  */
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "core/cluster/slot.h"
 #include "db/collection/rows.h"
+#include "db/cross_shard/workspace_group.h"
 #include "db/cross_shard/workspace_private.h"
 #include "db/machine/notify.h"
 
@@ -155,22 +156,27 @@ static int add_change(struct collector *collector,
     int err = Q_OK;
     buf_clear(&collector->pages);
     buf_clear(&collector->garbage);
-    if (origin != NULL || id > WORKSPACE_NEW_IDS) {
+    uint64_t stored_id = origin != NULL ? origin->stored_id : 0;
+    const bool is_transferred = origin == NULL && workspace_is_large(collector->workspace, id);
+    if (is_transferred) {
+        err = workspace_use_transfer(collector->workspace, id, key->shard, &stored_id);
+    }
+    if (origin != NULL || is_transferred || id > WORKSPACE_NEW_IDS) {
         gather_written_pages(collector, id);
     } else if (id != 0) {
         err = gather_all_pages(collector, contents);
     }
-    if (origin != NULL) {
+    if (stored_id != 0) {
         buf_clear(&collector->row);
         buf_append(&collector->row, bytes_of(row.data, row.size - contents.size));
-        collection_change_id(contents, origin->stored_id, &collector->row);
+        collection_change_id(contents, stored_id, &collector->row);
         change.row = buf_bytes(&collector->row);
     }
-    change.needs_id = id != 0 && origin == NULL;
+    change.needs_id = id != 0 && stored_id == 0;
     change.pages = buf_bytes(&collector->pages);
     change.garbage = buf_bytes(&collector->garbage);
     key_change_write(&key->shard->changes, &change);
-    return err;
+    return trial_looks_ahead(collector->machine->engine, err) ? Q_OK : err;
 }
 
 /* Only placement by slots keeps a slot in one shard, so each shard gets the row of every slot in
@@ -211,6 +217,10 @@ static int add_rows(struct collector *collector, size_t first)
         } else if (name.space == SPACE_ID) {
             collector->request_id = name.text;
         }
+    }
+    if (collector->workspace->group != NULL) {
+        member_ids_collect(collector->workspace->group, collector->machine);
+        return err;
     }
     for (size_t i = 0; collector->request_id.size > 0 && i < collector->workspace->shard_count;
          i++) {

@@ -5,7 +5,7 @@
 #include "db/cross_shard/participant.h"
 #include "db/machine/notify.h"
 
-static void put_pages(struct machine *machine, uint64_t id, struct bytes pages)
+void page_list_put(struct machine *machine, uint64_t id, struct bytes pages)
 {
     for (struct reader r = reader_of(pages); reader_left(&r) > 0;) {
         uint8_t room[STORAGE_KEY_PAGE_SIZE];
@@ -27,7 +27,7 @@ static void put_key(struct machine *machine,
         contents = buf_bytes(&machine->value);
     }
     (void)key_row_put(machine, change->key, header, contents); /* Its events came with the set. */
-    put_pages(machine, id, change->pages);
+    page_list_put(machine, id, change->pages);
     garbage_add(machine, id, change->garbage);
 }
 

@@ -11,6 +11,7 @@
 #include "db/machine/contention.h"
 #include "db/machine/machine_private.h"
 #include "db/machine/prefetch.h"
+#include "db/machine/trial.h"
 #include "db/transaction.h"
 #include "db/types/work.h"
 
@@ -127,7 +128,11 @@ static int run(struct machine *machine,
         const size_t begin = buf_size(reply);
         err = machine_operate_placed(machine, &command, keys[at], reply);
         if (err != Q_OK) {
-            return err;
+            if (!trial_looks_ahead(machine->engine, err)) {
+                return err;
+            }
+            buf_chop_to(reply, begin);
+            reply_integer(reply, 0); /* Stands for any reply, also one that ends with a version. */
         }
         if (is_all_or_none(exec)) {
             progress->blamed = error_at(reply, begin);

@@ -103,7 +103,7 @@ bool handover_may_change(const struct machine *machine, struct bytes key)
 /* Only where slots are what places keys a shard has all of a slot, or nothing. */
 static bool slot_is_usable(const struct handover *handover, uint64_t slot)
 {
-    return handover->tables->before.kind != CLUSTER_PLACEMENT_SLOTS || slot >= SLOT_COUNT ||
+    return !handover->tables->has_whole_slots || slot >= SLOT_COUNT ||
            handover_run_end(handover, (uint16_t)slot) > slot;
 }
 

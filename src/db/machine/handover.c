@@ -18,6 +18,13 @@ void handover_plan(struct buf *out,
     buf_append_uint(out, keyspace->virtual_nodes, 2);
     buf_append_uint(out, keyspace->shard_count, 2);
     buf_append_uint(out, keyspace->next_count, 2);
+    if (placement_has_prefixes(keyspace)) {
+        const size_t size = 2 * sizeof keyspace->prefixes;
+        struct writer w = writer_of(buf_reserve(out, size), size);
+        prefix_rules_write(&w, &keyspace->prefixes);
+        prefix_rules_write(&w, &keyspace->next_prefixes);
+        buf_added(out, writer_size(&w));
+    }
     if (keyspace->placement != CLUSTER_PLACEMENT_RANGES) {
         return;
     }
@@ -58,6 +65,10 @@ static struct handover_tables *compile(struct bytes plan)
     before.shard_count = read_u16(&r);
     struct cluster_keyspace after = before;
     after.shard_count = read_u16(&r);
+    if (before.placement == CLUSTER_PLACEMENT_SLOTS && reader_left(&r) > 0) {
+        prefix_rules_read(&r, &before.prefixes);
+        prefix_rules_read(&r, &after.prefixes);
+    }
     if (r.failed || job == 0 || !placement_fits(&before) || !placement_fits(&after)) {
         return NULL;
     }
@@ -71,6 +82,8 @@ static struct handover_tables *compile(struct bytes plan)
         tables = heap_alloc(sizeof *tables);
         list_init(&tables->link);
         tables->job = job;
+        tables->has_whole_slots =
+            placement_has_whole_slots(&before) && placement_has_whole_slots(&after);
         tables->memory = heap_alloc_raw(first_size + placement_size(&after));
         placement_build_alone(&tables->before, &before, splits, tables->memory);
         placement_build_alone(&tables->after, &after, splits,
@@ -109,6 +122,15 @@ void handover_tables_release(struct handover_tables *tables)
     buf_deinit(&tables->plan);
     heap_free(tables->memory);
     heap_free(tables);
+}
+
+bool handover_tables_lead_to(const struct handover_tables *tables,
+                             const struct cluster_keyspace *keyspace)
+{
+    const struct prefix_rules *rules = tables->after.prefixes;
+    return tables->after.shard_count == keyspace->shard_count &&
+           (rules != NULL ? prefix_rules_equal(rules, &keyspace->prefixes)
+                          : keyspace->prefixes.size == 0);
 }
 
 /* ---- the value ---- */
@@ -188,7 +210,7 @@ uint16_t handover_next_leaving(const struct handover *handover, uint16_t slot)
     if (handover->index >= before->shard_count) {
         return SLOT_COUNT;
     }
-    while (before->kind == CLUSTER_PLACEMENT_SLOTS && slot < SLOT_COUNT) {
+    while (handover->tables->has_whole_slots && slot < SLOT_COUNT) {
         const size_t from = placement_place_of(before, slot);
         const size_t to = placement_place_of(after, slot);
         if (before->points[from].index != handover->index) {
@@ -218,7 +240,7 @@ uint16_t handover_run_end(const struct handover *handover, uint16_t slot)
     }
     const struct placement *before = &tables->before;
     const struct placement *after = &tables->after;
-    Q_CHECK(before->kind == CLUSTER_PLACEMENT_SLOTS);
+    Q_CHECK(handover->tables->has_whole_slots);
     size_t i = placement_place_of(before, slot);
     size_t j = placement_place_of(after, slot);
     while (slot < SLOT_COUNT &&

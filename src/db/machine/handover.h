@@ -45,8 +45,9 @@ struct handover_tables {
     uint64_t job; /* The map's version in which the reshard began. */
     struct placement before;
     struct placement after;
-    struct buf plan; /* Owned. */
-    void *memory;    /* Owned: the placements'. */
+    bool has_whole_slots; /* In both, all keys of a hash slot are in one shard. */
+    struct buf plan;      /* Owned. */
+    void *memory;         /* Owned: the placements'. */
 };
 
 /* Appends the plan of a keyspace that is being resharded. */
@@ -57,6 +58,10 @@ void handover_plan(struct buf *out,
  * releases them. */
 struct handover_tables *handover_tables_take(struct list *known, struct bytes plan);
 void handover_tables_release(struct handover_tables *tables);
+
+/* Whether the keyspace is placed as the reshard was to leave it. */
+bool handover_tables_lead_to(const struct handover_tables *tables,
+                             const struct cluster_keyspace *keyspace);
 
 /* A zeroed one: the shard has whatever it is asked for. */
 struct handover {
@@ -87,7 +92,7 @@ bool handover_has(const struct handover *handover, struct bytes key);
 uint16_t handover_next_leaving(const struct handover *handover, uint16_t slot);
 /* It was this shard's until it was handed over in this reshard. */
 bool handover_has_gone(const struct handover *handover, struct bytes key);
-/* Keyspaces in slots: the first slot from `slot` on that is not this shard's; `slot` itself, if it
+/* With whole slots: the first slot from `slot` on that is not this shard's; `slot` itself, if it
  * is not. */
 uint16_t handover_run_end(const struct handover *handover, uint16_t slot);
 

@@ -209,7 +209,7 @@ static void emit_row(struct slot_copy *copy, uint16_t target, struct bytes name,
 static void emit_id(struct slot_copy *copy, struct bytes name, struct bytes value)
 {
     const struct placement *after = &copy->machine->handover.tables->after;
-    const uint32_t only = after->kind == CLUSTER_PLACEMENT_SLOTS
+    const uint32_t only = copy->machine->handover.tables->has_whole_slots
                               ? after->points[placement_place_of(after, slot_of_row(name))].index
                               : NO_TARGET;
     for (uint16_t target = 0; target < copy->target_count; target++) {

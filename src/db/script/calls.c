@@ -23,6 +23,9 @@ void calls_deinit(struct calls *calls)
     buf_deinit(&calls->reply);
     buf_deinit(&calls->publications);
     buf_deinit(&calls->trace);
+    if (calls->samples != NULL) {
+        reply_samples_free(calls->samples);
+    }
 }
 
 /* ---- checks; each returns false after appending an error to calls->reply ---- */
@@ -142,6 +145,9 @@ static bool key_is_reachable(void *context, struct bytes key)
                     "in a keyspace of several shards a script can use only the hash slot of the "
                     "keys that it declares");
         return false;
+    }
+    if (calls->evaluation->note_key != NULL) {
+        (void)calls->evaluation->note_key(calls->evaluation->note_context, key);
     }
     if (!calls->evaluation->is_cross_slot) {
         const uint16_t slot = slot_of_key(key);
@@ -416,7 +422,9 @@ static bool execute(struct calls *calls, struct parse *parse)
         calls_scan(calls, parse->request);
         return calls->err == Q_OK;
     }
-    const bool goes_on = calls_operate(calls, parse->request, &calls->reply);
+    const bool goes_on = evaluation->machine->engine->trial == NULL
+                             ? calls_operate(calls, parse->request, &calls->reply)
+                             : calls_operate_on_trial(calls, parse);
     keep_publication(calls, parse);
     return goes_on;
 }

@@ -4,6 +4,7 @@
 
 #include "base/prng.h"
 #include "db/command.h"
+#include "db/parse.h"
 #include "db/script/evaluate.h"
 
 /* Of one request, which may have several scripts. Zeroed but for the first three fields. */
@@ -19,8 +20,9 @@ struct calls {
     bool is_out_of_memory; /* It may not add data, unless it has written already. */
     bool has_written;
     struct prng random;
-    struct buf reply;        /* Of the last command. */
-    struct buf publications; /* Of the running script. */
+    struct reply_samples *samples; /* Owned; NULL outside a trial run. */
+    struct buf reply;              /* Of the last command. */
+    struct buf publications;       /* Of the running script. */
     size_t publication_count;
     struct buf trace;    /* Its calls, for MONITOR (db/publication.h). */
     size_t traced_bytes; /* Of all scripts of the request. */
@@ -37,6 +39,12 @@ struct script_reply calls_check(void *context, struct bytes *args, size_t arg_co
 /* Executes a command, and records it if it is a write. False when the request must end with nothing
  * written: calls->err is set, or the reply is the error. */
 bool calls_operate(struct calls *calls, const struct request *request, struct buf *reply);
+
+/* trial_calls.c: calls_operate into calls->reply, in a trial run (db/machine/trial.h). */
+bool calls_operate_on_trial(struct calls *calls, const struct parse *parse);
+/* Limits the steps of the request's scripts, because the run has had a miss. */
+void calls_limit_trial(struct calls *calls);
+void reply_samples_free(struct reply_samples *samples);
 
 /* call_memory.c: the memory of a whole request (db/machine/meter.h). Its limit; 0 = none. */
 uint64_t calls_memory_max(const struct calls *calls);

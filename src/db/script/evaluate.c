@@ -8,6 +8,7 @@
 #include "db/machine/machine_private.h"
 #include "db/machine/notify.h"
 #include "db/machine/prefetch.h"
+#include "db/machine/trial.h"
 #include "db/parse.h"
 #include "db/publication.h"
 #include "db/script/calls.h"
@@ -96,7 +97,9 @@ static void log_line(void *context, int level, struct bytes text)
 {
     const struct calls *calls = context;
     const struct evaluation_host *host = calls->evaluation->host;
-    host->log(host->context, level, text);
+    if (!trial_has_missed(calls->evaluation->machine->engine)) {
+        host->log(host->context, level, text);
+    }
 }
 
 /* A library counts as a script with a shebang that has the flags of the called function. */
@@ -181,6 +184,18 @@ static void add_publications(struct calls *calls, size_t start, struct buf *repl
     calls->publication_count = 0;
 }
 
+static bool run_on_trial(struct calls *calls, const struct script_run *run, struct buf *reply)
+{
+    const struct engine *engine = calls->evaluation->machine->engine;
+    const size_t start = buf_size(reply);
+    if (trial_has_missed(engine)) {
+        calls_limit_trial(calls);
+    }
+    const bool is_kept = sandbox_run(calls->evaluation->sandbox, run, reply);
+    engine->trial->has_script_failed |= is_kept && buf_bytes(reply).data[start] == REPLY_ERROR;
+    return is_kept;
+}
+
 /* As calls_operate. */
 static bool run_script(struct calls *calls, const struct request *script, struct buf *reply)
 {
@@ -196,7 +211,8 @@ static bool run_script(struct calls *calls, const struct request *script, struct
     if (!describe_run(calls, &run, reply)) {
         return true;
     }
-    if (!sandbox_run(evaluation->sandbox, &run, reply)) {
+    if (!(evaluation->machine->engine->trial == NULL ? sandbox_run(evaluation->sandbox, &run, reply)
+                                                     : run_on_trial(calls, &run, reply))) {
         return false;
     }
     if (buf_size(&calls->trace) > 0) {
@@ -268,7 +284,8 @@ static bool run_transaction(struct calls *calls, const struct request *exec, str
             reply_error(reply, "TOOBIG", "the transaction would take too long; nothing was done");
             return false;
         }
-        if (!(is_script(command.op) ? run_script : calls_operate)(calls, &command, reply)) {
+        if (!(is_script(command.op) ? run_script : calls_operate)(calls, &command, reply) &&
+            !trial_looks_ahead(machine->engine, calls->err)) {
             buf_trim(reply, start);
             return false;
         }

@@ -61,7 +61,9 @@ struct evaluation {
     struct sandbox *sandbox; /* May be NULL if the request has no script. */
     struct machine *machine; /* With an empty overlay; the request was decoded into its `args`. */
     const struct evaluation_host *host;
-    bool has_all_shards; /* The machine shows the keys of all of several shards. */
+    bool has_all_shards;   /* The machine shows the keys of all of several shards. */
+    key_visit_fn note_key; /* If set, it is told the keys of the script's commands. */
+    void *note_context;
 
     /* Results. */
     struct script_usage usage;

@@ -124,7 +124,8 @@ Q_NOINLINE static void check_time(struct sandbox *sandbox)
     const struct script_usage *usage = sandbox->run->usage;
     count_time(sandbox);
     sandbox->check_at_steps = usage->steps + CHECK_STEPS;
-    if (usage->cpu_ms > sandbox->time_ms || usage->steps > sandbox->time_ms * SCRIPT_STEPS_PER_MS) {
+    if (usage->cpu_ms > sandbox->time_ms || usage->steps > sandbox->time_ms * SCRIPT_STEPS_PER_MS ||
+        (usage->steps_max != 0 && usage->steps > usage->steps_max)) {
         pass_limit(sandbox, STOP_TIME);
     } else if (usage->slice != NULL &&
                (usage->ms >= usage->slice->until_ms || usage->steps >= usage->slice->until_steps)) {

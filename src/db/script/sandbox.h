@@ -49,6 +49,7 @@ struct script_slice {
 /* What one request has used. All scripts of a transaction share it. Zeroed at first. */
 struct script_usage {
     uint64_t steps;
+    uint64_t steps_max;    /* A lower limit that the host may set at any time; 0 = none. */
     uint64_t ms;           /* By the monotonic clock, without suspensions. */
     uint64_t cpu_start_ms; /* The thread's CPU time when `ms` first became positive, ... */
     uint64_t cpu_ms;       /* ... and what it has used since. */

@@ -1,5 +1,7 @@
 /* COPY, for keys of any type. A collection is rebuilt entry by entry, within the work limit. */
 #include "base/err.h"
+#include "db/collection/rows.h"
+#include "db/machine/trial.h"
 #include "db/types/encodings.h"
 #include "db/types/fields.h"
 #include "db/types/list_store.h"
@@ -97,11 +99,32 @@ static int copy_field_rows(struct copy *copy, const struct type *type, struct bu
     return source_err != Q_OK ? source_err : err;
 }
 
+/* The pages of the copy exist already, under that id. */
+static int write_clone(const struct copy *copy, const struct value *value, uint64_t id)
+{
+    struct machine *machine = copy->work.machine;
+    struct buf contents = {0};
+    collection_change_id(value->contents, id, &contents);
+    const struct value clone = {
+        .type = value->type, .contents = buf_bytes(&contents), .field_times = value->field_times};
+    int64_t removed = 0;
+    const int err = key_delete_one(machine, copy->to, &removed);
+    if (err == Q_OK) {
+        value_write_timed(machine, copy->to, &(struct value){0}, &clone,
+                          key_own_expiry(value->expires_ms, &value->field_times));
+    }
+    buf_deinit(&contents);
+    return err;
+}
+
 static int copy_value(struct copy *copy, struct value *value, struct buf *reply)
 {
     struct machine *machine = copy->work.machine;
     if (value_is_tree(value->type)) {
-        return copy_collection(copy, value);
+        const struct trial *trial = machine->engine->trial;
+        const uint64_t id =
+            trial != NULL ? trial->clone(machine, collection_id(value->contents)) : 0;
+        return id != 0 ? write_clone(copy, value, id) : copy_collection(copy, value);
     }
     if (value_has_elements(value->type)) {
         return value->type == VALUE_LIST ? copy_list_rows(copy, reply)

@@ -24,7 +24,7 @@ uint64_t field_expiry_count_until(struct collection *hash, uint64_t ms)
 uint64_t field_expiry_get(struct collection *hash, struct bytes field)
 {
     struct tree_entry entry = {0};
-    if (field_expiry_count(hash) == 0 ||
+    if (hash->trees[TIME_OF_FIELD].root == NULL ||
         !tree_find(&hash->trees[TIME_OF_FIELD], field, NULL, &entry)) {
         return 0;
     }

@@ -242,7 +242,8 @@ bool fields_remove(struct fields *fields, struct bytes name)
 
 uint64_t fields_expiry(struct fields *fields, struct bytes name)
 {
-    if (field_expiry_count(&fields->collection) == 0) {
+    /* After an error the count is 0, but a trial run still looks for the page. */
+    if (field_expiry_count(&fields->collection) == 0 && fields->collection.err == Q_OK) {
         return 0;
     }
     const uint64_t ms =

@@ -200,7 +200,7 @@ static int reply_scanned(const struct machine *machine,
 static uint64_t run_end(const struct machine *machine, uint64_t place)
 {
     const struct handover_tables *tables = machine->handover.tables;
-    if (tables == NULL || tables->before.kind != CLUSTER_PLACEMENT_SLOTS) {
+    if (tables == NULL || !tables->has_whole_slots) {
         return KEY_PLACE_END;
     }
     const uint16_t slot = (uint16_t)(place >> KEY_PLACE_HASH_BITS);

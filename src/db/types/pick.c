@@ -6,6 +6,7 @@
 #include "base/err.h"
 #include "base/hash.h"
 #include "base/os/heap.h"
+#include "db/machine/trial.h"
 #include "db/parse.h"
 
 #include <stdlib.h>
@@ -110,6 +111,12 @@ static void pick_from_ranks(const struct pick_source *source, uint64_t seed, str
         /* From now on the slot says where the items are: offset << 32 | size. */
         slots[read++] = offset << 32 | (buf_size(&items) - offset);
         offset = buf_size(&items);
+    }
+    /* After a missing page, the other ranks fail too, and name their own pages. */
+    for (size_t i = read + 1; i < count && trial_has_missed(source->machine->engine); i++) {
+        if (source->append(source->context, slots[i], false, &items)) {
+            break;
+        }
     }
     for (; read > 0; read--) {
         uint64_t *slot = &slots[prng_below(&prng, read)];

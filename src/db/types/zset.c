@@ -128,11 +128,14 @@ static void unindex_some(struct zset *zset, struct zset_span span)
     const uint64_t most = step_members_max(zset);
     const uint64_t end = span.end - span.from > most ? span.from + most : span.end;
     size_t bytes = 0;
-    struct zset_member member;
+    struct tree_entry entry;
     for (uint64_t rank = span.from;
-         rank < end && bytes < UNINDEX_BYTES_MAX && zset_at(zset, rank, &member); rank++) {
-        (void)tree_remove(index_of(zset), index_key(zset, member.name));
-        bytes += member.name.size;
+         rank < end && bytes < UNINDEX_BYTES_MAX &&
+         (tree_at(order_of(zset), rank, &entry) || tree_look_ahead(order_of(zset), rank, &entry));
+         rank++) {
+        const struct bytes name = name_of(entry.key);
+        (void)tree_remove(index_of(zset), index_key(zset, name));
+        bytes += name.size;
     }
 }
 

@@ -4,7 +4,7 @@
 #include "base/os/heap.h"
 #include "front/acl/rules.h"
 #include "front/acl/selectors.h"
-#include "node/control/health/sight.h"
+#include "node/control/health/local_status.h"
 #include "node/router/map_change.h"
 
 #include <stdio.h>

@@ -24,7 +24,7 @@
 #include "front/http/keys/http_keys.h"
 #include "front/http/keys/http_scan.h"
 #include "front/metrics.h"
-#include "node/control/health/sight.h"
+#include "node/control/health/local_status.h"
 
 #include <stdio.h>
 
@@ -120,6 +120,8 @@ static const struct http_route routes[] = {
      CHANGES},
     {HTTP_METHOD_POST, HTTP_NEED_KEYS, "/v1/cluster/keyspaces/{name}/commands", http_commands_post,
      BODY | HTTP_TAKES(LEVEL) | HTTP_TAKES(COMMANDS_ALLOW)},
+    {HTTP_METHOD_POST, HTTP_NEED_ADMIN, "/v1/cluster/keyspaces/{name}/forecast",
+     http_inspect_forecast, NO_KEYS | BODY},
     {HTTP_METHOD_GET, HTTP_NEED_INFO, "/v1/cluster/keyspaces/{name}/locate", http_inspect_locate,
      PAGE | HTTP_TAKES(LOCATE_KEY)},
     {HTTP_METHOD_GET, HTTP_NEED_INFO, "/v1/cluster/keyspaces/{name}/placement",

@@ -5,7 +5,7 @@
 #include "db/version_text.h"
 #include "front/resp/resp_handlers.h"
 #include "node/context/causal.h"
-#include "node/control/health/sight.h"
+#include "node/control/health/local_status.h"
 
 struct token *resp_causal_token(struct resp_session *resp)
 {
@@ -42,6 +42,7 @@ bool resp_causal_has_meta(const struct call *call)
 bool resp_causal_may_have_meta(struct call *call)
 {
     if (resp_causal_has_meta(call) && call->arg_count >= 2) {
+        call->resp->session->pipeline.shows_versions = true;
         return true;
     }
     resp_print_error_format(call->out, "ERR",

@@ -5,7 +5,7 @@
 #include "front/resp/resp_handlers.h"
 #include "front/resp/resp_options.h"
 #include "front/resp/resp_session.h"
-#include "node/control/health/sight.h"
+#include "node/control/health/local_status.h"
 
 static const char *how_raft(bool writes, enum cluster_level level)
 {

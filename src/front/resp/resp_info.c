@@ -9,6 +9,7 @@
 #include "front/resp/resp_sentinel.h"
 #include "front/resp/resp_session.h"
 #include "front/tracking/tracking.h"
+#include "node/control/health/placement_view.h"
 
 #include <inttypes.h>
 
@@ -232,10 +233,11 @@ static void info_cluster(struct buf *out, const struct report *report)
 
 static void print_description(struct buf *out, const struct cluster_keyspace *keyspace)
 {
-    buf_append_format(out, "db%u:name=%s,engine=%s,placement=%s,shards=%u,",
-                      (unsigned)keyspace->number, keyspace->name.text,
-                      cluster_engine_text(keyspace->engine),
-                      cluster_placement_text(keyspace->placement), (unsigned)keyspace->shard_count);
+    buf_append_format(
+        out, "db%u:name=%s,engine=%s,placement=%s,shards=%u,", (unsigned)keyspace->number,
+        keyspace->name.text, cluster_engine_text(keyspace->engine),
+        placement_has_prefixes(keyspace) ? "prefixes" : cluster_placement_text(keyspace->placement),
+        (unsigned)keyspace->shard_count);
     if (keyspace->replication == CLUSTER_RF_ALL) {
         buf_append_text(out, "replication=all");
     } else if (keyspace->replication == CLUSTER_RF_GIVEN) {

@@ -80,6 +80,13 @@ static bool leaves_transaction_slot(const struct call *call, uint16_t slot)
            (transaction->is_spread || slot_of_key(buf_bytes(&transaction->key)) != slot);
 }
 
+static bool is_placed_by_slot(void *context, struct bytes key)
+{
+    const struct cluster_keyspace *keyspace = ((const struct call *)context)->keyspace;
+    return prefix_rules_match(&keyspace->prefixes, key).size == 0 &&
+           prefix_rules_match(&keyspace->next_prefixes, key).size == 0;
+}
+
 Q_NOINLINE bool call_redirects(struct call *call)
 {
     struct same_point keys = {0};
@@ -106,6 +113,10 @@ Q_NOINLINE bool call_redirects(struct call *call)
     if (!node_shard_view_of(front->node->control, call->keyspace->id, slot, &view) ||
         is_wanted_here(call, &view, node_self(front->node->ctx)) ||
         !cluster_address(front, listener, view.leader, &address)) {
+        return false;
+    }
+    /* A client cannot learn where a prefix is, so such keys are forwarded. */
+    if (!command_each_key(call->command, call->args, call->arg_count, is_placed_by_slot, call)) {
         return false;
     }
     listener->moved_answers++;

@@ -5,7 +5,7 @@
 #include "front/resp/resp_errand.h"
 #include "front/resp/resp_handlers.h"
 #include "front/resp/resp_session.h"
-#include "node/control/health/sight.h"
+#include "node/control/health/local_status.h"
 #include "node/links/upgrade.h"
 #include "node/router/long_scripts/kill.h"
 

@@ -7,7 +7,7 @@
 #include "front/resp/resp_handlers.h"
 #include "front/resp/resp_transfer.h"
 #include "front/resp/swap_gate.h"
-#include "node/control/health/sight.h"
+#include "node/control/health/local_status.h"
 #include "node/router/map_change.h"
 
 #include <stdio.h>

@@ -4,7 +4,7 @@
 #include "front/pubsub/channels.h"
 #include "front/resp/resp_cluster.h"
 #include "front/resp/resp_handlers.h"
-#include "node/control/health/sight.h"
+#include "node/control/health/local_status.h"
 
 #include <stdio.h>
 

@@ -3,7 +3,7 @@
 #include "front/acl/directory.h"
 #include "front/acl/selectors.h"
 #include "front/tracking/private.h"
-#include "node/control/health/sight.h"
+#include "node/control/health/local_status.h"
 
 /* A pass that finds nothing ends after this, so that a feed that hangs is noticed. */
 #define WAIT_MS  500

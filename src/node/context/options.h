@@ -105,10 +105,10 @@ struct node_options {
     /* `causal` requests to leaderless shards are answered from the one copy that takes them: it
      * waits so long for what their clients have seen, and then refuses. 0 = the others are asked
      * for what it lacks. */
-    uint32_t own_copy_ms;
+    uint32_t own_replica_ms;
     /* Members that were silent for so long are asked for a sign of life, so that links_silent_ms is
      * right whoever has something in common; 0 = only when somebody looks
-     * (node/control/health/sight.h). */
+     * (node/control/health/local_status.h). */
     uint32_t watch_ms;
     /* After a peer was silent for RESUME_SILENCE_MS, and is the same process still, its writes to
      * leaderless shards are taken only when it has been back for so long. For clients that rely on

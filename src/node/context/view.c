@@ -72,8 +72,7 @@ static void compile_reshard(struct view_keyspace *out,
                             const struct cluster_keyspace *keyspace,
                             const struct view_reshard *known)
 {
-    struct cluster_keyspace next = *keyspace;
-    next.shard_count = keyspace->next_count;
+    const struct cluster_keyspace next = placement_after_reshard(keyspace);
     const size_t before_size = aligned(placement_size(keyspace));
     const size_t after_size = aligned(placement_size(&next));
     struct view_reshard *reshard = heap_alloc(sizeof *reshard);

@@ -3,7 +3,7 @@
 #include "base/os/heap.h"
 #include "node/context/context.h"
 #include "node/control/disaster/rescued.h"
-#include "node/control/health/sight.h"
+#include "node/control/health/local_status.h"
 #include "node/control/lifecycle/lifecycle.h"
 #include "node/control/map/events.h"
 #include "node/control/map/root.h"
@@ -36,14 +36,14 @@ struct control *control_new(struct node_context *ctx,
                             struct links *links,
                             struct groups *groups,
                             struct router *router,
-                            struct copies *copies)
+                            struct leaderless_shards *leaderless)
 {
     struct control *control = heap_alloc(sizeof *control);
     control->ctx = ctx;
     control->links = links;
     control->groups = groups;
     control->router = router;
-    control->copies = copies;
+    control->leaderless = leaderless;
     control->follow_map = follow_map;
     metadata_init(control);
     health_init(control);

@@ -11,7 +11,7 @@ struct control *control_new(struct node_context *ctx,
                             struct links *links,
                             struct groups *groups,
                             struct router *router,
-                            struct copies *copies);
+                            struct leaderless_shards *leaderless);
 /* Recovers the data directory and starts its replicas. Returns what node_start does. */
 int control_start(struct control *control, char *error, size_t error_size);
 /* Also removes the Raft replicas. All tasks and requests must have been stopped. */

@@ -51,7 +51,7 @@ struct control {
     struct links *links;
     struct groups *groups;
     struct router *router;
-    struct copies *copies;
+    struct leaderless_shards *leaderless;
     /* Tells all tasks that the cached cluster map is newer, and stored. */
     void (*follow_map)(struct control *control);
 

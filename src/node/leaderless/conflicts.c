@@ -24,43 +24,44 @@ static size_t keep(uint8_t *to, size_t room, struct bytes from)
 
 /* Whether a SET or DEL of another origin arrives for the first time, and finds a later one of this
  * node whose client had not seen it. */
-static bool is_conflict(const struct copy *copy,
+static bool is_conflict(const struct leaderless_replica *replica,
                         const struct leaderless_record *stored,
                         const struct leaderless_record *arrived)
 {
     const struct dot own = stored->version.dot;
     const struct dot other = arrived->version.dot;
-    return own.origin == copy->core.self && other.origin != copy->core.self &&
-           dot_compare(other, own) < 0 && !vector_covers(copy_had(copy), other) &&
+    return own.origin == replica->core.self && other.origin != replica->core.self &&
+           dot_compare(other, own) < 0 &&
+           !vector_covers(leaderless_replica_vector(replica), other) &&
            merging_newest_is_set_or_del(stored) && merging_newest_is_set_or_del(arrived) &&
-           !(stored->has_deps && token_has(&stored->deps, copy->group, other));
+           !(stored->has_deps && token_has(&stored->deps, replica->group, other));
 }
 
-void conflicts_look(const struct copy *copy,
+void conflicts_look(const struct leaderless_replica *replica,
                     const struct leaderless_record *won,
                     const struct leaderless_record *lost)
 {
-    if (!copy->ctx->booted || !is_conflict(copy, won, lost)) {
+    if (!replica->ctx->booted || !is_conflict(replica, won, lost)) {
         return;
     }
-    struct copies *copies = copy->copies;
-    const struct cluster_shard *of = cluster_map_shard(copies->ctx->view.map, copy->group);
+    struct leaderless_shards *shards = replica->shards;
+    const struct cluster_shard *of = cluster_map_shard(shards->ctx->view.map, replica->group);
     if (of == NULL) {
         return;
     }
     Q_MARK(LEADERLESS_CONFLICT);
-    machine_note_conflict(&copy->machine, lost->key);
-    if (copies->conflicts == NULL) {
-        copies->conflicts = heap_alloc(sizeof *copies->conflicts);
+    machine_note_conflict(&replica->machine, lost->key);
+    if (shards->conflicts == NULL) {
+        shards->conflicts = heap_alloc(sizeof *shards->conflicts);
     }
     struct cells_view view;
     merging_view(lost, 0, &view); /* At time 0 no value has expired. */
     char number[24];
     struct node_conflict *conflict =
-        &copies->conflicts->ring[copies->conflicts->total++ % NODE_CONFLICTS_MAX];
+        &shards->conflicts->ring[shards->conflicts->total++ % NODE_CONFLICTS_MAX];
     *conflict = (struct node_conflict){
         .keyspace = of->keyspace,
-        .wall_ms = copies->ctx->env->wall_ms(copies->ctx->env->context),
+        .wall_ms = shards->ctx->env->wall_ms(shards->ctx->env->context),
         .won_by = won->version.dot.origin,
         .won_ms = hlc_to_ms(won->version.dot.hlc),
         .lost_by = lost->version.dot.origin,
@@ -76,20 +77,20 @@ void conflicts_free(struct conflicts *conflicts)
     heap_free(conflicts);
 }
 
-uint64_t node_conflict_total(const struct copies *copies)
+uint64_t node_conflict_total(const struct leaderless_shards *shards)
 {
-    return copies->conflicts != NULL ? copies->conflicts->total : 0;
+    return shards->conflicts != NULL ? shards->conflicts->total : 0;
 }
 
-size_t node_conflict_count(const struct copies *copies)
+size_t node_conflict_count(const struct leaderless_shards *shards)
 {
-    const uint64_t total = node_conflict_total(copies);
+    const uint64_t total = node_conflict_total(shards);
     return total < NODE_CONFLICTS_MAX ? (size_t)total : NODE_CONFLICTS_MAX;
 }
 
-const struct node_conflict *node_conflict_at(const struct copies *copies, size_t place)
+const struct node_conflict *node_conflict_at(const struct leaderless_shards *shards, size_t place)
 {
-    Q_CHECK(place < node_conflict_count(copies));
-    const uint64_t first = copies->conflicts->total - node_conflict_count(copies);
-    return &copies->conflicts->ring[(first + place) % NODE_CONFLICTS_MAX];
+    Q_CHECK(place < node_conflict_count(shards));
+    const uint64_t first = shards->conflicts->total - node_conflict_count(shards);
+    return &shards->conflicts->ring[(first + place) % NODE_CONFLICTS_MAX];
 }

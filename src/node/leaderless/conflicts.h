@@ -1,12 +1,11 @@
-/* Writes that lost against another one of which their client could not know.
+/* Records acknowledged writes that lost against a concurrent one.
  *
- * In a leaderless keyspace the last writer wins. Where two wrote the same key at about the same
- * time, or on two sides of a partition, one of the writes was acknowledged and is nowhere to be
- * found. The replica that took the other one notices when it is sent the loser, and keeps it here
- * for people to look at: the newest NODE_CONFLICTS_MAX of them, until the process ends.
+ * Last writer wins discards one of two concurrent writes without telling its client. Recording
+ * every overwritten value would bury those among ordinary updates. So a write counts only if the
+ * winner's token does not cover it, which means that the winner's client had not seen it.
  *
- * Somebody who has seen a value and overwrites it is in no conflict with it, at whatever node he
- * does that, as long as he has his token with him; every connection has.
+ * The replica that accepted the winner notices when it receives the loser. It keeps the newest
+ * NODE_CONFLICTS_MAX in memory for operators.
  */
 #ifndef Q_NODE_LEADERLESS_CONFLICTS_H
 #define Q_NODE_LEADERLESS_CONFLICTS_H
@@ -20,7 +19,7 @@
 #define NODE_CONFLICT_VALUE_SIZE 1024
 
 struct conflicts;
-struct copy;
+struct leaderless_replica;
 
 struct node_conflict {
     keyspace_id keyspace;
@@ -39,14 +38,14 @@ struct node_conflict {
 
 /* Records a conflict if `lost`, a write that is being applied, loses to `won`, the stored record of
  * its key. */
-void conflicts_look(const struct copy *copy,
+void conflicts_look(const struct leaderless_replica *replica,
                     const struct leaderless_record *won,
                     const struct leaderless_record *lost);
 void conflicts_free(struct conflicts *conflicts);
 
 /* Since the start; those kept, oldest first. Borrowed until the next turn. */
-uint64_t node_conflict_total(const struct copies *copies);
-size_t node_conflict_count(const struct copies *copies);
-const struct node_conflict *node_conflict_at(const struct copies *copies, size_t place);
+uint64_t node_conflict_total(const struct leaderless_shards *shards);
+size_t node_conflict_count(const struct leaderless_shards *shards);
+const struct node_conflict *node_conflict_at(const struct leaderless_shards *shards, size_t place);
 
 #endif

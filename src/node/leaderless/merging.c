@@ -68,28 +68,30 @@ static struct cells cells_of(const struct leaderless_record *record, struct buf 
 
 /* Nothing older than this can come any more. While the log is read again the state is older than
  * what the node knows to be stable. */
-static hlc_time settled_time(const struct copy *copy)
+static hlc_time settled_time(const struct leaderless_replica *replica)
 {
-    const struct vector *applied = copy_had(copy);
-    hlc_time time = copy->copies->stable.time;
+    const struct vector *applied = leaderless_replica_vector(replica);
+    hlc_time time = replica->shards->stable.time;
     for (size_t i = 0; i < applied->count; i++) {
         time = applied->entries[i].hlc < time ? applied->entries[i].hlc : time;
     }
     return applied->count > 0 ? time : 0;
 }
 
-static struct cells merge(struct copy *copy, const struct cells *held, const struct cells *news)
+static struct cells merge(struct leaderless_replica *replica,
+                          const struct cells *held,
+                          const struct cells *news)
 {
-    struct buf *out = &copy->copies->merging->merged;
+    struct buf *out = &replica->shards->merging->merged;
     struct writer w = writer_into(out, CELLS_HEAD_MAX + held->bytes.size + news->bytes.size);
-    cells_merge(held, news, copy_had(copy), settled_time(copy), &w);
+    cells_merge(held, news, leaderless_replica_vector(replica), settled_time(replica), &w);
     return read_sound(written(out, &w));
 }
 
 /* ---- in the state ---- */
 
-/* What both rest on that is not everywhere yet. */
-static void merge_tokens(const struct copy *copy,
+/* Merges the dependencies of both versions that are not yet stable. */
+static void merge_tokens(const struct leaderless_replica *replica,
                          const struct leaderless_record *before,
                          const struct leaderless_record *news,
                          struct leaderless_record *out)
@@ -98,62 +100,67 @@ static void merge_tokens(const struct copy *copy,
     if (news->has_deps) {
         token_merge(&out->deps, &news->deps);
     }
-    token_settle(&out->deps, copy->copies->stable.time);
-    out->has_deps = token_is_kept(&out->deps, copy->copies->stable.time);
+    token_settle(&out->deps, replica->shards->stable.time);
+    out->has_deps = token_is_kept(&out->deps, replica->shards->stable.time);
 }
 
-size_t merging_tombstones_size(const struct copies *copies)
+size_t merging_tombstones_size(const struct leaderless_shards *shards)
 {
-    const struct merging *merging = copies->merging;
-    return merging->tombstones_time > copies->stable.time ? merging->tombstones_size : 0;
+    const struct merging *merging = shards->merging;
+    return merging->tombstones_time > shards->stable.time ? merging->tombstones_size : 0;
 }
 
-static void note_tombstones(struct copies *copies, const struct cells *cells, hlc_time time)
+static void note_tombstones(struct leaderless_shards *shards,
+                            const struct cells *cells,
+                            hlc_time time)
 {
-    const size_t most = merging_tombstones_size(copies);
+    const size_t most = merging_tombstones_size(shards);
     const size_t size = cells->bytes.size > most ? cells_size_of(cells).tombstones : 0;
     if (size > most) {
-        copies->merging->tombstones_size = size;
-        copies->merging->tombstones_time = time;
+        shards->merging->tombstones_size = size;
+        shards->merging->tombstones_time = time;
     }
 }
 
-void merging_store(struct copy *copy,
+bool merging_store(struct leaderless_replica *replica,
                    const struct leaderless_record *before,
                    const struct leaderless_record *news)
 {
-    struct merging *merging = copy->copies->merging;
+    struct merging *merging = replica->shards->merging;
     const struct cells held = cells_of(before, &merging->held);
     const struct cells added = cells_of(news, &merging->news);
-    const struct cells cells = merge(copy, &held, &added);
+    const struct cells cells = merge(replica, &held, &added);
     struct leaderless_record record = {
         .is_merged = true, .key = news->key, .value = buf_bytes(&merging->merged)};
     record.version.dot = dot_compare(news->version.dot, before->version.dot) > 0
                              ? news->version.dot
                              : before->version.dot;
     cells_describe(&cells, &record.version);
-    merge_tokens(copy, before, news, &record);
-    note_tombstones(copy->copies, &cells, record.version.dot.hlc);
+    merge_tokens(replica, before, news, &record);
+    note_tombstones(replica->shards, &cells, record.version.dot.hlc);
     Q_MARK(LEADERLESS_MERGED);
-    if (!bytes_equal(cells.bytes, held.bytes)) {
-        copy_feed_note(copy, &before->version, news, &record.version);
+    const bool has_changed = !bytes_equal(cells.bytes, held.bytes);
+    if (has_changed) {
+        leaderless_feed_note(replica, &before->version, news, &record.version);
     }
-    stored_write(&copy->machine, &record, before);
+    stored_write(&replica->machine, &record, before);
+    return has_changed || !vector_dominates(&held.seen, &cells.seen);
 }
 
-struct dot merging_newest(const struct copy *copy, const struct leaderless_record *record)
+struct dot merging_newest(const struct leaderless_replica *replica,
+                          const struct leaderless_record *record)
 {
     if (!record->is_merged) {
-        return write_round_newest(&record->version, copy->copies->stable.time);
+        return write_round_newest(&record->version, replica->shards->stable.time);
     }
     const struct cells cells = read_sound(record->value);
     return cells_text_dot(&cells);
 }
 
-bool merging_is_used(const struct copy *copy)
+bool merging_is_used(const struct leaderless_replica *replica)
 {
-    return copy->machine.meta.list_count > 0 ||
-           copy->merged_until > copy->machine.meta.applied_index;
+    return replica->machine.meta.list_count > 0 ||
+           replica->merged_until > replica->machine.meta.applied_index;
 }
 
 bool merging_newest_is_set_or_del(const struct leaderless_record *record)
@@ -174,32 +181,32 @@ bool merging_record_has_parts(const struct leaderless_record *record)
     return cells_have_parts(&cells);
 }
 
-bool merging_has_parts(struct copy *copy, struct bytes key)
+bool merging_has_parts(struct leaderless_replica *replica, struct bytes key)
 {
     struct stored_version stored;
-    if (copy->machine.meta.list_count == 0) {
+    if (replica->machine.meta.list_count == 0) {
         return false;
     }
-    const int err = stored_read(&copy->machine, key, &stored);
+    const int err = stored_read(&replica->machine, key, &stored);
     if (err != Q_OK) {
-        node_judge_read(copy->ctx, err);
+        node_judge_read(replica->ctx, err);
         return true;
     }
     const bool has_parts = merging_record_has_parts(&stored.record);
-    stored_release(&copy->machine, &stored);
+    stored_release(&replica->machine, &stored);
     return has_parts;
 }
 
-struct merging_stored merging_stored_of(struct copy *copy, struct bytes key)
+struct merging_stored merging_stored_of(struct leaderless_replica *replica, struct bytes key)
 {
     struct stored_version stored;
     struct merging_stored found = {0};
-    const int err = stored_read(&copy->machine, key, &stored);
+    const int err = stored_read(&replica->machine, key, &stored);
     if (err == Q_OK) {
         found = (struct merging_stored){stored.record.version.dot.hlc, stored.record.value.size};
-        stored_release(&copy->machine, &stored);
+        stored_release(&replica->machine, &stored);
     }
-    node_judge_read(copy->ctx, err);
+    node_judge_read(replica->ctx, err);
     return found;
 }
 
@@ -208,7 +215,7 @@ struct merging_stored merging_stored_of(struct copy *copy, struct bytes key)
 /* By the shard: a request of another node names no keyspace. */
 static const struct cluster_keyspace *keyspace_of(const struct round *round)
 {
-    const struct cluster_map *map = round->copies->ctx->view.map;
+    const struct cluster_map *map = round->shards->ctx->view.map;
     const struct cluster_shard *shard = cluster_map_shard(map, round->request->group);
     return shard != NULL ? cluster_map_keyspace(map, shard->keyspace) : NULL;
 }
@@ -242,22 +249,23 @@ void merging_begin(struct round *round)
     }
 }
 
-bool merging_is_due(const struct copy *copy, const struct round *round)
+bool merging_is_due(const struct leaderless_replica *replica, const struct round *round)
 {
     struct cover_gap gap;
-    return round->is_addition || merging_is_used(copy) ||
-           (round_find_gap(round, copy, &gap) && node_has_version(copy->ctx, CLUSTER_VERSION_2));
+    return round->is_addition || merging_is_used(replica) ||
+           (round_find_gap(round, replica, &gap) &&
+            node_has_version(replica->ctx, CLUSTER_VERSION_2));
 }
 
-/* The key as it will be when everything that the log has is applied. In copies->merging.held.
+/* The key as it will be when everything that the log has is applied. In shards->merging.held.
  */
-static bool foresee(struct copy *copy, struct bytes key, struct cells *out_cells)
+static bool foresee(struct leaderless_replica *replica, struct bytes key, struct cells *out_cells)
 {
-    struct merging *merging = copy->copies->merging;
+    struct merging *merging = replica->shards->merging;
     struct stored_version stored;
-    const int err = stored_read(&copy->machine, key, &stored);
+    const int err = stored_read(&replica->machine, key, &stored);
     if (err != Q_OK) {
-        node_judge_read(copy->ctx, err);
+        node_judge_read(replica->ctx, err);
         return false;
     }
     *out_cells = cells_of(&stored.record, &merging->held);
@@ -266,13 +274,13 @@ static bool foresee(struct copy *copy, struct bytes key, struct cells *out_cells
         buf_append(&merging->held, stored.record.value);
         *out_cells = read_sound(buf_bytes(&merging->held));
     }
-    stored_release(&copy->machine, &stored);
+    stored_release(&replica->machine, &stored);
     struct leaderless_record record;
-    raft_index at = copy->machine.meta.applied_index;
-    while (copy_next_record(copy, key, &at, &record)) {
+    raft_index at = replica->machine.meta.applied_index;
+    while (leaderless_log_next_record(replica, key, &at, &record)) {
         Q_MARK(LEADERLESS_FORESEEN);
         const struct cells news = cells_of(&record, &merging->news);
-        (void)merge(copy, out_cells, &news);
+        (void)merge(replica, out_cells, &news);
         const struct buf held = merging->held;
         merging->held = merging->merged;
         merging->merged = held;
@@ -281,11 +289,11 @@ static bool foresee(struct copy *copy, struct bytes key, struct cells *out_cells
     return true;
 }
 
-bool merging_is_news(struct copy *copy, const struct leaderless_record *record)
+bool merging_is_news(struct leaderless_replica *replica, const struct leaderless_record *record)
 {
     struct cells held;
-    if (leaderless_record_is_covered(record, copy_had(copy)) ||
-        !foresee(copy, record->key, &held)) {
+    if (leaderless_record_is_covered(record, leaderless_replica_vector(replica)) ||
+        !foresee(replica, record->key, &held)) {
         return false;
     }
     if (!record->is_merged) {
@@ -304,7 +312,7 @@ static int compare_elements(const void *left, const void *right)
     return order != 0 ? order : (a.data > b.data) - (a.data < b.data);
 }
 
-/* Those of a request, ascending, and of each name the last. Returns how many. */
+/* Sorts a request's elements, keeping the last of each name. Returns their number. */
 static size_t sort_elements(const struct request *request,
                             bool has_values,
                             struct cells_element *out_elements)
@@ -342,15 +350,15 @@ static bool add_number(struct round *round,
         return refuse(round, "ERR", "value is not an integer or out of range");
     }
     const bool follows_sibling =
-        keeps_siblings(round) && node_has_version(round->copies->ctx, CLUSTER_VERSION_2);
+        keeps_siblings(round) && node_has_version(round->shards->ctx, CLUSTER_VERSION_2);
     if (__builtin_add_overflow(view->number, by, &round->answer) ||
         !cells_add(held, dot, by, follows_sibling, w)) {
         return refuse(round, "ERR", "increment or decrement would overflow");
     }
-    if (node_has_version(round->copies->ctx, CLUSTER_VERSION_2)) {
-        const struct holders holders = copy_holders(round->copies, round->request->group);
+    if (node_has_version(round->shards->ctx, CLUSTER_VERSION_2)) {
+        const struct holders holders = leaderless_holders(round->shards, round->request->group);
         const bool are_all_live = holders_live(&holders) == (1u << holders.count) - 1;
-        cover_write_history(held, round->copies->stable.time,
+        cover_write_history(held, round->shards->stable.time,
                             are_all_live ? COVER_CHECKPOINTS_FEW : COVER_CHECKPOINTS_MAX, w);
     }
     return true;
@@ -361,7 +369,7 @@ static struct cells merge_delta(const struct round *round,
                                 const struct writer *delta)
 {
     const struct cells news = read_sound(bytes_of(delta->start, writer_size(delta)));
-    return merge(round_copy(round), held, &news);
+    return merge(round_replica(round), held, &news);
 }
 
 /* False, and the round is over, when the write would take the value past `size_max` or past the
@@ -405,7 +413,7 @@ static bool change_elements(struct round *round,
         .count = sort_elements(
             &request, round->op->changes == CELLS_HASH && !round->op->removes_elements, elements),
     };
-    round->answer = (int64_t)(round_find_gap(round, round_copy(round), &gap)
+    round->answer = (int64_t)(round_find_gap(round, round_replica(round), &gap)
                                   ? cells_change_unseen(held, dot, &change, w)
                                   : cells_change(held, dot, &change, w));
     heap_free(elements);
@@ -490,18 +498,20 @@ static bool replace(struct round *round,
         }
     }
     /* Until values can go in pieces, they have to fit a frame. */
-    const bool has_pieces = node_has_version(round->copies->ctx, CLUSTER_VERSION_2);
+    const bool has_pieces = node_has_version(round->shards->ctx, CLUSTER_VERSION_2);
     return fits(round, held, w,
                 has_pieces ? CELLS_SIBLINGS_SIZE_MAX : FRAME_SIZE_MAX - (size_t)1024 * 1024,
                 "the siblings of the key would have too many bytes: read them with Q.SIBLINGS, and "
                 "put one in their place with Q.REPLACE");
 }
 
-bool merging_write(struct round *round, struct copy *copy, struct leaderless_record *record)
+bool merging_write(struct round *round,
+                   struct leaderless_replica *replica,
+                   struct leaderless_record *record)
 {
-    struct merging *merging = copy->copies->merging;
+    struct merging *merging = replica->shards->merging;
     struct cells held;
-    if (!foresee(copy, round->key, &held)) {
+    if (!foresee(replica, round->key, &held)) {
         return refuse(round, "ERR", "the storage failed");
     }
     /* An element takes up to 21 bytes besides itself, and in the request at least 4. */
@@ -520,14 +530,14 @@ bool merging_write(struct round *round, struct copy *copy, struct leaderless_rec
         return false;
     }
     struct cover_gap gap;
-    if (!is_addition && round_find_gap(round, copy, &gap) &&
-        node_has_version(copy->ctx, CLUSTER_VERSION_2)) {
+    if (!is_addition && round_find_gap(round, replica, &gap) &&
+        node_has_version(replica->ctx, CLUSTER_VERSION_2)) {
         Q_MARK(LEADERLESS_COVERED);
         cover_write(&gap, record->version.dot, round->op->has_context, &w);
     }
     /* The answer tells of all that is in the value. */
     for (size_t i = 0; is_addition && i < held.seen.count; i++) {
-        token_need(&round->token, copy->group, held.seen.entries[i]);
+        token_need(&round->token, replica->group, held.seen.entries[i]);
     }
     record->is_merged = true;
     record->value = written(&merging->delta, &w);

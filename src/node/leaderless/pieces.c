@@ -3,15 +3,15 @@
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "node/context/context.h"
-#include "node/leaderless/copies.h"
 #include "node/leaderless/private.h"
+#include "node/leaderless/shards.h"
 #include "node/links/peers.h"
 #include "node/links/resend.h"
 
 /* The largest plain value with its key and a full page or stretch before it goes whole. */
 #define WHOLE_SIZE_MAX (VALUE_SIZE_MAX + (size_t)1024 * 1024)
 #define PIECE_SIZE     ((size_t)1024 * 1024)
-/* Of a message: what one batch of the log could not hold is of no use. */
+/* A larger message would not fit into one batch of the log. */
 #define MESSAGE_SIZE_MAX ((uint64_t)1 << 30)
 /* What may wait for one peer, unless it is a single message. */
 #define QUEUE_COUNT_MAX 16
@@ -97,15 +97,15 @@ void pieces_free(struct pieces *pieces)
     heap_free(pieces);
 }
 
-void pieces_set_limit(struct copies *copies, size_t size)
+void pieces_set_limit(struct leaderless_shards *shards, size_t size)
 {
-    copies->pieces->whole_size_max = size;
-    copies->pieces->piece_size = size;
+    shards->pieces->whole_size_max = size;
+    shards->pieces->piece_size = size;
 }
 
-static struct lane *find_lane(const struct copies *copies, node_id peer)
+static struct lane *find_lane(const struct leaderless_shards *shards, node_id peer)
 {
-    struct list *lanes = &copies->pieces->lanes;
+    struct list *lanes = &shards->pieces->lanes;
     for (struct list *link = lanes->next; link != lanes; link = link->next) {
         struct lane *lane = LIST_ITEM(link, struct lane, link);
         if (lane->peer == peer) {
@@ -115,66 +115,66 @@ static struct lane *find_lane(const struct copies *copies, node_id peer)
     return NULL;
 }
 
-static struct lane *lane_to(struct copies *copies, node_id peer)
+static struct lane *lane_to(struct leaderless_shards *shards, node_id peer)
 {
-    struct lane *lane = find_lane(copies, peer);
+    struct lane *lane = find_lane(shards, peer);
     if (lane == NULL) {
         lane = heap_alloc(sizeof *lane);
         lane->peer = peer;
-        list_append(&copies->pieces->lanes, &lane->link);
+        list_append(&shards->pieces->lanes, &lane->link);
     }
     return lane;
 }
 
 /* ---- sending ---- */
 
-bool pieces_are_needed(const struct copies *copies, size_t size)
+bool pieces_are_needed(const struct leaderless_shards *shards, size_t size)
 {
-    return size > copies->pieces->whole_size_max &&
-           node_has_version(copies->ctx, CLUSTER_VERSION_2);
+    return size > shards->pieces->whole_size_max &&
+           node_has_version(shards->ctx, CLUSTER_VERSION_2);
 }
 
-bool pieces_have(const struct copies *copies, node_id to, struct pieces_name name)
+bool pieces_have(const struct leaderless_shards *shards, node_id to, struct pieces_name name)
 {
-    const struct lane *lane = find_lane(copies, to);
+    const struct lane *lane = find_lane(shards, to);
     for (size_t i = 0; lane != NULL && i < lane->count; i++) {
         if (memcmp(&lane->queue[i].name, &name, sizeof name) == 0) {
             return true;
         }
     }
-    return lane != NULL && copies->ctx->now_ms < lane->last_until_ms &&
+    return lane != NULL && shards->ctx->now_ms < lane->last_until_ms &&
            memcmp(&lane->last, &name, sizeof name) == 0;
 }
 
-struct buf *pieces_begin(struct copies *copies,
+struct buf *pieces_begin(struct leaderless_shards *shards,
                          node_id to,
                          enum peer_message_type type,
                          struct pieces_name name,
                          size_t size)
 {
-    const struct peer *peer = links_peer(copies->links, to);
-    if (peer == NULL || pieces_have(copies, to, name)) {
+    const struct peer *peer = links_peer(shards->links, to);
+    if (peer == NULL || pieces_have(shards, to, name)) {
         return NULL;
     }
-    struct lane *lane = lane_to(copies, to);
+    struct lane *lane = lane_to(shards, to);
     size_t queued = size;
     for (size_t i = 0; i < lane->count; i++) {
         queued += buf_size(&lane->queue[i].message);
     }
-    const size_t size_max = copies->ctx->options.log_memory_max > 0 &&
-                                    copies->ctx->options.log_memory_max < QUEUE_SIZE_MAX
-                                ? copies->ctx->options.log_memory_max
+    const size_t size_max = shards->ctx->options.log_memory_max > 0 &&
+                                    shards->ctx->options.log_memory_max < QUEUE_SIZE_MAX
+                                ? shards->ctx->options.log_memory_max
                                 : QUEUE_SIZE_MAX;
     if (lane->count == QUEUE_COUNT_MAX || (lane->count > 0 && queued > size_max)) {
         return NULL;
     }
     if (lane->count == 0) {
-        lane->send_at_ms = copies->ctx->now_ms;
-        lane->moved_at_ms = copies->ctx->now_ms;
+        lane->send_at_ms = shards->ctx->now_ms;
+        lane->moved_at_ms = shards->ctx->now_ms;
     }
     struct outgoing *outgoing = &lane->queue[lane->count++];
     *outgoing = (struct outgoing){
-        .name = name, .id = ++copies->pieces->last_id, .incarnation = peer->incarnation};
+        .name = name, .id = ++shards->pieces->last_id, .incarnation = peer->incarnation};
     (void)buf_reserve(&outgoing->message, 1 + size);
     buf_append_uint(&outgoing->message, type, 1);
     return &outgoing->message;
@@ -189,23 +189,23 @@ static void append_head(
     buf_append_uint(out, offset, 8);
 }
 
-static void send_piece(struct copies *copies, struct lane *lane)
+static void send_piece(struct leaderless_shards *shards, struct lane *lane)
 {
     const struct outgoing *outgoing = &lane->queue[0];
     const struct bytes message = buf_bytes(&outgoing->message);
     const size_t left = message.size - lane->taken;
-    const size_t most = copies->pieces->piece_size;
+    const size_t most = shards->pieces->piece_size;
     const struct bytes data = bytes_of(message.data + lane->taken, left < most ? left : most);
-    if (!resend_admit(copies->links, lane->peer, lane->sent_at_ms, data.size)) {
-        lane->send_at_ms = copies->ctx->now_ms + RESEND_POLL_MS;
+    if (!resend_admit(shards->links, lane->peer, lane->sent_at_ms, data.size)) {
+        lane->send_at_ms = shards->ctx->now_ms + RESEND_POLL_MS;
         return;
     }
-    lane->sent_at_ms = copies->ctx->now_ms;
+    lane->sent_at_ms = shards->ctx->now_ms;
     struct buf *out =
-        copy_send_bytes(copies, lane->peer, PIECES_GROUP, PIECES_HEAD_SIZE + data.size);
-    lane->send_at_ms = copies->ctx->now_ms + RESEND_MS;
+        leaderless_send_bytes(shards, lane->peer, PIECES_GROUP, PIECES_HEAD_SIZE + data.size);
+    lane->send_at_ms = shards->ctx->now_ms + RESEND_MS;
     if (out != NULL) {
-        append_head(out, KIND_PIECE, copies->ctx->identity.incarnation, outgoing->id, lane->taken);
+        append_head(out, KIND_PIECE, shards->ctx->identity.incarnation, outgoing->id, lane->taken);
         buf_append_uint(out, outgoing->incarnation, 8);
         buf_append_uint(out, message.size, 8);
         buf_append(out, data);
@@ -248,23 +248,26 @@ static bool follow(struct lane *lane, uint64_t incarnation, uint64_t id)
     return incarnation == lane->from_incarnation && id == lane->from_id;
 }
 
-bool pieces_receive(struct copies *copies, node_id from, struct bytes in, struct buf *out_message)
+bool pieces_receive(struct leaderless_shards *shards,
+                    node_id from,
+                    struct bytes in,
+                    struct buf *out_message)
 {
     struct reader r = reader_of(in);
     const uint8_t kind = read_u8(&r);
     const uint64_t incarnation = read_u64(&r);
     const uint64_t id = read_u64(&r);
     const uint64_t offset = read_u64(&r);
-    struct lane *lane = lane_to(copies, from);
+    struct lane *lane = lane_to(shards, from);
     if (kind == KIND_TAKEN && reader_is_done(&r) &&
-        incarnation == copies->ctx->identity.incarnation) {
-        note_taken(copies->ctx, lane, id, offset);
+        incarnation == shards->ctx->identity.incarnation) {
+        note_taken(shards->ctx, lane, id, offset);
         return false;
     }
     const uint64_t to_incarnation = read_u64(&r);
     const uint64_t size = read_u64(&r);
     const struct bytes data = read_bytes(&r, reader_left(&r));
-    if (r.failed || kind != KIND_PIECE || to_incarnation != copies->ctx->identity.incarnation ||
+    if (r.failed || kind != KIND_PIECE || to_incarnation != shards->ctx->identity.incarnation ||
         size > MESSAGE_SIZE_MAX || offset >= size || data.size == 0 || data.size > size - offset ||
         !follow(lane, incarnation, id)) {
         return false;
@@ -273,9 +276,9 @@ bool pieces_receive(struct copies *copies, node_id from, struct bytes in, struct
     if (is_next) {
         buf_append(&lane->incoming, data);
         lane->arrived += data.size;
-        lane->heard_at_ms = copies->ctx->now_ms;
+        lane->heard_at_ms = shards->ctx->now_ms;
     }
-    struct buf *out = copy_send_bytes(copies, from, PIECES_GROUP, PIECES_HEAD_SIZE - 16);
+    struct buf *out = leaderless_send_bytes(shards, from, PIECES_GROUP, PIECES_HEAD_SIZE - 16);
     if (out != NULL) {
         append_head(out, KIND_TAKEN, incarnation, id, lane->arrived);
     }
@@ -288,54 +291,54 @@ bool pieces_receive(struct copies *copies, node_id from, struct bytes in, struct
     return true;
 }
 
-struct bytes pieces_incoming(const struct copies *copies, node_id from)
+struct bytes pieces_incoming(const struct leaderless_shards *shards, node_id from)
 {
-    const struct lane *lane = find_lane(copies, from);
+    const struct lane *lane = find_lane(shards, from);
     return lane != NULL ? buf_bytes(&lane->incoming) : bytes_of(NULL, 0);
 }
 
-uint64_t pieces_heard_at_ms(const struct copies *copies, node_id from)
+uint64_t pieces_heard_at_ms(const struct leaderless_shards *shards, node_id from)
 {
-    const struct lane *lane = find_lane(copies, from);
+    const struct lane *lane = find_lane(shards, from);
     return lane != NULL ? lane->heard_at_ms : 0;
 }
 
 /* ---- time ---- */
 
-static void lane_turn(struct copies *copies, struct lane *lane, const struct peer *peer)
+static void lane_turn(struct leaderless_shards *shards, struct lane *lane, const struct peer *peer)
 {
-    if (buf_size(&lane->incoming) > 0 && copies->ctx->now_ms >= lane->heard_at_ms + GIVE_UP_MS) {
+    if (buf_size(&lane->incoming) > 0 && shards->ctx->now_ms >= lane->heard_at_ms + GIVE_UP_MS) {
         buf_deinit(&lane->incoming);
     }
     /* A peer that takes nothing has no use for what waits behind, either. */
-    const bool is_stuck = copies->ctx->now_ms >= lane->moved_at_ms + GIVE_UP_MS;
+    const bool is_stuck = shards->ctx->now_ms >= lane->moved_at_ms + GIVE_UP_MS;
     while (lane->count > 0 && (is_stuck || lane->queue[0].incarnation != peer->incarnation)) {
-        drop_first(lane, copies->ctx->now_ms);
+        drop_first(lane, shards->ctx->now_ms);
     }
-    if (lane->count > 0 && copies->ctx->now_ms >= lane->send_at_ms) {
-        send_piece(copies, lane);
+    if (lane->count > 0 && shards->ctx->now_ms >= lane->send_at_ms) {
+        send_piece(shards, lane);
     }
 }
 
-void pieces_turn(struct copies *copies)
+void pieces_turn(struct leaderless_shards *shards)
 {
-    struct list *lanes = &copies->pieces->lanes;
+    struct list *lanes = &shards->pieces->lanes;
     struct list *link = lanes->next;
     while (link != lanes) {
         struct lane *lane = LIST_ITEM(link, struct lane, link);
-        const struct peer *peer = links_peer(copies->links, lane->peer);
+        const struct peer *peer = links_peer(shards->links, lane->peer);
         link = link->next;
         if (peer == NULL) {
             lane_free(lane);
         } else {
-            lane_turn(copies, lane, peer);
+            lane_turn(shards, lane, peer);
         }
     }
 }
 
-uint64_t pieces_deadline(const struct copies *copies)
+uint64_t pieces_deadline(const struct leaderless_shards *shards)
 {
-    const struct list *lanes = &copies->pieces->lanes;
+    const struct list *lanes = &shards->pieces->lanes;
     uint64_t at_ms = UINT64_MAX;
     for (struct list *link = lanes->next; link != lanes; link = link->next) {
         const struct lane *lane = LIST_ITEM(link, struct lane, link);
@@ -346,5 +349,5 @@ uint64_t pieces_deadline(const struct copies *copies)
             at_ms = lane->heard_at_ms + GIVE_UP_MS;
         }
     }
-    return at_ms > copies->ctx->now_ms ? at_ms : copies->ctx->now_ms;
+    return at_ms > shards->ctx->now_ms ? at_ms : shards->ctx->now_ms;
 }

@@ -42,28 +42,31 @@ struct pieces_name {
 struct pieces *pieces_new(void);
 void pieces_free(struct pieces *pieces);
 /* For tests: the largest message that is sent whole, and the size of a piece. */
-void pieces_set_limit(struct copies *copies, size_t size);
+void pieces_set_limit(struct leaderless_shards *shards, size_t size);
 
 /* A message of that size has to go in pieces. */
-bool pieces_are_needed(const struct copies *copies, size_t size);
-/* One of that name is on its way to the peer, or has only just arrived. */
-bool pieces_have(const struct copies *copies, node_id to, struct pieces_name name);
+bool pieces_are_needed(const struct leaderless_shards *shards, size_t size);
+/* Whether a message of that name is on its way to the peer, or has only just arrived. */
+bool pieces_have(const struct leaderless_shards *shards, node_id to, struct pieces_name name);
 /* Queues a message, which the caller appends to the result at once. NULL: it is lost, because it is
  * queued already or the queue is full. */
-struct buf *pieces_begin(struct copies *copies,
+struct buf *pieces_begin(struct leaderless_shards *shards,
                          node_id to,
                          enum peer_message_type type,
                          struct pieces_name name,
                          size_t size);
 /* Takes a message about PIECES_GROUP. True when a large message is complete: the caller then owns
  * `out_message`. */
-bool pieces_receive(struct copies *copies, node_id from, struct bytes in, struct buf *out_message);
+bool pieces_receive(struct leaderless_shards *shards,
+                    node_id from,
+                    struct bytes in,
+                    struct buf *out_message);
 /* What has arrived of an incomplete message from that peer. Borrowed until the next piece. */
-struct bytes pieces_incoming(const struct copies *copies, node_id from);
+struct bytes pieces_incoming(const struct leaderless_shards *shards, node_id from);
 /* When the last piece came from that peer; 0 = never. */
-uint64_t pieces_heard_at_ms(const struct copies *copies, node_id from);
+uint64_t pieces_heard_at_ms(const struct leaderless_shards *shards, node_id from);
 /* Sends what is due, and drops what makes no progress. */
-void pieces_turn(struct copies *copies);
-uint64_t pieces_deadline(const struct copies *copies);
+void pieces_turn(struct leaderless_shards *shards);
+uint64_t pieces_deadline(const struct leaderless_shards *shards);
 
 #endif

@@ -16,12 +16,12 @@ uint64_t links_peers_version(const struct links *links);
 
 /* A connection that the node wants to have. */
 struct node_link {
-    node_id id;          /* Of a node, or from LINK_STRANGER_FIRST on. */
+    node_id id;          /* Of a node, or from LINK_NONMEMBER_FIRST on. */
     const char *address; /* host:port; borrowed until the peers change. */
     bool connected;      /* As far as the node was told (node_peer_changed). */
 };
 
-/* By place, in order of id: all other members, and now and then a stranger. They change only
+/* By place, in order of id: all other members, and now and then a nonmember. They change only
  * together with links_peers_version. */
 size_t node_link_count(const struct links *links);
 void node_link_at(const struct links *links, size_t place, struct node_link *out_link);

@@ -7,8 +7,8 @@
 #include "node/context/context.h"
 #include "node/links/broadcast.h"
 #include "node/links/incarnation_order.h"
+#include "node/links/nonmembers.h"
 #include "node/links/private.h"
-#include "node/links/strangers.h"
 #include "node/links/upgrade.h"
 
 /* Who is to be a peer. */
@@ -193,17 +193,17 @@ uint64_t links_peers_version(const struct links *links)
 
 size_t node_link_count(const struct links *links)
 {
-    return links->peer_count + links->strangers.count;
+    return links->peer_count + links->nonmembers.count;
 }
 
 void node_link_at(const struct links *links, size_t place, struct node_link *out_link)
 {
     Q_CHECK(place < node_link_count(links));
     if (place >= links->peer_count) {
-        const struct stranger *stranger = &links->strangers.all[place - links->peer_count];
-        *out_link = (struct node_link){.id = stranger->id,
-                                       .address = stranger->address.text,
-                                       .connected = stranger->connected};
+        const struct nonmember *nonmember = &links->nonmembers.all[place - links->peer_count];
+        *out_link = (struct node_link){.id = nonmember->id,
+                                       .address = nonmember->address.text,
+                                       .connected = nonmember->connected};
         return;
     }
     const struct peer *peer = links->peers[place];
@@ -235,7 +235,7 @@ void links_free(struct links *links)
 {
     broadcasts_deinit(links);
     peers_deinit(links);
-    strangers_forget(links);
+    nonmembers_forget(links);
     upgrade_stop(links);
     heap_free(links);
 }

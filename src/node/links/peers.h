@@ -1,7 +1,7 @@
 /* The other nodes of the cluster, by id.
  *
  * The peers are the members of the newest cluster map, or of the static list before there is a map.
- * Other nodes are reached only as strangers (node/links/strangers.h). */
+ * Other nodes are reached only as nonmembers (node/links/nonmembers.h). */
 #ifndef Q_NODE_LINKS_PEERS_H
 #define Q_NODE_LINKS_PEERS_H
 
@@ -51,7 +51,7 @@ struct peer {
     /* Each higher part's state of this peer, owned by that part and opaque to the others. */
     struct raft_peer *raft;
     struct router_peer *router;
-    struct copies_peer *leaderless;
+    struct leaderless_shards_peer *leaderless;
     struct control_peer *control;
 };
 

@@ -3,8 +3,8 @@
 #define Q_NODE_LINKS_PRIVATE_H
 
 #include "node/links/cluster_clock.h"
+#include "node/links/nonmembers.h"
 #include "node/links/peers.h"
-#include "node/links/strangers.h"
 
 struct links {
     struct node_context *ctx; /* Borrowed. */
@@ -13,7 +13,7 @@ struct links {
     struct peer **peers; /* Owned: sorted by id, without this node. */
     size_t peer_count;
     uint64_t peers_version; /* Counts changes of them. */
-    struct strangers strangers;
+    struct nonmembers nonmembers;
     struct cluster_clock clock;
     struct upgrade *upgrade;       /* Owned. */
     struct broadcasts *broadcasts; /* Owned. */

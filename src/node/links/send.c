@@ -9,7 +9,7 @@
 
 /* Whoever only asks whether it may take part, or answers that, or asks for the map or tells it, has
  * not taken part by that: when it is stopped as an old copy, the right directory must not be
- * refused for that start. A HELLO or JOIN may come from a stranger. */
+ * refused for that start. A HELLO or JOIN may come from a nonmember. */
 bool peer_message_is_sign_of_life(enum peer_message_type type)
 {
     return type != PEER_CLOCK && type != PEER_HELLO && type != PEER_JOIN && type != PEER_RESUME &&

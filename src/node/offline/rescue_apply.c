@@ -18,7 +18,7 @@
 #include "node/control/disaster/rescue.h"
 #include "node/control/disaster/rescued.h"
 #include "node/control/lifecycle/lifecycle.h"
-#include "node/leaderless/moves/successor.h"
+#include "node/leaderless/moves/life_driver.h"
 #include "node/offline/rescue_jar.h"
 #include "node/raft/groups.h"
 #include "node/raft/replica.h"
@@ -175,11 +175,12 @@ static bool is_as_surveyed(const struct node *node, const struct rescue_survey *
                   raft->hard.term == row->term && raft->log.last_index == row->last_index &&
                   raft_log_last_term(&raft->log) == row->last_term;
     }
-    for (size_t i = 0; is_same && i < survey->copy_count; i++) {
-        const struct copy *copy = groups_copy(node->groups, survey->copies[i].group);
-        is_same = copy != NULL && copy->last == survey->copies[i].last_index;
+    for (size_t i = 0; is_same && i < survey->leaderless_count; i++) {
+        const struct leaderless_replica *replica =
+            groups_leaderless(node->groups, survey->leaderless[i].group);
+        is_same = replica != NULL && replica->last == survey->leaderless[i].last_index;
     }
-    return is_same && copies_count(node->copies) == survey->copy_count;
+    return is_same && leaderless_shards_count(node->leaderless) == survey->leaderless_count;
 }
 
 /* From here on this replica votes alone. */
@@ -252,12 +253,11 @@ static void go_on_with_copy(const struct rescue *rescue,
                             const struct rescue_group *group,
                             const struct groups *groups)
 {
-    struct copy *copy = groups_copy(groups, group->group);
-    if (copy == NULL || !cluster_members_have(&group->copies, rescue->survey->self)) {
+    struct leaderless_replica *replica = groups_leaderless(groups, group->group);
+    if (replica == NULL || !cluster_members_have(&group->leaderless, rescue->survey->self)) {
         return;
     }
-    copy->is_new = successor_is(copy); /* Then it takes over by itself. */
-    copy_fall_apart(copy);
+    life_driver_rescued(replica);
 }
 
 static void change_log(const struct rescue *rescue, struct node *node)

@@ -165,7 +165,7 @@ static void place_shard(const struct rescue_plan *plan,
     }
     shard->abandoned = (struct cluster_members){0};
     if (group->is_leaderless && group->fate != RESCUE_EMPTY) {
-        place_copies(plan, &group->copies, shard);
+        place_copies(plan, &group->leaderless, shard);
     } else if (is_root || group->fate == RESCUE_EMPTY) {
         /* No replica of before counts any more: the group begins with this one. */
         shard->replicas = source;

@@ -6,7 +6,7 @@
 #include "db/map_buf.h"
 #include "node/context/context.h"
 #include "node/control/disaster/rescue.h"
-#include "node/leaderless/copy_status.h"
+#include "node/leaderless/replica_status.h"
 #include "node/offline/frozen_files.h"
 #include "node/offline/rescue_jar.h"
 #include "node/raft/groups.h"
@@ -66,9 +66,9 @@ static struct rescue_row look_at_replica(const struct replica *replica)
                                .members = raft->configuration};
 }
 
-static struct rescue_copy look_at_copy(const struct copy_status *status)
+static struct rescue_leaderless look_at_leaderless(const struct leaderless_status *status)
 {
-    struct rescue_copy copy = {
+    struct rescue_leaderless copy = {
         .group = status->group,
         .is_whole = status->is_whole,
         .filled = status->filled,
@@ -81,18 +81,18 @@ static struct rescue_copy look_at_copy(const struct copy_status *status)
     return copy;
 }
 
-static void look_at_copies(const struct copies *copies, struct rescue_survey *out)
+static void look_at_copies(const struct leaderless_shards *leaderless, struct rescue_survey *out)
 {
-    out->copies = heap_alloc((node_copy_count(copies) + 1) * sizeof *out->copies);
-    for (size_t i = 0; i < node_copy_count(copies); i++) {
-        struct copy_status status;
-        node_copy_status(copies, i, &status);
-        const struct rescue_copy copy = look_at_copy(&status);
-        size_t at = out->copy_count++;
-        for (; at > 0 && out->copies[at - 1].group > copy.group; at--) {
-            out->copies[at] = out->copies[at - 1];
+    out->leaderless = heap_alloc((node_leaderless_count(leaderless) + 1) * sizeof *out->leaderless);
+    for (size_t i = 0; i < node_leaderless_count(leaderless); i++) {
+        struct leaderless_status status;
+        node_leaderless_status(leaderless, i, &status);
+        const struct rescue_leaderless copy = look_at_leaderless(&status);
+        size_t at = out->leaderless_count++;
+        for (; at > 0 && out->leaderless[at - 1].group > copy.group; at--) {
+            out->leaderless[at] = out->leaderless[at - 1];
         }
-        out->copies[at] = copy;
+        out->leaderless[at] = copy;
     }
 }
 
@@ -127,7 +127,7 @@ static void look(struct node *node, struct rescue_survey *out)
     for (size_t i = 0; i < groups_replica_count(node->groups); i++) {
         out->rows[out->row_count++] = look_at_replica(groups_replica_at(node->groups, i));
     }
-    look_at_copies(node->copies, out);
+    look_at_copies(node->leaderless, out);
     out->root_map = replay_root(node->groups);
 }
 
@@ -164,7 +164,7 @@ void rescue_survey_deinit(struct rescue_survey *survey)
     heap_free(survey->map);
     heap_free(survey->root_map);
     heap_free(survey->rows);
-    heap_free(survey->copies);
+    heap_free(survey->leaderless);
     *survey = (struct rescue_survey){0};
 }
 
@@ -252,9 +252,9 @@ void rescue_survey_write(const struct rescue_survey *survey, struct buf *out)
     for (size_t i = 0; i < survey->row_count; i++) {
         write_row(&survey->rows[i], out);
     }
-    buf_append_uint(out, survey->copy_count, 4);
-    for (size_t i = 0; i < survey->copy_count; i++) {
-        const struct rescue_copy *copy = &survey->copies[i];
+    buf_append_uint(out, survey->leaderless_count, 4);
+    for (size_t i = 0; i < survey->leaderless_count; i++) {
+        const struct rescue_leaderless *copy = &survey->leaderless[i];
         buf_append_uint(out, copy->group, 4);
         buf_append_uint(out, copy->is_whole, 1);
         buf_append_uint(out, copy->filled, 8);
@@ -285,9 +285,9 @@ static bool read_copies(struct reader *r, struct rescue_survey *survey)
     if (r->failed || count > reader_left(r) / COPY_SIZE) {
         return false;
     }
-    survey->copies = heap_alloc(((size_t)count + 1) * sizeof *survey->copies);
+    survey->leaderless = heap_alloc(((size_t)count + 1) * sizeof *survey->leaderless);
     for (uint32_t i = 0; i < count; i++) {
-        struct rescue_copy *copy = &survey->copies[survey->copy_count++];
+        struct rescue_leaderless *copy = &survey->leaderless[survey->leaderless_count++];
         copy->group = read_u32(r);
         const uint8_t is_whole = read_u8(r);
         copy->is_whole = is_whole == 1;

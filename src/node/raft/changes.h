@@ -16,7 +16,7 @@
  * have several for one key.
  *
  * Copies of leaderless shards use the same memory, with numbers of their own
- * (leaderless/copy_feed.h).
+ * (leaderless/change_feed.h).
  */
 #ifndef Q_NODE_RAFT_CHANGES_H
 #define Q_NODE_RAFT_CHANGES_H

@@ -200,10 +200,10 @@ struct replica *groups_replica(const struct groups *groups, group_id group)
     return route != NULL ? route->replica : NULL;
 }
 
-struct copy *groups_copy(const struct groups *groups, group_id group)
+struct leaderless_replica *groups_leaderless(const struct groups *groups, group_id group)
 {
     const struct route *route = groups_route(groups, group);
-    return route != NULL ? route->copy : NULL;
+    return route != NULL ? route->leaderless : NULL;
 }
 
 bool group_is_leaderless(const struct groups *groups, group_id group)

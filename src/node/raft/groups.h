@@ -26,7 +26,7 @@ struct route *groups_route_at(const struct groups *groups, size_t place);
 size_t groups_replica_count(const struct groups *groups);
 struct replica *groups_replica_at(const struct groups *groups, size_t place);
 /* The local replica of a leaderless shard, or NULL. */
-struct copy *groups_copy(const struct groups *groups, group_id group);
+struct leaderless_replica *groups_leaderless(const struct groups *groups, group_id group);
 /* The map says that the group's keyspace is leaderless. */
 bool group_is_leaderless(const struct groups *groups, group_id group);
 /* The size of the logs of all replicas. */

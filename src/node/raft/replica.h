@@ -117,9 +117,9 @@ struct route {
     struct replica *replica; /* Owned; NULL = none here. */
     bool is_leaderless;      /* The group uses `copy` instead of `replica`. */
     bool is_gone;            /* Removed from the map; kept only for pending replies. */
-    struct copy *copy;       /* Owned; NULL = none here. */
-    node_id hint;            /* The leader as reported by another node; a fallback. */
-    node_id announced;       /* The leader by the newest notice (leader_notices.h). */
+    struct leaderless_replica *leaderless; /* Owned; NULL = none here. */
+    node_id hint;                          /* The leader as reported by another node; a fallback. */
+    node_id announced;                     /* The leader by the newest notice (leader_notices.h). */
     raft_term announced_term;
     uint64_t requests;           /* Requests submitted on this node, for metrics. */
     uint64_t stored_size;        /* Of one replica, if its keyspace has a quota (disk_space.h). */

@@ -11,6 +11,7 @@
 #include "node/context/context.h"
 #include "node/context/payload.h"
 #include "node/router/blocking/blocking.h"
+#include "node/router/cross_shard/adapter.h"
 #include "node/router/pipeline_lanes.h"
 #include "node/router/private.h"
 #include "node/router/request_body.h"
@@ -49,6 +50,28 @@ void request_unlink(struct router *router, struct node_request *request)
     request_move(request, REQUEST_DONE);
     router->request_count--;
     router->poll_count -= op_has(request->request.op, COMMAND_POLLS);
+}
+
+void request_enter_transaction(struct router *router,
+                               struct node_request *request,
+                               struct member *member)
+{
+    request_unlink_state(router, request);
+    request_move(request, REQUEST_TRANSACTING);
+    request->member = member;
+    list_remove(&request->deadline_link);
+    router->request_bytes -= request->body_size;
+    router->request_count--;
+    router->poll_count -= op_has(request->request.op, COMMAND_POLLS);
+}
+
+void request_leave_transaction(struct router *router, struct node_request *request)
+{
+    Q_CHECK(request->payload != NULL && !op_has(request->request.op, COMMAND_POLLS));
+    request_move(request, REQUEST_HELD);
+    request_set_deadline(router, request, request->deadline_ms);
+    router->request_bytes += request->body_size;
+    router->request_count++;
 }
 
 Q_NOINLINE Q_FLATTEN void request_finish(struct router *router,
@@ -183,6 +206,8 @@ Q_NOINLINE void router_cancel(struct router *router, struct node_request *reques
 {
     if (request->state == REQUEST_BLOCKED) {
         blocking_cancel(router, request);
+    } else if (request->state == REQUEST_TRANSACTING) {
+        cross_shard_cancel(router->cross_shard, request);
     } else if (request->state == REQUEST_SCATTERED) {
         request_move(request, REQUEST_DONE);
         request->cancel_parts(request->parts, request);

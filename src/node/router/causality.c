@@ -42,7 +42,7 @@ struct bytes causality_to_send(const struct router *router,
     if (group_is_leaderless(router->groups, request->group)) {
         token_encode(of, &w); /* In case another node has to be asked. */
     } else if (request_is_write(request)) {
-        const hlc_time stable = router->leaderless->stable_time(router->copies);
+        const hlc_time stable = router->leaderless->stable_time(router->leaderless_shards);
         struct token past = *of;
         token_settle(&past, stable);
         token_drop_raft(&past, of->is_bound ? request->group : TOKEN_ALL_SHARDS);
@@ -66,7 +66,7 @@ void causality_show(struct router *router, struct node_request *request)
     struct token *token = request->token;
     if (machine->past != NULL) {
         struct token past = *machine->past;
-        token_settle(&past, router->leaderless->stable_time(router->copies));
+        token_settle(&past, router->leaderless->stable_time(router->leaderless_shards));
         token_merge(token, &past);
         Q_MARK(CAUSALITY_PAST_SHOWN);
     }

@@ -33,6 +33,18 @@ struct top_keys {
 /* Also starts the search for the largest keys, or keeps it going. */
 void node_top_keys(struct router *router, struct top_keys *out);
 
+#define KEY_SETS_MAX 256
+
+/* Sampled requests that used several keys together. */
+struct key_set_samples {
+    struct bytes sets[KEY_SETS_MAX]; /* Each has two or more distinct keys, for read_sized. */
+    size_t count;
+    uint64_t requests_each; /* That a sample stands for. */
+    uint64_t window_ms;     /* The time that the samples cover. */
+};
+
+void node_key_sets(const struct router *router, keyspace_id keyspace, struct key_set_samples *out);
+
 struct running_script {
     keyspace_id keyspace;
     bool is_function;

@@ -26,12 +26,15 @@
 #define DOUBLINGS_MAX 6
 /* How many groups are tried without a delay. */
 #define HOPS_MAX 3
-/* A smaller write is logged although its key is locked: the release may be in the log before it. */
+/* With cluster version 3 a smaller write is logged although its key is locked: the release may be
+ * in the log before it. */
 #define LARGE_WRITE_SIZE ((size_t)64 * 1024)
 
 void elsewhere_init(struct router *router)
 {
     list_init(&router->unsettled);
+    list_init(&router->reservations.all);
+    router->reservations.due_ms = UINT64_MAX;
     router->unsettled_at_ms = UINT64_MAX;
 }
 
@@ -53,13 +56,17 @@ static bool is_there_too(void *context, struct bytes key)
     return agrees;
 }
 
+static bool is_about_slots(const struct request *request)
+{
+    return request->op == OP_SCAN || op_has(request->op, COMMAND_OF_SLOT);
+}
+
 /* Returns false if the keys are in several groups. */
 static bool find_group(struct finder *finder, const struct request *request)
 {
     const struct node_context *ctx = finder->router->ctx;
-    const bool has_slots =
-        view_placement(&ctx->view, finder->keyspace)->kind == CLUSTER_PLACEMENT_SLOTS;
-    if (has_slots && (request->op == OP_SCAN || op_has(request->op, COMMAND_OF_SLOT))) {
+    if (is_about_slots(request) &&
+        placement_has_whole_slots(node_keyspace(ctx, finder->keyspace))) {
         const uint64_t slot = request->op == OP_SCAN ? (uint64_t)request->a >> KEY_PLACE_HASH_BITS
                                                      : (uint64_t)request->a;
         finder->group = view_group_of_slot(&ctx->view, finder->keyspace, (uint16_t)slot);
@@ -80,11 +87,18 @@ static bool is_scan_without_shard(const struct node_context *ctx,
            cluster_map_shard(ctx->view.map, request->group) == NULL;
 }
 
-static void wait_a_moment(struct router *router, struct node_request *request)
+void request_wait_a_moment(struct router *router, struct node_request *request)
 {
     const uint32_t tries = request->turned_away;
     request->again_ms =
         router->ctx->now_ms + (UINT64_C(1) << (tries < DOUBLINGS_MAX ? tries : DOUBLINGS_MAX));
+    if (tries > 0 && request->reservation != 0 && request->reservation != RESERVATION_NONE) {
+        request->again_ms = router->ctx->now_ms + RESERVED_RETRY_MS;
+        /* A try that the deadline cuts short would end without its cause, or in doubt. */
+        if (request->again_ms + RESERVED_RETRY_MS > request->deadline_ms) {
+            request->again_ms += 2 * RESERVED_RETRY_MS;
+        }
+    }
     if (list_is_empty(&router->unsettled) || request->again_ms < router->unsettled_at_ms) {
         router->unsettled_at_ms = request->again_ms;
     }
@@ -140,22 +154,9 @@ Q_NOINLINE void request_regroup(struct router *router, struct node_request *requ
         request_refuse_gone(router, request);
         return;
     }
-    const bool spans = request->group == GROUP_SEVERAL;
-    if (spans && !router->ctx->booted) {
-        request->turned_away++; /* Until the cluster's version is known. */
-        wait_a_moment(router, request);
-        return;
-    }
-    const bool is_one =
-        !(spans && cross_shard_can_take(router->ctx, request)) && find_group(&finder, asked);
+    const bool is_one = find_group(&finder, asked);
     if (!is_one && cross_shard_can_take(router->ctx, request)) {
         cross_shard_take(router->cross_shard, request);
-        return;
-    }
-    if (spans && cross_shard_is_only_way(router->ctx, asked)) {
-        request_refuse(router, request, "ERR",
-                       "with several shards this needs cluster version 3: run `quorate upgrade "
-                       "finalize` first; nothing was done");
         return;
     }
     const bool stays = asked->op == OP_SCAN || request_has_script(asked);
@@ -173,7 +174,7 @@ Q_NOINLINE void request_regroup(struct router *router, struct node_request *requ
         part(router, request);
     } else if (finder.group == request->group || request->turned_away > HOPS_MAX) {
         request->group = finder.group;
-        wait_a_moment(router, request);
+        request_wait_a_moment(router, request);
     } else {
         Q_MARK(ELSEWHERE_FOLLOWED);
         request->group = finder.group;
@@ -193,12 +194,13 @@ Q_NOINLINE void request_elsewhere(struct router *router,
         request_wait_for_pause(router, request);
     }
     request_unlink_state(router, request);
+    reservations_join(router, request, elsewhere);
     if (cross_shard_takes_over(router->cross_shard, request, elsewhere)) {
         request->group = GROUP_SEVERAL;
     }
     request->index = 0;
     request->turned_away++;
-    request_regroup(router, request);
+    (request->group == GROUP_SEVERAL ? cross_shard_route : request_regroup)(router, request);
 }
 
 bool elsewhere_turns_away(struct router *router,
@@ -208,7 +210,8 @@ bool elsewhere_turns_away(struct router *router,
     struct machine *machine = &replica->machine;
     const bool checks_locks =
         machine->has_locks && request_is_write(request) &&
-        (locks_stop_all_writes(machine) || request->body_size >= LARGE_WRITE_SIZE);
+        (locks_stop_all_writes(machine) || request->body_size >= LARGE_WRITE_SIZE ||
+         node_has_version(router->ctx, CLUSTER_VERSION_4));
     /* Outside a handover, requests for moved keys are too rare to check for. But a write's keys
      * must be known to be here before another write may follow it into the log. */
     if ((machine->handover.tables == NULL && !checks_locks) ||
@@ -232,9 +235,15 @@ bool elsewhere_delays_scan(struct router *router,
                            struct node_request *request)
 {
     const struct handover *handover = &replica->machine.handover;
-    if (request->request.op != OP_SCAN || handover->tables == NULL ||
-        handover->tables->before.kind == CLUSTER_PLACEMENT_SLOTS) {
+    if (handover->tables == NULL || handover->tables->has_whole_slots ||
+        !is_about_slots(&request->request)) {
         return false;
+    }
+    const struct cluster_keyspace *keyspace =
+        node_keyspace(router->ctx, key_stats_keyspace_of(router, replica->group));
+    if (request->request.op != OP_SCAN && keyspace != NULL && placement_has_prefixes(keyspace)) {
+        request_refuse(router, request, "ERR", SLOTS_ARE_SPLIT);
+        return true;
     }
     uint64_t known = router->ctx->view.map->version;
     if (request_is_remote(request)) {
@@ -255,6 +264,9 @@ bool elsewhere_delays_scan(struct router *router,
 
 void elsewhere_turn(struct router *router)
 {
+    if (router->reservations.due_ms <= router->ctx->now_ms) {
+        reservations_turn(router);
+    }
     if (list_is_empty(&router->unsettled) || router->ctx->now_ms < router->unsettled_at_ms) {
         return;
     }
@@ -272,16 +284,13 @@ void elsewhere_turn(struct router *router)
             router->unsettled_at_ms = request->again_ms;
         }
     }
-    link = list_first(&due);
-    while (link != NULL) {
-        struct node_request *request = LIST_ITEM(link, struct node_request, link);
-        list_remove(link);
-        request_route(router, request);
-        link = list_first(&due);
-    }
+    requests_route_all(router, &due);
 }
 
 uint64_t elsewhere_deadline(const struct router *router)
 {
-    return list_is_empty(&router->unsettled) ? UINT64_MAX : router->unsettled_at_ms;
+    const uint64_t due_ms = router->reservations.due_ms;
+    return list_is_empty(&router->unsettled) || due_ms < router->unsettled_at_ms
+               ? due_ms
+               : router->unsettled_at_ms;
 }

@@ -7,6 +7,7 @@
  */
 #include "base/mark.h"
 #include "core/hlc/hlc.h"
+#include "db/cross_shard/locks.h"
 #include "node/context/context.h"
 #include "node/links/cluster_clock.h"
 #include "node/raft/groups.h"
@@ -108,6 +109,9 @@ bool expiring_wait(struct replica *replica, struct node_request *request, uint64
  * timestamps may have removed the keys that were due. */
 static bool has_waited_enough(struct replica *replica, const struct node_request *request)
 {
+    if (request->request.op == OP_AWAIT) {
+        return locks_can_answer(&replica->machine, &request->request);
+    }
     if (machine_ms(&replica->machine) >= request->due_ms) {
         return true;
     }
@@ -131,12 +135,13 @@ void expiring_applied(struct router *router, struct replica *replica)
         list_append(&moved, link);
         link = list_first(&replica->requests->due_reads);
     }
+    const uint64_t clock_ms = expiring_clock_ms(router, replica);
     link = list_first(&moved);
     while (link != NULL) {
         struct node_request *request = request_at(link);
         list_remove(link);
         /* After a rewind, the time that the read began with would move the shard ahead again. */
-        const bool is_rewound = request->read_now_ms > expiring_clock_ms(router, replica);
+        const bool is_rewound = request->read_now_ms > clock_ms;
         request->read_now_ms = is_rewound ? 0 : request->read_now_ms;
         if (is_rewound || has_waited_enough(replica, request)) {
             request_read_again(router, replica, request);

@@ -220,7 +220,7 @@ bool fetching_awaits_key(struct router *router, struct node_request *request)
 {
     if (request->attempt.misses > 0 || request->state != REQUEST_SUBMITTED ||
         request_is_write(request) || !is_worth_warming(router) ||
-        groups_copy(router->groups, request->group) == NULL) {
+        groups_leaderless(router->groups, request->group) == NULL) {
         return false;
     }
     struct job *job = warm_keys((struct warming){router, request->group, NULL}, &request->request);

@@ -357,7 +357,7 @@ void forward_reply_receive(struct router *router, node_id from, struct reader *r
         return;
     }
     if (status == FORWARD_HINTED) {
-        router->leaderless->take_hinted_reply(router->copies, from, id, reply);
+        router->leaderless->take_hinted_reply(router->leaderless_shards, from, id, reply);
         return;
     }
     if (status == FORWARD_REFUSED) {
@@ -490,7 +490,7 @@ static bool goes_in_pieces(const struct router *router,
                            const struct remote_request *remote,
                            size_t size)
 {
-    return router->leaderless->is_large(router->copies, size) &&
+    return router->leaderless->is_large(router->leaderless_shards, size) &&
            group_is_leaderless(router->groups, remote->base.group);
 }
 
@@ -524,10 +524,11 @@ static void send_reply(struct router *router,
     }
     const size_t size = buf_size(&remote->hint) + reply.size;
     const bool is_large = goes_in_pieces(router, remote, size);
-    struct buf *out = is_large ? router->leaderless->begin_large_reply(router->copies, remote,
-                                                                       22 + TOKEN_SIZE_MAX + size)
-                               : begin_message(router, &remote->base, remote->origin, remote->via,
-                                               PEER_FORWARD_REPLY);
+    struct buf *out =
+        is_large
+            ? router->leaderless->begin_large_reply(router->leaderless_shards, remote,
+                                                    22 + TOKEN_SIZE_MAX + size)
+            : begin_message(router, &remote->base, remote->origin, remote->via, PEER_FORWARD_REPLY);
     if (out == NULL) {
         return;
     }

@@ -254,10 +254,13 @@ bool keyspace_admits(struct router *router, struct node_request *request)
         request_refuse_unsubmitted(request, "ERR", why);
         return false;
     }
-    if (op_has(op, COMMAND_OF_SLOT) && keyspace->placement != CLUSTER_PLACEMENT_SLOTS) {
-        request_refuse_unsubmitted(request, "ERR",
-                                   "this keyspace is not placed by hash slots: ask for a keyspace "
-                                   "that is, or use SCAN");
+    if (op_has(op, COMMAND_OF_SLOT) && !placement_has_whole_slots(keyspace)) {
+        request_refuse_unsubmitted(
+            request, "ERR",
+            placement_has_prefixes(keyspace)
+                ? SLOTS_ARE_SPLIT
+                : "this keyspace is not placed by hash slots: ask for a keyspace "
+                  "that is, or use SCAN");
         return false;
     }
     watch_for_cross_slot(router, keyspace, &request->request);

@@ -33,6 +33,7 @@ const char *node_keyspace_missing(const struct node_context *ctx,
 group_id node_group_of_key(const struct node_context *ctx, keyspace_id keyspace, struct bytes key);
 /* The group that has the slot. The keyspace must be placed by hash slots. */
 group_id node_group_of_slot(const struct node_context *ctx, keyspace_id keyspace, uint16_t slot);
+#define SLOTS_ARE_SPLIT "with prefix rules a hash slot has keys in several shards: use SCAN"
 /* The key's placement point (core/cluster/placement). Keys with equal points share a group through
  * any reshard. The point is the slot with hash slots, and 0 with one shard. The keyspace must
  * exist. */

@@ -15,7 +15,8 @@
  *
  * While a keyspace is resharded, a key stays in the lane of its old shard. Lanes are redrawn only
  * when they are empty: after a keyspace has changed, new requests wait in the backlog until the
- * earlier ones are answered. A request with keys in several lanes runs alone in the same way.
+ * earlier ones are answered. A request with keys in several lanes runs alone in the same way, but
+ * held requests may join its transaction (node/router/cross_shard/grouping.h).
  */
 #ifndef Q_NODE_ROUTER_PIPELINE_H
 #define Q_NODE_ROUTER_PIPELINE_H
@@ -38,7 +39,8 @@ struct token;
 struct pipeline {
     /* After an error that a client would retry, it refuses all requests until pipeline_resume. */
     bool halts_on_error;
-    bool keeps_writes; /* In: its requests share no token, so it remembers their writes itself. */
+    bool keeps_writes;   /* In: its requests share no token, so it remembers their writes itself. */
+    bool shows_versions; /* In: its client may see the version of any write. */
     bool is_halted;
     bool is_exclusive;   /* The one request in a lane has keys of several lanes. */
     bool has_moved_keys; /* Held requests may name groups that no longer have their keys. */
@@ -76,6 +78,7 @@ struct pipeline_place {
     bool is_exempt;    /* In: it bypasses the lanes, because another request holds its place. */
     bool is_chainable; /* The next request of the lane may follow this attempt. */
     bool is_stale;     /* This attempt followed one that was given up. */
+    bool starts_alone; /* It does not join the group of its predecessor again. */
 };
 
 /* Releases what it owns. None of its caller's requests may be in flight. */

@@ -541,7 +541,7 @@ static void note_outcome(struct node_context *ctx,
         }
         return;
     }
-    if (request->state == REQUEST_SCATTERED || (next != NULL && next->state == REQUEST_HELD)) {
+    if (request->state == REQUEST_TRANSACTING || (next != NULL && next->state == REQUEST_HELD)) {
         pipeline->progress_ms = ctx->now_ms;
     }
     if (pipeline->keeps_writes && request_is_write(request) && request->version.hlc != 0) {
@@ -582,6 +582,31 @@ void lanes_end_transaction(struct router *router,
     }
     request_move(request, REQUEST_DONE);
     lanes_leave(router, request);
+}
+
+struct node_request *lanes_successor(const struct node_request *request)
+{
+    struct pipeline *pipeline = request->pipeline;
+    const struct pipeline_place *place = &request->order;
+    struct node_request *next = place->next;
+    if (place->is_in_backlog && place->link.next != &pipeline->backlog) {
+        next = LIST_ITEM(place->link.next, struct node_request, order.link);
+    } else if (place->is_queued && next == NULL && pipeline->only_lane == place->lane) {
+        next = backlog_first(pipeline);
+    }
+    const bool is_free = next != NULL && next->state == REQUEST_HELD && next->order.carrier == 0;
+    return is_free && !pipeline->is_halted && buf_size(&pipeline->doubts) == 0 ? next : NULL;
+}
+
+void lanes_hold_again(struct router *router, struct node_request *request)
+{
+    struct pipeline *pipeline = request->pipeline;
+    request_leave_transaction(router, request);
+    if (request->order.is_queued
+            ? request->order.previous == NULL
+            : pipeline->queued_count == 0 && backlog_first(pipeline) == request) {
+        wake(router, request); /* Those before it were cancelled. */
+    }
 }
 
 bool lanes_extend_deadline(struct router *router, struct node_request *request)

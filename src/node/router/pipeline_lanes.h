@@ -44,6 +44,11 @@ bool lanes_accept_reply(struct router *router,
 void lanes_end_transaction(struct router *router,
                            struct node_request *request,
                            enum reply_outcome outcome);
+/* The held request that would start next if this one and all before it in its lane had ended, or
+ * NULL. It keeps its place while it is in their transaction. */
+struct node_request *lanes_successor(const struct node_request *request);
+/* Such a request has left the transaction, and is held again. */
+void lanes_hold_again(struct router *router, struct node_request *request);
 /* Moves the deadline of a held request if its pipeline makes progress. True: it has more time. */
 bool lanes_extend_deadline(struct router *router, struct node_request *request);
 

@@ -4,6 +4,7 @@
 #define Q_NODE_ROUTER_PRIVATE_H
 
 #include "node/router/attached_reads.h"
+#include "node/router/cross_shard/reservations.h"
 #include "node/router/fetching.h"
 #include "node/router/key_stats/key_stats.h"
 #include "node/router/long_scripts/long_scripts.h"
@@ -24,7 +25,7 @@ struct router {
     struct links *links;
     struct groups *groups;
     const struct leaderless_ops *leaderless;
-    struct copies *copies;
+    struct leaderless_shards *leaderless_shards;
 
     /* Requests. Each is in the list of its state and in `deadlines`. */
     size_t request_count;
@@ -46,8 +47,9 @@ struct router {
     struct buf spare_reply;      /* An empty buffer that reads reuse. */
     size_t parked_count;
     uint64_t parked_retry_at_ms;
-    struct list unsettled;      /* Requests whose keys are moving to another group. */
-    uint64_t unsettled_at_ms;   /* When `unsettled` is retried next. */
+    struct list unsettled;    /* Requests whose keys are locked, or moving to another group. */
+    uint64_t unsettled_at_ms; /* When `unsettled` is retried next. */
+    struct reservations reservations;
     struct list scan_snapshots; /* Held, or about to be taken. */
     size_t scan_snapshot_count;
     struct waits *waits;             /* Owned; NULL until a command blocks. */
@@ -109,6 +111,9 @@ bool request_append(struct router *router,
  * because the lock of a dead coordinator can outlast the first. An explicit timeout is not
  * extended. */
 void request_wait_for_pause(struct router *router, struct node_request *request);
+/* The request has moved up in a queue for a lock. It gets at least half a request timeout from now,
+ * unless its timeout is explicit. Returns the ms that were added. */
+uint32_t request_advance_in_queue(struct router *router, struct node_request *request);
 
 /* reading.c */
 /* A leader begins a linearizable read. */
@@ -138,6 +143,11 @@ bool leasing_read(struct router *router, struct replica *replica, struct node_re
 /* answering.c */
 /* Takes the request out of all lists and releases its body. */
 void request_unlink(struct router *router, struct node_request *request);
+/* Moves a request in flight to TRANSACTING, with its body, and from there back to HELD. */
+void request_enter_transaction(struct router *router,
+                               struct node_request *request,
+                               struct member *member);
+void request_leave_transaction(struct router *router, struct node_request *request);
 /* Ends the request with another node's refusal, unless an earlier attempt is in doubt. */
 void request_refused_elsewhere(struct router *router,
                                struct node_request *request,
@@ -172,6 +182,8 @@ group_id keyspace_group_of(const struct node_context *ctx, const struct request 
 
 /* elsewhere.c */
 void elsewhere_init(struct router *router);
+/* Routes the request again after a delay that grows with `turned_away`. */
+void request_wait_a_moment(struct router *router, struct node_request *request);
 /* Handles an ELSEWHERE reply: the shard did nothing, because the keys have moved or are locked. */
 void request_elsewhere(struct router *router,
                        struct node_request *request,

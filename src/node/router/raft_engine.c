@@ -45,16 +45,23 @@ static bool may_be_refused(const struct replica *replica,
            (write->request_id.size > 0 && id_is_untimely_at(machine, write->request_id, stamp));
 }
 
+/* The entry moves, locks or unlocks keys. */
+Q_NOINLINE static void note_key_entry(struct replica *replica, const struct node_request *request)
+{
+    if (op_has(request->request.op, COMMAND_MOVES_KEYS)) {
+        replica->requests->handover_index = request->index;
+    } else {
+        locks_note_proposed(&replica->machine, &request->request, request->index);
+    }
+}
+
 static void note_proposed(struct router *router,
                           struct replica *replica,
                           struct node_request *request,
                           hlc_time stamp)
 {
-    if (op_has(request->request.op, COMMAND_MOVES_KEYS)) {
-        replica->requests->handover_index = request->index;
-    }
-    if (op_has(request->request.op, COMMAND_LOCKS)) {
-        locks_note_proposed(&replica->machine, &request->request, request->index);
+    if (op_has(request->request.op, COMMAND_MOVES_KEYS | COMMAND_LOCKS | COMMAND_UNLOCKS)) {
+        note_key_entry(replica, request);
     }
     request->order.term = request->term;
     request->order.is_chainable = !may_be_refused(replica, &request->request, stamp);

@@ -8,6 +8,7 @@
 #include "node/raft/groups.h"
 #include "node/raft/liveness.h"
 #include "node/raft/replica.h"
+#include "node/router/cross_shard/awaiting.h"
 #include "node/router/private.h"
 #include "node/router/scripting.h"
 #include "node/router/timing.h"
@@ -41,6 +42,19 @@ static bool is_own_answer(const struct node_request *request)
            (request->request.level == LEVEL_CAUSAL && request->state == REQUEST_SUBMITTED);
 }
 
+Q_NOINLINE static void serve_poll(struct router *router,
+                                  struct replica *replica,
+                                  struct node_request *request)
+{
+    const struct request *asked = &request->request;
+    if (asked->op == OP_AWAIT) {
+        awaiting_read(router, replica, request);
+    } else {
+        (asked->op == OP_CHANGES ? changes_read : acknowledged_read)(router, replica, request,
+                                                                     asked);
+    }
+}
+
 /* `reply` is an empty buffer to build the reply in. */
 static void serve_read(struct router *router,
                        struct replica *replica,
@@ -62,8 +76,7 @@ static void serve_read(struct router *router,
     }
     const struct request *asked = &request->request;
     if (op_has(asked->op, COMMAND_POLLS)) {
-        const bool is_watch = asked->op == OP_CHANGES;
-        (is_watch ? changes_read : acknowledged_read)(router, replica, request, asked);
+        serve_poll(router, replica, request);
         return;
     }
     if (op_has(asked->op, COMMAND_MAY_HAVE_SCRIPT)) {

@@ -4,13 +4,14 @@
 #include "node/context/context.h"
 #include "node/context/payload.h"
 #include "node/raft/groups.h"
+#include "node/router/cross_shard/adapter.h"
 #include "node/router/private.h"
 #include "node/router/resolver.h"
 
 #define IN(state) (1U << REQUEST_##state)
 
 #define IDLE      (IN(NEW) | IN(DONE))
-#define WHOLE     (IN(BLOCKED) | IN(SCATTERED))
+#define WHOLE     (IN(BLOCKED) | IN(SCATTERED) | IN(TRANSACTING))
 #define IN_FLIGHT (~(IDLE | WHOLE))
 /* The states in which a read is served. */
 #define SERVING (IN(SUBMITTED) | IN(READY) | IN(DUE))
@@ -19,7 +20,7 @@
 static const uint32_t SOURCES[] = {
     [REQUEST_NEW] = 0,
     [REQUEST_SUBMITTED] = IDLE | IN_FLIGHT,
-    [REQUEST_HELD] = IN(SUBMITTED),
+    [REQUEST_HELD] = IN(SUBMITTED) | IN(TRANSACTING),
     [REQUEST_ATTACHED] = IN(HELD),
     [REQUEST_PARKED] = IN(SUBMITTED),
     [REQUEST_UNSETTLED] = IN(SUBMITTED),
@@ -36,6 +37,7 @@ static const uint32_t SOURCES[] = {
     [REQUEST_COORDINATED] = IN(SUBMITTED),
     [REQUEST_BLOCKED] = IDLE,
     [REQUEST_SCATTERED] = IDLE,
+    [REQUEST_TRANSACTING] = IN(SUBMITTED),
     [REQUEST_DONE] = IDLE | WHOLE | IN(SUBMITTED),
 };
 
@@ -127,4 +129,5 @@ void requests_check(const struct router *router)
     }
     Q_CHECK(count == router->request_count && bytes == router->request_bytes);
     Q_CHECK(parked_count == router->parked_count && poll_count == router->poll_count);
+    cross_shard_check(router->cross_shard);
 }

@@ -1,16 +1,16 @@
 /* The states of a request, and the one function that changes them.
  *
  * A request is idle (NEW, DONE), in flight, or a whole that other requests carry out (BLOCKED,
- * SCATTERED). A request in flight is counted, owns its payload and is in the list of deadlines. It
- * begins as SUBMITTED and goes from there into a state in which it waits. Any of those leads back
- * to SUBMITTED (request_unlink_state), from where the request is routed again or ends.
- * docs/internals/request-path.md has the diagram.
+ * SCATTERED, TRANSACTING). A request in flight is counted, owns its payload and is in the list of
+ * deadlines. It begins as SUBMITTED and goes from there into a state in which it waits. Any of
+ * those leads back to SUBMITTED (request_unlink_state), from where the request is routed again or
+ * ends. docs/internals/request-path.md has the diagram.
  *
  * state        waits for                          entered by            list
  * HELD         earlier requests of its pipeline   pipeline_lanes.c      lanes.ready, if due
  * ATTACHED     the next write to be applied       attached_reads_add    attached.all
  * PARKED       a leader; nothing was done         request_park          shard.parked
- * UNSETTLED    its keys to reach another shard    request_regroup       unsettled
+ * UNSETTLED    its keys to move or be unlocked    request_regroup       unsettled
  * FORWARDED    the reply of `forwarded_to`        forward_send          shard.forwarded
  * PROPOSED     its entry to be applied            propose               replica.proposed
  * RESOLVING    the outcome of a write in doubt    resolver_begin        an inquiry's
@@ -54,8 +54,9 @@ enum request_state {
     REQUEST_COUNTING,
     REQUEST_RUNNING,
     REQUEST_COORDINATED,
-    REQUEST_BLOCKED,   /* A blocking command: its waiter submits requests (blocking/waiters.c). */
-    REQUEST_SCATTERED, /* Done by requests to several shards (scatter.c, scan.c, cross_shard/). */
+    REQUEST_BLOCKED,     /* A blocking command: its waiter submits requests (blocking/waiters.c). */
+    REQUEST_SCATTERED,   /* Done by requests to several shards (scatter.c, scan.c). */
+    REQUEST_TRANSACTING, /* Runs as a transaction across shards, or in a group (cross_shard/). */
     REQUEST_DONE
 };
 

@@ -7,6 +7,8 @@
 #include "node/raft/replica.h"
 #include "node/router/blocking/blocking.h"
 #include "node/router/cross_shard/adapter.h"
+#include "node/router/cross_shard/awaiting.h"
+#include "node/router/cross_shard/host.h"
 #include "node/router/forward_check.h"
 #include "node/router/pipeline_lanes.h"
 #include "node/router/private.h"
@@ -18,6 +20,8 @@
 
 #define PARKED_RETRY_MS 50
 #define EXTENSION_MS    1000
+/* Request timeouts that a moving queue for a lock may add to a deadline. */
+#define QUEUE_TIMEOUTS_MAX 11
 
 /* Drops the hint to a leader that has not answered and may be paused. A node without a replica
  * would not learn of a new leader otherwise. */
@@ -48,6 +52,23 @@ void request_wait_for_pause(struct router *router, struct node_request *request)
     if (request->pipeline != NULL) {
         request->pipeline->progress_ms = router->ctx->now_ms; /* The commands behind it wait too. */
     }
+}
+
+uint32_t request_advance_in_queue(struct router *router, struct node_request *request)
+{
+    const uint64_t timeout_ms = router->ctx->options.request_timeout_ms;
+    const uint64_t deadline_ms = router->ctx->now_ms + timeout_ms / 2;
+    if (request->timeout_ms > 0 || deadline_ms <= request->deadline_ms ||
+        request->extended_ms >= QUEUE_TIMEOUTS_MAX * timeout_ms) {
+        return 0;
+    }
+    const uint32_t added_ms = (uint32_t)(deadline_ms - request->deadline_ms);
+    request->extended_ms += added_ms;
+    request_set_deadline(router, request, deadline_ms);
+    if (request->pipeline != NULL) {
+        request->pipeline->progress_ms = router->ctx->now_ms;
+    }
+    return added_ms;
 }
 
 /* A long script or command holds up its own request and all behind it. They wait, as in Redis, for
@@ -87,10 +108,21 @@ static bool waits_for_transfer(struct router *router, struct node_request *reque
     return true;
 }
 
+static void end_poll(struct router *router, struct node_request *request)
+{
+    if (request->request.op == OP_CHANGES) {
+        changes_answer_nothing(router, request);
+    } else if (request->request.op == OP_AWAIT) {
+        awaiting_answer(router, groups_replica(router->groups, request->group), request);
+    } else {
+        acknowledged_time_is_up(router, request);
+    }
+}
+
 static void expire(struct router *router, struct node_request *request)
 {
     if (request->state == REQUEST_COORDINATED) {
-        router->leaderless->expire(router->copies, request);
+        router->leaderless->expire(router->leaderless_shards, request);
         return;
     }
     if (request->state == REQUEST_HELD && lanes_extend_deadline(router, request)) {
@@ -105,10 +137,8 @@ static void expire(struct router *router, struct node_request *request)
         request->timeout_ms > 0 ? request->timeout_ms : router->ctx->options.request_timeout_ms;
     (void)snprintf(text, sizeof text,
                    "no leader confirmed by a majority within %u ms; nothing was done", timeout_ms);
-    if (request->request.op == OP_CHANGES && request->state == REQUEST_DUE) {
-        changes_answer_nothing(router, request);
-    } else if (request->request.op == OP_ACKNOWLEDGED && request->state == REQUEST_DUE) {
-        acknowledged_time_is_up(router, request);
+    if (op_has(request->request.op, COMMAND_POLLS) && request->state == REQUEST_DUE) {
+        end_poll(router, request);
     } else if (request_may_be_logged(request)) {
         Q_MARK(REQUEST_EXPIRED_IN_DOUBT);
         request_say_unknown(router, request);
@@ -127,11 +157,13 @@ static void expire(struct router *router, struct node_request *request)
     } else if (request->state == REQUEST_COUNTING) {
         request_refuse(router, request, "TRYAGAIN",
                        "counting the keys took longer than the request may");
+    } else if (request->state == REQUEST_UNSETTLED && request->turned_away > 0 &&
+               request->reservation != 0) {
+        request_refuse(router, request, "TRYAGAIN", CONTENTION_TEXT "; nothing was done");
     } else if (request->state == REQUEST_UNSETTLED && router->ctx->booted) {
-        request_refuse(
-            router, request, "TRYAGAIN",
-            "the keys are locked by a transaction, or on their way to another shard, and a shard "
-            "does not answer; nothing was done");
+        request_refuse(router, request, "TRYAGAIN",
+                       "the keys are on their way to another shard, and a shard does not answer; "
+                       "nothing was done");
     } else if (request->request.level == LEVEL_CAUSAL &&
                groups_replica(router->groups, request->group) != NULL) {
         Q_MARK(CAUSALITY_UNSATISFIED);

@@ -26,7 +26,7 @@ bool request_is_write(const struct node_request *request)
 void request_set_deadline(struct router *router, struct node_request *request, uint64_t deadline_ms)
 {
     request->deadline_ms = deadline_ms;
-    if (request->state == REQUEST_SCATTERED) {
+    if (request->state == REQUEST_TRANSACTING) {
         return; /* A transaction's coordinator has the timer. */
     }
     list_remove(&request->deadline_link);

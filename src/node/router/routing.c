@@ -5,6 +5,7 @@
 #include "node/context/context.h"
 #include "node/raft/groups.h"
 #include "node/router/blocking/blocking.h"
+#include "node/router/cross_shard/adapter.h"
 #include "node/router/forward_check.h"
 #include "node/router/private.h"
 #include "node/router/resolver.h"
@@ -16,7 +17,7 @@ static const struct shard_engine *engine_of(const struct router *router, const s
 
 static void *engine_state(struct router *router, const struct route *route)
 {
-    return route->is_leaderless ? (void *)router->copies : router;
+    return route->is_leaderless ? (void *)router->leaderless_shards : router;
 }
 
 Q_NOINLINE void request_park(struct router *router, struct node_request *request)
@@ -48,6 +49,8 @@ static void dispatch(struct router *router, struct node_request *request)
     if (route == NULL || (route->is_gone && !route->is_leaderless)) {
         if (request_is_remote(request)) {
             forward_reply_retry(router, request);
+        } else if (request->group == GROUP_SEVERAL) {
+            cross_shard_route(router, request);
         } else {
             request_regroup(router, request);
         }

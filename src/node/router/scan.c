@@ -8,7 +8,7 @@
  * A merged page asks every group (node/router/scan_page.h). During a reshard it asks each twice: a
  * key moves at most once, so if it moved during the first pass, the second finds it.
  *
- * Outside slots, a page counts only if the keyspace has not changed meanwhile; else it is read
+ * A page counts only if the keyspace has not changed meanwhile; else it is read
  * again. A shard that knows of a newer reshard than this node does not answer
  * (node/router/elsewhere.c).
  */
@@ -48,6 +48,7 @@ struct scan {
     uint64_t deadline_ms;
     uint64_t cursor; /* Where the page begins. */
     enum scan_order order;
+    bool is_merged;        /* The page asks every group. */
     uint64_t changed;      /* Of the keyspace, when the page began. */
     struct scan_stop stop; /* What the cursor means; of a merged page, only the place. */
     group_id *groups;      /* Owned: those to be asked for the page. */
@@ -224,7 +225,7 @@ void scan_reply_at(const struct scan_stop *stop,
 
 static void add_group(struct scan *scan, group_id group)
 {
-    if (!scan->whole->only_here || groups_copy(scan->router->groups, group) != NULL) {
+    if (!scan->whole->only_here || groups_leaderless(scan->router->groups, group) != NULL) {
         scan->groups[scan->group_count++] = group;
     }
 }
@@ -245,8 +246,9 @@ static void begin_page(struct scan *scan)
     }
     scan->changed = keyspace->changed;
     scan->order = scan_order_of(keyspace, node_cluster_version(ctx), scan->cursor);
-    const bool is_merged = scan->order == SCAN_MERGED;
-    if (is_merged ? !scan_merged_place(scan->cursor, &scan->stop.place)
+    const bool is_merged = scan_merges(keyspace, scan->order);
+    scan->is_merged = is_merged;
+    if (is_merged ? !scan_merged_place(scan->order, scan->cursor, &scan->stop.place)
                   : !scan_stop_at(ctx, keyspace->id, scan->cursor, &scan->stop)) {
         reply_error(&scan->reply, "ERR", "invalid cursor");
         return;
@@ -285,12 +287,13 @@ static void ask_group(struct scan *scan)
     request->a = (int64_t)scan->stop.place;
     request->args = &pattern;
     request->arg_count = scan->has_pattern ? 1 : 0;
-    if (scan->order == SCAN_MERGED) {
+    if (scan->is_merged) {
         request->b = scan_merged_share(request->b, scan->group_count);
     }
     if (whole->only_here) {
         request->level = LEVEL_ONE;
     }
+    Q_CHECK(scan->group_count > 0);
     part->is_open = true;
     scan->open_count++;
     request_submit(scan->router, &part->base, scan->groups[scan->ask_count++ % scan->group_count]);
@@ -303,8 +306,7 @@ static bool may_ask(const struct scan *scan)
            (scan->ask_count != scan->group_count || scan->open_count == 0);
 }
 
-/* Keys may have moved between the groups that were asked. In slots each group says itself how far
- * its answer is complete. */
+/* Keys may have moved between the groups that were asked. */
 static bool is_outdated(const struct scan *scan)
 {
     const struct cluster_keyspace *keyspace =
@@ -312,11 +314,7 @@ static bool is_outdated(const struct scan *scan)
     if (keyspace == NULL) {
         return scan->ask_total > 0;
     }
-    const bool has_groups_gone =
-        scan->group_count > 0 &&
-        cluster_map_shard(scan->router->ctx->view.map, scan->groups[0]) == NULL;
-    return keyspace->changed != scan->changed &&
-           (keyspace->placement != CLUSTER_PLACEMENT_SLOTS || has_groups_gone);
+    return keyspace->changed != scan->changed;
 }
 
 /* ---- the walk ---- */
@@ -333,8 +331,8 @@ static bool may_walk_on(const struct scan *scan)
  * the scan goes on with the next group instead. */
 static bool finish_page(struct scan *scan, struct buf *out)
 {
-    if (scan->order == SCAN_MERGED && buf_size(&scan->reply) == 0) {
-        scan_merged_reply(&scan->page, scan->request.b, scan->group_count, out);
+    if (scan->is_merged && buf_size(&scan->reply) == 0) {
+        scan_merged_reply(&scan->page, scan->order, scan->request.b, scan->group_count, out);
         return true;
     }
     if (buf_size(&scan->reply) == 0) {
@@ -386,7 +384,7 @@ static void part_done(struct node_request *request, struct bytes reply)
     LIST_ITEM(request, struct part, base)->is_open = false;
     request_times_merge(&scan->whole->times, &request->times);
     scan->open_count--;
-    if (scan->order != SCAN_MERGED || !scan_page_add(&scan->page, reply)) {
+    if (!scan->is_merged || !scan_page_add(&scan->page, reply)) {
         buf_clear(&scan->reply);
         buf_append(&scan->reply, reply);
     }
@@ -408,14 +406,10 @@ bool scan_submit(struct router *router, struct node_request *whole)
         return false; /* Any group refuses that cursor. */
     }
     const struct cluster_keyspace *keyspace = node_keyspace(router->ctx, request->keyspace);
-    const bool is_by_place = scan_order_of(keyspace, CLUSTER_VERSION_2, 0) == SCAN_BY_PLACE;
+    const bool is_merged = scan_merges(keyspace, scan_order_of(keyspace, CLUSTER_VERSION_2, 0));
     const uint64_t cursor =
         scan_cursor_from_client(node_cluster_version(router->ctx), (uint64_t)request->a);
-    if (is_by_place && keyspace->shard_count == 1 && keyspace->next_count == 0 &&
-        !request->follows_version_3 && cursor == (uint64_t)request->a) {
-        return false; /* The group's own cursors will do. */
-    }
-    const size_t shard_count = is_by_place ? 1 : cluster_keyspace_shards(keyspace);
+    const size_t shard_count = is_merged ? cluster_keyspace_shards(keyspace) : 1;
     const size_t part_count = shard_count < PARTS_MAX ? shard_count : PARTS_MAX;
     struct scan *scan = heap_alloc(sizeof *scan + part_count * sizeof *scan->parts);
     scan->router = router;

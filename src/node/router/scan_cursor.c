@@ -1,5 +1,6 @@
 #include "node/router/scan_cursor.h"
 
+#include "core/cluster/placement.h"
 #include "db/key_cursor.h"
 
 #define MERGED_FIRST ((uint64_t)(CLUSTER_SHARDS_MAX - 1) << SCAN_PLACE_BITS)
@@ -42,8 +43,17 @@ uint64_t scan_cursor_at(enum scan_order order, uint64_t shard, uint64_t place)
                                   : coarse << KEY_PLACE_COARSE_BITS;
 }
 
-bool scan_merged_place(uint64_t cursor, uint64_t *out_place)
+bool scan_merges(const struct cluster_keyspace *keyspace, enum scan_order order)
 {
+    return order == SCAN_MERGED || placement_has_prefixes(keyspace);
+}
+
+bool scan_merged_place(enum scan_order order, uint64_t cursor, uint64_t *out_place)
+{
+    if (order == SCAN_BY_PLACE) {
+        *out_place = cursor;
+        return cursor < KEY_PLACE_END;
+    }
     if (cursor > MERGED_LAST) {
         return false;
     }
@@ -69,7 +79,7 @@ uint64_t scan_cursor_for_client(uint16_t cluster_version, enum scan_order order,
     if (cluster_version < CLUSTER_VERSION_3 || cursor == 0) {
         return cursor;
     }
-    if (cursor >= MERGED_FIRST && scan_merged_place(cursor, &place)) {
+    if (cursor >= MERGED_FIRST && scan_merged_place(SCAN_MERGED, cursor, &place)) {
         return key_cursor_of(place) | KEY_CURSOR_MERGED;
     }
     return order == SCAN_BY_PLACE && cursor < KEY_PLACE_END ? key_cursor_of(cursor) : cursor;

@@ -22,7 +22,7 @@
 _Static_assert(CLUSTER_SHARDS_MAX <= 1 << (63 - SCAN_PLACE_BITS), "a cursor is no negative number");
 
 enum scan_order {
-    /* Each place belongs to one shard. The cursor is the place. */
+    /* The cursor is the place. Each place belongs to one shard, unless there are prefix rules. */
     SCAN_BY_PLACE,
     /* Every shard may have keys at every place, and their pages are merged. The cursor is 4095 and
      * SCAN_PLACE_BITS of the place. */
@@ -42,9 +42,11 @@ bool scan_order_is_stable(const struct cluster_keyspace *keyspace, uint16_t clus
 /* The cursor from which SCAN finds the keys at `place` and behind it. `shard` is the index of the
  * shard that has them, and counts for SCAN_BY_SHARD only. */
 uint64_t scan_cursor_at(enum scan_order order, uint64_t shard, uint64_t place);
+/* Whether a page needs the keys of every shard. */
+bool scan_merges(const struct cluster_keyspace *keyspace, enum scan_order order);
 /* Where a merged scan continues: at 0 when the cursor is of another order. False when no scan
  * returns that cursor. */
-bool scan_merged_place(uint64_t cursor, uint64_t *out_place);
+bool scan_merged_place(enum scan_order order, uint64_t cursor, uint64_t *out_place);
 
 /* Converts a client's cursor to the long form. At cluster version 1 there are no short cursors, and
  * any number may be one of SCAN_BY_SHARD. */

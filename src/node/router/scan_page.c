@@ -178,9 +178,13 @@ int64_t scan_merged_share(int64_t count, size_t shard_count)
     return (int64_t)(share < total ? share : total);
 }
 
-void scan_merged_reply(struct scan_page *page, int64_t count, size_t shard_count, struct buf *out)
+void scan_merged_reply(struct scan_page *page,
+                       enum scan_order order,
+                       int64_t count,
+                       size_t shard_count,
+                       struct buf *out)
 {
     scan_page_cut(page, merged_count(count, shard_count));
     const bool is_last = page->end == KEY_PLACE_END;
-    scan_page_reply(page, is_last ? 0 : scan_cursor_at(SCAN_MERGED, 0, page->end), out);
+    scan_page_reply(page, is_last ? 0 : scan_cursor_at(order, 0, page->end), out);
 }

@@ -8,6 +8,7 @@
 
 #include "base/os/buf.h"
 #include "db/request.h"
+#include "node/router/scan_cursor.h"
 
 /* The limit on a page's keys and values. Each shard adds at most about SCAN_BYTES. */
 #define SCAN_PAGE_BYTES ((size_t)8 * 1024 * 1024)
@@ -52,6 +53,10 @@ void scan_page_reply(const struct scan_page *page, uint64_t cursor, struct buf *
 /* How many keys each of `shard_count` shards is to look at, for a merged page of about `count`. */
 int64_t scan_merged_share(int64_t count, size_t shard_count);
 /* Cuts such a page, and appends it with a cursor of the order SCAN_MERGED. */
-void scan_merged_reply(struct scan_page *page, int64_t count, size_t shard_count, struct buf *out);
+void scan_merged_reply(struct scan_page *page,
+                       enum scan_order order,
+                       int64_t count,
+                       size_t shard_count,
+                       struct buf *out);
 
 #endif

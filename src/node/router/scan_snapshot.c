@@ -234,7 +234,10 @@ static void read_part(const struct scan_snapshot *snapshot,
     node_judge_read(snapshot->router->ctx, err);
 }
 
-static void read_merged(const struct scan_snapshot *snapshot, uint64_t place, struct buf *reply)
+static void read_merged(const struct scan_snapshot *snapshot,
+                        enum scan_order order,
+                        uint64_t place,
+                        struct buf *reply)
 {
     const struct request *request = &snapshot->page->request;
     const int64_t share = scan_merged_share(request->b, snapshot->part_count);
@@ -248,7 +251,7 @@ static void read_merged(const struct scan_snapshot *snapshot, uint64_t place, st
     }
     if (is_sound) {
         buf_clear(reply);
-        scan_merged_reply(&page, request->b, snapshot->part_count, reply);
+        scan_merged_reply(&page, order, request->b, snapshot->part_count, reply);
     }
     scan_page_deinit(&page);
 }
@@ -260,10 +263,11 @@ static void read_page(const struct scan_snapshot *snapshot, struct buf *reply)
     const struct request *request = &snapshot->page->request;
     const uint64_t cursor = (uint64_t)request->a;
     struct scan_stop stop;
-    const bool is_merged = scan_order_of(node_keyspace(ctx, snapshot->keyspace),
-                                         node_cluster_version(ctx), cursor) == SCAN_MERGED;
-    if (is_merged && scan_merged_place(cursor, &stop.place)) {
-        read_merged(snapshot, stop.place, reply);
+    const struct cluster_keyspace *keyspace = node_keyspace(ctx, snapshot->keyspace);
+    const enum scan_order order = scan_order_of(keyspace, node_cluster_version(ctx), cursor);
+    const bool is_merged = scan_merges(keyspace, order);
+    if (is_merged && scan_merged_place(order, cursor, &stop.place)) {
+        read_merged(snapshot, order, stop.place, reply);
         return;
     }
     const struct part *part = is_merged ? NULL : part_at(snapshot, cursor, &stop);

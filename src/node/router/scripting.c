@@ -5,6 +5,7 @@
 #include "base/os/heap.h"
 #include "base/os/log.h"
 #include "db/computed.h"
+#include "db/cross_shard/workspace_group.h"
 #include "db/script/catalog.h"
 #include "db/script/evaluate.h"
 #include "db/script/function_store.h"
@@ -526,11 +527,24 @@ static struct payload *encode_entry(struct node_context *ctx, const struct reque
     return payload;
 }
 
+static void sample_keys(struct router *router,
+                        const struct request *request,
+                        struct evaluation *evaluation)
+{
+    if (--router->key_stats.scripts_left == 0) {
+        key_sets_sample_script(router, request, evaluation);
+    }
+}
+
 /* `request` is NULL across shards, where the coordinator keeps the times. */
 static void note_evaluation(struct router *router,
                             struct node_request *request,
                             const struct evaluation *evaluation)
 {
+    if (evaluation->note_key != NULL) {
+        const struct script_context *asking = evaluation->host->context;
+        key_sets_end_sample(router, asking->keyspace);
+    }
     note_usage(router, &evaluation->usage);
     timing_note_execution(router, request, evaluation->usage.ms);
     if (evaluation->usage.ms > router->ctx->options.election_min_ms) {
@@ -605,6 +619,7 @@ Q_NOINLINE struct payload *scripting_evaluate(struct router *router,
     const struct script_slice slice = long_scripts_direct_slice(router, decoded);
     struct evaluation evaluation = {
         .sandbox = sandbox, .machine = &speculation->machine, .host = &host, .usage.slice = &slice};
+    sample_keys(router, decoded, &evaluation);
     struct request entry;
     struct payload *payload = NULL;
     *stamp = *stamp > replica->raft.last_hlc ? *stamp : replica->raft.last_hlc + 1;
@@ -635,6 +650,7 @@ Q_NOINLINE void scripting_read(struct router *router,
                                     .machine = &replica->machine,
                                     .host = &host,
                                     .usage.slice = &slice};
+    sample_keys(router, decoded, &evaluation);
     uint64_t due_ms = 0;
     fetching_begin_read(router, request);
     const int err = evaluate_read(&evaluation, decoded, request->read_now_ms, &due_ms);
@@ -652,6 +668,21 @@ Q_NOINLINE void scripting_read(struct router *router,
     node_judge_read(router->ctx, err);
 }
 
+/* A group waits only for the texts of its first member. */
+static void defer_members_without_text(struct router *router,
+                                       struct workspace *workspace,
+                                       size_t at)
+{
+    while (workspace_next_request(workspace, &at)) {
+        struct request decoded;
+        const int err = request_decode(workspace->request, &decoded, router->ctx->args);
+        Q_CHECK(err == Q_OK);
+        if (!script_texts_are_ready(router->scripting->texts, &decoded)) {
+            workspace->group->members[at - 1].state = MEMBER_DEFERRED;
+        }
+    }
+}
+
 bool scripting_run_in(struct router *router,
                       keyspace_id keyspace,
                       struct workspace *workspace,
@@ -661,6 +692,8 @@ bool scripting_run_in(struct router *router,
     if (workspace->long_script != NULL) {
         return long_scripts_collect(workspace, out_result);
     }
+    size_t at = 0;
+    (void)workspace_next_request(workspace, &at); /* An empty group runs nothing. */
     struct request decoded;
     const int err = request_decode(workspace->request, &decoded, router->ctx->args);
     Q_CHECK(err == Q_OK);
@@ -677,6 +710,7 @@ bool scripting_run_in(struct router *router,
     const struct script_slice slice = long_scripts_direct_slice(router, &decoded);
     struct evaluation evaluation = {
         .sandbox = sandbox_for(router), .host = &host, .usage.slice = &slice};
+    defer_members_without_text(router, workspace, at);
     *out_result = workspace_run(workspace, &evaluation, scratch);
     workspace->is_long = evaluation.usage.is_interrupted;
     note_evaluation(router, NULL, &evaluation);

@@ -30,24 +30,27 @@ extern const struct shard_engine RAFT_ENGINE;
 
 /* The leaderless engine is above the router, and adds what only its shards have. */
 struct leaderless_ops {
-    struct shard_engine engine; /* Its state is the struct copies. */
+    struct shard_engine engine; /* Its state is the struct leaderless_shards. */
     /* The time of a request with a round is up. */
-    void (*expire)(struct copies *copies, struct node_request *request);
+    void (*expire)(struct leaderless_shards *leaderless, struct node_request *request);
     /* Frees the round of a request that ends. */
     void (*drop)(struct node_request *request);
     /* Stores the hint in a FORWARD_HINTED reply, then passes the rest to forward_reply_receive. */
-    void (*take_hinted_reply)(struct copies *copies, node_id from, uint64_t id, struct bytes reply);
+    void (*take_hinted_reply)(struct leaderless_shards *leaderless,
+                              node_id from,
+                              uint64_t id,
+                              struct bytes reply);
     /* Every copy has all writes up to this time. */
-    hlc_time (*stable_time)(const struct copies *copies);
+    hlc_time (*stable_time)(const struct leaderless_shards *leaderless);
     /* A reply of that size does not fit into one frame. */
-    bool (*is_large)(const struct copies *copies, size_t size);
+    bool (*is_large)(const struct leaderless_shards *leaderless, size_t size);
     /* As links_send_begin for such a reply, without a links_send_end. */
-    struct buf *(*begin_large_reply)(struct copies *copies,
+    struct buf *(*begin_large_reply)(struct leaderless_shards *leaderless,
                                      const struct remote_request *remote,
                                      size_t size);
 };
 void router_set_leaderless(struct router *router,
                            const struct leaderless_ops *ops,
-                           struct copies *copies);
+                           struct leaderless_shards *leaderless);
 
 #endif

@@ -33,6 +33,7 @@ struct router *router_new(struct node_context *ctx, struct links *links, struct 
 void router_free(struct router *router)
 {
     cross_shard_free(router->cross_shard);
+    reservations_deinit(&router->reservations);
     lanes_deinit(router);
     attached_reads_deinit(router);
     fetching_deinit(router);
@@ -45,10 +46,10 @@ void router_free(struct router *router)
 
 void router_set_leaderless(struct router *router,
                            const struct leaderless_ops *ops,
-                           struct copies *copies)
+                           struct leaderless_shards *leaderless)
 {
     router->leaderless = ops;
-    router->copies = copies;
+    router->leaderless_shards = leaderless;
 }
 
 void router_peer_added(struct peer *peer)

@@ -78,7 +78,7 @@ static void depend_on(const struct router *router,
     while (change_event_read(&r, &event)) {
         token_need(&told, request->group, event.version);
     }
-    token_settle(&told, router->leaderless->stable_time(router->copies));
+    token_settle(&told, router->leaderless->stable_time(router->leaderless_shards));
     token_merge(request->token, &told);
 }
 

@@ -8,6 +8,12 @@ static const struct option_spec specs[] = {
     {"split", OPTION_TEXTS, false, "",
      "in a keyspace placed by ranges, a key at which a new shard begins; repeat in ascending order",
      0, 0, NULL},
+    {"prefix", OPTION_TEXTS, false, "",
+     "keep all keys that begin with this text in one shard; may be repeated", 0, 0, NULL},
+    {"drop-prefix", OPTION_TEXTS, false, "",
+     "spread the keys of this prefix again; may be repeated", 0, 0, NULL},
+    {"dry-run", OPTION_SWITCH, false, "false",
+     "only say which requests would cross shards, and propose prefixes", 0, 0, NULL},
     {"cancel", OPTION_SWITCH, false, "false",
      "cancel the reshard; possible until the first key has moved", 0, 0, NULL},
     {"force", OPTION_SWITCH, false, "false",
@@ -21,6 +27,7 @@ const struct option_table reshard_options = {
     .command = "reshard",
     .purpose = "Changes the number of shards of a keyspace while it is in use.",
     .examples = "  quorate reshard default --shards 32\n"
+                "  quorate reshard default --shards 8 --prefix bull:mail: --dry-run\n"
                 "  quorate reshard names --split m --split t\n"
                 "  quorate reshard default --cancel\n",
     .specs = specs,
@@ -31,6 +38,20 @@ const struct option_table reshard_options = {
     .operands_max = 1,
 };
 
+/* The caller owns the result. */
+static json_t *list_of(const struct options *options, const char *name)
+{
+    json_t *list = json_array();
+    const char *text = NULL;
+    size_t size = 0;
+    while (options_texts(options, name, json_array_size(list), &text, &size)) {
+        json_t *item = json_stringn(text, size);
+        /* No UTF-8: the node says what the text may be. */
+        (void)json_array_append_new(list, item != NULL ? item : json_null());
+    }
+    return list;
+}
+
 static enum cli_exit run(const struct options *options, const struct cluster_client *client)
 {
     char name[KEYSPACE_NAME_SIZE];
@@ -39,7 +60,11 @@ static enum cli_exit run(const struct options *options, const struct cluster_cli
     }
     struct reshard_request request = {.client = *client,
                                       .keyspace = name,
-                                      .splits = json_array(),
+                                      .splits = list_of(options, "split"),
+                                      .prefixes = list_of(options, "prefix"),
+                                      .dropped_prefixes = list_of(options, "drop-prefix"),
+                                      .has_forecast = !options_switch(options, "cancel"),
+                                      .is_dry = options_switch(options, "dry-run"),
                                       .is_cancelled = options_switch(options, "cancel"),
                                       .is_forced = options_switch(options, "force"),
                                       .is_detached = options_switch(options, "detach") ||
@@ -47,15 +72,10 @@ static enum cli_exit run(const struct options *options, const struct cluster_cli
     if (options_is_set(options, "shards")) {
         request.shards = (int64_t)options_number(options, "shards");
     }
-    const char *text = NULL;
-    size_t size = 0;
-    while (options_texts(options, "split", json_array_size(request.splits), &text, &size)) {
-        json_t *split = json_stringn(text, size);
-        /* No UTF-8: the node says what a split may be. */
-        (void)json_array_append_new(request.splits, split != NULL ? split : json_null());
-    }
     const enum cli_exit result = reshard_run(&request);
     json_decref(request.splits);
+    json_decref(request.prefixes);
+    json_decref(request.dropped_prefixes);
     return result;
 }
 

@@ -36,7 +36,7 @@ const struct option_table shell_options = {
         "Reads Redis commands, one a line, and shows the answers; `help` says more, `exit` ends "
         "it.\n"
         "Without an address it talks to port 7480 of this machine; with --profile to the first\n"
-        "server of " RING_NODES_FILE " (ring), or to port 5000 (replicas).",
+        "live server of " RING_NODES_FILE " (ring), or to port 5000 (replicas).",
     .examples = "  quorate shell\n"
                 "  echo 'GET greeting' | quorate shell 10.0.0.2:7480\n"
                 "  quorate shell --profile ring\n"
@@ -66,8 +66,12 @@ static enum cli_exit run_ring(const struct options *options)
         (void)fprintf(stderr, "quorate shell: %s\n", error);
         return CLI_USAGE;
     }
-    const char *address = options->operand_count > 0 ? options->operands[0] : servers.addresses[0];
-    return ring_shell(address, (int)options_number(options, "timeout-ms"),
+    const char *addresses[RING_CLIENT_SERVERS];
+    const size_t count = options->operand_count > 0 ? 1 : RING_CLIENT_SERVERS;
+    for (size_t i = 0; i < count; i++) {
+        addresses[i] = options->operand_count > 0 ? options->operands[0] : servers.addresses[i];
+    }
+    return ring_shell(addresses, count, (int)options_number(options, "timeout-ms"),
                       isatty(STDIN_FILENO) == 1, stdin, stdout);
 }
 

@@ -314,6 +314,8 @@ static void read_numbers(const struct options *options, struct node_options *nod
     node->replace_after_ms = (uint32_t)options_number(options, "replace-after-ms");
     node->replaces_stopped = options_switch(options, "replace-stopped");
     node->gives_up_lost = options_switch(options, "give-up-lost");
+    node->rebuilds_map = options_switch(options, "rebuild-map");
+    node->policy = node->rebuilds_map ? &DIALECT_POLICY : NULL;
     node->moves_max = (uint32_t)options_number(options, "moves-max");
     node->prefer_after_ms = (uint32_t)options_number(options, "prefer-leader-ms");
     node->reshard_pace = (uint32_t)options_number(options, "reshard-pace");

@@ -240,6 +240,11 @@ static const struct option_spec specs[] = {
      "restart a leaderless shard empty, losing its keys, if all its replicas are on dead nodes "
      "that are being removed; use the same value on every node",
      0, 0, NULL},
+    {"rebuild-map", OPTION_SWITCH, false, "false",
+     "handle empty restarts as the leaderless profiles always do: replace the member at once, and "
+     "rebuild the cluster map if its majority is lost, which can undo its latest changes; use the "
+     "same value on every node",
+     0, 0, NULL},
 
     {"profile", OPTION_CHOICE, false, PROFILE_NONE,
      "take the arguments of an older system, and speak its protocol", 0, 0,

@@ -8,11 +8,11 @@
 #include "base/limits.h"
 #include "base/os/clock.h"
 #include "cli/cli_tls.h"
-#include "compat/ring/cli/ring_client.h"
-#include "net/address.h"
 #include "server/commands/commands.h"
 #include "server/config/config.h"
-#include "server/dev/dev_child.h"
+#include "server/dev/dev_banner.h"
+#include "server/dev/dev_control.h"
+#include "server/dev/dev_ready.h"
 #include "server/dev/dev_tls.h"
 #include "server/dev/lab.h"
 
@@ -28,17 +28,17 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define PORTS_WAIT_MS 2000 /* For the nodes of an earlier run to end. */
-#define LOOK_MS       100
-#define PATIENCE_MS   5000  /* Not ready for so long: say why, and again after as long. */
-#define STOP_MS       10000 /* From TERM to KILL. */
-#define STOP_WAIT_MS  15000 /* `dev stop` waits a little longer than that. */
-#define CLUSTER_SIZE  ((size_t)NODES_MAX * 24)
-#define PID_FILE      "dev.pid"
-#define DETACHED_LOG  "dev.log"
+#define LOOK_MS      100
+#define PATIENCE_MS  5000  /* Not ready for so long: say why, and again after as long. */
+#define STOP_MS      10000 /* From TERM to KILL. */
+#define STOP_WAIT_MS 15000 /* `dev stop` waits a little longer than that. */
+#define CLUSTER_SIZE ((size_t)NODES_MAX * 24)
+#define PID_FILE     "dev.pid"
+#define DETACHED_LOG "dev.log"
 
 static const struct option_spec specs[] = {
-    {"nodes", OPTION_NUMBER, false, "3", "number of nodes", 1, NODES_MAX, NULL},
+    {"nodes", OPTION_NUMBER, false, "3",
+     "number of nodes; partitioned starts with 4, and sharded with 6", 1, NODES_MAX, NULL},
     {"cells", OPTION_NUMBER, false, "1", "number of serving threads in each node", 1,
      PROCESS_CELLS_MAX, NULL},
     {"dir", OPTION_PATH, false, "./quorate-dev", "where data, logs and pid files go", 0, 0, NULL},
@@ -46,9 +46,11 @@ static const struct option_spec specs[] = {
      "first of node 1's four ports: Redis, HTTP, peer and stand-alone Redis; each further node's "
      "are 10 higher",
      1, 65535 - DEV_PORTS_PER_NODE *NODES_MAX, NULL},
-    {"profile", OPTION_CHOICE, false, "",
-     "run the servers of an older system instead; ring: the four of " RING_NODES_FILE, 0, 0,
-     "ring"},
+    {"profile", OPTION_CHOICE, false, "", "run one of the five older systems", 0, 0,
+     "raft-keys|ring|partitioned|sharded|replicas"},
+    {"port", OPTION_NUMBER, false, "",
+     "with a profile: the first node's client port; each further node's is 1 higher", 1,
+     DEV_PROFILE_PORT_MAX, NULL},
     {"tls", OPTION_SWITCH, false, "false", "use TLS on all ports; the CA is DIR/certs/ca.crt", 0, 0,
      NULL},
     {"throw-away", OPTION_SWITCH, false, "false",
@@ -61,36 +63,40 @@ static const struct option_spec specs[] = {
 const struct option_table dev_options = {
     .command = "dev",
     .purpose = "Runs a whole cluster on this machine. Prints 'ready' once every node serves.\n"
-               "`quorate dev stop --dir D` ends the one that runs in D.",
+               "`quorate dev stop --dir D` ends the one that runs in D.\n"
+               "`stop N`, `kill N` and `start N` act on its node N alone.",
     .examples = "  quorate dev --nodes 3\n"
                 "  quorate dev --nodes 3 --throw-away --base-port 9000\n"
                 "  quorate dev --nodes 3 -- --heartbeat-ms 30\n"
-                "  quorate dev --profile ring --detach\n",
+                "  quorate dev --profile ring --detach\n"
+                "  quorate dev --profile sharded\n"
+                "  quorate dev kill 2\n"
+                "  quorate dev start 2\n",
     .specs = specs,
     .count = sizeof specs / sizeof specs[0],
     .flags_only = true,
-    .operands = "[stop]",
-    .operands_max = 1,
+    .operands = "[stop | stop|kill|start N...]",
+    .operands_max = 1 + NODES_MAX,
     .rest = "flags of serve",
 };
 
 struct dev {
     char directory[PATH_MAX];
-    struct dev_child children[NODES_MAX];
-    size_t count;
+    struct dev_layout layout;
     char program[PATH_MAX];
     char cluster[CLUSTER_SIZE];
     char certs[PATH_MAX]; /* With --tls. */
     bool had_certs;       /* Before this run: --throw-away leaves them. */
     struct dev_launch launch;
-    struct ring_servers servers; /* With --profile ring. */
-    struct lab *lab;             /* Owned; NULL with a profile. */
+    struct lab *lab; /* Owned; NULL for the replica manager. */
+    bool is_default_directory;
     bool throws_away;
     bool restarts;
     int lock_fd;  /* Of DIR/dev.pid. */
-    int ready_fd; /* Detached: told when ready; -1 otherwise. */
+    FILE *parent; /* Detached: a pipe that is told when ready; NULL otherwise. */
     bool is_ready;
     uint64_t tell_at_ms; /* Still not ready then: say why. */
+    uint64_t ask_at_ms;  /* When to ask the nodes that `dev start` waits for again. */
 };
 
 static bool fail(const char *what, const char *path)
@@ -159,24 +165,6 @@ static bool write_own_pid(const struct dev *dev)
            pwrite(dev->lock_fd, text, (size_t)length, 0) == length;
 }
 
-/* The servers of a ring may be on any address of this machine, and say themselves what is wrong
- * with it. */
-static bool check_ports(const struct dev *dev)
-{
-    const uint64_t until_ms = clock_monotonic_ms() + PORTS_WAIT_MS;
-    for (size_t i = 0; i < dev->count; i++) {
-        const uint16_t port = dev_child_await_ports(&dev->children[i], until_ms);
-        if (port != 0 && dev->launch.profile == NULL) {
-            (void)fprintf(stderr,
-                          "quorate dev: port %u is in use; does another cluster run? "
-                          "--base-port chooses other ports\n",
-                          port);
-            return false;
-        }
-    }
-    return true;
-}
-
 /* A flag for the stand-alone listener would override listeners from the environment or a file, and
  * conflict with one of the same name. */
 static bool has_own_listeners(const struct dev_launch *launch)
@@ -200,8 +188,8 @@ static bool can_open_standalone(const struct dev *dev)
                               "your configuration\n");
         return false;
     }
-    for (size_t i = 0; i < dev->count; i++) {
-        const uint16_t port = (uint16_t)(dev->children[i].port + DEV_STANDALONE_OFFSET);
+    for (size_t i = 0; i < dev->layout.count; i++) {
+        const uint16_t port = (uint16_t)(dev->layout.children[i].port + DEV_STANDALONE_OFFSET);
         if (!dev_port_is_free(port)) {
             (void)fprintf(stderr,
                           "quorate dev: there will be no stand-alone ports, because port %u is in "
@@ -213,27 +201,14 @@ static bool can_open_standalone(const struct dev *dev)
     return true;
 }
 
-/* What is in the place of --nodes and --base-port. */
-static bool read_profile(struct dev *dev, const struct options *options)
+static bool plan_layout(struct dev *dev, const struct options *options)
 {
-    char error[500];
-    if (!options_is_set(options, "profile")) {
-        return true;
-    }
-    if (strcmp(options_origin(options, "nodes"), "default") != 0 ||
-        strcmp(options_origin(options, "base-port"), "default") != 0) {
-        (void)fprintf(stderr, "quorate dev: with --profile ring, " RING_NODES_FILE
-                              " says how many nodes there are and where\n");
-        return false;
-    }
-    if (!ring_servers_read(RING_NODES_FILE, &dev->servers, error, sizeof error)) {
+    char error[800];
+    const bool is_base_fixed = strcmp(options_origin(options, "base-port"), "default") != 0;
+    if (!dev_layout_init(&dev->layout, options, dev->directory, error, sizeof error) ||
+        !dev_layout_claim_ports(&dev->layout, is_base_fixed, error, sizeof error)) {
         (void)fprintf(stderr, "quorate dev: %s\n", error);
         return false;
-    }
-    dev->launch.profile = options_text(options, "profile");
-    dev->count = RING_CLIENT_SERVERS;
-    for (size_t i = 0; i < dev->count; i++) {
-        dev->children[i].server = dev->servers.addresses[i];
     }
     return true;
 }
@@ -252,15 +227,10 @@ static bool plan(struct dev *dev, const struct options *options)
         }
         return fail("make directory", nodes);
     }
-    const uint64_t base = options_number(options, "base-port");
     size_t used = 0;
-    for (size_t i = 0; i < dev->count; i++) {
-        struct dev_child *child = &dev->children[i];
+    for (size_t i = 0; i < dev->layout.count; i++) {
+        struct dev_child *child = &dev->layout.children[i];
         char error[400];
-        child->number = (unsigned)i + 1;
-        child->port = (uint16_t)(base + DEV_PORTS_PER_NODE * i);
-        (void)snprintf(child->directory, sizeof child->directory, "%.*s/nodes/%u", PATH_MAX - 64,
-                       dev->directory, child->number);
         used += (size_t)snprintf(dev->cluster + used, sizeof dev->cluster - used, "%s127.0.0.1:%u",
                                  i > 0 ? "," : "", child->port + 2U);
         if (!dev_child_prepare(child, error, sizeof error)) {
@@ -273,14 +243,11 @@ static bool plan(struct dev *dev, const struct options *options)
     dev->program[length > 0 ? length : 0] = '\0';
     dev->launch = (struct dev_launch){.program = dev->program,
                                       .cluster = dev->cluster,
-                                      .memory_split = dev->count,
+                                      .memory_split = dev->layout.count,
                                       .cell_count = options_number(options, "cells"),
-                                      .profile = dev->launch.profile,
+                                      .profile = dev->layout.profile->name,
                                       .flags = options->rest,
                                       .flag_count = options->rest_count};
-    if (!check_ports(dev)) {
-        return false;
-    }
     dev->launch.has_standalone = can_open_standalone(dev);
     return true;
 }
@@ -288,7 +255,7 @@ static bool plan(struct dev *dev, const struct options *options)
 /* After plan. */
 static bool plan_tls(struct dev *dev, const struct options *options)
 {
-    char error[700] = "--tls: the clients of a profile know no TLS";
+    char error[700] = "--tls: the clients of ring and replicas have no TLS";
     if (!options_switch(options, "tls")) {
         /* QUORATE_TLS_CA may be meant for another cluster. */
         return cli_tls_configure(&(struct cli_tls){.use = CLI_TLS_OFF}, error, sizeof error);
@@ -296,7 +263,9 @@ static bool plan_tls(struct dev *dev, const struct options *options)
     path_in(dev, DEV_TLS_DIRECTORY, dev->certs);
     dev->launch.certs = dev->certs;
     dev->had_certs = access(dev->certs, F_OK) == 0;
-    if (dev->launch.profile != NULL || !dev_tls_prepare(dev->certs, error, sizeof error)) {
+    const enum dev_system system = dev->layout.profile->system;
+    if (system == DEV_RING || system == DEV_REPLICAS ||
+        !dev_tls_prepare(dev->certs, error, sizeof error)) {
         (void)fprintf(stderr, "quorate dev: %s\n", error);
         return false;
     }
@@ -307,7 +276,7 @@ static bool start_child(struct dev *dev, struct dev_child *child)
 {
     char error[400];
     if (!dev_child_start(child, &dev->launch, error, sizeof error)) {
-        (void)fprintf(stderr, "quorate dev: node %u: %s\n", child->number, error);
+        (void)fprintf(stderr, "quorate dev: %s: %s\n", child->name, error);
         return false;
     }
     return true;
@@ -318,7 +287,7 @@ static void report_end(const struct dev *dev, const struct dev_child *child, int
     const bool killed = WIFSIGNALED(status);
     char last[600];
     dev_child_last_words(child, last, sizeof last);
-    (void)fprintf(stderr, "quorate dev: node %u %s %d; %s (see %s/log)\n", child->number,
+    (void)fprintf(stderr, "quorate dev: %s %s %d; %s (see %s/log)\n", child->name,
                   killed ? "was ended by signal" : "ended with code",
                   killed ? WTERMSIG(status) : WEXITSTATUS(status),
                   dev->restarts ? "starting it again" : "left alone", child->directory);
@@ -332,7 +301,7 @@ static void look_after_killed(struct dev *dev, struct dev_child *child)
 {
     int status = 0;
     if (dev_child_reap(child, &status)) {
-        (void)fprintf(stderr, "quorate dev: node %u was killed in the lab\n", child->number);
+        (void)fprintf(stderr, "quorate dev: %s was stopped on request\n", child->name);
     }
     if (child->pid == 0 && child->fault == DEV_FAULT_RESTARTING) {
         child->fault = DEV_FAULT_NONE;
@@ -344,22 +313,25 @@ static void look_after_killed(struct dev *dev, struct dev_child *child)
 static bool look_after_children(struct dev *dev)
 {
     const uint64_t now_ms = clock_monotonic_ms();
-    for (size_t i = 0; i < dev->count; i++) {
-        struct dev_child *child = &dev->children[i];
+    for (size_t i = 0; i < dev->layout.count; i++) {
+        struct dev_child *child = &dev->layout.children[i];
         int status = 0;
         if (child->fault == DEV_FAULT_KILLED || child->fault == DEV_FAULT_RESTARTING) {
             look_after_killed(dev, child);
         } else if (dev_child_reap(child, &status)) {
             child->fault = DEV_FAULT_NONE;
+            child->has_failed = true;
+            dev_child_last_words(child, child->reason, sizeof child->reason);
             const int code = WIFEXITED(status) ? WEXITSTATUS(status) : -1;
             if (code == EXIT_ERROR && dev_child_note_removal(child)) {
-                (void)fprintf(
-                    stderr, "quorate dev: node %u has left the cluster, and is not started again\n",
-                    child->number);
+                (void)fprintf(stderr,
+                              "quorate dev: %s has left the cluster, and is not started again\n",
+                              child->name);
                 continue;
             }
             report_end(dev, child, status);
-            if (!child->was_ready && (code == EXIT_USAGE || code == EXIT_LOCKED)) {
+            if (!dev->is_ready && !child->was_ready &&
+                (code == EXIT_USAGE || code == EXIT_LOCKED)) {
                 return false;
             }
             dev_child_plan_restart(child, now_ms);
@@ -371,71 +343,56 @@ static bool look_after_children(struct dev *dev)
     return true;
 }
 
-static void announce_standalone(const struct dev *dev)
+/* Writes the files that later commands read. The cluster is of use without them, too. */
+static void publish(const struct dev *dev)
 {
-    (void)printf("for applications, as one Redis server:");
-    for (size_t i = 0; i < dev->count; i++) {
-        if (!dev->children[i].has_left) {
-            (void)printf(" %s://127.0.0.1:%u", dev->launch.certs != NULL ? "rediss" : "redis",
-                         dev->children[i].port + DEV_STANDALONE_OFFSET);
-        }
+    char error[400];
+    if (!dev_layout_save(&dev->layout, error, sizeof error)) {
+        (void)fprintf(stderr, "quorate dev: %s\n", error);
     }
-    (void)printf("\n");
+    char path[PATH_MAX];
+    path_in(dev, DEV_CONTROL_FILE, path);
+    const struct lab_board *board = dev->lab != NULL ? lab_board_of(dev->lab) : NULL;
+    if ((board != NULL || dev->layout.children[0].is_manager) &&
+        !dev_control_publish(path, &dev->layout, board)) {
+        (void)fail("write", path);
+    }
+}
+
+static void withdraw_control_file(const struct dev *dev)
+{
+    char path[PATH_MAX];
+    path_in(dev, DEV_CONTROL_FILE, path);
+    (void)unlink(path); /* There may be none. */
 }
 
 static void announce(struct dev *dev)
 {
+    const char *directory = dev->is_default_directory ? NULL : dev->directory;
     (void)printf("ready\n");
-    if (dev->launch.has_standalone) {
-        announce_standalone(dev);
-    }
-    for (size_t i = 0; i < dev->count; i++) {
-        const unsigned port = dev->children[i].port;
-        if (dev->children[i].has_left) {
-            continue;
-        }
-        if (dev->children[i].server != NULL) {
-            (void)printf("server %zu: %s | log %s/log\n", i, dev->children[i].server,
-                         dev->children[i].directory);
-            continue;
-        }
-        if (dev->launch.certs != NULL) {
-            (void)printf("node %u: redis-cli -p %u --tls --cacert %s/ca.crt | https://127.0.0.1:%u "
-                         "| log %s/log\n",
-                         dev->children[i].number, port, dev->certs, port + 1,
-                         dev->children[i].directory);
-            continue;
-        }
-        (void)printf("node %u: redis-cli -p %u | http://127.0.0.1:%u | log %s/log\n",
-                     dev->children[i].number, port, port + 1, dev->children[i].directory);
-    }
-    if (dev->launch.certs != NULL) {
-        (void)printf("for the other commands: export QUORATE_TLS_CA=%s/ca.crt\n", dev->certs);
-    }
-    if (dev->launch.profile == NULL) {
-        (void)printf("console: %s://127.0.0.1:%u/\n", dev->launch.certs != NULL ? "https" : "http",
-                     dev->children[0].port + 1U);
-    }
-    (void)printf("%s\n", dev->ready_fd >= 0 ? "`quorate dev stop` with this --dir ends it."
-                                            : "Ctrl-C stops all.");
+    dev_banner_print(&dev->layout, &dev->launch, directory, stdout);
+    (void)printf("%s\n", dev->parent != NULL ? "`quorate dev stop` with this --dir ends it."
+                                             : "Ctrl-C stops all.");
     (void)fflush(stdout);
-    if (dev->ready_fd >= 0) {
-        (void)!write(dev->ready_fd, "r", 1); /* The one who waits may have gone; so be it. */
-        (void)close(dev->ready_fd);
-        dev->ready_fd = -1;
+    if (dev->parent != NULL) {
+        (void)fputc('r', dev->parent);
+        if (dev->launch.profile != NULL) {
+            dev_banner_print(&dev->layout, &dev->launch, directory, dev->parent);
+        }
+        (void)fclose(dev->parent); /* The one who waits may have gone; so be it. */
+        dev->parent = NULL;
     }
 }
 
 /* A cluster that does not come up must not be silent about it. */
 static void tell_who_is_missing(const struct dev *dev)
 {
-    for (size_t i = 0; i < dev->count; i++) {
-        const struct dev_child *child = &dev->children[i];
+    for (size_t i = 0; i < dev->layout.count; i++) {
+        const struct dev_child *child = &dev->layout.children[i];
         if (!child->was_ready) {
             const char *reason = child->pid == 0 ? "it is not running" : child->reason;
-            (void)fprintf(stderr, "quorate dev: node %u is not ready: %s (see %s/log)\n",
-                          child->number, reason[0] != '\0' ? reason : "it does not answer",
-                          child->directory);
+            (void)fprintf(stderr, "quorate dev: %s is not ready: %s (see %s/log)\n", child->name,
+                          reason[0] != '\0' ? reason : "it does not answer", child->directory);
         }
     }
 }
@@ -444,10 +401,12 @@ static void look_for_readiness(struct dev *dev)
 {
     const bool tells = clock_monotonic_ms() >= dev->tell_at_ms;
     bool is_ready = true;
-    /* Asking may take a moment: one refusal is enough unless all of them are to be told. */
-    for (size_t i = 0; i < dev->count && (is_ready || tells); i++) {
-        struct dev_child *child = &dev->children[i];
-        const bool good = child->was_ready || (child->pid != 0 && dev_child_is_ready(child));
+    /* Asking may take a moment: one refusal is enough unless all of them are to be told, or
+     * one's readiness depends on the answers of the others. */
+    const bool asks_all = tells || dev->layout.profile->system == DEV_PARTITIONED;
+    for (size_t i = 0; i < dev->layout.count && (is_ready || asks_all); i++) {
+        struct dev_child *child = &dev->layout.children[i];
+        const bool good = child->was_ready || dev_ready_check(&dev->layout, child, true);
         is_ready = is_ready && good;
     }
     if (!is_ready && tells) {
@@ -458,7 +417,24 @@ static void look_for_readiness(struct dev *dev)
         return;
     }
     dev->is_ready = true;
+    publish(dev);
     announce(dev);
+}
+
+static void ask_awaited_children(struct dev *dev)
+{
+    const uint64_t now_ms = clock_monotonic_ms();
+    if (now_ms < dev->ask_at_ms) {
+        return;
+    }
+    for (size_t i = 0; i < dev->layout.count; i++) {
+        struct dev_child *child = &dev->layout.children[i];
+        if (now_ms < child->awaited_until_ms && !child->is_ready && !child->has_failed &&
+            child->fault == DEV_FAULT_NONE) {
+            (void)dev_ready_check(&dev->layout, child, false); /* The lab reports it. */
+        }
+    }
+    dev->ask_at_ms = clock_monotonic_ms() + LOOK_MS;
 }
 
 /* Signals come in here alone: they are blocked and waited for. Returns the number, 0 = none. */
@@ -482,6 +458,7 @@ static bool supervise(struct dev *dev, const sigset_t *signals)
         /* Asking a node whether it is ready takes a while, and must not happen for each request. */
         const bool serves_lab = dev->lab != NULL && dev->is_ready;
         if (serves_lab) {
+            ask_awaited_children(dev);
             lab_serve(dev->lab, LOOK_MS);
         }
         const int number = wait_for_signal(signals, serves_lab ? 0 : LOOK_MS);
@@ -494,13 +471,13 @@ static bool supervise(struct dev *dev, const sigset_t *signals)
 static size_t signal_children(struct dev *dev, int number)
 {
     size_t running = 0;
-    for (size_t i = 0; i < dev->count; i++) {
+    for (size_t i = 0; i < dev->layout.count; i++) {
         int status = 0;
-        (void)dev_child_reap(&dev->children[i], &status);
-        if (dev->children[i].pid != 0) {
+        (void)dev_child_reap(&dev->layout.children[i], &status);
+        if (dev->layout.children[i].pid != 0) {
             running++;
             if (number != 0) {
-                (void)kill(dev->children[i].pid, number);
+                (void)kill(dev->layout.children[i].pid, number);
             }
         }
     }
@@ -548,12 +525,12 @@ static void throw_away(const struct dev *dev)
     (void)rmdir(dev->directory); /* Not empty: then it is not ours to remove. */
 }
 
-/* The servers of a profile have no console. The cluster is of use without a lab, too. */
+/* The replica manager fails its nodes itself. The cluster is of use without a lab, too. */
 static void open_lab(struct dev *dev)
 {
     char error[400];
-    if (dev->launch.profile == NULL) {
-        dev->lab = lab_new(dev->children, dev->count, error, sizeof error);
+    if (!dev->layout.children[0].is_manager) {
+        dev->lab = lab_new(&dev->layout, error, sizeof error);
         if (dev->lab == NULL) {
             (void)fprintf(stderr, "quorate dev: there will be no lab: %s\n", error);
         }
@@ -570,15 +547,18 @@ static int run(struct dev *dev)
     }
     (void)sigprocmask(SIG_BLOCK, &signals, NULL);
     (void)signal(SIGPIPE, SIG_IGN);
-    (void)printf("starting %zu node(s) in %s\n", dev->count, dev->directory);
+    (void)printf("starting %zu node(s) in %s\n",
+                 dev->layout.children[0].is_manager ? dev->layout.founder_count : dev->layout.count,
+                 dev->directory);
     (void)fflush(stdout);
     dev->tell_at_ms = clock_monotonic_ms() + PATIENCE_MS;
     open_lab(dev);
     bool is_fine = write_own_pid(dev) || fail("write", "the pid file");
-    for (size_t i = 0; i < dev->count && is_fine; i++) {
-        is_fine = start_child(dev, &dev->children[i]);
+    for (size_t i = 0; i < dev->layout.count && is_fine; i++) {
+        is_fine = start_child(dev, &dev->layout.children[i]);
     }
     is_fine = is_fine && supervise(dev, &signals);
+    withdraw_control_file(dev);
     lab_free(dev->lab);
     stop_children(dev, &signals);
     if (dev->throws_away) {
@@ -609,45 +589,75 @@ static int detach(struct dev *dev)
         const bool is_ready = read(ends[0], &byte, 1) == 1;
         (void)printf(is_ready ? "ready\nprocess %ld, see %s\n" : "process %ld failed, see %s\n",
                      (long)pid, path);
+        while (read(ends[0], &byte, 1) == 1) {
+            (void)putchar(byte);
+        }
         return is_ready ? EXIT_OK : EXIT_ERROR;
     }
     (void)close(ends[0]);
     (void)setsid();
-    dev->ready_fd = ends[1];
+    dev->parent = fdopen(ends[1], "w");
     const int log = open(path, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC | O_NOFOLLOW, 0600);
     const int nothing = open("/dev/null", O_RDONLY | O_CLOEXEC);
-    if (log < 0 || nothing < 0 || dup2(nothing, 0) < 0 || dup2(log, 1) < 0 || dup2(log, 2) < 0) {
+    if (dev->parent == NULL || log < 0 || nothing < 0 || dup2(nothing, 0) < 0 || dup2(log, 1) < 0 ||
+        dup2(log, 2) < 0) {
         _exit(EXIT_ERROR);
     }
     return -1;
 }
 
-static int stop_other(struct dev *dev)
+/* Returns the pid of the directory's supervisor, or 0 after saying that there is none. */
+static long find_supervisor(const struct dev *dev)
 {
     long holder = 0;
-    int fd = lock_directory(dev, &holder);
-    if (fd >= 0 || holder <= 0) {
-        (void)fprintf(stderr, "quorate dev: no cluster runs in %s\n", dev->directory);
-        if (fd >= 0) {
-            (void)close(fd);
-        }
-        return EXIT_ERROR;
+    const int fd = lock_directory(dev, &holder);
+    if (fd >= 0) {
+        (void)close(fd);
     }
+    if (holder <= 0) {
+        (void)fprintf(stderr, "quorate dev: no cluster runs in %s\n", dev->directory);
+        return 0;
+    }
+    return holder;
+}
+
+static int stop_other(struct dev *dev, long holder)
+{
     if (kill((pid_t)holder, SIGTERM) != 0) {
         (void)fail("stop", "it");
         return EXIT_ERROR;
     }
     const uint64_t until_ms = clock_monotonic_ms() + STOP_WAIT_MS;
-    while (fd < 0 && clock_monotonic_ms() < until_ms) {
-        (void)usleep(LOOK_MS * 1000);
-        fd = lock_directory(dev, &holder);
-    }
+    char path[PATH_MAX];
+    path_in(dev, PID_FILE, path);
+    /* The file is opened only once, because --throw-away deletes it. */
+    const int fd = open(path, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
     if (fd < 0) {
+        return errno == ENOENT || fail("read", path) ? EXIT_OK : EXIT_ERROR;
+    }
+    bool has_ended = false;
+    while (!has_ended && clock_monotonic_ms() < until_ms) {
+        (void)usleep(LOOK_MS * 1000);
+        has_ended = flock(fd, LOCK_EX | LOCK_NB) == 0;
+    }
+    (void)close(fd);
+    if (!has_ended) {
         (void)fprintf(stderr, "quorate dev: process %ld does not stop\n", holder);
         return EXIT_ERROR;
     }
-    (void)close(fd);
     return EXIT_OK;
+}
+
+static int control_other(struct dev *dev, const struct options *options)
+{
+    const long supervisor = find_supervisor(dev);
+    if (supervisor == 0) {
+        return EXIT_ERROR;
+    }
+    char path[PATH_MAX];
+    path_in(dev, DEV_CONTROL_FILE, path);
+    return options->operand_count > 1 ? dev_control_run(path, options)
+                                      : stop_other(dev, supervisor);
 }
 
 static int start(struct dev *dev, const struct options *options)
@@ -661,7 +671,8 @@ static int start(struct dev *dev, const struct options *options)
         }
         return EXIT_ERROR;
     }
-    if (!read_profile(dev, options) || !plan(dev, options) || !plan_tls(dev, options)) {
+    withdraw_control_file(dev);
+    if (!plan_layout(dev, options) || !plan(dev, options) || !plan_tls(dev, options)) {
         return EXIT_ERROR;
     }
     if (options_switch(options, "detach")) {
@@ -680,9 +691,11 @@ int dev_main(int argc, char *const *argv, char *const *environment)
     options_init(&options, &dev_options);
     int code = EXIT_USAGE;
     const bool is_loaded = options_load(&options, argc, argv, environment, error, sizeof error);
-    if (!is_loaded || (options.operands[0] != NULL && strcmp(options.operands[0], "stop") != 0)) {
+    if (!is_loaded || !dev_control_accepts(&options)) {
         (void)fprintf(stderr, "quorate dev: %s\n",
-                      is_loaded ? "the only operand is 'stop'; see quorate dev --help" : error);
+                      is_loaded ? "expected stop, or stop, kill or start with node numbers;"
+                                  " see quorate dev --help"
+                                : error);
         goto out;
     }
     if (options.wants_help) {
@@ -691,15 +704,15 @@ int dev_main(int argc, char *const *argv, char *const *environment)
         goto out;
     }
     struct dev dev = {
-        .count = options_number(&options, "nodes"),
+        .is_default_directory = strcmp(options_origin(&options, "dir"), "default") == 0 &&
+                                !options_switch(&options, "throw-away"),
         .throws_away = options_switch(&options, "throw-away"),
         .restarts = !options_switch(&options, "no-restart"),
         .lock_fd = -1,
-        .ready_fd = -1,
     };
     code = EXIT_ERROR;
     if (choose_directory(&dev, &options, options.operands[0] == NULL)) {
-        code = options.operands[0] != NULL ? stop_other(&dev) : start(&dev, &options);
+        code = options.operands[0] != NULL ? control_other(&dev, &options) : start(&dev, &options);
     }
 out:
     options_deinit(&options);

@@ -1,17 +1,12 @@
 #include "server/dev/dev_child.h"
 
-#include "base/err.h"
 #include "base/os/clock.h"
 #include "base/os/heap.h"
 #include "cli/cli_tls.h"
-#include "cli/http_client.h"
-#include "compat/common/server/profile.h"
-#include "compat/ring/cli/ring_client.h"
 #include "net/address.h"
 
 #include <errno.h>
 #include <fcntl.h>
-#include <jansson.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
@@ -24,7 +19,6 @@
 #define DELAY_FIRST_MS 100
 #define DELAY_MAX_MS   5000
 #define YOUNG_MS       1000 /* A child that dies sooner will likely die again. */
-#define READY_WAIT_MS  500
 #define PORT_LOOK_MS   10
 #define FLAGS_MAX      128
 
@@ -43,50 +37,76 @@ bool dev_child_prepare(struct dev_child *child, char *error, size_t error_size)
     return true;
 }
 
-static bool address_is_free(const struct address *address)
+/* Other reasons why an address cannot be bound are left to the node to report. */
+static bool is_in_use(const struct address *address)
 {
     struct sockaddr_storage where;
-    const int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    const int yes = 1;
-    const bool is_free = fd >= 0 && address_resolve(address, &where) &&
-                         setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof yes) == 0 &&
-                         bind(fd, (const struct sockaddr *)&where, sizeof where) == 0;
-    if (fd >= 0) {
-        (void)close(fd);
+    if (!address_resolve(address, &where)) {
+        return false;
     }
-    return is_free;
+    const int fd = socket(where.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (fd < 0) {
+        return false;
+    }
+    const int yes = 1;
+    const bool is_taken = setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof yes) == 0 &&
+                          bind(fd, (const struct sockaddr *)&where, sizeof where) != 0 &&
+                          (errno == EADDRINUSE || errno == EACCES);
+    (void)close(fd);
+    return is_taken;
 }
 
 bool dev_port_is_free(uint16_t port)
 {
-    return address_is_free(&(struct address){.host = "127.0.0.1", .port = port});
+    return !is_in_use(&(struct address){.host = "127.0.0.1", .port = port});
 }
 
-static uint16_t busy_port(const struct dev_child *child)
+static bool await_free(const struct address *address, uint64_t until_ms)
 {
-    if (child->server != NULL) {
-        char peer[NODE_ADDRESS_SIZE_MAX];
-        struct address address;
-        const bool has_peer =
-            profile_peer_address(child->server, peer) && address_parse(peer, &address);
-        return has_peer && !address_is_free(&address) ? address.port : 0;
+    while (is_in_use(address)) {
+        if (clock_monotonic_ms() >= until_ms) {
+            return false;
+        }
+        (void)poll(NULL, 0, PORT_LOOK_MS);
     }
+    return true;
+}
+
+uint16_t dev_child_await_ports(const struct dev_child *child, uint64_t until_ms)
+{
     for (uint16_t offset = 0; offset < 3; offset++) {
-        if (!dev_port_is_free((uint16_t)(child->port + offset))) {
-            return (uint16_t)(child->port + offset);
+        const struct address address = {.host = "127.0.0.1",
+                                        .port = (uint16_t)(child->port + offset)};
+        if (!await_free(&address, until_ms)) {
+            return address.port;
         }
     }
     return 0;
 }
 
-uint16_t dev_child_await_ports(const struct dev_child *child, uint64_t until_ms)
+uint16_t dev_child_await_profile_ports(const struct dev_child *child, uint64_t until_ms)
 {
-    uint16_t port = busy_port(child);
-    while (port != 0 && clock_monotonic_ms() < until_ms) {
-        (void)poll(NULL, 0, PORT_LOOK_MS);
-        port = busy_port(child);
+    const char *const texts[] = {child->server, child->peer};
+    for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
+        struct address address;
+        if (address_parse(texts[i], &address) && !await_free(&address, until_ms)) {
+            return address.port;
+        }
     }
-    return port;
+    return 0;
+}
+
+bool dev_replace_file(const char *path, const char *text)
+{
+    char fresh[PATH_MAX + 8];
+    (void)snprintf(fresh, sizeof fresh, "%s.new", path);
+    (void)unlink(fresh); /* Left by a crash, if it exists. */
+    const int fd = open(fresh, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    if (fd < 0) {
+        return false;
+    }
+    const bool is_written = write(fd, text, strlen(text)) == (ssize_t)strlen(text);
+    return close(fd) == 0 && is_written && rename(fresh, path) == 0;
 }
 
 static void path_in(const struct dev_child *child, const char *name, char out[PATH_MAX])
@@ -98,31 +118,29 @@ static void path_in(const struct dev_child *child, const char *name, char out[PA
 static bool write_pid(const struct dev_child *child)
 {
     char path[PATH_MAX];
-    char fresh[PATH_MAX];
+    char text[32];
     path_in(child, "pid", path);
-    path_in(child, "pid.new", fresh);
-    FILE *file = fopen(fresh, "we");
-    if (file == NULL) {
-        return false;
-    }
-    const bool is_written = fprintf(file, "%ld\n", (long)child->pid) > 0;
-    return fclose(file) == 0 && is_written && rename(fresh, path) == 0;
+    (void)snprintf(text, sizeof text, "%ld\n", (long)child->pid);
+    return dev_replace_file(path, text);
 }
 
 /* Without the TLS files that a client has for some cluster: `serve` would take them for its own.
  * The caller frees the array, which borrows its entries. */
-static char **child_environment(void)
+static char **child_environment(struct dev_child *child)
 {
     size_t count = 0;
     while (environ[count] != NULL) {
         count++;
     }
-    char **kept = (char **)heap_alloc((count + 1) * sizeof *kept);
+    char **kept = (char **)heap_alloc((count + DEV_VARIABLES_MAX + 1) * sizeof *kept);
     size_t kept_count = 0;
     for (size_t i = 0; i < count; i++) {
         if (!cli_tls_is_file_variable(bytes_of(environ[i], strcspn(environ[i], "=")))) {
             kept[kept_count++] = environ[i];
         }
+    }
+    for (size_t i = 0; i < DEV_VARIABLES_MAX && child->variables[i][0] != '\0'; i++) {
+        kept[kept_count++] = child->variables[i];
     }
     return kept;
 }
@@ -163,7 +181,7 @@ static bool spawn(struct dev_child *child,
     }
     const int null_fd = open("/dev/null", O_RDONLY | O_CLOEXEC);
     const pid_t parent = getpid();
-    char **environment = child_environment();
+    char **environment = child_environment(child);
     const pid_t pid = null_fd >= 0 ? fork() : -1;
     if (pid == 0) {
         become(program, words, environment, (const int[]){null_fd, log_fd}, parent);
@@ -190,26 +208,27 @@ static size_t write_words(const struct dev_child *child,
                           const struct dev_launch *launch,
                           own_word *words)
 {
+    const size_t size = sizeof words[0];
+    size_t count = 0;
+    /* Each profile is another cluster, and so has its own directory. */
+    (void)snprintf(words[count++], size, "--data-dir=%s/%s", child->directory,
+                   launch->profile != NULL ? launch->profile : "data");
+    if (!child->is_manager) {
+        (void)snprintf(words[count++], size, "--listen=127.0.0.1:%u", child->port);
+        (void)snprintf(words[count++], size, "--http=127.0.0.1:%u", child->port + 1U);
+    }
     if (launch->profile != NULL) {
-        /* A directory of its own: the cluster that ran here without a profile is another one. */
-        (void)snprintf(words[0], sizeof words[0], "--data-dir=%s/%s", child->directory,
-                       launch->profile);
-        (void)snprintf(words[1], sizeof words[1], "--profile=%s", launch->profile);
-        (void)snprintf(words[2], sizeof words[2], "%s", child->server);
-        return 3;
+        (void)snprintf(words[count++], size, "--profile=%s", launch->profile);
+    } else {
+        (void)snprintf(words[count++], size, "--peer=127.0.0.1:%u", child->port + 2U);
+        (void)snprintf(words[count++], size, "--cluster=%s", launch->cluster);
     }
-    (void)snprintf(words[0], sizeof words[0], "--data-dir=%s/data", child->directory);
-    (void)snprintf(words[1], sizeof words[1], "--listen=127.0.0.1:%u", child->port);
-    (void)snprintf(words[2], sizeof words[2], "--http=127.0.0.1:%u", child->port + 1U);
-    (void)snprintf(words[3], sizeof words[3], "--peer=127.0.0.1:%u", child->port + 2U);
-    (void)snprintf(words[4], sizeof words[4], "--cluster=%s", launch->cluster);
-    if (launch->certs == NULL) {
-        return 5;
+    if (launch->certs != NULL) {
+        (void)snprintf(words[count++], size, "--tls-ca=%s/ca.crt", launch->certs);
+        (void)snprintf(words[count++], size, "--tls-cert=%s/node.crt", launch->certs);
+        (void)snprintf(words[count++], size, "--tls-key=%s/node.key", launch->certs);
     }
-    (void)snprintf(words[5], sizeof words[5], "--tls-ca=%s/ca.crt", launch->certs);
-    (void)snprintf(words[6], sizeof words[6], "--tls-cert=%s/node.crt", launch->certs);
-    (void)snprintf(words[7], sizeof words[7], "--tls-key=%s/node.key", launch->certs);
-    return OWN_WORDS;
+    return count;
 }
 
 bool dev_child_start(struct dev_child *child,
@@ -225,6 +244,9 @@ bool dev_child_start(struct dev_child *child,
     const size_t own_count = write_words(child, launch, own);
     for (size_t i = 0; i < own_count; i++) {
         words[count++] = own[i];
+    }
+    for (size_t i = 0; i < DEV_OPERANDS_MAX && child->operands[i][0] != '\0'; i++) {
+        words[count++] = child->operands[i];
     }
     char standalone[96];
     if (launch->has_standalone) {
@@ -263,6 +285,7 @@ bool dev_child_reap(struct dev_child *child, int *out_status)
         return false;
     }
     child->pid = 0;
+    child->is_ready = false;
     char path[PATH_MAX];
     path_in(child, "pid", path);
     (void)unlink(path); /* A stale pid would name some other process one day. */
@@ -311,46 +334,4 @@ void dev_child_plan_restart(struct dev_child *child, uint64_t now_ms)
     }
     child->restart_at_ms = now_ms + child->delay_ms;
     child->delay_ms = child->delay_ms * 2 < DELAY_MAX_MS ? child->delay_ms * 2 : DELAY_MAX_MS;
-}
-
-/* It has an answer once the cluster has formed and has the ring's keyspace. */
-static bool serves_ring(struct dev_child *child)
-{
-    struct ring_client client = {.address = child->server, .timeout_ms = READY_WAIT_MS};
-    const struct thrift_call call = {.method = THRIFT_SERVER_GET, .kv = {.has_key = true}};
-    struct thrift_reply reply;
-    const int result =
-        ring_client_call(&client, &call, &reply, child->reason, sizeof child->reason);
-    const bool is_ready = result == Q_OK && reply.kind == THRIFT_RESPONSE;
-    if (result == Q_OK && !is_ready) {
-        (void)snprintf(child->reason, sizeof child->reason, "%.*s", (int)reply.text.size,
-                       (const char *)reply.text.data);
-    }
-    ring_client_close(&client);
-    child->was_ready = child->was_ready || is_ready;
-    return is_ready;
-}
-
-bool dev_child_is_ready(struct dev_child *child)
-{
-    if (child->server != NULL) {
-        return serves_ring(child);
-    }
-    char address[32];
-    char error[400];
-    struct http_answer answer;
-    child->reason[0] = '\0';
-    (void)snprintf(address, sizeof address, "127.0.0.1:%u", child->port + 1U);
-    if (http_get(address, "/readyz", READY_WAIT_MS, &answer, error, sizeof error) != Q_OK) {
-        return false;
-    }
-    json_error_t ignored;
-    const struct bytes body = buf_bytes(&answer.body);
-    json_t *json = json_loadb((const char *)body.data, body.size, 0, &ignored);
-    const char *detail = json_string_value(json_object_get(json, "detail"));
-    (void)snprintf(child->reason, sizeof child->reason, "%s", detail != NULL ? detail : "");
-    json_decref(json);
-    buf_deinit(&answer.body);
-    child->was_ready = child->was_ready || answer.status == 200;
-    return answer.status == 200;
 }

@@ -5,7 +5,6 @@
 #include "base/os/heap.h"
 #include "front/http/http_answer.h"
 #include "front/http/http_origin.h"
-#include "server/dev/lab_board.h"
 #include "server/server_private.h"
 
 #include <errno.h>
@@ -19,8 +18,7 @@ struct lab {
     struct loop *loop;
     struct listener *listener;
     struct lab_board *board;
-    struct dev_child *children; /* Borrowed. */
-    size_t count;
+    struct dev_layout *layout; /* Borrowed. */
 };
 
 /* --- Faults --- */
@@ -70,6 +68,26 @@ static void resume_node(const struct lab *lab, struct dev_child *child)
     }
 }
 
+static void stop_node(const struct lab *lab, struct dev_child *child)
+{
+    resume_node(lab, child);
+    child->fault = DEV_FAULT_KILLED;
+    send_signal(child, SIGTERM);
+}
+
+/* Leaves a running process alone. The supervisor then asks the node until it is ready. */
+static void start_node(const struct lab *lab, struct dev_child *child)
+{
+    resume_node(lab, child);
+    if (child->pid == 0 || child->fault == DEV_FAULT_KILLED) {
+        child->fault = DEV_FAULT_RESTARTING;
+    }
+    child->is_ready = false;
+    child->has_failed = false;
+    child->reason[0] = '\0';
+    child->awaited_until_ms = clock_monotonic_ms() + DEV_START_WAIT_MS;
+}
+
 static void isolate_node(const struct lab *lab, struct dev_child *child)
 {
     lab->board->isolated |= bit_of(child);
@@ -87,23 +105,38 @@ static bool act(const struct lab *lab, struct bytes path)
         const char *name;
         void (*run)(const struct lab *lab, struct dev_child *child);
     } actions[] = {{"kill", kill_node},     {"restart", restart_node}, {"pause", pause_node},
-                   {"resume", resume_node}, {"isolate", isolate_node}, {"rejoin", rejoin_node}};
+                   {"resume", resume_node}, {"isolate", isolate_node}, {"rejoin", rejoin_node},
+                   {"stop", stop_node},     {"start", start_node}};
     if (bytes_equal(path, bytes_of_text("/v1/lab/heal"))) {
         lab->board->isolated = 0;
         return true;
     }
-    for (size_t i = 0; i < lab->count; i++) {
+    for (size_t i = 0; i < lab->layout->count; i++) {
         for (size_t j = 0; j < sizeof actions / sizeof actions[0]; j++) {
             char wanted[64];
-            (void)snprintf(wanted, sizeof wanted, "/v1/lab/nodes/%u/%s", lab->children[i].number,
-                           actions[j].name);
+            (void)snprintf(wanted, sizeof wanted, "/v1/lab/nodes/%u/%s",
+                           lab->layout->children[i].number, actions[j].name);
             if (bytes_equal(path, bytes_of_text(wanted))) {
-                actions[j].run(lab, &lab->children[i]);
+                actions[j].run(lab, &lab->layout->children[i]);
                 return true;
             }
         }
     }
     return false;
+}
+
+/* Adds a node if the request starts the one after the last. False: `error` says why that failed. */
+static bool grow_on_request(const struct lab *lab,
+                            const struct http_request *request,
+                            char *error,
+                            size_t error_size)
+{
+    char path[64];
+    (void)snprintf(path, sizeof path, "/v1/lab/nodes/%zu/start", lab->layout->count + 1);
+    const bool is_wanted =
+        request->method == HTTP_METHOD_POST && bytes_equal(request->path, bytes_of_text(path));
+    return !is_wanted || !dev_layout_can_grow(lab->layout) ||
+           dev_layout_grow(lab->layout, error, error_size);
 }
 
 /* --- Requests --- */
@@ -119,16 +152,35 @@ static const char *state_text(const struct dev_child *child)
     return child->pid != 0 ? "running" : "exited";
 }
 
+/* Adds the outcome of the last `start`, if there was one. */
+static void describe_start(const struct dev_child *child, json_t *node)
+{
+    if (child->awaited_until_ms == 0) {
+        return;
+    }
+    const char *outcome = child->has_failed ? "failed" : "pending";
+    if (child->is_ready) {
+        outcome = child->is_idle ? "idle" : "ready";
+    }
+    (void)json_object_set_new(node, "start", json_string(outcome));
+    (void)json_object_set_new(node, "reason", json_string(child->reason));
+}
+
 static json_t *make_state(const struct lab *lab)
 {
     json_t *nodes = json_array();
-    for (size_t i = 0; i < lab->count; i++) {
-        const struct dev_child *child = &lab->children[i];
-        (void)json_array_append_new(
-            nodes,
-            json_pack("{s:i,s:o,s:s,s:b}", "number", (int)child->number, "http",
+    for (size_t i = 0; i < lab->layout->count; i++) {
+        const struct dev_child *child = &lab->layout->children[i];
+        json_t *address = child->server[0] != '\0'
+                              ? json_string(child->server)
+                              : json_sprintf("127.0.0.1:%u", (unsigned)child->port);
+        json_t *node =
+            json_pack("{s:i,s:o,s:s,s:b,s:s,s:o,s:i}", "number", (int)child->number, "http",
                       json_sprintf("127.0.0.1:%u", child->port + 1U), "state", state_text(child),
-                      "isolated", (lab_board_partition(lab->board) & bit_of(child)) != 0));
+                      "isolated", (lab_board_partition(lab->board) & bit_of(child)) != 0, "name",
+                      child->name, "address", address, "pid", (int)child->pid);
+        describe_start(child, node);
+        (void)json_array_append_new(nodes, node);
     }
     return json_pack("{s:o}", "nodes", nodes);
 }
@@ -151,8 +203,8 @@ static bool has_token(const struct lab *lab, const struct http_request *request)
 /* The page is one that a node of this cluster has served. */
 static bool is_console(const struct lab *lab, struct bytes origin)
 {
-    for (size_t i = 0; i < lab->count; i++) {
-        if (http_origin_is_at(origin, "127.0.0.1", (uint16_t)(lab->children[i].port + 1))) {
+    for (size_t i = 0; i < lab->layout->count; i++) {
+        if (http_origin_is_at(origin, "127.0.0.1", (uint16_t)(lab->layout->children[i].port + 1))) {
             return true;
         }
     }
@@ -180,6 +232,11 @@ static void serve(struct http_session *http)
                           bytes_of(NULL, 0));
         return;
     }
+    char error[400];
+    if (!grow_on_request(lab, request, error, sizeof error)) {
+        http_answer_error(http, 409, "conflict", error, bytes_of(NULL, 0));
+        return;
+    }
     const bool is_known = request->method == HTTP_METHOD_POST
                               ? act(lab, request->path)
                               : request->method == HTTP_METHOD_GET &&
@@ -187,7 +244,7 @@ static void serve(struct http_session *http)
     if (!is_known) {
         http_answer_error(http, 404, "not_found",
                           "possible here: GET /v1/lab, POST /v1/lab/heal, POST /v1/lab/nodes/N/ "
-                          "with kill, restart, pause, resume, isolate or rejoin",
+                          "with stop, kill, start, restart, pause, resume, isolate or rejoin",
                           request->path);
         return;
     }
@@ -227,25 +284,27 @@ static uint64_t no_deadline(void *context)
     return LOOP_NO_DEADLINE;
 }
 
-struct lab *lab_new(struct dev_child *children, size_t count, char *error, size_t error_size)
+struct lab *lab_new(struct dev_layout *layout, char *error, size_t error_size)
 {
     struct lab *lab = heap_alloc(sizeof *lab);
     lab->dialect = (struct http_dialect){.name = "lab", .serve = serve, .refuse = refuse};
     lab->env.monotonic_ms = now_ms;
     lab->front.env = &lab->env;
     lab->loop = loop_new(&(struct loop_owner){lab, no_turn, no_deadline});
-    lab->children = children;
-    lab->count = count;
+    lab->layout = layout;
     const struct listener_options options = {.address = {.host = "127.0.0.1"},
                                              .limits = connection_limits_default(),
                                              .owner = clients_owner(lab, opened)};
     if (listener_new(lab->loop, &options, &lab->listener, error, error_size) == Q_OK) {
-        lab->board = lab_board_create(children[0].port, listener_port(lab->listener));
+        lab->board = lab_board_create(listener_port(lab->listener));
         (void)snprintf(error, error_size, "cannot share memory: %s", strerror(errno));
     }
     if (lab->board == NULL) {
         lab_free(lab);
         return NULL;
+    }
+    for (size_t i = 0; i < NODES_MAX; i++) {
+        (void)address_parse(layout->children[i].peer, &lab->board->peers[i]); /* Or it is unused. */
     }
     return lab;
 }
@@ -255,14 +314,19 @@ void lab_free(struct lab *lab)
     if (lab == NULL) {
         return;
     }
-    for (size_t i = 0; lab->board != NULL && i < lab->count; i++) {
-        resume_node(lab, &lab->children[i]);
-        rejoin_node(lab, &lab->children[i]);
+    for (size_t i = 0; lab->board != NULL && i < lab->layout->count; i++) {
+        resume_node(lab, &lab->layout->children[i]);
+        rejoin_node(lab, &lab->layout->children[i]);
     }
     listener_close(lab->listener);
     loop_free(lab->loop);
     lab_board_close(lab->board);
     heap_free(lab);
+}
+
+const struct lab_board *lab_board_of(const struct lab *lab)
+{
+    return lab->board;
 }
 
 void lab_serve(struct lab *lab, uint32_t wait_ms)

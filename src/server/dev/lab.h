@@ -7,15 +7,18 @@
 #ifndef Q_SERVER_DEV_LAB_H
 #define Q_SERVER_DEV_LAB_H
 
-#include "server/dev/dev_child.h"
+#include "server/dev/dev_layout.h"
+#include "server/dev/lab_board.h"
 
 struct lab;
 
 /* Listens on a free port of 127.0.0.1. Call it before the children are started; it borrows them.
  * NULL: `error` says why. The caller owns the result. */
-struct lab *lab_new(struct dev_child *children, size_t count, char *error, size_t error_size);
+struct lab *lab_new(struct dev_layout *layout, char *error, size_t error_size);
 /* Resumes paused nodes and heals the partition, so that the nodes can stop. NULL is fine. */
 void lab_free(struct lab *lab);
+/* Has the lab's port and token. Borrowed until lab_free. */
+const struct lab_board *lab_board_of(const struct lab *lab);
 /* Serves the requests that come within `wait_ms`; may return sooner. */
 void lab_serve(struct lab *lab, uint32_t wait_ms);
 

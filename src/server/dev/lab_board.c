@@ -1,12 +1,12 @@
 #include "server/dev/lab_board.h"
 
 #include "base/bytes.h"
-#include "base/limits.h"
-#include "server/dev/dev_child.h"
 
 #include <fcntl.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/mman.h>
 #include <sys/random.h>
 #include <sys/stat.h>
@@ -22,7 +22,7 @@ static struct lab_board *map_board(int fd, int protection)
     return memory != MAP_FAILED ? memory : NULL;
 }
 
-struct lab_board *lab_board_create(uint16_t base_port, uint16_t port)
+struct lab_board *lab_board_create(uint16_t port)
 {
     /* Not CLOEXEC, and never closed: every node that is started later needs it. */
     const int fd = memfd_create("quorate-lab", MFD_ALLOW_SEALING);
@@ -40,7 +40,6 @@ struct lab_board *lab_board_create(uint16_t base_port, uint16_t port)
         (void)close(fd);
         return NULL;
     }
-    board->base_port = base_port;
     board->port = port;
     (void)snprintf(board->token, sizeof board->token, "%016llx%016llx", random[0], random[1]);
     return board;
@@ -71,18 +70,22 @@ uint32_t lab_board_partition(const struct lab_board *board)
 
 bool lab_board_isolates(const struct lab_board *board,
                         uint32_t partition,
-                        uint16_t port,
+                        const struct address *peer,
                         size_t cell_count,
                         size_t cell_port_step)
 {
+    size_t found = NODES_MAX;
     for (size_t place = 0; partition != 0 && place < NODES_MAX; place++) {
         for (size_t cell = 0; cell < cell_count; cell++) {
             /* The first cell has the process's own peer port (server/config/cell_config.c). */
             const size_t shift = cell == 0 ? 0 : (cell + 1) * cell_port_step;
-            if (port == board->base_port + place * DEV_PORTS_PER_NODE + 2 + shift) {
-                return (partition >> place & 1) != 0;
+            const struct address *own = &board->peers[place];
+            /* The host only decides between ring servers that have the same port. */
+            if (own->port != 0 && peer->port == own->port + shift &&
+                (found == NODES_MAX || strcmp(peer->host, own->host) == 0)) {
+                found = place;
             }
         }
     }
-    return false;
+    return found < NODES_MAX && (partition >> found & 1) != 0;
 }

@@ -9,6 +9,9 @@
 #ifndef Q_SERVER_DEV_LAB_BOARD_H
 #define Q_SERVER_DEV_LAB_BOARD_H
 
+#include "base/address.h"
+#include "base/limits.h"
+
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
@@ -16,15 +19,15 @@
 #define LAB_TOKEN_SIZE 33 /* 32 hex digits and a terminator. */
 
 struct lab_board {
-    uint16_t base_port; /* Of `quorate dev`: a port tells whose it is. */
-    uint16_t port;      /* Of the lab. */
+    struct address peers[NODES_MAX]; /* Each node's peer address; port 0 = no node. */
+    uint16_t port;                   /* Of the lab. */
     char token[LAB_TOKEN_SIZE];
     _Atomic uint32_t isolated; /* Bit i: node i + 1 is on the far side of the partition. */
 };
 
 /* For the supervisor: a board with a new token, which the processes that it starts will inherit.
  * NULL with errno set when that fails. The caller owns the result: lab_board_close. */
-struct lab_board *lab_board_create(uint16_t base_port, uint16_t port);
+struct lab_board *lab_board_create(uint16_t port);
 /* For a node: the inherited board, read-only; NULL when no supervisor has started this process. */
 struct lab_board *lab_board_open(void);
 /* NULL is fine. */
@@ -32,11 +35,11 @@ void lab_board_close(struct lab_board *board);
 
 /* The partition as it is now; 0 = there is none, or `board` is NULL. */
 uint32_t lab_board_partition(const struct lab_board *board);
-/* Whether the process that has this peer port, in any cell, is on the far side of `partition`.
+/* Whether the process that has this peer address, in any cell, is on the far side of `partition`.
  * A node that was added by hand is on the near side. */
 bool lab_board_isolates(const struct lab_board *board,
                         uint32_t partition,
-                        uint16_t port,
+                        const struct address *peer,
                         size_t cell_count,
                         size_t cell_port_step);
 

@@ -6,7 +6,7 @@
 #include "base/os/log.h"
 #include "compat/common/node/rescue_alone.h"
 #include "front/going_alone.h"
-#include "node/control/health/sight.h"
+#include "node/control/health/local_status.h"
 #include "server/server_private.h"
 
 #include <stdio.h>

@@ -116,7 +116,7 @@ static json_t *row_json(const struct rescue_row *row)
     return out;
 }
 
-static json_t *copy_json(const struct rescue_copy *copy)
+static json_t *copy_json(const struct rescue_leaderless *copy)
 {
     json_t *out = json_object();
     (void)json_object_set_new(out, "group", json_integer(copy->group));
@@ -134,8 +134,8 @@ static json_t *survivor_json(const struct recover_case *all, const struct rescue
     for (size_t i = 0; i < survey->row_count; i++) {
         (void)json_array_append_new(rows, row_json(&survey->rows[i]));
     }
-    for (size_t i = 0; i < survey->copy_count; i++) {
-        (void)json_array_append_new(copies, copy_json(&survey->copies[i]));
+    for (size_t i = 0; i < survey->leaderless_count; i++) {
+        (void)json_array_append_new(copies, copy_json(&survey->leaderless[i]));
     }
     rescue_survey_write(survey, &bytes);
     (void)json_object_set_new(out, "node", json_integer(survey->self));
@@ -283,8 +283,8 @@ static void print_copies(const struct recover_case *all,
     (void)fprintf(out,
                   "group %u, %s, leaderless: %u of its %u replicas %s left, the newest write is of "
                   "%s.\n  Writes that only lost disks held are gone%s.\n",
-                  group->group, keyspace_of(all, group->group), group->copies.count,
-                  shard->replicas.count, group->copies.count == 1 ? "is" : "are", newest,
+                  group->group, keyspace_of(all, group->group), group->leaderless.count,
+                  shard->replicas.count, group->leaderless.count == 1 ? "is" : "are", newest,
                   group->fate == RESCUE_WHOLE ? ": none of level quorum or all" : "");
 }
 

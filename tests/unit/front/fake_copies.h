@@ -3,21 +3,22 @@
 #define Q_TESTS_UNIT_FRONT_FAKE_COPIES_H
 
 #include "node/leaderless/conflicts.h"
-#include "node/leaderless/copy_status.h"
+#include "node/leaderless/replica_status.h"
 
-uint64_t node_conflict_total(const struct copies *copies)
+uint64_t node_conflict_total(const struct leaderless_shards *leaderless)
 {
-    (void)copies;
+    (void)leaderless;
     return 2;
 }
 
-size_t node_conflict_count(const struct copies *copies)
+size_t node_conflict_count(const struct leaderless_shards *leaderless)
 {
-    (void)copies;
+    (void)leaderless;
     return 1;
 }
 
-const struct node_conflict *node_conflict_at(const struct copies *copies, size_t place)
+const struct node_conflict *node_conflict_at(const struct leaderless_shards *leaderless,
+                                             size_t place)
 {
     static const struct node_conflict conflict = {.keyspace = 1,
                                                   .wall_ms = 1700000000000,
@@ -29,25 +30,28 @@ const struct node_conflict *node_conflict_at(const struct copies *copies, size_t
                                                   .value_size = 3,
                                                   .key = "k",
                                                   .value = "old"};
-    (void)copies;
+    (void)leaderless;
     (void)place;
     return &conflict;
 }
 
-void node_copy_status(const struct copies *copies, size_t place, struct copy_status *out_status)
+void node_leaderless_status(const struct leaderless_shards *leaderless,
+                            size_t place,
+                            struct leaderless_status *out_status)
 {
-    (void)copies;
+    (void)leaderless;
     *out_status =
-        (struct copy_status){.group = (group_id)(place + 2),
-                             .is_whole = place == 0,
-                             .applied = {.count = 1, .entries = {{.hlc = 9, .origin = 3}}},
-                             .last_writes = {7}};
+        (struct leaderless_status){.group = (group_id)(place + 2),
+                                   .is_whole = place == 0,
+                                   .applied = {.count = 1, .entries = {{.hlc = 9, .origin = 3}}},
+                                   .last_writes = {7}};
 }
 
-void node_copies_summary(const struct copies *copies, struct copies_summary *out_summary)
+void node_leaderless_summary(const struct leaderless_shards *leaderless,
+                             struct leaderless_summary *out_summary)
 {
-    (void)copies;
-    *out_summary = (struct copies_summary){
+    (void)leaderless;
+    *out_summary = (struct leaderless_summary){
         .count = 4,
         .forgettable = 2,
         .comparisons = 8,

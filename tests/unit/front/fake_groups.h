@@ -11,7 +11,7 @@
 #include "node/control/membership/joining.h"
 #include "node/control/rebalance/resharding.h"
 #include "node/leaderless/conflicts.h"
-#include "node/leaderless/copy_status.h"
+#include "node/leaderless/replica_status.h"
 #include "unit/front/fake_health.h"
 #include "unit/front/fake_node.h" /* First, if somebody includes this one alone. */
 #include "unit/front/fake_replica_view.h"

@@ -13,7 +13,7 @@
 #include "harness/fake_parts.h"
 #include "harness/test.h"
 #include "node/control/backup/cut.h"
-#include "node/control/health/sight.h"
+#include "node/control/health/local_status.h"
 #include "node/links/broadcast.h"
 #include "node/router/blocking/unblock.h"
 #include "node/router/map_change.h"

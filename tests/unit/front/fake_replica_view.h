@@ -3,7 +3,7 @@
 #define Q_TESTS_UNIT_FRONT_FAKE_REPLICA_VIEW_H
 
 #include "node/control/health/placement_view.h"
-#include "node/leaderless/copy_status.h"
+#include "node/leaderless/replica_status.h"
 #include "node/raft/disk_space.h"
 #include "node/raft/replica_view.h"
 #include "node/router/diagnosis.h"
@@ -13,6 +13,13 @@ void node_top_keys(struct router *router, struct top_keys *out)
 {
     (void)router;
     *out = (struct top_keys){.scanned_percent = 100};
+}
+
+void node_key_sets(const struct router *router, keyspace_id keyspace, struct key_set_samples *out)
+{
+    (void)router;
+    (void)keyspace;
+    *out = (struct key_set_samples){0};
 }
 
 size_t node_running_scripts(const struct router *router, struct running_script *out, size_t room)
@@ -52,15 +59,17 @@ const struct placement *node_placement_view(const struct node_context *ctx, keys
     return NULL;
 }
 
-size_t node_copy_count(const struct copies *copies)
+size_t node_leaderless_count(const struct leaderless_shards *leaderless)
 {
-    (void)copies;
+    (void)leaderless;
     return 1;
 }
 
-uint64_t node_copy_applied(const struct copies *copies, size_t place, group_id *out_group)
+uint64_t node_leaderless_applied(const struct leaderless_shards *leaderless,
+                                 size_t place,
+                                 group_id *out_group)
 {
-    (void)copies;
+    (void)leaderless;
     *out_group = (group_id)(place + 2);
     return 9;
 }

@@ -197,7 +197,7 @@ TEST(messages_small_large_and_empty_arrive_in_order)
     stop(&pair);
 }
 
-TEST(without_a_number_or_to_a_stranger_a_message_is_for_whoever_is_there)
+TEST(without_a_number_or_to_a_nonmember_a_message_is_for_whoever_is_there)
 {
     struct pair pair;
     start(&pair, 0);
@@ -207,13 +207,13 @@ TEST(without_a_number_or_to_a_stranger_a_message_is_for_whoever_is_there)
     EXPECT(run_until(&pair, &pair.received, 1));
     EXPECT(pair.last_from == NODE_NONE && pair.last_to == NODE_NONE);
     stop(&pair);
-    start_to(&pair, LINK_STRANGER_FIRST, 0);
+    start_to(&pair, LINK_NONMEMBER_FIRST, 0);
     EXPECT(run_until(&pair, &pair.ups, 1));
     EXPECT(send_message(&pair, 1, 1));
     EXPECT(run_until(&pair, &pair.received, 1));
     EXPECT(pair.last_from == 1 && pair.last_to == NODE_NONE);
     stop(&pair);
-    start_to(&pair, LINK_STRANGER_FIRST - 1, 0);
+    start_to(&pair, LINK_NONMEMBER_FIRST - 1, 0);
     EXPECT(run_until(&pair, &pair.ups, 1));
     EXPECT(send_message(&pair, 1, 1)); /* A number, and not of the one who is there. */
     EXPECT(run_until(&pair, &pair.downs, 1));
@@ -431,7 +431,7 @@ TEST(frames_are_sent_back_over_the_connection_that_their_receiver_has_dialled)
 
 TEST_MAIN(CASE(frames_are_sent_back_over_the_connection_that_their_receiver_has_dialled),
           CASE(messages_small_large_and_empty_arrive_in_order),
-          CASE(without_a_number_or_to_a_stranger_a_message_is_for_whoever_is_there),
+          CASE(without_a_number_or_to_a_nonmember_a_message_is_for_whoever_is_there),
           CASE(a_message_on_the_size_limit_arrives_and_one_past_it_is_not_sent),
           CASE(a_full_queue_loses_messages_instead_of_growing),
           CASE(a_control_message_overtakes_a_full_data_queue),

@@ -2,7 +2,7 @@
 #include "base/err.h"
 #include "harness/loose_world.h"
 #include "harness/node_inside.h"
-#include "node/control/health/sight.h"
+#include "node/control/health/local_status.h"
 
 static void run_until_member(node_id place)
 {
@@ -86,10 +86,10 @@ TEST(a_late_node_fills_its_replica_while_nobody_writes)
     }
     connect_3(false);
     world_run_for(&world, 4000);
-    REQUIRE(groups_copy(loose_node(3)->groups, loose_shard())->is_new);
+    REQUIRE(!leaderless_has_state(groups_leaderless(loose_node(3)->groups, loose_shard())));
     connect_3(true);
     world_run_for(&world, 3000);
-    EXPECT(!groups_copy(loose_node(3)->groups, loose_shard())->is_new);
+    EXPECT(leaderless_has_state(groups_leaderless(loose_node(3)->groups, loose_shard())));
     loose_close();
 }
 

@@ -4,9 +4,9 @@
 #include "base/err.h"
 #include "harness/loose_world.h"
 #include "harness/node_inside.h"
-#include "node/leaderless/copy_status.h"
-#include "node/leaderless/moves/moving.h"
+#include "node/leaderless/moves/life_driver.h"
 #include "node/leaderless/repair/transfer.h"
+#include "node/leaderless/replica_status.h"
 
 #include <stdio.h>
 
@@ -53,8 +53,8 @@ TEST(what_is_nowhere_to_be_had_is_said_and_not_guessed)
     /* The others have nothing of it, and 1 cannot be asked. */
     EXPECT(loose_is_refused(loose_run(2, OP_GET, LEVEL_CAUSAL, "k", NULL), "CAUSAL"));
     EXPECT(loose_holds(2, LEVEL_ONE, "k", NULL));
-    struct copies_summary summary;
-    node_copies_summary(loose_node(1)->copies, &summary);
+    struct leaderless_summary summary;
+    node_leaderless_summary(loose_node(1)->leaderless, &summary);
     EXPECT(summary.count == 1 && summary.peer_count == 2);
     EXPECT(summary.peers[0].node == 2 && summary.peers[1].node == 3);
     EXPECT(summary.peers[1].operations == 1 && summary.peers[1].bytes > 0);
@@ -68,7 +68,7 @@ TEST(what_is_nowhere_to_be_had_is_said_and_not_guessed)
 static void answer_alone(void)
 {
     for (node_id at = 1; at <= world.count; at++) {
-        loose_node(at)->ctx->options.own_copy_ms = 80;
+        loose_node(at)->ctx->options.own_replica_ms = 80;
     }
 }
 
@@ -183,8 +183,7 @@ TEST(what_was_written_an_hour_ahead_does_not_stop_quorums)
     world.judge = lose_what_copies_of_3_say;
     root_run_for(&world, 6000);
     world.places[3].wall_ahead_ms += 3600000;
-    loose_node(3)->copies->is_clock_set = false;
-    loose_node(3)->copies->clock_asked_ms = 0;
+    loose_node(3)->leaderless->clock.phase = MEDIAN_IDLE;
     root_run_for(&world, 3000);
     loose_set(3, LEVEL_ONE, "k", "later");
     world.judge = NULL;
@@ -238,7 +237,7 @@ static void be_away(uint64_t log_keep_bytes)
 TEST(who_was_away_is_sent_what_it_missed)
 {
     be_away(1 << 20);
-    EXPECT(loose_node(2)->copies->transfer_count == 0);
+    EXPECT(loose_node(2)->leaderless->transfer_count == 0);
     loose_close();
 }
 
@@ -273,8 +272,8 @@ TEST(who_has_forgotten_beats_is_sent_what_comes_next)
 TEST(who_was_away_for_too_long_is_given_the_state)
 {
     be_away(1000);
-    struct copy_status status;
-    node_copy_status(loose_node(2)->copies, 0, &status);
+    struct leaderless_status status;
+    node_leaderless_status(loose_node(2)->leaderless, 0, &status);
     EXPECT(status.log_bytes <= 4000);
     loose_close();
 }
@@ -314,13 +313,13 @@ TEST(an_idle_shard_is_silent_and_remembers_no_deletion)
     }
     root_run_for(&world, 6000);
     for (node_id at = 1; at <= 3; at++) {
-        struct copy_status status;
-        node_copy_status(loose_node(at)->copies, 0, &status);
+        struct leaderless_status status;
+        node_leaderless_status(loose_node(at)->leaderless, 0, &status);
         EXPECT(status.forgettable == 0 && status.unapplied == 0);
-        struct copies_summary summary;
-        node_copies_summary(loose_node(at)->copies, &summary);
+        struct leaderless_summary summary;
+        node_leaderless_summary(loose_node(at)->leaderless, &summary);
         EXPECT(summary.waits_for == NODE_NONE && summary.peers[0].operations == 0);
-        EXPECT(copies_pace_ms(loose_node(at)->copies) == 0);
+        EXPECT(leaderless_shards_pace_ms(loose_node(at)->leaderless) == 0);
     }
     EXPECT(loose_agrees());
     loose_close();
@@ -365,16 +364,16 @@ TEST(replicas_come_and_go_with_all_they_have)
                loose_holds(at, LEVEL_CAUSAL, "k39", "x"));
     }
     root_run_for(&world, 1000);
-    size_t copies = 0;
+    size_t shards = 0;
     for (node_id at = 1; at <= 4; at++) {
-        copies += node_copy_count(loose_node(at)->copies);
+        shards += node_leaderless_count(loose_node(at)->leaderless);
         EXPECT(loose_node(at)->control->lifecycle->unclean_count == 0);
     }
-    EXPECT(copies == 1);
+    EXPECT(shards == 1);
     loose_close();
 }
 
-/* A new copy has nothing, although its node has made some of it. */
+/* A new replica has nothing, although its node has made some of it. */
 /* Tokens ask of everybody for what is stable, also of who has never written anything. */
 TEST(a_new_replica_of_an_idle_shard_satisfies_old_tokens)
 {
@@ -438,10 +437,11 @@ TEST(a_removed_node_passes_on_what_only_it_had)
         world_cut(&world, leaver, other, false);
     }
     change_state(leaver, CLUSTER_NODE_DRAINING);
-    for (int i = 0; i < PATIENCE_MS && node_copy_count(loose_node(leaver)->copies) > 0; i++) {
+    for (int i = 0; i < PATIENCE_MS && node_leaderless_count(loose_node(leaver)->leaderless) > 0;
+         i++) {
         root_step(&world);
     }
-    EXPECT(node_copy_count(loose_node(leaver)->copies) == 0);
+    EXPECT(node_leaderless_count(loose_node(leaver)->leaderless) == 0);
     loose_settle();
     EXPECT(loose_holds(leaver == 1 ? 2 : 1, LEVEL_ONE, "k", "mine"));
     loose_close();
@@ -483,8 +483,10 @@ static size_t most_origins(void)
 {
     size_t most = 0;
     for (node_id at = 1; at <= world.count; at++) {
-        const struct copy *copy = groups_copy(loose_node(at)->groups, loose_shard());
-        most = copy != NULL && copy->core.applied.count > most ? copy->core.applied.count : most;
+        const struct leaderless_replica *replica =
+            groups_leaderless(loose_node(at)->groups, loose_shard());
+        most = replica != NULL && replica->core.applied.count > most ? replica->core.applied.count
+                                                                     : most;
     }
     return most;
 }
@@ -545,13 +547,14 @@ TEST(replicas_change_when_a_majority_knows_of_it)
     for (int i = 0; i < 5000; i++) {
         root_step(&world);
         for (node_id at = 1; at <= 5; at++) {
-            struct copy *copy =
-                loose_node(at) != NULL ? groups_copy(loose_node(at)->groups, loose_shard()) : NULL;
-            if (copy != NULL && cluster_shard_is_moving(shard_now())) {
+            struct leaderless_replica *replica =
+                loose_node(at) != NULL ? groups_leaderless(loose_node(at)->groups, loose_shard())
+                                       : NULL;
+            if (replica != NULL && cluster_shard_is_moving(shard_now())) {
                 const struct leaderless_message old = {.kind = LEADERLESS_MSG_REPORT,
                                                        .map_version = shard_now()->changed - 1,
-                                                       .applied = copy->core.applied};
-                moving_reported(copy, replicas.nodes[1], &old);
+                                                       .applied = replica->core.applied};
+                life_driver_reported(replica, replicas.nodes[1], &old);
             }
         }
     }
@@ -575,16 +578,18 @@ TEST(a_state_is_given_under_the_map_by_which_it_is_asked_for)
     struct leaderless_message question = {.kind = LEADERLESS_MSG_FETCH};
     question.map_version = loose_node(1)->ctx->view.map->version + 1;
     const size_t before = said(1, 2);
-    transfer_asked(groups_copy(loose_node(1)->groups, loose_shard()), 2, &question);
+    transfer_asked(groups_leaderless(loose_node(1)->groups, loose_shard()), 2, &question);
     EXPECT(said(1, 2) == before);
     question.map_version--;
-    transfer_asked(groups_copy(loose_node(1)->groups, loose_shard()), 2, &question);
+    transfer_asked(groups_leaderless(loose_node(1)->groups, loose_shard()), 2, &question);
     EXPECT(said(1, 2) > before);
     loose_close();
 }
 
 /* As if `from` had said so just now. */
-static void receive(struct copies *copies, node_id from, const struct leaderless_message *message)
+static void receive(struct leaderless_shards *shards,
+                    node_id from,
+                    const struct leaderless_message *message)
 {
     uint8_t bytes[16 + LEADERLESS_MESSAGE_HEAD_MAX];
     struct writer w = writer_of(bytes, sizeof bytes);
@@ -595,7 +600,7 @@ static void receive(struct copies *copies, node_id from, const struct leaderless
     struct writer size = writer_of(bytes + 8, 4);
     write_u32(&size, (uint32_t)(writer_size(&w) - 16));
     struct reader r = reader_of(bytes_of(bytes, writer_size(&w)));
-    copies_receive(copies, from, &r);
+    leaderless_shards_receive(shards, from, &r);
 }
 
 TEST(nothing_is_taken_from_who_has_left)
@@ -603,24 +608,26 @@ TEST(nothing_is_taken_from_who_has_left)
     loose_open(4, 3, 1);
     loose_set(1, LEVEL_ALL, "k", "x");
     const struct cluster_members replicas = shard_now()->replicas;
-    struct copy *copy = groups_copy(loose_node(replicas.nodes[0])->groups, loose_shard());
+    struct leaderless_replica *replica =
+        groups_leaderless(loose_node(replicas.nodes[0])->groups, loose_shard());
     const node_id stranger = outsider();
     const struct leaderless_message message = {
         .kind = LEADERLESS_MSG_STRETCH,
-        .map_version = copy->ctx->view.map->version,
-        .stretch = {.origin = stranger, .until = copy->core.applied.entries[0].hlc}};
-    receive(copy->copies, replicas.nodes[1], &message);
-    EXPECT(vector_time(&copy->core.applied, stranger) == 0);
-    EXPECT(vector_place(&copy->core.applied, stranger) == copy->core.applied.count);
+        .map_version = replica->ctx->view.map->version,
+        .stretch = {.origin = stranger, .until = replica->core.applied.entries[0].hlc}};
+    receive(replica->shards, replicas.nodes[1], &message);
+    EXPECT(vector_time(&replica->core.applied, stranger) == 0);
+    EXPECT(vector_place(&replica->core.applied, stranger) == replica->core.applied.count);
     loose_close();
 }
 
-/* The node that has begun a copy and has not got it all yet; NODE_NONE when there is none. */
+/* The node that has begun a replica and has not got it all yet; NODE_NONE when there is none. */
 static node_id who_is_new(void)
 {
     for (node_id at = 1; at <= world.count; at++) {
-        const struct copy *copy = groups_copy(loose_node(at)->groups, loose_shard());
-        if (copy != NULL && copy->is_new) {
+        const struct leaderless_replica *replica =
+            groups_leaderless(loose_node(at)->groups, loose_shard());
+        if (replica != NULL && !leaderless_has_state(replica)) {
             return at;
         }
     }
@@ -641,11 +648,11 @@ TEST(a_new_replica_says_that_it_has_had_nothing)
     const struct leaderless_message question = {
         .kind = LEADERLESS_MSG_ASK, .number = 1, .key = bytes_of_text("k")};
     const size_t before = said(new, from);
-    struct copy *copy = groups_copy(loose_node(new)->groups, loose_shard());
-    copy->core.applied.entries[0].hlc = 7;
-    receive(copy->copies, from, &question);
+    struct leaderless_replica *replica = groups_leaderless(loose_node(new)->groups, loose_shard());
+    replica->core.applied.entries[0].hlc = 7;
+    receive(replica->shards, from, &question);
     struct reader r =
-        reader_of(buf_bytes(&links_peer(copy->copies->links, from)->leaderless->said));
+        reader_of(buf_bytes(&links_peer(replica->shards->links, from)->leaderless->said));
     (void)read_bytes(&r, before);
     const size_t size = read_u32(&r);
     (void)read_u32(&r);
@@ -655,7 +662,7 @@ TEST(a_new_replica_says_that_it_has_had_nothing)
     loose_close();
 }
 
-/* The map says that its copy goes; the log does not say that it has gone. */
+/* The map says that its replica goes; the log does not say that it has gone. */
 TEST(who_dies_while_its_copy_goes_is_rid_of_it_all_the_same)
 {
     node_id leaver = 1;
@@ -670,28 +677,31 @@ TEST(who_dies_while_its_copy_goes_is_rid_of_it_all_the_same)
     }
     world.places[leaver].disk_holds = true;
     change_state(leaver, CLUSTER_NODE_DRAINING);
-    const struct copy *copy = groups_copy(loose_node(leaver)->groups, loose_shard());
-    for (int i = 0; i < PATIENCE_MS && copy->drained_ticket == 0; i++) {
+    const struct leaderless_replica *replica =
+        groups_leaderless(loose_node(leaver)->groups, loose_shard());
+    for (int i = 0; i < PATIENCE_MS && replica->drained_ticket == 0; i++) {
         root_step(&world);
     }
     root_run_for(&world, 1000);
     REQUIRE(cluster_members_have(&shard_now()->abandoned, leaver)); /* Until its log says so. */
     world.places[leaver].disk_holds = false;
     for (int i = 0;
-         i < PATIENCE_MS && wal_durable(loose_node(leaver)->ctx->wal) < copy->drained_ticket; i++) {
+         i < PATIENCE_MS && wal_durable(loose_node(leaver)->ctx->wal) < replica->drained_ticket;
+         i++) {
         root_step(&world);
     }
     world.places[leaver].disk_holds = true;
-    for (int i = 0; i < PATIENCE_MS && node_copy_count(loose_node(leaver)->copies) > 0; i++) {
+    for (int i = 0; i < PATIENCE_MS && node_leaderless_count(loose_node(leaver)->leaderless) > 0;
+         i++) {
         root_step(&world);
     }
-    REQUIRE(node_copy_count(loose_node(leaver)->copies) == 0);
+    REQUIRE(node_leaderless_count(loose_node(leaver)->leaderless) == 0);
     root_run_for(&world, 1000);
     world_crash(&world, leaver, SIZE_MAX);
     world.places[leaver].disk_holds = false;
     root_start(&world, leaver);
     root_run_for(&world, 3000);
-    EXPECT(node_copy_count(loose_node(leaver)->copies) == 0);
+    EXPECT(node_leaderless_count(loose_node(leaver)->leaderless) == 0);
     loose_close();
 }
 
@@ -702,11 +712,11 @@ TEST(who_has_nothing_answers_only_who_has_something)
     const struct cluster_members replicas = shard_now()->replicas;
     const node_id other = outsider();
     struct leaderless_message report = {.kind = LEADERLESS_MSG_REPORT, .is_done = true};
-    receive(loose_node(other)->copies, replicas.nodes[0], &report);
+    receive(loose_node(other)->leaderless, replicas.nodes[0], &report);
     EXPECT(said(other, replicas.nodes[0]) == 0);
     report.applied =
-        groups_copy(loose_node(replicas.nodes[0])->groups, loose_shard())->core.applied;
-    receive(loose_node(other)->copies, replicas.nodes[0], &report);
+        groups_leaderless(loose_node(replicas.nodes[0])->groups, loose_shard())->core.applied;
+    receive(loose_node(other)->leaderless, replicas.nodes[0], &report);
     EXPECT(said(other, replicas.nodes[0]) > 0);
     loose_close();
 }

@@ -82,8 +82,8 @@ TEST(a_keyspace_has_more_shards_and_then_fewer)
     loose_settle();
     EXPECT(root_map(&world)->keyspace_count == 2);
     root_run_for(&world, 10000); /* Nobody has anything to say any more. */
-    EXPECT(copies_pace_ms(loose_node(1)->copies) == 0 &&
-           copies_pace_ms(loose_node(3)->copies) == 0);
+    EXPECT(leaderless_shards_pace_ms(loose_node(1)->leaderless) == 0 &&
+           leaderless_shards_pace_ms(loose_node(3)->leaderless) == 0);
     loose_close();
 }
 

@@ -32,7 +32,7 @@ async function askLab(base: string, path: string, method = "GET"): Promise<LabNo
 type Process = LabNode & { member?: Member };
 
 function NodeCard(props: { node: Process; replica?: Replica; act: (path: string) => void }) {
-  const { number, state, isolated, member, http } = props.node;
+  const { number, state, isolated, member, http, address } = props.node;
   const name = `Node ${member?.number ?? number}`;
   const raft = state === "running" ? props.replica?.raft : undefined;
   const isAlive = state === "running" || state === "paused";
@@ -61,7 +61,7 @@ function NodeCard(props: { node: Process; replica?: Replica; act: (path: string)
         </span>
       </div>
       <p class="muted small">
-        {http}
+        {props.node.name === name.toLowerCase() ? http : `${props.node.name} at ${address}`}
         {raft && ` · term ${raft.term} · commit ${raft.commit}`}
       </p>
       <div class="buttons">

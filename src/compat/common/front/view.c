@@ -2,8 +2,9 @@
 
 #include "base/check.h"
 #include "compat/common/node/map_rebuild.h"
+#include "node/control/health/local_status.h"
 #include "node/control/health/routing.h"
-#include "node/control/health/sight.h"
+#include "node/control/membership/claims.h"
 #include "node/node_status.h"
 
 #include <stdio.h>
@@ -108,7 +109,9 @@ bool view_explain_wait(const struct node *node, char out[VIEW_REASON_SIZE_MAX])
     struct node_status status;
     node_status(node, &status);
     const char *rebuild = strstr(status.waiting_for, MAP_REBUILD_WAITS);
-    const char *other = status.booted ? "" : status.waiting_for;
+    const char *other = node_refuses_writes(node->ctx) ? VIEW_SPLIT_BRAIN
+                        : status.booted                ? ""
+                                                       : status.waiting_for;
     (void)snprintf(out, VIEW_REASON_SIZE_MAX, "%s", rebuild != NULL ? rebuild : other);
     return rebuild != NULL;
 }

@@ -24,11 +24,19 @@ bool view_has(const struct cluster_node *member);
 #define VIEW_REASON_SIZE_MAX 1536
 /* Clients compare the whole answer that has this text, so nothing is added to it. */
 #define VIEW_NO_QUORUM "no quorum for view changes"
+#define VIEW_COPYING   "this node is still copying its keys; stop no other replica yet"
+#define VIEW_NO_WRITES "writes are refused"
+#define VIEW_SPLIT_BRAIN                                                                           \
+    "split brain: these nodes founded a new cluster while a member of the older one was away. To " \
+    "return to the older cluster, stop all nodes of this one and start them on empty data "        \
+    "directories. To choose, restart this node with --http HOST:PORT and run quorate split-brain " \
+    "status --url HOST:PORT"
 
 /* `text`, followed by the addresses of the members that cannot be reached, if there are any. */
 void view_name_silent(const struct node *node, const char *text, char out[VIEW_REASON_SIZE_MAX]);
 /* What the node waits for before it is in a cluster, or before the map can be rebuilt, with the
- * members that are missing; empty when it waits for nothing. True: for a rebuild. */
+ * members that are missing, or that there is a split brain; empty when it waits for nothing. True:
+ * for a rebuild. */
 bool view_explain_wait(const struct node *node, char out[VIEW_REASON_SIZE_MAX]);
 
 #endif

@@ -5,6 +5,7 @@
 #include "base/os/heap.h"
 #include "base/os/log.h"
 #include "compat/common/node/private.h"
+#include "compat/common/node/seating.h"
 #include "node/context/context.h"
 #include "node/control/state.h"
 #include "node/router/map_change.h"
@@ -121,8 +122,33 @@ static void ask(struct control *control, struct own_asking *asking)
     change_map(control->router, asking, &command);
 }
 
+/* The first shard is the largest, so its size shows another number of replicas. */
+static void warn_of_other_layout(const struct node_context *ctx)
+{
+    const struct own_keyspace *own = &ctx->options.own;
+    const struct bytes name = cluster_name_bytes(&own->keyspace.name);
+    struct cluster_members first;
+    if (ctx->identity.map.version == 0 || own->keyspace.shard_count == 0 ||
+        !node_seats_of(ctx, name, 0, &first)) {
+        return;
+    }
+    const unsigned shards = cluster_map_keyspace_by_name(ctx->view.map, name)->shard_count;
+    if (shards != own->keyspace.shard_count || first.count != own->shards[0].count) {
+        log_event(LOG_WARN, "layout_kept",
+                  "requested_shards=%u requested_replicas=%u shards=%u replicas=%u reason=\"%s\"",
+                  (unsigned)own->keyspace.shard_count, (unsigned)own->shards[0].count, shards,
+                  (unsigned)first.count,
+                  "the data directory holds a cluster, which VIEW, SHARD_COUNT and K do not "
+                  "rearrange; for a new one, start all nodes on empty data directories");
+    }
+}
+
 void own_keyspace_turn(struct control *control)
 {
+    if (!control->policy->has_compared_layout) {
+        control->policy->has_compared_layout = true;
+        warn_of_other_layout(control->ctx);
+    }
     if (!is_wanted(control->ctx)) {
         return;
     }

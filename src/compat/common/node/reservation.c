@@ -3,11 +3,11 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "node/context/context.h"
-#include "node/control/health/sight.h"
+#include "node/control/health/local_status.h"
 #include "node/control/state.h"
 #include "node/links/join_message.h"
+#include "node/links/nonmembers.h"
 #include "node/links/peers.h"
-#include "node/links/strangers.h"
 
 /* For the newer map to arrive, or after a try that came to nothing. */
 #define AGAIN_MS 200
@@ -81,7 +81,7 @@ static void invite(struct control *control, struct peer *peer)
     join_who_write(&w, &self);
     Q_CHECK(err == Q_OK && !w.failed);
     peer->control->invite_at_ms = control->ctx->now_ms + INVITE_ASK_EVERY_MS;
-    strangers_tell(control->links, &peer->address, PEER_WHO, bytes_of(body, writer_size(&w)));
+    nonmembers_tell(control->links, &peer->address, PEER_WHO, bytes_of(body, writer_size(&w)));
 }
 
 /* A node that was added without a list knows nobody when it restarts with an empty directory. It

@@ -10,8 +10,8 @@
 #include "node/control/membership/membership.h"
 #include "node/control/state.h"
 #include "node/links/join_message.h"
+#include "node/links/nonmembers.h"
 #include "node/links/peers.h"
-#include "node/links/strangers.h"
 #include "node/raft/groups.h"
 #include "node/raft/liveness.h"
 #include "node/raft/replica.h"
@@ -126,7 +126,7 @@ static void answer(struct control *control, node_id to, const struct probe *prob
     if (to != NODE_NONE) {
         send(control, to, PEER_PROBE_ANSWER, body);
     } else {
-        strangers_tell(control->links, &probe->sender, PEER_PROBE_ANSWER, body);
+        nonmembers_tell(control->links, &probe->sender, PEER_PROBE_ANSWER, body);
     }
 }
 
@@ -155,7 +155,12 @@ static void answer_as_empty(struct control *control,
                             const struct probe *probe)
 {
     /* With the member's nonce it is the member, and has only not got its map yet. */
-    if (cluster_id == 0 || probe->member_nonce == control->ctx->identity.nonce) {
+    const bool is_member = probe->member_nonce == control->ctx->identity.nonce;
+    if (cluster_id != 0 && !probe->is_leaving &&
+        (is_member || control->ctx->options.contact_count > 0)) {
+        joining_ask_member(control, &probe->sender); /* Its contacts may have been emptied too. */
+    }
+    if (cluster_id == 0 || is_member) {
         return;
     }
     if (!probe->is_leaving) {

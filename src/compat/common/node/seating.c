@@ -5,7 +5,7 @@
 #include "compat/common/node/private.h"
 #include "compat/common/node/reservation.h"
 #include "node/context/context.h"
-#include "node/control/health/sight.h"
+#include "node/control/health/local_status.h"
 #include "node/control/state.h"
 #include "node/links/peers.h"
 #include "node/raft/liveness.h"
@@ -301,6 +301,35 @@ static void reach_end(struct seating *seating)
     wait_for_peers(seating);
 }
 
+static bool is_wanted(const struct seating *seating, node_id id)
+{
+    bool is_found = false;
+    for (size_t i = 0; i < seating->shard_count && !is_found; i++) {
+        is_found = cluster_members_have(&seating->shards[i], id);
+    }
+    return is_found;
+}
+
+/* A node that has restarted empty since the wish was made takes its predecessor's place in it. */
+static void follow_replacements(struct seating *seating)
+{
+    const struct cluster_map *map = seating->control->ctx->view.map;
+    for (size_t n = 0; n < map->node_count; n++) {
+        const struct cluster_node *node = &map->nodes[n];
+        if (node->replaces == NODE_NONE || is_wanted(seating, node->id)) {
+            continue;
+        }
+        for (size_t i = 0; i < seating->shard_count; i++) {
+            for (size_t k = 0; k < seating->shards[i].count; k++) {
+                if (seating->shards[i].nodes[k] == node->replaces) {
+                    seating->shards[i].nodes[k] = node->id;
+                    seating->has_told[i] = false;
+                }
+            }
+        }
+    }
+}
+
 /* Whatever is to be done next for the map to be as it is wanted. */
 static void go_on(struct seating *seating)
 {
@@ -310,6 +339,9 @@ static void go_on(struct seating *seating)
     if (seating->shard_count == 0) {
         reach_end(seating);
         return;
+    }
+    if (seating->plan == NULL) {
+        follow_replacements(seating); /* An owner with a `plan` is told to plan again. */
     }
     for (size_t i = 0; i < seating->shard_count; i++) {
         if (!are_ready(map, &seating->shards[i])) {

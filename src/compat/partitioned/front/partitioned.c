@@ -6,8 +6,10 @@
 #include "db/reply.h"
 #include "front/acl/http_access.h"
 #include "front/http/http_answer.h"
+#include "node/control/health/readiness.h"
 #include "node/control/membership/claims.h"
 #include "node/control/membership/joining.h"
+#include "node/control/membership/membership.h"
 
 #define NAME       "partitioned"
 #define PATH       "/kvs"
@@ -134,6 +136,20 @@ static group_id own_group(const struct front *front, const struct partitioning *
     return CLUSTER_GROUP_ROOT;
 }
 
+/* False: answered. */
+static bool has_own_keys(struct http_session *http, const struct partitioning *partitions)
+{
+    const struct front *front = http->session->front;
+    const group_id group = own_group(front, partitions);
+    if (group != CLUSTER_GROUP_ROOT &&
+        node_awaits_keys(front->node->control,
+                         cluster_map_shard(node_map(front->node->ctx), group))) {
+        partitioned_refuse(http, 503, VIEW_COPYING);
+        return false;
+    }
+    return true;
+}
+
 static void count_keys(struct http_session *http, const struct partitioning *partitions);
 
 static void on_counted(struct node_request *request, struct bytes reply)
@@ -157,6 +173,9 @@ static void on_counted(struct node_request *request, struct bytes reply)
 static void count_keys(struct http_session *http, const struct partitioning *partitions)
 {
     const struct front *front = http->session->front;
+    if (!has_own_keys(http, partitions)) {
+        return;
+    }
     http->node_request =
         (struct node_request){.request = {.op = OP_DBSIZE,
                                           .level = LEVEL_ONE,
@@ -168,6 +187,9 @@ static void count_keys(struct http_session *http, const struct partitioning *par
 
 static void tell_own(struct http_session *http, const struct partitioning *partitions)
 {
+    if (!has_own_keys(http, partitions)) {
+        return;
+    }
     uint16_t own = 0;
     (void)find_own(http->session->front->node->ctx, partitions, &own);
     http_answer_json(
@@ -254,7 +276,9 @@ static bool is_in_view(struct http_session *http, struct partitioning *out_parti
         }
         partitioned_refuse(http, 404, NOT_MEMBER);
     } else if ((front->awaits_invite || node_is_outside(front->node->control)) &&
-               !node_is_claimed(front->node->control) && !view_explain_wait(front->node, wait)) {
+               !node_is_claimed(front->node->control) &&
+               !membership_is_blocked(front->node->control) &&
+               !view_explain_wait(front->node, wait)) {
         partitioned_refuse(http, 404, NOT_MEMBER);
     } else {
         partitioned_refuse(http, 503, "the nodes of the view have not found each other yet");

@@ -17,11 +17,13 @@
  */
 #include "base/check.h"
 #include "base/os/heap.h"
+#include "compat/common/front/view.h"
 #include "compat/partitioned/front/partitioned.h"
 #include "db/reply.h"
 #include "front/http/http_answer.h"
 #include "front/http/json_text.h"
 #include "node/context/causal.h"
+#include "node/control/membership/claims.h"
 
 #define ALL_MS    800 /* For a request. */
 #define TRY_MS    250 /* For one question. */
@@ -328,6 +330,10 @@ void partitioned_serve_key(struct http_session *http)
     const char *wrong = read_request(http, work);
     if (wrong != NULL) {
         fail(http, 404, wrong);
+        return;
+    }
+    if (op != OP_GET && node_refuses_writes(http->session->front->node->ctx)) {
+        fail(http, 503, VIEW_NO_WRITES);
         return;
     }
     enter(http, FINDING, LEVEL_CAUSAL);

@@ -22,7 +22,7 @@
 #include "compat/partitioned/front/partitioned.h"
 #include "front/going_alone.h"
 #include "front/http/http_answer.h"
-#include "node/control/health/sight.h"
+#include "node/control/health/local_status.h"
 
 /* Clients are answered after 15 s at the latest. */
 #define ANSWER_MS 14000
@@ -216,7 +216,9 @@ static void on_seated(struct seating *seating)
     if (result != Q_OK && go_on_alone(change)) {
         return;
     }
-    if (result == Q_OK || (result == Q_ESTALE && ++change->tries < TRIES_MAX)) {
+    /* Each wish is made from a map, so a refusal also means that the map has changed. */
+    const bool is_outdated = result == Q_ESTALE || result == Q_EINVAL;
+    if (result == Q_OK || (is_outdated && ++change->tries < TRIES_MAX)) {
         go_on(change);
         return;
     }

@@ -5,7 +5,7 @@
 #include "db/reply.h"
 #include "front/http/http_answer.h"
 #include "front/http/json_text.h"
-#include "node/control/health/sight.h"
+#include "node/control/health/local_status.h"
 #include "wire/frame.h"
 
 #include <stdio.h>

@@ -53,7 +53,10 @@ struct replicas_node {
     atomic_uint member; /* Its number in the cluster map; 0 = not known yet. */
     bool is_failed;     /* Somebody wants it dead. */
     bool is_empty;      /* It was started without data, and is not a member yet. */
-    size_t killers;     /* Threads that wait for the end of its process. */
+    atomic_bool
+        is_refilling;    /* It was started without data, and has not been seen with its keys. */
+    bool is_placeholder; /* It is failed and has no data; its process only says so to the others. */
+    size_t killers;      /* Threads that wait for the end of its process. */
     struct resp_connection *kept[REPLICAS_CONNECTIONS_MAX]; /* Owned. */
     size_t kept_count;
 };
@@ -65,7 +68,7 @@ struct replicas {
     struct dev_launch launch;
     size_t count;
     atomic_bool is_stopping;
-    bool is_founded; /* A node without data must not found a cluster. Main thread only. */
+    atomic_bool is_founded; /* A node without data must not found a cluster. */
     /* Has the main thread call replicas_look_after soon. Under `lock`; NULL without a loop. */
     void (*wake)(void *context);
     void *wake_context;
@@ -111,6 +114,8 @@ void replicas_find_members(struct replicas *replicas, size_t requested);
 void replicas_note_founded(struct replicas *replicas);
 /* Whether the node's directory belongs to a cluster. */
 bool replicas_has_data(const struct replicas *replicas, size_t place);
+/* It has no data, and none that is only partly deleted. */
+bool replicas_is_erased(const struct replicas *replicas, size_t place);
 /* It runs, and has no data yet. */
 bool replicas_is_joining(struct replicas *replicas, size_t place);
 bool replicas_has_joiners(struct replicas *replicas);
@@ -139,6 +144,8 @@ bool replicas_view_has_quorum(const struct replicas_view *view);
 bool replicas_view_can_move(const struct replicas_view *view);
 /* Every shard that can be moved has its replicas on live nodes, as far as there are enough. */
 bool replicas_view_is_placed(const struct replicas_view *view);
+/* Alive, and not waiting for its keys after a start without data. May ask the nodes. */
+bool replicas_is_restored(struct replicas *replicas, size_t place);
 /* Whether an element of `shards` of a map or a status page is of REPLICAS_KEYSPACE. */
 bool replicas_is_own_shard(const json_t *shard);
 /* Asks one node after the other for a change of the map. The status of the answer that counts; 503
@@ -174,7 +181,8 @@ enum replicas_stage {
     REPLICAS_SERVING, /* Some nodes serve the keyspace. */
     REPLICAS_COMPLETE /* All nodes are members, and have their share of the keys. */
 };
-/* One step of the start: replaces lost members, and makes the keyspace if there is none. */
+/* One step of the start, or of a new one after all data was deleted: replaces lost members, and
+ * makes the keyspace if there is none. */
 enum replicas_stage replicas_open(struct replicas *replicas);
 /* Whatever is asked for; blocks. Any thread. */
 void replicas_carry_out(struct replicas *replicas,

@@ -32,6 +32,12 @@ bool replicas_has_data(const struct replicas *replicas, size_t place)
     return has_file(replicas, place, "map");
 }
 
+bool replicas_is_erased(const struct replicas *replicas, size_t place)
+{
+    const bool has_never_joined = replicas->nodes[place].member == 0;
+    return !has_file(replicas, place, has_never_joined ? "map" : ".");
+}
+
 /* 0 when there is no valid file. */
 static size_t load_count(const struct replicas *replicas)
 {

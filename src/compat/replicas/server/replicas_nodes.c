@@ -15,6 +15,8 @@
 
 #define LOOK_MS 10
 #define STOP_MS 10000 /* From TERM to KILL. */
+/* For whoever is deleting the rest of the node's directory. */
+#define PLACEHOLDER_DELAY_MS 500
 
 static void pause_ms(int time_ms)
 {
@@ -89,12 +91,18 @@ static void start(struct replicas *replicas, size_t place)
     char **flags = heap_alloc((launch.flag_count + 1) * sizeof *flags);
     memcpy(flags, launch.flags, launch.flag_count * sizeof *flags);
     launch.flags = flags;
-    node->is_empty = replicas->is_founded && !replicas_has_data(replicas, place) &&
+    node->is_placeholder = node->is_failed;
+    node->is_empty = !node->is_placeholder && replicas->is_founded &&
+                     !replicas_has_data(replicas, place) &&
                      write_join_flag(replicas, join, sizeof join);
-    if (node->is_empty) {
-        node->member = 0;
+    char await_invite[] = "--await-invite";
+    if (node->is_empty || node->is_placeholder) {
         launch.cluster = "";
-        flags[launch.flag_count++] = join;
+        flags[launch.flag_count++] = node->is_empty ? join : await_invite;
+    }
+    if (!replicas_has_data(replicas, place)) {
+        node->member = 0;
+        node->is_refilling = true;
         (void)mkdir(node->child.directory, 0700); /* If it fails, so does the start. */
     }
     char error[400];
@@ -118,21 +126,73 @@ static void report_end(const struct replicas_node *node, int status)
               WIFEXITED(status) ? WEXITSTATUS(status) : 0, last, node->child.directory);
 }
 
+/* Ends a process that has no data, so that it can be started with other flags. */
+static void end_empty(struct replicas_node *node)
+{
+    int status = 0;
+    while (node->child.pid != 0 && !dev_child_reap(&node->child, &status)) {
+        (void)kill(node->child.pid, SIGKILL);
+        pause_ms(1);
+    }
+    node->is_empty = false;
+    node->is_placeholder = false;
+}
+
+/* With no member running and no directory left, there is no cluster to join. */
+static void found_anew_if_lost(struct replicas *replicas)
+{
+    for (size_t i = 0; i < replicas->count; i++) {
+        const struct replicas_node *node = &replicas->nodes[i];
+        if (!replicas->is_founded ||
+            (node->child.pid != 0 && !node->is_empty && !node->is_placeholder) ||
+            replicas_has_data(replicas, i)) {
+            return;
+        }
+    }
+    replicas->is_founded = false;
+    replicas->map_version = 0;
+    for (size_t i = 0; i < replicas->count; i++) {
+        end_empty(&replicas->nodes[i]);
+    }
+}
+
+/* A joining node may need the cluster map rebuilt, and that needs an answer from every address. So
+ * meanwhile failed nodes without data get a placeholder process. */
+static bool needs_placeholders(const struct replicas *replicas)
+{
+    for (size_t i = 0; i < replicas->count; i++) {
+        const struct replicas_node *node = &replicas->nodes[i];
+        if (node->is_empty && node->child.pid != 0 && !replicas_has_data(replicas, i)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void replicas_look_after(struct replicas *replicas)
 {
     (void)pthread_mutex_lock(&replicas->lock);
     const uint64_t now_ms = clock_monotonic_ms();
+    found_anew_if_lost(replicas);
+    const bool has_placeholders = needs_placeholders(replicas);
     for (size_t i = 0; i < replicas->count && !replicas->is_stopping; i++) {
         struct replicas_node *node = &replicas->nodes[i];
         int status = 0;
         if (node->killers > 0) {
             continue; /* replicas_kill reaps it. */
         }
+        if (node->is_placeholder && !(node->is_failed && has_placeholders)) {
+            end_empty(node);
+        }
+        const bool is_to_run =
+            !node->is_failed || (has_placeholders && replicas_is_erased(replicas, i));
+        if (!is_to_run) {
+            node->child.restart_at_ms = now_ms + PLACEHOLDER_DELAY_MS;
+        }
         if (dev_child_reap(&node->child, &status)) {
             report_end(node, status);
             dev_child_plan_restart(&node->child, now_ms);
-        } else if (node->child.pid == 0 && !node->is_failed &&
-                   now_ms >= node->child.restart_at_ms) {
+        } else if (node->child.pid == 0 && is_to_run && now_ms >= node->child.restart_at_ms) {
             start(replicas, i);
         }
     }
@@ -182,7 +242,7 @@ bool replicas_is_alive(struct replicas *replicas, size_t place)
 {
     const struct replicas_node *node = &replicas->nodes[place];
     (void)pthread_mutex_lock(&replicas->lock);
-    const bool is_alive = node->child.pid != 0 && !node->is_failed;
+    const bool is_alive = node->child.pid != 0 && !node->is_failed && !node->is_placeholder;
     (void)pthread_mutex_unlock(&replicas->lock);
     return is_alive;
 }

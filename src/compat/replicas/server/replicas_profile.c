@@ -37,6 +37,7 @@ static const struct profile_setting settings[] = {
     /* With a factor of one, the shards of a deleted directory begin empty after so long. */
     {"give-up-lost", "true"},
     {"dead-after-ms", "3000"},
+    {"rebuild-map", "true"}, /* The deleted directories may be those of most voters. */
 };
 
 /* Not passed on: this process's own, ... */

@@ -135,7 +135,11 @@ static void on_signal(uv_signal_t *handle, int number)
 static void run_replacement(uv_work_t *work)
 {
     struct replicas_server *server = work->data;
-    replicas_replace_lost(&server->replicas);
+    if (server->replicas.is_founded) {
+        replicas_replace_lost(&server->replicas);
+    } else {
+        (void)replicas_open(&server->replicas); /* Repeated until is_founded is set. */
+    }
 }
 
 static void replacement_done(uv_work_t *work, int status)
@@ -149,7 +153,8 @@ static void on_look(uv_timer_t *timer)
 {
     struct replicas_server *server = timer->data;
     replicas_look_after(&server->replicas);
-    if (!server->is_replacing && replicas_has_joiners(&server->replicas)) {
+    if (!server->is_replacing &&
+        (!server->replicas.is_founded || replicas_has_joiners(&server->replicas))) {
         server->is_replacing = true;
         server->replacement.data = server;
         const int queued = uv_queue_work(loop_uv(server->loop), &server->replacement,

@@ -22,10 +22,14 @@
 /* Exists while the client's factor is one and the cluster map may say two. */
 #define RAISED_FILE "factor-raised"
 
+#define NOT_REFILLED                                                                               \
+    "The node is started, and does not have its keys yet; if other nodes are failed, recover them"
+
 #define ON_ALL_NODES "{\"rf\":\"all\"}"
+/* planner_ranks.c spreads 28 shards evenly over any number of nodes. */
 #define CREATE                                                                                     \
     "{\"name\":\"" REPLICAS_KEYSPACE "\",\"number\":1,\"engine\":\"leaderless\","                  \
-    "\"placement\":\"ring\",\"shards\":16,\"rf\":\"all\"}"
+    "\"placement\":\"ring\",\"shards\":28,\"rf\":\"all\"}"
 
 _Static_assert(REPLICAS_KEYSPACE_NUMBER == 1, "CREATE says so, too");
 
@@ -144,6 +148,7 @@ enum replicas_stage replicas_open(struct replicas *replicas)
     replicas_view_init(&view, replicas);
     enum replicas_stage stage = view.has_keyspace ? REPLICAS_SERVING : REPLICAS_STARTING;
     if (view.map != NULL && !view.has_keyspace) {
+        forget_raised_factor(replicas);
         (void)replicas_change_map(replicas, "POST", "/v1/cluster/keyspaces", CREATE);
     }
     if (view.has_all && !view.is_default_everywhere) {
@@ -156,6 +161,9 @@ enum replicas_stage replicas_open(struct replicas *replicas)
     if (view.has_all && !restore_factor(replicas) && replicas_view_is_placed(&view) &&
         replicas_catch_up(replicas, view.live_places, 0)) {
         stage = REPLICAS_COMPLETE;
+        for (size_t i = 0; i < replicas->count; i++) {
+            replicas->nodes[i].is_refilling = false;
+        }
     }
     replicas_view_deinit(&view);
     return stage;
@@ -262,6 +270,9 @@ static void fail(struct replicas *replicas, size_t place)
 
 static const char *explain_late_recovery(struct replicas *replicas, size_t place)
 {
+    if (!replicas_has_data(replicas, place)) {
+        return NOT_REFILLED;
+    }
     json_t *status = replicas_status(replicas, place);
     const bool is_serving = status != NULL;
     json_decref(status);
@@ -275,7 +286,8 @@ static const char *recover(struct replicas *replicas, size_t place)
 {
     bool needs_replicas = !replicas_has_data(replicas, place);
     replicas_revive(replicas, place);
-    if (!replicas_catch_up(replicas, 1U << place, clock_monotonic_ms() + SETTLE_MS)) {
+    const uint64_t until_ms = clock_monotonic_ms() + SETTLE_MS;
+    if (!replicas_catch_up(replicas, 1U << place, until_ms)) {
         return explain_late_recovery(replicas, place);
     }
     if (replicas_is_failed(replicas, place)) {
@@ -288,6 +300,11 @@ static const char *recover(struct replicas *replicas, size_t place)
     }
     if ((needs_replicas || replicas_is_full(replicas)) && settle(replicas) == PLACEMENT_TOO_SLOW) {
         return "The node serves; replicas are still being moved";
+    }
+    while (!replicas_is_restored(replicas, place)) {
+        if (!may_wait(replicas, until_ms)) {
+            return NOT_REFILLED;
+        }
     }
     return NULL;
 }
@@ -314,7 +331,7 @@ void replicas_carry_out(struct replicas *replicas,
         answer->node_count = replicas->count;
         for (uint32_t i = 0; i < replicas->count; i++) {
             answer->nodes[i] = i;
-            answer->is_alive[i] = replicas_is_alive(replicas, i);
+            answer->is_alive[i] = replicas_is_restored(replicas, i);
         }
         break;
     case REPLICAS_STRATEGY: set_strategy(replicas, request, answer); break;

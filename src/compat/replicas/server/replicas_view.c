@@ -180,8 +180,11 @@ bool replicas_view_is_placed(const struct replicas_view *view)
     for (size_t i = 0; i < json_array_size(members); i++) {
         normal += has_text(json_array_get(members, i), "state", "normal") ? 1 : 0;
     }
-    bool is_done = view->has_keyspace && is_placed(view, json_object_get(view->map, "map_group"),
-                                                   cluster_voters_wanted(normal));
+    /* The voters of a rebuilt map do not grow back onto failed nodes. */
+    const json_t *voters = json_object_get(view->map, "map_group");
+    bool is_done = view->has_keyspace && view->live_count > 0 &&
+                   (is_placed(view, voters, cluster_voters_wanted(normal)) ||
+                    is_placed(view, voters, cluster_voters_wanted(view->live_count)));
     const json_t *shards = json_object_get(view->map, "shards");
     for (size_t i = 0; i < json_array_size(shards) && is_done; i++) {
         const json_t *shard = json_array_get(shards, i);
@@ -193,6 +196,49 @@ bool replicas_view_is_placed(const struct replicas_view *view)
         is_done = holds_keys(view, view->live[i]);
     }
     return is_done;
+}
+
+/* One of the members has the address of `member`: it is that one, or a predecessor. */
+static bool has_address_of(const struct replicas_view *view, const json_t *members, uint32_t member)
+{
+    const json_t *address = json_object_get(cluster_node(view->map, member), "address");
+    for (size_t i = 0; i < json_array_size(members); i++) {
+        const json_t *other =
+            cluster_node(view->map, json_integer_value(json_array_get(members, i)));
+        if (json_equal(json_object_get(other, "address"), address)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool has_its_shards(const struct replicas_view *view, uint32_t member)
+{
+    const json_t *shards = json_object_get(view->map, "shards");
+    for (size_t i = 0; i < json_array_size(shards); i++) {
+        const json_t *shard = json_array_get(shards, i);
+        const bool is_due =
+            view->factor == 0 || has_address_of(view, json_object_get(shard, "target"), member);
+        if (replicas_is_own_shard(shard) && is_due &&
+            !cluster_list_has(json_object_get(shard, "replicas"), member)) {
+            return false;
+        }
+    }
+    return view->has_keyspace;
+}
+
+bool replicas_is_restored(struct replicas *replicas, size_t place)
+{
+    struct replicas_node *node = &replicas->nodes[place];
+    if (node->is_refilling && replicas_is_member(replicas, place)) {
+        struct replicas_view view;
+        replicas_view_init(&view, replicas);
+        if ((view.live_places >> place & 1) != 0 && has_its_shards(&view, node->member)) {
+            node->is_refilling = false;
+        }
+        replicas_view_deinit(&view);
+    }
+    return !node->is_refilling && replicas_is_alive(replicas, place);
 }
 
 int replicas_change_map(struct replicas *replicas,

@@ -78,7 +78,30 @@ static void print_reply(const struct thrift_reply *reply, FILE *out)
     buf_deinit(&text);
 }
 
-static void run_line(struct ring_client *client, const struct bytes *words, size_t count, FILE *out)
+struct console {
+    const char *const *addresses;
+    size_t address_count;
+    size_t current;
+    struct ring_client client;
+};
+
+/* Finds a server that answers, beginning with the current one. It asks with `hello`, because a put
+ * that got no answer may have taken effect, and must not be repeated elsewhere. */
+static void choose_server(struct console *console)
+{
+    const struct thrift_call hello = {.method = THRIFT_HELLO};
+    struct thrift_reply reply;
+    char error[400];
+    for (size_t i = 0; i < console->address_count && console->address_count > 1; i++) {
+        if (ring_client_call(&console->client, &hello, &reply, error, sizeof error) == Q_OK) {
+            return;
+        }
+        console->current = (console->current + 1) % console->address_count;
+        console->client.address = console->addresses[console->current];
+    }
+}
+
+static void run_line(struct console *console, const struct bytes *words, size_t count, FILE *out)
 {
     struct thrift_call call;
     struct thrift_reply reply;
@@ -86,16 +109,26 @@ static void run_line(struct ring_client *client, const struct bytes *words, size
     const char *problem = read_command(words, count, &call);
     if (problem != NULL) {
         (void)fprintf(out, "%s\n", problem);
-    } else if (ring_client_call(client, &call, &reply, error, sizeof error) == Q_OK) {
+        return;
+    }
+    choose_server(console);
+    if (ring_client_call(&console->client, &call, &reply, error, sizeof error) == Q_OK) {
         print_reply(&reply, out);
     } else {
         (void)fprintf(out, "%s\n", error);
     }
 }
 
-enum cli_exit ring_shell(const char *address, int timeout_ms, bool prompts, FILE *in, FILE *out)
+enum cli_exit ring_shell(const char *const *addresses,
+                         size_t address_count,
+                         int timeout_ms,
+                         bool prompts,
+                         FILE *in,
+                         FILE *out)
 {
-    struct ring_client client = {.address = address, .timeout_ms = timeout_ms};
+    struct console console = {.addresses = addresses,
+                              .address_count = address_count,
+                              .client = {.address = addresses[0], .timeout_ms = timeout_ms}};
     struct text_reader reader = {.file = in};
     struct buf line = {0};
     bool goes_on = true;
@@ -107,13 +140,13 @@ enum cli_exit ring_shell(const char *address, int timeout_ms, bool prompts, FILE
         const size_t count = is_read ? split(buf_bytes(&line), words) : 0;
         goes_on = is_read && !(count == 1 && bytes_equal_word(words[0], "EXIT"));
         if (goes_on && count > 0) {
-            run_line(&client, words, count, out);
+            run_line(&console, words, count, out);
         }
     }
     buf_deinit(&line);
     if (reader.problem != NULL) {
         (void)fprintf(out, "%s\n", reader.problem);
     }
-    ring_client_close(&client);
+    ring_client_close(&console.client);
     return ferror(out) != 0 || reader.problem != NULL ? CLI_ERROR : CLI_OK;
 }

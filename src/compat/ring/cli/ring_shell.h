@@ -5,12 +5,17 @@
 #include "cli/output.h"
 #include "compat/ring/cli/ring_client.h"
 
-/* Reads commands until `exit` or the end of `in`, and asks the server at that address:
+/* Reads commands until `exit` or the end of `in`, and asks the first server that answers:
  *
  *   put KEY VALUE one|quorum        get KEY one|quorum        exit
  *
  * `prompts`: somebody types them. */
-enum cli_exit ring_shell(const char *address, int timeout_ms, bool prompts, FILE *in, FILE *out);
+enum cli_exit ring_shell(const char *const *addresses,
+                         size_t address_count,
+                         int timeout_ms,
+                         bool prompts,
+                         FILE *in,
+                         FILE *out);
 
 /* A line for each server that answers, with all it holds of keys 0 to 255; then, on `errors`, who
  * does not answer, and a warning for each key of which the replicas hold different things. */

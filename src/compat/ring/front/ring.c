@@ -2,9 +2,15 @@
 
 #include "base/check.h"
 #include "base/err.h"
+#include "compat/common/front/view.h"
 #include "compat/ring/front/ring_record.h"
 #include "compat/ring/front/ring_session.h"
 #include "front/acl/directory.h"
+#include "node/control/membership/claims.h"
+#include "node/control/membership/membership.h"
+#include "node/node_status.h"
+
+#include <stdio.h>
 
 #define NAME "ring"
 
@@ -88,6 +94,23 @@ static void fail(struct ring_session *ring, const char *message)
                &(struct thrift_reply){.kind = THRIFT_EXCEPTION, .text = bytes_of_text(message)});
 }
 
+/* Clients compare the text, so a cause is added only where the operator has to act. */
+static void fail_for_replicas(struct ring_session *ring)
+{
+    const struct node *node = ring->session->front->node;
+    struct node_status status;
+    const char *cause = "";
+    if (ring->call.method == THRIFT_CLIENT_PUT && node_refuses_writes(node->ctx)) {
+        cause = VIEW_SPLIT_BRAIN;
+    } else if (membership_is_blocked(node->control)) {
+        node_status(node, &status);
+        cause = status.waiting_for;
+    }
+    char text[VIEW_REASON_SIZE_MAX];
+    (void)snprintf(text, sizeof text, NOT_ENOUGH "%s%s", cause[0] != '\0' ? ": " : "", cause);
+    fail(ring, text);
+}
+
 static void respond(struct ring_session *ring, const char *status)
 {
     ring_reply(ring,
@@ -134,7 +157,7 @@ static enum level weakest_of(const struct ring_session *ring)
 static void on_put(struct ring_session *ring, bool has_failed)
 {
     if (has_failed) {
-        fail(ring, NOT_ENOUGH);
+        fail_for_replicas(ring);
     } else {
         respond(ring, "SUCCESS");
     }
@@ -180,7 +203,7 @@ static void on_get(struct ring_session *ring, bool has_failed)
 {
     struct ring_holding newest;
     if (has_failed || !find_newest(ring, &newest)) {
-        fail(ring, NOT_ENOUGH);
+        fail_for_replicas(ring);
     } else {
         respond_with(ring, &newest);
     }
@@ -235,7 +258,7 @@ static bool awaits_copy(const struct ring_session *ring)
 static void on_server_get(struct ring_session *ring, bool has_failed)
 {
     if (has_failed) {
-        fail(ring, NOT_ENOUGH);
+        fail_for_replicas(ring);
         return;
     }
     const struct ring_holding holding = ring_record_held(ring->common, ring->own[own_number(ring)]);
@@ -249,7 +272,7 @@ static void on_server_get(struct ring_session *ring, bool has_failed)
 static void on_changed(struct ring_session *ring, bool has_failed)
 {
     if (has_failed) {
-        fail(ring, NOT_ENOUGH);
+        fail_for_replicas(ring);
     } else if (ring->call.method == THRIFT_SERVER_PUT) {
         respond(ring, "SUCCESS");
     } else {
@@ -261,7 +284,7 @@ static void on_changed(struct ring_session *ring, bool has_failed)
 static void on_found(struct ring_session *ring, bool has_failed)
 {
     if (has_failed) {
-        fail(ring, NOT_ENOUGH);
+        fail_for_replicas(ring);
         return;
     }
     const struct thrift_kv *kv = &ring->call.kv;
@@ -288,7 +311,7 @@ static void serve_server(struct ring_session *ring)
     } else if (kv->value.size > VALUE_MAX) {
         fail(ring, TOO_LARGE);
     } else if (method == THRIFT_SERVER_GET && awaits_copy(ring)) {
-        fail(ring, NOT_ENOUGH);
+        fail_for_replicas(ring);
     } else if (method == THRIFT_SERVER_GET) {
         ring_ask(ring, OP_MGET, LEVEL_ONE, LEVEL_ONE, on_server_get);
     } else {

@@ -10,6 +10,7 @@
 #include "compat/ring/front/ring.h"
 #include "compat/ring/front/ring_record.h"
 #include "compat/ring/front/ring_session.h"
+#include "node/control/health/readiness.h"
 
 #include <stdlib.h>
 
@@ -247,10 +248,26 @@ static void on_keys(struct node_request *request, struct bytes reply)
     go_on(ring);
 }
 
+/* The list of a server that has replaced another would be incomplete. */
+static bool awaits_keys(const struct node *node, keyspace_id keyspace)
+{
+    const struct cluster_map *map = node_map(node->ctx);
+    for (size_t i = 0; map != NULL && i < map->shard_count; i++) {
+        const struct cluster_shard *shard = &map->shards[i];
+        if (shard->keyspace == keyspace &&
+            !cluster_members_have(&shard->replicas, node_self(node->ctx)) &&
+            node_awaits_keys(node->control, shard)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static void take_step(struct ring_session *ring)
 {
     const struct cluster_keyspace *keyspace = ring_keyspace(ring->session->front->node->ctx);
-    if (keyspace == NULL) {
+    if (keyspace == NULL || (ring->call.method == THRIFT_GET_INFO &&
+                             awaits_keys(ring->session->front->node, keyspace->id))) {
         fail(ring, NOT_ENOUGH);
     } else if (buf_size(&ring->record) > INFO_SIZE_MAX) {
         fail(ring, TOO_MUCH);

@@ -9,6 +9,8 @@
 /* For the levels above the one that a client asked for: a server that hangs is not waited for as
  * long as one without which the call fails. */
 #define STRONGER_MS 300
+/* A call waits so long for the cluster to form: the founding wait, a ballot and an election. */
+#define HOLD_MS 4000
 
 struct ring_session *ring_session_new(struct session *session)
 {
@@ -22,7 +24,9 @@ void ring_session_free(struct ring_session *ring)
     if (ring == NULL) {
         return;
     }
-    if (ring->is_waiting) {
+    if (ring->held_until_ms != 0) {
+        list_remove(&ring->held_link);
+    } else if (ring->is_waiting) {
         router_cancel(ring->session->front->node->router, &ring->node_request);
     }
     buf_deinit(&ring->message);
@@ -248,6 +252,47 @@ static void take_call(struct ring_session *ring, size_t size)
     buf_trim(input, size);
 }
 
+static void serve_or_hold(struct ring_session *ring)
+{
+    struct front *front = ring->session->front;
+    const bool is_of_client =
+        ring->call.method == THRIFT_CLIENT_PUT || ring->call.method == THRIFT_CLIENT_GET;
+    if (!is_of_client || ring_keyspace(front->node->ctx) != NULL) {
+        ring_serve(ring);
+        return;
+    }
+    if (front->held_ring_calls.next == NULL) {
+        list_init(&front->held_ring_calls);
+    }
+    ring->is_waiting = true;
+    ring->held_until_ms = front->env->monotonic_ms(front->env->context) + HOLD_MS;
+    list_append(&front->held_ring_calls, &ring->held_link);
+}
+
+uint64_t ring_held_deadline(const struct front *front)
+{
+    const struct list *held = &front->held_ring_calls;
+    if (held->next == NULL || list_is_empty(held)) {
+        return UINT64_MAX;
+    }
+    return ring_keyspace(front->node->ctx) != NULL
+               ? 0
+               : LIST_ITEM(held->next, struct ring_session, held_link)->held_until_ms;
+}
+
+void ring_held_turn(struct front *front, uint64_t now_ms)
+{
+    while (ring_held_deadline(front) <= now_ms) {
+        struct ring_session *ring =
+            LIST_ITEM(front->held_ring_calls.next, struct ring_session, held_link);
+        list_remove(&ring->held_link);
+        ring->held_until_ms = 0;
+        ring->is_waiting = false;
+        ring_serve(ring);
+        session_wake(ring->session);
+    }
+}
+
 void ring_session_process(struct ring_session *ring)
 {
     struct buf *input = &ring->session->input;
@@ -262,7 +307,7 @@ void ring_session_process(struct ring_session *ring)
             break;
         }
         take_call(ring, size);
-        ring_serve(ring);
+        serve_or_hold(ring);
     }
     if (ring->is_closing) {
         buf_clear(input);

@@ -24,7 +24,9 @@ struct ring_session {
     struct buf message;      /* The call being served, ... */
     struct thrift_call call; /* ... whose slices are in it. */
     struct node_request node_request;
-    bool is_waiting; /* For the node. */
+    struct list held_link; /* In front->held_ring_calls, while held_until_ms is not 0. */
+    uint64_t held_until_ms;
+    bool is_waiting; /* For the node, or held. */
     bool is_closing; /* What came was no Thrift: read nothing more. */
 
     /* The request about a key. */
@@ -52,6 +54,10 @@ struct ring_session *ring_session_new(struct session *session);
 void ring_session_free(struct ring_session *ring);
 void ring_session_process(struct ring_session *ring);
 bool ring_session_is_full(const struct ring_session *ring);
+
+/* Serves the calls that were held while the cluster formed, once it has or their time is over. */
+void ring_held_turn(struct front *front, uint64_t now_ms);
+uint64_t ring_held_deadline(const struct front *front);
 
 /* --- For ring.c --- */
 

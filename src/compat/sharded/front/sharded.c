@@ -8,7 +8,8 @@
 #include "front/http/http_answer.h"
 #include "front/http/json_text.h"
 #include "node/context/causal.h"
-#include "node/control/health/sight.h"
+#include "node/control/health/local_status.h"
+#include "node/control/membership/claims.h"
 
 #include <stdio.h>
 
@@ -301,6 +302,10 @@ static void ask(struct http_session *http, enum op op, struct bytes key, struct 
     const struct cluster_keyspace *keyspace = sharded_keyspace(http);
     if (keyspace == NULL) {
         sharded_answer_error(http, 503, SHARDED_NOT_READY);
+        return;
+    }
+    if (op != OP_GET && node_refuses_writes(http->session->front->node->ctx)) {
+        sharded_answer_error(http, 503, VIEW_NO_WRITES);
         return;
     }
     if (is_out_of_reach(http->session->front->node, keyspace->id, key)) {

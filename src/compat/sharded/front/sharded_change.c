@@ -10,7 +10,7 @@
 #include "compat/sharded/front/sharded.h"
 #include "front/going_alone.h"
 #include "front/http/http_answer.h"
-#include "node/control/health/sight.h"
+#include "node/control/health/local_status.h"
 
 #include <stdio.h>
 

@@ -10,7 +10,7 @@
 #include "compat/common/front/view.h"
 #include "compat/common/node/reservation.h"
 #include "compat/sharded/front/sharded.h"
-#include "node/control/health/sight.h"
+#include "node/control/health/local_status.h"
 
 #include <stdio.h>
 

@@ -6,6 +6,7 @@
 #include "front/acl/http_access.h"
 #include "front/http/http_answer.h"
 #include "node/control/health/reachability.h"
+#include "node/control/health/readiness.h"
 
 #include <stdio.h>
 
@@ -72,7 +73,16 @@ static void serve_ids(struct http_session *http)
 
 static void serve_own_id(struct http_session *http)
 {
-    json_t *ids = ids_of_shards(http, node_self(http->session->front->node->ctx));
+    const struct node *node = http->session->front->node;
+    const struct cluster_map *map = node_map(node->ctx);
+    for (size_t i = 0; i < map->shard_count; i++) {
+        if (map->shards[i].keyspace == sharded_keyspace(http)->id &&
+            node_awaits_keys(node->control, &map->shards[i])) {
+            sharded_answer_error(http, 503, VIEW_COPYING);
+            return;
+        }
+    }
+    json_t *ids = ids_of_shards(http, node_self(node->ctx));
     json_t *own = json_array_get(ids, 0);
     answer_member(http, "node-shard-id", own != NULL ? json_incref(own) : json_null());
     json_decref(ids);
@@ -104,6 +114,10 @@ static void on_counted(struct node_request *request, struct bytes reply)
 
 static void serve_key_count(struct http_session *http, const struct cluster_shard *shard)
 {
+    if (node_awaits_keys(http->session->front->node->control, shard)) {
+        sharded_answer_error(http, 503, VIEW_COPYING);
+        return;
+    }
     http->node_request =
         (struct node_request){.request = {.op = OP_DBSIZE, .keyspace = shard->keyspace},
                               .only_group = shard->group,

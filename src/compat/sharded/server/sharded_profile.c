@@ -37,7 +37,7 @@ static void tune(struct node_options *node)
     node->joins_formed = true;
     node->goes_on_alone = true;
     node->rebuilds_map = true;
-    node->own_copy_ms = SHARDED_WAIT_MS;
+    node->own_replica_ms = SHARDED_WAIT_MS;
     node->watch_ms = WATCH_MS;
     node->resume_delay_ms = RESUME_DELAY_MS;
 }

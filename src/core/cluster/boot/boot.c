@@ -36,7 +36,8 @@ static void listen_on(struct boot *boot, uint64_t now_ms)
 
 static bool may_found_now(const struct boot *boot, uint64_t now_ms)
 {
-    return may_found(boot) && now_ms >= boot->listens_until_ms && now_ms >= boot->hold.until_ms;
+    return may_found(boot) && now_ms >= boot->listens_until_ms && now_ms >= boot->hold.until_ms &&
+           now_ms >= boot->check_hold.until_ms;
 }
 
 void boot_write_hello(const struct boot *boot, bool asks, struct writer *w)
@@ -165,6 +166,9 @@ int boot_init(struct boot *boot,
     if (!has_map) {
         boot->existing = config->existing;
     }
+    if (boot_knows_existing(boot) && config->empty_check != NULL) {
+        empty_check_note_cluster(config->empty_check, now_ms, boot->existing.cluster_id, false);
+    }
     boot_check(boot);
     return Q_OK;
 }
@@ -225,6 +229,39 @@ static void note_existing(struct boot *boot,
     boot->known[boot->self - 1] = boot->config.nonce;
     effects->store_existing = true;
     boot->hello_at_ms = 0; /* The other listed nodes must hear of it. */
+}
+
+/* Tells the empty check of a cluster. True when the check has already found it empty. */
+static bool is_proven_empty(struct boot *boot,
+                            uint64_t now_ms,
+                            uint64_t cluster_id,
+                            bool is_from_member)
+{
+    struct empty_check *check = boot->config.empty_check;
+    if (check == NULL) {
+        return false;
+    }
+    empty_check_note_cluster(check, now_ms, cluster_id, is_from_member);
+    return check->has_passed;
+}
+
+static void try_to_forget(struct boot *boot, uint64_t now_ms, struct boot_effects *effects)
+{
+    struct empty_check *check = boot->config.empty_check;
+    if (!boot_knows_existing(boot) || check == NULL || !empty_check_tick(check, now_ms)) {
+        return;
+    }
+    Q_MARK(BOOT_CLUSTER_FORGOTTEN);
+    boot->existing = (struct known_cluster){0};
+    boot->complaint[0] = '\0';
+    effects->forget_existing = true;
+    if (boot->config.by_majority) {
+        uint64_t nonces[CLUSTER_NODES_MAX] = {0};
+        for (size_t i = 0; i < boot->config.list.count; i++) {
+            nonces[i] = i + 1 == boot->self ? boot->config.nonce : check->answers[i].nonce;
+        }
+        effects->store_vote = founding_restart(&boot->founding, nonces);
+    }
 }
 
 static bool knows_all(const struct boot *boot)
@@ -387,6 +424,7 @@ static void hear_map(struct boot *boot,
     judge_map(boot, now_ms, hello, effects);
     if (boot->state == BOOT_WAITING) {
         const struct known_cluster cluster = {hello->map.cluster_id, hello->self};
+        (void)is_proven_empty(boot, now_ms, cluster.cluster_id, true); /* Never, from a member. */
         note_existing(boot, &cluster, effects);
     }
 }
@@ -404,6 +442,13 @@ static void hear_notice(struct boot *boot,
     }
     if (notice->standing == NOTICE_HELD) {
         hold(boot, now_ms, notice->cluster.cluster_id, &notice->sender);
+        return;
+    }
+    if (is_proven_empty(boot, now_ms, notice->cluster.cluster_id, !is_relayed)) {
+        /* If nodes learned of it again from each other, they might never all forget it. */
+        boot->check_hold = (struct boot_hold){.cluster_id = notice->cluster.cluster_id,
+                                              .dialled = notice->sender,
+                                              .until_ms = now_ms + BOOT_HOLD_FOR_CHECK_MS};
         return;
     }
     note_existing(boot, &notice->cluster, effects);
@@ -433,7 +478,7 @@ static void hear_done(struct boot *boot,
         return;
     }
     if (from == NODE_NONE || boot->map.nonces[from - 1] != hello->nonce) {
-        boot_complain_stranger(boot, now_ms, hello, effects);
+        boot_complain_nonmember(boot, now_ms, hello, effects);
         return;
     }
     Q_MARK_IF(BOOT_HELLO_BEFORE_MAP, !hello->has_map);
@@ -451,6 +496,8 @@ void boot_tick(struct boot *boot, uint64_t now_ms, struct boot_effects *effects)
     }
     try_to_form(boot, now_ms, effects); /* A list of one has nobody to hear from. */
     if (now_ms >= boot->hello_at_ms || effects->store_vote) {
+        try_to_forget(boot, now_ms, effects);
+        effects->ask_unlisted = boot_knows_existing(boot);
         send_to_all(boot, effects);
         boot->hello_at_ms =
             now_ms + (boot->state == BOOT_DONE ? BOOT_HELLO_EVERY_DONE_MS : BOOT_HELLO_EVERY_MS);
@@ -507,6 +554,14 @@ void boot_map_stored(struct boot *boot)
     boot_check(boot);
 }
 
+void boot_explain_existing(const struct boot *boot, uint64_t now_ms, struct text *text)
+{
+    known_cluster_explain(&boot->existing, text);
+    if (boot->config.empty_check != NULL) {
+        empty_check_explain(boot->config.empty_check, now_ms, text);
+    }
+}
+
 uint64_t boot_next_deadline(const struct boot *boot)
 {
     return boot->hello_at_ms < boot->log_at_ms ? boot->hello_at_ms : boot->log_at_ms;
@@ -525,6 +580,11 @@ static void explain_obstacle(const struct boot *boot, uint64_t now_ms, struct te
         text_address(text, &boot->hold.dialled);
         text_word(text, ", so no new one is founded: start this node with --join, or stop that "
                         "cluster");
+    } else if (now_ms < boot->check_hold.until_ms) {
+        text_word(text, "waiting for ");
+        text_address(text, &boot->check_hold.dialled);
+        text_word(text, " to find all nodes of the previous cluster empty: it must be able to "
+                        "reach each of them");
     } else if (is_listening(boot, now_ms)) {
         text_word(text, "waiting for members of an existing cluster to connect");
     }
@@ -540,7 +600,7 @@ size_t boot_text(const struct boot *boot, uint64_t now_ms, char *out_text, size_
         text_word(&text, is_barred ? "; " : "");
     }
     if (is_barred) {
-        known_cluster_explain(&boot->existing, &text);
+        boot_explain_existing(boot, now_ms, &text);
     }
     if (text.used > 0 || boot->state != BOOT_WAITING) {
         return text.used;

@@ -1,14 +1,13 @@
-/* Boot from a static list: turns equal lists on empty disks into one cluster with one identity.
+/* Bootstrap: nodes with empty disks and the same address list agree on one first cluster map.
  *
- * DESIGN
+ * The list alone cannot identify a cluster. A node that lost its disk would take its old place,
+ * having forgotten its votes. So each data directory stores a random nonce, and map 1 is the list
+ * with one nonce per address. Collecting the nonces is not enough either: if a disk is replaced
+ * meanwhile, two nodes may collect different sets and write different maps.
  *
- * Every node is started with the same list of peer addresses, in any order and at any time. A node
- * with an empty disk draws a random nonce, stores it, and says HELLO to all the others every 100 ms
- * (with `--bootstrap all`). A hello carries the sender's list and the nonce it
- * knows for each address. A node writes map 1 = list + nonces when it knows all nonces AND every
- * other node has agreed: said that it knows exactly the same ones, after it had heard that this
- * node does. Knowing the nonces alone would not do: a node that heard an old nonce and one that
- * heard the nonce of the replaced disk would write two different maps.
+ * Every 100 ms a node sends the others a HELLO with its list and the nonces that it knows. With
+ * `--bootstrap all`, it writes map 1 when it knows all nonces, and every other node has confirmed
+ * exactly those after hearing that this node knows them.
  *
  * "After" is told by rounds. A round is a number of this process that changes whenever a nonce it
  * knows changes; hellos carry the sender's round and the last round heard from each other node.
@@ -22,10 +21,11 @@
  * map; hellos then carry votes. All nodes must be started with the same choice: one that waits for
  * all and two that do not could else make a cluster each, so neither kind listens to the other.
  *
- * A node that has heard of an existing cluster never founds another (known_cluster.h): it stores
+ * A node that has heard of an existing cluster founds no other (known_cluster.h): it stores
  * that fact, stops agreeing and voting, and tells the other listed nodes. It can still adopt
  * a map that lists its nonce, or join. So that a majority cannot outrun the answer of a surviving
- * member, nobody votes while a listed address accepts connections and has not answered.
+ * member, nobody votes while a listed address accepts connections and has not answered. With
+ * config.empty_check, the node forgets the cluster once all its nodes are proven empty.
  *
  * Members outside the list can only dial in. So for `wait_ms` from its first tick a node without a
  * map sends nothing and agrees to nothing, while the others see it connected and wait for it.
@@ -42,6 +42,8 @@
  *     - reply: send boot_write_hello(boot, false, w) to the address reply_to: the sender's number
  *       may be that of another list;
  *     - store_existing: write boot->existing to disk, durably, before anything is sent;
+ *     - forget_existing: after store_vote, delete that record and stop joining that cluster;
+ *     - ask_unlisted: send the empty check's question to the members outside the list;
  *     - lost_disk: the sender's cluster has a member at this address, with another nonce: this
  *       node may join that cluster as a new one, through reply_to; with `joins_formed` also when
  *       that cluster has nobody at this address;
@@ -56,6 +58,7 @@
 #ifndef Q_CORE_CLUSTER_BOOT_BOOT_H
 #define Q_CORE_CLUSTER_BOOT_BOOT_H
 
+#include "core/cluster/boot/empty_check.h"
 #include "core/cluster/boot/founding.h"
 #include "core/cluster/boot/known_cluster.h"
 #include "core/cluster/genesis.h"
@@ -65,9 +68,9 @@
 #define BOOT_LOG_EVERY_MS        5000
 #define BOOT_COMPLAINT_KEEP_MS   5000 /* A complaint is shown this long after its last cause. */
 #define BOOT_HOLD_MS             3000
-/* A replaced nonce is not believed again for this long: it may come from an old connection. After
- * that somebody has put the old disk back. */
-#define BOOT_TEXT_SIZE_MAX 1024
+/* The hold after a notice of a cluster that this node has found empty: several hellos. */
+#define BOOT_HOLD_FOR_CHECK_MS 500
+#define BOOT_TEXT_SIZE_MAX     1024
 #define BOOT_HELLO_SIZE_MAX                                                                        \
     (32 + 8 * CLUSTER_NODES_MAX + CLUSTER_ADDRESS_SIZE_MAX + CLUSTER_GENESIS_ENCODED_MAX +         \
      FOUNDING_VOTE_ENCODED_MAX)
@@ -91,6 +94,7 @@ struct boot_config {
     bool joins_formed;             /* Not listed by a cluster that has formed, it may join that. */
     struct founding_vote vote;     /* By majority: as the disk has it; all zero = none. */
     struct known_cluster existing; /* As the disk has it; all zero = none. */
+    struct empty_check *empty_check; /* Borrowed; NULL = a known cluster is never forgotten. */
 };
 
 struct boot_effects {
@@ -100,6 +104,8 @@ struct boot_effects {
     struct cluster_address reply_to; /* Of whoever sent the hello just received. */
     bool lost_disk;                  /* Who is of a cluster that knows this address otherwise. */
     bool store_existing;
+    bool forget_existing;
+    bool ask_unlisted;
     bool store_vote;
     bool store_map;
     bool log;
@@ -127,13 +133,14 @@ struct boot {
     bool agrees[CLUSTER_NODES_MAX];     /* To `known`, in this round. */
     bool answered[CLUSTER_NODES_MAX];   /* With a map: has the same map. */
     struct founding founding;           /* By majority. */
-    struct known_cluster existing;      /* Once set, this node founds nothing. */
+    struct known_cluster existing;      /* While set, this node founds nothing. */
     bool has_spoken[CLUSTER_NODES_MAX]; /* Said hello without a map, whatever its list or rule. */
     uint64_t awaited_until_ms[CLUSTER_NODES_MAX]; /* It was connected lately: its answer may be
                                                      coming. */
 
     uint64_t listens_until_ms; /* The end of config.wait_ms; UINT64_MAX before the first tick. */
     struct boot_hold hold;
+    struct boot_hold check_hold; /* A listed node's empty check has not passed yet. */
     /* With a map: the last node outside it that wanted to found a cluster with this one. */
     struct cluster_address refused;
     uint64_t refused_until_ms;
@@ -196,6 +203,9 @@ void boot_write_notice(const struct boot *boot, struct writer *w);
 /* For members that run no boot: true when `body` is the hello of a node that has no cluster and
  * wants an answer, and `out_sender` is its address. */
 bool boot_hello_seeks_cluster(struct bytes body, struct cluster_address *out_sender);
+
+/* Only while boot_knows_existing: appends why the node waits and what the operator can do. */
+void boot_explain_existing(const struct boot *boot, uint64_t now_ms, struct text *text);
 
 /* When boot_tick has something to do. */
 uint64_t boot_next_deadline(const struct boot *boot);

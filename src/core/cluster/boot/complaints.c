@@ -166,10 +166,10 @@ void boot_complain_noticed(struct boot *boot,
     complain(boot, now_ms, &text, effects);
 }
 
-void boot_complain_stranger(struct boot *boot,
-                            uint64_t now_ms,
-                            const struct hello *hello,
-                            struct boot_effects *effects)
+void boot_complain_nonmember(struct boot *boot,
+                             uint64_t now_ms,
+                             const struct hello *hello,
+                             struct boot_effects *effects)
 {
     char memory[BOOT_TEXT_SIZE_MAX];
     struct text text = text_of(memory, sizeof memory);

@@ -43,10 +43,10 @@ void boot_complain_noticed(struct boot *boot,
                            struct boot_effects *effects);
 
 /* This node has a map; the sender has an empty disk that the map does not know. */
-void boot_complain_stranger(struct boot *boot,
-                            uint64_t now_ms,
-                            const struct hello *hello,
-                            struct boot_effects *effects);
+void boot_complain_nonmember(struct boot *boot,
+                             uint64_t now_ms,
+                             const struct hello *hello,
+                             struct boot_effects *effects);
 
 /* One waits for all listed nodes and the other for a majority. */
 void boot_complain_rules_differ(struct boot *boot,

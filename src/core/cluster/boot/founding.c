@@ -9,8 +9,8 @@ _Static_assert(CLUSTER_NODES_MAX <= UINT8_MAX, "an id fits below a ballot's numb
 
 /* Between ballots; each node has a pause of its own, so that two do not outbid each other for ever.
  */
-#define BALLOT_EVERY_MS 500
-#define BALLOT_APART_MS 300
+#define BALLOT_EVERY_MS   500
+#define BALLOT_STAGGER_MS 300
 
 /* Room for an id below a ballot's number. Release 0.1.0 has three bits, and lists that fit them. */
 static unsigned owner_bits(size_t count)
@@ -42,6 +42,23 @@ void founding_init(struct founding *founding,
     Q_CHECK(vote->accepted <= vote->promised);
     *founding = (struct founding){.count = count, .self = self};
     founding->votes[self - 1] = *vote;
+}
+
+bool founding_restart(struct founding *founding, const uint64_t *nonces)
+{
+    struct founding_vote vote = *own_vote(founding);
+    size_t remaining = 0;
+    for (size_t i = 0; i < founding->count; i++) {
+        remaining += vote.nonces[i] == nonces[i] ? 1 : 0;
+    }
+    const bool is_obsolete = vote.accepted > 0 && !is_majority(founding, remaining);
+    if (is_obsolete) {
+        vote = (struct founding_vote){.promised = vote.promised};
+    }
+    memset(founding->votes, 0, sizeof founding->votes);
+    *own_vote(founding) = vote;
+    founding->ready_at_ms = 0;
+    return is_obsolete;
 }
 
 const struct founding_vote *founding_own(const struct founding *founding)
@@ -113,7 +130,7 @@ bool founding_tick(struct founding *founding, uint64_t now_ms, const uint64_t *k
     }
     if (founding->ready_at_ms == 0) {
         founding->ready_at_ms = now_ms > 0 ? now_ms : 1;
-        founding->ballot_at_ms = now_ms + rank * BALLOT_APART_MS;
+        founding->ballot_at_ms = now_ms + rank * BALLOT_STAGGER_MS;
     }
     const bool leaves_seats = cluster_nonce_version(known[founding->self - 1]) >= CLUSTER_VERSION_2;
     const uint64_t grace_ms = leaves_seats ? FOUNDING_SHORT_GRACE_MS : FOUNDING_GRACE_MS;
@@ -128,7 +145,7 @@ bool founding_tick(struct founding *founding, uint64_t now_ms, const uint64_t *k
     }
     const unsigned bits = owner_bits(founding->count);
     own_vote(founding)->promised = (((highest >> bits) + 1) << bits) | (uint64_t)founding->self;
-    founding->ballot_at_ms = now_ms + BALLOT_EVERY_MS + (rank + 1) * BALLOT_APART_MS;
+    founding->ballot_at_ms = now_ms + BALLOT_EVERY_MS + (rank + 1) * BALLOT_STAGGER_MS;
     (void)try_to_accept(founding, known); /* A list of one has its majority. */
     return true;
 }

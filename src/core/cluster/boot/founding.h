@@ -1,34 +1,26 @@
-/* How a majority of the listed nodes decides on map 1, when not all of them need be there.
+/* Chooses map 1 with only a majority of the listed nodes (`--bootstrap majority`).
  *
- * DESIGN
+ * If any majority simply wrote a map of the nodes that it had heard, two overlapping majorities
+ * could write different maps. So the map is chosen by single-decree Paxos. The value is the nonce
+ * of each listed address. An absent node gets cluster_vacant_nonce, and takes that seat when it
+ * starts (docs/internals/joining.md).
  *
- * Boot from a list waits until all nodes agree (boot.h). With `--bootstrap majority` it does not,
- * and then two groups of nodes might each write a map of their own. So the map is decided on once
- * and for all, by the oldest way there is to do that: Paxos, for a single value, which is the nonce
- * of each listed address. A node that was not heard gets cluster_vacant_nonce, and takes that seat
- * when it comes (docs/internals/joining.md).
+ * There are no separate prepare and accept messages. Every hello carries its sender's vote:
  *
- * Nodes do not send requests and answers but show each other their votes, in every hello:
+ *   promised  the highest ballot that the node knows of; it takes part in no lower one
+ *   accepted  the highest ballot whose value it has accepted, and that value
  *
- *   promised  the highest ballot this node knows of; it takes part in no lower one any more
- *   accepted  the highest ballot whose value it has taken, and that value
+ * A proposer promises itself a new ballot, and a node that sees a higher promise adopts it. Once a
+ * majority has promised, the proposer accepts the value of the highest ballot accepted among them,
+ * or its own if there is none. The others accept it unless they have promised a higher ballot. A
+ * value that a majority has accepted in one ballot is map 1.
  *
- * Whoever wants to decide promises itself a new ballot. Who sees a higher promise than its own
- * makes the same one. When a majority is seen to have promised a ballot, its owner accepts in it
- * the value that the highest ballot among them has accepted, or its own when there is none. Who
- * sees a value accepted in a ballot that is not below its promise accepts it too. A value that a
- * majority has accepted in one ballot is map 1: no later ballot can get past that majority without
- * finding it.
+ * Votes are durable before they are sent, and may be delayed, lost or duplicated. A node accepts no
+ * value with another nonce for itself, so a majority of the map's nodes have their disks.
  *
- * What is shown may be old, lost or doubled: it was true once, and that is all the argument needs.
- * A vote is durable before it is shown. A node takes no value that has another nonce for itself, so
- * a majority of those in the map have their disks.
- *
- * LIMIT
- *
- * A disk that is lost after it has voted has forgotten its word. While its node's old nonce is
- * remembered, the new one is not listened to; but when the others are away as well, a second map
- * can come to be. Hence it is for clusters whose disks may be thrown away, and not the default.
+ * Paxos assumes that disks survive. A node that loses its disk after voting is ignored while the
+ * others remember its old nonce, but if they restart too, a second map can be chosen. That is why
+ * this mode is not the default.
  *
  * Pure. The caller owns everything.
  */
@@ -70,6 +62,11 @@ void founding_init(struct founding *founding,
                    size_t count,
                    node_id self,
                    const struct founding_vote *vote);
+
+/* Begins again with the directories that the listed nodes have now, by id - 1. An accepted value is
+ * dropped if it does not name a majority of them: no ballot can choose it any more, and it would
+ * block all others. True: the own vote has changed. */
+bool founding_restart(struct founding *founding, const uint64_t *nonces);
 
 /* The own vote: to be stored whenever one of the functions below returns true, before it is shown.
  */

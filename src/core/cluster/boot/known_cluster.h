@@ -1,8 +1,12 @@
 /* Evidence that a cluster already exists, kept by a node that does not belong to one.
  *
- * A node with such evidence never takes part in founding a cluster (boot.h). It stores the evidence
- * and passes it on in a notice, a HELLO body that carries no list and no vote. Members that have no
- * genesis, because they joined later, answer hellos with a notice too.
+ * Nodes that restart empty look like new ones, and a majority of them could found a second cluster
+ * beside a survivor. Refusing only while the survivor answers fails when it restarts, or reaches
+ * just one of them.
+ *
+ * So a node stores the evidence, takes no part in founding (boot.h), and passes it on in a notice:
+ * a HELLO body without a list or a vote. Members that joined later, and so lack map 1, also answer
+ * hellos with a notice. Only empty_check.h withdraws the evidence.
  *
  * Layout of a notice: u8 HELLO_NOTICE, u8 standing, u16-sized address of the sender, u64 hash of
  * the sender's list (0 from a member), then the evidence: u64 cluster id, u16-sized address of a

@@ -1,12 +1,11 @@
-/* The return of a replica: before it takes part again it asks the others what they remember of it.
+/* The rollback check at startup: a replica asks its peers whether its directory is out of date.
  *
- * DESIGN
+ * The directory itself cannot tell (witness.h). Waiting for all peers would let one dead node block
+ * a start, and the first peer to answer may be one that knows nothing.
  *
- * A process that starts from a data directory with a map takes no part in Raft (it neither votes
- * nor acknowledges nor campaigns) until a majority of the voters, itself included, has spoken, and
- * all of them or RESUME_GRACE_MS have passed. A majority costs no availability: without one there
- * is no leader anyway. The grace is for the one who knows: with three nodes the first to answer may
- * be the one that has heard nothing. The caller may end the grace early when the others do not run.
+ * So the replica takes no part in Raft until a majority of the voters, itself included, has
+ * answered, and either all have or RESUME_GRACE_MS has passed. That costs no availability, because
+ * a leader needs a majority too. The caller may end the grace early when the others do not run.
  *
  * An answer is judged by what the directory held at the start, (term t, last index l), against the
  * largest promise (T, i) the other has of an earlier process:

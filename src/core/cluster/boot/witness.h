@@ -1,11 +1,11 @@
-/* What a node remembers of the promises a peer has made to it: the witness against an old copy of
- * that peer's data directory (docs/decisions/0013).
+/* A peer's high-water mark: the highest term and log index that it has acknowledged to this node.
  *
- * A replica's word is its disk: a term it has entered, a log it has acknowledged. A directory that
- * is put back as it was some time ago has forgotten both, and nothing in it shows that. Those who
- * were given the word still have it. So each node keeps, in memory, the largest promise of each
- * peer, apart for the peer's present process and for those before it; a process that starts asks
- * for the latter (core/cluster/boot/resume).
+ * A data directory that is restored from an old backup has forgotten votes and acknowledged
+ * entries, which breaks Raft. Checksums cannot detect that, because the directory is consistent.
+ * Only its peers know better (docs/decisions/0013).
+ *
+ * So each node keeps every peer's highest promise in memory, separately for the peer's current
+ * process and for its earlier ones. A starting process asks for the latter (resume.h).
  *
  * Pure. One struct witness per peer, zeroed = nothing heard.
  */

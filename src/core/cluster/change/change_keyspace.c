@@ -222,8 +222,23 @@ static int check_description(struct change *change, keyspace_id self)
 
 /* --- Creating --------------------------------------------------------------------------------- */
 
+/* While the keys of a prefix move, they are in two shards. */
+static int refuse_slot_rule(struct change *change)
+{
+    return change_refuse(
+        change,
+        "a keyspace with prefix rules must allow operations across shards (--cross-shard allow)");
+}
+
 int change_check_shards(struct change *change, const struct cluster_keyspace *wanted, size_t added)
 {
+    if (wanted->prefixes.size > 0 &&
+        (wanted->engine != CLUSTER_ENGINE_RAFT || wanted->placement != CLUSTER_PLACEMENT_SLOTS)) {
+        return change_refuse(change, "prefix rules need engine raft and placement slots");
+    }
+    if (wanted->prefixes.size > 0 && wanted->refuses_cross_shard) {
+        return refuse_slot_rule(change);
+    }
     if (!placement_fits(wanted)) {
         text_word(&change->text, "placement ");
         text_word(&change->text, cluster_placement_text(wanted->placement));
@@ -333,7 +348,7 @@ static bool is_same(const struct cluster_keyspace *a, const struct cluster_keysp
     return a->number == b->number && memcmp(&a->name, &b->name, sizeof a->name) == 0 &&
            a->engine == b->engine && a->keeps_siblings == b->keeps_siblings &&
            a->placement == b->placement && a->level == b->level && a->floor == b->floor &&
-           a->replication == b->replication && a->shard_count == b->shard_count &&
+           a->replication == b->replication && placement_is_same(a, b) &&
            a->is_fully_ordered == b->is_fully_ordered && a->virtual_nodes == b->virtual_nodes &&
            a->value_size_max == b->value_size_max && a->quota == b->quota &&
            a->refuses_cross_shard == b->refuses_cross_shard &&
@@ -402,6 +417,7 @@ int change_create(struct change *change)
     wanted.first_count =
         wanted.placement == CLUSTER_PLACEMENT_SLOTS ? wanted.shard_count : (uint16_t)0;
     wanted.next_count = 0;
+    wanted.next_prefixes = (struct prefix_rules){0};
     wanted.reshard = 0;
     wanted.succeeds = KEYSPACE_NONE;
     wanted.sealed = 0;
@@ -464,12 +480,14 @@ static int check_unalterable(struct change *change, const struct cluster_keyspac
     const struct cluster_keyspace *asked = &change->command->keyspace;
     if (asked->engine != keyspace->engine || asked->keeps_siblings != keyspace->keeps_siblings ||
         asked->placement != keyspace->placement ||
-        asked->virtual_nodes != keyspace->virtual_nodes ||
-        asked->shard_count != keyspace->shard_count) {
+        asked->virtual_nodes != keyspace->virtual_nodes || !placement_is_same(asked, keyspace)) {
         change_say_keyspace(change, keyspace);
         return change_refuse(change,
                              " keeps its engine and placement: create another one and copy the "
                              "data; its number of shards is changed by quorate reshard");
+    }
+    if (asked->refuses_cross_shard && placement_has_prefixes(keyspace)) {
+        return refuse_slot_rule(change);
     }
     if (keyspace->number == 0 && asked->number != 0) {
         change_say_keyspace(change, keyspace);

@@ -1,4 +1,4 @@
-/* Another number of shards: how a reshard begins, goes on, and ends. */
+/* Another number of shards, or other prefix rules: how a reshard begins, goes on, and ends. */
 #include "base/check.h"
 #include "base/err.h"
 #include "core/cluster/change/change_private.h"
@@ -93,6 +93,7 @@ static int check_reshard(struct change *change, const struct cluster_keyspace *k
     const bool has_successor = keyspace->engine == CLUSTER_ENGINE_LEADERLESS;
     struct cluster_keyspace next = *keyspace;
     next.shard_count = wanted;
+    next.prefixes = change->command->keyspace.prefixes;
     int result = change_check_shards(change, &next, has_successor ? wanted : added);
     if (result == Q_OK && has_successor) {
         result = successor_check(change, keyspace);
@@ -124,6 +125,7 @@ static void end_reshard(struct cluster_map *map, keyspace_id id, uint16_t kept)
     struct cluster_keyspace *keyspace = map_edit_keyspace(map, id);
     keyspace->shard_count = kept;
     keyspace->next_count = 0;
+    keyspace->next_prefixes = (struct prefix_rules){0};
     keyspace->reshard = 0;
     keyspace->changed = map->version;
 }
@@ -165,6 +167,7 @@ static int begin(struct change *change, struct cluster_keyspace *keyspace)
     keyspace->is_provisional = false;
     keyspace->reshard = keyspace->changed;
     keyspace->next_count = after;
+    keyspace->next_prefixes = change->command->keyspace.prefixes;
     if (has_successor) {
         successor_begin(change, keyspace, is_dead);
     } else if (after > before) {
@@ -176,14 +179,15 @@ static int begin(struct change *change, struct cluster_keyspace *keyspace)
 
 int change_reshard(struct change *change)
 {
-    const uint16_t wanted = change->command->keyspace.shard_count;
+    const struct cluster_keyspace *wanted = &change->command->keyspace;
     int result = Q_OK;
     struct cluster_keyspace *keyspace = change_find_keyspace(change, &result);
     if (keyspace == NULL) {
         return result;
     }
     const bool is_under_way = keyspace->next_count > 0;
-    if (wanted == (is_under_way ? keyspace->next_count : keyspace->shard_count)) {
+    const struct cluster_keyspace next = placement_after_reshard(keyspace);
+    if (placement_is_same(wanted, &next)) {
         return change_none(change, keyspace->id);
     }
     if (keyspace->changed != change->command->made_for) {
@@ -192,7 +196,7 @@ int change_reshard(struct change *change)
     if (!is_under_way) {
         return begin(change, keyspace);
     }
-    if (wanted == keyspace->shard_count) {
+    if (placement_is_same(wanted, keyspace)) {
         return cancel(change, keyspace);
     }
     change_say_keyspace(change, keyspace);
@@ -237,6 +241,7 @@ int change_passed(struct change *change)
     shard->is_giving = true;
     shard->passed = command->passed;
     if (all_have_passed(change->map, keyspace)) {
+        keyspace->prefixes = keyspace->next_prefixes;
         end_reshard(change->map, keyspace->id, keyspace->next_count);
     }
     return Q_OK;

@@ -11,6 +11,13 @@
  * shard, and is less than two shards from its share. */
 #define SHARD_HASH_BASE UINT64_C(13483984)
 
+/* What shards 16 to 27 add to the base in place of their index. Chosen by search to even out the
+ * first 16: with 28 shards of one replica, each node is at most one shard from its share. */
+#define BALANCING_FIRST 16
+#define BALANCING_COUNT 12
+static const uint16_t BALANCING_OFFSETS[BALANCING_COUNT] = {21,  139, 144, 355, 527, 572,
+                                                            589, 633, 724, 907, 984, 1284};
+
 static int compare_addresses(const struct cluster_node *a, const struct cluster_node *b)
 {
     return cluster_address_compare(&a->peer, &b->peer);
@@ -50,8 +57,11 @@ uint32_t planner_rank(const struct planner *planner,
                       const struct cluster_shard *shard,
                       size_t place)
 {
-    return (uint32_t)(placement_score(SHARD_HASH_BASE + shard->index, planner->labels[place]) >>
-                      32);
+    const bool balances =
+        shard->index >= BALANCING_FIRST && shard->index < BALANCING_FIRST + BALANCING_COUNT;
+    const uint16_t offset =
+        balances ? BALANCING_OFFSETS[shard->index - BALANCING_FIRST] : shard->index;
+    return (uint32_t)(placement_score(SHARD_HASH_BASE + offset, planner->labels[place]) >> 32);
 }
 
 size_t planner_choose_ranked(const struct planner *planner,

@@ -213,10 +213,9 @@ static bool read_name(struct http_session *http, struct bytes word, struct clust
     return false;
 }
 
-/* False: answered. */
-static bool read_keyspace(struct http_session *http,
-                          bool is_new,
-                          struct http_keyspace *out_keyspace)
+bool http_cluster_read_keyspace(struct http_session *http,
+                                bool is_new,
+                                struct http_keyspace *out_keyspace)
 {
     struct http_fields_error error;
     if (!http_keyspace_read(http->request.body, is_new, out_keyspace, &error)) {
@@ -246,6 +245,13 @@ static bool read_keyspace(struct http_session *http,
                           bytes_of_text("leader_zone"));
         return false;
     }
+    if (out_keyspace->said.prefixes.size > 0 && map->cluster_version < CLUSTER_VERSION_4) {
+        http_answer_error(http, 409, "refused",
+                          "prefix rules need cluster version 4: upgrade every node, then run "
+                          "quorate upgrade finalize",
+                          bytes_of_text("prefixes"));
+        return false;
+    }
     if (out_keyspace->said.quota > 0 && map->cluster_version < CLUSTER_VERSION_2) {
         http_answer_error(http, 409, "refused",
                           "a quota needs cluster version 2: upgrade every node, then run quorate "
@@ -271,7 +277,7 @@ void http_cluster_create_keyspace(struct http_session *http, const struct http_w
         return;
     }
     struct http_change *change = http_change_new(http, HTTP_CHANGE_CREATE);
-    if (!read_keyspace(http, true, &change->keyspace)) {
+    if (!http_cluster_read_keyspace(http, true, &change->keyspace)) {
         http_change_free(change);
         return;
     }
@@ -285,7 +291,7 @@ void http_cluster_alter_keyspace(struct http_session *http, const struct http_wo
         return;
     }
     struct http_change *change = http_change_new(http, HTTP_CHANGE_ALTER);
-    if (!read_keyspace(http, false, &change->keyspace)) {
+    if (!http_cluster_read_keyspace(http, false, &change->keyspace)) {
         http_change_free(change);
         return;
     }

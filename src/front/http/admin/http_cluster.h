@@ -19,11 +19,17 @@
 #define Q_FRONT_HTTP_ADMIN_HTTP_CLUSTER_H
 
 #include "front/http/http_routes.h"
-#include "node/control/health/sight.h"
+#include "node/control/health/local_status.h"
 
 #include <jansson.h>
 
 struct http_change;
+struct http_keyspace;
+
+/* As http_keyspace_read of the body, within the cluster version. False: answered. */
+bool http_cluster_read_keyspace(struct http_session *http,
+                                bool is_new,
+                                struct http_keyspace *out_keyspace);
 
 /* What the rows of the table of routes point at. */
 void http_cluster_map(struct http_session *http, const struct http_words *words);

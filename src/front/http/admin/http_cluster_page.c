@@ -102,6 +102,19 @@ void http_json_set_time(json_t *json, uint64_t took_ms, uint64_t done, uint64_t 
                                        : json_null());
 }
 
+static void set_prefixes(json_t *json, const struct prefix_rules *rules)
+{
+    if (rules->size == 0) {
+        return;
+    }
+    json_t *list = json_array();
+    struct bytes prefix;
+    for (size_t at = 0; prefix_rules_next(rules, &at, &prefix);) {
+        (void)json_array_append_new(list, json_stringn((const char *)prefix.data, prefix.size));
+    }
+    (void)json_object_set_new(json, "prefixes", list);
+}
+
 /* How far a reshard is, as the map knows it; null when there is none. */
 static json_t *make_reshard(const struct control *control,
                             const struct cluster_map *map,
@@ -115,6 +128,7 @@ static json_t *make_reshard(const struct control *control,
     (void)json_object_set_new(json, "shards", http_json_of_count(keyspace->next_count));
     (void)json_object_set_new(json, "begun",
                               json_boolean(cluster_reshard_has_begun(map, keyspace)));
+    set_prefixes(json, &keyspace->next_prefixes);
     const uint32_t percent = cluster_reshard_percent(map, keyspace);
     (void)json_object_set_new(json, "percent", http_json_of_count(percent));
     http_json_set_time(json, node_reshard_ms(control, keyspace->id), percent, 100 - percent);
@@ -170,6 +184,7 @@ json_t *http_keyspace_json(const struct control *control,
     if (keyspace->quota > 0) {
         (void)json_object_set_new(json, "quota", http_json_of_count(keyspace->quota));
     }
+    set_prefixes(json, &keyspace->prefixes);
     (void)json_object_set_new(json, "reshard", make_reshard(control, map, keyspace));
     return json;
 }

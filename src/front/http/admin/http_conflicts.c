@@ -66,13 +66,14 @@ static json_t *make_conflict(const struct node_context *ctx, const struct node_c
 void http_conflicts_print(struct buf *out, const struct front *front)
 {
     json_t *conflicts = json_array();
-    for (size_t i = 0; i < node_conflict_count(front->node->copies); i++) {
+    for (size_t i = 0; i < node_conflict_count(front->node->leaderless); i++) {
         (void)json_array_append_new(
-            conflicts, make_conflict(front->node->ctx, node_conflict_at(front->node->copies, i)));
+            conflicts,
+            make_conflict(front->node->ctx, node_conflict_at(front->node->leaderless, i)));
     }
     json_t *root = json_object();
     (void)json_object_set_new(root, "total",
-                              http_json_of_count(node_conflict_total(front->node->copies)));
+                              http_json_of_count(node_conflict_total(front->node->leaderless)));
     (void)json_object_set_new(root, "conflicts", conflicts);
     http_print_json(out, root);
 }

@@ -6,6 +6,8 @@
 
 #include "front/http/http_routes.h"
 
+#include <jansson.h>
+
 /* http_shard.c: GET /v1/cluster/shards/ID and /v1/cluster/lag. */
 void http_inspect_shard(struct http_session *http, const struct http_words *words);
 void http_inspect_lag(struct http_session *http, const struct http_words *words);
@@ -20,5 +22,10 @@ void http_inspect_history(struct http_session *http, const struct http_words *wo
 /* http_load.c */
 void http_inspect_slow_log(struct http_session *http, const struct http_words *words);
 void http_inspect_top_keys(struct http_session *http, const struct http_words *words);
+/* The encoded key, or null if the session may not read it. The caller owns the result. */
+json_t *http_inspect_key(const struct session *session, keyspace_id keyspace, struct bytes key);
+
+/* http_forecast.c: POST /v1/cluster/keyspaces/NAME/forecast. */
+void http_inspect_forecast(struct http_session *http, const struct http_words *words);
 
 #endif

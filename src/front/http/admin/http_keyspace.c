@@ -4,7 +4,7 @@
 #include "base/err.h"
 #include "front/dead_nodes.h"
 #include "front/session.h"
-#include "node/control/health/sight.h"
+#include "node/control/health/local_status.h"
 
 /* Where a keyspace says nothing. */
 #define DEFAULT_REPLICATION   3
@@ -211,6 +211,18 @@ static bool take_splits(const json_t *value, void *out)
     return true;
 }
 
+static bool take_prefixes(const json_t *value, void *out)
+{
+    struct http_keyspace *keyspace = out;
+    bool is_fine = json_is_array(value) && json_array_size(value) <= PREFIX_RULES_SIZE_MAX;
+    keyspace->has_prefixes = true;
+    for (size_t i = 0; is_fine && i < json_array_size(value); i++) {
+        is_fine =
+            prefix_rules_add(&keyspace->said.prefixes, bytes_of_json(json_array_get(value, i)));
+    }
+    return is_fine;
+}
+
 #define LEVELS                                                                                     \
     "\"linearizable\", \"causal\" or \"local\", or for a leaderless keyspace \"one\", "            \
     "\"causal\", \"quorum\" or \"all\""
@@ -235,20 +247,24 @@ static const struct http_field fields[] = {
     {"quota", "a number of bytes up to 2^50, or 0 for none", take_quota},
     {"leader_zone", "the name of a zone, or null for none", take_leader_zone},
     {"cross_slot", "true: the mark cannot be taken back", take_cross_slot},
+    {"prefixes",
+     "a list of texts of 1 to 63 printable ASCII characters without '{', 510 bytes in all",
+     take_prefixes},
     {"force", "true or false", take_force},
 };
 
 _Static_assert(CLUSTER_SHARDS_MAX == 4096 && CLUSTER_NUMBER_MAX == 9999 &&
                    CLUSTER_REPLICAS_MAX == 7 && CLUSTER_SPLIT_SIZE_MAX == 63 &&
+                   PREFIX_SIZE_MAX == 63 && PREFIX_RULES_SIZE_MAX == 510 &&
                    CLUSTER_NAME_SIZE_MAX == 64 && VALUE_SIZE_MAX == 16777216,
                "the texts of the fields name these limits");
 
 bool http_keyspace_is_reshard(const struct http_keyspace *wanted)
 {
-    return wanted->has_shards || wanted->split_count > 0;
+    return wanted->has_shards || wanted->split_count > 0 || wanted->has_prefixes;
 }
 
-/* ... than a number of shards and split points. */
+/* ... than a number of shards, split points and prefix rules. */
 static bool says_more(const struct http_keyspace *wanted)
 {
     return wanted->has_name || wanted->has_number || wanted->has_replication ||
@@ -357,6 +373,7 @@ void http_keyspace_create(const struct http_keyspace *wanted,
     keyspace->refuses_cross_shard = said->refuses_cross_shard;
     keyspace->leader_zone = said->leader_zone;
     keyspace->quota = said->quota;
+    keyspace->prefixes = said->prefixes;
     dead_nodes_name(front->node->control, map, out_command);
 }
 
@@ -402,5 +419,11 @@ void http_keyspace_reshard(const struct http_keyspace *wanted,
     out_command->keyspace.shard_count =
         wanted->has_shards ? wanted->said.shard_count
                            : (uint16_t)(present->shard_count + wanted->split_count);
+    const uint16_t count = out_command->keyspace.shard_count;
+    if (wanted->has_prefixes) {
+        out_command->keyspace.prefixes = wanted->said.prefixes;
+    } else if (count == present->next_count && count != present->shard_count) {
+        out_command->keyspace.prefixes = present->next_prefixes; /* It joins the running reshard. */
+    }
     dead_nodes_name(front->node->control, map, out_command);
 }

@@ -25,6 +25,7 @@ struct http_keyspace {
     bool has_quota;
     bool has_leader_zone;
     bool has_cross_shard;
+    bool has_prefixes;
     bool is_forced;               /* Of a reshard: although cross-slot operations will fail. */
     struct cluster_keyspace said; /* The fields that are there. */
     size_t split_count;
@@ -47,7 +48,7 @@ void http_keyspace_alter(const struct http_keyspace *wanted,
                          const struct cluster_keyspace *present,
                          struct cluster_command *out_command);
 
-/* It asks for another number of shards, and for nothing else. */
+/* It asks for another number of shards or other prefix rules, and for nothing else. */
 bool http_keyspace_is_reshard(const struct http_keyspace *wanted);
 void http_keyspace_reshard(const struct http_keyspace *wanted,
                            const struct front *front,

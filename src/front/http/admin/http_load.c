@@ -106,6 +106,11 @@ void http_inspect_slow_log(struct http_session *http, const struct http_words *w
 
 /* ---- keys ---- */
 
+json_t *http_inspect_key(const struct session *session, keyspace_id keyspace, struct bytes key)
+{
+    return slow_may_show_key(session, keyspace, key) ? make_key(key) : json_null();
+}
+
 static json_t *make_ranking(const struct session *session,
                             const struct key_ranking *ranking,
                             const char *unit)
@@ -118,10 +123,9 @@ static json_t *make_ranking(const struct session *session,
         if (keyspace == NULL || !session_has_keyspace(session, keyspace)) {
             continue;
         }
-        json_t *json = json_pack(
-            "{s:s,s:o,s:s*}", "keyspace", keyspace->name.text, "key",
-            slow_may_show_key(session, key->keyspace, key->key) ? make_key(key->key) : json_null(),
-            "type", key->type);
+        json_t *json =
+            json_pack("{s:s,s:o,s:s*}", "keyspace", keyspace->name.text, "key",
+                      http_inspect_key(session, key->keyspace, key->key), "type", key->type);
         set_count(json, unit, key->amount);
         (void)json_array_append_new(list, json);
     }

@@ -2,7 +2,7 @@
 #include "front/http/admin/http_cluster.h"
 #include "front/http/admin/http_inspect.h"
 #include "front/http/http_answer.h"
-#include "node/leaderless/copy_status.h"
+#include "node/leaderless/replica_status.h"
 #include "node/raft/replica_view.h"
 
 /* Entries at the end of the log that are shown. */
@@ -104,7 +104,7 @@ static json_t *make_raft(const struct groups *groups, group_id group)
 
 /* --- Leaderless --- */
 
-static json_t *make_backlog(const struct copy_status *copy)
+static json_t *make_backlog(const struct leaderless_status *copy)
 {
     json_t *backlog = json_array();
     for (size_t i = 0; i < copy->peer_count; i++) {
@@ -118,16 +118,16 @@ static json_t *make_backlog(const struct copy_status *copy)
     return backlog;
 }
 
-static json_t *make_copy(const struct copies *copies, group_id group)
+static json_t *make_copy(const struct leaderless_shards *leaderless, group_id group)
 {
-    for (size_t i = 0; i < node_copy_count(copies); i++) {
+    for (size_t i = 0; i < node_leaderless_count(leaderless); i++) {
         group_id here = 0;
-        const uint64_t applied = node_copy_applied(copies, i, &here);
+        const uint64_t applied = node_leaderless_applied(leaderless, i, &here);
         if (here != group) {
             continue;
         }
-        struct copy_status copy;
-        node_copy_status(copies, i, &copy);
+        struct leaderless_status copy;
+        node_leaderless_status(leaderless, i, &copy);
         json_t *json = json_pack("{s:b}", "complete", copy.is_whole);
         set_count(json, "applied", applied);
         set_count(json, "tombstones", copy.forgettable);
@@ -155,7 +155,7 @@ void http_inspect_shard(struct http_session *http, const struct http_words *word
     set_count(json, "shard", (uint64_t)id);
     set_node(json, "node", node_self(node->ctx));
     (void)json_object_set_new(json, "raft", make_raft(node->groups, (group_id)id));
-    (void)json_object_set_new(json, "leaderless", make_copy(node->copies, (group_id)id));
+    (void)json_object_set_new(json, "leaderless", make_copy(node->leaderless, (group_id)id));
     http_answer_json(http, 200, json);
 }
 
@@ -196,9 +196,9 @@ void http_inspect_lag(struct http_session *http, const struct http_words *words)
     for (size_t place = 0; place < node_group_count(node->groups); place++) {
         add_followers(lags, node, place);
     }
-    for (size_t place = 0; place < node_copy_count(node->copies); place++) {
-        struct copy_status copy;
-        node_copy_status(node->copies, place, &copy);
+    for (size_t place = 0; place < node_leaderless_count(node->leaderless); place++) {
+        struct leaderless_status copy;
+        node_leaderless_status(node->leaderless, place, &copy);
         for (size_t i = 0; i < copy.peer_count; i++) {
             add_lag(lags, copy.group, copy.peers[i].node, copy.peers[i].operations);
         }

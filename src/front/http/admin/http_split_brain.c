@@ -35,15 +35,15 @@ static json_t *make_foreign(const struct foreign_status *foreign)
 
 static json_t *make_ignored_list(const struct front *front)
 {
-    struct cluster_address stranger;
-    const enum ignored_list ignored = node_ignored_list(front->node->control, &stranger);
+    struct cluster_address nonmember;
+    const enum ignored_list ignored = node_ignored_list(front->node->control, &nonmember);
     if (ignored == IGNORED_LIST_NONE) {
         return json_null();
     }
     json_t *json = json_object();
     (void)json_object_set_new(json, "own", json_boolean(ignored == IGNORED_LIST_OWN));
     (void)json_object_set_new(json, "address",
-                              http_json_of_bytes(cluster_address_bytes(&stranger)));
+                              http_json_of_bytes(cluster_address_bytes(&nonmember)));
     (void)json_object_set_new(json, "data_directory",
                               http_json_of_bytes(bytes_of_text(front->data_directory)));
     return json;
@@ -78,7 +78,7 @@ void http_split_brain_print_verdict(struct buf *out, const struct node *node)
 void http_split_brain_print_metrics(struct buf *out, const struct node *node)
 {
     struct foreign_status foreign[FOREIGN_CLUSTERS_MAX];
-    struct cluster_address stranger;
+    struct cluster_address nonmember;
     metrics_number(out, "quorate_foreign_clusters", "gauge",
                    "Other clusters that have a peer address in common with this one.",
                    (double)node_foreign_clusters(node->control, foreign));
@@ -87,7 +87,7 @@ void http_split_brain_print_metrics(struct buf *out, const struct node *node)
                    node_refuses_writes(node->ctx) ? 1 : 0);
     metrics_number(out, "quorate_cluster_list_ignored", "gauge",
                    "1 when a --cluster list is meant to form a cluster, but this node has one.",
-                   node_ignored_list(node->control, &stranger) != IGNORED_LIST_NONE ? 1 : 0);
+                   node_ignored_list(node->control, &nonmember) != IGNORED_LIST_NONE ? 1 : 0);
 }
 
 static bool take_id(const json_t *value, void *out)

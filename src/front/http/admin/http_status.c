@@ -8,7 +8,7 @@
 #include "node/control/map/events.h"
 #include "node/control/rebalance/resharding.h"
 #include "node/leaderless/conflicts.h"
-#include "node/leaderless/copy_status.h"
+#include "node/leaderless/replica_status.h"
 
 #include <stdio.h>
 
@@ -425,7 +425,7 @@ static json_t *make_stamp(hlc_time time)
     return json_sprintf("%llu", (unsigned long long)time);
 }
 
-static json_t *make_vector(const struct copy_status *status)
+static json_t *make_vector(const struct leaderless_status *status)
 {
     json_t *applied = json_object();
     json_t *last_write = json_object();
@@ -440,13 +440,13 @@ static json_t *make_vector(const struct copy_status *status)
 }
 
 /* The version vector of each complete copy, by shard. */
-static json_t *make_vectors(const struct copies *copies, size_t count)
+static json_t *make_vectors(const struct leaderless_shards *leaderless, size_t count)
 {
     json_t *vectors = json_object();
     for (size_t i = 0; i < count; i++) {
-        struct copy_status status;
+        struct leaderless_status status;
         char shard[16];
-        node_copy_status(copies, i, &status);
+        node_leaderless_status(leaderless, i, &status);
         (void)snprintf(shard, sizeof shard, "%u", status.group);
         if (status.is_whole) {
             (void)json_object_set_new(vectors, shard, make_vector(&status));
@@ -456,16 +456,16 @@ static json_t *make_vectors(const struct copies *copies, size_t count)
 }
 
 /* Of keyspaces without a leader: who has not got yet what was written here. */
-static json_t *make_copies(const struct copies *copies)
+static json_t *make_copies(const struct leaderless_shards *leaderless)
 {
-    struct copies_summary summary;
-    node_copies_summary(copies, &summary);
+    struct leaderless_summary summary;
+    node_leaderless_summary(leaderless, &summary);
     if (summary.count == 0) {
         return json_null();
     }
     json_t *backlog = json_array();
     for (size_t i = 0; i < summary.peer_count; i++) {
-        const struct copy_backlog *peer = &summary.peers[i];
+        const struct leaderless_backlog *peer = &summary.peers[i];
         json_t *json = json_object();
         (void)json_object_set_new(json, "node", http_json_of_count(peer->node));
         (void)json_object_set_new(json, "writes", http_json_of_count(peer->operations));
@@ -476,14 +476,15 @@ static json_t *make_copies(const struct copies *copies)
     json_t *json = json_object();
     (void)json_object_set_new(json, "shards", http_json_of_count(summary.count));
     (void)json_object_set_new(json, "backlog", backlog);
-    (void)json_object_set_new(json, "conflicts", http_json_of_count(node_conflict_total(copies)));
+    (void)json_object_set_new(json, "conflicts",
+                              http_json_of_count(node_conflict_total(leaderless)));
     (void)json_object_set_new(json, "forgettable", http_json_of_count(summary.forgettable));
     (void)json_object_set_new(json, "comparisons", http_json_of_count(summary.comparisons));
     (void)json_object_set_new(json, "repairs", http_json_of_count(summary.repairs));
     (void)json_object_set_new(json, "differing", http_json_of_count(summary.differing));
     (void)json_object_set_new(json, "waits_for",
                               make_known(summary.waits_for, summary.waits_for != NODE_NONE));
-    (void)json_object_set_new(json, "vectors", make_vectors(copies, summary.count));
+    (void)json_object_set_new(json, "vectors", make_vectors(leaderless, summary.count));
     return json;
 }
 
@@ -566,7 +567,7 @@ void http_status_print(struct buf *out, const struct front *front)
     (void)json_object_set_new(root, "may_fail", json_integer(overview.tolerance.may_fail));
     (void)json_object_set_new(root, "refills", refills_json(front->node));
     (void)json_object_set_new(root, "moves", make_moves(&overview));
-    (void)json_object_set_new(root, "leaderless", make_copies(front->node->copies));
+    (void)json_object_set_new(root, "leaderless", make_copies(front->node->leaderless));
     (void)json_object_set_new(root, "handed_over", make_handed_over(front->node->control));
     (void)json_object_set_new(root, "listeners", listeners);
     (void)json_object_set_new(root, "self", http_json_of_count(overview.status.self));

@@ -11,7 +11,7 @@
 #include "front/http/keys/http_options.h"
 #include "front/http/keys/http_value.h"
 #include "front/metrics.h"
-#include "node/control/health/sight.h"
+#include "node/control/health/local_status.h"
 
 #include <stdio.h>
 

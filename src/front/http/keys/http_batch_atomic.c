@@ -9,8 +9,8 @@
 #include "front/http/keys/http_causal.h"
 #include "front/http/keys/http_options.h"
 #include "front/metrics.h"
+#include "node/control/health/local_status.h"
 #include "node/control/health/routing.h"
-#include "node/control/health/sight.h"
 
 #include <stdio.h>
 

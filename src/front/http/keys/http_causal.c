@@ -4,7 +4,7 @@
 #include "front/http/http_answer.h"
 #include "front/request_level.h"
 #include "node/context/causal.h"
-#include "node/control/health/sight.h"
+#include "node/control/health/local_status.h"
 
 bool http_causal_take(struct http_session *http,
                       const struct cluster_keyspace *keyspace,

@@ -6,7 +6,7 @@
 #include "front/http/http_answer.h"
 #include "front/http/keys/http_causal.h"
 #include "front/request_level.h"
-#include "node/control/health/sight.h"
+#include "node/control/health/local_status.h"
 
 #include <stdio.h>
 

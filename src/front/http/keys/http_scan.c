@@ -13,7 +13,7 @@
 #include "front/http/keys/http_options.h"
 #include "front/http/keys/http_value.h"
 #include "front/metrics.h"
-#include "node/control/health/sight.h"
+#include "node/control/health/local_status.h"
 #include "node/links/upgrade.h"
 #include "node/router/scan_cursor.h"
 #include "node/router/scan_snapshot.h"

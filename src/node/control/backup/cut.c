@@ -7,16 +7,16 @@
 #include "base/os/log.h"
 #include "node/control/backup/cut_parts.h"
 #include "node/control/state.h"
-#include "node/leaderless/copies.h"
-#include "node/leaderless/copy_clock.h"
-#include "node/leaderless/copy_time.h"
+#include "node/leaderless/clock_driver.h"
+#include "node/leaderless/shards.h"
+#include "node/leaderless/time_lead.h"
 #include "node/raft/groups.h"
 #include "node/raft/replica.h"
 #include "node/router/requests.h"
 
 /* Of the confirmation: sooner than a client gives up, and long enough for an election to end. */
 #define CONFIRM_MS 2000
-/* Between two looks at whether a copy has what it is to have, and two requests for it. */
+/* Between two looks at whether a replica has what it is to have, and two requests for it. */
 #define WAIT_MS 5
 #define ASK_MS  50
 /* Ids are numbers in JSON, which keeps 53 bits. */
@@ -253,36 +253,36 @@ static void end_opening(struct cut_opening *opening)
 }
 
 /* Whoever has more sends it, even when nothing happens otherwise. */
-static void ask_for_more(struct copy *copy, struct cut_opening *opening)
+static void ask_for_more(struct leaderless_replica *replica, struct cut_opening *opening)
 {
-    const struct node_context *ctx = copy->ctx;
+    const struct node_context *ctx = replica->ctx;
     if (ctx->now_ms < opening->ask_at_ms) {
         return;
     }
     opening->ask_at_ms = ctx->now_ms + ASK_MS;
-    for (size_t i = 0; i < copy->core.peer_count; i++) {
-        copy_report(copy, copy->core.peers[i].node, true);
+    for (size_t i = 0; i < replica->core.peer_count; i++) {
+        leaderless_replica_report(replica, replica->core.peers[i].node, true);
     }
 }
 
-/* True when it is over: the copy here has everything, or does not get it in time. */
-static bool look_at_copy(struct control *control, struct cut_opening *opening)
+/* True when it is over: the replica here has everything, or does not get it in time. */
+static bool look_at_leaderless(struct control *control, struct cut_opening *opening)
 {
-    struct copy *copy = groups_copy(control->groups, opening->group);
-    if (copy == NULL || control->ctx->now_ms >= opening->until_ms) {
+    struct leaderless_replica *replica = groups_leaderless(control->groups, opening->group);
+    if (replica == NULL || control->ctx->now_ms >= opening->until_ms) {
         refuse(opening, Q_EUNAVAILABLE, NODE_NONE);
-    } else if (!vector_dominates(&copy->core.applied, &opening->seen)) {
-        ask_for_more(copy, opening);
+    } else if (!vector_dominates(&replica->core.applied, &opening->seen)) {
+        ask_for_more(replica, opening);
         return false;
     } else if (cuts_of(control)->count >= CUTS_MAX) {
         refuse(opening, Q_EBUSY, NODE_NONE);
     } else {
-        const uint64_t lead_ms = copy_time_lead_ms(control->copies);
-        const struct node_cut about = {
-            .group = copy->group,
-            .index = copy->machine.meta.applied_index,
-            .time_ms = copy_time_to_real(copies_time_ms(control->copies), lead_ms),
-            .lead_ms = lead_ms};
+        const uint64_t lead_ms = leaderless_time_lead_ms(control->leaderless);
+        const struct node_cut about = {.group = replica->group,
+                                       .index = replica->machine.meta.applied_index,
+                                       .time_ms = leaderless_time_to_real(
+                                           leaderless_clock_peek_ms(control->leaderless), lead_ms),
+                                       .lead_ms = lead_ms};
         (void)take(control, &about, opening);
     }
     return true;
@@ -296,7 +296,7 @@ static void on_seen(struct node_request *question, struct bytes reply)
     if (!reply_read(&r, &item) || item.kind == REPLY_ERROR || question->forwarded_to != NODE_NONE) {
         refuse(opening, Q_EUNAVAILABLE, NODE_NONE);
         end_opening(opening);
-    } else if (look_at_copy(opening->control, opening)) {
+    } else if (look_at_leaderless(opening->control, opening)) {
         end_opening(opening);
     } else {
         list_append(&cuts_of(opening->control)->waiting, &opening->link);
@@ -304,18 +304,18 @@ static void on_seen(struct node_request *question, struct bytes reply)
 }
 
 /* There is no leader who has everything. But a read hears what the replicas have: all of them, or
- * a majority when one cannot be reached. Once that is here, a cut of the copy here has it. */
+ * a majority when one cannot be reached. Once that is here, a cut of the replica here has it. */
 static void open_leaderless(struct control *control, struct cut_opening *opening)
 {
     static const struct bytes key = {(const uint8_t *)"k", 1}; /* Any, and of any type. */
-    const struct copy *copy = groups_copy(control->groups, opening->group);
-    if (copy == NULL || !copy_may_serve(copy)) {
+    const struct leaderless_replica *replica = groups_leaderless(control->groups, opening->group);
+    if (replica == NULL || !leaderless_replica_may_serve(replica)) {
         refuse(opening, Q_ENOTLEADER,
                groups_guess_leader(control->groups, opening->group, control->ctx->now_ms));
         end_opening(opening);
         return;
     }
-    const struct holders holders = copy_holders(control->copies, opening->group);
+    const struct holders holders = leaderless_holders(control->leaderless, opening->group);
     enum level level = LEVEL_ALL;
     for (size_t i = 0; i < holders.count; i++) {
         level = holders.members[i].is_live ? level : LEVEL_QUORUM;
@@ -337,7 +337,7 @@ static void look_at_waiting(struct control *control)
     while (link != &control->cuts->waiting) {
         struct cut_opening *opening = LIST_ITEM(link, struct cut_opening, link);
         link = link->next;
-        if (look_at_copy(control, opening)) {
+        if (look_at_leaderless(control, opening)) {
             end_opening(opening);
         }
     }
@@ -400,9 +400,9 @@ static void begin_stream(struct node_context *ctx, struct cut *cut, const struct
         .share = &cut->share,
         .content = page->content,
         .format = page->format,
-        .alive_ms = copy_time_from_real(page->alive_ms > cut->about.time_ms ? page->alive_ms
-                                                                            : cut->about.time_ms,
-                                        cut->about.lead_ms),
+        .alive_ms = leaderless_time_from_real(
+            page->alive_ms > cut->about.time_ms ? page->alive_ms : cut->about.time_ms,
+            cut->about.lead_ms),
         .lead_ms = cut->about.lead_ms,
     };
     cut_stream_begin(&cut->stream, page->slot_from, page->slot_to);

@@ -1,19 +1,16 @@
-/* Cuts: the state of a shard as of one applied index, held still for somebody who copies it.
+/* Backup snapshots ("cuts"): a shard's state at one applied index (docs/internals/backup.md).
  *
- * DESIGN (docs/internals/backup.md)
+ * A scan of live data would mix states, and a snapshot on a deposed leader would lack acknowledged
+ * writes. So the leader confirms its leadership with a ReadIndex round, and then takes an engine
+ * snapshot. That holds every write acknowledged before the request, and nothing uncommitted. From
+ * then on the cut needs neither leadership nor the replica.
  *
- * The leader of a shard has its leadership confirmed by a ReadIndex round, as for any read, and
- * then takes a snapshot of the engine: what it has applied by then holds every write that was
- * acknowledged before the cut was asked for, and nothing that is not committed. From there on the
- * cut needs neither leadership nor replica.
+ * A cut is read in pages of records (base/record), in slot order; a page may end inside a record.
+ * The node keeps the position, so pages are read in sequence, and only the first can be read again.
+ * A page is built over several turns.
  *
- * It is read in pages: records (base/record) of a range of hash slots, in the order of slots, cut
- * anywhere. The node keeps its place between two pages, so they are read one after the other; the
- * first one can be read again at any time. A page is made in slices, one a turn.
- *
- * A cut that nobody reads is dropped after a while, because it keeps the engine from forgetting
- * what was overwritten; and a process that ends takes its cuts along. Whoever copies begins anew
- * then, perhaps elsewhere.
+ * A cut pins overwritten data in the engine, so it is dropped when it is not read for a while. It
+ * also ends with the process. The reader then starts again, possibly at another node.
  *
  * During a reshard a key may be stored in two shards, so a cut must say which keys it is for. That
  * of a source has the keys that it has not handed over, and tells how far it is. That of a target
@@ -41,7 +38,7 @@ struct node_cut {
     raft_index index; /* It holds the effects of all entries up to here, ... */
     raft_term term;   /* ... of this term, ... */
     uint64_t time_ms; /* ... and no key whose time has come by then (since 1970). */
-    /* Stored times are so far ahead of the times of day that the cut gives (copy_time.h). */
+    /* Stored times are so far ahead of the times of day that the cut gives (time_lead.h). */
     uint64_t lead_ms;
     /* The newest reshard that a Raft shard knows of, or 0, and its progress (handover.h). */
     uint64_t reshard;
@@ -68,7 +65,7 @@ struct cut_opening {
     /* Private. */
     struct control *control; /* NULL = it is over. */
     struct node_request question;
-    struct list link;   /* Of a leaderless shard: waits until its copy here has ... */
+    struct list link;   /* Of a leaderless shard: waits until its replica here has ... */
     struct vector seen; /* ... what its replicas have said they had. */
     uint64_t until_ms;
     uint64_t ask_at_ms;

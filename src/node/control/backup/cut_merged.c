@@ -1,7 +1,7 @@
 #include "node/control/backup/cut_merged.h"
 
 #include "core/hlc/hlc.h"
-#include "node/leaderless/copy_time.h"
+#include "node/leaderless/time_lead.h"
 
 /* The order of parts in a record. */
 static const enum cell_kind PASSES[] = {CELL_SIBLING, CELL_FIELD, CELL_MEMBER};
@@ -16,7 +16,7 @@ static void rewind_parts(struct cut_merged *merged)
 
 static uint64_t real_ms(const struct cut_merged *merged, hlc_time expires)
 {
-    return copy_time_to_real(hlc_to_ms(expires), merged->lead_ms);
+    return leaderless_time_to_real(hlc_to_ms(expires), merged->lead_ms);
 }
 
 /* What GET returns: the text or the newest sibling, with all counts added. */

@@ -14,7 +14,7 @@ struct cut_merged {
     struct cells cells;
     struct cells_view view;
     hlc_time now;
-    uint64_t lead_ms; /* Taken off expiry times (leaderless/copy_time.h). */
+    uint64_t lead_ms; /* Taken off expiry times (leaderless/time_lead.h). */
     struct record_shape shape;
     enum record_kind kind;
     /* The walk over parts: one pass over the cells for each kind. */

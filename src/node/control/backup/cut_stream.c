@@ -11,7 +11,7 @@
 #include "db/types/chunks.h"
 #include "db/types/dump.h"
 #include "node/control/backup/cut_parts.h"
-#include "node/leaderless/copy_time.h"
+#include "node/leaderless/time_lead.h"
 
 /* What is left of the present slice. */
 struct budget {
@@ -299,8 +299,8 @@ static int next_key(struct cut_stream *stream, struct buf *out, struct budget *b
         end_slot(stream, out);
         stream->slot = (struct record){.slot = slot};
     }
-    record.expires_ms =
-        copy_time_to_real(key_own_expiry(header.expires_ms, &header.field_times), stream->lead_ms);
+    record.expires_ms = leaderless_time_to_real(
+        key_own_expiry(header.expires_ms, &header.field_times), stream->lead_ms);
     if (value_has_elements(header.type)) {
         return begin_elements(stream, header.type, &record, &contents, out);
     }

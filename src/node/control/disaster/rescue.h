@@ -1,15 +1,14 @@
-/* The way back when a majority of a cluster's disks is gone for ever.
+/* Disaster recovery: makes a new cluster from the surviving directories when a majority is lost.
  *
- * DESIGN (docs/internals/recover.md, decision 0021)
+ * Raft cannot change its membership without a majority, and forcing a change on running nodes could
+ * leave two clusters with one identity. So recovery is offline, and gives the cluster a new id
+ * (docs/internals/recover.md, decision 0021):
  *
- * Three steps, none of which a running node takes part in:
- *
- *   survey   what one directory holds of each group. A node is started on it and looked at, without
- *            time, peers, or leave to write: so it is judged by the same code as at every start.
- *   plan     a pure function of all surveys: for each group whether its survivors can still elect a
- *            leader, and else whose log is the best by Raft's order; and the map of a new cluster
- *            without the nodes that were not surveyed. Whoever has the surveys comes to the same.
- *   apply    makes one directory a member of that cluster.
+ *   survey   reports what one directory holds of each group. It uses the ordinary startup code,
+ *            without a clock, peers or writes.
+ *   plan     a pure function of all surveys: whether each group can still elect a leader, or else
+ *            which log is the most up to date; and a map without the nodes that were not surveyed.
+ *   apply    makes one directory a member of the new cluster.
  *
  * A group without a majority goes on from one replica: its log gets one more entry, a configuration
  * in which that replica votes alone, in a later term than any survivor knows. What was in the log
@@ -57,7 +56,7 @@ struct rescue_row {
 };
 
 /* What it holds of a leaderless shard. */
-struct rescue_copy {
+struct rescue_leaderless {
     group_id group;
     bool is_whole;         /* It has had all there was once, ... */
     uint64_t filled;       /* ... or before that seal: cluster_keyspace.filled. */
@@ -74,8 +73,8 @@ struct rescue_survey {
     struct cluster_map *root_map;
     struct rescue_row *rows; /* Owned. Sorted by group. */
     size_t row_count;
-    struct rescue_copy *copies; /* Owned. Sorted by group. */
-    size_t copy_count;
+    struct rescue_leaderless *leaderless; /* Owned. Sorted by group. */
+    size_t leaderless_count;
 };
 
 /* Looks at a directory and writes nothing into its files. The engine must be one that nobody else
@@ -88,8 +87,9 @@ int rescue_survey_take(const struct rescue_disk *disk,
 void rescue_survey_deinit(struct rescue_survey *survey);
 /* NULL when the directory has no replica of the group. */
 const struct rescue_row *rescue_survey_row(const struct rescue_survey *survey, group_id group);
-/* NULL when it has no copy of the leaderless shard. */
-const struct rescue_copy *rescue_survey_copy(const struct rescue_survey *survey, group_id group);
+/* NULL when it has no replica of the leaderless shard. */
+const struct rescue_leaderless *rescue_survey_leaderless(const struct rescue_survey *survey,
+                                                         group_id group);
 
 /* docs/formats/recover.md has the bytes. */
 void rescue_survey_write(const struct rescue_survey *survey, struct buf *out);
@@ -114,7 +114,7 @@ struct rescue_group {
     raft_index certain_index;
     uint64_t certain_ms;
     bool is_leaderless;
-    struct cluster_members copies; /* LEADERLESS: who goes on, each with what it has. */
+    struct cluster_members leaderless; /* LEADERLESS: who goes on, each with what it has. */
 };
 
 struct rescue_plan {

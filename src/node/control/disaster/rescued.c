@@ -7,11 +7,11 @@
 #include "node/context/context.h"
 #include "node/context/whole_file.h"
 #include "node/control/disaster/abandoned.h"
-#include "node/control/health/sight.h"
+#include "node/control/health/local_status.h"
 #include "node/control/state.h"
 #include "node/links/join_message.h"
+#include "node/links/nonmembers.h"
 #include "node/links/peer_message.h"
-#include "node/links/strangers.h"
 
 #include <stdio.h>
 
@@ -207,8 +207,8 @@ static void tell(struct control *control, const struct lost *lost)
     Q_CHECK(!w.failed);
     log_event(LOG_WARN, "lost_node_came_back", "node=%u address=\"%s\" cluster=%016llx", lost->id,
               lost->address.text, (unsigned long long)lost->cluster_id);
-    strangers_tell(control->links, &lost->address, PEER_JOIN_ANSWER,
-                   bytes_of(body, writer_size(&w)));
+    nonmembers_tell(control->links, &lost->address, PEER_JOIN_ANSWER,
+                    bytes_of(body, writer_size(&w)));
 }
 
 void rescued_hear(struct control *control, node_id from, uint64_t cluster_id)

@@ -1,9 +1,8 @@
-/* What a node knows of the recovery that its directory went through
- * (node/control/disaster/rescue.h).
+/* Fences the nodes that a disaster recovery (rescue.h) has left out.
  *
- * Nodes that were taken for lost may come back, with disks that know nothing of it, and look for
- * their cluster at the old addresses. They are told what has happened, and stop: even a majority of
- * them must not go on as if they were the cluster still.
+ * Those nodes may come back with intact disks. Ignoring them is not enough: a majority of them
+ * would go on serving as the old cluster. So a recovered node remembers its former cluster, and
+ * tells that cluster's nodes to stop when they connect.
  */
 #ifndef Q_NODE_CONTROL_DISASTER_RESCUED_H
 #define Q_NODE_CONTROL_DISASTER_RESCUED_H

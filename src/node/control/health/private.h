@@ -15,7 +15,7 @@ struct readiness {
 };
 
 struct health {
-    uint64_t watch_at_ms; /* The next look at who is silent (node/control/health/sight). */
+    uint64_t watch_at_ms; /* The next look at who is silent (node/control/health/local_status). */
     struct reachability *reachability; /* Owned; NULL = links are not watched. */
     struct readiness readiness;
     struct survey survey;

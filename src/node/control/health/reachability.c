@@ -5,9 +5,9 @@
 #include "base/os/heap.h"
 #include "node/context/context.h"
 #include "node/control/health/link_graph.h"
+#include "node/control/health/local_status.h"
 #include "node/control/health/private.h"
 #include "node/control/health/replica_health.h"
-#include "node/control/health/sight.h"
 #include "node/control/state.h"
 #include "node/leaderless/rounds/replica_choice.h"
 #include "node/links/peer_message.h"
@@ -331,7 +331,7 @@ void node_watch_links(struct control *control, send_back_fn send_back, reset_lin
     }
     control->health->reachability->send_back = send_back;
     control->health->reachability->reset_link = reset_link;
-    copies_watch_replicas(control->copies, replica_health_is_behind, control);
+    leaderless_watch_replicas(control->leaderless, replica_health_is_behind, control);
 }
 
 bool node_is_up(const struct control *control, node_id id)

@@ -42,7 +42,7 @@ typedef void (*send_back_fn)(void *context, node_id to, struct bytes body);
 typedef void (*reset_link_fn)(void *context, node_id to);
 
 /* Begins to watch, or goes on. Until then a member is up when it is alive
- * (node/control/health/sight.h). */
+ * (node/control/health/local_status.h). */
 void node_watch_links(struct control *control, send_back_fn send_back, reset_link_fn reset_link);
 /* It runs, and is not cut off. */
 bool node_is_up(const struct control *control, node_id id);

@@ -3,10 +3,11 @@
 #include "core/cluster/processes.h"
 #include "node/context/context.h"
 #include "node/control/health/availability.h"
+#include "node/control/health/local_status.h"
 #include "node/control/health/private.h"
-#include "node/control/health/sight.h"
 #include "node/control/state.h"
-#include "node/leaderless/copies.h"
+#include "node/leaderless/moves/successor.h"
+#include "node/leaderless/shards.h"
 #include "node/raft/groups.h"
 #include "node/raft/replica.h"
 
@@ -139,11 +140,12 @@ static bool is_behind(const struct control *control, const struct cluster_shard 
         return false; /* Keys are served without the map's group. */
     }
     if (cluster_shard_is_leaderless(control->ctx->view.map, shard)) {
-        const struct copy *copy = groups_copy(control->groups, shard->group);
+        const struct leaderless_replica *leaderless =
+            groups_leaderless(control->groups, shard->group);
         const bool is_used =
             cluster_map_keyspace(control->ctx->view.map, shard->keyspace)->succeeds ==
             KEYSPACE_NONE;
-        return is_used && (copy == NULL || copy->is_new);
+        return is_used && (leaderless == NULL || !leaderless_has_state(leaderless));
     }
     const struct replica *replica = groups_replica(control->groups, shard->group);
     return replica == NULL || snapshot_is_installing(replica) || replica->fence.is_up ||
@@ -185,4 +187,21 @@ bool node_is_ready(struct control *control, bool is_local, char out_reason[READI
     }
     latched->has_caught_up = latched->has_caught_up || has_caught_up(control, out_reason);
     return latched->has_caught_up;
+}
+
+bool node_awaits_keys(const struct control *control, const struct cluster_shard *shard)
+{
+    const struct node_context *ctx = control->ctx;
+    bool is_placed_here = false;
+    bool can_finish_move = node_sees_majority(control);
+    for (size_t i = 0; i < shard->target.count; i++) {
+        const struct cluster_node *member = cluster_map_node(ctx->view.map, shard->target.nodes[i]);
+        const bool is_here = strcmp(member->peer.text, ctx->options.self) == 0;
+        is_placed_here = is_placed_here || is_here;
+        can_finish_move = can_finish_move && (is_here || node_may_answer(control, member->id));
+    }
+    const struct leaderless_replica *replica = groups_leaderless(control->groups, shard->group);
+    return is_placed_here &&
+           (replica == NULL || (!leaderless_has_state(replica) && !successor_is(replica)) ||
+            (can_finish_move && !cluster_members_have(&shard->replicas, ctx->self)));
 }

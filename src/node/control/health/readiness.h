@@ -14,6 +14,7 @@
 #ifndef Q_NODE_CONTROL_HEALTH_READINESS_H
 #define Q_NODE_CONTROL_HEALTH_READINESS_H
 
+#include "core/cluster/map.h"
 #include "node/parts.h"
 
 #include <stdbool.h>
@@ -23,5 +24,8 @@
 /* Of a booted node. With `is_local` it need not have caught up: that takes a leader. When false,
  * `out_reason` says what it waits for. */
 bool node_is_ready(struct control *control, bool is_local, char out_reason[READINESS_TEXT_SIZE]);
+/* True when a leaderless shard is placed at this node's address, and the node cannot yet stand in
+ * for its other replicas. */
+bool node_awaits_keys(const struct control *control, const struct cluster_shard *shard);
 
 #endif

@@ -3,7 +3,7 @@
 
 #include "base/check.h"
 #include "node/context/context.h"
-#include "node/control/health/sight.h"
+#include "node/control/health/local_status.h"
 #include "node/control/state.h"
 #include "node/links/links.h"
 #include "node/raft/groups.h"

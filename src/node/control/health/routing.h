@@ -1,11 +1,11 @@
-/* Where clients find what: which node leads which slots, and at which addresses each node listens.
+/* Routing hints for cluster-aware clients: the leader of each slot, and its client addresses.
  *
- * The front tells cluster-aware clients from this (CLUSTER SLOTS, MOVED); the node itself does not
- * route by it. All of it is a hint of the moment: a client that follows an old one meets a node
- * that sends its request on.
+ * The cluster map has neither, because leaders and listeners change without it. This module
+ * combines the map with the leaders that this node knows and the addresses that peers advertise
+ * (PEER_ABOUT), for CLUSTER SLOTS and MOVED.
  *
- * Addresses come from the nodes themselves: each tells the others under which names, and at which
- * addresses, clients reach it (PEER_ABOUT).
+ * The node itself does not route by it. A client that follows a stale hint reaches a node that
+ * forwards its request.
  */
 #ifndef Q_NODE_CONTROL_HEALTH_ROUTING_H
 #define Q_NODE_CONTROL_HEALTH_ROUTING_H

@@ -5,7 +5,7 @@
 #include "db/machine/keys.h"
 #include "node/context/context.h"
 #include "node/control/state.h"
-#include "node/leaderless/copies.h"
+#include "node/leaderless/shards.h"
 #include "node/links/peer_health.h"
 #include "node/raft/disk_space.h"
 #include "node/raft/groups.h"
@@ -186,12 +186,12 @@ static void observe_raft(struct update *update, const struct cluster_shard *shar
 /* ---- leaderless ---- */
 
 /* A state transfer goes through the shard's hash slots in order. */
-static void add_transfer(const struct copy *copy,
+static void add_transfer(const struct leaderless_replica *replica,
                          const struct cluster_shard *shard,
                          struct replica_health *health)
 {
-    const uint64_t slot = (copy->progress.place >> KEY_PLACE_HASH_BITS) % SLOT_COUNT;
-    const struct placement *placement = view_placement(&copy->ctx->view, shard->keyspace);
+    const uint64_t slot = (replica->progress.place >> KEY_PLACE_HASH_BITS) % SLOT_COUNT;
+    const struct placement *placement = view_placement(&replica->ctx->view, shard->keyspace);
     health->state = REPLICA_TRANSFER;
     if (placement == NULL || placement->kind != CLUSTER_PLACEMENT_SLOTS) {
         health->done = slot;
@@ -224,14 +224,14 @@ static size_t count_after(const struct origin_stream *stream, hlc_time time)
 }
 
 /* A replica acknowledges this node's writes in order, so a backlog holds up the next one. */
-static void observe_streams(struct update *update, const struct copy *copy)
+static void observe_streams(struct update *update, const struct leaderless_replica *replica)
 {
-    const struct leaderless *core = &copy->core;
+    const struct leaderless *core = &replica->core;
     const struct origin_stream *stream =
-        &core->origins[vector_place(&core->applied, copy->ctx->self)].stream;
+        &core->origins[vector_place(&core->applied, replica->ctx->self)].stream;
     for (size_t i = 0; i < core->peer_count; i++) {
         const struct observation seen = {
-            .health = {.group = copy->group, .node = core->peers[i].node},
+            .health = {.group = replica->group, .node = core->peers[i].node},
             .lagging_state = REPLICA_WRITES,
             .position = core->peers[i].has,
             .head = stream->count > 0 ? origin_stream_at(stream, stream->count - 1)->hlc
@@ -244,19 +244,20 @@ static void observe_streams(struct update *update, const struct copy *copy)
 
 static void observe_leaderless(struct update *update, const struct cluster_shard *shard)
 {
-    const struct copy *copy = groups_copy(update->control->groups, shard->group);
+    const struct leaderless_replica *replica =
+        groups_leaderless(update->control->groups, shard->group);
     struct observation own = {
         .health = {.group = shard->group, .node = update->control->ctx->self}};
-    if (copy != NULL && copy->transfer != NULL) {
-        add_transfer(copy, shard, &own.health);
+    if (replica != NULL && replica->transfer != NULL) {
+        add_transfer(replica, shard, &own.health);
     } else if (update->is_disk_low) {
         own.health.state = REPLICA_DISK_LOW;
-    } else if (copy == NULL || !copy_may_serve(copy)) {
+    } else if (replica == NULL || !leaderless_replica_may_serve(replica)) {
         own.health.state = REPLICA_WAITING;
     }
     record(update, &own);
-    if (copy != NULL && !copy->is_new) {
-        observe_streams(update, copy);
+    if (replica != NULL && leaderless_has_state(replica)) {
+        observe_streams(update, replica);
     }
 }
 

@@ -215,8 +215,8 @@ static void compact_all(struct control *control, uint64_t keep)
     }
 }
 
-/* Of replicas and copies alike. True when that was enough, or the node has failed. Small entries
- * take several times their size in memory, so after a flush less than usual may be kept. */
+/* Of Raft and leaderless replicas alike. True when that was enough, or the node has failed. Small
+ * entries take several times their size in memory, so after a flush less than usual may be kept. */
 static bool free_log_memory(struct control *control, bool is_flushed)
 {
     const uint64_t max = control->ctx->options.log_memory_max;
@@ -226,7 +226,7 @@ static bool free_log_memory(struct control *control, bool is_flushed)
     do {
         keep /= 2;
         compact_all(control, keep);
-        copies_trim(control->copies, keep);
+        leaderless_shards_trim(control->leaderless, keep);
         is_done = control->ctx->failure != Q_OK || control->ctx->log_memory <= max / 8 * 7;
     } while (!is_done && is_flushed && keep > least);
     return is_done;
@@ -322,7 +322,7 @@ static void rewrite_uncommitted(struct control *control, uint64_t excess)
 /* Bytes that are written again when their segment is to be freed. */
 static uint64_t rewritten_size(const struct control *control)
 {
-    uint64_t size = hints_store(control->copies)->bytes;
+    uint64_t size = hints_store(control->leaderless)->bytes;
     for (size_t i = 0; i < groups_replica_count(control->groups); i++) {
         const struct replica *replica = groups_replica_at(control->groups, i);
         size += has_only_uncommitted(replica) ? replica->raft.log.bytes : 0;
@@ -337,12 +337,13 @@ static void free_segments(struct control *control, size_t count, bool is_shrinki
     const size_t found = wal_holders(control->ctx->wal, count, holders, HOLDERS_MAX);
     for (size_t i = 0; i < found && control->ctx->failure == Q_OK; i++) {
         struct replica *replica = groups_replica(control->groups, holders[i].stream);
-        struct copy *copy = groups_copy(control->groups, holders[i].stream);
+        struct leaderless_replica *leaderless =
+            groups_leaderless(control->groups, holders[i].stream);
         if (holders[i].stream == GROUP_HINTS) {
-            hint_store_rewrite(hints_store(control->copies), control->ctx->wal);
+            hint_store_rewrite(hints_store(control->leaderless), control->ctx->wal);
         }
-        if (copy != NULL) {
-            copy_let_go(copy, holders[i].index);
+        if (leaderless != NULL) {
+            leaderless_log_let_go(leaderless, holders[i].index);
         }
         if (replica != NULL) {
             Q_MARK(COMPACT_OLDEST_SEGMENT);

@@ -1,4 +1,5 @@
-/* Starts and stops replicas and copies, so that this node has those that the cluster map wants. */
+/* Starts and stops Raft and leaderless replicas, so that this node has those that the cluster map
+ * wants. */
 #include "node/control/lifecycle/lifecycle.h"
 
 #include "base/check.h"
@@ -11,7 +12,7 @@
 #include "node/control/rebalance/placing.h"
 #include "node/control/rebalance/resharding.h"
 #include "node/control/state.h"
-#include "node/leaderless/copies.h"
+#include "node/leaderless/shards.h"
 #include "node/links/peers.h"
 #include "node/links/upgrade.h"
 #include "node/raft/disk_space.h"
@@ -23,20 +24,21 @@
 
 #include <stdio.h>
 
-void groups_start_copies(struct control *control)
+void groups_start_leaderless(struct control *control)
 {
-    static const struct copy_log_found nothing = {.state = NULL};
+    static const struct leaderless_log_found nothing = {.state = NULL};
     bool has_news = false;
     for (size_t i = 0; i < groups_route_count(control->groups) && control->ctx->failure == Q_OK;
          i++) {
         const struct route *route = groups_route_at(control->groups, i);
         char error[512] = "";
-        if (!route->is_leaderless || route->copy != NULL ||
+        if (!route->is_leaderless || route->leaderless != NULL ||
             !groups_wants_replica(control->ctx, route->group) ||
             retire_is_busy(control, route->group)) {
             continue;
         }
-        const int err = copy_start(control->copies, route->group, &nothing, error, sizeof error);
+        const int err = leaderless_replica_start(control->leaderless, route->group, &nothing, error,
+                                                 sizeof error);
         if (err != Q_OK) {
             node_fail(control->ctx, err, "%s", error);
             return;
@@ -45,7 +47,7 @@ void groups_start_copies(struct control *control)
         has_news = true;
     }
     if (has_news) {
-        copies_follow_map(control->copies);
+        leaderless_shards_follow_map(control->leaderless);
     }
 }
 
@@ -129,11 +131,13 @@ static void follow_replicas(struct control *control)
          i++) {
         const struct route *route = groups_route_at(control->groups, i);
         const bool is_kept = groups_keeps_replica(control->ctx, route->group);
-        /* A copy that has drained may have been dropped meanwhile: a new one takes its place. */
-        const bool is_outdated = route->copy != NULL && route->copy->drained_ticket != 0 &&
+        /* A leaderless replica that has drained may have been dropped meanwhile: a new one takes
+         * its place. */
+        const bool is_outdated = route->leaderless != NULL &&
+                                 replica_life_is_retired(&route->leaderless->life) &&
                                  groups_wants_replica(control->ctx, route->group);
-        if (route->is_leaderless && route->copy != NULL && (!is_kept || is_outdated)) {
-            groups_retire_copy(control, route->copy);
+        if (route->is_leaderless && route->leaderless != NULL && (!is_kept || is_outdated)) {
+            groups_retire_leaderless(control, route->leaderless);
         } else if (route->is_leaderless) {
             continue;
         } else if (groups_wants_replica(control->ctx, route->group)) {
@@ -142,7 +146,7 @@ static void follow_replicas(struct control *control)
             groups_retire(control, route->replica);
         }
     }
-    groups_start_copies(control);
+    groups_start_leaderless(control);
 }
 
 void groups_take_map(struct control *control)
@@ -157,7 +161,7 @@ void groups_follow_map(struct control *control)
     groups_add_routes(control->groups); /* First: requests of dropped groups go to the new ones. */
     drop_routes(control);
     follow_replicas(control);
-    copies_follow_map(control->copies);
+    leaderless_shards_follow_map(control->leaderless);
     resume_driver_follow_map(control->groups);
     maintenance_follow_map(control->groups);
 }
@@ -185,11 +189,11 @@ void groups_remove(struct control *control, struct replica *replica)
 static void retire_again(struct control *control, group_id group)
 {
     struct replica *replica = groups_replica(control->groups, group);
-    struct copy *copy = groups_copy(control->groups, group);
+    struct leaderless_replica *leaderless = groups_leaderless(control->groups, group);
     if (replica != NULL) {
         groups_retire(control, replica);
-    } else if (copy != NULL) {
-        groups_retire_copy(control, copy);
+    } else if (leaderless != NULL) {
+        groups_retire_leaderless(control, leaderless);
     }
 }
 
@@ -211,7 +215,7 @@ int groups_start(struct control *control, struct recovery *recovery, char *error
         const bool is_wanted = groups_wants_replica(control->ctx, group);
         const bool has_any = is_wanted || recovery_has_replica(recovery, group);
         if (has_any && groups_route_at(control->groups, i)->is_leaderless) {
-            err = recovery_start_copy(control, group, recovery, error, error_size);
+            err = recovery_start_leaderless(control, group, recovery, error, error_size);
         } else if (has_any) {
             err = recovery_start_replica(control, group, recovery, error, error_size);
         }
@@ -227,7 +231,7 @@ int groups_start(struct control *control, struct recovery *recovery, char *error
     }
     control->ctx->booted = err == Q_OK;
     if (control->ctx->booted) {
-        copies_follow_map(control->copies);
+        leaderless_shards_follow_map(control->leaderless);
         events_follow_map(control);
     }
     return err;

@@ -1,4 +1,4 @@
-/* Recovers, starts, compacts and retires this node's replicas and copies. */
+/* Recovers, starts, compacts and retires this node's Raft and leaderless replicas. */
 #ifndef Q_NODE_CONTROL_LIFECYCLE_LIFECYCLE_H
 #define Q_NODE_CONTROL_LIFECYCLE_LIFECYCLE_H
 
@@ -20,7 +20,7 @@ void groups_take_map(struct control *control);
 /* Allocate and free control->lifecycle. lifecycle_deinit stops the replicas. */
 void lifecycle_init(struct control *control);
 void lifecycle_deinit(struct control *control);
-/* Starts the replicas, and copies, that this node should have, from what was recovered. */
+/* Starts the Raft and leaderless replicas that this node should have, from what was recovered. */
 int groups_start(struct control *control,
                  struct recovery *recovery,
                  char *error,

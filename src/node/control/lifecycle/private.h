@@ -24,17 +24,17 @@ struct lifecycle {
 };
 
 /* lifecycle.c */
-/* Starts the copies that the newest map wants here. When it fails, the node has. */
-void groups_start_copies(struct control *control);
+/* Starts the leaderless replicas that the newest map wants here. When it fails, the node has. */
+void groups_start_leaderless(struct control *control);
 /* Stops and frees the replica; requests that wait for it find another way. */
 void groups_remove(struct control *control, struct replica *replica);
 
 /* retire.c */
-/* A copy goes, and all that is left of it: it has passed on what it had. It may come back when that
- * has been deleted for good. */
-void groups_retire_copy(struct control *control, struct copy *copy);
+/* A leaderless replica goes, and all that is left of it: it has passed on what it had. It may come
+ * back when that has been deleted for good. */
+void groups_retire_leaderless(struct control *control, struct leaderless_replica *replica);
 /* At a start: one that was retired, and may have rows still. */
-void retire_remember_copy(struct control *control, group_id group);
+void retire_remember_leaderless(struct control *control, group_id group);
 /* What an earlier replica of the group left is still being deleted. */
 bool retire_is_busy(const struct control *control, group_id group);
 /* The group is gone from the cluster: so does all that is left of it here, at once. */
@@ -52,12 +52,12 @@ int recovery_start_replica(struct control *control,
                            struct recovery *recovery,
                            char *error,
                            size_t error_size);
-/* The same for a copy of a leaderless shard. */
-int recovery_start_copy(struct control *control,
-                        group_id group,
-                        struct recovery *recovery,
-                        char *error,
-                        size_t error_size);
+/* The same for a replica of a leaderless shard. */
+int recovery_start_leaderless(struct control *control,
+                              group_id group,
+                              struct recovery *recovery,
+                              char *error,
+                              size_t error_size);
 /* At run time: starts a replica with an empty log, bound by what an earlier one promised (`left`, a
  * retired state; NULL = none), and adds it. */
 int recovery_start_anew(struct control *control,

@@ -38,14 +38,14 @@ int recovery_expect_nothing(const struct recovery *recovery, char *error, size_t
 
 static bool is_forgotten(const struct stream *stream)
 {
-    return !stream->has_state && !stream->has_copy && stream->disk_count == 0;
+    return !stream->has_state && !stream->has_leaderless && stream->disk_count == 0;
 }
 
 bool recovery_has_replica(const struct recovery *recovery, group_id group)
 {
     const struct stream *stream = recovery_find(recovery, group);
     return stream != NULL && !is_forgotten(stream) && !stream->state.is_retired &&
-           !stream->copy.is_retired;
+           !stream->leaderless.is_retired;
 }
 
 int recovery_expect_known(struct control *control,
@@ -57,14 +57,14 @@ int recovery_expect_known(struct control *control,
         const struct stream *stream = recovery->streams[i];
         const group_id group = stream->group;
         if (is_forgotten(stream) || groups_replica(control->groups, group) != NULL ||
-            groups_copy(control->groups, group) != NULL || retire_is_busy(control, group)) {
+            groups_leaderless(control->groups, group) != NULL || retire_is_busy(control, group)) {
             continue;
         }
         if (cluster_map_is_gone(control->ctx->view.map, CLUSTER_GONE_SHARD, group)) {
             retire_remember(control, group, &stream->state);
             groups_forget(control, group);
-        } else if (stream->has_copy && stream->copy.is_retired) {
-            retire_remember_copy(control, group);
+        } else if (stream->has_leaderless && stream->leaderless.is_retired) {
+            retire_remember_leaderless(control, group);
         } else if (stream->state.is_retired) {
             retire_remember(control, group, &stream->state);
         } else {
@@ -321,26 +321,27 @@ int recovery_start_replica(struct control *control,
     return err;
 }
 
-int recovery_start_copy(struct control *control,
-                        group_id group,
-                        struct recovery *recovery,
-                        char *error,
-                        size_t error_size)
+int recovery_start_leaderless(struct control *control,
+                              group_id group,
+                              struct recovery *recovery,
+                              char *error,
+                              size_t error_size)
 {
     struct stream *stream = recovery_find(recovery, group);
-    struct copy_log_found found = {.state = NULL};
-    if (stream != NULL && stream->has_copy && stream->copy.is_retired) {
-        retire_remember_copy(control, group); /* It is started anew when its rows are gone. */
+    struct leaderless_log_found found = {.state = NULL};
+    if (stream != NULL && stream->has_leaderless && stream->leaderless.is_retired) {
+        retire_remember_leaderless(control, group); /* It is started anew when its rows are gone. */
         return Q_OK;
     }
     if (stream != NULL) {
-        found = (struct copy_log_found){.state = stream->has_copy ? &stream->copy : NULL,
-                                        .entries = stream->entries,
-                                        .count = stream->count,
-                                        .first = stream->first};
-        stream->count = 0; /* The payloads are the copy's now. */
+        found = (struct leaderless_log_found){.state = stream->has_leaderless ? &stream->leaderless
+                                                                              : NULL,
+                                              .entries = stream->entries,
+                                              .count = stream->count,
+                                              .first = stream->first};
+        stream->count = 0; /* The payloads are the replica's now. */
     }
-    return copy_start(control->copies, group, &found, error, error_size);
+    return leaderless_replica_start(control->leaderless, group, &found, error, error_size);
 }
 
 int recovery_start_anew(struct control *control,

@@ -116,28 +116,29 @@ static bool compact_raft(struct recovery *recovery,
 
 /* ---- leaderless shards ---- */
 
-static enum stream_mode begin_copy(struct copies *copies, struct stream *stream)
+static enum stream_mode begin_copy(struct leaderless_shards *leaderless, struct stream *stream)
 {
-    stream->shadow = copy_new_shadow(copies, stream->group, &stream->copy);
+    stream->shadow = leaderless_replica_new_shadow(leaderless, stream->group, &stream->leaderless);
     if (stream->shadow == NULL) {
         return STREAM_LOADING;
     }
     const raft_index applied = stream->shadow->machine.meta.applied_index;
     const bool fits =
-        applied >= stream->copy.released && applied < stream->disk_first + stream->disk_count;
+        applied >= stream->leaderless.released && applied < stream->disk_first + stream->disk_count;
     return fits ? STREAM_COMPACTING : STREAM_LOADING;
 }
 
-static bool compact_copy(struct recovery *recovery,
-                         struct stream *stream,
-                         const struct wal_entry *entry)
+static bool compact_leaderless(struct recovery *recovery,
+                               struct stream *stream,
+                               const struct wal_entry *entry)
 {
-    struct copy *shadow = stream->shadow;
+    struct leaderless_replica *shadow = stream->shadow;
     const bool is_applied = entry->index <= shadow->machine.meta.applied_index;
     if (!is_applied && !begin_batch(recovery, &shadow->machine)) {
         return false;
     }
-    recovery->failure = copy_replay(shadow, (enum copy_entry_kind)entry->kind, entry->payload);
+    recovery->failure =
+        leaderless_log_replay(shadow, (enum leaderless_entry_kind)entry->kind, entry->payload);
     stream->is_compacted = true;
     return true;
 }
@@ -151,8 +152,8 @@ static enum stream_mode begin(struct control *control, struct stream *stream, ra
         return STREAM_LOADING;
     }
     if (route->is_leaderless) {
-        return stream->has_copy && first == stream->copy.released + 1
-                   ? begin_copy(control->copies, stream)
+        return stream->has_leaderless && first == stream->leaderless.released + 1
+                   ? begin_copy(control->leaderless, stream)
                    : STREAM_LOADING;
     }
     const bool is_whole =
@@ -171,8 +172,9 @@ bool recovery_compact_entry(struct recovery *recovery,
     if (stream->mode != STREAM_COMPACTING) {
         return stream->mode == STREAM_SKIPPING;
     }
-    const bool is_done = stream->shadow != NULL ? is_old && compact_copy(recovery, stream, entry)
-                                                : compact_raft(recovery, stream, entry, is_old);
+    const bool is_done = stream->shadow != NULL
+                             ? is_old && compact_leaderless(recovery, stream, entry)
+                             : compact_raft(recovery, stream, entry, is_old);
     if (!is_done) {
         stream->mode = STREAM_LOADING;
     }
@@ -192,8 +194,8 @@ void recovery_compact_finish(struct recovery *recovery)
             stream->machine = NULL;
         }
         if (stream->shadow != NULL) {
-            stream->copy = copy_state_of(stream->shadow);
-            copy_free(stream->shadow);
+            stream->leaderless = leaderless_state_of(stream->shadow);
+            leaderless_replica_free(stream->shadow);
             stream->shadow = NULL;
         }
     }

@@ -6,7 +6,7 @@
 #include "node/context/log_memory.h"
 #include "node/control/lifecycle/private.h"
 #include "node/control/state.h"
-#include "node/leaderless/copy_clock.h"
+#include "node/leaderless/clock_driver.h"
 #include "node/leaderless/hints/hints.h"
 
 #include <stdio.h>
@@ -94,7 +94,7 @@ static void visit_entry(void *context, const struct wal_entry *entry)
 {
     struct recovery *recovery = context;
     if (entry->stream == GROUP_HINTS) {
-        struct hint_store *hints = hints_store(recovery->control->copies);
+        struct hint_store *hints = hints_store(recovery->control->leaderless);
         recovery->malformed = !hint_store_replay(hints, entry) || recovery->malformed;
         return;
     }
@@ -111,7 +111,7 @@ static void visit_entry(void *context, const struct wal_entry *entry)
     note_record(stream);
     recovery->memory_left += memory_of(entry);
     const struct raft_entry described = describe(entry);
-    if (!raft_entry_is_valid(&described) && !copy_entry_is_known(entry->kind)) {
+    if (!raft_entry_is_valid(&described) && !leaderless_entry_is_known(entry->kind)) {
         recovery->malformed = true;
     }
 }
@@ -120,12 +120,13 @@ static void visit_state(void *context, group_id group, struct bytes state)
 {
     struct recovery *all = context;
     if (group == GROUP_CLOCK) {
-        all->malformed = !copies_recover_clock(all->control->copies, state) || all->malformed;
+        all->malformed =
+            !leaderless_clock_recover(all->control->leaderless, state) || all->malformed;
         return;
     }
     struct stream *known = stream_of(all, group);
-    if (copy_state_read(state, &known->copy)) {
-        known->has_copy = true;
+    if (leaderless_state_read(state, &known->leaderless)) {
+        known->has_leaderless = true;
         return;
     }
     all->malformed = !group_state_read(state, &known->state) || all->malformed;
@@ -138,7 +139,7 @@ static void visit_state(void *context, group_id group, struct bytes state)
 static void visit_reset(void *context, group_id group)
 {
     if (group == GROUP_HINTS) {
-        hint_store_clear(hints_store(((struct recovery *)context)->control->copies));
+        hint_store_clear(hints_store(((struct recovery *)context)->control->leaderless));
         return;
     }
     Q_MARK(RECOVERY_RESET);
@@ -151,7 +152,7 @@ static void visit_forget(void *context, group_id group)
     keep_first(stream, 0);
     stream->state = (struct group_state){.start_index = 0};
     stream->has_state = false;
-    stream->has_copy = false;
+    stream->has_leaderless = false;
 }
 
 /* ---- the second pass ---- */
@@ -202,7 +203,8 @@ static bool revisit_entry(void *context, const struct wal_entry *record)
     }
     struct wal_entry entry = *record;
     entry.index = stream->disk_first + stream->seen_count++;
-    if (entry.index <= (stream->has_copy ? stream->copy.released : stream->state.start_index)) {
+    if (entry.index <=
+        (stream->has_leaderless ? stream->leaderless.released : stream->state.start_index)) {
         Q_MARK(RECOVERY_BEFORE_START);
     } else if (!recovery_compact_entry(recovery, stream, &entry, is_old)) {
         load(stream, &entry);
@@ -217,7 +219,7 @@ static int load_entries(struct recovery *recovery, char *error, size_t error_siz
     for (size_t i = 0; i < recovery->stream_count; i++) {
         struct stream *stream = recovery->streams[i];
         stream->record_count = 0;
-        if ((stream->has_copy && stream->copy.is_retired) ||
+        if ((stream->has_leaderless && stream->leaderless.is_retired) ||
             cluster_map_is_gone(ctx->view.map, CLUSTER_GONE_SHARD, stream->group)) {
             stream->mode = STREAM_SKIPPING;
         }

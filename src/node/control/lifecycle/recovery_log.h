@@ -15,7 +15,7 @@
 #define Q_NODE_CONTROL_LIFECYCLE_RECOVERY_LOG_H
 
 #include "node/context/context.h"
-#include "node/leaderless/copies.h"
+#include "node/leaderless/shards.h"
 #include "node/raft/replica.h"
 
 /* Valid entries that are consecutive among the entry records of their group. */
@@ -35,9 +35,9 @@ enum stream_mode {
 struct stream {
     group_id group;
     bool has_state;
-    bool has_copy;
+    bool has_leaderless;
     struct group_state state;
-    struct copy_state copy; /* Instead, of a leaderless shard. */
+    struct leaderless_state leaderless; /* Instead, of a leaderless shard. */
 
     /* The first pass: valid entries on disk, including those before the start of the log. */
     raft_index disk_first;
@@ -50,9 +50,9 @@ struct stream {
     size_t run_at;
     size_t seen_count; /* Of the valid entries. */
     enum stream_mode mode;
-    struct machine *machine;    /* Owned, while a Raft group is compacted. */
-    struct copy *shadow;        /* Owned, while a leaderless shard is. */
-    bool is_compacted;          /* `state` or `copy` has a later start than the one on disk. */
+    struct machine *machine;           /* Owned, while a Raft group is compacted. */
+    struct leaderless_replica *shadow; /* Owned, while a leaderless shard is. */
+    bool is_compacted; /* `state` or `leaderless` has a later start than the one on disk. */
     struct raft_entry *entries; /* Owned, and so are their payloads. */
     size_t count;
     size_t capacity;

@@ -20,7 +20,7 @@
 #include "node/context/context.h"
 #include "node/control/lifecycle/private.h"
 #include "node/control/state.h"
-#include "node/leaderless/copies.h"
+#include "node/leaderless/shards.h"
 #include "node/raft/disk_space.h"
 #include "node/raft/groups.h"
 #include "node/raft/replica.h"
@@ -44,8 +44,8 @@ struct retired {
     uint64_t flush_at_ms; /* The engine is asked to make it so, again if need be. */
     bool is_gone;         /* And so is the group. */
     bool is_wanted;       /* It is to be started again when they are gone. */
-    bool is_copy;         /* Of a leaderless shard: STATE says so until it is clean. */
-    uint8_t mark[16];     /* COPY: written behind the deletion. */
+    bool is_leaderless;   /* Of a leaderless shard: STATE says so until it is clean. */
+    uint8_t mark[16];     /* LEADERLESS: written behind the deletion. */
 };
 
 /* ---- the table ---- */
@@ -159,26 +159,26 @@ void groups_begin_anew(struct control *control, struct replica *replica, raft_te
     find(control, group)->is_wanted = true;
 }
 
-void groups_retire_copy(struct control *control, struct copy *copy)
+void groups_retire_leaderless(struct control *control, struct leaderless_replica *replica)
 {
-    const group_id group = copy->group;
+    const group_id group = replica->group;
     log_event(LOG_INFO, "copy_retired", "shard=%u", group);
-    copy_free(copy);
-    const struct copy_state state = {.is_retired = true};
-    uint8_t bytes[COPY_STATE_SIZE_MAX];
+    leaderless_replica_free(replica);
+    const struct leaderless_state state = {.is_retired = true};
+    uint8_t bytes[LEADERLESS_STATE_SIZE_MAX];
     struct writer w = writer_of(bytes, sizeof bytes);
-    copy_state_write(&w, &state);
+    leaderless_state_write(&w, &state);
     Q_CHECK(!w.failed);
     (void)wal_append_state(control->ctx->wal, group, bytes_of(bytes, writer_size(&w)));
     (void)wal_append_reset(control->ctx->wal, group);
-    retire_remember_copy(control, group);
+    retire_remember_leaderless(control, group);
 }
 
-void retire_remember_copy(struct control *control, group_id group)
+void retire_remember_leaderless(struct control *control, group_id group)
 {
     struct retired *retired = add(control, group);
     struct writer w = writer_of(retired->mark, sizeof retired->mark);
-    retired->is_copy = true;
+    retired->is_leaderless = true;
     write_u64(&w, control->ctx->identity.incarnation);
     write_u64(&w, retired->ticket);
     Q_CHECK(!w.failed);
@@ -192,12 +192,12 @@ bool retire_is_busy(const struct control *control, group_id group)
 void groups_forget(struct control *control, group_id group)
 {
     struct replica *replica = groups_replica(control->groups, group);
-    struct copy *copy = groups_copy(control->groups, group);
-    if (replica == NULL && copy == NULL && find(control, group) == NULL) {
+    struct leaderless_replica *leaderless = groups_leaderless(control->groups, group);
+    if (replica == NULL && leaderless == NULL && find(control, group) == NULL) {
         return;
     }
-    if (copy != NULL) {
-        copy_free(copy);
+    if (leaderless != NULL) {
+        leaderless_replica_free(leaderless);
     }
     if (replica != NULL) {
         stay(control, replica);
@@ -277,8 +277,9 @@ static bool is_persistent(struct node_context *ctx, group_id group)
     return err == Q_ENOTFOUND;
 }
 
-/* A copy that is started again could not use any row of the old one: so one is written behind their
- * deletion, other than at any time before. When that is persistent, so is the deletion. */
+/* A leaderless replica that is started again could not use any row of the old one: so one is
+ * written behind their deletion, other than at any time before. When that is persistent, so is the
+ * deletion. */
 static int mark_deleted(struct node_context *ctx, const struct retired *retired)
 {
     struct storage_key key;
@@ -310,15 +311,15 @@ static bool is_mark_persistent(struct node_context *ctx, const struct retired *r
 
 static bool is_deletion_persistent(struct node_context *ctx, const struct retired *retired)
 {
-    return retired->is_copy ? is_mark_persistent(ctx, retired)
-                            : retired->is_gone || is_persistent(ctx, retired->group);
+    return retired->is_leaderless ? is_mark_persistent(ctx, retired)
+                                  : retired->is_gone || is_persistent(ctx, retired->group);
 }
 
 /* is_persistent waits for the persistent applied index to go. One that has yet to become persistent
  * would seem gone at once, and come with the next flush: so the deletion waits for it. */
 static bool may_delete(struct node_context *ctx, const struct retired *retired)
 {
-    if (retired->is_copy || retired->is_gone || !is_persistent(ctx, retired->group)) {
+    if (retired->is_leaderless || retired->is_gone || !is_persistent(ctx, retired->group)) {
         return true;
     }
     struct storage_key key;
@@ -345,7 +346,7 @@ static bool delete_rows(struct control *control, struct retired *retired)
         /* A staged snapshot whose removal is not durable would bring the rows back at a start. */
         err = snapshot_sync_names(control->ctx);
         err = err == Q_OK ? groups_delete_rows(control->ctx, retired->group) : err;
-        err = err == Q_OK && retired->is_copy ? mark_deleted(control->ctx, retired) : err;
+        err = err == Q_OK && retired->is_leaderless ? mark_deleted(control->ctx, retired) : err;
         retired->is_deleted = err == Q_OK;
     }
     if (retired->is_deleted && is_deletion_persistent(control->ctx, retired)) {
@@ -370,12 +371,12 @@ static void clean(struct control *control, struct retired *retired)
     }
     retired->is_clean = true;
     control->lifecycle->unclean_count--;
-    if (retired->is_copy) {
+    if (retired->is_leaderless) {
         (void)wal_append_forget(control->ctx->wal, retired->group);
     }
-    if (retired->is_gone || retired->is_copy) {
+    if (retired->is_gone || retired->is_leaderless) {
         drop(control, retired);
-        groups_start_copies(control);
+        groups_start_leaderless(control);
     } else if (retired->is_wanted && groups_wants_replica(control->ctx, retired->group)) {
         (void)start(control, retired->group, retired);
     }

@@ -106,6 +106,8 @@ static void compare_keyspaces(struct control *control, const struct cluster_map 
         } else if (was->shard_count != now->shard_count) {
             say(control, "keyspace %s has %u %s now", now->name.text, now->shard_count,
                 shard_noun(now->shard_count));
+        } else if (!prefix_rules_equal(&was->prefixes, &now->prefixes)) {
+            say(control, "keyspace %s has other prefix rules now", now->name.text);
         } else if (was->next_count > 0 && now->next_count == 0) {
             say(control, "the reshard of keyspace %s was called off", now->name.text);
         }

@@ -1,8 +1,8 @@
-/* What has happened to the cluster, as this node has learnt it: the differences between one cluster
- * map and the next, in words, for operators; and how long what is under way has taken.
+/* The cluster's event history for operators, and the duration of changes in progress.
  *
- * Each is logged and kept, the last NODE_EVENTS_MAX of them, until the process ends. A node that
- * was away learns of several changes at once.
+ * Most nodes have no replica of group 0's log, so events are derived from the difference between
+ * one cluster map and the next. A node that was away learns of several changes at once. Each event
+ * is logged, and the last NODE_EVENTS_MAX are kept in memory.
  */
 #ifndef Q_NODE_CONTROL_MAP_EVENTS_H
 #define Q_NODE_CONTROL_MAP_EVENTS_H

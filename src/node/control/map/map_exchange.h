@@ -1,10 +1,11 @@
-/* Newer cluster maps from whoever has one.
+/* Spreads the newest cluster map to all nodes.
  *
- * Every message between nodes carries the version of its sender's map. Whoever hears of a newer one
- * asks for what changed since its own; the answer is a delta (core/cluster/map), or the whole map
- * when too much has changed. So that nobody stays behind who has nothing to say to anybody, each
- * node asks one of the others now and then, by turns: the cost per node does not depend on how many
- * there are. A node whose map has just become newer by group 0 tells all, for speed alone.
+ * Only a few nodes replicate group 0, and a broadcast would miss those that are down. So every peer
+ * message carries its sender's map version, and a node that sees a newer one asks for the changes.
+ * The answer is a delta (core/cluster/map), or the whole map when too much has changed.
+ *
+ * Each node also polls one peer at a time, so idle nodes catch up at a cost that does not grow with
+ * the cluster. A node that applies a change of group 0 announces it, only to save time.
  */
 #ifndef Q_NODE_CONTROL_MAP_MAP_EXCHANGE_H
 #define Q_NODE_CONTROL_MAP_MAP_EXCHANGE_H

@@ -1,9 +1,8 @@
-/* Group 0 on this node: the group that replicates the cluster map.
+/* Connects this node's replica of group 0, which replicates the cluster map, to its cached map.
  *
- * Its voters are the map's `root`; other nodes have no replica of it and pull the map
- * (node/control/map/map_exchange). Its first leader proposes the map that the genesis makes as the
- * first entry; from then on commands (core/cluster/change) make newer ones, and whoever applies
- * them lives by them at the end of the turn.
+ * The voters are the map's `root`; other nodes pull the map (map_exchange.h). The first leader
+ * proposes the founding map as the first entry, and later entries are commands
+ * (core/cluster/change). A node switches to the resulting map at the end of the turn.
  */
 #ifndef Q_NODE_CONTROL_MAP_ROOT_H
 #define Q_NODE_CONTROL_MAP_ROOT_H

@@ -1,8 +1,9 @@
-/* What nodes tell each other of themselves: the addresses at which clients reach them.
+/* Advertises this node's client addresses to its peers, which need them for redirects.
  *
- * A node says it (PEER_ABOUT) when a connection comes up and when it changes, and again every
- * second until the other has confirmed that very list by its hash. In between there is no traffic.
- * A list is believed as the newest of its sender's process: messages of earlier ones were dropped.
+ * The addresses can change at every start, so they are not in the cluster map, whose changes need a
+ * majority. A node sends them (PEER_ABOUT) when a connection comes up or they change, and then
+ * every second until the peer confirms their hash. Messages of a sender's earlier processes are
+ * dropped, so the last list received is the current one.
  *
  *   asks u8 (1: answer me), hash u64 of the list that the sender has of the receiver (0 = none),
  *   count u8, and for each address: protocol u8, port u16, name u8 size + bytes, host likewise

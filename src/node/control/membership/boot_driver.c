@@ -7,12 +7,13 @@
 #include "node/context/context.h"
 #include "node/control/membership/founding_file.h"
 #include "node/control/membership/joining.h"
+#include "node/control/membership/member_reports.h"
 #include "node/control/membership/membership.h"
 #include "node/control/membership/private.h"
 #include "node/control/state.h"
+#include "node/links/nonmembers.h"
 #include "node/links/peer_message.h"
 #include "node/links/peers.h"
-#include "node/links/strangers.h"
 
 #include <stdio.h>
 
@@ -80,6 +81,26 @@ static struct cluster_address founding_address(const struct node_context *ctx,
     return identity->map.version > 0 && has_moved ? list->addresses[identity->self - 1] : *self;
 }
 
+static int load_existing(struct node_context *ctx,
+                         struct boot_config *config,
+                         char *error,
+                         size_t error_size)
+{
+    const char *path = KNOWN_CLUSTER_PATH;
+    int err = founding_file_load_known(ctx->files, &config->list, &config->existing);
+    if (err == Q_OK && config->existing.cluster_id != 0 && config->empty_check != NULL) {
+        path = KNOWN_MEMBERS_PATH;
+        err = founding_file_load_members(ctx->files, &config->empty_check->known);
+    }
+    if (err != Q_OK) {
+        (void)snprintf(error, error_size,
+                       "the file %s of the data directory cannot be used: %s; the directory "
+                       "holds no data yet: empty it and start this node with --join",
+                       path, err_text(err));
+    }
+    return err;
+}
+
 static int start_boot(struct control *control, char *error, size_t error_size)
 {
     struct cluster_address self;
@@ -97,6 +118,7 @@ static int start_boot(struct control *control, char *error, size_t error_size)
         .wait_ms = control->ctx->options.founding_wait_ms,
         .voter_count = cluster_voters_wanted(control->ctx->list.count),
         .joins_formed = control->ctx->options.joins_formed,
+        .empty_check = control->membership->empty_check,
     };
     if (config.by_majority && config.map.version == 0) {
         err = founding_file_load(control->ctx->files, config.nonce, &config.list, &config.vote);
@@ -108,15 +130,9 @@ static int start_boot(struct control *control, char *error, size_t error_size)
             return err;
         }
     }
-    if (config.map.version == 0) {
-        err = founding_file_load_known(control->ctx->files, &config.list, &config.existing);
-        if (err != Q_OK) {
-            (void)snprintf(error, error_size,
-                           "the file %s of the data directory cannot be used: %s; the directory "
-                           "holds no data yet: empty it and start this node with --join",
-                           KNOWN_CLUSTER_PATH, err_text(err));
-            return err;
-        }
+    err = config.map.version == 0 ? load_existing(control->ctx, &config, error, error_size) : Q_OK;
+    if (err != Q_OK) {
+        return err;
     }
     const int address_err = cluster_address_set(&self, bytes_of_text(control->ctx->options.self));
     Q_CHECK(address_err == Q_OK); /* check_options has looked at it. */
@@ -172,6 +188,7 @@ int boot_driver_start(struct control *control, char *error, size_t error_size)
         return err;
     }
     control->ctx->self = control->ctx->identity.self;
+    member_reports_start(control);
     const bool has_cluster = control->ctx->identity.cluster_id != 0;
     if (has_cluster && control->ctx->identity.map.version == 0) {
         return Q_OK; /* It has joined: the map says all there is to know. */
@@ -206,7 +223,12 @@ static void send_notice(struct control *control, node_id to)
 
 static void send_hello(struct control *control, node_id to, bool asks)
 {
-    if (boot_has_notice(&control->membership->boot, control->ctx->now_ms)) {
+    const struct boot *boot = &control->membership->boot;
+    const struct peer *peer = links_peer(control->links, to);
+    if (peer != NULL && (boot_is_done(boot) || boot_knows_existing(boot))) {
+        member_reports_send(control, &peer->address, asks);
+    }
+    if (boot_has_notice(boot, control->ctx->now_ms)) {
         send_notice(control, to);
     }
     struct buf *out = links_send_begin(control->links, to, PEER_HELLO);
@@ -224,9 +246,12 @@ static void reply_hello(struct control *control, const struct cluster_address *a
         send_hello(control, to, false);
         return;
     }
+    if (boot_is_done(&control->membership->boot)) {
+        member_reports_send(control, address, false);
+    }
     struct buf body = {0};
     write_hello(control, false, &body);
-    strangers_tell(control->links, address, PEER_HELLO, buf_bytes(&body));
+    nonmembers_tell(control->links, address, PEER_HELLO, buf_bytes(&body));
     buf_deinit(&body);
 }
 
@@ -256,7 +281,7 @@ static void store_map(struct control *control)
         peers_follow_list(control->links);
     }
     boot_map_stored(&control->membership->boot);
-    if (control->membership->boot.config.by_majority ||
+    if (control->membership->boot.config.by_majority || control->membership->empty_check != NULL ||
         control->membership->boot.existing.cluster_id != 0) {
         founding_file_remove_all(control->ctx->files);
     }
@@ -283,9 +308,18 @@ static void store_vote(struct control *control)
     }
 }
 
+static void forget_existing(struct control *control)
+{
+    log_event(LOG_WARN, "cluster_forgotten", "reason=\"%s\"",
+              "all nodes of the previous cluster are empty, so its keys are lost");
+    founding_file_remove_known(control->ctx->files);
+    joining_cancel(control);
+}
+
 static void do_effects(struct control *control, const struct boot_effects *effects)
 {
-    if (effects->store_existing) {
+    member_reports_store(control);
+    if (effects->store_existing && control->ctx->failure == Q_OK) {
         store_existing(control);
     }
     if (effects->store_vote) {
@@ -296,6 +330,12 @@ static void do_effects(struct control *control, const struct boot_effects *effec
     }
     if (control->ctx->failure != Q_OK) {
         return;
+    }
+    if (effects->forget_existing) {
+        forget_existing(control);
+    }
+    if (effects->ask_unlisted) {
+        member_reports_ask_unlisted(control);
     }
     for (size_t i = 0; i < effects->send_count; i++) {
         send_hello(control, effects->send[i], true);
@@ -345,13 +385,19 @@ static void answer_as_member(struct control *control, struct bytes hello)
     struct writer w = writer_of(body, sizeof body);
     cluster_notice_write(&w, &notice);
     Q_CHECK(!w.failed);
-    const node_id to = peers_id_at(control->links, &sender);
-    struct buf *out = links_send_begin(control->links, to, PEER_HELLO);
+    member_reports_send(control, &sender, false);
+    boot_driver_send(control, &sender, bytes_of(body, writer_size(&w)));
+}
+
+void boot_driver_send(struct control *control, const struct cluster_address *to, struct bytes body)
+{
+    const node_id peer = peers_id_at(control->links, to);
+    struct buf *out = links_send_begin(control->links, peer, PEER_HELLO);
     if (out != NULL) {
-        buf_append(out, bytes_of(body, writer_size(&w)));
-        links_send_end(control->links, to);
-    } else if (to == NODE_NONE) {
-        strangers_tell(control->links, &sender, PEER_HELLO, bytes_of(body, writer_size(&w)));
+        buf_append(out, body);
+        links_send_end(control->links, peer);
+    } else if (peer == NODE_NONE) {
+        nonmembers_tell(control->links, to, PEER_HELLO, body);
     }
 }
 
@@ -371,6 +417,9 @@ void boot_driver_tick(struct control *control)
 void boot_driver_receive(struct control *control, struct bytes body)
 {
     struct boot_effects effects;
+    if (member_reports_receive(control, body)) {
+        return;
+    }
     if (!control->membership->has_boot) {
         if (control->ctx->booted) {
             answer_as_member(control, body);

@@ -7,11 +7,12 @@
 #include "node/control/disaster/abandoned.h"
 #include "node/control/disaster/rescued.h"
 #include "node/control/membership/claims_file.h"
+#include "node/control/membership/member_reports.h"
 #include "node/control/membership/membership.h"
 #include "node/control/membership/private.h"
 #include "node/control/state.h"
+#include "node/links/nonmembers.h"
 #include "node/links/peers.h"
-#include "node/links/strangers.h"
 #include "node/raft/group_status.h"
 #include "node/raft/liveness.h"
 
@@ -137,6 +138,9 @@ static size_t write_claim(const struct control *control,
 static void send_to_peer(struct control *control, node_id to, bool is_answer)
 {
     const struct cluster_node *member = cluster_map_node(control->ctx->view.map, to);
+    if (member != NULL && !is_answer) {
+        member_reports_send(control, &member->peer, false);
+    }
     struct buf *out = member != NULL ? links_send_begin(control->links, to, PEER_CLAIM) : NULL;
     if (out == NULL) {
         return;
@@ -147,11 +151,11 @@ static void send_to_peer(struct control *control, node_id to, bool is_answer)
     links_send_end(control->links, to);
 }
 
-static void answer_stranger(struct control *control, const struct cluster_address *address)
+static void answer_foreign(struct control *control, const struct cluster_address *address)
 {
     uint8_t body[CLAIM_SIZE_MAX];
     const size_t size = write_claim(control, 0, true, body);
-    strangers_tell(control->links, address, PEER_CLAIM, bytes_of(body, size));
+    nonmembers_tell(control->links, address, PEER_CLAIM, bytes_of(body, size));
 }
 
 /* To the peers that have not been heard since they connected, or to all. */
@@ -162,7 +166,7 @@ static void send_round(struct control *control, bool to_all)
     claims->send_at_ms = UINT64_MAX;
     if (kept != NULL && kept->member.text[0] != '\0') {
         /* That cluster outlives this one, and passes the decision on to members that are down. */
-        answer_stranger(control, &kept->member);
+        answer_foreign(control, &kept->member);
         claims->send_at_ms = control->ctx->now_ms + CLAIMS_EVERY_MS;
     }
     for (size_t i = 0; i < links_peer_count(control->links); i++) {
@@ -282,10 +286,10 @@ static void take_concession(struct control *control,
     }
 }
 
-static void hear_stranger(struct control *control,
-                          node_id from,
-                          uint64_t cluster_id,
-                          const struct claim *claim)
+static void hear_foreign(struct control *control,
+                         node_id from,
+                         uint64_t cluster_id,
+                         const struct claim *claim)
 {
     const struct known_cluster other = {cluster_id, claim->sender};
     if (cluster_map_node_by_nonce(control->ctx->view.map, claim->sender_nonce) != NULL) {
@@ -302,7 +306,7 @@ static void hear_stranger(struct control *control,
     /* A cluster that is removing its member at this address is reported, and stops no writes. */
     meet(control, &other, claim->member_nonce != 0 ? claim->age_ms : CLAIM_AGE_UNKNOWN);
     if (!claim->is_answer && control->ctx->failure == Q_OK) {
-        answer_stranger(control, &claim->sender);
+        answer_foreign(control, &claim->sender);
     }
 }
 
@@ -339,7 +343,7 @@ void claims_receive(struct control *control, node_id from, uint64_t cluster_id, 
     }
     determine_age(control);
     if (cluster_id != node_cluster_id(control->ctx)) {
-        hear_stranger(control, from, cluster_id, &claim);
+        hear_foreign(control, from, cluster_id, &claim);
     } else if (links_peer(control->links, from) != NULL) {
         hear_member(control, from, &claim);
     }

@@ -1,4 +1,8 @@
-/* Finds out when two clusters have the same nodes, and acts on it (docs/internals/boot.md).
+/* Detects a split brain: two clusters that count the same node as a member.
+ *
+ * Empty nodes cannot know of a member that is down, so they may found a second cluster. If nodes
+ * merely dropped the messages of other clusters, both would take writes unnoticed
+ * (docs/internals/boot.md).
  *
  * From cluster version 3 on, a member sends a claim (core/cluster/boot/claim.h) over every new
  * connection to a peer, and again each second until it hears that peer. Whoever is at the address:

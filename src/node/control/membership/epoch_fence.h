@@ -1,7 +1,10 @@
-/* Keeps the epochs of a rebuilt cluster map apart (core/cluster/epoch.h).
+/* Isolates the epochs of a rebuilt cluster map from each other (core/cluster/epoch.h).
  *
- * Only a policy rebuilds a map, but every node that has such a map follows these rules: it ignores
- * lost members and other epochs, and restarts its replica of group 0 in the new epoch. */
+ * A rebuild keeps the cluster id, so the id does not keep out the old group 0 or a lost member that
+ * returns. A node with a rebuilt map therefore ignores lost members and other epochs, and restarts
+ * its replica of group 0 in the new epoch. Only a policy rebuilds a map, but every node follows
+ * these rules.
+ */
 #ifndef Q_NODE_CONTROL_MEMBERSHIP_EPOCH_FENCE_H
 #define Q_NODE_CONTROL_MEMBERSHIP_EPOCH_FENCE_H
 

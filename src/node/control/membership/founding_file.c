@@ -22,6 +22,14 @@ static const struct whole_file known_kind = {.path = KNOWN_CLUSTER_PATH,
                                              .version = 1,
                                              .body_max = 8 + KNOWN_CLUSTER_ENCODED_MAX};
 
+static const uint8_t members_magic[8] = {'Q', 'R', 'T', 'M', 'E', 'M', 'B', 'S'};
+
+static const struct whole_file members_kind = {.path = KNOWN_MEMBERS_PATH,
+                                               .path_new = KNOWN_MEMBERS_PATH_NEW,
+                                               .magic = members_magic,
+                                               .version = 1,
+                                               .body_max = KNOWN_MEMBERS_ENCODED_MAX};
+
 static int read_body(struct bytes body,
                      uint64_t nonce,
                      const struct cluster_list *list,
@@ -120,9 +128,42 @@ int founding_file_store_known(struct files *files,
     return whole_file_store(&known_kind, files, bytes_of(body, writer_size(&w)));
 }
 
+int founding_file_load_members(struct files *files, struct known_members *out_known)
+{
+    struct buf body = {0};
+    uint16_t version = 0;
+    int result = whole_file_load(&members_kind, files, &body, &version);
+    if (result == Q_OK) {
+        struct reader r = reader_of(buf_bytes(&body));
+        known_members_read(&r, out_known);
+        result = reader_is_done(&r) ? Q_OK : Q_ECORRUPT;
+    }
+    buf_deinit(&body);
+    return result == Q_ENOTFOUND ? Q_OK : result;
+}
+
+int founding_file_store_members(struct files *files, const struct known_members *known)
+{
+    uint8_t body[KNOWN_MEMBERS_ENCODED_MAX];
+    struct writer w = writer_of(body, sizeof body);
+    known_members_write(&w, known);
+    Q_CHECK(!w.failed);
+    return whole_file_store(&members_kind, files, bytes_of(body, writer_size(&w)));
+}
+
+static void remove_file(struct files *files, const char *path)
+{
+    (void)files->remove(files->context, path); /* Usually there is no such file. */
+}
+
+void founding_file_remove_known(struct files *files)
+{
+    remove_file(files, KNOWN_CLUSTER_PATH);
+}
+
 void founding_file_remove_all(struct files *files)
 {
-    /* Usually there is no such file. */
-    (void)files->remove(files->context, FOUNDING_PATH);
-    (void)files->remove(files->context, KNOWN_CLUSTER_PATH);
+    remove_file(files, FOUNDING_PATH);
+    remove_file(files, KNOWN_CLUSTER_PATH);
+    remove_file(files, KNOWN_MEMBERS_PATH);
 }

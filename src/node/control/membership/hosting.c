@@ -13,9 +13,9 @@
 #include "node/control/membership/private.h"
 #include "node/control/state.h"
 #include "node/links/join_message.h"
+#include "node/links/nonmembers.h"
 #include "node/links/peer_health.h"
 #include "node/links/peers.h"
-#include "node/links/strangers.h"
 #include "node/links/upgrade.h"
 #include "node/raft/liveness.h"
 #include "node/router/map_change.h"
@@ -54,7 +54,7 @@ static void stop_asking(struct node_invitation *invitation)
     struct cluster_address address;
     if (invitation->control != NULL &&
         cluster_address_set(&address, bytes_of_text(invitation->address)) == Q_OK) {
-        strangers_unsay(invitation->control->links, &address, PEER_WHO);
+        nonmembers_unsay(invitation->control->links, &address, PEER_WHO);
     }
     invitation->control = NULL;
     list_remove(&invitation->link);
@@ -131,7 +131,7 @@ static void ask_who(struct control *control, const struct node_invitation *invit
         join_who_write(&w, &to);
     }
     Q_CHECK(!w.failed);
-    strangers_tell(control->links, &to, PEER_WHO, bytes_of(body, writer_size(&w)));
+    nonmembers_tell(control->links, &to, PEER_WHO, bytes_of(body, writer_size(&w)));
 }
 
 /* The invited node goes by another address than the operator has typed, a name for example. */
@@ -139,7 +139,7 @@ static void follow_alias(struct control *control, const struct join_wish *asked)
 {
     struct node_invitation *invitation = invitation_at(control, &asked->alias);
     if (invitation != NULL) {
-        strangers_unsay(control->links, &asked->alias, PEER_WHO);
+        nonmembers_unsay(control->links, &asked->alias, PEER_WHO);
         memcpy(invitation->address, asked->node.peer.text, sizeof invitation->address);
     }
 }
@@ -210,8 +210,8 @@ static void tell_answer(struct wish *wish)
     struct writer w = writer_of(body, sizeof body);
     join_answer_write(&w, &wish->answer);
     Q_CHECK(!w.failed);
-    strangers_tell(wish->control->links, &wish->address, PEER_JOIN_ANSWER,
-                   bytes_of(body, writer_size(&w)));
+    nonmembers_tell(wish->control->links, &wish->address, PEER_JOIN_ANSWER,
+                    bytes_of(body, writer_size(&w)));
 }
 
 static void refuse(struct wish *wish, int result, const char *text)
@@ -479,7 +479,7 @@ static void bid_farewell(struct control *control, const struct join_wish *asked)
 {
     struct buf map = {0};
     map_append(&map, control->ctx->view.map, 0);
-    strangers_tell(control->links, &asked->node.peer, PEER_MAP, buf_bytes(&map));
+    nonmembers_tell(control->links, &asked->node.peer, PEER_MAP, buf_bytes(&map));
     buf_deinit(&map);
 }
 

@@ -1,8 +1,10 @@
-/* A member's part when others join, come back, move, or have left: it asks the leader of the map
- * for what they need, and tells them what came of it.
+/* The join handler: a member acts for nodes that join, return, change address or have left.
  *
- * Whoever wants something repeats it (PEER_JOIN), so nothing here is remembered for long: what is
- * under way, and a refusal for as long as it is to be repeated instead of asked for again.
+ * Such a node cannot reach group 0 itself, because the map does not list it at its address. The
+ * member proposes the change for it, and sends it an invitation or the reason for a refusal.
+ *
+ * The node repeats its PEER_JOIN, so the member stores nothing. It only remembers changes in
+ * progress, and recent refusals so that it does not propose them again.
  */
 #ifndef Q_NODE_CONTROL_MEMBERSHIP_HOSTING_H
 #define Q_NODE_CONTROL_MEMBERSHIP_HOSTING_H

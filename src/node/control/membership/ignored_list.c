@@ -6,7 +6,7 @@
 #include "node/links/peers.h"
 
 /* No member runs there, and no founder did. */
-static bool is_stranger(const struct control *control, const struct cluster_address *address)
+static bool is_nonmember(const struct control *control, const struct cluster_address *address)
 {
     const struct bytes text = cluster_address_bytes(address);
     return strcmp(address->text, control->ctx->options.self) != 0 &&
@@ -16,35 +16,35 @@ static bool is_stranger(const struct control *control, const struct cluster_addr
 }
 
 static bool has_own_list_ignored(const struct control *control,
-                                 struct cluster_address *out_stranger)
+                                 struct cluster_address *out_nonmember)
 {
     const struct cluster_map *map = control->ctx->view.map;
-    size_t stranger_count = 0;
+    size_t nonmember_count = 0;
     for (size_t i = 0; i < control->ctx->options.address_count; i++) {
         struct cluster_address address;
         if (cluster_address_set(&address, bytes_of_text(control->ctx->options.addresses[i])) ==
                 Q_OK &&
-            is_stranger(control, &address) && stranger_count++ == 0) {
-            *out_stranger = address;
+            is_nonmember(control, &address) && nonmember_count++ == 0) {
+            *out_nonmember = address;
         }
     }
-    return stranger_count > map->next_node - 1 - map->node_count;
+    return nonmember_count > map->next_node - 1 - map->node_count;
 }
 
 enum ignored_list node_ignored_list(const struct control *control,
-                                    struct cluster_address *out_stranger)
+                                    struct cluster_address *out_nonmember)
 {
-    /* Where nodes join by their lists, a stranger in one is a node that has not come yet. */
+    /* Where nodes join by their lists, a nonmember in one is a node that has not come yet. */
     if (!control->ctx->booted || control->ctx->options.first_cell != 0 ||
         control->ctx->options.joins_formed) {
         return IGNORED_LIST_NONE;
     }
-    if (has_own_list_ignored(control, out_stranger)) {
+    if (has_own_list_ignored(control, out_nonmember)) {
         return IGNORED_LIST_OWN;
     }
     const struct boot *boot = &control->membership->boot;
-    if (control->ctx->now_ms < boot->refused_until_ms && is_stranger(control, &boot->refused)) {
-        *out_stranger = boot->refused;
+    if (control->ctx->now_ms < boot->refused_until_ms && is_nonmember(control, &boot->refused)) {
+        *out_nonmember = boot->refused;
         return IGNORED_LIST_OTHER;
     }
     return IGNORED_LIST_NONE;

@@ -9,12 +9,13 @@
 
 enum ignored_list {
     IGNORED_LIST_NONE,
-    IGNORED_LIST_OWN, /* This node's list has more strangers than the cluster has former members. */
-    IGNORED_LIST_OTHER /* A stranger lists this node, and wants to found a cluster with it. */
+    IGNORED_LIST_OWN,  /* This node's list has more nonmembers than the cluster has former members.
+                        */
+    IGNORED_LIST_OTHER /* A nonmember lists this node, and wants to found a cluster with it. */
 };
 
-/* `out_stranger` is such an address, unless the result is IGNORED_LIST_NONE. */
+/* `out_nonmember` is such an address, unless the result is IGNORED_LIST_NONE. */
 enum ignored_list node_ignored_list(const struct control *control,
-                                    struct cluster_address *out_stranger);
+                                    struct cluster_address *out_nonmember);
 
 #endif

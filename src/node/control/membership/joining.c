@@ -12,14 +12,14 @@
 #include "node/control/membership/policy.h"
 #include "node/control/membership/private.h"
 #include "node/control/state.h"
+#include "node/links/nonmembers.h"
 #include "node/links/peer_message.h"
 #include "node/links/peers.h"
-#include "node/links/strangers.h"
 #include "node/raft/group_status.h"
 
 #include <stdio.h>
 
-/* So many addresses of the options are tried at a time; strangers are few. */
+/* So many addresses of the options are tried at a time; nonmembers are few. */
 #define LISTED_KNOCKS_MAX 4
 
 /* ---- who asks ---- */
@@ -61,7 +61,7 @@ static void tell_wish(struct control *control,
         wish.alias = *alias;
     }
     uint8_t body[JOIN_SIZE_MAX];
-    strangers_tell(control->links, to, PEER_JOIN, bytes_of(body, write_wish(&wish, body)));
+    nonmembers_tell(control->links, to, PEER_JOIN, bytes_of(body, write_wish(&wish, body)));
 }
 
 /* ---- without a number ---- */
@@ -93,7 +93,7 @@ int joining_start(struct control *control, char *error, size_t error_size)
             return Q_EINVAL;
         }
         joining->contacts.count++;
-        strangers_keep(control->links, contact);
+        nonmembers_keep(control->links, contact);
     }
     want(control);
     return Q_OK;
@@ -114,7 +114,7 @@ void joining_lost_disk(struct control *control, const struct cluster_address *me
         }
     }
     contacts->addresses[contacts->count++] = *member;
-    strangers_keep(control->links, member);
+    nonmembers_keep(control->links, member);
     if (is_first) {
         const char *reason = control->ctx->options.boots_by_majority
                                  ? "the cluster formed without it, or its disk was lost: it takes "
@@ -125,6 +125,20 @@ void joining_lost_disk(struct control *control, const struct cluster_address *me
         joining->has_lost_disk = true;
         want(control);
     }
+}
+
+void joining_ask_member(struct control *control, const struct cluster_address *member)
+{
+    if (control->membership->joining.is_wanted) {
+        tell_wish(control, member, NULL);
+    }
+}
+
+void joining_cancel(struct control *control)
+{
+    Q_CHECK(!control->ctx->booted);
+    memset(&control->membership->joining, 0, sizeof control->membership->joining);
+    nonmembers_forget(control->links);
 }
 
 static void ask(struct control *control)
@@ -183,7 +197,7 @@ void joining_text(const struct control *control, char *out, size_t size)
         const size_t used = strlen(out);
         struct text text = text_of(out + used, size - used);
         text_word(&text, "; ");
-        known_cluster_explain(&control->membership->boot.existing, &text);
+        boot_explain_existing(&control->membership->boot, control->ctx->now_ms, &text);
     }
 }
 
@@ -282,7 +296,7 @@ static void adopt(struct control *control, node_id id, const struct cluster_map 
     founding_file_remove_all(control->ctx->files);
     control->membership->joining.is_wanted = false;
     control->ctx->has_joined = true;
-    strangers_forget(control->links);
+    nonmembers_forget(control->links);
     peers_deinit(control->links);
     groups_take_map(control);
     log_event(LOG_INFO, "invited", "cluster=%016llx node=%u", (unsigned long long)map->cluster_id,

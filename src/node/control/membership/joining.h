@@ -1,14 +1,13 @@
-/* How a node becomes a member, and stays one.
+/* The joining node's side of membership: becoming a member, and keeping its map entry correct.
  *
- * A node without a number asks the members it was told of, one after the other, to be let in
- * (PEER_JOIN), every JOIN_ASK_EVERY_MS. A member has it entered into the map
- * (node/control/membership/hosting), dials the address it gave, and invites it; the invitation is
- * stored before it counts. Whatever is lost on the way is asked for again.
+ * Any message may be lost and any contact may be down, so the node drives the exchange. It sends
+ * PEER_JOIN to its contacts in turn, every JOIN_ASK_EVERY_MS. A member adds it to the map
+ * (hosting.h), dials its address and invites it. The node stores the invitation, starts, and
+ * reports that it is ready for replicas.
  *
- * Once booted, it watches what the map says of this node: joining, it reports itself ready; with
- * another address or zone than it has it says so to one peer after the other (the same message),
- * and its address is mended. It says so to those, too, who are connected and were not heard for
- * JOIN_SILENCE_MS: when it has left the cluster, they tell it. A node that has left stops.
+ * A member sends the same message when the map has the wrong address or zone for it. It also sends
+ * it to connected peers that have been silent for JOIN_SILENCE_MS: if it was removed while it was
+ * away, they say so, and it stops.
  *
  * A node that has moved also tells the addresses of its options, where the others may be now.
  * Whoever hears it dials it at once (peers_redirect), so that a majority can change the map.
@@ -30,6 +29,10 @@ int joining_start(struct control *control, char *error, size_t error_size);
 /* Of a node that was to form a cluster: that member knows its address by another data directory.
  * Where it is allowed to (node_options.rejoin) it joins as a new node. */
 void joining_lost_disk(struct control *control, const struct cluster_address *member);
+/* If the node wants to join, it asks that member once, besides its contacts. */
+void joining_ask_member(struct control *control, const struct cluster_address *member);
+/* Undoes joining_lost_disk: that cluster no longer exists. */
+void joining_cancel(struct control *control);
 void joining_tick(struct control *control);
 uint64_t joining_deadline(const struct control *control);
 void joining_stop(struct control *control);

@@ -23,6 +23,7 @@ void membership_init(struct control *control)
 void membership_deinit(struct control *control)
 {
     about_book_free(control->membership->about);
+    heap_free(control->membership->empty_check);
     heap_free(control->membership);
 }
 
@@ -44,6 +45,14 @@ struct node_origin node_origin(const struct control *control)
                                 .is_first_start = control->ctx->incarnation_before == 0,
                                 .is_founder = control->ctx->identity.map.version > 0,
                                 .is_recovered = control->rescued != NULL};
+}
+
+bool membership_is_blocked(const struct control *control)
+{
+    const struct membership *membership = control->membership;
+    return membership->has_boot && boot_knows_existing(&membership->boot) &&
+           membership->empty_check != NULL &&
+           empty_check_is_quiet(membership->empty_check, control->ctx->now_ms);
 }
 
 bool membership_has_list(const struct control *control)

@@ -5,12 +5,15 @@
 #include "base/bytes.h"
 #include "node/parts.h"
 
+struct cluster_address;
 struct known_cluster;
 
 void membership_init(struct control *control);
 void membership_deinit(struct control *control);
 /* The node is a founder, or wants to be one. */
 bool membership_has_list(const struct control *control);
+/* The node may not found a cluster because it knows of one, and hears none of its members. */
+bool membership_is_blocked(const struct control *control);
 /* What the node waits for to become a member, terminated; empty when it is one. */
 void membership_text(const struct control *control, char *out, size_t size);
 
@@ -27,6 +30,8 @@ struct node_origin node_origin(const struct control *control);
 /* boot_driver.c */
 int boot_driver_start(struct control *control, char *error, size_t error_size);
 void boot_driver_tick(struct control *control);
+/* Sends a HELLO body to an address, which need not be a peer's. */
+void boot_driver_send(struct control *control, const struct cluster_address *to, struct bytes body);
 /* A hello, from whomever. */
 void boot_driver_receive(struct control *control, struct bytes body);
 /* A member of that cluster knows this node's address by another data directory. */

@@ -39,7 +39,8 @@ struct claims {
 
 struct membership {
     struct boot boot;
-    bool has_boot; /* `boot` runs: this node is a founder, or wants to be one. */
+    bool has_boot;                   /* `boot` runs: this node is a founder, or wants to be one. */
+    struct empty_check *empty_check; /* Owned; may be NULL (member_reports.h). */
     struct joining joining;
     struct claims claims;
     struct hosting *hosting;  /* Owned. */

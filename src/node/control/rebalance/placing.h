@@ -1,11 +1,10 @@
-/* Where replicas are made to be: what the leader of a group does about it.
+/* Reconfiguration: a group's leader moves its Raft membership to the target in the cluster map.
  *
- * The map says what is wanted (a shard's `target`), not how to get there. The leader of a group
- * compares it with its Raft configuration and takes the next step: nodes that are to come are made
- * learners; when they hold all that was committed a moment ago they become voters, and the others
- * leave, in one joint change (dissertation, chapter 4); when exactly the target votes, and that is
- * committed, it tells group 0 (PLACED), which makes the target the replicas in force. A target that
- * is given up is just another target. Group 0 is driven in the same way.
+ * Making an empty node a voter at once would weaken the group until that node has caught up. So new
+ * nodes begin as learners. When they hold what was recently committed, one joint change promotes
+ * them and removes the old voters (Raft dissertation, chapter 4). Once that is committed, the
+ * leader reports PLACED to group 0, which makes the target the shard's replicas. A cancelled move
+ * is just another target, and group 0 is moved in the same way.
  *
  * A leader may know an older map than its predecessor did, and would undo what that one has done
  * and reported. So it takes no step before it has read the map's version, in its own term, from

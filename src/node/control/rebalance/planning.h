@@ -1,9 +1,10 @@
-/* What the map should want: the planner (core/cluster/planner) at work, at the leader of group 0.
+/* Runs the planner (core/cluster/planner) at the leader of group 0, and proposes its changes.
  *
- * It plans when the map has changed and once a second, and proposes the targets and leaves of the
- * plan; the next plan comes when all of these are answered. Who is alive it knows from hearing:
- * any message of a node's present process counts. A node that has nothing to say is asked for a
- * sign of life now and then. Nobody counts as silent for longer than this process runs.
+ * It plans when the map changes, and once a second. Overlapping plans would not see each other's
+ * moves, so the next one waits until all proposals are answered.
+ *
+ * The planner needs to know which nodes are alive. Any message from a node's current process
+ * counts, and idle nodes are pinged. No node counts as silent for longer than this process has run.
  */
 #ifndef Q_NODE_CONTROL_REBALANCE_PLANNING_H
 #define Q_NODE_CONTROL_REBALANCE_PLANNING_H

@@ -117,7 +117,7 @@ static const struct cluster_keyspace *keyspace_of(const struct replica *replica)
 }
 
 /* The reshard that the shard knows of is over, and it has yet to be told. One that was called off
- * has left the number of shards as it was, and nothing has gone. */
+ * has left the placement as it was, and nothing has gone. */
 static bool needs_settling(const struct replica *replica)
 {
     const struct cluster_map *map = replica->ctx->view.map;
@@ -127,8 +127,7 @@ static bool needs_settling(const struct replica *replica)
     const struct handover *handover = &replica->machine.handover;
     return keyspace != NULL && keyspace->next_count == 0 && !snapshot_is_installing(replica) &&
            handover->tables != NULL && handover_job(handover) <= map->version &&
-           handover->tables->after.shard_count == keyspace->shard_count &&
-           !handover_is_settled(handover);
+           handover_tables_lead_to(handover->tables, keyspace) && !handover_is_settled(handover);
 }
 
 void resharding_leave(struct control *control, struct replica *replica)

@@ -1,20 +1,20 @@
-/* What the leader of a shard does while its keyspace is resharded: it hands keys over to the shards
- * that are to have them (db/machine/handover.h).
+/* Slot migration: during a reshard, a shard's leader hands keys to their new shards
+ * (db/machine/handover.h).
  *
- *   copy      the rows of some slots go to the shards that take them (copy_sender.h)
- *   freeze    an entry in the own log: slots up to some end are on their way, nobody changes them
- *   give      the last changes go to those shards; before cluster version 4, all rows do
- *   pass      an entry in the own log: they have gone, and are deleted
+ * Blocking writes for the whole transfer would take too long, and a key must never be writable in
+ * two shards. So slots move in batches, each in four steps:
  *
- * Again and again, in pieces of slots, one at a time in a node and with
- * rests, so that it has time for its clients (`reshard-pace`). What was done is in the
- * logs: whoever leads next goes on from there. Group 0 is told when it begins, now and then, and at
- * the end; when all shards have said so, the new number of shards is in force
- * (core/cluster/change/change_reshard.c).
+ *   copy      the rows go to the target shards while writes continue (copy_sender.h)
+ *   freeze    an entry in the source's log stops writes to those slots
+ *   give      the last changes go to the targets; before cluster version 4, all rows do
+ *   pass      an entry in the source's log gives the slots up, and their rows are deleted
  *
- * A piece that was frozen is not given up when a shard that takes it does not answer: without its
- * majority that one could not say whether it has the piece, and nobody could decide. Its keys wait,
- * as those of any shard without a majority do.
+ * A node moves one batch at a time, with pauses for its clients (`reshard-pace`). Progress is in
+ * the logs, so a new leader continues. It is also reported to group 0, and the new shard count
+ * takes effect when all shards have finished (core/cluster/change/change_reshard.c).
+ *
+ * A frozen batch is not abandoned when its target does not answer, because the target may already
+ * own it. Its keys wait, like those of any shard without a majority.
  */
 #ifndef Q_NODE_CONTROL_REBALANCE_RESHARDING_H
 #define Q_NODE_CONTROL_REBALANCE_RESHARDING_H

@@ -10,17 +10,17 @@
 
 void hints_offer(const struct round *round)
 {
-    const struct copies *copies = round->copies;
+    const struct leaderless_shards *shards = round->shards;
     struct hint hint = {.group = round->request->group,
-                        .map_version = copies->ctx->view.map->version,
+                        .map_version = shards->ctx->view.map->version,
                         .record = payload_bytes(round->record)};
-    if (copies->ctx->options.hint_bytes_max == 0 || !request_is_remote(round->request) ||
-        !node_has_version(copies->ctx, CLUSTER_VERSION_2) ||
+    if (shards->ctx->options.hint_bytes_max == 0 || !request_is_remote(round->request) ||
+        !node_has_version(shards->ctx, CLUSTER_VERSION_2) ||
         leaderless_record_merges(hint.record)) {
         return;
     }
     struct remote_request *remote = LIST_ITEM(round->request, struct remote_request, base);
-    const struct holders holders = copy_holders(copies, hint.group);
+    const struct holders holders = leaderless_holders(shards, hint.group);
     for (size_t i = 0; i < holders.count; i++) {
         const struct holder *holder = &holders.members[i];
         if (holder->is_now && !write_round_has(&round->write, holder->node)) {
@@ -37,80 +37,88 @@ void hints_offer(const struct round *round)
     buf_added(&remote->hint, writer_size(&w));
 }
 
-void hints_acknowledge(struct copy *copy, node_id to, uint64_t batch_id)
+void hints_acknowledge(struct leaderless_replica *replica, node_id to, uint64_t batch_id)
 {
     /* It would be a sign of life. The coordinator sends the batch again. */
-    if (!copies_may_run(copy->copies)) {
+    if (!leaderless_shards_may_run(replica->shards)) {
         return;
     }
     uint8_t ack[HINT_BATCH_HEAD_SIZE];
     struct writer w = writer_of(ack, sizeof ack);
-    hint_batch_write(&w, &(struct hint_batch){.id = batch_id, .group = copy->group});
+    hint_batch_write(&w, &(struct hint_batch){.id = batch_id, .group = replica->group});
     Q_CHECK(!w.failed);
-    if (to == copy->ctx->self) {
+    if (to == replica->ctx->self) {
         struct reader r = reader_of(bytes_of(ack, sizeof ack));
-        hints_acknowledged(copy->copies, to, &r);
+        hints_acknowledged(replica->shards, to, &r);
         return;
     }
-    struct buf *out = links_send_begin(copy->copies->links, to, PEER_HINTS_ACK);
+    struct buf *out = links_send_begin(replica->shards->links, to, PEER_HINTS_ACK);
     if (out != NULL) {
         buf_append(out, bytes_of(ack, sizeof ack));
-        links_send_end(copy->copies->links, to);
+        links_send_end(replica->shards->links, to);
     }
 }
 
-/* A new copy does not know what was deleted, and a sealed one is being read by its successor. With
- * resume_alone a node takes hints while it waits for its peers, so that it has them before its
+/* A new replica does not know what was deleted, and a sealed one is being read by its successor.
+ * With resume_alone a node takes hints while it waits for its peers, so that it has them before its
  * first answer. */
-static bool can_take(const struct copy *copy, uint64_t map_version)
+static bool can_take(const struct leaderless_replica *replica, uint64_t map_version)
 {
-    const struct copies *copies = copy->copies;
-    return (copies_may_run(copies) || copies->ctx->options.resume_alone) && !copy->is_new &&
-           copy->sealed == 0 && copy_is_member(copy) &&
-           map_version <= copies->ctx->view.map->version &&
-           wal_appended(copies->ctx->wal) - wal_durable(copies->ctx->wal) <= LOG_PENDING_MAX;
+    const struct leaderless_shards *shards = replica->shards;
+    return (leaderless_shards_may_run(shards) || shards->ctx->options.resume_alone) &&
+           leaderless_has_state(replica) && replica->life.sealed == 0 &&
+           leaderless_replica_is_member(replica) && map_version <= shards->ctx->view.map->version &&
+           wal_appended(shards->ctx->wal) - wal_durable(shards->ctx->wal) <= LOG_PENDING_MAX;
 }
 
-static bool is_needed(const struct copy *copy, const struct holders *holders, struct bytes record)
+static bool is_needed(const struct leaderless_replica *replica,
+                      const struct holders *holders,
+                      struct bytes record)
 {
-    return hint_is_needed(leaderless_record_dot(record), copy_had(copy), copy->copies->stable.time,
-                          holders);
+    return hint_is_needed(leaderless_record_dot(record), leaderless_replica_vector(replica),
+                          replica->shards->stable.time, holders);
 }
 
 /* False when it is stamped too far ahead of the clock here. */
-static bool take(struct copy *copy, struct bytes record, const struct copy_return *answer_to)
+static bool take(struct leaderless_replica *replica,
+                 struct bytes record,
+                 const struct leaderless_return *answer_to)
 {
-    if (!copy_repair(copy, record, answer_to)) {
+    if (!leaderless_replica_repair(replica, record, answer_to)) {
         return false;
     }
     return true;
 }
 
-void hints_receive(struct copies *copies, node_id from, uint64_t map_version, struct reader *r)
+void hints_receive(struct leaderless_shards *shards,
+                   node_id from,
+                   uint64_t map_version,
+                   struct reader *r)
 {
     struct hint_batch batch;
     hint_batch_read(r, &batch);
-    struct copy *copy = r->failed ? NULL : groups_copy(copies->groups, batch.group);
-    if (copy == NULL || !can_take(copy, map_version)) {
+    struct leaderless_replica *replica =
+        r->failed ? NULL : groups_leaderless(shards->groups, batch.group);
+    if (replica == NULL || !can_take(replica, map_version)) {
         return;
     }
-    const struct holders holders = copy_holders(copies, batch.group);
+    const struct holders holders = leaderless_holders(shards, batch.group);
     struct reader records = reader_of(batch.records);
     struct bytes last = bytes_of(NULL, 0); /* Needed, and not logged yet. */
     while (reader_left(&records) > 0) {
         const struct bytes record = read_sized(&records);
-        if (!is_needed(copy, &holders, record)) {
+        if (!is_needed(replica, &holders, record)) {
             continue;
         }
-        if (last.size > 0 && !take(copy, last, NULL)) {
+        if (last.size > 0 && !take(replica, last, NULL)) {
             return;
         }
         last = record;
     }
     if (last.size == 0) {
-        hints_acknowledge(copy, from, batch.id);
+        hints_acknowledge(replica, from, batch.id);
         return;
     }
     /* When it is refused, the batch comes again. */
-    (void)take(copy, last, &(struct copy_return){from, batch.id, COPY_RETURN_HINTS});
+    (void)take(replica, last, &(struct leaderless_return){from, batch.id, LEADERLESS_RETURN_HINTS});
 }

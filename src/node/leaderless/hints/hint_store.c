@@ -3,7 +3,7 @@
 #include "base/check.h"
 #include "base/os/heap.h"
 
-/* Kinds of log entries; they follow those of copies (copy_entry.h). */
+/* Kinds of log entries; they follow those of replicas (log_entry.h). */
 #define ENTRY_HINT    68 /* A hint. */
 #define ENTRY_REMOVED 69 /* Target 4 | group 4 | index 8: that queue has no hint up to here. */
 #define REMOVED_SIZE  16

@@ -53,26 +53,29 @@ void hints_free(struct hints *hints)
 /* ---- storing ---- */
 
 /* Never more than the log keeps, or compaction would rewrite the hints without end. */
-static bool has_room(const struct copies *copies, const struct hint *hint)
+static bool has_room(const struct leaderless_shards *shards, const struct hint *hint)
 {
-    const size_t bytes = copies->hints->store.bytes + hint->record.size + HINT_OVERHEAD;
-    return bytes <= copies->ctx->options.hint_bytes_max &&
-           bytes <= copies->ctx->options.log_keep_bytes;
+    const size_t bytes = shards->hints->store.bytes + hint->record.size + HINT_OVERHEAD;
+    return bytes <= shards->ctx->options.hint_bytes_max &&
+           bytes <= shards->ctx->options.log_keep_bytes;
 }
 
-static void pass_on(struct copies *copies, struct held_reply *held)
+static void pass_on(struct leaderless_shards *shards, struct held_reply *held)
 {
     struct reader r = reader_of(buf_bytes(&held->body));
     list_remove(&held->link);
-    if (links_peer(copies->links, held->from) != NULL) {
-        forward_reply_receive(copies->router, held->from, &r);
+    if (links_peer(shards->links, held->from) != NULL) {
+        forward_reply_receive(shards->router, held->from, &r);
     }
     free_reply(held);
 }
 
-void hints_take_reply(struct copies *copies, node_id from, uint64_t id, struct bytes reply)
+void hints_take_reply(struct leaderless_shards *shards,
+                      node_id from,
+                      uint64_t id,
+                      struct bytes reply)
 {
-    struct hints *hints = copies->hints;
+    struct hints *hints = shards->hints;
     struct reader r = reader_of(reply);
     struct hint hint;
     hint_read(&r, &hint);
@@ -85,13 +88,13 @@ void hints_take_reply(struct copies *copies, node_id from, uint64_t id, struct b
     buf_append_uint(&held->body, id, 8);
     buf_append(&held->body, rest);
     list_append(&hints->replies, &held->link);
-    if (!has_room(copies, &hint)) {
-        hints->dropped_total += copies->ctx->options.hint_bytes_max > 0 ? hint.target_count : 0;
-        pass_on(copies, held);
+    if (!has_room(shards, &hint)) {
+        hints->dropped_total += shards->ctx->options.hint_bytes_max > 0 ? hint.target_count : 0;
+        pass_on(shards, held);
         return;
     }
-    held->ticket = hint_store_add(&hints->store, copies->ctx->wal, &hint);
-    const uint64_t due_ms = copies->ctx->now_ms + PAUSE_MIN_MS;
+    held->ticket = hint_store_add(&hints->store, shards->ctx->wal, &hint);
+    const uint64_t due_ms = shards->ctx->now_ms + PAUSE_MIN_MS;
     hints->look_at_ms = due_ms < hints->look_at_ms ? due_ms : hints->look_at_ms;
     for (size_t i = 0; i < hint.target_count; i++) {
         struct hint_queue *queue = hint_store_queue(&hints->store, hint.targets[i], hint.group);
@@ -99,40 +102,40 @@ void hints_take_reply(struct copies *copies, node_id from, uint64_t id, struct b
     }
 }
 
-void hints_log_done(struct copies *copies)
+void hints_log_done(struct leaderless_shards *shards)
 {
-    struct list *replies = &copies->hints->replies;
+    struct list *replies = &shards->hints->replies;
     struct list *link = list_first(replies);
     while (link != NULL &&
-           LIST_ITEM(link, struct held_reply, link)->ticket <= wal_durable(copies->ctx->wal)) {
-        pass_on(copies, LIST_ITEM(link, struct held_reply, link));
+           LIST_ITEM(link, struct held_reply, link)->ticket <= wal_durable(shards->ctx->wal)) {
+        pass_on(shards, LIST_ITEM(link, struct held_reply, link));
         link = list_first(replies);
     }
 }
 
 /* ---- delivering ---- */
 
-static void make_due(struct copies *copies, struct hint_queue *queue)
+static void make_due(struct leaderless_shards *shards, struct hint_queue *queue)
 {
-    queue->send_at_ms = copies->ctx->now_ms;
+    queue->send_at_ms = shards->ctx->now_ms;
     queue->pause_ms = 0;
-    copies->hints->look_at_ms = copies->ctx->now_ms;
+    shards->hints->look_at_ms = shards->ctx->now_ms;
 }
 
-void hints_met(struct copies *copies, node_id peer)
+void hints_met(struct leaderless_shards *shards, node_id peer)
 {
-    struct list *queues = &copies->hints->store.queues;
+    struct list *queues = &shards->hints->store.queues;
     for (struct list *link = queues->next; link != queues; link = link->next) {
         struct hint_queue *queue = LIST_ITEM(link, struct hint_queue, link);
         if (queue->target == peer) {
-            make_due(copies, queue);
+            make_due(shards, queue);
         }
     }
 }
 
-void hints_acknowledged(struct copies *copies, node_id from, struct reader *r)
+void hints_acknowledged(struct leaderless_shards *shards, node_id from, struct reader *r)
 {
-    struct hints *hints = copies->hints;
+    struct hints *hints = shards->hints;
     struct hint_batch ack;
     hint_batch_read(r, &ack);
     struct hint_queue *queue = r->failed ? NULL : hint_store_queue(&hints->store, from, ack.group);
@@ -141,8 +144,8 @@ void hints_acknowledged(struct copies *copies, node_id from, struct reader *r)
     }
     const size_t count = queue->batch_count;
     queue->batch_count = 0;
-    make_due(copies, queue);
-    hints->delivered_total += hint_store_remove(&hints->store, copies->ctx->wal, queue, count);
+    make_due(shards, queue);
+    hints->delivered_total += hint_store_remove(&hints->store, shards->ctx->wal, queue, count);
 }
 
 static struct bytes record_at(struct list *link)
@@ -175,30 +178,30 @@ static void append_batch(struct node_context *ctx, struct hint_queue *queue, str
     buf_added(out, writer_size(&w));
     struct list *link = queue->items.next;
     for (size_t i = 0; i < queue->batch_count; i++) {
-        copy_append_record(out, record_at(link));
+        leaderless_append_record(out, record_at(link));
         link = link->next;
     }
 }
 
-/* The target is this node if it forwarded the write while its own copy did not serve yet. The queue
- * may then be gone on return. */
-static void send_batch(struct copies *copies, struct hint_queue *queue)
+/* The target is this node if it forwarded the write while its own replica did not serve yet. The
+ * queue may then be gone on return. */
+static void send_batch(struct leaderless_shards *shards, struct hint_queue *queue)
 {
-    if (queue->target == copies->ctx->self) {
+    if (queue->target == shards->ctx->self) {
         struct buf batch = {0};
-        append_batch(copies->ctx, queue, &batch);
+        append_batch(shards->ctx, queue, &batch);
         struct reader r = reader_of(buf_bytes(&batch));
-        hints_receive(copies, copies->ctx->self, copies->ctx->view.map->version, &r);
+        hints_receive(shards, shards->ctx->self, shards->ctx->view.map->version, &r);
         buf_deinit(&batch);
         return;
     }
-    const struct peer *peer = links_peer(copies->links, queue->target);
+    const struct peer *peer = links_peer(shards->links, queue->target);
     const bool may_send =
-        peer != NULL && peer->connected && node_has_version(copies->ctx, CLUSTER_VERSION_2);
-    struct buf *out = may_send ? links_send_begin(copies->links, queue->target, PEER_HINTS) : NULL;
+        peer != NULL && peer->connected && node_has_version(shards->ctx, CLUSTER_VERSION_2);
+    struct buf *out = may_send ? links_send_begin(shards->links, queue->target, PEER_HINTS) : NULL;
     if (out != NULL) {
-        append_batch(copies->ctx, queue, out);
-        links_send_end(copies->links, queue->target);
+        append_batch(shards->ctx, queue, out);
+        links_send_end(shards->links, queue->target);
     }
 }
 
@@ -210,14 +213,14 @@ static bool has_target_left(const struct node_context *ctx, const struct hint_qu
 }
 
 /* True when the queue's batch is to be sent now. */
-static bool advance_timer(struct copies *copies, struct hint_queue *queue)
+static bool advance_timer(struct leaderless_shards *shards, struct hint_queue *queue)
 {
-    const struct node_context *ctx = copies->ctx;
+    const struct node_context *ctx = shards->ctx;
     if (ctx->now_ms < queue->send_at_ms) {
         return false;
     }
     if (queue->batch_count > 0 &&
-        !resend_admit(copies->links, queue->target, queue->sent_at_ms, queue->batch_size)) {
+        !resend_admit(shards->links, queue->target, queue->sent_at_ms, queue->batch_size)) {
         queue->send_at_ms = ctx->now_ms + PAUSE_MIN_MS;
         return false;
     }
@@ -228,10 +231,10 @@ static bool advance_timer(struct copies *copies, struct hint_queue *queue)
     return true;
 }
 
-void hints_turn(struct copies *copies)
+void hints_turn(struct leaderless_shards *shards)
 {
-    struct hints *hints = copies->hints;
-    if (copies->ctx->now_ms < hints_deadline(copies)) {
+    struct hints *hints = shards->hints;
+    if (shards->ctx->now_ms < hints_deadline(shards)) {
         return;
     }
     hints->look_at_ms = UINT64_MAX;
@@ -239,33 +242,34 @@ void hints_turn(struct copies *copies)
     while (link != &hints->store.queues) {
         struct hint_queue *queue = LIST_ITEM(link, struct hint_queue, link);
         link = link->next;
-        if (has_target_left(copies->ctx, queue)) {
+        if (has_target_left(shards->ctx, queue)) {
             hints->dropped_total +=
-                hint_store_remove(&hints->store, copies->ctx->wal, queue, SIZE_MAX);
+                hint_store_remove(&hints->store, shards->ctx->wal, queue, SIZE_MAX);
             continue;
         }
-        const bool is_due = advance_timer(copies, queue);
+        const bool is_due = advance_timer(shards, queue);
         if (queue->send_at_ms < hints->look_at_ms) {
             hints->look_at_ms = queue->send_at_ms;
         }
         if (is_due) {
-            send_batch(copies, queue);
+            send_batch(shards, queue);
         }
     }
 }
 
-uint64_t hints_deadline(const struct copies *copies)
+uint64_t hints_deadline(const struct leaderless_shards *shards)
 {
-    const struct hints *hints = copies->hints;
-    return hints->store.count > 0 && copies_may_run(copies) ? hints->look_at_ms : UINT64_MAX;
+    const struct hints *hints = shards->hints;
+    return hints->store.count > 0 && leaderless_shards_may_run(shards) ? hints->look_at_ms
+                                                                       : UINT64_MAX;
 }
 
-struct hint_store *hints_store(struct copies *copies)
+struct hint_store *hints_store(struct leaderless_shards *shards)
 {
-    return &copies->hints->store;
+    return &shards->hints->store;
 }
 
-uint64_t hints_dropped(const struct copies *copies)
+uint64_t hints_dropped(const struct leaderless_shards *shards)
 {
-    return copies->hints->dropped_total;
+    return shards->hints->dropped_total;
 }

@@ -19,13 +19,13 @@
 #ifndef Q_NODE_LEADERLESS_HINTS_HINTS_H
 #define Q_NODE_LEADERLESS_HINTS_HINTS_H
 
-#include "node/leaderless/copies.h"
 #include "node/leaderless/hints/hint_store.h"
+#include "node/leaderless/shards.h"
 
 struct round;
 
-/* copy_return.number of an entry that ends a batch of hints; `request` is the batch's id. */
-#define COPY_RETURN_HINTS UINT32_MAX
+/* leaderless_return.number of an entry that ends a batch of hints; `request` is the batch's id. */
+#define LEADERLESS_RETURN_HINTS UINT32_MAX
 
 struct hints {
     struct hint_store store;
@@ -41,28 +41,34 @@ struct hints {
 struct hints *hints_new(void);
 void hints_free(struct hints *hints);
 /* For recovery and compaction of the log. */
-struct hint_store *hints_store(struct copies *copies);
-uint64_t hints_dropped(const struct copies *copies);
+struct hint_store *hints_store(struct leaderless_shards *shards);
+uint64_t hints_dropped(const struct leaderless_shards *shards);
 /* Takes the hint in a FORWARD_HINTED reply to the forward `id`, and passes what follows it to
  * forward_reply_receive once the hint is durable. */
-void hints_take_reply(struct copies *copies, node_id from, uint64_t id, struct bytes reply);
+void hints_take_reply(struct leaderless_shards *shards,
+                      node_id from,
+                      uint64_t id,
+                      struct bytes reply);
 /* The log is durable further on. */
-void hints_log_done(struct copies *copies);
+void hints_log_done(struct leaderless_shards *shards);
 /* A connection came up: its hints are due at once. */
-void hints_met(struct copies *copies, node_id peer);
+void hints_met(struct leaderless_shards *shards, node_id peer);
 /* PEER_HINTS_ACK. */
-void hints_acknowledged(struct copies *copies, node_id from, struct reader *r);
+void hints_acknowledged(struct leaderless_shards *shards, node_id from, struct reader *r);
 /* Sends the batches that are due, and drops the hints of targets that have left. */
-void hints_turn(struct copies *copies);
-uint64_t hints_deadline(const struct copies *copies);
+void hints_turn(struct leaderless_shards *shards);
+uint64_t hints_deadline(const struct leaderless_shards *shards);
 
 /* ---- hint_replica.c: the replicas ---- */
 
 /* Adds a hint to the reply to a completed write, if it was forwarded and a replica lacks it. */
 void hints_offer(const struct round *round);
 /* PEER_HINTS, from a node with that version of the map. */
-void hints_receive(struct copies *copies, node_id from, uint64_t map_version, struct reader *r);
+void hints_receive(struct leaderless_shards *shards,
+                   node_id from,
+                   uint64_t map_version,
+                   struct reader *r);
 /* Tells the coordinator that the batch is durable here. */
-void hints_acknowledge(struct copy *copy, node_id to, uint64_t batch_id);
+void hints_acknowledge(struct leaderless_replica *replica, node_id to, uint64_t batch_id);
 
 #endif

@@ -12,8 +12,8 @@
 #include <stdbool.h>
 
 /* Measures the silence of peers. Call it every `interval_ms`, well within an election timeout. */
-void lost_replicas_watch(struct copies *copies, uint64_t interval_ms);
+void lost_replicas_watch(struct leaderless_shards *shards, uint64_t interval_ms);
 /* The node has left, has lost its directory, or is dead and under removal. */
-bool lost_replicas_have(const struct copies *copies, node_id id);
+bool lost_replicas_have(const struct leaderless_shards *shards, node_id id);
 
 #endif

@@ -4,63 +4,34 @@
 #include "base/mark.h"
 #include "db/machine/keys.h"
 #include "node/context/context.h"
+#include "node/leaderless/moves/life_driver.h"
 #include "node/leaderless/private.h"
 #include "node/leaderless/repair/page_reader.h"
 
-/* Looked at for one page. Fewer than for a transfer: a successor on the same node takes them in
- * before anybody else is heard. */
+/* The keys read for one page. Fewer than in a transfer, because a successor on the same node logs
+ * them in the same turn. */
 #define KEYS_MAX 1024
 
 /* ---- the seal ---- */
 
-void predecessor_follow_map(struct copy *copy)
+void predecessor_follow_map(struct leaderless_replica *replica)
 {
-    const struct cluster_map *map = copy->ctx->view.map;
-    const struct cluster_shard *shard = cluster_map_shard(map, copy->group);
+    const struct cluster_map *map = replica->ctx->view.map;
+    const struct cluster_shard *shard = cluster_map_shard(map, replica->group);
     const struct cluster_keyspace *successor = cluster_map_successor(map, shard->keyspace);
     const uint64_t sealed = successor != NULL ? successor->sealed : 0;
-    copy->successor = successor != NULL ? successor->id : KEYSPACE_NONE;
-    copy->since = cluster_map_keyspace(map, shard->keyspace)->since;
-    if (copy->sealed != sealed) {
-        copy->sealed = sealed;
-        copy->seals = (struct vector){0};
+    replica->successor = successor != NULL ? successor->id : KEYSPACE_NONE;
+    replica->since = cluster_map_keyspace(map, shard->keyspace)->since;
+    if (replica->life.sealed != sealed) {
+        life_driver_notify(replica, (struct life_event){.kind = LIFE_SEAL_CHANGED, .seal = sealed});
     }
-}
-
-static bool has_logged_all(const struct copy *copy)
-{
-    const size_t self = vector_place(&copy->core.applied, copy->ctx->self);
-    return copy->core.origins[self].logged <= copy->core.applied.entries[self].hlc;
-}
-
-void predecessor_reported(struct copy *copy, node_id from, const struct leaderless_message *report)
-{
-    const bool is_sealed = copy->sealed != 0 && report->map_version >= copy->sealed;
-    const bool is_first = vector_place(&copy->seals, from) == copy->seals.count;
-    if (is_sealed && report->is_done && is_first) {
-        (void)vector_add(&copy->seals, (struct dot){vector_time(&report->applied, from), from});
-    }
-}
-
-/* Everything that was ever written to this shard is in the state. */
-static bool has_everything(const struct copy *copy, const struct holders *holders)
-{
-    bool has = copy->sealed != 0 && !copy->is_apart && has_logged_all(copy);
-    for (size_t i = 0; i < holders->count && has; i++) {
-        const origin_id origin = holders->members[i].origin;
-        const size_t place = vector_place(&copy->seals, origin);
-        has = holders->members[i].node == copy->ctx->self ||
-              (place < copy->seals.count &&
-               vector_covers(&copy->core.applied, copy->seals.entries[place]));
-    }
-    return has;
 }
 
 /* ---- answers ---- */
 
 /* The next page of a scan. A successor that has finished one continues behind the last key, where
  * pages hold only new writes, unless it has fallen behind the streams. */
-static int read_page(struct copy *copy,
+static int read_page(struct leaderless_replica *replica,
                      struct page *page,
                      const struct leaderless_message *question,
                      struct leaderless_message *message)
@@ -68,15 +39,15 @@ static int read_page(struct copy *copy,
     const struct vector *known = &question->applied;
     const bool is_resumable = question->since.size > 0;
     const bool has_scanned = question->place == 0 && (known->count > 0 || known->floor > 0);
-    const bool follows = has_scanned && page_streams_reach(&copy->core, known);
+    const bool follows = has_scanned && page_streams_reach(&replica->core, known);
     Q_MARK_IF(SUCCESSOR_WALKS_AGAIN, has_scanned && !follows);
-    struct scan_position position = {.place = question->place, .upto = copy->core.applied};
+    struct scan_position position = {.place = question->place, .upto = replica->core.applied};
     if (follows) {
         position = (struct scan_position){.place = KEY_PLACE_END, .upto = *known};
     } else if (is_resumable) {
         position.upto = leaderless_since_decode(question->since);
     }
-    const int err = page_read_next(copy, page, known, KEYS_MAX, &position);
+    const int err = page_read_next(replica, page, known, KEYS_MAX, &position);
     /* Before cluster version 4, only the vector of the first page counts. */
     message->next = follows && !is_resumable ? 0 : position.place;
     message->applied = position.upto;
@@ -84,25 +55,28 @@ static int read_page(struct copy *copy,
     return err;
 }
 
-void predecessor_asked(struct copy *copy, node_id from, const struct leaderless_message *question)
+void predecessor_asked(struct leaderless_replica *replica,
+                       node_id from,
+                       const struct leaderless_message *question)
 {
-    struct copies *copies = copy->copies;
-    const struct cluster_shard *asks = cluster_map_shard(copies->ctx->view.map, question->other);
-    if (copy->is_new || copy->is_apart || question->map_version > copies->ctx->view.map->version ||
-        asks == NULL || asks->keyspace != copy->successor || copy->successor == KEYSPACE_NONE) {
+    struct leaderless_shards *shards = replica->shards;
+    const struct cluster_shard *asks = cluster_map_shard(shards->ctx->view.map, question->other);
+    if (!replica_life_is_synced(&replica->life) ||
+        question->map_version > shards->ctx->view.map->version || asks == NULL ||
+        asks->keyspace != replica->successor || replica->successor == KEYSPACE_NONE) {
         return;
     }
-    const struct holders holders = copy_holders(copies, copy->group);
-    struct page page = {.copies = copies, .keyspace = copy->successor, .group = question->other};
+    const struct holders holders = leaderless_holders(shards, replica->group);
+    struct page page = {.shards = shards, .keyspace = replica->successor, .group = question->other};
     struct leaderless_message message = {
-        .number = question->number, .place = question->place, .other = copy->group};
-    const int err = read_page(copy, &page, question, &message);
-    message.is_done =
-        has_everything(copy, &holders) && vector_dominates(&message.applied, &copy->core.applied);
+        .number = question->number, .place = question->place, .other = replica->group};
+    const int err = read_page(replica, &page, question, &message);
+    message.is_done = replica_life_has_all_writes(&replica->life, &replica->core, &holders) &&
+                      vector_dominates(&message.applied, &replica->core.applied);
     message.are_all_live = holders_live(&holders) == (1u << holders.count) - 1;
     if (err == Q_OK) {
-        page_send(&page, copies, from, question->other, &message);
+        page_send(&page, shards, from, question->other, &message);
     }
     buf_deinit(&page.records);
-    node_judge_read(copies->ctx, err);
+    node_judge_read(shards->ctx, err);
 }

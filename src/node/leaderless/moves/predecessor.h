@@ -1,19 +1,19 @@
-/* Replicas of a keyspace that is being resharded (successor.h): they say what goes to the
- * successor's shards, and when nobody writes any more.
+/* The old shards' side of a reshard (successor.h): serves their keys to the new shards.
  *
- * While the keyspace is sealed no replica stamps a write. Each tells the others how far it had got,
- * and who covers what all of them have said has everything that was ever written to the shard.
+ * No single replica knows a shard's last write, because all accept writes. So the keyspace is
+ * *sealed*: each replica stops writing, and reports where its stream ends. A replica whose V covers
+ * all those ends has every write, and says so in its last page.
  */
 #ifndef Q_NODE_LEADERLESS_MOVES_PREDECESSOR_H
 #define Q_NODE_LEADERLESS_MOVES_PREDECESSOR_H
 
-#include "node/leaderless/copies.h"
+#include "node/leaderless/shards.h"
 
 /* The map has changed: whether the keyspace is sealed. */
-void predecessor_follow_map(struct copy *copy);
-/* Another replica says what it has. */
-void predecessor_reported(struct copy *copy, node_id from, const struct leaderless_message *report);
+void predecessor_follow_map(struct leaderless_replica *replica);
 /* "What have you got for me that I have not?" By a FETCH with `other`. */
-void predecessor_asked(struct copy *copy, node_id from, const struct leaderless_message *question);
+void predecessor_asked(struct leaderless_replica *replica,
+                       node_id from,
+                       const struct leaderless_message *question);
 
 #endif

@@ -5,7 +5,8 @@
 #include "base/os/heap.h"
 #include "base/os/log.h"
 #include "node/context/context.h"
-#include "node/leaderless/copy_clock.h"
+#include "node/leaderless/clock_driver.h"
+#include "node/leaderless/moves/life_driver.h"
 #include "node/leaderless/moves/predecessor.h"
 #include "node/leaderless/pieces.h"
 #include "node/leaderless/private.h"
@@ -21,7 +22,7 @@
 #define ASK_AGAIN_MS  300
 #define GIVE_UP_MS    1500
 #define FOLLOW_MS     200
-#define SEALED_ASK_MS 5 /* Nobody may write meanwhile. */
+#define SEALED_ASK_MS 5 /* Short, because writes are paused. */
 /* Under writes, the streams may reach back for less than FOLLOW_MS. */
 #define FOLLOW_WRITES_MS 40
 /* Questions under way at a time, each of which has an answer of up to a page. */
@@ -31,7 +32,7 @@
 #define OWN_PAGES_MAX 2
 /* After so many scans, only a seal lets a successor catch up. */
 #define SCANS_MAX 3
-/* As long as nobody may write; somebody is away, or it takes too long to fetch the last of it. */
+/* The longest pause of writes. The seal is then lifted, because a replica is down or slow. */
 #define SEALED_MS 2000
 /* Then the next try has to wait, each time twice as long, up to a minute. */
 #define REST_MS     2000
@@ -43,12 +44,12 @@ struct source {
     group_id group;
     uint64_t epoch;     /* Of the shard, when the first page was asked for. */
     node_id from;       /* Which of its replicas is asked. */
-    uint32_t number;    /* Of the question, whatever times it was asked. */
+    uint32_t number;    /* Identifies the request, and its repeats. */
     bool is_asked;      /* There is no answer yet. */
     uint64_t since_ms;  /* Of the question, ... */
     uint64_t asked_ms;  /* ... and when it was asked last. */
     uint64_t place;     /* Of the page that is asked for; 0 = the first, or what is new. */
-    struct vector has;  /* Of that shard, what was to come here has come up to this. */
+    struct vector has;  /* The successor has that shard's writes up to here. */
     struct vector will; /* The same when the last page is here. */
     uint32_t scan_count;
     bool has_all;  /* Once. */
@@ -74,29 +75,29 @@ struct filling {
     struct source sources[];
 };
 
-static const struct cluster_shard *shard_of(const struct copy *copy)
+static const struct cluster_shard *shard_of(const struct leaderless_replica *replica)
 {
-    return cluster_map_shard(copy->ctx->view.map, copy->group);
+    return cluster_map_shard(replica->ctx->view.map, replica->group);
 }
 
-static const struct cluster_keyspace *keyspace_of(const struct copy *copy)
+static const struct cluster_keyspace *keyspace_of(const struct leaderless_replica *replica)
 {
-    return cluster_map_keyspace(copy->ctx->view.map, shard_of(copy)->keyspace);
+    return cluster_map_keyspace(replica->ctx->view.map, shard_of(replica)->keyspace);
 }
 
-void successor_stop(struct copy *copy)
+void successor_stop(struct leaderless_replica *replica)
 {
-    if (copy->filling != NULL) {
-        router_change_map_cancel(copy->copies->router, &copy->filling->change);
-        router_change_map_cancel(copy->copies->router, &copy->filling->unseal);
-        heap_free(copy->filling);
-        copy->filling = NULL;
+    if (replica->filling != NULL) {
+        router_change_map_cancel(replica->shards->router, &replica->filling->change);
+        router_change_map_cancel(replica->shards->router, &replica->filling->unseal);
+        heap_free(replica->filling);
+        replica->filling = NULL;
     }
 }
 
-static void start(struct copy *copy, const struct cluster_keyspace *successor)
+static void start(struct leaderless_replica *replica, const struct cluster_keyspace *successor)
 {
-    const struct cluster_map *map = copy->ctx->view.map;
+    const struct cluster_map *map = replica->ctx->view.map;
     const size_t count = cluster_map_keyspace(map, successor->succeeds)->shard_count;
     struct filling *filling = heap_alloc(sizeof *filling + count * sizeof filling->sources[0]);
     filling->about = successor->created;
@@ -106,161 +107,150 @@ static void start(struct copy *copy, const struct cluster_keyspace *successor)
         }
     }
     Q_CHECK(filling->count == count);
-    copy->filling = filling;
+    replica->filling = filling;
 }
 
 /* ---- the end ---- */
 
-static bool is_filled(const struct copy *copy)
+static bool is_filled(const struct leaderless_replica *replica)
 {
-    return copy->filled != 0 && copy->filled == keyspace_of(copy)->filled;
+    return replica->life.filled != 0 && replica->life.filled == keyspace_of(replica)->filled;
 }
 
-bool successor_is(const struct copy *copy)
+bool successor_is(const struct leaderless_replica *replica)
 {
-    return copy->is_new && (keyspace_of(copy)->succeeds != KEYSPACE_NONE || is_filled(copy));
-}
-
-/* The shard is in force: from now on it has everything that was written before. */
-static void take_over(struct copy *copy)
-{
-    if (copy->takes_over) {
-        return; /* It is on its way through the log. */
-    }
-    Q_MARK(SUCCESSOR_TAKES_OVER);
-    const struct vector all = {.floor = keyspace_of(copy)->since};
-    copy->takes_over = true;
-    copy_log_jump(copy, &all);
+    return !leaderless_has_state(replica) &&
+           (keyspace_of(replica)->succeeds != KEYSPACE_NONE || is_filled(replica));
 }
 
 /* ---- questions ---- */
 
 /* This node's own, if it has one, and another one with each try that came to nothing. */
-static node_id choose_replica(const struct copy *copy, const struct source *source)
+static node_id choose_replica(const struct leaderless_replica *replica, const struct source *source)
 {
-    const struct copies *copies = copy->copies;
-    const struct cluster_shard *shard = cluster_map_shard(copies->ctx->view.map, source->group);
+    const struct leaderless_shards *shards = replica->shards;
+    const struct cluster_shard *shard = cluster_map_shard(shards->ctx->view.map, source->group);
     const size_t count = shard != NULL ? shard->replicas.count : 0;
     if (count > 0 && source->number == 0 &&
-        cluster_members_have(&shard->replicas, copies->ctx->self)) {
-        return copies->ctx->self;
+        cluster_members_have(&shard->replicas, shards->ctx->self)) {
+        return shards->ctx->self;
     }
     for (size_t i = 0; i < count; i++) {
         const node_id id = shard->replicas.nodes[(source->number + i) % count];
-        const struct peer *peer = links_peer(copies->links, id);
-        if (id == copies->ctx->self || (peer != NULL && peer->connected)) {
+        const struct peer *peer = links_peer(shards->links, id);
+        if (id == shards->ctx->self || (peer != NULL && peer->connected)) {
             return id;
         }
     }
     return NODE_NONE;
 }
 
-/* Of a replica that is lost others may have something that no vector tells: everything is looked at
- * again. */
-static void follow_epoch(const struct copy *copy, struct source *source)
+/* Scans the source again after its replicas have changed: a lost one may have left writes that no
+ * vector covers. */
+static void follow_epoch(const struct leaderless_replica *replica, struct source *source)
 {
-    const struct cluster_shard *shard = cluster_map_shard(copy->ctx->view.map, source->group);
+    const struct cluster_shard *shard = cluster_map_shard(replica->ctx->view.map, source->group);
     if (shard != NULL && shard->epoch != source->epoch) {
         *source = (struct source){.group = source->group, .epoch = shard->epoch};
     }
 }
 
-static void ask_here(struct copy *copy,
+static void ask_here(struct leaderless_replica *replica,
                      struct source *source,
                      const struct leaderless_message *question)
 {
-    struct copies *copies = copy->copies;
-    struct copy *here = groups_copy(copies->groups, source->group);
-    if (copies->own_pages == OWN_PAGES_MAX) {
+    struct leaderless_shards *shards = replica->shards;
+    struct leaderless_replica *here = groups_leaderless(shards->groups, source->group);
+    if (shards->own_pages == OWN_PAGES_MAX) {
         source->is_asked = false;
         source->asked_ms = 0;
         source->since_ms = 0;
-        copies->fill_at_ms = copies->ctx->now_ms;
+        shards->fill_at_ms = shards->ctx->now_ms;
     } else if (here != NULL) {
-        copies->own_pages++;
-        copies->last_filled = copy->group;
-        predecessor_asked(here, copies->ctx->self, question);
+        shards->own_pages++;
+        shards->last_filled = replica->group;
+        predecessor_asked(here, shards->ctx->self, question);
     }
 }
 
-static void ask(struct copy *copy, struct source *source)
+static void ask(struct leaderless_replica *replica, struct source *source)
 {
-    struct copies *copies = copy->copies;
-    const struct cluster_shard *shard = cluster_map_shard(copies->ctx->view.map, source->group);
+    struct leaderless_shards *shards = replica->shards;
+    const struct cluster_shard *shard = cluster_map_shard(shards->ctx->view.map, source->group);
     const bool has_left = shard == NULL || !cluster_members_have(&shard->replicas, source->from);
     const bool is_silent =
-        copies->ctx->now_ms >= source->since_ms + GIVE_UP_MS &&
-        copies->ctx->now_ms >= pieces_heard_at_ms(copies, source->from) + GIVE_UP_MS;
+        shards->ctx->now_ms >= source->since_ms + GIVE_UP_MS &&
+        shards->ctx->now_ms >= pieces_heard_at_ms(shards, source->from) + GIVE_UP_MS;
     const bool gives_up = source->is_asked && (has_left || is_silent);
-    const bool is_resumable = node_has_version(copy->ctx, CLUSTER_VERSION_4);
+    const bool is_resumable = node_has_version(replica->ctx, CLUSTER_VERSION_4);
     if (gives_up || has_left) {
         /* Another replica may be behind `will`. Before cluster version 4 it cannot say so. */
-        source->from = choose_replica(copy, source);
+        source->from = choose_replica(replica, source);
         source->place = is_resumable ? source->place : 0;
     }
     if (gives_up || !source->is_asked) {
-        source->number = ++copies->fetches;
-        source->since_ms = copies->ctx->now_ms;
+        source->number = ++shards->fetches;
+        source->since_ms = shards->ctx->now_ms;
         source->is_asked = true;
     }
-    source->asked_ms = copies->ctx->now_ms;
+    source->asked_ms = shards->ctx->now_ms;
     uint8_t since[LEADERLESS_SINCE_SIZE_MAX];
     const struct leaderless_message message = {
         .kind = LEADERLESS_MSG_FETCH,
-        .map_version = copies->ctx->view.map->version,
+        .map_version = shards->ctx->view.map->version,
         .number = source->number,
-        .other = copy->group,
+        .other = replica->group,
         .place = source->place,
         .applied = source->has,
         .since = is_resumable ? leaderless_since_encode(&source->will, since) : (struct bytes){0},
     };
-    if (source->from == copies->ctx->self) {
-        ask_here(copy, source, &message);
+    if (source->from == shards->ctx->self) {
+        ask_here(replica, source, &message);
     } else if (source->from != NODE_NONE) {
-        (void)copy_send(copies, source->from, source->group, &message, 0);
+        (void)leaderless_send(shards, source->from, source->group, &message, 0);
     }
 }
 
 /* Whether the answer to the last question may still come. May request an echo. */
-static bool is_awaited(const struct copy *copy, const struct source *source)
+static bool is_awaited(const struct leaderless_replica *replica, const struct source *source)
 {
-    struct links *links = copy->copies->links;
-    return source->is_asked && (copy->ctx->now_ms < source->asked_ms + ASK_AGAIN_MS ||
+    struct links *links = replica->shards->links;
+    return source->is_asked && (replica->ctx->now_ms < source->asked_ms + ASK_AGAIN_MS ||
                                 (peer_is_live(links, source->from) &&
                                  !resend_admit(links, source->from, source->asked_ms, PAGE_SIZE)));
 }
 
-static bool is_due(const struct copy *copy, const struct source *source)
+static bool is_due(const struct leaderless_replica *replica, const struct source *source)
 {
-    const uint64_t now_ms = copy->ctx->now_ms;
+    const uint64_t now_ms = replica->ctx->now_ms;
     if (source->is_asked) {
-        return !is_awaited(copy, source);
+        return !is_awaited(replica, source);
     }
     if (source->place != 0) {
         return true; /* Another page. */
     }
-    if (copy->filling->sealed != 0) {
+    if (replica->filling->sealed != 0) {
         return !source->has_last && now_ms >= source->asked_ms + SEALED_ASK_MS;
     }
     return !source->has_all ||
            now_ms >= source->since_ms + (source->is_written_to ? FOLLOW_WRITES_MS : FOLLOW_MS);
 }
 
-static void ask_what_is_due(struct copy *copy)
+static void ask_what_is_due(struct leaderless_replica *replica)
 {
-    struct filling *filling = copy->filling;
+    struct filling *filling = replica->filling;
     size_t open = 0;
-    if (copy_is_backlogged(copy)) {
-        return; /* What comes would only wait in memory. */
+    if (leaderless_replica_is_backlogged(replica)) {
+        return; /* More pages would only wait in memory. */
     }
     for (size_t i = 0; i < filling->count; i++) {
         struct source *source = &filling->sources[i];
-        follow_epoch(copy, source);
-        open += is_awaited(copy, source);
+        follow_epoch(replica, source);
+        open += is_awaited(replica, source);
     }
     for (size_t i = 0; i < filling->count && open < QUESTIONS_MAX; i++) {
-        if (is_due(copy, &filling->sources[i])) {
-            ask(copy, &filling->sources[i]);
+        if (is_due(replica, &filling->sources[i])) {
+            ask(replica, &filling->sources[i]);
             open++;
         }
     }
@@ -268,9 +258,9 @@ static void ask_what_is_due(struct copy *copy)
 
 /* ---- answers ---- */
 
-static struct source *find_source(const struct copy *copy, group_id group)
+static struct source *find_source(const struct leaderless_replica *replica, group_id group)
 {
-    struct filling *filling = copy->filling;
+    struct filling *filling = replica->filling;
     for (size_t i = 0; filling != NULL && i < filling->count; i++) {
         if (filling->sources[i].group == group) {
             return &filling->sources[i];
@@ -298,31 +288,30 @@ static void note(struct source *source, const struct leaderless_message *answer,
     }
 }
 
-void successor_answered(struct copy *copy,
+void successor_answered(struct leaderless_replica *replica,
                         const struct leaderless_message *answer,
                         const struct origin_operation *records)
 {
-    struct copies *copies = copy->copies;
-    struct source *source = find_source(copy, answer->other);
+    struct leaderless_shards *shards = replica->shards;
+    struct source *source = find_source(replica, answer->other);
     const struct vector since = leaderless_since_decode(answer->since);
     if (source == NULL || !source->is_asked || source->number != answer->number ||
         source->place != answer->place || !vector_includes(&source->will, &since)) {
         return; /* A second answer, or one that came too late. */
     }
     for (size_t i = 0; i < answer->record_count; i++) {
-        if (!copy_repair(copy, records[i].payload, NULL)) {
+        if (!leaderless_replica_repair(replica, records[i].payload, NULL)) {
             return; /* From the future: it will come again. */
         }
     }
     source->is_asked = false;
-    note(source, answer, copy->filling->sealed);
-    /* The next question need not wait for the next beat; nor, when nobody may write, what others
-     * have to be told. */
-    const uint64_t sealed_ms = copies->ctx->now_ms + SEALED_ASK_MS;
+    note(source, answer, replica->filling->sealed);
+    /* The next request does not wait for a heartbeat. Under a seal, reports do not either. */
+    const uint64_t sealed_ms = shards->ctx->now_ms + SEALED_ASK_MS;
     if (source->place != 0) {
-        copies->fill_at_ms = copies->ctx->now_ms;
-    } else if (copy->filling->sealed != 0 && sealed_ms < copies->beat_at_ms) {
-        copies->beat_at_ms = sealed_ms;
+        shards->fill_at_ms = shards->ctx->now_ms;
+    } else if (replica->filling->sealed != 0 && sealed_ms < shards->beat_at_ms) {
+        shards->beat_at_ms = sealed_ms;
     }
 }
 
@@ -330,67 +319,68 @@ void successor_answered(struct copy *copy,
 
 static void answered(struct map_change *change)
 {
-    struct copy *copy = change->owner;
-    copy->filling->is_asking = false;
-    copy->filling->wait_until_ms = copy->ctx->now_ms + (change->result == Q_OK ? 0 : PAUSE_MS);
+    struct leaderless_replica *replica = change->owner;
+    replica->filling->is_asking = false;
+    replica->filling->wait_until_ms =
+        replica->ctx->now_ms + (change->result == Q_OK ? 0 : PAUSE_MS);
 }
 
-static void report(struct copy *copy)
+static void report(struct leaderless_replica *replica)
 {
-    struct filling *filling = copy->filling;
-    struct copies *copies = copy->copies;
-    const struct cluster_shard *shard = shard_of(copy);
+    struct filling *filling = replica->filling;
+    struct leaderless_shards *shards = replica->shards;
+    const struct cluster_shard *shard = shard_of(replica);
     size_t place = 0;
-    while (place < shard->replicas.count && shard->replicas.nodes[place] != copies->ctx->self) {
+    while (place < shard->replicas.count && shard->replicas.nodes[place] != shards->ctx->self) {
         place++;
     }
-    if (filling->is_asking || copies->ctx->now_ms < filling->wait_until_ms ||
+    if (filling->is_asking || shards->ctx->now_ms < filling->wait_until_ms ||
         place == shard->replicas.count || (shard->passed >> place & 1) != 0 ||
-        copies_await_ceiling(copies)) {
+        leaderless_clock_awaits_ceiling(shards)) {
         return;
     }
     const struct cluster_command command = {
         .kind = CLUSTER_COMMAND_FILLED,
-        .group = copy->group,
+        .group = replica->group,
         .epoch = shard->epoch,
-        .filler = copies->ctx->self,
+        .filler = shards->ctx->self,
         .sealed = filling->sealed,
-        .time = filling->sealed != 0 ? copies->clock.hlc.last : 0,
+        .time = filling->sealed != 0 ? shards->clock.stamps.hlc.last : 0,
     };
     filling->is_asking = true;
     filling->change.done = answered;
-    filling->change.owner = copy;
-    router_change_map(copies->router, &filling->change, &command, 0);
+    filling->change.owner = replica;
+    router_change_map(shards->router, &filling->change, &command, 0);
 }
 
 static void unsealed(struct map_change *change)
 {
-    struct copy *copy = change->owner;
-    copy->filling->is_unsealing = false;
-    copy->filling->sealed_ms = copy->ctx->now_ms; /* Once more, if it was not done. */
+    struct leaderless_replica *replica = change->owner;
+    replica->filling->is_unsealing = false;
+    replica->filling->sealed_ms = replica->ctx->now_ms; /* Once more, if it was not done. */
 }
 
-static void unseal(struct copy *copy)
+static void unseal(struct leaderless_replica *replica)
 {
-    struct filling *filling = copy->filling;
+    struct filling *filling = replica->filling;
     const struct cluster_command command = {
         .kind = CLUSTER_COMMAND_UNSEAL,
         .made_for = filling->sealed,
-        .keyspace = {.id = shard_of(copy)->keyspace},
+        .keyspace = {.id = shard_of(replica)->keyspace},
     };
     Q_MARK(SUCCESSOR_UNSEALS);
     filling->is_unsealing = true;
     filling->unseal.done = unsealed;
-    filling->unseal.owner = copy;
-    router_change_map(copy->copies->router, &filling->unseal, &command, 0);
+    filling->unseal.owner = replica;
+    router_change_map(replica->shards->router, &filling->unseal, &command, 0);
 }
 
 /* ---- turns ---- */
 
-static void note_seal(struct copy *copy, uint64_t sealed)
+static void note_seal(struct leaderless_replica *replica, uint64_t sealed)
 {
-    struct filling *filling = copy->filling;
-    const uint64_t now_ms = copy->ctx->now_ms;
+    struct filling *filling = replica->filling;
+    const uint64_t now_ms = replica->ctx->now_ms;
     if (filling->sealed == sealed) {
         return;
     }
@@ -408,65 +398,66 @@ static void note_seal(struct copy *copy, uint64_t sealed)
     }
 }
 
-/* All that came is in the state, durably: who has reported may crash. */
-static bool is_applied(const struct copy *copy)
+/* Whether all fetched versions are durable and applied, so that a report survives a crash. */
+static bool is_applied(const struct leaderless_replica *replica)
 {
-    return copy->machine.meta.applied_index == copy->last;
+    return replica->machine.meta.applied_index == replica->last;
 }
 
-/* Before the seal: nobody is to wait for those who are away. */
-static bool is_following(const struct copy *copy)
+/* Whether the successor is ready for the seal. Writes must not pause for a replica that is down. */
+static bool is_following(const struct leaderless_replica *replica)
 {
-    const struct filling *filling = copy->filling;
-    bool is = copy->ctx->now_ms >= filling->rest_until_ms;
+    const struct filling *filling = replica->filling;
+    bool is = replica->ctx->now_ms >= filling->rest_until_ms;
     for (size_t i = 0; i < filling->count; i++) {
         is = is && filling->sources[i].has_all && filling->sources[i].are_all_live;
     }
     return is;
 }
 
-static bool has_the_last(struct copy *copy)
+static bool has_the_last(struct leaderless_replica *replica)
 {
-    struct filling *filling = copy->filling;
+    struct filling *filling = replica->filling;
     for (size_t i = 0; i < filling->count; i++) {
         if (!filling->sources[i].has_last) {
             return false;
         }
     }
-    if (!is_applied(copy)) {
+    if (!is_applied(replica)) {
         return false;
     }
     if (filling->ticket == 0) {
-        copy->filled = filling->sealed;
-        copy_save_state(copy);
-        filling->ticket = wal_appended(copy->ctx->wal);
+        life_driver_notify(replica,
+                           (struct life_event){.kind = LIFE_FILLED, .seal = filling->sealed});
+        filling->ticket = wal_appended(replica->ctx->wal);
     }
-    return filling->ticket <= wal_durable(copy->ctx->wal);
+    return filling->ticket <= wal_durable(replica->ctx->wal);
 }
 
-void successor_turn(struct copy *copy)
+void successor_turn(struct leaderless_replica *replica)
 {
-    const struct cluster_keyspace *keyspace = keyspace_of(copy);
+    const struct cluster_keyspace *keyspace = keyspace_of(replica);
     if (keyspace->succeeds == KEYSPACE_NONE) {
-        successor_stop(copy);
-        if (copy->is_new && is_filled(copy)) {
-            take_over(copy);
+        successor_stop(replica);
+        if (!leaderless_has_state(replica) && is_filled(replica)) {
+            life_driver_notify(
+                replica, (struct life_event){.kind = LIFE_RESHARDED, .time = keyspace->since});
         }
         return;
     }
-    if (copy->filling != NULL && copy->filling->about != keyspace->created) {
-        successor_stop(copy);
+    if (replica->filling != NULL && replica->filling->about != keyspace->created) {
+        successor_stop(replica);
     }
-    if (copy->filling == NULL) {
-        start(copy, keyspace);
+    if (replica->filling == NULL) {
+        start(replica, keyspace);
     }
-    note_seal(copy, keyspace->sealed);
-    ask_what_is_due(copy);
-    if (keyspace->sealed == 0 ? is_following(copy) : has_the_last(copy)) {
-        report(copy);
+    note_seal(replica, keyspace->sealed);
+    ask_what_is_due(replica);
+    if (keyspace->sealed == 0 ? is_following(replica) : has_the_last(replica)) {
+        report(replica);
     }
-    if (keyspace->sealed != 0 && !copy->filling->is_unsealing &&
-        copy->ctx->now_ms >= copy->filling->sealed_ms + SEALED_MS) {
-        unseal(copy);
+    if (keyspace->sealed != 0 && !replica->filling->is_unsealing &&
+        replica->ctx->now_ms >= replica->filling->sealed_ms + SEALED_MS) {
+        unseal(replica);
     }
 }

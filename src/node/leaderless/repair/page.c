@@ -11,7 +11,7 @@
 static bool takes(const struct page *page, struct bytes key)
 {
     return page->keyspace == KEYSPACE_NONE ||
-           view_group_of_key(&page->copies->ctx->view, page->keyspace, key) == page->group;
+           view_group_of_key(&page->shards->ctx->view, page->keyspace, key) == page->group;
 }
 
 bool page_add(void *context, const struct leaderless_record *record)
@@ -39,46 +39,46 @@ void page_add_operation(struct page *page, struct bytes operation)
     const int err = leaderless_record_decode(operation, &record);
     Q_CHECK(err == Q_OK);
     if (takes(page, record.key)) {
-        copy_append_record(&page->records, operation);
+        leaderless_append_record(&page->records, operation);
         page->count++;
     }
 }
 
-/* To a successor on this node: nobody else asks himself. */
+/* Delivers a page to a successor on this node. */
 static void deliver(const struct page *page,
                     struct groups *groups,
                     group_id group,
                     const struct leaderless_message *message)
 {
-    struct copy *copy = groups_copy(groups, group);
+    struct leaderless_replica *replica = groups_leaderless(groups, group);
     struct origin_operation *operations = heap_alloc(page->count * sizeof *operations + 1);
     struct reader r = reader_of(buf_bytes(&page->records));
     for (size_t i = 0; i < page->count; i++) {
         operations[i].payload = read_sized(&r);
     }
     Q_CHECK(reader_is_done(&r));
-    if (copy != NULL) {
-        successor_answered(copy, message, operations);
+    if (replica != NULL) {
+        successor_answered(replica, message, operations);
     }
     heap_free(operations);
 }
 
 void page_send(struct page *page,
-               struct copies *copies,
+               struct leaderless_shards *shards,
                node_id to,
                group_id group,
                struct leaderless_message *message)
 {
     message->kind = LEADERLESS_MSG_STATE;
-    message->map_version = copies->ctx->view.map->version;
+    message->map_version = shards->ctx->view.map->version;
     message->record_count = page->count;
-    if (to == copies->ctx->self) {
-        deliver(page, copies->groups, group, message);
+    if (to == shards->ctx->self) {
+        deliver(page, shards->groups, group, message);
         buf_clear(&page->records);
         page->count = 0;
         return;
     }
-    struct buf *out = copy_send(copies, to, group, message, buf_size(&page->records));
+    struct buf *out = leaderless_send(shards, to, group, message, buf_size(&page->records));
     if (out != NULL) {
         buf_append(out, buf_bytes(&page->records));
     }

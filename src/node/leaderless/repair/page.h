@@ -3,15 +3,15 @@
 #define Q_NODE_LEADERLESS_REPAIR_PAGE_H
 
 #include "base/os/buf.h"
-#include "node/leaderless/copies.h"
+#include "node/leaderless/shards.h"
 
-/* Of one page, or a single version, and how many keys are looked at for it. */
+/* The bytes of a page, unless it is a single version, and the keys read for it. */
 #define PAGE_SIZE     ((size_t)256 * 1024)
 #define PAGE_KEYS_MAX 8192
 
 /* Zeroed but for `node`: empty, and takes whatever comes. */
 struct page {
-    const struct copies *copies;
+    const struct leaderless_shards *shards;
     keyspace_id keyspace; /* Only keys that belong to `group` there; KEYSPACE_NONE = all. */
     group_id group;
     struct buf records; /* Owned. */
@@ -24,7 +24,7 @@ bool page_add(void *page, const struct leaderless_record *record);
 void page_add_operation(struct page *page, struct bytes operation);
 /* Sends it, with its number of records, and empties it. */
 void page_send(struct page *page,
-               struct copies *copies,
+               struct leaderless_shards *shards,
                node_id to,
                group_id group,
                struct leaderless_message *message);

@@ -27,7 +27,7 @@ struct stored_scan {
 static uint64_t seek_range(const struct page *page, uint64_t *place)
 {
     const struct placement *placement =
-        page->keyspace != KEYSPACE_NONE ? view_placement(&page->copies->ctx->view, page->keyspace)
+        page->keyspace != KEYSPACE_NONE ? view_placement(&page->shards->ctx->view, page->keyspace)
                                         : NULL;
     if (placement == NULL || placement->kind != CLUSTER_PLACEMENT_SLOTS) {
         return KEY_PLACE_END;
@@ -57,12 +57,12 @@ static bool visit_stored(void *context, const struct leaderless_record *record)
            (scan->end == KEY_PLACE_END || key_place(record->key) < scan->end);
 }
 
-void page_set_keys_max(struct copies *copies, size_t count)
+void page_set_keys_max(struct leaderless_shards *shards, size_t count)
 {
-    copies->page_keys_max = count;
+    shards->page_keys_max = count;
 }
 
-int page_read_stored(struct copy *copy,
+int page_read_stored(struct leaderless_replica *replica,
                      struct page *page,
                      const struct vector *known,
                      size_t keys_max,
@@ -76,8 +76,8 @@ int page_read_stored(struct copy *copy,
     }
     struct stored_scan scan = {
         .page = page, .known = known, .size_max = buf_size(&page->records) + PAGE_SIZE, .end = end};
-    keys_max = copy->copies->page_keys_max > 0 ? copy->copies->page_keys_max : keys_max;
-    return stored_walk(&copy->machine, place, &nothing, keys_max, visit_stored, &scan);
+    keys_max = replica->shards->page_keys_max > 0 ? replica->shards->page_keys_max : keys_max;
+    return stored_walk(&replica->machine, place, &nothing, keys_max, visit_stored, &scan);
 }
 
 bool page_streams_reach(const struct leaderless *core, const struct vector *upto)
@@ -132,13 +132,13 @@ static bool add_writes(const struct leaderless *core,
     return idle_count == upto.count;
 }
 
-int page_read_next(struct copy *copy,
+int page_read_next(struct leaderless_replica *replica,
                    struct page *page,
                    const struct vector *known,
                    size_t keys_max,
                    struct scan_position *position)
 {
-    const struct leaderless *core = &copy->core;
+    const struct leaderless *core = &replica->core;
     (void)vector_merge(&position->upto, known); /* A full vector says less, which is safe. */
     if (position->place == 0) {
         position->upto = core->applied;
@@ -148,5 +148,5 @@ int page_read_next(struct copy *copy,
     } else if (!add_writes(core, page, position)) {
         return Q_OK;
     }
-    return page_read_stored(copy, page, known, keys_max, &position->place);
+    return page_read_stored(replica, page, known, keys_max, &position->place);
 }

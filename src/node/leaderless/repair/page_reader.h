@@ -10,20 +10,20 @@
 #include "node/leaderless/repair/page.h"
 
 /* For tests: a page examines only so many keys, so that a small shard takes several. */
-void page_set_keys_max(struct copies *copies, size_t count);
+void page_set_keys_max(struct leaderless_shards *shards, size_t count);
 /* Adds the stored versions from *place on that `known` does not cover, until the page is full or
  * `keys_max` keys were examined. *place becomes the next one to read, or 0 at the end. */
-int page_read_stored(struct copy *copy,
+int page_read_stored(struct leaderless_replica *replica,
                      struct page *page,
                      const struct vector *known,
                      size_t keys_max,
                      uint64_t *place);
-/* Whether the streams hold every write that the copy has applied beyond `upto`. */
+/* Whether the streams hold every write that the replica has applied beyond `upto`. */
 bool page_streams_reach(const struct leaderless *core, const struct vector *upto);
 /* Adds the page that follows `position`, which any replica may have produced, and advances it. Its
- * vector becomes the copy's own, unless the streams do not reach back to it or hold more than one
- * page of new writes. */
-int page_read_next(struct copy *copy,
+ * vector becomes the replica's own, unless the streams do not reach back to it or hold more than
+ * one page of new writes. */
+int page_read_next(struct leaderless_replica *replica,
                    struct page *page,
                    const struct vector *known,
                    size_t keys_max,

@@ -1,4 +1,4 @@
-/* How far a copy has come with a state transfer, over all its attempts and senders. */
+/* How far a replica has come with a state transfer, over all its attempts and senders. */
 #ifndef Q_NODE_LEADERLESS_REPAIR_SCAN_POSITION_H
 #define Q_NODE_LEADERLESS_REPAIR_SCAN_POSITION_H
 

@@ -1,4 +1,4 @@
-/* Comparing copies: when, with whom, and what comes of it. */
+/* Anti-entropy: its schedule, its messages and its repairs. */
 #include "node/leaderless/repair/scrub.h"
 
 #include "base/check.h"
@@ -7,11 +7,11 @@
 #include "base/os/heap.h"
 #include "base/os/log.h"
 #include "node/context/context.h"
-#include "node/leaderless/copy_clock.h"
+#include "node/leaderless/clock_driver.h"
 #include "node/leaderless/private.h"
 #include "node/leaderless/repair/scrub_parts.h"
 
-/* Looked at in one turn. Who is asked may have more there, and says so up to a limit. */
+/* The keys read in one turn. A peer may have more in that range, and lists them up to a limit. */
 #define SLICE_KEYS   256
 #define SLICE_BYTES  ((size_t)256 * 1024)
 #define ANSWER_KEYS  ((size_t)4 * SLICE_KEYS)
@@ -23,9 +23,9 @@
 /* A round that left something open waits for twice as long each time, up to so many times. */
 #define REPEATS_MAX 10
 
-/* A step under way: some slices of one copy, one after the other. */
+/* A step under way: some slices of one replica, one after the other. */
 struct scrub {
-    struct copy *copy;
+    struct leaderless_replica *replica;
     struct slice slice; /* As of the question. */
     uint64_t map_version;
     uint32_t number; /* Of the question. */
@@ -40,36 +40,36 @@ struct scrub {
 
 /* ---- whose turn it is ---- */
 
-static void wait_until(struct copy *copy, uint64_t due_ms)
+static void wait_until(struct leaderless_replica *replica, uint64_t due_ms)
 {
-    struct scrubs *scrubs = &copy->copies->scrubs;
-    copy->checks.is_waiting = true;
-    copy->checks.due_ms = due_ms;
+    struct scrubs *scrubs = &replica->shards->scrubs;
+    replica->checks.is_waiting = true;
+    replica->checks.due_ms = due_ms;
     scrubs->look_at_ms = due_ms < scrubs->look_at_ms ? due_ms : scrubs->look_at_ms;
 }
 
-void scrub_schedule(struct copy *copy)
+void scrub_schedule(struct leaderless_replica *replica)
 {
-    const struct node_context *ctx = copy->ctx;
+    const struct node_context *ctx = replica->ctx;
     const uint64_t due_ms = ctx->now_ms + ctx->options.checksum_every_ms;
     if (ctx->options.checksum_every_ms > 0 &&
-        (!copy->checks.is_waiting || copy->checks.due_ms > due_ms)) {
-        copy->checks.repeats = 0;
-        wait_until(copy, due_ms);
+        (!replica->checks.is_waiting || replica->checks.due_ms > due_ms)) {
+        replica->checks.repeats = 0;
+        wait_until(replica, due_ms);
     }
 }
 
-/* It has a whole state, and so have the others; nobody comes or goes. */
-static bool may_compare(const struct copy *copy)
+/* Whether all replicas have a complete state, and none joins or leaves. */
+static bool may_compare(const struct leaderless_replica *replica)
 {
-    const struct cluster_shard *shard = cluster_map_shard(copy->ctx->view.map, copy->group);
-    return !copy->is_new && !copy->is_apart && copy->transfer == NULL && copy_is_member(copy) &&
-           !cluster_shard_is_moving(shard);
+    const struct cluster_shard *shard = cluster_map_shard(replica->ctx->view.map, replica->group);
+    return replica_life_is_synced(&replica->life) && replica->transfer == NULL &&
+           leaderless_replica_is_member(replica) && !cluster_shard_is_moving(shard);
 }
 
-static void free_step(struct copies *copies)
+static void free_step(struct leaderless_shards *shards)
 {
-    struct scrub *step = copies->scrubs.step;
+    struct scrub *step = shards->scrubs.step;
     if (step == NULL) {
         return;
     }
@@ -79,53 +79,53 @@ static void free_step(struct copies *copies)
     buf_deinit(&step->slice.page.records);
     buf_deinit(&step->findings);
     heap_free(step);
-    copies->scrubs.step = NULL;
-    copies->scrubs.look_at_ms = copies->ctx->now_ms;
+    shards->scrubs.step = NULL;
+    shards->scrubs.look_at_ms = shards->ctx->now_ms;
 }
 
-void scrub_leave(struct copy *copy)
+void scrub_leave(struct leaderless_replica *replica)
 {
-    const struct scrub *step = copy->copies->scrubs.step;
-    if (step != NULL && step->copy == copy) {
-        free_step(copy->copies);
+    const struct scrub *step = replica->shards->scrubs.step;
+    if (step != NULL && step->replica == replica) {
+        free_step(replica->shards);
     }
 }
 
 /* The next step begins where this one has come to. */
 static void end_step(struct scrub *step)
 {
-    struct copy *copy = step->copy;
-    wait_until(copy, copy->ctx->now_ms + copy->ctx->options.checksum_every_ms);
-    free_step(copy->copies);
+    struct leaderless_replica *replica = step->replica;
+    wait_until(replica, replica->ctx->now_ms + replica->ctx->options.checksum_every_ms);
+    free_step(replica->shards);
 }
 
 static void end_round(struct scrub *step)
 {
-    struct copy *copy = step->copy;
-    struct copies *copies = copy->copies;
-    struct copy_checks *checks = &copy->checks;
-    copies->scrubs.rounds++;
+    struct leaderless_replica *replica = step->replica;
+    struct leaderless_shards *shards = replica->shards;
+    struct leaderless_checks *checks = &replica->checks;
+    shards->scrubs.rounds++;
     checks->place = 0;
     checks->is_waiting = false;
     checks->differing = checks->splits;
     if (checks->is_open) {
         checks->repeats += checks->repeats < REPEATS_MAX ? 1 : 0;
-        wait_until(copy, copies->ctx->now_ms +
-                             ((uint64_t)copies->ctx->options.checksum_every_ms << checks->repeats));
-    } else if (copy->machine.meta.applied_index > checks->begun) {
-        scrub_schedule(copy);
+        wait_until(replica, shards->ctx->now_ms + ((uint64_t)shards->ctx->options.checksum_every_ms
+                                                   << checks->repeats));
+    } else if (replica->machine.meta.applied_index > checks->begun) {
+        scrub_schedule(replica);
     }
-    free_step(copies);
+    free_step(shards);
 }
 
 /* ---- asking ---- */
 
 static void send_question(const struct scrub *step, node_id to, bool asks)
 {
-    struct copy *copy = step->copy;
+    struct leaderless_replica *replica = step->replica;
     const struct leaderless_message message = {
         .kind = LEADERLESS_MSG_COMPARE,
-        .map_version = copy->ctx->view.map->version,
+        .map_version = replica->ctx->view.map->version,
         .number = step->number,
         .asks = asks,
         .place = step->slice.place,
@@ -133,24 +133,24 @@ static void send_question(const struct scrub *step, node_id to, bool asks)
         .low = step->slice.now,
         .hash = step->slice.hash,
     };
-    (void)copy_send(copy->copies, to, copy->group, &message, 0);
+    (void)leaderless_send(replica->shards, to, replica->group, &message, 0);
 }
 
 /* Asks about the slice from `place` on, up to `end` if that is not 0. */
 static void ask(struct scrub *step, uint64_t place, uint64_t end)
 {
-    struct copies *copies = step->copy->copies;
+    struct leaderless_shards *shards = step->replica->shards;
     step->slice.place = place;
     step->slice.end = end;
-    step->slice.now = copies->clock.hlc.last;
-    const int err = slice_read(step->copy, &step->slice, SLICE_KEYS, SLICE_BYTES);
+    step->slice.now = shards->clock.stamps.hlc.last;
+    const int err = slice_read(step->replica, &step->slice, SLICE_KEYS, SLICE_BYTES);
     if (err != Q_OK) {
-        node_judge_read(copies->ctx, err);
+        node_judge_read(shards->ctx, err);
         end_step(step);
         return;
     }
-    step->number = ++copies->scrubs.number;
-    step->asked_at_ms = copies->ctx->now_ms;
+    step->number = ++shards->scrubs.number;
+    step->asked_at_ms = shards->ctx->now_ms;
     for (size_t i = 1; i < step->count; i++) {
         step->opinions[i].has_spoken = false;
         step->opinions[i].is_wrong = false;
@@ -160,9 +160,9 @@ static void ask(struct scrub *step, uint64_t place, uint64_t end)
 
 /* A majority could be asked without the others; but whatever they miss would have to be done again.
  */
-static bool all_are_live(const struct copy *copy)
+static bool all_are_live(const struct leaderless_replica *replica)
 {
-    const struct holders holders = copy_holders(copy->copies, copy->group);
+    const struct holders holders = leaderless_holders(replica->shards, replica->group);
     bool are_live = true;
     for (size_t i = 0; i < holders.count; i++) {
         are_live = are_live && (holders.members[i].is_live || !holders.members[i].is_now);
@@ -170,25 +170,25 @@ static bool all_are_live(const struct copy *copy)
     return are_live;
 }
 
-static void begin_step(struct copy *copy)
+static void begin_step(struct leaderless_replica *replica)
 {
-    struct copies *copies = copy->copies;
-    struct copy_checks *checks = &copy->checks;
-    if (!may_compare(copy) || !all_are_live(copy)) {
-        wait_until(copy, copies->ctx->now_ms + copies->ctx->options.checksum_every_ms);
+    struct leaderless_shards *shards = replica->shards;
+    struct leaderless_checks *checks = &replica->checks;
+    if (!may_compare(replica) || !all_are_live(replica)) {
+        wait_until(replica, shards->ctx->now_ms + shards->ctx->options.checksum_every_ms);
         return;
     }
     if (checks->place == 0) {
-        checks->begun = copy->machine.meta.applied_index;
+        checks->begun = replica->machine.meta.applied_index;
         checks->is_open = false;
         checks->splits = 0;
     }
-    const struct holders holders = copy_holders(copies, copy->group);
-    const uint64_t wanted = copies->ctx->options.checksum_step_bytes;
+    const struct holders holders = leaderless_holders(shards, replica->group);
+    const uint64_t wanted = shards->ctx->options.checksum_step_bytes;
     struct scrub *step = heap_alloc(sizeof *step);
-    copies->scrubs.step = step;
-    step->copy = copy;
-    step->map_version = copies->ctx->view.map->version;
+    shards->scrubs.step = step;
+    step->replica = replica;
+    step->map_version = shards->ctx->view.map->version;
     step->bytes_left = wanted > 0 ? wanted : CHECKSUM_STEP_BYTES;
     for (size_t i = 0; i < holders.count; i++) { /* Itself first. */
         if (holders.members[i].is_now) {
@@ -207,7 +207,7 @@ static void begin_step(struct copy *copy)
 /* A slice has been dealt with up to `next`. */
 static void go_on(struct scrub *step, uint64_t next)
 {
-    struct copy *copy = step->copy;
+    struct leaderless_replica *replica = step->replica;
     uint64_t size = SLICE_KEYS + buf_size(&step->slice.page.records);
     for (size_t i = 1; i < step->count; i++) {
         size += buf_size(&step->opinions[i].records);
@@ -216,7 +216,7 @@ static void go_on(struct scrub *step, uint64_t next)
     step->tries = 0;
     step->is_second = false;
     buf_clear(&step->findings);
-    copy->checks.place = next;
+    replica->checks.place = next;
     if (next == 0) {
         end_round(step);
     } else if (step->bytes_left == 0) {
@@ -241,10 +241,12 @@ static struct payload *make_deletion(const struct leaderless_record *of)
 
 /* Takes what a majority has, in the place of whatever there is: nothing else can set right what V
  * covers. False when the key is being written. */
-static bool repair(struct copy *copy, const struct opinion *own, const struct opinion *right)
+static bool repair(struct leaderless_replica *replica,
+                   const struct opinion *own,
+                   const struct opinion *right)
 {
-    struct copies *copies = copy->copies;
-    if (copy_is_writing(copy, own->is_at ? own->record.key : right->record.key)) {
+    struct leaderless_shards *shards = replica->shards;
+    if (leaderless_replica_is_writing(replica, own->is_at ? own->record.key : right->record.key)) {
         return false;
     }
     struct payload *payload = NULL;
@@ -254,8 +256,9 @@ static bool repair(struct copy *copy, const struct opinion *own, const struct op
         payload = payload_new(right->payload.size);
         memcpy(payload->data, right->payload.data, payload->size);
     }
-    copy_log(copy, COPY_RESTORE, payload, NULL);
-    copies_saw(copies, copies->clock.hlc.last); /* Deletions are forgotten while it is busy. */
+    leaderless_log_append(replica, LEADERLESS_ENTRY_RESTORE, payload, NULL);
+    leaderless_note_write(
+        shards, shards->clock.stamps.hlc.last); /* Deletions are forgotten while it is busy. */
     return true;
 }
 
@@ -267,7 +270,7 @@ struct outcome {
 /* All replicas have stood by what they say of this key. */
 static void settle(struct scrub *step, struct outcome *outcome)
 {
-    struct copy *copy = step->copy;
+    struct leaderless_replica *replica = step->replica;
     const size_t right = opinions_majority(step->opinions, step->count);
     const struct opinion *own = &step->opinions[0];
     if (right == step->count) {
@@ -281,10 +284,10 @@ static void settle(struct scrub *step, struct outcome *outcome)
     if (own->hash == step->opinions[right].hash) {
         return;
     }
-    if (repair(copy, own, &step->opinions[right])) {
+    if (repair(replica, own, &step->opinions[right])) {
         outcome->repaired++;
     } else {
-        copy->checks.is_open = true;
+        replica->checks.is_open = true;
     }
 }
 
@@ -301,20 +304,20 @@ static bool was_found(const struct scrub *step, uint64_t finding)
 
 static void tell(struct scrub *step, const struct outcome *outcome)
 {
-    struct copy *copy = step->copy;
-    copy->copies->scrubs.repairs += outcome->repaired;
-    copy->checks.splits += outcome->split;
+    struct leaderless_replica *replica = step->replica;
+    replica->shards->scrubs.repairs += outcome->repaired;
+    replica->checks.splits += outcome->split;
     if (outcome->repaired > 0) {
         Q_MARK(SCRUB_REPAIRED);
         log_event(LOG_ERROR, "copy_repaired",
                   "shard=%u keys=%zu reason=\"a majority of the replicas had something else\"",
-                  copy->group, outcome->repaired);
+                  replica->group, outcome->repaired);
     }
     if (outcome->split > 0) {
         log_event(LOG_ERROR, "copies_disagree",
                   "shard=%u keys=%zu reason=\"no majority agrees, so that nobody can tell which "
                   "replica is wrong\"",
-                  copy->group, outcome->split);
+                  replica->group, outcome->split);
     }
     for (size_t i = 1; i < step->count; i++) {
         if (step->opinions[i].is_wrong) {
@@ -342,7 +345,7 @@ static bool judge(struct scrub *step, uint64_t end)
             buf_append(&step->findings, bytes_of(&finding, sizeof finding));
             has_news = true;
         } else {
-            step->copy->checks.is_open = true;
+            step->replica->checks.is_open = true;
         }
     }
     tell(step, &outcome);
@@ -352,7 +355,7 @@ static bool judge(struct scrub *step, uint64_t end)
 /* All have spoken. */
 static void conclude(struct scrub *step)
 {
-    struct copy *copy = step->copy;
+    struct leaderless_replica *replica = step->replica;
     struct opinion *own = &step->opinions[0];
     struct slice now = step->slice;
     bool is_same = true;
@@ -368,11 +371,11 @@ static void conclude(struct scrub *step)
     }
     now.end = step->slice.next;
     now.page.records = own->records;
-    const int err = slice_read(copy, &now, ANSWER_KEYS, ANSWER_BYTES);
+    const int err = slice_read(replica, &now, ANSWER_KEYS, ANSWER_BYTES);
     own->records = now.page.records;
-    own->applied = copy->core.applied;
+    own->applied = replica->core.applied;
     if (err != Q_OK) {
-        node_judge_read(copy->ctx, err);
+        node_judge_read(replica->ctx, err);
         end_step(step);
         return;
     }
@@ -382,7 +385,7 @@ static void conclude(struct scrub *step)
         return;
     }
     if (has_changed) {
-        copy->checks.is_open = true;
+        replica->checks.is_open = true;
     } else if (judge(step, end)) {
         step->is_second = true;
         ask(step, step->slice.place, end);
@@ -391,14 +394,14 @@ static void conclude(struct scrub *step)
     go_on(step, end);
 }
 
-void scrub_answered(struct copy *copy,
+void scrub_answered(struct leaderless_replica *replica,
                     node_id from,
                     const struct leaderless_message *answer,
                     const struct origin_operation *records)
 {
-    struct scrub *step = copy->copies->scrubs.step;
-    if (step == NULL || step->copy != copy || step->number != answer->number ||
-        step->map_version != copy->ctx->view.map->version) {
+    struct scrub *step = replica->shards->scrubs.step;
+    if (step == NULL || step->replica != replica || step->number != answer->number ||
+        step->map_version != replica->ctx->view.map->version) {
         return;
     }
     bool all_have_spoken = true;
@@ -411,89 +414,91 @@ void scrub_answered(struct copy *copy,
             opinion->applied = answer->applied;
             buf_clear(&opinion->records);
             for (size_t k = 0; k < answer->record_count; k++) {
-                copy_append_record(&opinion->records, records[k].payload);
+                leaderless_append_record(&opinion->records, records[k].payload);
             }
         }
         all_have_spoken = all_have_spoken && opinion->has_spoken;
     }
-    if (all_have_spoken && may_compare(copy)) {
+    if (all_have_spoken && may_compare(replica)) {
         conclude(step);
     }
 }
 
 /* ---- the replica that is asked ---- */
 
-void scrub_asked(struct copy *copy, node_id from, const struct leaderless_message *question)
+void scrub_asked(struct leaderless_replica *replica,
+                 node_id from,
+                 const struct leaderless_message *question)
 {
-    struct copies *copies = copy->copies;
+    struct leaderless_shards *shards = replica->shards;
     struct slice slice = {.place = question->place, .end = question->next, .now = question->low};
-    if (!may_compare(copy) || question->map_version != copies->ctx->view.map->version) {
+    if (!may_compare(replica) || question->map_version != shards->ctx->view.map->version) {
         return;
     }
     if (question->asks) { /* A majority has something else there. */
-        copy->checks.is_open = true;
-        scrub_schedule(copy);
+        replica->checks.is_open = true;
+        scrub_schedule(replica);
         return;
     }
-    const int err = slice_read(copy, &slice, ANSWER_KEYS, ANSWER_BYTES);
+    const int err = slice_read(replica, &slice, ANSWER_KEYS, ANSWER_BYTES);
     const bool is_same = slice.hash == question->hash && slice.next == question->next;
     if (is_same) {
         buf_clear(&slice.page.records);
     }
     const struct leaderless_message answer = {
         .kind = LEADERLESS_MSG_COMPARED,
-        .map_version = copies->ctx->view.map->version,
+        .map_version = shards->ctx->view.map->version,
         .number = question->number,
         .is_done = is_same,
         .next = slice.next,
-        .applied = copy->core.applied,
+        .applied = replica->core.applied,
         .record_count = is_same ? 0 : slice.page.count,
     };
-    struct buf *out =
-        err == Q_OK ? copy_send(copies, from, copy->group, &answer, buf_size(&slice.page.records))
-                    : NULL;
+    struct buf *out = err == Q_OK ? leaderless_send(shards, from, replica->group, &answer,
+                                                    buf_size(&slice.page.records))
+                                  : NULL;
     if (out != NULL) {
         buf_append(out, buf_bytes(&slice.page.records));
     }
     buf_deinit(&slice.page.records);
-    node_judge_read(copies->ctx, err);
+    node_judge_read(shards->ctx, err);
 }
 
 /* ---- turns ---- */
 
-/* The copy that has waited longest. */
-static struct copy *first_due(const struct copies *copies)
+/* The replica that has waited longest. */
+static struct leaderless_replica *first_due(const struct leaderless_shards *shards)
 {
-    struct copy *first = NULL;
-    const struct list *all = &copies->all;
+    struct leaderless_replica *first = NULL;
+    const struct list *all = &shards->all;
     for (struct list *link = all->next; link != all; link = link->next) {
-        struct copy *copy = LIST_ITEM(link, struct copy, link);
-        if (copy->checks.is_waiting &&
-            (first == NULL || copy->checks.due_ms < first->checks.due_ms)) {
-            first = copy;
+        struct leaderless_replica *replica = LIST_ITEM(link, struct leaderless_replica, link);
+        if (replica->checks.is_waiting &&
+            (first == NULL || replica->checks.due_ms < first->checks.due_ms)) {
+            first = replica;
         }
     }
     return first;
 }
 
-void scrubs_turn(struct copies *copies)
+void scrubs_turn(struct leaderless_shards *shards)
 {
-    struct scrubs *scrubs = &copies->scrubs;
-    if (scrubs->step != NULL && copies->ctx->now_ms >= scrubs->step->asked_at_ms + GIVE_UP_MS) {
+    struct scrubs *scrubs = &shards->scrubs;
+    if (scrubs->step != NULL && shards->ctx->now_ms >= scrubs->step->asked_at_ms + GIVE_UP_MS) {
         end_step(scrubs->step);
     }
-    if (scrubs->step != NULL || copies->ctx->now_ms < scrubs->look_at_ms) {
+    if (scrubs->step != NULL || shards->ctx->now_ms < scrubs->look_at_ms) {
         return;
     }
-    struct copy *copy = first_due(copies);
-    scrubs->look_at_ms = copy != NULL ? copy->checks.due_ms : UINT64_MAX;
-    if (copy != NULL && scrubs->look_at_ms <= copies->ctx->now_ms) {
-        begin_step(copy);
+    struct leaderless_replica *replica = first_due(shards);
+    scrubs->look_at_ms = replica != NULL ? replica->checks.due_ms : UINT64_MAX;
+    if (replica != NULL && scrubs->look_at_ms <= shards->ctx->now_ms) {
+        begin_step(replica);
     }
 }
 
-uint64_t scrubs_deadline(const struct copies *copies)
+uint64_t scrubs_deadline(const struct leaderless_shards *shards)
 {
-    const struct scrubs *scrubs = &copies->scrubs;
+    const struct scrubs *scrubs = &shards->scrubs;
     return scrubs->step != NULL ? scrubs->step->asked_at_ms + GIVE_UP_MS : scrubs->look_at_ms;
 }

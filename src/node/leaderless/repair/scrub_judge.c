@@ -1,4 +1,4 @@
-/* One key as all replicas of its shard have it: who is right? */
+/* Compares one key across all replicas, and finds the majority's version. */
 #include "base/check.h"
 #include "base/err.h"
 #include "base/hash.h"

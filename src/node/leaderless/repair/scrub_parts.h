@@ -17,9 +17,12 @@ struct slice {
 };
 
 /* Reads up to so many keys and bytes, whole places only. Q_OK or the engine's error. */
-int slice_read(struct copy *copy, struct slice *slice, size_t keys_max, size_t bytes_max);
-/* Of key, dot and value; 0 when reads find nothing. Not of the token: it is left out when the
- * version is stable. */
+int slice_read(struct leaderless_replica *replica,
+               struct slice *slice,
+               size_t keys_max,
+               size_t bytes_max);
+/* Hashes key, dot and value; 0 when reads find nothing. The token is left out, because replicas
+ * drop it once the version is stable. */
 uint64_t version_hash(const struct leaderless_record *record, hlc_time now);
 
 /* ---- scrub_judge.c ---- */
@@ -45,15 +48,15 @@ struct opinion {
 
 enum opinions_verdict {
     OPINIONS_AGREE,
-    OPINIONS_UNDER_WAY, /* Somebody has not had yet what another one has. */
+    OPINIONS_UNDER_WAY, /* A version has yet to reach some replica. */
     OPINIONS_DIFFER
 };
 
 /* opinions[0] is the own one. */
 void opinions_begin(struct opinion *opinions, size_t count);
-/* Goes to the next key that anybody has, before `end`. False when there is none. */
+/* Advances to the next key of any replica, before `end`. False when there is none. */
 bool opinions_next(struct opinion *opinions, size_t count, uint64_t end);
-/* Of the key that they are at. */
+/* Compares the replicas' versions of the current key. */
 enum opinions_verdict opinions_judge(struct opinion *opinions, size_t count, hlc_time now);
 /* The place of one whose version a majority has; `count` when there is no majority. */
 size_t opinions_majority(const struct opinion *opinions, size_t count);

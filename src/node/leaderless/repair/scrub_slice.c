@@ -1,4 +1,4 @@
-/* A slice of a copy's keys: its hash, and its versions as records. */
+/* A slice of a replica's keys: its hash, and its versions as records. */
 #include "base/check.h"
 #include "base/err.h"
 #include "base/hash.h"
@@ -30,11 +30,14 @@ static bool add_version(void *context, const struct leaderless_record *record)
     if (hash != 0) {
         slice->hash = hash_bytes_seeded(bytes_of(&hash, sizeof hash), slice->hash);
     }
-    (void)page_add(&slice->page, record); /* Its limit is that of who asks for a state. */
+    (void)page_add(&slice->page, record); /* The page's limit applies only to transfers. */
     return buf_size(&slice->page.records) < reading->bytes_max;
 }
 
-int slice_read(struct copy *copy, struct slice *slice, size_t keys_max, size_t bytes_max)
+int slice_read(struct leaderless_replica *replica,
+               struct slice *slice,
+               size_t keys_max,
+               size_t bytes_max)
 {
     static const struct vector nothing;
     struct reading reading = {.slice = slice, .bytes_max = bytes_max};
@@ -42,7 +45,8 @@ int slice_read(struct copy *copy, struct slice *slice, size_t keys_max, size_t b
     slice->hash = 0;
     slice->page.count = 0;
     buf_clear(&slice->page.records);
-    const int err = stored_walk(&copy->machine, &next, &nothing, keys_max, add_version, &reading);
+    const int err =
+        stored_walk(&replica->machine, &next, &nothing, keys_max, add_version, &reading);
     slice->next = next == 0 || (slice->end != 0 && next > slice->end) ? slice->end : next;
     return err;
 }

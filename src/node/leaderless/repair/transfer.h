@@ -1,28 +1,47 @@
-/* The whole state of a leaderless shard, for a copy that is new or too far behind (transfer.c). */
+/* State transfer: fills a replica that is new, or behind the start of its peers' streams.
+ *
+ * Streams are bounded, so they cannot replay a shard's history. A snapshot cannot replace the
+ * receiver's state either, which may hold writes that the sender lacks. So the sender scans its
+ * keys, and the receiver merges the versions that its V does not cover, and then adopts the
+ * sender's V. transfer.c is the receiver, and transfer_send.c the sender.
+ */
 #ifndef Q_NODE_LEADERLESS_REPAIR_TRANSFER_H
 #define Q_NODE_LEADERLESS_REPAIR_TRANSFER_H
 
-#include "node/leaderless/copies.h"
+#include "node/leaderless/shards.h"
 
-/* A peer says that its stream does not reach back to what this copy has. */
-void transfer_start(struct copy *copy, node_id from);
-void transfer_asked(struct copy *copy, node_id from, const struct leaderless_message *question);
-void transfer_answered(struct copy *copy,
+/* False while a transfer runs, and until peers can have seen the result of the last one. */
+bool transfer_may_start(const struct leaderless_replica *replica);
+/* A live replica other than `but` and this one; NODE_NONE if there is none. */
+node_id transfer_choose_source(const struct leaderless_replica *replica, node_id but);
+/* Fetches the state of `from`. No transfer to this replica may be running. */
+void transfer_start(struct leaderless_replica *replica, node_id from);
+void transfer_asked(struct leaderless_replica *replica,
+                    node_id from,
+                    const struct leaderless_message *question);
+void transfer_answered(struct leaderless_replica *replica,
                        node_id from,
                        const struct leaderless_message *message,
                        const struct origin_operation *records);
 /* The start of a large message from that peer: progress, if it is the page that a transfer awaits.
  */
-void transfer_note_piece(struct copies *copies, node_id from, struct bytes incoming);
-void transfer_turn(struct copy *copy);
+void transfer_note_piece(struct leaderless_shards *shards, node_id from, struct bytes incoming);
+/* Repeats a request of the running transfer, or changes its source. */
+void transfer_turn(struct leaderless_replica *replica);
 /* For how long the transfer that is under way has got no further, over all its attempts. */
-uint64_t transfer_stalled_ms(const struct copy *copy);
-/* Ends the transfer to this copy; the next one resumes it. */
-void transfer_stop(struct copy *copy);
-/* Whether a transfer from this copy has kept up with the stream of `write`, and has yet to pass it.
+uint64_t transfer_stalled_ms(const struct leaderless_replica *replica);
+/* Ends the transfer to this replica; the next one resumes it. */
+void transfer_stop(struct leaderless_replica *replica);
+/* The same, if its source is `from`. */
+void transfer_stop_from(struct leaderless_replica *replica, node_id from);
+/* Whether pages may be on the link or in the log. No tombstone may be purged then: a page that was
+ * read before the deletion can hold a lost origin's version, which V does not cover. */
+bool transfer_has_pending_pages(const struct leaderless_replica *replica);
+/* Whether a transfer from this replica has kept up with the stream of `write`, and has yet to pass
+ * it.
  */
-bool transfer_needs_write(struct copy *copy, struct dot write);
-/* Ends the transfers from this copy. */
-void transfer_stop_sending(struct copy *copy);
+bool transfer_needs_write(struct leaderless_replica *replica, struct dot write);
+/* Ends the transfers from this replica. */
+void transfer_stop_sending(struct leaderless_replica *replica);
 
 #endif

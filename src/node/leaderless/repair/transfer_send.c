@@ -6,7 +6,7 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "node/context/context.h"
-#include "node/leaderless/copy_clock.h"
+#include "node/leaderless/clock_driver.h"
 #include "node/leaderless/pieces.h"
 #include "node/leaderless/private.h"
 #include "node/leaderless/repair/page_reader.h"
@@ -27,7 +27,7 @@ struct sent_page {
 };
 
 struct transfer_sender {
-    struct list link; /* In copy->senders. */
+    struct list link; /* In replica->senders. */
     node_id to;
     uint32_t number;
     struct scan_position position; /* After the last page that was sent. */
@@ -46,26 +46,26 @@ static void sender_free(struct transfer_sender *sender)
 }
 
 /* Also frees the senders whose receivers have gone silent. */
-static struct transfer_sender *find_sender(struct copy *copy, node_id to)
+static struct transfer_sender *find_sender(struct leaderless_replica *replica, node_id to)
 {
     struct transfer_sender *found = NULL;
-    for (struct list *link = copy->senders.next; link != &copy->senders;) {
+    for (struct list *link = replica->senders.next; link != &replica->senders;) {
         struct transfer_sender *sender = LIST_ITEM(link, struct transfer_sender, link);
         link = link->next;
         if (sender->to == to) {
             found = sender;
-        } else if (copy->ctx->now_ms > sender->heard_at_ms + IDLE_MS) {
+        } else if (replica->ctx->now_ms > sender->heard_at_ms + IDLE_MS) {
             sender_free(sender);
         }
     }
     return found;
 }
 
-static struct transfer_sender *restart_sender(struct copy *copy,
+static struct transfer_sender *restart_sender(struct leaderless_replica *replica,
                                               node_id to,
                                               const struct leaderless_message *question)
 {
-    struct transfer_sender *sender = find_sender(copy, to);
+    struct transfer_sender *sender = find_sender(replica, to);
     if (sender != NULL) {
         sender_free(sender);
     }
@@ -79,16 +79,16 @@ static struct transfer_sender *restart_sender(struct copy *copy,
         .window = WINDOW_MIN,
         .round_trip_min_ms = UINT64_MAX};
     list_init(&sender->link);
-    list_append(&copy->senders, &sender->link);
+    list_append(&replica->senders, &sender->link);
     return sender;
 }
 
 /* Returns the sender whose pages it acknowledges; NULL if it is stale. */
-static struct transfer_sender *take_acknowledgement(struct copy *copy,
+static struct transfer_sender *take_acknowledgement(struct leaderless_replica *replica,
                                                     node_id from,
                                                     const struct leaderless_message *question)
 {
-    struct transfer_sender *sender = find_sender(copy, from);
+    struct transfer_sender *sender = find_sender(replica, from);
     if (sender == NULL || sender->number != question->number ||
         question->sequence <= sender->acknowledged_count ||
         question->sequence > sender->sent_count) {
@@ -96,7 +96,7 @@ static struct transfer_sender *take_acknowledgement(struct copy *copy,
     }
     sender->acknowledged_count = question->sequence;
     const uint64_t round_trip_ms =
-        copy->ctx->now_ms - sender->pages[(question->sequence - 1) % WINDOW_MAX].at_ms;
+        replica->ctx->now_ms - sender->pages[(question->sequence - 1) % WINDOW_MAX].at_ms;
     if (round_trip_ms < sender->round_trip_min_ms) {
         sender->round_trip_min_ms = round_trip_ms;
     }
@@ -108,60 +108,63 @@ static struct transfer_sender *take_acknowledgement(struct copy *copy,
     return sender;
 }
 
-static bool has_room(const struct copy *copy, const struct transfer_sender *sender)
+static bool has_room(const struct leaderless_replica *replica, const struct transfer_sender *sender)
 {
     size_t size = 0;
     for (uint32_t i = sender->acknowledged_count; i != sender->sent_count; i++) {
         size += sender->pages[i % WINDOW_MAX].size;
     }
     /* Under a memory budget, a link's queue holds a sixth of what the log may. */
-    const uint64_t budget = copy->ctx->options.log_memory_max;
+    const uint64_t budget = replica->ctx->options.log_memory_max;
     if (budget > 0 && size > budget / 8 && size > WINDOW_MIN * PAGE_SIZE) {
         return false;
     }
     /* A page that travels in pieces would be overtaken by the next one. */
     return sender->sent_count - sender->acknowledged_count < sender->window &&
-           size < WINDOW_MAX * PAGE_SIZE && !pieces_are_needed(copy->copies, size);
+           size < WINDOW_MAX * PAGE_SIZE && !pieces_are_needed(replica->shards, size);
 }
 
 /* False after the last page, or if the state cannot be read. */
-static bool send_next_page(struct copy *copy,
+static bool send_next_page(struct leaderless_replica *replica,
                            struct transfer_sender *sender,
                            const struct leaderless_message *question)
 {
     struct scan_position *position = &sender->position;
     uint8_t since[LEADERLESS_SINCE_SIZE_MAX];
-    struct page page = {.copies = copy->copies};
+    struct page page = {.shards = replica->shards};
     struct leaderless_message message = {.number = sender->number,
                                          .request = question->request,
                                          .sequence = sender->sent_count++,
                                          .place = position->place,
                                          .since = leaderless_since_encode(&position->upto, since)};
-    const int err = page_read_next(copy, &page, &question->applied, PAGE_KEYS_MAX, position);
+    const int err = page_read_next(replica, &page, &question->applied, PAGE_KEYS_MAX, position);
     if (err == Q_OK) {
         message.next = position->place;
-        message.is_done = vector_includes(&position->upto, &copy->core.applied);
-        message.applied = message.is_done ? copy->core.applied : position->upto;
+        message.is_done = vector_includes(&position->upto, &replica->core.applied);
+        message.applied = message.is_done ? replica->core.applied : position->upto;
         sender->pages[message.sequence % WINDOW_MAX] =
-            (struct sent_page){.at_ms = copy->ctx->now_ms, .size = buf_size(&page.records)};
-        page_send(&page, copy->copies, sender->to, copy->group, &message);
-        copies_flush(copy->copies); /* Pages that share a frame would be acknowledged together. */
+            (struct sent_page){.at_ms = replica->ctx->now_ms, .size = buf_size(&page.records)};
+        page_send(&page, replica->shards, sender->to, replica->group, &message);
+        leaderless_shards_flush(
+            replica->shards); /* Pages that share a frame would be acknowledged together. */
     }
     buf_deinit(&page.records);
-    node_judge_read(copy->ctx, err);
+    node_judge_read(replica->ctx, err);
     return err == Q_OK && position->place != 0;
 }
 
-static void send_pages(struct copy *copy, node_id to, const struct leaderless_message *question)
+static void send_pages(struct leaderless_replica *replica,
+                       node_id to,
+                       const struct leaderless_message *question)
 {
-    struct transfer_sender *sender = question->asks ? restart_sender(copy, to, question)
-                                                    : take_acknowledgement(copy, to, question);
+    struct transfer_sender *sender = question->asks ? restart_sender(replica, to, question)
+                                                    : take_acknowledgement(replica, to, question);
     if (sender == NULL) {
         return;
     }
-    sender->heard_at_ms = copy->ctx->now_ms;
-    for (int i = 0; i < BURST_MAX && has_room(copy, sender); i++) {
-        if (!send_next_page(copy, sender, question)) {
+    sender->heard_at_ms = replica->ctx->now_ms;
+    for (int i = 0; i < BURST_MAX && has_room(replica, sender); i++) {
+        if (!send_next_page(replica, sender, question)) {
             sender_free(sender);
             return;
         }
@@ -169,56 +172,67 @@ static void send_pages(struct copy *copy, node_id to, const struct leaderless_me
 }
 
 /* Before cluster version 4, each question gets one page, without new writes. */
-static void send_one_page(struct copy *copy, node_id to, const struct leaderless_message *question)
+static void send_one_page(struct leaderless_replica *replica,
+                          node_id to,
+                          const struct leaderless_message *question)
 {
-    struct page page = {.copies = copy->copies};
+    struct page page = {.shards = replica->shards};
     struct leaderless_message message = {
         .number = question->number,
         .place = question->place,
         .next = question->place,
-        .applied = copy->core.applied,
+        .applied = replica->core.applied,
     };
-    const int err = page_read_stored(copy, &page, &question->applied, PAGE_KEYS_MAX, &message.next);
+    const int err =
+        page_read_stored(replica, &page, &question->applied, PAGE_KEYS_MAX, &message.next);
     if (err == Q_OK) {
-        page_send(&page, copy->copies, to, copy->group, &message);
+        page_send(&page, replica->shards, to, replica->group, &message);
     }
     buf_deinit(&page.records);
-    node_judge_read(copy->ctx, err);
+    node_judge_read(replica->ctx, err);
 }
 
-void transfer_asked(struct copy *copy, node_id from, const struct leaderless_message *question)
+void transfer_asked(struct leaderless_replica *replica,
+                    node_id from,
+                    const struct leaderless_message *question)
 {
-    /* Under an older map deletions might still be forgotten without regard to who asks. */
-    const bool is_map_old = question->map_version > copy->ctx->view.map->version;
-    if (copy->is_new || is_map_old || copies_await_ceiling(copy->copies)) {
+    /* Under an older map, this replica could purge tombstones that the receiver still needs. */
+    const bool is_map_old = question->map_version > replica->ctx->view.map->version;
+    if (!leaderless_has_state(replica) || is_map_old ||
+        leaderless_clock_awaits_ceiling(replica->shards)) {
+        return;
+    }
+    /* A peer's resync scans this replica only once. It must find the lost origin's writes that
+     * still wait for the disk. */
+    if (question->place == 0 && replica->machine.meta.applied_index < replica->departure_index) {
         return;
     }
     if (question->since.size > 0) {
-        send_pages(copy, from, question);
+        send_pages(replica, from, question);
     } else {
-        send_one_page(copy, from, question);
+        send_one_page(replica, from, question);
     }
 }
 
-bool transfer_needs_write(struct copy *copy, struct dot write)
+bool transfer_needs_write(struct leaderless_replica *replica, struct dot write)
 {
-    for (struct list *link = copy->senders.next; link != &copy->senders; link = link->next) {
+    for (struct list *link = replica->senders.next; link != &replica->senders; link = link->next) {
         const struct transfer_sender *sender = LIST_ITEM(link, struct transfer_sender, link);
-        if (copy->ctx->now_ms <= sender->heard_at_ms + IDLE_MS &&
+        if (replica->ctx->now_ms <= sender->heard_at_ms + IDLE_MS &&
             !vector_covers(&sender->position.upto, write) &&
-            page_streams_reach(&copy->core, &sender->position.upto)) {
+            page_streams_reach(&replica->core, &sender->position.upto)) {
             return true;
         }
     }
     return false;
 }
 
-void transfer_stop_sending(struct copy *copy)
+void transfer_stop_sending(struct leaderless_replica *replica)
 {
-    for (struct list *link = copy->senders.next; link != &copy->senders;) {
+    for (struct list *link = replica->senders.next; link != &replica->senders;) {
         struct transfer_sender *sender = LIST_ITEM(link, struct transfer_sender, link);
         link = link->next;
         heap_free(sender);
     }
-    list_init(&copy->senders);
+    list_init(&replica->senders);
 }

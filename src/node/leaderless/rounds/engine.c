@@ -8,22 +8,22 @@
 #include "db/machine/versions.h"
 #include "node/context/context.h"
 #include "node/context/payload.h"
-#include "node/leaderless/copies.h"
-#include "node/leaderless/copy_time.h"
 #include "node/leaderless/hints/hints.h"
 #include "node/leaderless/merging.h"
 #include "node/leaderless/pieces.h"
 #include "node/leaderless/private.h"
 #include "node/leaderless/rounds/rounds.h"
+#include "node/leaderless/shards.h"
+#include "node/leaderless/time_lead.h"
 #include "node/links/peer_message.h"
 #include "node/router/fetching.h"
 #include "node/router/requests.h"
 
 #include <inttypes.h>
 
-static void describe_copy(const struct copy *copy,
-                          const struct leaderless_record *record,
-                          struct inspection *out)
+static void describe_replica(const struct leaderless_replica *replica,
+                             const struct leaderless_record *record,
+                             struct inspection *out)
 {
     const struct version *version = &record->version;
     const bool is_there = version_exists(version);
@@ -36,8 +36,8 @@ static void describe_copy(const struct copy *copy,
     out->time = version->dot.hlc;
     out->origin = version->dot.origin;
     out->expires_ms =
-        copy_time_to_real(hlc_to_ms(version->expires), copy->copies->copy_time.lead_ms);
-    const struct vector *applied = &copy->core.applied;
+        leaderless_time_to_real(hlc_to_ms(version->expires), replica->shards->clock.lead_ms);
+    const struct vector *applied = &replica->core.applied;
     for (size_t i = 0; i < applied->count; i++) {
         buf_append_format(&out->has, "%s%" PRIu32 ":%" PRIu64, i > 0 ? " " : "",
                           applied->entries[i].origin, hlc_to_ms(applied->entries[i].hlc));
@@ -51,52 +51,52 @@ static void describe_copy(const struct copy *copy,
 
 static void inspect(void *state, struct route *route, struct node_request *request)
 {
-    struct copies *copies = state;
-    struct copy *copy = route->copy;
+    struct leaderless_shards *shards = state;
+    struct leaderless_replica *replica = route->leaderless;
     struct stored_version stored;
-    const int err = stored_read(&copy->machine, request->request.args[0], &stored);
+    const int err = stored_read(&replica->machine, request->request.args[0], &stored);
     if (err != Q_OK) {
-        request_fail(copies->router, request, "ERR", "storage: %s", err_text(err));
-        node_judge_read(copies->ctx, err);
+        request_fail(shards->router, request, "ERR", "storage: %s", err_text(err));
+        node_judge_read(shards->ctx, err);
         return;
     }
     struct inspection inspection = {0};
     struct buf reply = {0};
-    describe_copy(copy, &stored.record, &inspection);
+    describe_replica(replica, &stored.record, &inspection);
     inspection_print(&inspection, &reply);
     inspection_deinit(&inspection);
-    stored_release(&copy->machine, &stored);
-    request_finish(copies->router, request, buf_bytes(&reply));
+    stored_release(&replica->machine, &stored);
+    request_finish(shards->router, request, buf_bytes(&reply));
     buf_deinit(&reply);
 }
 
 static void take(void *state, struct route *route, struct node_request *request)
 {
-    struct copies *copies = state;
-    if (!fetching_awaits_key(copies->router, request)) {
-        rounds_take(copies, route->copy, request);
+    struct leaderless_shards *shards = state;
+    if (!fetching_awaits_key(shards->router, request)) {
+        rounds_take(shards, route->leaderless, request);
     }
 }
 
 static enum local_replica local_replica(const struct route *route)
 {
-    if (route->copy == NULL) {
+    if (route->leaderless == NULL) {
         return LOCAL_REPLICA_NONE;
     }
-    return route->copy->is_new ? LOCAL_REPLICA_FILLING : LOCAL_REPLICA_WHOLE;
+    return !leaderless_has_state(route->leaderless) ? LOCAL_REPLICA_FILLING : LOCAL_REPLICA_WHOLE;
 }
 
-static hlc_time stable_time(const struct copies *copies)
+static hlc_time stable_time(const struct leaderless_shards *shards)
 {
-    return copies->stable.time;
+    return shards->stable.time;
 }
 
-static struct buf *begin_large_reply(struct copies *copies,
+static struct buf *begin_large_reply(struct leaderless_shards *shards,
                                      const struct remote_request *remote,
                                      size_t size)
 {
     const struct pieces_name name = {{0, remote->origin_incarnation, remote->origin_id}};
-    return pieces_begin(copies, remote->origin, PEER_FORWARD_REPLY, name, size);
+    return pieces_begin(shards, remote->origin, PEER_FORWARD_REPLY, name, size);
 }
 
 const struct leaderless_ops LEADERLESS_OPS = {

@@ -9,39 +9,42 @@
 
 enum rank { RANK_NONE, RANK_SILENT, RANK_BEHIND, RANK_READY };
 
-void copies_watch_replicas(struct copies *copies,
-                           replica_is_behind_fn is_behind,
-                           const void *context)
+void leaderless_watch_replicas(struct leaderless_shards *shards,
+                               replica_is_behind_fn is_behind,
+                               const void *context)
 {
-    copies->is_behind = is_behind;
-    copies->is_behind_context = context;
+    shards->is_behind = is_behind;
+    shards->is_behind_context = context;
 }
 
-static enum rank rank_of(const struct copies *copies, group_id group, const struct holder *holder)
+static enum rank rank_of(const struct leaderless_shards *shards,
+                         group_id group,
+                         const struct holder *holder)
 {
-    if (!holder->is_live || !holder->is_now || holder->node == copies->ctx->self) {
+    if (!holder->is_live || !holder->is_now || holder->node == shards->ctx->self) {
         return RANK_NONE;
     }
-    const struct peer *peer = links_peer(copies->links, holder->node);
-    if (!peer_answers(copies->ctx, peer) || peer->stopping == peer->incarnation) {
+    const struct peer *peer = links_peer(shards->links, holder->node);
+    if (!peer_answers(shards->ctx, peer) || peer->stopping == peer->incarnation) {
         return RANK_SILENT;
     }
     const bool is_behind =
-        copies->is_behind != NULL && copies->is_behind(copies->is_behind_context, group, peer->id);
+        shards->is_behind != NULL && shards->is_behind(shards->is_behind_context, group, peer->id);
     return is_behind ? RANK_BEHIND : RANK_READY;
 }
 
-node_id copies_choose_replica(const struct copies *copies, struct node_request *request)
+node_id leaderless_choose_replica(const struct leaderless_shards *shards,
+                                  struct node_request *request)
 {
-    const struct holders holders = copy_holders(copies, request->group);
-    const size_t first = (size_t)copies->ctx->self + request->group + request->attempts;
+    const struct holders holders = leaderless_holders(shards, request->group);
+    const size_t first = (size_t)shards->ctx->self + request->group + request->attempts;
     /* A replica that is behind may be the only one that can serve. */
     const enum rank enough = request->attempts < holders.count ? RANK_READY : RANK_BEHIND;
     enum rank best = RANK_NONE;
     node_id chosen = NODE_NONE;
     for (size_t i = 0; i < holders.count && best < enough; i++) {
         const struct holder *holder = &holders.members[(first + i) % holders.count];
-        const enum rank rank = rank_of(copies, request->group, holder);
+        const enum rank rank = rank_of(shards, request->group, holder);
         if (rank > best) {
             best = rank;
             chosen = holder->node;
@@ -49,5 +52,5 @@ node_id copies_choose_replica(const struct copies *copies, struct node_request *
     }
     /* Nodes that share no shard do not talk, so a replica that was not heard may still answer. */
     const uint64_t salt = request->id + request->attempts++;
-    return chosen != NODE_NONE ? chosen : groups_guess_leader(copies->groups, request->group, salt);
+    return chosen != NODE_NONE ? chosen : groups_guess_leader(shards->groups, request->group, salt);
 }

@@ -1,4 +1,4 @@
-/* The replica to which a node without a copy forwards a request. */
+/* The replica to which a node without a replica forwards a request. */
 #ifndef Q_NODE_LEADERLESS_ROUNDS_REPLICA_CHOICE_H
 #define Q_NODE_LEADERLESS_ROUNDS_REPLICA_CHOICE_H
 
@@ -11,13 +11,14 @@ struct node_request;
 
 /* Whether that node's replica is known to be catching up. */
 typedef bool (*replica_is_behind_fn)(const void *context, group_id group, node_id node);
-void copies_watch_replicas(struct copies *copies,
-                           replica_is_behind_fn is_behind,
-                           const void *context);
+void leaderless_watch_replicas(struct leaderless_shards *shards,
+                               replica_is_behind_fn is_behind,
+                               const void *context);
 
 /* Prefers a replica that answers and is not catching up. It is the same for all requests of this
  * node, so that it has what their clients wrote before, and changes with the attempts, which this
  * call counts. NODE_NONE if there is none. */
-node_id copies_choose_replica(const struct copies *copies, struct node_request *request);
+node_id leaderless_choose_replica(const struct leaderless_shards *shards,
+                                  struct node_request *request);
 
 #endif

@@ -17,7 +17,7 @@ struct round {
     struct list link;           /* In rounds->open. */
     struct hash_link id_link;   /* In rounds->by_number. */
     struct hash_link time_link; /* In rounds->by_time: the stream asks for receipts of its write. */
-    struct copies *copies;
+    struct leaderless_shards *shards;
     struct node_request *request; /* Borrowed. */
     uint64_t number;              /* Its name in messages. */
     enum leaderless_level level;
@@ -26,15 +26,15 @@ struct round {
     bool is_deletion;
     bool is_addition; /* Writes: to a value that merges, so nothing newer takes it away. */
     uint64_t epoch;   /* Of the shard's replicas, when the first question was asked. */
-    /* Until then the copy here may get what the client has seen; then it is refused. 0 = others are
-     * asked at once. */
+    /* Until then the replica here may get what the client has seen; then it is refused. 0 = others
+     * are asked at once. */
     uint64_t alone_until_ms;
     bool is_begun;     /* Else it waits for a newer map, or for a time to stamp it with. */
     bool is_going_on;  /* On the stack: what is answered at once is looked at there. */
     bool is_streamed;  /* Writes: durable here, and the stream was hurried. */
     bool has_replaced; /* Writes: the key had a value. */
     int64_t answer;    /* Of what adds to a value that merges. */
-    uint64_t sealed;   /* copy->sealed, when the copy has gone. */
+    uint64_t sealed;   /* replica->life.sealed, when the replica has gone. */
     struct token token;
     struct bytes key;   /* Borrowed from the request's payload, as ... */
     struct bytes value; /* ... of a SET, or the member asked for. */
@@ -63,25 +63,27 @@ bool round_go_on_reading(struct round *round);
 void round_end_write(struct round *round);
 
 /* round_scan.c: the same of a SCAN, whose read has found the replicas to ask. */
-bool round_go_on_scanning(struct round *round, struct copy *copy);
+bool round_go_on_scanning(struct round *round, struct leaderless_replica *replica);
 void round_scan_free(struct round *round);
-/* Answers from the keys that this copy has: what others may have besides is not looked for. */
-void rounds_read_here(struct copy *copy, struct node_request *request);
+/* Answers from the keys that this replica has: what others may have besides is not looked for. */
+void rounds_read_here(struct leaderless_replica *replica, struct node_request *request);
 
-/* round_past.c: brings into the copy what the write has to cover, as far as it can be reached, and
- * raises round->after. Call it until it is done. */
+/* round_past.c: brings into the replica what the write has to cover, as far as it can be reached,
+ * and raises round->after. Call it until it is done. */
 enum past_outcome round_learn_past(struct round *round,
-                                   struct copy *copy,
+                                   struct leaderless_replica *replica,
                                    const struct holders *holders);
 /* An ANSWER to its question. */
 void round_take_past(struct round *round, node_id from, const struct leaderless_message *answer);
-/* True when the client may have seen writes to merged values that the copy still lacks. */
-bool round_find_gap(const struct round *round, const struct copy *copy, struct cover_gap *out_gap);
+/* True when the client may have seen writes to merged values that the replica still lacks. */
+bool round_find_gap(const struct round *round,
+                    const struct leaderless_replica *replica,
+                    struct cover_gap *out_gap);
 
 /* The write has its stamp: receipts find the round by that. */
 void round_await_receipts(struct round *round);
-/* The copy that coordinates, which may have gone meanwhile. */
-struct copy *round_copy(const struct round *round);
+/* The replica that coordinates, which may have gone meanwhile. */
+struct leaderless_replica *round_replica(const struct round *round);
 /* This node is none of the shard's replicas any more: another one is asked, unless something was
  * written. */
 void round_move_on(struct round *round);

@@ -4,13 +4,13 @@
 #include "base/mark.h"
 #include "db/machine/versions.h"
 #include "db/reply.h"
-#include "node/leaderless/copy_clock.h"
+#include "node/leaderless/clock_driver.h"
 #include "node/leaderless/merging.h"
 #include "node/leaderless/private.h"
 #include "node/leaderless/rounds/round_parts.h"
 #include "node/links/resend.h"
 
-/* What came with the chosen version; a record without one when there is none. */
+/* The record of the chosen version; one without a version if the key is missing. */
 static struct leaderless_record found(const struct round *round)
 {
     const struct read_round *read = &round->read;
@@ -68,46 +68,51 @@ static bool admit_question(struct round *round, const struct read_ask *ask)
     const size_t answer_size = ask->wants_value ? VALUE_SIZE_MAX : 0;
     const size_t size = ask->is_writeback ? round->record->size : answer_size;
     if (place->answered < place->sent_number &&
-        !resend_admit(round->copies->links, ask->node, place->sent_at_ms, size)) {
+        !resend_admit(round->shards->links, ask->node, place->sent_at_ms, size)) {
         return false;
     }
     place->sent_number = ask->number;
-    place->sent_at_ms = round->copies->ctx->now_ms;
+    place->sent_at_ms = round->shards->ctx->now_ms;
     return true;
 }
 
-static void ask_here(struct round *round, struct copy *copy, const struct read_ask *ask)
+static void ask_here(struct round *round,
+                     struct leaderless_replica *replica,
+                     const struct read_ask *ask)
 {
-    const struct copy_return answer_to = {round->copies->ctx->self, round->number, ask->number};
+    const struct leaderless_return answer_to = {round->shards->ctx->self, round->number,
+                                                ask->number};
     if (ask->takes_in != NODE_NONE) {
         Q_MARK(LEADERLESS_TAKEN_IN);
-        (void)copy_repair(copy, whole_answer(round, ask->takes_in), &answer_to);
+        (void)leaderless_replica_repair(replica, whole_answer(round, ask->takes_in), &answer_to);
         return;
     }
     if (ask->is_writeback) {
-        (void)copy_repair(copy, payload_bytes(round->record), &answer_to);
+        (void)leaderless_replica_repair(replica, payload_bytes(round->record), &answer_to);
         return;
     }
     const struct leaderless_message question = {.request = round->number,
                                                 .number = ask->number,
                                                 .asks = ask->wants_value,
                                                 .key = round->key};
-    copy_asked(copy, round->copies->ctx->self, &question);
+    leaderless_replica_asked(replica, round->shards->ctx->self, &question);
 }
 
 /* The next question that is due; false when there is none now. */
-static bool ask_next(struct round *round, struct copy *copy, const struct holders *holders)
+static bool ask_next(struct round *round,
+                     struct leaderless_replica *replica,
+                     const struct holders *holders)
 {
-    struct copies *copies = round->copies;
+    struct leaderless_shards *shards = round->shards;
     struct read_ask ask;
-    if (!read_round_next(&round->read, holders, copies->ctx->now_ms, &ask)) {
+    if (!read_round_next(&round->read, holders, shards->ctx->now_ms, &ask)) {
         return false;
     }
     if (ask.is_writeback && round->record == NULL) {
         round->record = whole_record(round);
     }
-    if (ask.node == copies->ctx->self) {
-        ask_here(round, copy, &ask);
+    if (ask.node == shards->ctx->self) {
+        ask_here(round, replica, &ask);
         return true;
     }
     if (!admit_question(round, &ask)) {
@@ -115,14 +120,14 @@ static bool ask_next(struct round *round, struct copy *copy, const struct holder
     }
     const struct leaderless_message message = {
         .kind = LEADERLESS_MSG_ASK,
-        .map_version = copies->ctx->view.map->version,
+        .map_version = shards->ctx->view.map->version,
         .request = round->number,
         .number = ask.number,
         .asks = ask.wants_value,
         .key = round->key,
         .record = ask.is_writeback ? payload_bytes(round->record) : bytes_of(NULL, 0),
     };
-    (void)copy_send(copies, ask.node, round->request->group, &message, 0);
+    (void)leaderless_send(shards, ask.node, round->request->group, &message, 0);
     return true;
 }
 
@@ -161,11 +166,11 @@ static struct dot version_of(const struct leaderless_record *record, hlc_time no
 
 static void finish(struct round *round)
 {
-    struct copies *copies = round->copies;
+    struct leaderless_shards *shards = round->shards;
     const struct leaderless_record record = found(round);
     struct buf reply = {0};
     /* What the client has seen expire must not come back because of a slow clock. */
-    const uint64_t wall_ms = copies_wall_ms(copies);
+    const uint64_t wall_ms = leaderless_clock_now_ms(shards);
     const uint64_t seen_ms = hlc_to_ms(round->token.seen);
     const uint64_t now_ms = wall_ms > seen_ms ? wall_ms : seen_ms;
     round_reply(round, &record, now_ms, &reply);
@@ -199,7 +204,7 @@ static bool is_missing_lost(const struct round *round, const struct holders *hol
         vector_covers(&read->seen, read->missing)) {
         return false;
     }
-    const bool is_stable = read->missing.hlc <= round->copies->stable.time;
+    const bool is_stable = read->missing.hlc <= round->shards->stable.time;
     for (size_t i = 0; i < holders->count; i++) {
         bool has_answered = false;
         for (size_t k = 0; k < read->place_count; k++) {
@@ -215,7 +220,7 @@ static bool is_missing_lost(const struct round *round, const struct holders *hol
 
 static enum read_outcome judge(struct round *round, const struct holders *holders)
 {
-    const uint64_t now_ms = round->copies->ctx->now_ms;
+    const uint64_t now_ms = round->shards->ctx->now_ms;
     enum read_outcome outcome = read_round_judge(&round->read, holders, now_ms);
     while (outcome == READ_WAITS && is_missing_lost(round, holders)) {
         token_drop_origin(&round->token, round->request->group, round->read.missing.origin);
@@ -229,11 +234,11 @@ static enum read_outcome judge(struct round *round, const struct holders *holder
  * writes of this node, which the read would have to write back. */
 static struct holders holders_to_ask(const struct round *round)
 {
-    struct holders holders = copy_holders(round->copies, round->request->group);
+    struct holders holders = leaderless_holders(round->shards, round->request->group);
     size_t next = 0;
     for (size_t i = 0; i < holders.count && round->level == LEADERLESS_QUORUM; i++) {
         const struct holder holder = holders.members[i];
-        if (!node_peer_is_spare(round->copies, holder.node)) {
+        if (!node_peer_is_spare(round->shards, holder.node)) {
             holders.members[i] = holders.members[next];
             holders.members[next++] = holder;
         }
@@ -243,16 +248,16 @@ static struct holders holders_to_ask(const struct round *round)
 
 bool round_go_on_reading(struct round *round)
 {
-    struct copy *copy = round_copy(round);
+    struct leaderless_replica *replica = round_replica(round);
     const struct holders holders = holders_to_ask(round);
-    if (copy == NULL) {
+    if (replica == NULL) {
         return false;
     }
     if (round->scan != NULL) {
-        return round_go_on_scanning(round, copy);
+        return round_go_on_scanning(round, replica);
     }
     if (!round->is_begun) {
-        if (copy->sealed != 0 && round->level >= LEADERLESS_QUORUM) {
+        if (replica->life.sealed != 0 && round->level >= LEADERLESS_QUORUM) {
             return false; /* New shards may be in force, and this node has yet to hear of it. */
         }
         const int err = read_round_begin(&round->read, round->level, round->request->group,
@@ -266,11 +271,11 @@ bool round_go_on_reading(struct round *round)
         }
     }
     enum read_outcome outcome = judge(round, &holders);
-    while (outcome == READ_WAITS && ask_next(round, copy, &holders)) {
+    while (outcome == READ_WAITS && ask_next(round, replica, &holders)) {
         outcome = judge(round, &holders);
     }
     if (outcome == READ_DONE && round->request->request.op == OP_SCAN) {
-        return round_go_on_scanning(round, copy);
+        return round_go_on_scanning(round, replica);
     }
     switch (outcome) {
     case READ_DONE: finish(round); return true;

@@ -5,10 +5,10 @@
 #include "core/hlc/hlc.h"
 #include "db/machine/machine_private.h"
 #include "node/context/context.h"
-#include "node/leaderless/copy_time.h"
 #include "node/leaderless/merging.h"
 #include "node/leaderless/private.h"
 #include "node/leaderless/rounds/round_parts.h"
+#include "node/leaderless/time_lead.h"
 
 #include <stdlib.h>
 
@@ -116,8 +116,8 @@ static void reply_getrange(struct read *read, struct buf *reply)
 static void reply_ttl(struct read *read, struct buf *reply)
 {
     const uint64_t lead_ms =
-        (read->request->flags & REQUEST_ABSOLUTE) != 0 ? read->round->copies->copy_time.lead_ms : 0;
-    const uint64_t expires_ms = copy_time_to_real(hlc_to_ms(read->view.expires), lead_ms);
+        (read->request->flags & REQUEST_ABSOLUTE) != 0 ? read->round->shards->clock.lead_ms : 0;
+    const uint64_t expires_ms = leaderless_time_to_real(hlc_to_ms(read->view.expires), lead_ms);
     reply_integer(reply, read->view.kind != CELLS_NOTHING
                              ? expiry_left(read->request, expires_ms, read->now_ms)
                              : -2);
@@ -211,7 +211,7 @@ static void reply_scan(struct read *read, struct buf *reply)
 static void reply_hmget(struct read *read, struct buf *reply)
 {
     const struct request *request = read->request;
-    const uint64_t limit = read->round->copies->ctx->shared.memory.limit;
+    const uint64_t limit = read->round->shards->ctx->shared.memory.limit;
     const size_t size_max = meter_lower(limit / METER_REPLY_COPIES, REPLY_SIZE_MAX);
     reply_array(reply, request->arg_count - 1);
     for (size_t i = 1; i < request->arg_count && buf_size(reply) <= size_max; i++) {

@@ -3,7 +3,7 @@
  * A read of any key finds a set of replicas that suffices for the level and covers the client's
  * token. Together they have every key that such a read would find, so each of them is asked for its
  * page, and the pages are merged. A key that only some of them list may be new or deleted: it is
- * read at the scan's level. Most often at `causal`, the copy here is enough.
+ * read at the scan's level. Most often at `causal`, the replica here is enough.
  */
 #include "base/check.h"
 #include "base/os/heap.h"
@@ -42,7 +42,7 @@ void round_scan_free(struct round *round)
     }
     for (size_t i = 0; i < scan->question_count; i++) {
         if (scan->questions[i].is_open) {
-            router_cancel(round->copies->router, &scan->questions[i].base);
+            router_cancel(round->shards->router, &scan->questions[i].base);
         }
     }
     heap_free(scan->questions);
@@ -78,7 +78,7 @@ static void on_answer(struct node_request *request, struct bytes reply)
         buf_append(&scan->error, reply);
     }
     if (scan->open_count == 0 || scan->has_lost_replica) {
-        rounds_hurry(round->copies);
+        rounds_hurry(round->shards);
     }
 }
 
@@ -88,8 +88,8 @@ static void ask(struct round *round)
     struct round_scan *scan = round->scan;
     struct question *question = &scan->questions[scan->question_count++];
     const struct cluster_shard *shard =
-        cluster_map_shard(round->copies->ctx->view.map, round->request->group);
-    const uint64_t now_ms = round->copies->ctx->now_ms;
+        cluster_map_shard(round->shards->ctx->view.map, round->request->group);
+    const uint64_t now_ms = round->shards->ctx->now_ms;
     const uint64_t deadline_ms = round->request->deadline_ms;
     question->round = round;
     question->is_open = true;
@@ -99,7 +99,7 @@ static void ask(struct round *round)
     question->base.is_part = true;
     question->base.done = on_answer;
     scan->open_count++;
-    request_submit(round->copies->router, &question->base, round->request->group);
+    request_submit(round->shards->router, &question->base, round->request->group);
 }
 
 static void ask_for_pages(struct round *round, size_t replica_count)
@@ -177,9 +177,9 @@ static void finish(struct round *round)
     buf_deinit(&reply);
 }
 
-bool round_go_on_scanning(struct round *round, struct copy *copy)
+bool round_go_on_scanning(struct round *round, struct leaderless_replica *replica)
 {
-    struct copies *copies = round->copies;
+    struct leaderless_shards *shards = round->shards;
     struct node_request *request = round->request;
     if (round->scan == NULL) {
         size_t count = 0;
@@ -187,8 +187,8 @@ bool round_go_on_scanning(struct round *round, struct copy *copy)
             count += round->read.places[i].answered != 0;
         }
         if (count == 1 && round->read.places[0].answered != 0 &&
-            round->read.places[0].node == copies->ctx->self) {
-            rounds_read_here(copy, request);
+            round->read.places[0].node == shards->ctx->self) {
+            rounds_read_here(replica, request);
             return true;
         }
         ask_for_pages(round, count);
@@ -201,14 +201,14 @@ bool round_go_on_scanning(struct round *round, struct copy *copy)
         finish(round);
         return true;
     }
-    if (copies->ctx->now_ms >= request->deadline_ms) {
+    if (shards->ctx->now_ms >= request->deadline_ms) {
         round_refuse(round, "NOREPLICAS", "too few replicas have answered in time");
         return true;
     }
     if (scan->has_lost_replica) {
-        round_drop(request); /* Others may suffice: it begins again in a moment. */
-        request_unlink_state(copies->router, request);
-        request_park(copies->router, request);
+        round_drop(request); /* The scan restarts shortly; other replicas may suffice. */
+        request_unlink_state(shards->router, request);
+        request_park(shards->router, request);
         return true;
     }
     return false;

@@ -3,7 +3,7 @@
 #include "base/err.h"
 #include "base/mark.h"
 #include "db/reply.h"
-#include "node/leaderless/copy_clock.h"
+#include "node/leaderless/clock_driver.h"
 #include "node/leaderless/hints/hints.h"
 #include "node/leaderless/merging.h"
 #include "node/leaderless/private.h"
@@ -18,11 +18,13 @@
 
 /* The record of the write, its token settled: what is stable needs no name. NULL: the key is of
  * another type, and the round over. */
-static struct payload *make_record(struct round *round, struct copy *copy, hlc_time time)
+static struct payload *make_record(struct round *round,
+                                   struct leaderless_replica *replica,
+                                   hlc_time time)
 {
-    const struct copies *copies = round->copies;
+    const struct leaderless_shards *shards = round->shards;
     struct leaderless_record record = {
-        .version = {.dot = {time, copies->ctx->self},
+        .version = {.dot = {time, shards->ctx->self},
                     .is_tombstone = round->is_deletion,
                     .expires = round->expires},
         .has_deps = true,
@@ -30,13 +32,13 @@ static struct payload *make_record(struct round *round, struct copy *copy, hlc_t
         .key = round->key,
         .value = round->value,
     };
-    token_settle(&record.deps, copies->stable.time);
-    record.has_deps = token_is_kept(&record.deps, copies->stable.time);
-    if (merging_is_due(copy, round) && !merging_write(round, copy, &record)) {
+    token_settle(&record.deps, shards->stable.time);
+    record.has_deps = token_is_kept(&record.deps, shards->stable.time);
+    if (merging_is_due(replica, round) && !merging_write(round, replica, &record)) {
         return NULL;
     }
     const size_t most = LEADERLESS_RECORD_HEAD_MAX + record.key.size + record.value.size;
-    struct buf *scratch = &round->copies->ctx->scratch;
+    struct buf *scratch = &round->shards->ctx->scratch;
     buf_clear(scratch);
     struct writer w = writer_of(buf_reserve(scratch, most), most);
     leaderless_record_encode(&record, &w);
@@ -47,14 +49,14 @@ static struct payload *make_record(struct round *round, struct copy *copy, hlc_t
 }
 
 /* When a SET's key is to expire; 0 = never. */
-static hlc_time expiry_of(struct copies *copies, const struct request *request)
+static hlc_time expiry_of(struct leaderless_shards *shards, const struct request *request)
 {
     if ((request->flags & REQUEST_EXPIRES) == 0) {
         return 0;
     }
-    const uint64_t now_ms = copies_wall_ms(copies);
+    const uint64_t now_ms = leaderless_clock_now_ms(shards);
     const int64_t from_ms =
-        (int64_t)((request->flags & REQUEST_ABSOLUTE) != 0 ? copies->copy_time.lead_ms : now_ms);
+        (int64_t)((request->flags & REQUEST_ABSOLUTE) != 0 ? shards->clock.lead_ms : now_ms);
     int64_t at_ms = 0;
     if (__builtin_add_overflow(from_ms, request->a, &at_ms)) {
         return hlc_from_ms(HLC_MS_MAX);
@@ -69,25 +71,25 @@ static bool is_too_late(const struct round *round)
 {
     const struct request *request = &round->request->request;
     return request->op == OP_SET && request->b > 0 &&
-           cluster_clock_now(round->copies->links) > (uint64_t)request->b;
+           cluster_clock_now(round->shards->links) > (uint64_t)request->b;
 }
 
 /* Logs it under its stamp, above all that the client has seen and the key has had. NOT_YET: there
  * is no stamp to be had now. */
-static enum written write_once(struct round *round, struct copy *copy)
+static enum written write_once(struct round *round, struct leaderless_replica *replica)
 {
-    struct copies *copies = round->copies;
-    const hlc_time times[] = {token_newest(&round->token), round->after, copy->since};
+    struct leaderless_shards *shards = round->shards;
+    const hlc_time times[] = {token_newest(&round->token), round->after, replica->since};
     hlc_time after = 0;
     for (size_t i = 0; i < 3; i++) {
         after = times[i] > after ? times[i] : after;
     }
     hlc_time time = 0;
-    if (copy->sealed != 0) {
+    if (replica->life.sealed != 0) {
         Q_MARK(SUCCESSOR_WRITE_WAITS);
         return NOT_YET;
     }
-    if (!copies_stamp(copies, after, &time)) {
+    if (!leaderless_clock_stamp(shards, after, &time)) {
         Q_MARK(LEADERLESS_NO_STAMP);
         return NOT_YET;
     }
@@ -99,29 +101,32 @@ static enum written write_once(struct round *round, struct copy *copy)
     /* Not earlier: a node that has no stamp to give may not know the time yet. */
     const struct request *request = &round->request->request;
     if (round->op->takes_expiry) {
-        round->expires = expiry_of(copies, request);
+        round->expires = expiry_of(shards, request);
     }
-    struct payload *payload = make_record(round, copy, time);
+    struct payload *payload = make_record(round, replica, time);
     if (payload == NULL) {
         return REFUSED;
     }
     const struct origin_operation operation = {time, payload_bytes(payload)};
-    const struct copy_return answer_to = {copies->ctx->self, round->number, 0};
+    const struct leaderless_return answer_to = {shards->ctx->self, round->number, 0};
     round->record = payload_ref(payload);
-    copy_make_stream_room(copy, copies->ctx->self, 1);
-    leaderless_write(&copy->core, &operation);
-    copies_saw(copies, time);
-    copy_log(copy, COPY_WRITE, payload, &answer_to);
-    write_round_stamped(&round->write, (struct dot){time, copies->ctx->self});
-    if (round->level >= LEADERLESS_QUORUM && node_has_version(copies->ctx, CLUSTER_VERSION_2)) {
-        copy->awaited = time;
+    leaderless_make_stream_room(replica, shards->ctx->self, 1);
+    leaderless_write(&replica->core, &operation);
+    leaderless_note_write(shards, time);
+    leaderless_log_append(replica, LEADERLESS_ENTRY_WRITE, payload, &answer_to);
+    write_round_stamped(&round->write, (struct dot){time, shards->ctx->self});
+    if (round->level >= LEADERLESS_QUORUM && node_has_version(shards->ctx, CLUSTER_VERSION_2)) {
+        replica->awaited = time;
         round_await_receipts(round);
     }
     return WRITTEN;
 }
 
 /* Checks what can be known before anything is written. False when it is over, or has to wait. */
-static bool begin(struct round *round, struct copy *copy, const struct holders *holders, bool *over)
+static bool begin(struct round *round,
+                  struct leaderless_replica *replica,
+                  const struct holders *holders,
+                  bool *over)
 {
     const int err = write_round_begin(&round->write, round->level, holders,
                                       round->token.map_version, round->request->deadline_ms);
@@ -133,10 +138,10 @@ static bool begin(struct round *round, struct copy *copy, const struct holders *
         return false;
     }
     merging_begin(round);
-    gathering_note_write(round->copies->groups);
-    /* A sealed copy writes nothing, so it asks nothing either. */
+    gathering_note_write(round->shards->groups);
+    /* A sealed replica writes nothing, so it asks nothing either. */
     const enum past_outcome past =
-        copy->sealed == 0 ? round_learn_past(round, copy, holders) : PAST_DONE;
+        replica->life.sealed == 0 ? round_learn_past(round, replica, holders) : PAST_DONE;
     if (past == PAST_UNAVAILABLE) {
         round_refuse(round, "NOREPLICAS",
                      "too few replicas have answered in time; nothing was done");
@@ -145,7 +150,7 @@ static bool begin(struct round *round, struct copy *copy, const struct holders *
     if (past != PAST_DONE) {
         return false;
     }
-    const enum written written = write_once(round, copy);
+    const enum written written = write_once(round, replica);
     *over = written == REFUSED;
     if (written == WRITTEN) {
         round->is_begun = true;
@@ -157,23 +162,23 @@ static bool begin(struct round *round, struct copy *copy, const struct holders *
 static void ask_to_confirm(struct round *round, const struct holder *holder, uint64_t sent_ms)
 {
     if (!holder->is_now) {
-        if (!resend_admit(round->copies->links, holder->node, sent_ms, round->record->size)) {
+        if (!resend_admit(round->shards->links, holder->node, sent_ms, round->record->size)) {
             return;
         }
         /* Retries to a dead replica must not prolong the wait of a live one. */
         if (holder->is_live || sent_ms == 0) {
-            round->record_sent_ms = round->copies->ctx->now_ms;
+            round->record_sent_ms = round->shards->ctx->now_ms;
         }
     }
     const struct leaderless_message message = {
         .kind = LEADERLESS_MSG_CONFIRM,
-        .map_version = round->copies->ctx->view.map->version,
+        .map_version = round->shards->ctx->view.map->version,
         .request = round->number,
         .dot = round->write.dot,
         .key = round->key,
         .record = holder->is_now ? bytes_of(NULL, 0) : payload_bytes(round->record),
     };
-    (void)copy_send(round->copies, holder->node, round->request->group, &message, 0);
+    (void)leaderless_send(round->shards, holder->node, round->request->group, &message, 0);
 }
 
 /* A joining replica gets the write with its state transfer. Its link need not carry the record a
@@ -181,7 +186,7 @@ static void ask_to_confirm(struct round *round, const struct holder *holder, uin
 static bool spares_joiner(const struct round *round, const struct holders *holders, size_t place)
 {
     const struct holder *holder = &holders->members[place];
-    if (holder->is_now || !holder->is_next || !node_peer_is_spare(round->copies, holder->node)) {
+    if (holder->is_now || !holder->is_next || !node_peer_is_spare(round->shards, holder->node)) {
         return false;
     }
     uint32_t others = 0;
@@ -189,23 +194,26 @@ static bool spares_joiner(const struct round *round, const struct holders *holde
         others |= (uint32_t)(holders->members[i].is_now && holders->members[i].is_live) << i;
     }
     return holders_suffice(holders, round->level, others) &&
-           copies_time_ms(round->copies) < hlc_to_ms(round->write.dot.hlc) + JOINER_SPARED_MS;
+           leaderless_clock_peek_ms(round->shards) <
+               hlc_to_ms(round->write.dot.hlc) + JOINER_SPARED_MS;
 }
 
 /* The first time, replicas in force send receipts unasked, if the stream asks for them. Later the
  * stream or a receipt may have been lost, so every replica that is missing is asked. */
-static void call_on_peers(struct round *round, struct copy *copy, const struct holders *holders)
+static void call_on_peers(struct round *round,
+                          struct leaderless_replica *replica,
+                          const struct holders *holders)
 {
     const bool expects_receipts = !round->is_streamed && round->time_link.table != NULL;
     const uint64_t sent_ms = round->record_sent_ms;
     for (size_t i = 0; i < holders->count; i++) {
         const struct holder *holder = &holders->members[i];
-        if (!(expects_receipts && holder->is_now) && holder->node != round->copies->ctx->self &&
+        if (!(expects_receipts && holder->is_now) && holder->node != round->shards->ctx->self &&
             !write_round_has(&round->write, holder->node) && !spares_joiner(round, holders, i)) {
             ask_to_confirm(round, holder, sent_ms);
         }
     }
-    copy_hurry(copy, expects_receipts ? round->level : LEADERLESS_ALL);
+    leaderless_replica_hurry(replica, expects_receipts ? round->level : LEADERLESS_ALL);
     round->is_streamed = true;
 }
 
@@ -232,36 +240,36 @@ void round_end_write(struct round *round)
 
 bool round_go_on_writing(struct round *round)
 {
-    struct copies *copies = round->copies;
-    struct copy *copy = round_copy(round);
-    const struct holders holders = copy_holders(copies, round->request->group);
+    struct leaderless_shards *shards = round->shards;
+    struct leaderless_replica *replica = round_replica(round);
+    const struct holders holders = leaderless_holders(shards, round->request->group);
     bool is_over = false;
-    if (copy != NULL && !round->is_begun && !copy_may_serve(copy)) {
+    if (replica != NULL && !round->is_begun && !leaderless_replica_may_serve(replica)) {
         round_move_on(round);
         return true;
     }
-    if (copy == NULL || (!round->is_begun && !begin(round, copy, &holders, &is_over))) {
+    if (replica == NULL || (!round->is_begun && !begin(round, replica, &holders, &is_over))) {
         return is_over;
     }
-    switch (write_round_judge(&round->write, &holders, copies->ctx->now_ms)) {
+    switch (write_round_judge(&round->write, &holders, shards->ctx->now_ms)) {
     case WRITE_DONE:
         if (round->level == LEADERLESS_QUORUM) {
-            copies_note_quorum(copies, &holders, &round->write);
-            gathering_note_answer(copies->groups);
+            leaderless_note_quorum(shards, &holders, &round->write);
+            gathering_note_answer(shards->groups);
         }
         round_end_write(round);
         return true;
     case WRITE_UNKNOWN:
         Q_MARK(LEADERLESS_WRITE_UNKNOWN);
-        request_fail(copies->router, round->request, "OUTCOMEUNKNOWN",
+        request_fail(shards->router, round->request, "OUTCOMEUNKNOWN",
                      "- fewer replicas than asked for have confirmed the write in time; it may or "
                      "may not take effect");
         return true;
     case WRITE_WAITS:
-        /* Nobody else can have it before it is durable here. */
-        if (write_round_has(&round->write, copies->ctx->self) &&
-            write_round_is_due(&round->write, copies->ctx->now_ms)) {
-            call_on_peers(round, copy, &holders);
+        /* No peer can have the write before it is durable here. */
+        if (write_round_has(&round->write, shards->ctx->self) &&
+            write_round_is_due(&round->write, shards->ctx->now_ms)) {
+            call_on_peers(round, replica, &holders);
         }
         return false;
     case WRITE_NEEDS_MAP: return false;

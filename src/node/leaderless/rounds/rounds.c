@@ -5,7 +5,7 @@
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "db/reply.h"
-#include "node/leaderless/copy_clock.h"
+#include "node/leaderless/clock_driver.h"
 #include "node/leaderless/private.h"
 #include "node/leaderless/rounds/round_parts.h"
 #include "node/links/peers.h"
@@ -35,10 +35,10 @@ struct rounds {
 };
 
 /* Under a memory budget no further read begins then: one MGET can open thousands of rounds. */
-static bool holds_too_much(const struct copies *copies)
+static bool holds_too_much(const struct leaderless_shards *shards)
 {
-    const uint64_t limit = copies->ctx->shared.memory.limit;
-    return limit != 0 && copies->rounds->answer_bytes > limit / 8;
+    const uint64_t limit = shards->ctx->shared.memory.limit;
+    return limit != 0 && shards->rounds->answer_bytes > limit / 8;
 }
 
 static void drop_answer(struct round *round, size_t place)
@@ -46,31 +46,31 @@ static void drop_answer(struct round *round, size_t place)
     if (round->answers[place] == NULL) {
         return;
     }
-    struct copies *copies = round->copies;
-    if (holds_too_much(copies)) {
-        copies->rounds->look_at_ms = copies->ctx->now_ms;
+    struct leaderless_shards *shards = round->shards;
+    if (holds_too_much(shards)) {
+        shards->rounds->look_at_ms = shards->ctx->now_ms;
     }
-    copies->rounds->answer_bytes -= round->answers[place]->size;
+    shards->rounds->answer_bytes -= round->answers[place]->size;
     payload_unref(round->answers[place]);
     round->answers[place] = NULL;
 }
 
-void rounds_init(struct copies *copies)
+void rounds_init(struct leaderless_shards *shards)
 {
     struct rounds *rounds = heap_alloc(sizeof *rounds);
     list_init(&rounds->open);
     rounds->by_number.buckets_min = BUCKETS_MIN;
     rounds->by_time.buckets_min = BUCKETS_MIN;
     rounds->look_at_ms = UINT64_MAX;
-    copies->rounds = rounds;
+    shards->rounds = rounds;
 }
 
-void rounds_deinit(struct copies *copies)
+void rounds_deinit(struct leaderless_shards *shards)
 {
-    hash_table_deinit(&copies->rounds->by_number);
-    hash_table_deinit(&copies->rounds->by_time);
-    heap_free(copies->rounds);
-    copies->rounds = NULL;
+    hash_table_deinit(&shards->rounds->by_number);
+    hash_table_deinit(&shards->rounds->by_time);
+    heap_free(shards->rounds);
+    shards->rounds = NULL;
 }
 
 /* ---- the end ---- */
@@ -93,21 +93,21 @@ void round_drop(struct node_request *request)
     heap_free(round);
 }
 
-/* Of another seal than the last one nothing is known: the copy was none of the shard's any more, or
- * slept through it. */
+/* Only the last seal counts. A replica with an earlier one had left the shard, or has missed maps.
+ */
 static bool has_successor_taken_over(const struct round *round)
 {
-    const struct node_context *ctx = round->copies->ctx;
+    const struct node_context *ctx = round->shards->ctx;
     const struct cluster_keyspace *keyspace = node_keyspace(ctx, round->request->request.keyspace);
-    const struct copy *copy = round_copy(round);
-    const uint64_t sealed = copy != NULL ? copy->sealed : round->sealed;
+    const struct leaderless_replica *replica = round_replica(round);
+    const uint64_t sealed = replica != NULL ? replica->life.sealed : round->sealed;
     return cluster_map_shard(ctx->view.map, round->request->group) == NULL && keyspace != NULL &&
            sealed != 0 && sealed == keyspace->filled;
 }
 
 void round_move_on(struct round *round)
 {
-    struct router *router = round->copies->router;
+    struct router *router = round->shards->router;
     struct node_request *request = round->request;
     if (round->is_write && round->is_begun) {
         /* Everything that was written is in the new shards: so is this, or what has replaced it. */
@@ -123,21 +123,21 @@ void round_move_on(struct round *round)
     request_route(router, request);
 }
 
-struct copy *round_copy(const struct round *round)
+struct leaderless_replica *round_replica(const struct round *round)
 {
-    return groups_copy(round->copies->groups, round->request->group);
+    return groups_leaderless(round->shards->groups, round->request->group);
 }
 
 void round_finish(struct round *round, struct bytes reply)
 {
-    struct copies *copies = round->copies;
+    struct leaderless_shards *shards = round->shards;
     struct node_request *request = round->request;
-    round->token.map_version = copies->ctx->view.map->version;
-    token_settle(&round->token, copies->stable.time);
+    round->token.map_version = shards->ctx->view.map->version;
+    token_settle(&round->token, shards->stable.time);
     if (request->token != NULL) {
         token_merge(request->token, &round->token);
     }
-    request_finish(copies->router, request, reply);
+    request_finish(shards->router, request, reply);
 }
 
 void round_refuse(struct round *round, const char *prefix, const char *format, ...)
@@ -147,23 +147,23 @@ void round_refuse(struct round *round, const char *prefix, const char *format, .
     va_start(arguments, format);
     (void)vsnprintf(text, sizeof text, format, arguments);
     va_end(arguments);
-    request_refuse(round->copies->router, round->request, prefix, text);
+    request_refuse(round->shards->router, round->request, prefix, text);
 }
 
 static bool may_be_stalled(const struct round *round, node_id id)
 {
-    const struct links *links = round->copies->links;
+    const struct links *links = round->shards->links;
     const struct peer *peer = links_peer(links, id);
     return peer != NULL && peer->connected &&
            links_silent_ms(links, id) <
-               (uint64_t)STALL_TIMEOUTS * round->copies->ctx->options.election_max_ms;
+               (uint64_t)STALL_TIMEOUTS * round->shards->ctx->options.election_max_ms;
 }
 
 bool round_refuse_short(struct round *round, const struct holders *holders)
 {
     static const char *const LEVELS[] = {"one", "causal", "quorum", "all"};
     const bool has_time =
-        round->copies->ctx->now_ms + READ_ROUND_RETRY_MS < round->request->deadline_ms;
+        round->shards->ctx->now_ms + READ_ROUND_RETRY_MS < round->request->deadline_ms;
     size_t live = 0;
     for (size_t i = 0; i < holders->count; i++) {
         if (has_time && !holders->members[i].is_live &&
@@ -207,42 +207,42 @@ static enum leaderless_level level_of(const struct node_context *ctx,
 static uint64_t epoch_of(const struct round *round)
 {
     const struct cluster_shard *shard =
-        cluster_map_shard(round->copies->ctx->view.map, round->request->group);
+        cluster_map_shard(round->shards->ctx->view.map, round->request->group);
     return shard != NULL ? shard->epoch : round->epoch;
 }
 
 /* Answers that carry an earlier number are ignored from now on. */
 static void take_number(struct round *round)
 {
-    struct rounds *rounds = round->copies->rounds;
+    struct rounds *rounds = round->shards->rounds;
     round->number = ++rounds->last_number;
     round->epoch = epoch_of(round);
     hash_link_add(&rounds->by_number, &round->id_link, round->number);
 }
 
-static struct round *round_new(struct copies *copies, struct node_request *request)
+static struct round *round_new(struct leaderless_shards *shards, struct node_request *request)
 {
-    struct rounds *rounds = copies->rounds;
+    struct rounds *rounds = shards->rounds;
     const struct request *asked = &request->request;
     const bool has_key = !op_has(asked->op, COMMAND_OF_SHARD);
     Q_CHECK(asked->arg_count > 0 || !has_key);
     const size_t write_size = offsetof(struct round, past) + sizeof(struct past_round);
     struct round *round = heap_alloc_raw(op_writes(asked->op) ? write_size : sizeof *round);
     memset(round, 0, offsetof(struct round, read));
-    round->copies = copies;
+    round->shards = shards;
     round->request = request;
     take_number(round);
     /* A SCAN reads any key, to find replicas that suffice. */
     round->key = has_key ? asked->args[0] : bytes_of("", 1);
     /* The empty key cannot be written, so every replica knows the answer; peers refuse to be asked
      * for it. */
-    round->level = round->key.size > 0 ? level_of(copies->ctx, request) : LEADERLESS_ONE;
+    round->level = round->key.size > 0 ? level_of(shards->ctx, request) : LEADERLESS_ONE;
     round->is_write = op_writes(asked->op);
     if (round->is_write && request_transfer_ms(request) > 0) {
-        request_allow_transfer(copies->router, request);
+        request_allow_transfer(shards->router, request);
     }
-    if (copies->ctx->options.own_copy_ms > 0 && round->level == LEADERLESS_CAUSAL) {
-        round->alone_until_ms = copies->ctx->now_ms + copies->ctx->options.own_copy_ms;
+    if (shards->ctx->options.own_replica_ms > 0 && round->level == LEADERLESS_CAUSAL) {
+        round->alone_until_ms = shards->ctx->now_ms + shards->ctx->options.own_replica_ms;
     }
     round->op = write_op_of(asked->op);
     if (round->op->value_arg != 0 && round->op->value_arg < asked->arg_count) {
@@ -256,30 +256,30 @@ static struct round *round_new(struct copies *copies, struct node_request *reque
     request->round = round;
     request_move(request, REQUEST_COORDINATED);
     list_append(&rounds->open, &round->link);
-    if (rounds->look_at_ms > copies->ctx->now_ms + LOOK_MS) {
-        rounds->look_at_ms = copies->ctx->now_ms + LOOK_MS;
+    if (rounds->look_at_ms > shards->ctx->now_ms + LOOK_MS) {
+        rounds->look_at_ms = shards->ctx->now_ms + LOOK_MS;
     }
     return round;
 }
 
-/* True: the copy here lacks something that the client has seen, and nobody else is to be asked.
+/* True: the replica here lacks something that the client has seen, and nobody else is to be asked.
  * An origin that has left sends nothing any more: the round finds out from the other replicas
  * whether its write is lost. */
 static bool lacks_past(const struct round *round)
 {
-    const struct copy *copy = round_copy(round);
-    if (round->alone_until_ms == 0 || round->is_begun || copy == NULL) {
+    const struct leaderless_replica *replica = round_replica(round);
+    if (round->alone_until_ms == 0 || round->is_begun || replica == NULL) {
         return false;
     }
-    const struct holders holders = copy_holders(round->copies, round->request->group);
+    const struct holders holders = leaderless_holders(round->shards, round->request->group);
     struct vector missing;
-    token_find_missing(&round->token, round->request->group, &holders, &copy->core.applied,
+    token_find_missing(&round->token, round->request->group, &holders, &replica->core.applied,
                        UINT64_MAX, &missing);
     bool lacks = round->token.map_version > holders.map_version;
     for (size_t i = 0; i < missing.count; i++) {
         const struct dot dot = missing.entries[i];
         if (holders_has_origin(&holders, dot.origin) && dot.hlc > holders.stable) {
-            copies_await_stable(round->copies, dot.hlc); /* Only a beat may be missing. */
+            leaderless_await_stable(round->shards, dot.hlc); /* Only a beat may be missing. */
             lacks = true;
         }
     }
@@ -288,7 +288,7 @@ static bool lacks_past(const struct round *round)
 
 static bool wait_for_past(struct round *round)
 {
-    if (round->copies->ctx->now_ms < round->alone_until_ms) {
+    if (round->shards->ctx->now_ms < round->alone_until_ms) {
         return false;
     }
     round_refuse(round, "CAUSAL",
@@ -320,7 +320,7 @@ static bool take_step(struct round *round)
     if (lacks_past(round)) {
         return wait_for_past(round);
     }
-    if (!round->is_write && !round->is_begun && holds_too_much(round->copies)) {
+    if (!round->is_write && !round->is_begun && holds_too_much(round->shards)) {
         return false;
     }
     return round->is_write ? round_go_on_writing(round) : round_go_on_reading(round);
@@ -338,19 +338,19 @@ static void go_on(struct round *round)
     }
 }
 
-void rounds_read_here(struct copy *copy, struct node_request *request)
+void rounds_read_here(struct leaderless_replica *replica, struct node_request *request)
 {
-    struct copies *copies = copy->copies;
-    copy->machine.meta.shard_time = hlc_from_ms(copies_wall_ms(copies));
+    struct leaderless_shards *shards = replica->shards;
+    replica->machine.meta.shard_time = hlc_from_ms(leaderless_clock_now_ms(shards));
     if (op_has(request->request.op, COMMAND_COUNTS)) {
-        counting_begin(copies->router, &copy->machine, request);
+        counting_begin(shards->router, &replica->machine, request);
         return;
     }
     struct buf reply = {0};
-    const int err = machine_read(&copy->machine, &request->request, &reply);
-    request_finish(copies->router, request, buf_bytes(&reply));
+    const int err = machine_read(&replica->machine, &request->request, &reply);
+    request_finish(shards->router, request, buf_bytes(&reply));
     buf_deinit(&reply);
-    node_judge_read(copies->ctx, err);
+    node_judge_read(shards->ctx, err);
 }
 
 static bool needs_round(const struct node_context *ctx, const struct node_request *request)
@@ -364,73 +364,75 @@ static bool needs_round(const struct node_context *ctx, const struct node_reques
 
 /* A SCAN at LEVEL_LOCAL is the question of a round to one replica (round_scan.c), which answers
  * with what it has, even while it is filled. Nobody can answer in its place. */
-static void take_scan_of_replica(struct copies *copies,
+static void take_scan_of_replica(struct leaderless_shards *shards,
                                  struct node_request *request,
-                                 struct copy *copy)
+                                 struct leaderless_replica *replica)
 {
-    const bool is_mine = request_is_remote(request) || request->only_to == copies->ctx->self;
-    if (is_mine && copy != NULL && copies_may_run(copies)) {
-        rounds_read_here(copy, request);
+    const bool is_mine = request_is_remote(request) || request->only_to == shards->ctx->self;
+    if (is_mine && replica != NULL && leaderless_shards_may_run(shards)) {
+        rounds_read_here(replica, request);
     } else if (is_mine || request->forwarded_to != NODE_NONE ||
-               !forward_send(copies->router, request, request->only_to)) {
-        request_refuse(copies->router, request, "TRYAGAIN", "the replica has gone");
+               !forward_send(shards->router, request, request->only_to)) {
+        request_refuse(shards->router, request, "TRYAGAIN", "the replica has gone");
     }
 }
 
-void rounds_take(struct copies *copies, struct copy *copy, struct node_request *request)
+void rounds_take(struct leaderless_shards *shards,
+                 struct leaderless_replica *replica,
+                 struct node_request *request)
 {
     if (request->request.op == OP_SCAN && request->request.level == LEVEL_LOCAL &&
         (request->only_to != NODE_NONE || request_is_remote(request))) {
-        take_scan_of_replica(copies, request, copy);
+        take_scan_of_replica(shards, request, replica);
         return;
     }
-    if (cluster_map_shard(copies->ctx->view.map, request->group) == NULL &&
+    if (cluster_map_shard(shards->ctx->view.map, request->group) == NULL &&
         !request_is_remote(request)) {
-        request_regroup(copies->router, request); /* Its keyspace has other shards now. */
+        request_regroup(shards->router, request); /* Its keyspace has other shards now. */
         return;
     }
     const bool is_feed = request->request.op == OP_CHANGES;
-    if (is_feed && copy_feed_forward(copies, request)) {
+    if (is_feed && leaderless_feed_forward(shards, request)) {
         return;
     }
-    if (copy != NULL && copy_may_serve(copy)) {
+    if (replica != NULL && leaderless_replica_may_serve(replica)) {
         if (is_feed) {
-            copy_feed_read(copy, request);
+            leaderless_feed_read(replica, request);
         } else if (op_writes(request->request.op) &&
-                   !admission_takes_write(copies->router, request)) {
+                   !admission_takes_write(shards->router, request)) {
             return;
-        } else if (needs_round(copies->ctx, request)) {
-            go_on(round_new(copies, request));
+        } else if (needs_round(shards->ctx, request)) {
+            go_on(round_new(shards, request));
         } else {
-            rounds_read_here(copy, request);
+            rounds_read_here(replica, request);
         }
         return;
     }
     if (request_is_remote(request)) {
-        forward_reply_retry(copies->router, request);
+        forward_reply_retry(shards->router, request);
         return;
     }
-    const node_id to = copies_choose_replica(copies, request);
-    if (to == NODE_NONE || !forward_send(copies->router, request, to)) {
-        request_park(copies->router, request);
+    const node_id to = leaderless_choose_replica(shards, request);
+    if (to == NODE_NONE || !forward_send(shards->router, request, to)) {
+        request_park(shards->router, request);
     }
 }
 
-void round_expire(struct copies *copies, struct node_request *request)
+void round_expire(struct leaderless_shards *shards, struct node_request *request)
 {
     struct round *round = request->round;
-    const struct holders holders = copy_holders(copies, request->group);
+    const struct holders holders = leaderless_holders(shards, request->group);
     if (round->is_begun) {
         go_on(round); /* The rounds of core/leaderless know the same deadline. */
     } else if (round->token.map_version > holders.map_version) {
         round_refuse(round, "TRYAGAIN",
                      "this node has an older cluster map than the client has met; nothing was "
                      "done");
-    } else if (round_copy(round)->sealed != 0) {
+    } else if (round_replica(round)->life.sealed != 0) {
         round_refuse(round, "TRYAGAIN",
                      "the keyspace is about to have other shards, and one of its nodes does not "
                      "answer; nothing was done");
-    } else if (!round->is_write && copies->ctx->shared.memory.limit != 0) {
+    } else if (!round->is_write && shards->ctx->shared.memory.limit != 0) {
         round_refuse(round, "BUSY", "other reads held the memory for values for too long");
     } else if (round->past_stage == PAST_ASKING) {
         round_refuse(round, "NOREPLICAS",
@@ -444,9 +446,9 @@ void round_expire(struct copies *copies, struct node_request *request)
 
 /* ---- events ---- */
 
-static struct round *find(const struct copies *copies, uint64_t number)
+static struct round *find(const struct leaderless_shards *shards, uint64_t number)
 {
-    for (struct hash_entry *link = hash_table_chain(&copies->rounds->by_number, number);
+    for (struct hash_entry *link = hash_table_chain(&shards->rounds->by_number, number);
          link != NULL; link = link->next) {
         struct round *round = LIST_ITEM(link, struct round, id_link);
         if (round->number == number) {
@@ -456,32 +458,36 @@ static struct round *find(const struct copies *copies, uint64_t number)
     return NULL;
 }
 
-static void confirmed(struct copies *copies, uint64_t number, const struct write_confirm *confirm)
+static void confirmed(struct leaderless_shards *shards,
+                      uint64_t number,
+                      const struct write_confirm *confirm)
 {
-    struct round *round = find(copies, number);
+    struct round *round = find(shards, number);
     if (round != NULL && round->is_write && round->is_begun) {
         write_round_confirmed(&round->write, confirm);
         go_on(round);
     }
 }
 
-void rounds_written(struct copies *copies, const struct copy_entry *entry)
+void rounds_written(struct leaderless_shards *shards, const struct leaderless_entry *entry)
 {
-    struct round *round = find(copies, entry->answer_to.request);
-    const struct write_confirm confirm = {.node = copies->ctx->self,
-                                          .map_version = copies->ctx->view.map->version,
+    struct round *round = find(shards, entry->answer_to.request);
+    const struct write_confirm confirm = {.node = shards->ctx->self,
+                                          .map_version = shards->ctx->view.map->version,
                                           .dot = entry->dot};
     if (round != NULL) {
         round->has_replaced = entry->has_replaced;
     }
-    confirmed(copies, entry->answer_to.request, &confirm);
+    confirmed(shards, entry->answer_to.request, &confirm);
 }
 
-void rounds_confirmed(struct copies *copies, node_id from, const struct leaderless_message *message)
+void rounds_confirmed(struct leaderless_shards *shards,
+                      node_id from,
+                      const struct leaderless_message *message)
 {
     const struct write_confirm confirm = {
         .node = from, .map_version = message->map_version, .dot = message->dot};
-    confirmed(copies, message->request, &confirm);
+    confirmed(shards, message->request, &confirm);
 }
 
 /* Fibonacci hashing: stamps differ in their milliseconds or in their counter. */
@@ -492,13 +498,13 @@ static uint64_t hash_of_time(hlc_time time)
 
 void round_await_receipts(struct round *round)
 {
-    hash_link_add(&round->copies->rounds->by_time, &round->time_link,
+    hash_link_add(&round->shards->rounds->by_time, &round->time_link,
                   hash_of_time(round->write.dot.hlc));
 }
 
-static struct round *find_by_time(const struct copies *copies, hlc_time time)
+static struct round *find_by_time(const struct leaderless_shards *shards, hlc_time time)
 {
-    for (struct hash_entry *link = hash_table_chain(&copies->rounds->by_time, hash_of_time(time));
+    for (struct hash_entry *link = hash_table_chain(&shards->rounds->by_time, hash_of_time(time));
          link != NULL; link = link->next) {
         struct round *round = LIST_ITEM(link, struct round, time_link);
         if (round->write.dot.hlc == time) {
@@ -508,24 +514,26 @@ static struct round *find_by_time(const struct copies *copies, hlc_time time)
     return NULL;
 }
 
-void rounds_applied(struct copies *copies, node_id from, const struct leaderless_message *message)
+void rounds_applied(struct leaderless_shards *shards,
+                    node_id from,
+                    const struct leaderless_message *message)
 {
     struct reader r = reader_of(message->receipts);
     struct leaderless_receipt receipt;
     while (leaderless_receipt_next(&r, &receipt)) {
-        struct round *round = find_by_time(copies, receipt.time);
+        struct round *round = find_by_time(shards, receipt.time);
         if (round == NULL) {
             continue;
         }
         const struct write_confirm confirm = {.node = from,
                                               .map_version = message->map_version,
-                                              .dot = {receipt.time, copies->ctx->self}};
+                                              .dot = {receipt.time, shards->ctx->self}};
         write_round_confirmed(&round->write, &confirm);
         go_on(round);
     }
 }
 
-/* What is to be returned is not given up for what the key has become since. */
+/* Whether the answer holds the chosen version, which a later answer must not replace. */
 static bool is_chosen(const struct round *round, const struct payload *answer)
 {
     return round->read.is_chosen && answer != NULL &&
@@ -543,23 +551,26 @@ static void keep_answer(struct round *round, node_id from, struct bytes bytes, b
         const bool is_its = dot_compare(leaderless_record_dot(bytes), place->version.dot) == 0;
         if (is_its && (has_value || !place->has_value)) {
             drop_answer(round, i);
-            round->copies->rounds->answer_bytes += bytes.size;
+            round->shards->rounds->answer_bytes += bytes.size;
             round->answers[i] = payload_new(bytes.size);
             memcpy(round->answers[i]->data, bytes.data, bytes.size);
         }
     }
 }
 
-/* Written with a clock that was wrong. Nobody else takes it before its time has come, so no quorum
- * can hold it until then: whoever answers with it is no help, and others are asked. */
-static bool is_from_the_future(struct copies *copies, const struct version *version)
+/* Whether a wrong clock stamped the version. Other replicas refuse it until its time has come, so
+ * no quorum can hold it, and the round asks another replica. */
+static bool is_from_the_future(struct leaderless_shards *shards, const struct version *version)
 {
-    return hlc_to_ms(version->dot.hlc) > copies_earliest_ms(copies) + ORIGIN_CLOCK_DRIFT_MS;
+    return hlc_to_ms(version->dot.hlc) >
+           leaderless_clock_earliest_ms(shards) + ORIGIN_CLOCK_DRIFT_MS;
 }
 
-void rounds_answered(struct copies *copies, node_id from, const struct leaderless_message *message)
+void rounds_answered(struct leaderless_shards *shards,
+                     node_id from,
+                     const struct leaderless_message *message)
 {
-    struct round *round = find(copies, message->request);
+    struct round *round = find(shards, message->request);
     if (round != NULL && round->is_write) {
         round_take_past(round, from, message);
         go_on(round);
@@ -573,7 +584,7 @@ void rounds_answered(struct copies *copies, node_id from, const struct leaderles
         const int err = leaderless_record_decode(message->record, &record);
         Q_CHECK(err == Q_OK); /* The message was decoded. */
     }
-    if (round->level >= LEADERLESS_QUORUM && is_from_the_future(copies, &record.version)) {
+    if (round->level >= LEADERLESS_QUORUM && is_from_the_future(shards, &record.version)) {
         return;
     }
     struct cells cells = {0};
@@ -595,9 +606,9 @@ void rounds_answered(struct copies *copies, node_id from, const struct leaderles
     go_on(round);
 }
 
-void rounds_leave(struct copies *copies, group_id group, uint64_t sealed)
+void rounds_leave(struct leaderless_shards *shards, group_id group, uint64_t sealed)
 {
-    struct rounds *rounds = copies->rounds;
+    struct rounds *rounds = shards->rounds;
     struct list left;
     list_init(&left);
     struct list *link = rounds->open.next;
@@ -619,18 +630,18 @@ void rounds_leave(struct copies *copies, group_id group, uint64_t sealed)
 
 /* ---- time ---- */
 
-void rounds_hurry(struct copies *copies)
+void rounds_hurry(struct leaderless_shards *shards)
 {
-    copies->rounds->look_at_ms = copies->ctx->now_ms;
+    shards->rounds->look_at_ms = shards->ctx->now_ms;
 }
 
-void rounds_turn(struct copies *copies)
+void rounds_turn(struct leaderless_shards *shards)
 {
-    struct rounds *rounds = copies->rounds;
-    if (copies->ctx->now_ms < rounds->look_at_ms) {
+    struct rounds *rounds = shards->rounds;
+    if (shards->ctx->now_ms < rounds->look_at_ms) {
         return;
     }
-    /* Moved aside first: who goes on waiting comes to the same list again. */
+    /* The list is detached first, because a round that still waits joins it again. */
     struct list due;
     list_init(&due);
     struct list *link = list_first(&rounds->open);
@@ -646,10 +657,10 @@ void rounds_turn(struct copies *copies)
         go_on(LIST_ITEM(link, struct round, link));
         link = list_first(&due);
     }
-    rounds->look_at_ms = list_is_empty(&rounds->open) ? UINT64_MAX : copies->ctx->now_ms + LOOK_MS;
+    rounds->look_at_ms = list_is_empty(&rounds->open) ? UINT64_MAX : shards->ctx->now_ms + LOOK_MS;
 }
 
-uint64_t rounds_deadline(const struct copies *copies)
+uint64_t rounds_deadline(const struct leaderless_shards *shards)
 {
-    return copies->rounds->look_at_ms;
+    return shards->rounds->look_at_ms;
 }

@@ -19,6 +19,8 @@
 #define KEY_MEMORY 160
 /* Before a waiter whose shard did not answer looks for it again. */
 #define PLACE_PAUSE_MS 50
+/* How often a grant is given back while an earlier key has an element for another waiter. */
+#define DEFERRALS_MAX 64
 
 static size_t memory_of(const struct waiter *waiter)
 {
@@ -189,6 +191,26 @@ static void take_place(struct waiter *waiter)
     }
 }
 
+static bool pops_first_key(const struct waiter *waiter)
+{
+    const int64_t kind = waiter->blocking.condition.a;
+    return kind == WAIT_LIST || kind == WAIT_SORTED_SET;
+}
+
+/* The transaction that filled this key may have filled an earlier one in a shard that commits
+ * later. A read of the earlier keys waits for that. */
+static void use_grant(struct waiter *parent, size_t key)
+{
+    if (key == 0 || parent->is_overdue || !pops_first_key(parent)) {
+        attempt(parent, (uint32_t)key);
+        return;
+    }
+    struct request read = parent->blocking.condition;
+    read.arg_count = 2 * key;
+    parent->is_looking = true;
+    send_step(parent, WAITER_TRYING, read);
+}
+
 /* A child is TRYING while it has a grant. True: an attempt for one of them has begun. */
 static bool take_next_grant(struct waiter *parent)
 {
@@ -200,7 +222,7 @@ static bool take_next_grant(struct waiter *parent)
         struct waiter *child = &parent->children[i];
         if (child->state == WAITER_TRYING) {
             parent->granted = child;
-            attempt(parent, (uint32_t)i);
+            use_grant(parent, i);
             return true;
         }
         if (child->is_new) {
@@ -283,8 +305,7 @@ static void add_children(struct waiter *parent)
         list_init(&child->link);
         hash_link_add(&waits->waiters, &child->id_link, child->id);
     }
-    const int64_t kind = parent->blocking.condition.a;
-    parent->must_try_all = parent->is_new && (kind == WAIT_LIST || kind == WAIT_SORTED_SET);
+    parent->must_try_all = parent->is_new && pops_first_key(parent);
     if (parent->is_new) {
         attempt(parent, 0);
     } else {
@@ -351,6 +372,20 @@ static void take_nothing(struct waiter *waiter)
     }
 }
 
+/* An element of an earlier key is granted either to this waiter, or to one that came before it. */
+static void take_look(struct waiter *parent, struct bytes reply)
+{
+    if (buf_size(&parent->last_reply) > 0) {
+        finish(parent, buf_bytes(&parent->last_reply));
+    } else if (!condition_holds(reply)) {
+        attempt(parent, (uint32_t)(parent->granted - parent->children));
+    } else if (++parent->deferrals % DEFERRALS_MAX == 0) {
+        attempt(parent, WAIT_ALL_KEYS);
+    } else {
+        go_on_waiting(parent);
+    }
+}
+
 static void on_step(struct node_request *step, struct bytes reply)
 {
     struct waiter *waiter = step->owner;
@@ -358,6 +393,8 @@ static void on_step(struct node_request *step, struct bytes reply)
     request->group = step->group;
     request->forwarded_to = step->forwarded_to;
     const bool has_failed = reply_outcome_of(reply) != REPLY_OUTCOME_DONE;
+    const bool has_looked = waiter->is_looking;
+    waiter->is_looking = false;
     if (waiter->parent != NULL && has_failed && waiter->parent->state != WAITER_TRYING &&
         !can_outlast(waiter->parent, reply)) {
         finish(waiter->parent, reply);
@@ -372,6 +409,8 @@ static void on_step(struct node_request *step, struct bytes reply)
                "the stream key or consumer group this client was blocked on no longer exists");
     } else if (has_failed) {
         finish(waiter, reply);
+    } else if (has_looked) {
+        take_look(waiter, reply);
     } else if (waiter->state == WAITER_LOCATING) {
         take_location(waiter, reply);
     } else if (waiter->state == WAITER_CHECKING) {

@@ -58,6 +58,8 @@ struct waiter {
     uint64_t began_ms;
     struct timer timer;
     enum waiter_state state;
+    uint8_t deferrals; /* Grants that a parent has given back in favour of an earlier key. */
+    bool is_looking;   /* A parent that is TRYING reads the keys before the granted one. */
     bool must_try_all; /* A parent that has tried its first key only. */
     bool is_new;       /* No leader has queued or granted it so far. */
     bool is_blocked;   /* The client's request has been told so. */

@@ -1,14 +1,16 @@
 #include "node/router/cross_shard/adapter.h"
 
 #include "base/hash.h"
+#include "base/inline.h"
 #include "base/os/heap.h"
+#include "db/cross_shard/workspace_group.h"
 #include "db/flush.h"
 #include "db/transaction.h"
 #include "node/context/context.h"
 #include "node/context/payload.h"
 #include "node/links/cluster_clock.h"
 #include "node/raft/groups.h"
-#include "node/router/cross_shard/coordinator.h"
+#include "node/router/cross_shard/grouping.h"
 #include "node/router/cross_shard/pause.h"
 #include "node/router/cross_shard/recovery.h"
 #include "node/router/private.h"
@@ -23,12 +25,15 @@
 #define PAUSED_TRIES_MAX 14
 /* Keys share gates by their hash. */
 #define GATE_COUNT 1024
+/* Writes to single shards that a group takes between two transactions of a pipeline. */
+#define PIPELINE_GAP_MAX 16
 
 struct cross_shard {
     struct router *router;
     struct cross_shard_host host;
     struct key_history history;
     struct coordinator *coordinator; /* Owned. */
+    struct grouping *grouping;       /* Owned. */
     bool is_stopping;
     struct lock_recovery recovery;
     struct workspace_scratch scratch;
@@ -118,6 +123,12 @@ static uint64_t map_version(void *context)
     return router->ctx->view.map->version;
 }
 
+static bool grants_at_release(void *context)
+{
+    const struct router *router = context;
+    return node_has_version(router->ctx, CLUSTER_VERSION_4);
+}
+
 static const struct cluster_keyspace *keyspace(void *context, keyspace_id id)
 {
     struct router *router = context;
@@ -168,11 +179,18 @@ static bool run(void *context, keyspace_id id, struct workspace *workspace, enum
             meter_lower(workspace->shards_memory_max,
                         memory_limit_of_shard(router->groups, workspace->shards[i]->group));
     }
-    if (workspace->has_script) {
-        return scripting_run_in(router, id, workspace, scratch, out);
+    workspace->has_version_4 = node_has_version(router->ctx, CLUSTER_VERSION_4);
+    workspace->has_tiny_parts = router->ctx->options.purge_max > 0;
+    if (!workspace->has_script) {
+        struct evaluation evaluation = {0};
+        *out = workspace_run(workspace, &evaluation, scratch);
+    } else if (!scripting_run_in(router, id, workspace, scratch, out)) {
+        return false;
     }
-    struct evaluation evaluation = {0};
-    *out = workspace_run(workspace, &evaluation, scratch);
+    if (workspace->group != NULL && workspace->group->must_rerun) {
+        workspace->group->must_rerun = false;
+        return false;
+    }
     return true;
 }
 
@@ -221,6 +239,8 @@ static bool may_have_changed(void *context, group_id group, struct bytes list, b
 
 /* ---- life cycle ---- */
 
+static const struct pipeline_source *pipeline_source(void);
+
 struct cross_shard *cross_shard_new(struct router *router)
 {
     struct cross_shard *cross_shard = heap_alloc(sizeof *cross_shard);
@@ -237,6 +257,7 @@ struct cross_shard *cross_shard_new(struct router *router)
         .process = process,
         .send = send,
         .map_version = map_version,
+        .grants_at_release = grants_at_release,
         .keyspace = keyspace,
         .locate = locate,
         .next_shard = next_shard,
@@ -252,6 +273,8 @@ struct cross_shard *cross_shard_new(struct router *router)
                                                 .note_conflict = key_stats_note_conflict};
     router->ctx->shared.history = &cross_shard->history;
     cross_shard->coordinator = coordinator_new(&cross_shard->host);
+    cross_shard->grouping =
+        grouping_new(cross_shard->coordinator, &cross_shard->host, pipeline_source());
     cross_shard->recovery.host = &cross_shard->host;
     return cross_shard;
 }
@@ -259,12 +282,15 @@ struct cross_shard *cross_shard_new(struct router *router)
 void cross_shard_stop(struct cross_shard *cross_shard)
 {
     cross_shard->is_stopping = true;
+    grouping_stop(cross_shard->grouping);
     coordinator_stop(cross_shard->coordinator);
 }
 
 void cross_shard_free(struct cross_shard *cross_shard)
 {
+    cross_shard_stop(cross_shard);
     coordinator_free(cross_shard->coordinator);
+    grouping_free(cross_shard->grouping);
     workspace_scratch_deinit(&cross_shard->scratch);
     heap_free(cross_shard);
 }
@@ -272,6 +298,7 @@ void cross_shard_free(struct cross_shard *cross_shard)
 void cross_shard_turn(struct cross_shard *cross_shard)
 {
     if (cross_shard_deadline(cross_shard) <= cross_shard->router->ctx->now_ms) {
+        grouping_turn(cross_shard->grouping);
         coordinator_turn(cross_shard->coordinator);
         lock_recovery_turn(&cross_shard->recovery);
     }
@@ -281,7 +308,15 @@ uint64_t cross_shard_deadline(const struct cross_shard *cross_shard)
 {
     const uint64_t step_ms = coordinator_deadline(cross_shard->coordinator);
     const uint64_t look_ms = lock_recovery_deadline(&cross_shard->recovery);
-    return step_ms < look_ms ? step_ms : look_ms;
+    const uint64_t start_ms = grouping_deadline(cross_shard->grouping);
+    const uint64_t due_ms = step_ms < look_ms ? step_ms : look_ms;
+    return start_ms < due_ms ? start_ms : due_ms;
+}
+
+void cross_shard_check(const struct cross_shard *cross_shard)
+{
+    coordinator_check(cross_shard->coordinator);
+    grouping_check(cross_shard->grouping);
 }
 
 void cross_shard_watch(struct cross_shard *cross_shard)
@@ -294,6 +329,7 @@ struct cross_shard_stats node_cross_shard_stats(const struct router *router)
     const struct cross_shard *cross_shard = router->cross_shard;
     struct cross_shard_stats stats = *coordinator_stats(cross_shard->coordinator);
     stats.recovered = cross_shard->recovery.count;
+    grouping_add_stats(cross_shard->grouping, &stats);
     return stats;
 }
 
@@ -378,7 +414,8 @@ bool cross_shard_can_take(const struct node_context *ctx, const struct node_requ
            node_keyspace(ctx, request->request.keyspace) != NULL;
 }
 
-/* Whatever a lock can turn away may queue for it, also WATCH and a part of a split request. */
+/* Whatever a lock can turn away may queue for it, also WATCH and a part of a split request. From
+ * cluster version 4 on, it stays in its shard instead (reservations.h). */
 bool cross_shard_takes_over(struct cross_shard *cross_shard,
                             const struct node_request *request,
                             const struct reply_elsewhere *elsewhere)
@@ -390,7 +427,8 @@ bool cross_shard_takes_over(struct cross_shard *cross_shard,
     const bool waits_for_shard =
         elsewhere->cause == ELSEWHERE_PAUSED && request->turned_away >= PAUSED_TRIES_MAX &&
         keyspace_crosses_shards(ctx, node_keyspace(ctx, request->request.keyspace));
-    if (!(waits_for_key || waits_for_shard) || stays_split(&request->request)) {
+    if (!(waits_for_key || waits_for_shard) || stays_split(&request->request) ||
+        grants_at_release(cross_shard->router)) {
         return elsewhere->cause == ELSEWHERE_SPANS;
     }
     const uint64_t hash = waits_for_shard ? 0 : hash_bytes(request_first_key(&request->request));
@@ -425,6 +463,7 @@ static void transaction_done(void *owner, const struct transaction_end *end)
     request->version = (struct dot){end->version, ORIGIN_RAFT};
     request->refused =
         is_lost_read || (end->outcome == TRANSACTION_REFUSED && !request->maybe_executed);
+    request_body_release(request);
     lanes_end_transaction(router, request, reply_outcome_of(reply));
     request->done(request, reply);
     buf_deinit(&error);
@@ -438,15 +477,53 @@ static uint32_t transaction_paused(void *router, void *owner)
     return request->extended_ms - before_ms;
 }
 
+static uint32_t transaction_advanced(void *router, void *request)
+{
+    return request_advance_in_queue(router, request);
+}
+
 static void transaction_stamped(void *owner, group_id shard, hlc_time version)
 {
     struct node_request *request = owner;
     request->stamped(request, shard, version);
 }
 
-static void cancel_transaction(void *coordinator, struct node_request *request)
+static struct member_order order_of(const struct node_context *ctx, struct node_request *request)
 {
-    coordinator_cancel(coordinator, request);
+    const struct bytes encoded = payload_bytes(request_body_payload(request));
+    return (struct member_order){
+        .order = {.keyspace = node_keyspace(ctx, request->request.keyspace)->id,
+                  .request = encoded,
+                  .request_id = request->request.request_id,
+                  .deadline_ms = request->deadline_ms,
+                  .waited_ms = request->turned_away >= LOCKED_TRIES_MAX ? WAITED_MS : 0,
+                  .token = request->token,
+                  .done = transaction_done,
+                  .paused = transaction_paused,
+                  .advanced = transaction_advanced,
+                  .stamped = request->stamped != NULL ? transaction_stamped : NULL,
+                  .owner = request},
+        .decoded = &request->request,
+        .renewal_ms = request->timeout_ms == 0 ? ctx->options.request_timeout_ms : 0,
+        .has_undeclared_keys = request->turned_away > 0};
+}
+
+/* A short timeout would cut the time of the other members. HTTP shows the version of each write to
+ * a single key. */
+static bool may_be_member(const struct node_context *ctx, const struct node_request *request)
+{
+    const struct pipeline *pipeline = request->pipeline;
+    const bool shows_version =
+        pipeline == NULL || pipeline->shows_versions || pipeline->keeps_writes;
+    return node_has_version(ctx, CLUSTER_VERSION_4) && !request->is_part &&
+           !(shows_version && request_takes_version(&request->request)) &&
+           (request->timeout_ms == 0 || request->timeout_ms >= ctx->options.request_timeout_ms / 2);
+}
+
+static bool is_full(const struct cross_shard *cross_shard)
+{
+    return coordinator_bytes(cross_shard->coordinator) + grouping_bytes(cross_shard->grouping) >
+           WAITING_BYTES_MAX;
 }
 
 void cross_shard_take(struct cross_shard *cross_shard, struct node_request *request)
@@ -459,7 +536,7 @@ void cross_shard_take(struct cross_shard *cross_shard, struct node_request *requ
         request_refuse(router, request, "CLUSTERDOWN", "this node is stopping; nothing was done");
         return;
     }
-    if (coordinator_bytes(cross_shard->coordinator) > WAITING_BYTES_MAX) {
+    if (is_full(cross_shard)) {
         request_refuse(router, request, "BUSY", "too many transactions are in flight on this node");
         return;
     }
@@ -467,21 +544,98 @@ void cross_shard_take(struct cross_shard *cross_shard, struct node_request *requ
         request_refuse(router, request, "ERR", "this request is malformed; nothing was done");
         return;
     }
-    coordinator_begin(cross_shard->coordinator,
-                      &(struct transaction_order){
-                          .keyspace = node_keyspace(router->ctx, request->request.keyspace)->id,
-                          .request = payload_bytes(request_body_payload(request)),
-                          .request_id = request->request.request_id,
-                          .deadline_ms = request->deadline_ms,
-                          .waited_ms = request->turned_away >= LOCKED_TRIES_MAX ? WAITED_MS : 0,
-                          .token = request->token,
-                          .gate = gate,
-                          .done = transaction_done,
-                          .paused = transaction_paused,
-                          .stamped = request->stamped != NULL ? transaction_stamped : NULL,
-                          .owner = request});
-    request_unlink(router, request);
-    request_scatter(request, cross_shard->coordinator, cancel_transaction);
+    struct member_order order = order_of(router->ctx, request);
+    struct member *member = gate == NULL && may_be_member(router->ctx, request)
+                                ? grouping_begin(cross_shard->grouping, &order)
+                                : NULL;
+    if (member == NULL) {
+        order.order.gate = gate;
+        coordinator_begin(cross_shard->coordinator, &order.order);
+    }
+    request_enter_transaction(router, request, member);
+    request_body_release(request);
+}
+
+Q_NOINLINE void cross_shard_route(struct router *router, struct node_request *request)
+{
+    const struct node_context *ctx = router->ctx;
+    if (lanes_take_back(router, request)) {
+        return;
+    }
+    if (view_placement(&ctx->view, request->request.keyspace) == NULL) {
+        request_refuse_gone(router, request);
+    } else if (!ctx->booted) {
+        request->turned_away++; /* Until the cluster's version is known. */
+        request_wait_a_moment(router, request);
+    } else if (cross_shard_can_take(ctx, request)) {
+        cross_shard_take(router->cross_shard, request);
+    } else if (cross_shard_is_only_way(ctx, &request->request)) {
+        request_refuse(router, request, "ERR",
+                       "with several shards this needs cluster version 3: run `quorate upgrade "
+                       "finalize` first; nothing was done");
+    } else {
+        request_regroup(router, request);
+    }
+}
+
+void cross_shard_cancel(struct cross_shard *cross_shard, struct node_request *request)
+{
+    request_move(request, REQUEST_DONE);
+    request_body_release(request);
+    if (request->member != NULL) {
+        grouping_cancel(cross_shard->grouping, request->member);
+    } else {
+        coordinator_cancel(cross_shard->coordinator, request);
+    }
+}
+
+/* ---- pipelines ---- */
+
+/* A write to one shard is cheaper outside a transaction, unless it stands between two. A script
+ * behind a transaction is likely to cross shards too. */
+static bool leads_to_transaction(const struct node_request *request)
+{
+    for (size_t i = 0; i <= PIPELINE_GAP_MAX && request != NULL; i++) {
+        if (request->group == GROUP_SEVERAL || request->request.op == OP_SCRIPT) {
+            return true;
+        }
+        request = request_is_write(request) ? lanes_successor(request) : NULL;
+    }
+    return false;
+}
+
+static bool peek_follower(void *context, void *owner, struct member_order *out_next)
+{
+    const struct router *router = context;
+    const struct node_context *ctx = router->ctx;
+    const struct node_request *request = owner;
+    struct node_request *next = lanes_successor(request);
+    if (next == NULL || next->order.starts_alone ||
+        next->request.keyspace != request->request.keyspace || !leads_to_transaction(next) ||
+        !may_be_member(ctx, next) || !cross_shard_can_take(ctx, next) ||
+        is_full(router->cross_shard) || !request_is_well_formed(&next->request, ctx->args)) {
+        return false;
+    }
+    *out_next = order_of(ctx, next);
+    return true;
+}
+
+static void take_follower(void *router, void *request, struct member *member)
+{
+    request_enter_transaction(router, request, member);
+}
+
+static void give_back_follower(void *router, void *owner, bool may_follow_again)
+{
+    struct node_request *request = owner;
+    request->order.starts_alone = !may_follow_again;
+    lanes_hold_again(router, request);
+}
+
+static const struct pipeline_source *pipeline_source(void)
+{
+    static const struct pipeline_source SOURCE = {peek_follower, take_follower, give_back_follower};
+    return &SOURCE;
 }
 
 /* ---- pauses ---- */

@@ -18,6 +18,8 @@ void cross_shard_stop(struct cross_shard *cross_shard);
 void cross_shard_free(struct cross_shard *cross_shard);
 void cross_shard_turn(struct cross_shard *cross_shard);
 uint64_t cross_shard_deadline(const struct cross_shard *cross_shard);
+/* Asserts the invariants of the coordinator and of its groups. */
+void cross_shard_check(const struct cross_shard *cross_shard);
 /* A replica that has rows of transactions has applied entries. */
 void cross_shard_watch(struct cross_shard *cross_shard);
 
@@ -34,5 +36,9 @@ bool cross_shard_takes_over(struct cross_shard *cross_shard,
 bool cross_shard_can_take(const struct node_context *ctx, const struct node_request *request);
 /* Runs it. It is in no list but `deadlines`, and keeps its place in its pipeline. */
 void cross_shard_take(struct cross_shard *cross_shard, struct node_request *request);
+/* Routes a request of GROUP_SEVERAL. Before cluster version 3 it is split or refused. */
+void cross_shard_route(struct router *router, struct node_request *request);
+/* Ends a TRANSACTING request without a reply. */
+void cross_shard_cancel(struct cross_shard *cross_shard, struct node_request *request);
 
 #endif

@@ -1,7 +1,16 @@
 /* The requests that a transaction sends to its shards, and what their answers mean for it. */
+#include "db/cross_shard/workspace_group.h"
 #include "node/router/cross_shard/coordination.h"
 
 #include <stdio.h>
+
+/* A transfer asks for so many times the usual patience: an abort would lose all its parts. */
+#define TRANSFER_PATIENCE_FACTOR 2
+/* Parts grow while a step takes less than this share of the usual patience, and shrink beyond all
+ * of it. A lower bound would mistake latency for a lack of bandwidth. */
+#define QUICK_STEP_SHARE 3
+/* They also shrink unless the node has room for so many copies. */
+#define PART_COPIES 16
 
 typedef void (*answer_fn)(void *owner, void *detail, const struct call_result *result);
 
@@ -111,12 +120,7 @@ static void take_setback(struct coordination *transaction,
         transaction->unreached = shard->group;
         conclude(transaction, VERDICT_UNREACHED);
     } else if (result->answer == ANSWER_WAIT) {
-        const uint32_t ahead = read_u32(&r);
-        transaction->ahead = ahead > transaction->ahead ? ahead : transaction->ahead;
-        struct transaction_order *order = &transaction->order;
-        if (read_u8(&r) == 1 && order->done != NULL && order->paused != NULL) {
-            order->deadline_ms += order->paused(host->context, order->owner);
-        }
+        queue_note_place(transaction, shard, result->rest);
         workspace_unload(&transaction->workspace, shard);
         conclude(transaction, VERDICT_WAIT);
     } else if (result->answer == ANSWER_MOVED) {
@@ -138,6 +142,23 @@ static bool is_ok(const struct call_result *result)
     return result->outcome == CALL_ANSWERED && result->answer == ANSWER_OK;
 }
 
+/* False after noting in the transaction why the answer is not taken. */
+static bool may_load(struct coordination *transaction,
+                     struct workspace_shard *shard,
+                     const struct call_result *result)
+{
+    if (!is_ok(result)) {
+        take_setback(transaction, shard, result);
+    } else if (workspace_is_too_big(&transaction->workspace)) {
+        coordination_fail_too_big(transaction);
+    } else if (!coordination_has_room(transaction, result->rest.size)) {
+        conclude(transaction, VERDICT_RESTART);
+    } else {
+        return true;
+    }
+    return false;
+}
+
 typedef bool (*load_fn)(struct workspace *, struct workspace_shard *, struct bytes answer);
 
 static void take_answer(struct coordination *transaction,
@@ -145,45 +166,69 @@ static void take_answer(struct coordination *transaction,
                         const struct call_result *result,
                         load_fn load)
 {
-    struct workspace *workspace = &transaction->workspace;
-    if (!is_ok(result)) {
-        take_setback(transaction, shard, result);
-    } else if (workspace_is_too_big(workspace)) {
-        coordination_fail_too_big(transaction);
-    } else if (!coordination_has_room(transaction, result->rest.size) ||
-               !load(workspace, shard, result->rest)) {
+    if (may_load(transaction, shard, result) &&
+        !load(&transaction->workspace, shard, result->rest)) {
         conclude(transaction, VERDICT_RESTART);
     }
     coordination_answered(transaction);
 }
 
-static void rows_answered(void *owner, void *shard, const struct call_result *result)
+void call_take_rows(void *transaction, void *shard, const struct call_result *result)
 {
-    take_answer(owner, shard, result, workspace_load);
+    take_answer(transaction, shard, result, workspace_load);
+}
+
+/* `lock` is a LOCK, whose arguments are set here. From cluster version 4 on it is sent as an
+ * ACQUIRE. */
+static void send_lock(struct coordination *transaction,
+                      struct workspace_shard *shard,
+                      struct request lock,
+                      struct bytes keys,
+                      answer_fn done)
+{
+    struct coordinator *coordinator = transaction->coordinator;
+    struct buf *head = begin_head(transaction);
+    lock_head_write(head, &transaction->head);
+    struct bytes args[] = {buf_bytes(head), keys, keys};
+    lock.args = args;
+    lock.arg_count = 2;
+    if (transaction->awaits_grants) {
+        const size_t head_size = buf_size(head);
+        buf_append_uint(head, shard->lock.needs_round ? ACQUIRE_YIELDS : 0, 1);
+        sharing_choose(&transaction->shared, &coordinator->uses, shard->group, keys, head);
+        args[0] = bytes_of(buf_bytes(head).data, head_size);
+        args[1] = bytes_of(args[0].data + head_size, buf_size(head) - head_size);
+        lock.op = lock.op == OP_LOCK ? OP_ACQUIRE : OP_ACQUIRE_TO_FREE;
+        lock.arg_count = 3;
+        shard->lock.round = transaction->head.round;
+        shard->lock.asked_ms = coordinator->host->now_ms(coordinator->host->context);
+        shard->lock.needs_round = false;
+    }
+    transaction->may_hold_locks = true;
+    send(transaction, shard, &lock, done);
 }
 
 void call_for_rows(struct coordination *transaction, struct workspace_shard *shard)
 {
     const struct workspace *workspace = &transaction->workspace;
-    struct buf *head = begin_head(transaction);
-    struct buf *keys = begin_body(transaction);
-    lock_head_write(head, &transaction->head);
-    workspace_missing_keys(shard, keys);
-    if (buf_size(keys) > CROSS_SHARD_MESSAGE_MAX) {
+    struct buf *body = begin_body(transaction);
+    workspace_missing_keys(shard, body);
+    const struct bytes keys = buf_bytes(body);
+    if (keys.size > CROSS_SHARD_MESSAGE_MAX) {
         coordination_fail(transaction, "TOOBIG", "the keys of the transaction exceed 36 MiB");
         return;
     }
-    const struct bytes args[] = {buf_bytes(head), buf_bytes(keys)};
-    const bool locks = transaction->takes_locks;
-    const enum op lock = workspace->adds_data ? OP_LOCK : OP_LOCK_TO_FREE;
-    transaction->may_hold_locks |= locks;
-    send(transaction, shard,
-         &(struct request){.op = locks ? lock : OP_READ_KEYS,
-                           .a = workspace->detail,
-                           .request_id = buf_bytes(&transaction->request_id),
-                           .args = locks ? args : args + 1,
-                           .arg_count = locks ? 2 : 1},
-         rows_answered);
+    struct request request = {.op = OP_READ_KEYS,
+                              .a = workspace->detail,
+                              .request_id = buf_bytes(&transaction->request_id),
+                              .args = &keys,
+                              .arg_count = 1};
+    if (transaction->takes_locks) {
+        request.op = workspace->adds_data ? OP_LOCK : OP_LOCK_TO_FREE;
+        send_lock(transaction, shard, request, keys, call_take_rows);
+    } else {
+        send(transaction, shard, &request, call_take_rows);
+    }
 }
 
 static void renewal_answered(void *owner, void *detail, const struct call_result *result)
@@ -202,49 +247,32 @@ static void renewal_answered(void *owner, void *detail, const struct call_result
 
 void call_to_renew(struct coordination *transaction, struct workspace_shard *shard)
 {
-    struct buf *head = begin_head(transaction);
-    lock_head_write(head, &transaction->head);
-    const struct bytes args[] = {buf_bytes(head), bytes_of_text("")};
     if (shard->is_loaded) {
-        send(transaction, shard,
-             &(struct request){.op = OP_LOCK_TO_FREE,
-                               .a = transaction->workspace.detail,
-                               .args = args,
-                               .arg_count = 2},
-             renewal_answered);
+        send_lock(transaction, shard,
+                  (struct request){.op = OP_LOCK_TO_FREE, .a = transaction->workspace.detail},
+                  bytes_of_text(""), renewal_answered);
     }
 }
 
-static void pages_answered(void *owner, void *shard, const struct call_result *result)
-{
-    take_answer(owner, shard, result, workspace_load_pages);
-}
-
-/* Without the answer, a later run asks for what it needs. */
-static void prefetch_answered(void *owner, void *key, const struct call_result *result)
+static void pages_answered(void *owner, void *key, const struct call_result *result)
 {
     struct coordination *transaction = owner;
-    if (is_ok(result) && coordination_has_room(transaction, result->rest.size) &&
-        !workspace_load_prefetch(key, result->rest)) {
+    if (may_load(transaction, workspace_key_shard(key), result) &&
+        !workspace_load_pages(&transaction->workspace, key, result->rest)) {
         conclude(transaction, VERDICT_RESTART);
     }
     coordination_answered(transaction);
 }
 
-void call_for_pages(struct coordination *transaction)
+void call_for_pages(struct coordination *transaction, struct workspace_shard *shard)
 {
-    struct request request;
-    struct bytes args[2];
-    struct workspace_shard *shard =
-        workspace_ask_pages(&transaction->workspace, &request, args, begin_body(transaction));
-    send(transaction, shard, &request, pages_answered);
-    for (;;) {
-        struct workspace_key *key = workspace_ask_prefetch(&transaction->workspace, &request, args,
-                                                           begin_body(transaction));
-        if (key == NULL) {
-            return;
-        }
-        send_with_detail(transaction, workspace_key_shard(key), &request, prefetch_answered, key);
+    for (struct workspace_key *next = shard->wanting; next != NULL;) {
+        struct workspace_key *key = next;
+        struct request request;
+        struct bytes args[2];
+        next = workspace_ask_pages(&transaction->workspace, key, &request, args,
+                                   begin_body(transaction));
+        send_with_detail(transaction, shard, &request, pages_answered, key);
     }
 }
 
@@ -297,10 +325,125 @@ void call_to_validate(struct coordination *transaction, struct workspace_shard *
     send_validation(transaction, shard, (struct request){.a = (int64_t)earliest_ms});
 }
 
+static void ids_answered(void *owner, void *first, const struct call_result *result)
+{
+    struct coordination *transaction = owner;
+    if (!is_ok(result)) {
+        take_setback(transaction, member_id_shard(first), result);
+    } else if (workspace_is_too_big(&transaction->workspace)) {
+        coordination_fail_too_big(transaction);
+    } else if (!workspace_load_ids(first, result->rest)) {
+        conclude(transaction, VERDICT_RESTART);
+    }
+    coordination_answered(transaction);
+}
+
+static void call_for_ids(struct coordination *transaction, const struct workspace_shard *shard)
+{
+    for (size_t at = 0;;) {
+        struct request request;
+        struct bytes arg;
+        struct member_id *first = workspace_ask_ids(&transaction->workspace, shard, &at, &request,
+                                                    &arg, begin_body(transaction));
+        if (first == NULL) {
+            return;
+        }
+        send_with_detail(transaction, shard, &request, ids_answered, first);
+    }
+}
+
 void call_to_check_watches(struct coordination *transaction, struct workspace_shard *shard)
 {
+    call_for_ids(transaction, shard);
     workspace_ask_watches(&transaction->workspace, shard, begin_body(transaction));
     send_validation(transaction, shard, (struct request){.b = 1});
+}
+
+/* ---- transfers of large collections ---- */
+
+static uint64_t now_ms_of(const struct coordination *transaction)
+{
+    const struct cross_shard_host *host = transaction->coordinator->host;
+    return host->now_ms(host->context);
+}
+
+/* True if the answer is ANSWER_OK. Without an answer, the next step repeats the call. */
+static bool has_succeeded(struct coordination *transaction,
+                          struct workspace_shard *shard,
+                          const struct call_result *result)
+{
+    if (result->outcome == CALL_ANSWERED && result->answer == ANSWER_OK) {
+        return true;
+    }
+    if (result->outcome == CALL_ANSWERED || result->outcome == CALL_REFUSED) {
+        take_setback(transaction, shard, result);
+    }
+    return false;
+}
+
+static void part_answered(void *owner, void *shard, const struct call_result *result)
+{
+    struct coordination *transaction = owner;
+    if (has_succeeded(transaction, shard, result) &&
+        !workspace_load_part(&transaction->workspace, result->rest)) {
+        conclude(transaction, VERDICT_RESTART);
+    }
+    coordination_answered(transaction);
+}
+
+static void staging_answered(void *owner, void *shard, const struct call_result *result)
+{
+    struct coordination *transaction = owner;
+    if (has_succeeded(transaction, shard, result)) {
+        if (!workspace_note_staged(&transaction->workspace, result->rest)) {
+            conclude(transaction, VERDICT_RESTART);
+        }
+        const uint64_t now_ms = now_ms_of(transaction);
+        transaction->order.deadline_ms += now_ms - transaction->transfer.credited_ms;
+        transaction->transfer.credited_ms = now_ms;
+    }
+    coordination_answered(transaction);
+}
+
+static void pace(struct coordination *transaction)
+{
+    struct transfer_pace *pace = &transaction->transfer;
+    const uint64_t now_ms = now_ms_of(transaction);
+    const uint64_t took_ms = now_ms - pace->step_ms;
+    const uint32_t patience_ms = transaction->coordinator->host->patience_ms;
+    if (pace->attempt != transaction->head.id.number) {
+        pace->attempt = transaction->head.id.number;
+        pace->credited_ms = now_ms;
+        if (transaction->head.patience_ms < TRANSFER_PATIENCE_FACTOR * patience_ms) {
+            transaction->head.patience_ms = TRANSFER_PATIENCE_FACTOR * patience_ms;
+        }
+    } else if (took_ms > patience_ms ||
+               !coordination_has_room(transaction, PART_COPIES * transaction->row_bytes)) {
+        workspace_resize_parts(&transaction->workspace, false);
+    } else if (took_ms < patience_ms / QUICK_STEP_SHARE) {
+        workspace_resize_parts(&transaction->workspace, true);
+    }
+    pace->step_ms = now_ms;
+}
+
+void call_to_transfer(struct coordination *transaction)
+{
+    struct workspace *workspace = &transaction->workspace;
+    struct buf *room = &transaction->coordinator->head;
+    struct request request;
+    pace(transaction);
+    buf_clear(room);
+    attempt_id_write(room, transaction->head.id);
+    struct bytes args[2] = {buf_bytes(room)};
+    struct workspace_shard *shard = workspace_ask_to_stage(workspace, &request, args);
+    if (shard != NULL) {
+        send(transaction, shard, &request, staging_answered);
+    }
+    buf_clear(room);
+    shard = workspace_ask_part(workspace, &request, args, room);
+    if (shard != NULL) {
+        send(transaction, shard, &request, part_answered);
+    }
 }
 
 /* ---- the decision ---- */

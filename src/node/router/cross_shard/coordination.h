@@ -4,13 +4,14 @@
 #define Q_NODE_ROUTER_CROSS_SHARD_COORDINATION_H
 
 #include "node/router/cross_shard/coordinator.h"
+#include "node/router/cross_shard/sharing.h"
 
 /* What a transaction waits for. */
 enum phase {
     PHASE_NEW, /* The time for its next attempt. */
     PHASE_READING,
     PHASE_LOCKING,
-    PHASE_QUEUED, /* The time to ask for its locks again. */
+    PHASE_QUEUED, /* Its grants; with cluster version 3, the time to ask for them again. */
     PHASE_FETCHING,
     PHASE_WATCHING,
     PHASE_RUNNABLE, /* Its script's text, its turn, or the end of a long run. */
@@ -30,6 +31,12 @@ enum verdict {
     VERDICT_FAIL /* `error` has the reply. */
 };
 
+struct transfer_pace {
+    uint64_t attempt;     /* The number of the attempt that the times are of. */
+    uint64_t step_ms;     /* When the last step began. */
+    uint64_t credited_ms; /* The time up to here was added to the deadline. */
+};
+
 struct coordination {
     struct coordinator *coordinator;
     struct list link;     /* In coordinator->all. */
@@ -40,6 +47,8 @@ struct coordination {
     struct token *token; /* Owned; may be NULL. */
     struct workspace workspace;
     struct lock_head head;
+    struct shared_keys shared;
+    struct transfer_pace transfer;
     enum phase phase;
     enum verdict verdict;
     struct buf error;
@@ -60,6 +69,7 @@ struct coordination {
     uint64_t renewed_ms;       /* When that round began. */
     uint64_t moved_ms;         /* When its place in the queue last changed; 0 = it is not queued. */
     bool takes_locks;
+    bool awaits_grants; /* This attempt sends ACQUIRE and AWAIT in place of LOCK. */
     bool may_hold_locks;
     bool has_paused; /* A pause that was lost cannot begin again. */
     bool may_be_decided;
@@ -79,6 +89,7 @@ struct coordinator {
     struct buf head;       /* Scratch for the arguments of a call. */
     struct buf body;
     struct cross_shard_stats stats;
+    struct key_uses uses;
 };
 
 /* ---- coordinator.c ---- */
@@ -105,14 +116,31 @@ void coordination_advance(struct coordination *transaction);
 /* Ends it because the node stops. */
 void coordination_stop(struct coordination *transaction);
 
+/* ---- queue.c ---- */
+
+/* True: all shards that were asked have granted their keys. Otherwise it waits in PHASE_QUEUED. */
+bool queue_advance(struct coordination *transaction);
+/* Ignores the answers to its open AWAITs. Call it before the workspace is freed. */
+void queue_leave(struct coordination *transaction);
+/* Takes what follows an ANSWER_WAIT. */
+void queue_note_place(struct coordination *transaction,
+                      struct workspace_shard *shard,
+                      struct bytes answer);
+
 /* ---- calls.c: each sends one request, and notes its answer in the transaction ---- */
 
 void call_for_rows(struct coordination *transaction, struct workspace_shard *shard);
+/* Notes an answer to that call. */
+void call_take_rows(void *transaction, void *shard, const struct call_result *result);
 /* Renews the locks without touching the rows, which a long script is reading. */
 void call_to_renew(struct coordination *transaction, struct workspace_shard *shard);
-void call_for_pages(struct coordination *transaction);
+void call_for_pages(struct coordination *transaction, struct workspace_shard *shard);
+/* Stages one part and reads the next. A step that succeeds does not count against the request's
+ * time, so a collection may have any size, and a transfer that stalls still ends in time. */
+void call_to_transfer(struct coordination *transaction);
 void call_for_listing(struct coordination *transaction, struct workspace_shard *shard);
 void call_to_validate(struct coordination *transaction, struct workspace_shard *shard);
+/* Also looks up the request ids of a group. */
 void call_to_check_watches(struct coordination *transaction, struct workspace_shard *shard);
 void call_to_decide(struct coordination *transaction);
 /* An answer unloads the shard. */

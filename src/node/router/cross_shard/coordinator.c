@@ -153,6 +153,19 @@ void coordination_forget(const struct coordination *transaction)
     }
 }
 
+static void offer_to_give_up(struct coordination *transaction)
+{
+    const struct transaction_order *order = &transaction->order;
+    const bool is_unreached = transaction->verdict == VERDICT_UNREACHED;
+    const bool is_held_up =
+        is_unreached || transaction->verdict == VERDICT_WAIT || transaction->phase == PHASE_QUEUED;
+    if (is_held_up && !transaction->may_be_decided && order->done != NULL &&
+        order->gives_up != NULL &&
+        order->gives_up(order->owner, is_unreached ? transaction->unreached : 0)) {
+        coordination_fail(transaction, "TRYAGAIN", "the transaction was held up");
+    }
+}
+
 void coordinator_turn(struct coordinator *coordinator)
 {
     if (coordinator_deadline(coordinator) == UINT64_MAX) {
@@ -170,6 +183,7 @@ void coordinator_turn(struct coordinator *coordinator)
     while (!list_is_empty(&due)) {
         struct coordination *transaction = due_at(due.next);
         list_remove(&transaction->due_link);
+        offer_to_give_up(transaction);
         coordination_advance(transaction);
     }
     if (now_ms >= coordinator->forget_at_ms) {
@@ -297,6 +311,8 @@ void coordination_free(struct coordination *transaction)
     count_rows(transaction, 0);
     list_remove(&transaction->link);
     list_remove(&transaction->due_link);
+    queue_leave(transaction);
+    buf_deinit(&transaction->shared.keys);
     transaction->coordinator->host->abandon(&transaction->workspace);
     workspace_deinit(&transaction->workspace);
     buf_deinit(&transaction->request);

@@ -36,8 +36,9 @@ struct transaction_end {
 
 struct transaction_order {
     keyspace_id keyspace;
-    struct bytes request;    /* Encoded; copied. Empty for coordinator_pause. */
-    struct bytes request_id; /* The one in it. */
+    struct bytes request;          /* Encoded; copied. Empty for coordinator_pause. */
+    struct bytes request_id;       /* The one in it. */
+    struct workspace_group *group; /* Borrowed until `done`; NULL = it is a single request. */
     uint64_t deadline_ms;
     uint64_t waited_ms;         /* Counts toward its age. */
     const struct token *token;  /* Copied; may be NULL. */
@@ -46,8 +47,13 @@ struct transaction_order {
     /* It waits behind a lock on a whole shard. Returns the ms to add to its deadline. May be NULL.
      */
     uint32_t (*paused)(void *context, void *owner);
+    /* The same when it has moved up in a queue for a lock. */
+    uint32_t (*advanced)(void *context, void *owner);
     /* Called for each shard before DECIDE, with the version of the writes there. May be NULL. */
     void (*stamped)(void *owner, group_id shard, hlc_time version);
+    /* It is held up before its decision, by a lock or by the shard `unreached`. True refuses it.
+     * May be NULL. */
+    bool (*gives_up)(void *owner, group_id unreached);
     void *owner;
 };
 
@@ -61,6 +67,8 @@ uint64_t coordinator_deadline(const struct coordinator *coordinator);
 const struct cross_shard_stats *coordinator_stats(const struct coordinator *coordinator);
 /* Of the requests that it holds. */
 size_t coordinator_bytes(const struct coordinator *coordinator);
+/* Asserts the invariants, which hold between two turns. */
+void coordinator_check(const struct coordinator *coordinator);
 
 /* `done` is called once, in a later turn. */
 void coordinator_begin(struct coordinator *coordinator, const struct transaction_order *order);

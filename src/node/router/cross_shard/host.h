@@ -5,6 +5,18 @@
 #include "core/leaderless/token.h"
 #include "db/cross_shard/workspace.h"
 
+/* The reason of a request that has run out of time behind locks. */
+#define CONTENTION_TEXT                                                                            \
+    "lock contention: other transactions kept the keys locked for longer than the request may "    \
+    "take"
+
+/* For how long a leader may put off the answer to an AWAIT. The next one must arrive well within
+ * the patience, and in time to extend a request's deadline. */
+static inline uint32_t await_ms_of(uint32_t patience_ms)
+{
+    return patience_ms < 1500 ? patience_ms / 3 + 1 : 500;
+}
+
 enum call_outcome {
     CALL_ANSWERED,
     CALL_REFUSED,   /* The shard takes no such request now, and nothing was done. */
@@ -46,6 +58,8 @@ struct cross_shard_host {
 
     /* The cluster map. */
     uint64_t (*map_version)(void *context);
+    /* Whether all nodes know ACQUIRE and AWAIT. */
+    bool (*grants_at_release)(void *context);
     /* NULL = it was dropped. Borrowed for this call. */
     const struct cluster_keyspace *(*keyspace)(void *context, keyspace_id id);
     group_id (*locate)(void *context, keyspace_id id, struct bytes key);

@@ -123,7 +123,7 @@ static void look_at(struct lock_recovery *recovery,
     if (!is_idle) {
         return;
     }
-    if (!row->is_settled) {
+    if (!row->is_settled && (row->kind != OWNER_RESERVES || row->state == LOCK_COMMITTED)) {
         recovery->count++;
         settle(host, group, row);
     } else if (row->state == LOCK_COMMITTED) {

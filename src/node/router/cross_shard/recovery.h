@@ -2,7 +2,7 @@
  *
  * An idle lock is aborted at its home, and released if that had not committed it. An idle decision
  * is delivered to its other shards, and forgotten when its coordinator can no longer ask for it.
- * Acting too early costs an attempt, and never correctness.
+ * An idle reservation is simply released. Acting too early costs an attempt, and never correctness.
  */
 #ifndef Q_NODE_ROUTER_CROSS_SHARD_RECOVERY_H
 #define Q_NODE_ROUTER_CROSS_SHARD_RECOVERY_H

@@ -10,7 +10,9 @@ struct cross_shard_stats {
     uint64_t committed; /* Transactions that took locks. */
     uint64_t read;      /* Those that needed none. */
     uint64_t failed;
-    uint64_t waits; /* Rounds in which a lock was not granted. */
+    uint64_t groups;  /* Of several transactions, ... */
+    uint64_t grouped; /* ... and those transactions. */
+    uint64_t waits;   /* Rounds in which a lock was not granted. */
     uint64_t restarts;
     uint64_t recovered; /* Locks and decisions whose coordinator was silent. */
 };

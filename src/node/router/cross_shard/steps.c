@@ -71,7 +71,7 @@ static void end(struct coordination *transaction, enum transaction_outcome outco
 {
     struct cross_shard_stats *stats = &transaction->coordinator->stats;
     const bool is_done = outcome == TRANSACTION_DONE;
-    if (!is_pause(transaction) && crosses_shards(transaction)) {
+    if (!is_pause(transaction) && crosses_shards(transaction) && transaction->order.group == NULL) {
         ++*(!is_done                   ? &stats->failed
             : transaction->takes_locks ? &stats->committed
                                        : &stats->read);
@@ -87,6 +87,14 @@ static void refuse(struct coordination *transaction)
     end(transaction, TRANSACTION_REFUSED);
 }
 
+/* After a long wait for locks, a healthy shard may be unreached only because no time was left. */
+static bool was_held_up_by_locks(const struct coordination *transaction)
+{
+    const uint32_t *ms = transaction->times.ms;
+    return (transaction->unreached == 0 && transaction->phase == PHASE_QUEUED) ||
+           ms[TIME_LOCK] > 4 * (uint64_t)ms[TIME_LEADER] + PAUSE_MS_MAX;
+}
+
 static void give_up(struct coordination *transaction)
 {
     if (waits_for_reshard(transaction)) {
@@ -99,6 +107,8 @@ static void give_up(struct coordination *transaction)
         coordination_fail(
             transaction, "TRYAGAIN",
             "fetching the data from its shards took longer than the request may take");
+    } else if (was_held_up_by_locks(transaction)) {
+        coordination_fail(transaction, "TRYAGAIN", CONTENTION_TEXT);
     } else if (transaction->unreached != 0) {
         coordination_fail(transaction, "CLUSTERDOWN",
                           "a shard of the transaction has no leader that a majority confirms");
@@ -191,6 +201,7 @@ static void begin_attempt(struct coordination *transaction)
         return;
     }
     *workspace = (struct workspace){.request = buf_bytes(&transaction->request),
+                                    .group = transaction->order.group,
                                     .args = host->args,
                                     .memory = host->memory,
                                     .history = host->history,
@@ -205,6 +216,8 @@ static void begin_attempt(struct coordination *transaction)
     }
     Q_CHECK(workspace->shards != NULL);
     transaction->takes_locks |= !workspace->is_read_only;
+    transaction->awaits_grants = transaction->takes_locks && host->grants_at_release(host->context);
+    sharing_begin(&transaction->shared, workspace);
     transaction->has_lost_answer = false;
     transaction->head.id =
         (struct attempt_id){++coordinator->last_number, host->process(host->context)};
@@ -217,6 +230,7 @@ static void begin_attempt(struct coordination *transaction)
 static void restart(struct coordination *transaction)
 {
     release(transaction);
+    queue_leave(transaction);
     transaction->coordinator->host->abandon(&transaction->workspace);
     workspace_deinit(&transaction->workspace);
     const uint32_t count = transaction->attempt_count++;
@@ -251,7 +265,8 @@ static void leave_queue(struct coordination *transaction)
     transaction->moved_ms = 0;
 }
 
-/* The next in a queue asks at once, so that its entry follows the release closely. */
+/* Cluster version 3 polls. The next in a queue asks at once, so that its entry follows the release
+ * closely. */
 static void wait_in_queue(struct coordination *transaction)
 {
     const uint32_t ahead = transaction->ahead;
@@ -296,11 +311,32 @@ static void call_each(struct coordination *transaction,
     coordination_wait(transaction, phase, 0);
 }
 
+static bool confirm_sharing(struct coordination *transaction)
+{
+    return !transaction->awaits_grants ||
+           sharing_confirm(&transaction->shared, &transaction->coordinator->uses,
+                           &transaction->workspace);
+}
+
+/* Upgrading a shared lock after the transfer would repeat it. */
+static void transfer(struct coordination *transaction)
+{
+    const bool has_begun = transaction->transfer.attempt == transaction->head.id.number;
+    if (!has_begun && !confirm_sharing(transaction)) {
+        restart(transaction);
+        return;
+    }
+    call_to_transfer(transaction);
+    coordination_wait(transaction, PHASE_FETCHING, 0);
+}
+
 static void act_on(struct coordination *transaction, enum run_result result)
 {
     switch (result) {
     case RUN_COMPLETE:
-        if (transaction->takes_locks) {
+        if (!confirm_sharing(transaction)) {
+            ask_for_rows(transaction, false);
+        } else if (transaction->takes_locks) {
             announce_stamps(transaction);
             decide(transaction);
         } else {
@@ -311,10 +347,12 @@ static void act_on(struct coordination *transaction, enum run_result result)
         transaction->key_rounds++;
         ask_for_rows(transaction, false);
         return;
-    case RUN_NEEDS_PAGES:
-        call_for_pages(transaction);
-        coordination_wait(transaction, PHASE_FETCHING, 0);
+    case RUN_NEEDS_TIME:
+        ask_for_rows(transaction, true);
+        coordination_wait(transaction, PHASE_LOCKING, transaction->workspace.lag_ms / 2);
         return;
+    case RUN_NEEDS_PAGES: call_each(transaction, call_for_pages, PHASE_FETCHING); return;
+    case RUN_NEEDS_TRANSFER: transfer(transaction); return;
     case RUN_NEEDS_LISTING: call_each(transaction, call_for_listing, PHASE_FETCHING); return;
     case RUN_NEEDS_WATCH: call_each(transaction, call_to_check_watches, PHASE_WATCHING); return;
     case RUN_NEEDS_SHARDS:
@@ -373,8 +411,8 @@ static void hold_pause(struct coordination *transaction)
     coordination_answer(transaction, TRANSACTION_DONE, buf_bytes(reply));
 }
 
-/* Only a LOCK shows a shard that the coordinator is alive. Two renewals never follow each other, so
- * a transaction makes progress however slow its rounds are. */
+/* Only a request for locks shows a shard that the coordinator is alive. Two renewals never follow
+ * each other, so a transaction makes progress however slow its rounds are. */
 static bool needs_renewal(const struct coordination *transaction)
 {
     const bool has_just_renewed = transaction->phase == PHASE_LOCKING &&
@@ -408,6 +446,22 @@ static void go_on(struct coordination *transaction)
     }
 }
 
+static void await_grants(struct coordination *transaction, enum verdict verdict)
+{
+    if (verdict > VERDICT_WAIT) {
+        restart(transaction);
+        return;
+    }
+    transaction->unreached = 0;
+    if (verdict == VERDICT_WAIT) {
+        transaction->key_rounds /= 2;
+        transaction->coordinator->stats.waits += crosses_shards(transaction);
+    }
+    if (queue_advance(transaction)) {
+        go_on(transaction);
+    }
+}
+
 static void advance_undecided(struct coordination *transaction, enum verdict verdict)
 {
     const struct cross_shard_host *host = transaction->coordinator->host;
@@ -426,6 +480,9 @@ static void advance_undecided(struct coordination *transaction, enum verdict ver
         give_up(transaction);
     } else if (transaction->phase == PHASE_NEW) {
         begin_attempt(transaction);
+    } else if (transaction->awaits_grants &&
+               (verdict == VERDICT_WAIT || transaction->phase == PHASE_QUEUED)) {
+        await_grants(transaction, verdict);
     } else if (transaction->phase == PHASE_QUEUED) {
         ask_for_rows(transaction, true);
     } else if (verdict == VERDICT_GO_ON) {

@@ -1,4 +1,5 @@
-/* Limits takeovers: plain commands that become transactions to queue for a lock.
+/* Limits takeovers: plain commands that become transactions to queue for a lock. Only a cluster
+ * of version 3 has them.
  *
  * A takeover holds the lock itself and turns other commands away. Without a limit, one stall leaves
  * a hot key in a lasting convoy. So a gate admits one command, and stays closed until a gap after

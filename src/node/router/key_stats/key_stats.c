@@ -5,9 +5,6 @@
 #include "node/raft/groups.h"
 #include "node/router/private.h"
 
-/* The mean distance between sampled requests. It is random, so that it follows no client's rhythm.
- */
-#define SAMPLE_EVERY ((uint64_t)64)
 /* A key that was sampled less often is noise. */
 #define SAMPLES_MIN 2
 
@@ -18,11 +15,13 @@
 struct sample {
     struct router *router;
     keyspace_id keyspace;
+    size_t key_count;
 };
 
 static bool count_use(void *context, struct bytes key)
 {
-    const struct sample *sample = context;
+    struct sample *sample = context;
+    sample->key_count++;
     key_sketch_add(
         &sample->router->key_stats.busiest,
         &(struct ranked_key){.keyspace = sample->keyspace, .key = key, .amount = SAMPLE_EVERY},
@@ -35,6 +34,8 @@ void key_stats_init(struct router *router)
     const uint64_t now_ms = router->ctx->now_ms;
     router->key_stats =
         (struct key_stats){.requests_left = SAMPLE_EVERY,
+                           .scripts_left = SAMPLE_EVERY,
+                           .sets_since_ms = now_ms,
                            .busiest = {.period_ms = BUSIEST_PERIOD_MS, .began_ms = now_ms},
                            .contended = {.period_ms = CONTENDED_PERIOD_MS, .began_ms = now_ms},
                            .most_written = {.period_ms = WRITTEN_PERIOD_MS, .began_ms = now_ms}};
@@ -47,17 +48,26 @@ void key_stats_deinit(struct key_stats *stats)
     key_sketch_deinit(&stats->contended);
     key_sketch_deinit(&stats->most_written);
     largest_keys_free(stats->largest);
+    key_sets_free(stats->sets);
+}
+
+uint64_t key_stats_draw_distance(struct key_stats *stats)
+{
+    return prng_between(&stats->random, 1, 2 * SAMPLE_EVERY - 1);
 }
 
 void key_stats_sample_request(struct router *router, const struct request *request)
 {
     struct key_stats *stats = &router->key_stats;
     const struct cluster_keyspace *keyspace = node_keyspace(router->ctx, request->keyspace);
-    stats->requests_left = prng_between(&stats->random, 1, 2 * SAMPLE_EVERY - 1);
+    stats->requests_left = key_stats_draw_distance(stats);
     if (keyspace != NULL &&
         (request->op != OP_EXEC || request_is_well_formed(request, router->ctx->args))) {
-        struct sample sample = {router, keyspace->id};
+        struct sample sample = {router, keyspace->id, 0};
         (void)request_all_keys(request, router->ctx->args, REQUEST_ARGS_MAX, count_use, &sample);
+        if (sample.key_count > 1) {
+            key_sets_sample_request(router, keyspace->id, request);
+        }
     }
 }
 

@@ -84,7 +84,7 @@ static bool has_data(const struct router *router, group_id group)
     const struct replica *replica = groups_replica(router->groups, group);
     return replica != NULL ? group != CLUSTER_GROUP_ROOT && !snapshot_is_installing(replica) &&
                                  !replica->fence.is_up
-                           : groups_copy(router->groups, group) != NULL;
+                           : groups_leaderless(router->groups, group) != NULL;
 }
 
 /* 0 if the key is gone, or cannot be read: a client's read will report that. */

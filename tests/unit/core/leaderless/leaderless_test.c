@@ -116,7 +116,7 @@ TEST(what_cannot_be_taken_now_is_refused_with_the_reason)
     EXPECT(take(&fixture, 0, SLOTS, SLOTS, &new) == LEADERLESS_TAKEN);
     const struct stretch stranger = {.origin = 4, .until = 5};
     EXPECT(leaderless_take(&fixture.replica, &fixture.clock, WALL, &stranger, NULL, &new) ==
-           LEADERLESS_STRANGER);
+           LEADERLESS_UNKNOWN_ORIGIN);
 }
 
 TEST(what_a_peer_lost_is_sent_again)

@@ -1,6 +1,7 @@
 /* One shard's part in transactions: the order of grants, and messages that come late or damaged. */
 #include "base/err.h"
 #include "base/prng.h"
+#include "core/hlc/hlc.h"
 #include "db/cross_shard/lock_table.h"
 #include "harness/test.h"
 
@@ -11,6 +12,7 @@ struct shard {
     struct buf reply;
     bool is_of_0_1; /* Its writes keep the layout of that release. */
     enum row_detail detail;
+    uint64_t now_ms;
 };
 
 static void shard_open(struct shard *shard)
@@ -48,11 +50,12 @@ static int apply(struct shard *shard, enum op op, int64_t a, const struct bytes 
     const raft_index index = shard->machine.meta.applied_index + 1;
     const struct raft_entry entry = {.kind = RAFT_ENTRY_COMMAND,
                                      .term = 1,
-                                     .hlc = index,
+                                     .hlc = hlc_from_ms(shard->now_ms) + index,
                                      .payload = bytes_of(room, writer_size(&w))};
     buf_clear(&shard->reply);
     REQUIRE(machine_apply(&shard->machine, index, &entry, &shard->reply) == Q_OK);
     REQUIRE(machine_commit(&shard->machine) == Q_OK);
+    locks_check(&shard->machine);
     struct reader r = reader_of(buf_bytes(&shard->reply));
     struct reply_item item;
     return reply_read(&r, &item) && item.kind == REPLY_BULK ? item.bytes.data[0] : -1;
@@ -224,7 +227,265 @@ TEST(a_damaged_write_set_is_refused_whole_or_applied_whole)
     EXPECT(refused > 0);
 }
 
-TEST_MAIN(CASE(a_waiting_holder_yields_to_an_older_transaction_also_after_a_restart),
+/* Page 1 of the transaction's collection with that index. */
+static int stage(struct shard *shard, uint64_t number, int64_t index, size_t size)
+{
+    struct buf head = {0};
+    attempt_id_write(&head, (struct attempt_id){number, 1});
+    const struct bytes args[] = {buf_bytes(&head), bytes_of("\1\0\0\0\0\0\0\0\1\0\0\0p", size)};
+    const int answer = apply(shard, OP_STAGE_PAGES, index, args, 2);
+    buf_deinit(&head);
+    return answer;
+}
+
+static bool has_page(const struct shard *shard, uint64_t id)
+{
+    uint8_t room[STORAGE_KEY_PAGE_SIZE];
+    struct engine_value value;
+    if (engine_get(shard->machine.engine, storage_key_page(room, GROUP, id, 1), &value) != Q_OK) {
+        return false;
+    }
+    engine_value_release(shard->machine.engine, &value);
+    return true;
+}
+
+TEST(staged_pages_outlive_only_a_commit_also_after_a_restart)
+{
+    static const struct {
+        enum op op;
+        bool commits;
+    } ENDS[] = {{OP_DECIDE, true}, {OP_COMMIT, true}, {OP_COMMIT, false}, {OP_ABORT, false}};
+    for (size_t i = 0; i < sizeof ENDS / sizeof ENDS[0]; i++) {
+        struct shard shard;
+        shard_open(&shard);
+        EXPECT(stage(&shard, 10, 0, 13) == ANSWER_CHANGED && lock(&shard, 10, 1) == ANSWER_OK);
+        const hlc_time stamp = last_stamp(&shard);
+        EXPECT(stage(&shard, 10, 0, 12) == ANSWER_MALFORMED);
+        EXPECT(stage(&shard, 10, TRANSFERS_MAX, 13) == ANSWER_MALFORMED);
+        EXPECT(stage(&shard, 10, 0, 13) == ANSWER_OK);
+        restart(&shard);
+        EXPECT(stage(&shard, 10, TRANSFERS_MAX - 1, 13) == ANSWER_OK);
+        (void)conclude(&shard, ENDS[i].op, 10, ENDS[i].commits ? stamp : 0, NOTHING);
+        EXPECT(stage(&shard, 10, 0, 13) == ANSWER_CHANGED);
+        /* Late copies of its messages make a row with other ids, which is then released. */
+        (void)conclude(&shard, OP_FORGET, 10, 0, NOTHING);
+        (void)lock(&shard, 10, 1);
+        (void)stage(&shard, 10, 0, 13);
+        (void)conclude(&shard, OP_COMMIT, 10, 0, NOTHING);
+        EXPECT(has_page(&shard, 1) == ENDS[i].commits);
+        EXPECT(has_page(&shard, TRANSFERS_MAX) == ENDS[i].commits);
+        EXPECT(!has_page(&shard, TRANSFERS_MAX + 1));
+        shard_close(&shard);
+    }
+}
+
+/* ---- grants at release ---- */
+
+/* Each letter is a key; a capital one is exclusive. */
+struct ask {
+    uint64_t number;
+    uint32_t round;
+    const char *keys;
+    uint8_t flags;
+    enum lock_scope scope;
+};
+
+static int read_answer(struct shard *shard, enum op op, const struct bytes *args, size_t count)
+{
+    const struct request request = {.op = op, .args = args, .arg_count = count};
+    buf_clear(&shard->reply);
+    REQUIRE(machine_read(&shard->machine, &request, &shard->reply) == Q_OK);
+    struct reader r = reader_of(buf_bytes(&shard->reply));
+    struct reply_item item;
+    return reply_read(&r, &item) && item.kind == REPLY_BULK ? item.bytes.data[0] : -1;
+}
+
+static int send(struct shard *shard, enum op op, struct ask ask)
+{
+    struct buf head = {0};
+    struct buf keys = {0};
+    uint8_t options[5] = {ask.flags};
+    lock_head_write(&head, &(struct lock_head){.id = {ask.number, 1},
+                                               .age = ask.number,
+                                               .round = ask.round,
+                                               .scope = ask.scope});
+    for (size_t i = 0; ask.keys[i] != '\0'; i++) {
+        const char key = (char)(ask.keys[i] | 0x20);
+        options[1] |= (uint8_t)((key == ask.keys[i]) << i);
+        buf_append_sized(&keys, bytes_of(&key, 1));
+    }
+    const size_t size = op == OP_AWAIT || options[1] != 0 ? sizeof options : 1;
+    const struct bytes args[] = {buf_bytes(&head), bytes_of(options, size), buf_bytes(&keys)};
+    const int answer =
+        op == OP_AWAIT ? read_answer(shard, op, args, 3) : apply(shard, op, 0, args, 3);
+    buf_deinit(&head);
+    buf_deinit(&keys);
+    return answer;
+}
+
+static int acquire(
+    struct shard *shard, uint64_t number, uint32_t round, const char *keys, uint8_t flags)
+{
+    return send(shard, OP_ACQUIRE, (struct ask){number, round, keys, flags, LOCK_KEYS});
+}
+
+static int await(struct shard *shard, uint64_t number, uint32_t round, uint8_t flags)
+{
+    return send(shard, OP_AWAIT, (struct ask){number, round, "", flags, LOCK_KEYS});
+}
+
+static void release(struct shard *shard, uint64_t number)
+{
+    REQUIRE(conclude(shard, OP_COMMIT, number, 0, NOTHING) == ANSWER_OK);
+}
+
+/* GET k, or SET k v. */
+static bool is_turned_away(struct shard *shard, enum op op)
+{
+    const struct bytes args[] = {bytes_of("k", 1), bytes_of("v", 1)};
+    struct reply_elsewhere why;
+    (void)(op == OP_GET ? read_answer(shard, op, args, 1) : apply(shard, op, 0, args, 2));
+    return reply_is_elsewhere(buf_bytes(&shard->reply), &why) && bytes_equal(why.key, args[0]);
+}
+
+TEST(a_release_grants_the_oldest_waiter_without_an_entry_of_its_own)
+{
+    struct shard shard;
+    shard_open(&shard);
+    EXPECT(acquire(&shard, 10, 1, "K", 0) == ANSWER_OK);
+    EXPECT(acquire(&shard, 30, 1, "K", 0) == ANSWER_WAIT);
+    EXPECT(acquire(&shard, 20, 1, "K", 0) == ANSWER_WAIT && await(&shard, 20, 1, 0) == ANSWER_WAIT);
+    restart(&shard);
+    release(&shard, 10);
+    EXPECT(await(&shard, 20, 1, AWAIT_NEEDS_OWN_STAMP) == ANSWER_OK);
+    EXPECT(await(&shard, 30, 1, 0) == ANSWER_WAIT && await(&shard, 10, 1, 0) == ANSWER_ABORTED);
+    EXPECT(send(&shard, OP_AWAIT, (struct ask){20, 1, "KX", 0, LOCK_KEYS}) == ANSWER_CHANGED);
+    EXPECT(conclude(&shard, OP_DECIDE, 20, last_stamp(&shard), NOTHING) == ANSWER_OK);
+    EXPECT(await(&shard, 30, 1, 0) == ANSWER_OK);
+    EXPECT(await(&shard, 30, 1, 0x80) == ANSWER_MALFORMED);
+    EXPECT(acquire(&shard, 40, 1, "K", 0x80) == ANSWER_MALFORMED);
+    shard_close(&shard);
+}
+
+TEST(a_holder_is_told_to_yield_and_a_copy_of_that_round_does_not_hide_the_loss)
+{
+    struct shard shard;
+    shard_open(&shard);
+    EXPECT(acquire(&shard, 20, 1, "K", 0) == ANSWER_OK);
+    EXPECT(acquire(&shard, 30, 1, "K", 0) == ANSWER_WAIT);
+    EXPECT(await(&shard, 20, 1, AWAIT_HOLDS) == ANSWER_WAIT);
+    EXPECT(acquire(&shard, 10, 1, "K", 0) == ANSWER_WAIT);
+    EXPECT(acquire(&shard, 20, 2, "X", 0) == ANSWER_OK);
+    EXPECT(await(&shard, 20, 2, AWAIT_HOLDS) == ANSWER_CHANGED);
+    EXPECT(acquire(&shard, 20, 3, "", ACQUIRE_YIELDS) == ANSWER_WAIT);
+    EXPECT(await(&shard, 10, 1, 0) == ANSWER_OK);
+    release(&shard, 10);
+    EXPECT(acquire(&shard, 20, 3, "", ACQUIRE_YIELDS) == ANSWER_WAIT);
+    EXPECT(await(&shard, 20, 3, 0) == ANSWER_OK);
+    shard_close(&shard);
+}
+
+TEST(readers_share_a_key_and_do_not_starve_a_writer)
+{
+    struct shard shard;
+    shard_open(&shard);
+    EXPECT(acquire(&shard, 10, 1, "k", 0) == ANSWER_OK &&
+           acquire(&shard, 20, 1, "k", 0) == ANSWER_OK);
+    restart(&shard);
+    EXPECT(!is_turned_away(&shard, OP_GET) && is_turned_away(&shard, OP_SET));
+    EXPECT(acquire(&shard, 20, 2, "K", 0) == ANSWER_WAIT);
+    EXPECT(acquire(&shard, 30, 1, "k", 0) == ANSWER_WAIT);
+    EXPECT(acquire(&shard, 40, 1, "k", 0) == ANSWER_WAIT);
+    release(&shard, 10);
+    EXPECT(await(&shard, 20, 2, 0) == ANSWER_OK && is_turned_away(&shard, OP_GET));
+    release(&shard, 20);
+    EXPECT(await(&shard, 30, 1, 0) == ANSWER_OK && await(&shard, 40, 1, 0) == ANSWER_OK);
+    EXPECT(await(&shard, 40, 1, AWAIT_NEEDS_OWN_STAMP) == ANSWER_CHANGED);
+    shard_close(&shard);
+}
+
+TEST(nobody_sees_a_key_expire_under_a_shared_lock)
+{
+    struct shard shard;
+    const struct bytes key = bytes_of("k", 1);
+    shard_open(&shard);
+    EXPECT(!is_turned_away(&shard, OP_SET));
+    (void)apply(&shard, OP_EXPIRE, 100, &key, 1);
+    EXPECT(acquire(&shard, 10, 1, "k", 0) == ANSWER_OK && !is_turned_away(&shard, OP_GET));
+    restart(&shard);
+    shard.now_ms = 200;
+    EXPECT(acquire(&shard, 20, 1, "k", 0) == ANSWER_WAIT && is_turned_away(&shard, OP_GET));
+    release(&shard, 10);
+    EXPECT(send(&shard, OP_AWAIT, (struct ask){20, 1, "k", 0, LOCK_KEYS}) == ANSWER_CHANGED);
+    EXPECT(acquire(&shard, 20, 2, "k", ACQUIRE_YIELDS) == ANSWER_OK);
+    EXPECT(shard.machine.meta.layout.key_count == 0);
+    shard_close(&shard);
+}
+
+TEST(a_reservation_stops_transactions_and_lets_commands_pass)
+{
+    struct shard shard;
+    shard_open(&shard);
+    EXPECT(acquire(&shard, 10, 1, "K", 0) == ANSWER_OK);
+    EXPECT(acquire(&shard, 20, 1, "K", ACQUIRE_RESERVES) == ANSWER_WAIT);
+    EXPECT(acquire(&shard, 21, 1, "K", ACQUIRE_RESERVES) == ANSWER_WAIT);
+    EXPECT(acquire(&shard, 30, 1, "k", 0) == ANSWER_WAIT && is_turned_away(&shard, OP_SET));
+    release(&shard, 10);
+    EXPECT(await(&shard, 20, 1, 0) == ANSWER_OK && await(&shard, 21, 1, 0) == ANSWER_OK);
+    release(&shard, 20);
+    EXPECT(!is_turned_away(&shard, OP_SET) && await(&shard, 30, 1, 0) == ANSWER_WAIT);
+    /* A pipeline may send writes early until the release is proposed. */
+    const struct bytes set[] = {bytes_of("k", 1), bytes_of("v", 1)};
+    const struct request write = {.op = OP_SET, .args = set, .arg_count = 2};
+    const uint8_t id[16] = {21, [8] = 1};
+    const struct bytes head = bytes_of(id, sizeof id);
+    EXPECT(!locks_may_stop(&shard.machine, &write));
+    locks_note_proposed(&shard.machine,
+                        &(struct request){.op = OP_COMMIT, .args = &head, .arg_count = 1},
+                        shard.machine.meta.applied_index + 1);
+    EXPECT(locks_may_stop(&shard.machine, &write));
+    release(&shard, 21);
+    EXPECT(await(&shard, 30, 1, 0) == ANSWER_OK);
+    shard_close(&shard);
+}
+
+/* Every entry is followed by locks_check. */
+TEST(random_rounds_give_the_same_state_on_a_replica_that_keeps_restarting)
+{
+    static const char *const KEYS[] = {"K", "X", "KX", "XY", "", "k", "x", "kX", "Ky", "kxy"};
+    struct shard shards[2];
+    struct prng prng;
+    prng_init(&prng, 1);
+    shard_open(&shards[0]);
+    shard_open(&shards[1]);
+    for (uint32_t round = 1; round <= 3000; round++) {
+        const uint64_t number = prng_between(&prng, 1, 9);
+        const bool reserves = number % 4 == 0;
+        const bool releases = prng_chance(&prng, 2, 5);
+        struct ask ask = {number, round, KEYS[prng_below(&prng, reserves ? 5 : 10)], 0, LOCK_KEYS};
+        ask.flags = reserves ? ACQUIRE_RESERVES : (uint8_t)prng_below(&prng, 2);
+        ask.scope = prng_chance(&prng, 1, 20) ? LOCK_WRITES : LOCK_KEYS;
+        for (size_t i = 0; i < 2; i++) {
+            (void)(releases      ? conclude(&shards[i], OP_COMMIT, number, 0, NOTHING)
+                   : number == 5 ? lock(&shards[i], number, round)
+                                 : send(&shards[i], OP_ACQUIRE, ask));
+        }
+        REQUIRE(bytes_equal(buf_bytes(&shards[0].reply), buf_bytes(&shards[1].reply)));
+        EXPECT(machine_hash(&shards[0].machine) == machine_hash(&shards[1].machine));
+        restart(&shards[1]);
+    }
+    shard_close(&shards[0]);
+    shard_close(&shards[1]);
+}
+
+TEST_MAIN(CASE(a_release_grants_the_oldest_waiter_without_an_entry_of_its_own),
+          CASE(a_holder_is_told_to_yield_and_a_copy_of_that_round_does_not_hide_the_loss),
+          CASE(readers_share_a_key_and_do_not_starve_a_writer),
+          CASE(nobody_sees_a_key_expire_under_a_shared_lock),
+          CASE(a_reservation_stops_transactions_and_lets_commands_pass),
+          CASE(random_rounds_give_the_same_state_on_a_replica_that_keeps_restarting),
+          CASE(staged_pages_outlive_only_a_commit_also_after_a_restart),
+          CASE(a_waiting_holder_yields_to_an_older_transaction_also_after_a_restart),
           CASE(a_home_never_commits_what_it_has_aborted_and_never_denies_a_commit),
           CASE(a_commit_that_is_repeated_behind_a_late_lock_writes_nothing),
           CASE(an_old_collection_is_overwritten_without_being_converted),

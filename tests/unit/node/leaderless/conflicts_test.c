@@ -22,8 +22,8 @@ static void expect_lost_writes_listed(void **state_)
     loose_set(2, LEVEL_ONE, "k", "second");
     answer.request.token = NULL;
     loose_settle();
-    const struct copies *loser = loose_node(1)->copies;
-    const struct copies *winner = loose_node(2)->copies;
+    const struct leaderless_shards *loser = loose_node(1)->leaderless;
+    const struct leaderless_shards *winner = loose_node(2)->leaderless;
     EXPECT(node_conflict_total(loser) + node_conflict_total(winner) == 0);
     write_on_both_sides(OP_SET, "k", "earlier");
     write_on_both_sides(OP_DEL, "k", NULL);
@@ -70,11 +70,11 @@ TEST(a_set_over_a_counter_is_listed_and_one_that_wins_is_not)
     REQUIRE(loose_run(2, OP_SREM, LEVEL_ONE, "k", "member")->kind != REPLY_ERROR);
     loose_cut_off(1, false);
     loose_settle();
-    const struct copies *copies = loose_node(2)->copies;
-    EXPECT(loose_holds(2, LEVEL_ONE, "k", "wins") && node_conflict_count(copies) == 0);
+    const struct leaderless_shards *shards = loose_node(2)->leaderless;
+    EXPECT(loose_holds(2, LEVEL_ONE, "k", "wins") && node_conflict_count(shards) == 0);
     write_on_both_sides(OP_SET, "count", "earlier");
-    REQUIRE(node_conflict_count(copies) == 1);
-    const struct node_conflict *conflict = node_conflict_at(copies, 0);
+    REQUIRE(node_conflict_count(shards) == 1);
+    const struct node_conflict *conflict = node_conflict_at(shards, 0);
     EXPECT(conflict->value_size == 7 && memcmp(conflict->value, "earlier", 7) == 0);
     loose_close();
 }

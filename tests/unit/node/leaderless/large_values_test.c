@@ -1,9 +1,9 @@
 /* No key stops repair: values that exceed a frame, many siblings, many tombstones. */
 #include "harness/loose_world.h"
 #include "harness/node_inside.h"
-#include "node/leaderless/copy_status.h"
 #include "node/leaderless/pieces.h"
 #include "node/leaderless/repair/transfer.h"
+#include "node/leaderless/replica_status.h"
 
 #include <stdio.h>
 
@@ -53,7 +53,7 @@ static void open_with_small_frames(size_t limit)
     oversized = 0;
     world.judge = drop_large;
     for (node_id at = 1; at <= 3; at++) {
-        pieces_set_limit(loose_node(at)->copies, limit);
+        pieces_set_limit(loose_node(at)->leaderless, limit);
     }
     loose_cut_off(3, true);
     for (int i = 0; i < 100; i++) {
@@ -68,12 +68,12 @@ TEST(a_value_larger_than_a_frame_is_read_and_repaired_over_a_lossy_network)
     world.twice_percent = 20;
     EXPECT(loose_run(3, OP_SCARD, LEVEL_CAUSAL, "k", NULL)->kind == REPLY_INTEGER);
     world.lose_percent = 5;
-    transfer_start(groups_copy(loose_node(3)->groups, loose_shard()), 2);
+    transfer_start(groups_leaderless(loose_node(3)->groups, loose_shard()), 2);
     loose_settle();
     world.lose_percent = 0;
     root_run_for(&world, 6000);
     EXPECT(loose_run(3, OP_SCARD, LEVEL_ALL, "k", NULL)->integer == 100);
-    EXPECT(groups_copy(loose_node(3)->groups, loose_shard())->transfer == NULL);
+    EXPECT(groups_leaderless(loose_node(3)->groups, loose_shard())->transfer == NULL);
     EXPECT(oversized == 0);
     loose_close();
 }
@@ -111,7 +111,7 @@ TEST(whatever_pieces_come_a_message_is_delivered_whole_and_at_most_once)
         const uint64_t id = 2 + i / 200 - prng_chance(&prng, 1, 4);
         struct buf whole;
         draw_piece(&prng, id, &piece);
-        if (!pieces_receive(loose_node(1)->copies, 2, buf_bytes(&piece), &whole)) {
+        if (!pieces_receive(loose_node(1)->leaderless, 2, buf_bytes(&piece), &whole)) {
             continue;
         }
         EXPECT(id > last_id && buf_size(&whole) == MESSAGE_SIZE);
@@ -128,8 +128,8 @@ TEST(whatever_pieces_come_a_message_is_delivered_whole_and_at_most_once)
 
 static uint64_t stalled_ms(node_id at)
 {
-    struct copies_summary summary;
-    node_copies_summary(loose_node(at)->copies, &summary);
+    struct leaderless_summary summary;
+    node_leaderless_summary(loose_node(at)->leaderless, &summary);
     return summary.stalled_ms;
 }
 
@@ -138,7 +138,7 @@ TEST(a_transfer_that_gets_no_further_is_reported_across_its_attempts)
     open_with_small_frames(SIZE_MAX);
     loose_cut_off(3, false);
     root_run_for(&world, 100);
-    transfer_start(groups_copy(loose_node(3)->groups, loose_shard()), 2);
+    transfer_start(groups_leaderless(loose_node(3)->groups, loose_shard()), 2);
     root_run_for(&world, 12000);
     EXPECT(oversized > 0 && stalled_ms(3) > 10000 && stalled_ms(1) == 0);
     world.judge = NULL;
@@ -154,10 +154,10 @@ TEST(pieces_of_another_message_do_not_hide_a_stalled_transfer)
     open_with_small_frames(SIZE_MAX);
     loose_cut_off(3, false);
     root_run_for(&world, 100);
-    transfer_start(groups_copy(loose_node(3)->groups, loose_shard()), 2);
+    transfer_start(groups_leaderless(loose_node(3)->groups, loose_shard()), 2);
     for (uint64_t offset = 0; offset < 30; offset++) {
         buf_clear(&frame);
-        buf_append_uint(&frame, copies_tell_wall(loose_node(2)->copies), 8);
+        buf_append_uint(&frame, leaderless_clock_announce(loose_node(2)->leaderless), 8);
         buf_append_uint(&frame, PIECES_HEAD_SIZE + 1, 4);
         buf_append_uint(&frame, PIECES_GROUP, 4);
         buf_append_uint(&frame, 1, 1);
@@ -165,10 +165,10 @@ TEST(pieces_of_another_message_do_not_hide_a_stalled_transfer)
         buf_append(&frame, bytes_of(head, sizeof head));
         buf_append_uint(&frame, PEER_FORWARD_REPLY, 1);
         struct reader r = reader_of(buf_bytes(&frame));
-        copies_receive(loose_node(3)->copies, 2, &r);
+        leaderless_shards_receive(loose_node(3)->leaderless, 2, &r);
         root_run_for(&world, 100);
     }
-    EXPECT(pieces_incoming(loose_node(3)->copies, 2).size == 30 && stalled_ms(3) >= 3000);
+    EXPECT(pieces_incoming(loose_node(3)->leaderless, 2).size == 30 && stalled_ms(3) >= 3000);
     buf_deinit(&frame);
     loose_close();
 }
@@ -179,14 +179,14 @@ TEST(a_page_that_arrives_slowly_in_pieces_is_progress)
     loose_cut_off(3, false);
     root_run_for(&world, 1);
     world.delay_max_ms = 100;
-    struct copy *copy = groups_copy(loose_node(3)->groups, loose_shard());
-    transfer_start(copy, 2);
+    struct leaderless_replica *replica = groups_leaderless(loose_node(3)->groups, loose_shard());
+    transfer_start(replica, 2);
     int took_ms = 0;
-    for (; took_ms < 20000 && copy->transfer != NULL; took_ms++) {
+    for (; took_ms < 20000 && replica->transfer != NULL; took_ms++) {
         REQUIRE(stalled_ms(3) < 1000);
         root_step(&world);
     }
-    EXPECT(took_ms > 1000 && copy->transfer == NULL);
+    EXPECT(took_ms > 1000 && replica->transfer == NULL);
     loose_close();
 }
 
@@ -199,8 +199,8 @@ TEST(tombstones_do_not_count_against_the_size_of_a_set)
         EXPECT(loose_run(1, OP_SADD, LEVEL_ONE, "k", member(i))->kind == REPLY_INTEGER);
         EXPECT(loose_run(1, OP_SREM, LEVEL_ONE, "k", member(i))->integer == 1);
     }
-    struct copies_summary summary;
-    node_copies_summary(loose_node(1)->copies, &summary);
+    struct leaderless_summary summary;
+    node_leaderless_summary(loose_node(1)->leaderless, &summary);
     EXPECT(summary.tombstone_bytes == (uint64_t)30 * (MEMBER_SIZE + 17));
     for (int i = 0; i < 4; i++) {
         EXPECT(loose_run(1, OP_SADD, LEVEL_ONE, "k", member(100 + i))->kind == REPLY_INTEGER);
@@ -208,7 +208,7 @@ TEST(tombstones_do_not_count_against_the_size_of_a_set)
     EXPECT(loose_is_refused(loose_run(1, OP_SADD, LEVEL_ONE, "k", member(200)), "TOOBIG"));
     loose_cut_off(3, false);
     root_run_for(&world, 4000);
-    node_copies_summary(loose_node(1)->copies, &summary);
+    node_leaderless_summary(loose_node(1)->leaderless, &summary);
     EXPECT(summary.tombstone_bytes == 0);
     loose_close();
 }

@@ -2,7 +2,7 @@
 #include "base/err.h"
 #include "harness/loose_world.h"
 #include "harness/node_inside.h"
-#include "node/leaderless/copy_clock.h"
+#include "node/leaderless/clock_driver.h"
 
 #define WATCH_MS 5000
 /* The nodes' times differ by the time that messages take. */
@@ -26,7 +26,7 @@ static node_id restart_writer(void)
     loose_set(id, LEVEL_ALL, "k", "v");
     world_crash(&world, id, 0);
     root_start(&world, id);
-    REQUIRE(is_in_the_future(loose_node(id)->copies->clock.ceiling));
+    REQUIRE(is_in_the_future(loose_node(id)->leaderless->clock.stamps.ceiling));
     for (size_t steps = 0; root_leader(&world) == NODE_NONE; steps++) {
         REQUIRE(steps < WATCH_MS);
         root_step(&world);
@@ -40,10 +40,10 @@ static void require_no_future(void)
     for (const uint64_t end_ms = world.now_ms + WATCH_MS; world.now_ms < end_ms;) {
         root_step(&world);
         for (node_id id = 1; id <= world.count; id++) {
-            struct copies *copies = loose_node(id)->copies;
+            struct leaderless_shards *shards = loose_node(id)->leaderless;
             hlc_time time = 0;
-            REQUIRE(!copies_stamp(copies, 0, &time) || !is_in_the_future(time));
-            REQUIRE(!is_in_the_future(copies->stable.time));
+            REQUIRE(!leaderless_clock_stamp(shards, 0, &time) || !is_in_the_future(time));
+            REQUIRE(!is_in_the_future(shards->stable.time));
         }
         const struct cluster_map *map = root_map(&world);
         REQUIRE(!is_in_the_future(cluster_map_keyspace_by_number(map, 1)->since));

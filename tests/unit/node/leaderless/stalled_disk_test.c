@@ -1,7 +1,7 @@
 /* A replica whose log device stalls must not queue the same data for it again and again. */
 #include "harness/loose_world.h"
 #include "harness/node_inside.h"
-#include "node/leaderless/copy_status.h"
+#include "node/leaderless/replica_status.h"
 
 #include <stdio.h>
 
@@ -9,8 +9,8 @@
 
 static uint64_t unapplied(node_id at)
 {
-    struct copy_status status;
-    node_copy_status(loose_node(at)->copies, 0, &status);
+    struct leaderless_status status;
+    node_leaderless_status(loose_node(at)->leaderless, 0, &status);
     return status.unapplied;
 }
 

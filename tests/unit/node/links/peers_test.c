@@ -127,11 +127,11 @@ TEST(who_is_no_peer_is_not_heard_and_nothing_is_sent_to_it)
     const raft_term term = node_raft(node->groups, GROUP_FIRST)->hard.term;
     uint8_t body[256];
     const size_t size = write_vote(world.places[2].node, 9, body, sizeof body);
-    const node_id strangers[] = {NODE_NONE, 1, 9, LINK_STRANGER_FIRST, UINT32_MAX};
-    for (size_t i = 0; i < sizeof strangers / sizeof strangers[0]; i++) {
-        node_receive(node, strangers[i], node_cluster_id(node->ctx), bytes_of(body, size));
-        node_peer_changed(node, strangers[i], true);
-        EXPECT(links_send_begin(node->links, strangers[i], PEER_HELLO) == NULL);
+    const node_id nonmembers[] = {NODE_NONE, 1, 9, LINK_NONMEMBER_FIRST, UINT32_MAX};
+    for (size_t i = 0; i < sizeof nonmembers / sizeof nonmembers[0]; i++) {
+        node_receive(node, nonmembers[i], node_cluster_id(node->ctx), bytes_of(body, size));
+        node_peer_changed(node, nonmembers[i], true);
+        EXPECT(links_send_begin(node->links, nonmembers[i], PEER_HELLO) == NULL);
     }
     node_turn(node);
     EXPECT(node_raft(node->groups, GROUP_FIRST)->hard.term == term);

@@ -142,8 +142,8 @@ TEST(the_pieces_of_a_large_message_are_sent_once)
 {
     open_cluster(1);
     keep_log_bytes(1000);
-    pieces_set_limit(loose_node(1)->copies, 3 * VALUE_SIZE);
-    pieces_set_limit(loose_node(2)->copies, 3 * VALUE_SIZE);
+    pieces_set_limit(loose_node(1)->leaderless, 3 * VALUE_SIZE);
+    pieces_set_limit(loose_node(2)->leaderless, 3 * VALUE_SIZE);
     write_without_node_3();
     EXPECT(node_3_catches_up(300));
     loose_close();

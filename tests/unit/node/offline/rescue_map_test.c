@@ -28,7 +28,7 @@ static struct cluster_shard recover(enum cluster_engine engine)
         .last_index = 9,
         .members = {
             .voter_count = 3, .voters = {2, 3, 4}, .old_voter_count = 3, .old_voters = {1, 2, 3}}};
-    struct rescue_copy copy = {.group = 2, .is_whole = true};
+    struct rescue_leaderless copy = {.group = 2, .is_whole = true};
     struct rescue_survey surveys[2];
     for (size_t i = 0; i < 2; i++) {
         surveys[i] = (struct rescue_survey){.self = map.nodes[3 * i].id,
@@ -37,8 +37,8 @@ static struct cluster_shard recover(enum cluster_engine engine)
                                             .map = &map,
                                             .rows = &row,
                                             .row_count = is_raft,
-                                            .copies = &copy,
-                                            .copy_count = !is_raft};
+                                            .leaderless = &copy,
+                                            .leaderless_count = !is_raft};
     }
     struct rescue_plan plan;
     char error[400];

@@ -2,7 +2,7 @@
 #include "harness/root_world.h"
 #include "harness/test.h"
 #include "node/context/context.h"
-#include "node/control/health/sight.h"
+#include "node/control/health/local_status.h"
 #include "node/links/links.h"
 #include "node/links/peers.h"
 #include "node/raft/group_status.h"

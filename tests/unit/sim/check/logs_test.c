@@ -186,6 +186,13 @@ TEST(what_a_leader_believes_of_a_disk_must_be_true)
     check_match(&fixture.oracle, fixture_look(&fixture, 1), &fixture.rafts[1]);
     EXPECT(fixture_reports(&fixture, "match"));
     fixture.violation.found = false;
+    mirror_left(&fixture.oracle.mirrors[3]);
+    check_match(&fixture.oracle, fixture_look(&fixture, 1), &fixture.rafts[1]);
+    EXPECT(fixture_reports(&fixture, "match"));
+    fixture.violation.found = false;
+    fixture.oracle.mirrors[3].persisted_index = 3;
+    check_match(&fixture.oracle, fixture_look(&fixture, 1), &fixture.rafts[1]);
+    EXPECT(!fixture.violation.found);
     fixture.rafts[3].stable_index = 3;
     check_match(&fixture.oracle, fixture_look(&fixture, 3), &fixture.rafts[3]);
     EXPECT(fixture_reports(&fixture, "match"));

@@ -44,7 +44,19 @@ TEST(nodes_that_a_recovery_has_abandoned_stay_stopped)
     EXPECT(failures_of(REFOUNDING_RECOVER) == 0);
 }
 
-TEST_MAIN(CASE(emptied_founders_found_no_cluster_beside_members_that_joined_later),
+TEST(leaderless_nodes_that_are_all_emptied_in_turn_end_in_one_cluster)
+{
+    EXPECT(failures_of(REFOUNDING_RECREATE) == 0);
+}
+
+TEST(an_absent_member_blocks_a_new_cluster_until_it_answers_as_empty)
+{
+    EXPECT(failures_of(REFOUNDING_ABSENT) == 0);
+}
+
+TEST_MAIN(CASE(leaderless_nodes_that_are_all_emptied_in_turn_end_in_one_cluster),
+          CASE(an_absent_member_blocks_a_new_cluster_until_it_answers_as_empty),
+          CASE(emptied_founders_found_no_cluster_beside_members_that_joined_later),
           CASE(the_newer_of_two_clusters_refuses_writes_until_the_operator_keeps_one),
           CASE(nodes_that_may_not_found_a_cluster_wait_for_theirs),
           CASE(nodes_that_a_recovery_has_abandoned_stay_stopped))

@@ -93,7 +93,7 @@ static node_id open_leaderless(size_t founders)
 static bool has_new_copy(void)
 {
     return has_new_target() &&
-           groups_copy(node_of(shard_now()->target.nodes[0])->groups, group) != NULL;
+           groups_leaderless(node_of(shard_now()->target.nodes[0])->groups, group) != NULL;
 }
 
 TEST(an_isolated_node_does_not_give_up_a_live_replica_under_removal)
@@ -105,7 +105,7 @@ TEST(an_isolated_node_does_not_give_up_a_live_replica_under_removal)
         const node_id newcomer = shard_now()->target.nodes[0];
         fleet->ward.places[newcomer].is_isolated = true;
         session_wait(session, 4 * DEAD_MS);
-        EXPECT(groups_copy(node_of(newcomer)->groups, group)->is_new);
+        EXPECT(!leaderless_has_state(groups_leaderless(node_of(newcomer)->groups, group)));
         fleet->ward.places[newcomer].is_isolated = false;
         wait_until(is_whole);
         probe_keys_verify(session);
@@ -125,7 +125,7 @@ TEST(a_minority_does_not_give_up_a_live_replica_under_removal)
         fleet->ward.places[id].delayed_until_ms[newcomer] = WARD_PARKED;
     }
     session_wait(session, 2 * DEAD_MS);
-    EXPECT(groups_copy(node_of(newcomer)->groups, group)->is_new);
+    EXPECT(!leaderless_has_state(groups_leaderless(node_of(newcomer)->groups, group)));
     close_cluster();
 }
 

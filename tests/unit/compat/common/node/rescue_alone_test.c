@@ -7,7 +7,7 @@
 #include "harness/fault_world.h"
 #include "harness/node_inside.h"
 #include "harness/rescue_world.h"
-#include "node/control/health/sight.h"
+#include "node/control/health/local_status.h"
 
 /* Of the interrupted ones so many are looked at by running the node. */
 #define STRIDE 12

@@ -2,6 +2,7 @@
  */
 #include "compat/ring/front/ring.h"
 #include "compat/ring/front/ring_record.h"
+#include "compat/ring/front/ring_session.h"
 #include "compat/ring/wire/thrift.h"
 #include "harness/test.h"
 #include "unit/front/fake_node.h"
@@ -364,7 +365,23 @@ TEST(garbage_ends_the_connection_and_a_call_sent_ahead_waits)
     bench_free(bench);
 }
 
-TEST_MAIN(CASE(keys_go_round_the_servers_in_stretches_of_64),
+TEST(a_put_is_held_until_the_cluster_has_formed_or_its_time_is_over)
+{
+    struct bench *bench = bench_new(SESSION_RING);
+    call_client(bench, "ONE", 7, "v");
+    ring_held_turn(&bench->front, ring_held_deadline(&bench->front) - 1);
+    EXPECT(buf_size(session_output(bench->session)) == 0);
+    ring_held_turn(&bench->front, ring_held_deadline(&bench->front));
+    EXPECT(failed(bench, "Not enough replicas alive"));
+    call_client(bench, "ONE", 7, "v");
+    (void)fake_keyspace(&bench->node, CLUSTER_NUMBER_NONE, "ring");
+    ring_held_turn(&bench->front, 0);
+    EXPECT(last(bench)->op == OP_SET && ring_held_deadline(&bench->front) == UINT64_MAX);
+    bench_free(bench);
+}
+
+TEST_MAIN(CASE(a_put_is_held_until_the_cluster_has_formed_or_its_time_is_over),
+          CASE(keys_go_round_the_servers_in_stretches_of_64),
           CASE(a_put_is_for_all_replicas_and_settles_for_as_many_as_the_client_wants),
           CASE(a_put_in_doubt_is_repeated_only_if_neither_it_nor_a_later_one_is_found),
           CASE(a_get_needs_as_many_replicas_that_hold_the_key),

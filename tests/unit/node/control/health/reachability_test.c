@@ -5,7 +5,7 @@
 #include "harness/root_world.h"
 #include "harness/test.h"
 #include "node/control/health/link_graph.h"
-#include "node/control/health/sight.h"
+#include "node/control/health/local_status.h"
 #include "node/links/upgrade.h"
 
 #define KNOWN_MS (REACHABILITY_SILENT_MS + 2500)

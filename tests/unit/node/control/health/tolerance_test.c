@@ -2,7 +2,7 @@
 #include "harness/root_world.h"
 #include "harness/test.h"
 #include "node/control/health/lag.h"
-#include "node/control/health/sight.h"
+#include "node/control/health/local_status.h"
 #include "node/control/health/tolerance.h"
 #include "node/links/channels.h"
 

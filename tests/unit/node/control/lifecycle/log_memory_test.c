@@ -4,7 +4,7 @@
 #include "node/context/log_memory.h"
 #include "node/control/lifecycle/private.h"
 #include "node/control/state.h"
-#include "node/leaderless/copies.h"
+#include "node/leaderless/shards.h"
 #include "node/raft/groups.h"
 
 #include <stdio.h>
@@ -170,7 +170,7 @@ TEST(the_backlog_of_a_leaderless_replica_that_is_away_stays_within_the_limit)
     loose_open(3, 3, 1);
     set_budget(&loose_node(1)->ctx->options);
     write_backlog(true);
-    EXPECT(groups_copy(loose_node(1)->groups, loose_shard())->first > 1);
+    EXPECT(groups_leaderless(loose_node(1)->groups, loose_shard())->first > 1);
     expect_backlog_arrives();
 }
 

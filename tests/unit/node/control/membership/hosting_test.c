@@ -271,7 +271,7 @@ TEST(damaged_messages_about_joining_change_nothing_and_stop_nobody)
     }
     EXPECT(node_of(&world, 1)->ctx->view.map->node_count == 3);
     EXPECT(node_self(node_of(&world, 4)->ctx) == NODE_NONE);
-    EXPECT(node_of(&world, 1)->links->strangers.count <= STRANGERS_MAX);
+    EXPECT(node_of(&world, 1)->links->nonmembers.count <= NONMEMBERS_MAX);
     world_close(&world);
 }
 

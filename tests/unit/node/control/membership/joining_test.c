@@ -270,7 +270,7 @@ TEST(one_that_left_is_told_so_stops_and_does_not_start_again)
     char text[512];
     EXPECT(world_try_start(&world, 4, text, sizeof text) == Q_EGONE);
     EXPECT(strstr(text, "this node has left the cluster") != NULL);
-    world_run_for(&world, STRANGER_STAYS_MS + 1000);
+    world_run_for(&world, NONMEMBER_STAYS_MS + 1000);
     EXPECT(node_link_count(node_of(&world, 1)->links) == 2); /* Not even that for the farewell. */
     world_close(&world);
 }

@@ -1,8 +1,8 @@
 /* Hinted handoff on four nodes, of which one has no replica. */
 #include "harness/loose_world.h"
 #include "harness/node_inside.h"
-#include "node/leaderless/copy_status.h"
 #include "node/leaderless/hints/hints.h"
+#include "node/leaderless/replica_status.h"
 
 #define PATIENCE_MS 30000
 
@@ -10,10 +10,10 @@ static node_id coordinator;
 static node_id origin;    /* The replica that stays reachable. */
 static node_id absent[2]; /* The other two. */
 
-static struct copies_summary summary(void)
+static struct leaderless_summary summary(void)
 {
-    struct copies_summary found;
-    node_copies_summary(loose_node(coordinator)->copies, &found);
+    struct leaderless_summary found;
+    node_leaderless_summary(loose_node(coordinator)->leaderless, &found);
     return found;
 }
 
@@ -113,7 +113,7 @@ static enum world_verdict drop_hints(struct world *of, const struct world_messag
 
 TEST(a_late_hint_neither_revives_a_purged_key_nor_replaces_a_newer_value)
 {
-    struct copy_status status;
+    struct leaderless_status status;
     open_with(LOG_KEEP_BYTES);
     world.judge = drop_hints;
     loose_set(coordinator, LEVEL_ONE, "k", "hinted");
@@ -121,7 +121,7 @@ TEST(a_late_hint_neither_revives_a_purged_key_nor_replaces_a_newer_value)
     loose_set(origin, LEVEL_ALL, "k", "newer");
     (void)loose_run(origin, OP_DEL, LEVEL_ALL, "gone", NULL);
     root_run_for(&world, 3000);
-    node_copy_status(loose_node(absent[0])->copies, 0, &status);
+    node_leaderless_status(loose_node(absent[0])->leaderless, 0, &status);
     EXPECT(status.forgettable == 0 && summary().hints == 4);
     world.judge = NULL;
     run_until_no_hints();
@@ -176,7 +176,7 @@ TEST(a_hint_that_waits_does_not_pin_the_log)
     loose_cut_off(origin, true);
     loose_cut_off(absent[1], true);
     /* Hints that come and go fill the log behind it. */
-    struct hint_store *store = &loose_node(coordinator)->copies->hints->store;
+    struct hint_store *store = &loose_node(coordinator)->leaderless->hints->store;
     struct wal *wal = node_wal(loose_node(coordinator)->ctx);
     struct leaderless_record record = {.version = {.dot = {1, origin}}, .key = bytes_of_text("x")};
     record.value = bytes_of_text(value);
@@ -187,7 +187,7 @@ TEST(a_hint_that_waits_does_not_pin_the_log)
         .target_count = 1, .targets = {9}, .record = bytes_of(memory, writer_size(&w))};
     for (int i = 0; i < 80; i++) {
         (void)hint_store_add(store, wal, &filler);
-        hints_met(loose_node(coordinator)->copies, 9);
+        hints_met(loose_node(coordinator)->leaderless, 9);
         root_run_for(&world, 120);
     }
     EXPECT(wal_stats(wal).segments < 12 && summary().hints == 2);

@@ -2,9 +2,9 @@
 #include "base/err.h"
 #include "harness/loose_world.h"
 #include "harness/node_inside.h"
-#include "node/leaderless/copies.h"
-#include "node/leaderless/copy_clock.h"
+#include "node/leaderless/clock_driver.h"
 #include "node/leaderless/repair/transfer.h"
+#include "node/leaderless/shards.h"
 
 /* Less than it takes for a silent node to count as dead. */
 #define PATIENCE_MS 5000
@@ -200,7 +200,7 @@ static void replace_stopped(const struct world_place *place, struct node_options
 
 static const struct vector *vector_at(node_id at)
 {
-    return &groups_copy(loose_node(at)->groups, loose_shard())->core.applied;
+    return &groups_leaderless(loose_node(at)->groups, loose_shard())->core.applied;
 }
 
 TEST(a_restarted_replica_regains_the_beats_that_it_forgot_at_once)
@@ -215,7 +215,8 @@ TEST(a_restarted_replica_regains_the_beats_that_it_forgot_at_once)
     root_run_for(&world, 100);
     root_start(&world, restarts);
     REQUIRE(vector_time(vector_at(restarts), writer) < vector_time(&before, writer));
-    for (int i = 0; i < PATIENCE_MS && !copies_know_time(loose_node(restarts)->copies); i++) {
+    for (int i = 0; i < PATIENCE_MS && !leaderless_clock_is_set(loose_node(restarts)->leaderless);
+         i++) {
         root_step(&world);
     }
     root_run_for(&world, LEADERLESS_ANEW_MS / 2);
@@ -229,8 +230,8 @@ struct leavers {
     node_id stays;
 };
 
-/* Two replicas leave. The writer hands "k" over and drops its copy. The other one is cut off from
- * all leaderless messages, so it lacks "k" and keeps its copy. */
+/* Two replicas leave. The writer hands "k" over and drops its replica. The other one is cut off
+ * from all leaderless messages, so it lacks "k" and keeps its replica. */
 static struct leavers open_with_leavers(void)
 {
     loose_open(4, 3, 1);
@@ -274,14 +275,15 @@ TEST(a_replica_that_returns_is_not_filled_by_a_stale_one)
     root_run_for(&world, 200);
     loose_cut_off(nodes.stale, false);
     root_run_for(&world, 1000);
-    struct copy *copy = groups_copy(loose_node(nodes.writer)->groups, loose_shard());
-    REQUIRE(copy != NULL && copy->is_new);
+    struct leaderless_replica *replica =
+        groups_leaderless(loose_node(nodes.writer)->groups, loose_shard());
+    REQUIRE(replica != NULL && !leaderless_has_state(replica));
     /* The offer arrives between two attempts to fetch from a current replica. */
-    transfer_stop(copy);
+    transfer_stop(replica);
     const struct leaderless_message offer = {.kind = LEADERLESS_MSG_GONE,
                                              .map_version = root_map(&world)->version};
-    REQUIRE(copy_send(loose_node(nodes.stale)->copies, nodes.writer, loose_shard(), &offer, 0) !=
-            NULL);
+    REQUIRE(leaderless_send(loose_node(nodes.stale)->leaderless, nodes.writer, loose_shard(),
+                            &offer, 0) != NULL);
     root_run_for(&world, 100);
     world.judge = NULL;
     REQUIRE(comes_to_be_on(nodes.stays, nodes.writer));
@@ -289,7 +291,54 @@ TEST(a_replica_that_returns_is_not_filled_by_a_stale_one)
     loose_close();
 }
 
-TEST_MAIN(CASE(one_of_two_replicas_is_enough_to_move_and_the_other_drains_later),
+/* A read repair brings node `at` a write to "k" that the stream of `origin` has not delivered. */
+static void repair_write_of(node_id origin, node_id at)
+{
+    const struct leaderless_record record = {
+        .version.dot = {vector_time(vector_at(at), origin) + hlc_from_ms(100), origin},
+        .key = bytes_of_text("k"),
+        .value = bytes_of_text("stranded"),
+    };
+    uint8_t bytes[LEADERLESS_RECORD_HEAD_MAX + 16];
+    struct writer w = writer_of(bytes, sizeof bytes);
+    leaderless_record_encode(&record, &w);
+    struct leaderless_replica *replica = groups_leaderless(loose_node(at)->groups, loose_shard());
+    REQUIRE(!w.failed &&
+            leaderless_replica_repair(replica, bytes_of(bytes, writer_size(&w)), NULL));
+}
+
+TEST(a_resync_waits_for_a_lost_origins_write_that_is_not_yet_on_its_peers_disk)
+{
+    loose_open(5, 3, 1);
+    move_to((node_id[]){3, 4, 5}, 3);
+    root_run_for(&world, 3000);
+    loose_set(4, LEVEL_ALL, "k", "old");
+    world_crash(&world, 4, 0);
+    root_run_for(&world, 2000);
+    move_to((node_id[]){3, 2, 5}, 3);
+    root_run_for(&world, DEAD_AFTER_MS + 2000);
+    REQUIRE(cluster_members_have(&shard_now()->abandoned, 4));
+    const node_id slow = root_leader(&world) == 5 ? 3 : 5;
+    REQUIRE(cluster_members_have(&shard_now()->replicas, slow));
+    world.places[slow].disk_holds = true;
+    repair_write_of(4, slow);
+    const struct cluster_node *node = cluster_map_node(root_map(&world), 4);
+    struct cluster_command command = {
+        .kind = CLUSTER_COMMAND_STATE, .made_for = node->changed, .node = *node};
+    command.node.state = CLUSTER_NODE_REMOVING;
+    REQUIRE(root_change(&world, root_leader(&world), &command) == Q_OK);
+    root_run_for(&world, 4000);
+    REQUIRE(!cluster_members_have(&shard_now()->abandoned, 4));
+    world.places[slow].disk_holds = false;
+    root_run_for(&world, 3000);
+    for (size_t i = 0; i < shard_now()->replicas.count; i++) {
+        EXPECT(loose_holds(shard_now()->replicas.nodes[i], LEVEL_ONE, "k", "stranded"));
+    }
+    loose_close();
+}
+
+TEST_MAIN(CASE(a_resync_waits_for_a_lost_origins_write_that_is_not_yet_on_its_peers_disk),
+          CASE(one_of_two_replicas_is_enough_to_move_and_the_other_drains_later),
           CASE(a_dead_node_in_the_target_does_not_block_reads_with_a_token),
           CASE(a_node_that_refuses_connections_is_replaced_only_where_that_is_set),
           CASE(a_move_is_planned_anew_when_the_replica_that_was_to_stay_is_given_up),

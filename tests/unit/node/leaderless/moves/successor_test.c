@@ -44,7 +44,7 @@ static void write_range(int from, int to)
 }
 
 /* Node 3 is cut off, so the successors are filled but cannot take over. Returns the old copy. */
-static struct copy *open_resharding(uint16_t shard_count)
+static struct leaderless_replica *open_resharding(uint16_t shard_count)
 {
     loose_open_tweaked(3, 3, allow_large);
     struct cluster_command command = {
@@ -60,17 +60,18 @@ static struct copy *open_resharding(uint16_t shard_count)
     command.keyspace.shard_count = shard_count;
     REQUIRE(root_change(&world, 1, &command) == Q_OK);
     root_run_for(&world, 2000);
-    return groups_copy(loose_node(1)->groups, loose_shard());
+    return groups_leaderless(loose_node(1)->groups, loose_shard());
 }
 
-static group_id successor_of(const struct copy *old, int number)
+static group_id successor_of(const struct leaderless_replica *old, int number)
 {
     return view_group_of_key(&old->ctx->view, old->successor, bytes_of_text(key_of(number)));
 }
 
-static bool successor_holds(const struct copy *old, int number)
+static bool successor_holds(const struct leaderless_replica *old, int number)
 {
-    struct machine *machine = &groups_copy(old->copies->groups, successor_of(old, number))->machine;
+    struct machine *machine =
+        &groups_leaderless(old->shards->groups, successor_of(old, number))->machine;
     struct stored_version stored;
     REQUIRE(stored_read(machine, bytes_of_text(key_of(number)), &stored) == Q_OK);
     const bool holds = bytes_equal(stored.record.value, bytes_of_text(value_of(number)));
@@ -80,7 +81,7 @@ static bool successor_holds(const struct copy *old, int number)
 
 TEST(successors_keep_up_with_many_pages_of_writes)
 {
-    const struct copy *old = open_resharding(2);
+    const struct leaderless_replica *old = open_resharding(2);
     write_range(KEYS, 3 * KEYS);
     root_run_for(&world, 300);
     for (int i = 2 * KEYS; i < 3 * KEYS; i++) {
@@ -94,10 +95,10 @@ TEST(successors_keep_up_with_many_pages_of_writes)
 
 TEST(a_successor_reads_only_its_own_slots)
 {
-    struct copy *old = open_resharding(8);
+    struct leaderless_replica *old = open_resharding(8);
     const struct vector nothing = {0};
     struct page page = {
-        .copies = old->copies, .keyspace = old->successor, .group = successor_of(old, 0)};
+        .shards = old->shards, .keyspace = old->successor, .group = successor_of(old, 0)};
     size_t own_count = 0;
     for (int i = 0; i < KEYS; i++) {
         REQUIRE(successor_holds(old, i));

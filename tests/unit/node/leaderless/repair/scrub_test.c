@@ -5,7 +5,7 @@
 #include "harness/node_inside.h"
 #include "harness/root_world.h"
 #include "harness/test.h"
-#include "node/leaderless/copy_status.h"
+#include "node/leaderless/replica_status.h"
 
 #include <stdio.h>
 
@@ -89,10 +89,10 @@ static node_id replica(size_t n)
     return cluster_map_shard(root_map(&world), shard())->replicas.nodes[n];
 }
 
-static struct copies_summary summary_of(node_id at)
+static struct leaderless_summary summary_of(node_id at)
 {
-    struct copies_summary summary;
-    node_copies_summary(node_at(at)->copies, &summary);
+    struct leaderless_summary summary;
+    node_leaderless_summary(node_at(at)->leaderless, &summary);
     return summary;
 }
 
@@ -169,8 +169,8 @@ TEST(keys_that_a_replica_has_lost_come_back)
     }
     compare();
     EXPECT(summary_of(3).repairs == KEYS);
-    EXPECT(node_copy_hash(node_at(3)->copies, shard()) ==
-           node_copy_hash(node_at(1)->copies, shard()));
+    EXPECT(node_leaderless_hash(node_at(3)->leaderless, shard()) ==
+           node_leaderless_hash(node_at(1)->leaderless, shard()));
     EXPECT(holds(3, "k7", "k7"));
     close_world();
 }

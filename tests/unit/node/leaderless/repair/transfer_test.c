@@ -37,9 +37,9 @@ static void keep_little(const struct world_place *place, struct node_options *op
     options->checksum_every_ms = 0; /* Anti-entropy would repair what a transfer leaves out. */
 }
 
-static struct copy *receiver(void)
+static struct leaderless_replica *receiver(void)
 {
-    return groups_copy(loose_node(3)->groups, loose_shard());
+    return groups_leaderless(loose_node(3)->groups, loose_shard());
 }
 
 static void write_one(void)
@@ -137,9 +137,9 @@ TEST(one_scan_brings_the_writes_that_are_made_during_it)
 {
     open_behind(1);
     write_until_sent(STATE_SIZE / 2);
-    const uint32_t scans = loose_node(3)->copies->fetches;
+    const uint32_t scans = loose_node(3)->leaderless->fetches;
     write_for(2000);
-    EXPECT(receiver()->transfer == NULL && loose_node(3)->copies->fetches == scans);
+    EXPECT(receiver()->transfer == NULL && loose_node(3)->leaderless->fetches == scans);
     EXPECT(page_bytes < STATE_SIZE * 11 / 10);
     finish_and_compare();
 }
@@ -239,7 +239,7 @@ TEST(the_sender_keeps_more_writes_for_a_receiver_that_pauses)
     write_until_sent(1);
     stalls = true;
     root_run_for(&world, 300);
-    const uint32_t scans = loose_node(3)->copies->fetches;
+    const uint32_t scans = loose_node(3)->leaderless->fetches;
     memset(value, 'v', sizeof value - 1);
     for (int i = 0; i < 25; i++) {
         loose_set(1, LEVEL_ONE, "k", value);
@@ -247,7 +247,7 @@ TEST(the_sender_keeps_more_writes_for_a_receiver_that_pauses)
     root_run_for(&world, 2500);
     stalls = false;
     write_for(2000);
-    EXPECT(receiver()->transfer == NULL && loose_node(3)->copies->fetches == scans);
+    EXPECT(receiver()->transfer == NULL && loose_node(3)->leaderless->fetches == scans);
     finish_and_compare();
 }
 

@@ -187,7 +187,7 @@ TEST(a_set_of_a_client_that_only_used_strings_asks_nobody)
     const uint64_t asked_ms = loose_node(3)->ctx->now_ms;
     loose_set(3, LEVEL_CAUSAL, "key", "second");
     EXPECT(loose_node(3)->ctx->now_ms - asked_ms < 50);
-    EXPECT(groups_copy(loose_node(3)->groups, loose_shard())->machine.meta.list_count == 0);
+    EXPECT(groups_leaderless(loose_node(3)->groups, loose_shard())->machine.meta.list_count == 0);
     loose_close();
 }
 

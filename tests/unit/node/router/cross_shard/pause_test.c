@@ -47,7 +47,7 @@ TEST(a_paused_write_is_not_logged_until_the_pause_ends)
         (void)caller_send(&callers[i], "INCR a");
     }
     world_run_for(&world, 500);
-    EXPECT(log->last_index == before);
+    EXPECT(log->last_index == before + 3); /* One reservation of each node. */
     for (node_id i = 0; i < 3; i++) {
         answer_wait(&world, &callers[i].answers[0]);
         caller_close(&callers[i]);

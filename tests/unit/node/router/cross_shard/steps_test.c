@@ -3,6 +3,7 @@
 #include "harness/root_world.h"
 #include "node/router/cross_shard/pause.h"
 #include "node/router/cross_shard/stats.h"
+#include "node/router/private.h"
 #include "unit/node/router/caller.h"
 
 #include <stdio.h>
@@ -10,7 +11,8 @@
 #define LOOPERS_MAX 300
 #define T(text)     bytes_of_text(text)
 /* Finds so many keys in the shard of "b", one in each round. */
-#define FIND(count) "for i = 1, " #count " do local n = #redis.call('GET', '{b}' .. i) end "
+#define FIND(count)                                                                                \
+    "local k = 1 for i = 1, " #count " do k = redis.call('GET', '{b}' .. k) + 0 end "
 #define WALK(count) FIND(count) "return redis.call('SET', 'a', 1)"
 
 static struct world world;
@@ -33,12 +35,13 @@ static struct cross_shard_stats stats_of(node_id id)
 }
 
 /* One shard has the key "a" and the other "b". */
-static void open_two_shards(uint8_t replication)
+static void open_at_version(uint8_t replication, uint16_t version_max)
 {
     memset(loopers, 0, sizeof loopers);
     world_prepare(&world, 3);
     world.options.shard_count = 2;
     world.options.replication = replication;
+    world.options.version_max = version_max;
     world.dials = true;
     for (node_id id = 1; id <= 3; id++) {
         world_start(&world, id);
@@ -47,11 +50,16 @@ static void open_two_shards(uint8_t replication)
     REQUIRE(shard_of("a") != shard_of("b") && node_says(&world, 1, "MSET a 0 b 0", "OK"));
 }
 
+static void open_two_shards(uint8_t replication)
+{
+    open_at_version(replication, 0);
+}
+
 static void fill(int count)
 {
     for (int i = 1; i <= count; i++) {
         char line[32];
-        (void)snprintf(line, sizeof line, "SET {b}%d v", i);
+        (void)snprintf(line, sizeof line, "SET {b}%d %d", i, i + 1);
         REQUIRE(node_says(&world, 1, line, "OK"));
     }
 }
@@ -143,19 +151,25 @@ TEST(a_script_that_finds_too_many_keys_one_by_one_is_told_so)
     world_close(&world);
 }
 
-TEST(a_long_wait_for_a_lock_takes_few_log_entries)
+static void expect_entries_of_long_wait(void **state_, uint16_t version, raft_index most)
 {
-    open_two_shards(3);
+    open_at_version(3, version);
     begin_pause(3, 4000);
     struct caller caller = {.world = &world, .node = 1};
     const struct answer *mset = caller_send(&caller, "MSET a 1 b 1");
     world_run_for(&world, 1500);
     const raft_index before = replica_of(1, "a")->raft.log.last_index;
     world_run_for(&world, 2000);
-    EXPECT(replica_of(1, "a")->raft.log.last_index - before <= 10);
+    EXPECT(replica_of(1, "a")->raft.log.last_index - before <= most);
     EXPECT(answer_says(&world, mset, "OK") && stats_of(1).restarts == 0);
     caller_close(&caller);
     world_close(&world);
+}
+
+TEST(a_long_wait_for_a_lock_takes_few_log_entries)
+{
+    expect_entries_of_long_wait(state_, CLUSTER_VERSION_3, 10);
+    expect_entries_of_long_wait(state_, CLUSTER_VERSION_4, 0);
 }
 
 TEST(a_script_that_lists_keys_waits_for_the_end_of_a_reshard)
@@ -237,9 +251,9 @@ TEST(a_write_gets_its_turn_among_scripts_that_lock_whole_shards)
     world_close(&world);
 }
 
-TEST(commands_get_their_turn_on_a_key_that_transactions_keep_locked)
+static void expect_turns_on_locked_key(void **state_, uint16_t version)
 {
-    open_two_shards(3);
+    open_at_version(3, version);
     fill(10);
     (void)loop_for(6, send_script, WALK(10), 100);
     static struct caller callers[40];
@@ -258,7 +272,141 @@ TEST(commands_get_their_turn_on_a_key_that_transactions_keep_locked)
     world_close(&world);
 }
 
-TEST_MAIN(CASE(a_transaction_that_works_in_one_shard_keeps_its_locks_in_the_other),
+TEST(commands_get_their_turn_on_a_key_that_transactions_keep_locked)
+{
+    expect_turns_on_locked_key(state_, CLUSTER_VERSION_3);
+    expect_turns_on_locked_key(state_, CLUSTER_VERSION_4);
+}
+
+TEST(a_pipeline_on_a_key_that_transactions_keep_locked_queues_once_and_keeps_its_order)
+{
+    static const char READ_ALL[] = FIND(10) "return redis.call('INCRBY', 'a', 0)";
+    open_two_shards(3);
+    fill(10);
+    (void)loop_for(6, send_script, READ_ALL, 100);
+    for (node_id id = 1; id <= 3; id++) {
+        struct caller caller = {.world = &world, .node = id};
+        for (size_t i = 0; i < CALLER_COMMANDS_MAX; i++) {
+            (void)caller_send(&caller, "INCR a");
+        }
+        while (caller.answers[CALLER_COMMANDS_MAX - 1].count == 0) {
+            EXPECT(loop_for(6, send_script, READ_ALL, 10) == 0);
+        }
+        for (int64_t i = 0; i < CALLER_COMMANDS_MAX; i++) {
+            EXPECT(caller.answers[i].item.integer ==
+                   ((int64_t)id - 1) * CALLER_COMMANDS_MAX + i + 1);
+        }
+        EXPECT(world.places[id].node->router->reservations.last_id == 1);
+        caller_close(&caller);
+    }
+    close_loopers(6);
+    world_close(&world);
+}
+
+static raft_index entry_count(void)
+{
+    return replica_of(1, "a")->raft.log.last_index + replica_of(1, "b")->raft.log.last_index;
+}
+
+/* Each looper sends the command once, with a key of its own before `rest`. */
+static void expect_all_succeed(void **state_, size_t count, const char *name, const char *rest)
+{
+    for (size_t i = 0; i < count; i++) {
+        char line[64];
+        (void)snprintf(line, sizeof line, "%s {b}%zu %s", name, i, rest);
+        loopers[i] = (struct caller){.world = &world, .node = (node_id)(1 + i % 3)};
+        (void)caller_send(&loopers[i], line);
+    }
+    for (size_t i = 0; i < count; i++) {
+        answer_wait(&world, &loopers[i].answers[0]);
+        EXPECT(loopers[i].answers[0].count == 1 && loopers[i].answers[0].item.kind != REPLY_ERROR);
+    }
+    close_loopers(count);
+}
+
+TEST(a_long_queue_on_slow_links_costs_no_errors_and_no_more_entries)
+{
+    open_two_shards(3);
+    world.delay_max_ms = 20;
+    const raft_index before = entry_count();
+    expect_all_succeed(state_, 200, "MSET", "1 a 1");
+    /* At this rate no two transactions share a FORGET, and a few yield. */
+    EXPECT(entry_count() - before <= (raft_index)5 * 210);
+    world_close(&world);
+}
+
+static uint64_t wait_count(void)
+{
+    return stats_of(1).waits + stats_of(2).waits + stats_of(3).waits;
+}
+
+TEST(transactions_that_only_read_a_key_do_not_wait_and_can_still_write_it)
+{
+    open_two_shards(3);
+    REQUIRE(node_says(&world, 1, "SADD {a}set x y z", "3"));
+    expect_all_succeed(state_, 3, "SUNIONSTORE", "{a}set");
+    expect_all_succeed(state_, 3, "SUNIONSTORE", "{a}set");
+    const uint64_t before = wait_count();
+    expect_all_succeed(state_, 30, "SUNIONSTORE", "{a}set");
+    EXPECT(before > 0 && wait_count() == before);
+    static const char *const MOVES[] = {"SMOVE {a}set {b}x x", "SMOVE {a}set {b}y y"};
+    for (node_id i = 0; i < 2; i++) {
+        loopers[i] = (struct caller){.world = &world, .node = 1 + i};
+        (void)caller_send(&loopers[i], MOVES[i]);
+    }
+    EXPECT(answer_says(&world, loopers[0].answers, "1") &&
+           answer_says(&world, loopers[1].answers, "1"));
+    EXPECT(node_says(&world, 3, "SMEMBERS {a}set", "z"));
+    close_loopers(2);
+    world_close(&world);
+}
+
+TEST(a_request_that_runs_out_of_time_behind_a_lock_is_told_of_contention)
+{
+    open_two_shards(3);
+    begin_pause(3, 4 * world.options.request_timeout_ms);
+    struct caller callers[] = {{.world = &world, .node = 1}, {.world = &world, .node = 2}};
+    (void)caller_send(&callers[0], "MSET a 1 b 1");
+    (void)caller_send(&callers[1], "SET a 1");
+    world_run_for(&world, (uint64_t)2 * world.options.request_timeout_ms);
+    for (size_t i = 0; i < 2; i++) {
+        EXPECT(answer_says(&world, callers[i].answers, "TRYAGAIN lock contention"));
+        caller_close(&callers[i]);
+    }
+    world_close(&world);
+}
+
+TEST(a_blocked_pop_takes_its_first_key_although_that_shard_commits_last)
+{
+    static const char PUSH[] = "redis.call('RPUSH', '{b}urgent', 'x') "
+                               "return redis.call('RPUSH', '{a}later', 'y')";
+    open_two_shards(3);
+    for (node_id id = 1; id <= 3; id++) {
+        struct caller waiter = {.world = &world, .node = id};
+        struct caller earlier = {.world = &world, .node = 1 + id % 3};
+        const struct answer *pop = caller_send(&waiter, "BLPOP {b}urgent {a}later 0");
+        world_run_for(&world, 100);
+        EXPECT(script_says(PUSH, "1") && answer_says(&world, pop, "{b}urgent x"));
+        EXPECT(node_says(&world, 1, "DEL {a}later", "1"));
+        /* It leaves that element to a client that has waited longer. */
+        const struct answer *first = caller_send(&earlier, "BLPOP {b}urgent 0");
+        world_run_for(&world, 100);
+        pop = caller_send(&waiter, "BLPOP {b}urgent {a}later 0");
+        world_run_for(&world, 100);
+        EXPECT(script_says(PUSH, "1") && answer_says(&world, first, "{b}urgent x"));
+        EXPECT(answer_says(&world, pop, "{a}later y"));
+        caller_close(&earlier);
+        caller_close(&waiter);
+    }
+    world_close(&world);
+}
+
+TEST_MAIN(CASE(a_pipeline_on_a_key_that_transactions_keep_locked_queues_once_and_keeps_its_order),
+          CASE(a_long_queue_on_slow_links_costs_no_errors_and_no_more_entries),
+          CASE(transactions_that_only_read_a_key_do_not_wait_and_can_still_write_it),
+          CASE(a_request_that_runs_out_of_time_behind_a_lock_is_told_of_contention),
+          CASE(a_blocked_pop_takes_its_first_key_although_that_shard_commits_last),
+          CASE(a_transaction_that_works_in_one_shard_keeps_its_locks_in_the_other),
           CASE(a_script_that_finds_too_many_keys_one_by_one_is_told_so),
           CASE(a_long_wait_for_a_lock_takes_few_log_entries),
           CASE(a_script_that_lists_keys_waits_for_the_end_of_a_reshard),

@@ -1,0 +1,72 @@
+#include "sim/run/focused.h"
+
+#include "base/hash.h"
+#include "sim/world/draw.h"
+#include "sim/world/world.h"
+
+/* Once a shard has one value that merges, its strings are written as such values too. Hints and
+ * the code for plain versions then go unused. */
+static void draw_rovers(struct sim_options *out, struct prng *prng, uint32_t count)
+{
+    out->rover_count = count;
+    out->rover_replication = 3;
+    out->rover_strings = prng_chance(prng, 3, 4);
+    out->rover_hash = prng_chance(prng, 1, 2);
+}
+
+/* Leaderless writes that travel by read repair while a feed watches. Their origin then fails. */
+static void draw_repairs(struct sim_options *out, struct prng *prng)
+{
+    out->node_count = 3;
+    out->replication = 3;
+    out->operation_count = 800;
+    out->duration_us = 18 * SECOND;
+    out->request_timeout_ms = (uint32_t)prng_between(prng, 250, 400);
+    draw_rovers(out, prng, 4);
+    out->cache_every_us = 30 * MILLISECOND;
+    out->log_keep_bytes = prng_chance(prng, 1, 8) ? 1024 : 65536;
+    out->page_keys = (uint32_t)prng_between(prng, 2, 8);
+    out->permanent = true;
+    out->strands = true;
+    out->network.loss_ppm = (uint32_t)draw_log_uniform(prng, 1000, 50000);
+}
+
+/* The same with nodes that forward, and keep hints. Two databases are on different nodes then, so
+ * that a fault can refuse the second step of a MOVE alone. */
+static void draw_forwarding(struct sim_options *out, struct prng *prng)
+{
+    draw_repairs(out, prng);
+    out->node_count = 5;
+    out->duration_us = 24 * SECOND;
+    out->hints = true;
+    out->mover = true;
+    out->model_client_count = 1;
+    out->database = 3;
+    out->fault_interval_us[FAULT_KILL] = prng_between(prng, 4000, 8000) * MILLISECOND;
+}
+
+/* Silent damage to leaderless replicas, which are compared only while all of them are up. */
+static void draw_anti_entropy(struct sim_options *out, struct prng *prng)
+{
+    out->node_count = 3;
+    out->client_count = 2;
+    out->operation_count = 40; /* More would overwrite the damage before it is found. */
+    out->duration_us = 20 * SECOND;
+    draw_rovers(out, prng, 2);
+    out->checksum_every_ms = (uint32_t)prng_between(prng, 30, 100);
+    out->checksum_step = 100000;
+    out->fault_interval_us[FAULT_SILENT] = SECOND;
+}
+
+bool focused_draw(struct sim_options *out)
+{
+    struct prng prng;
+    prng_init(&prng, hash_bytes_seeded(bytes_of_text("focused"), out->seed));
+    /* Neither options.c nor catch_up.c has a scenario for these remainders. */
+    switch (out->seed % 48) {
+    case 10: draw_repairs(out, &prng); return true;
+    case 27: draw_forwarding(out, &prng); return true;
+    case 29: draw_anti_entropy(out, &prng); return true;
+    default: return false;
+    }
+}

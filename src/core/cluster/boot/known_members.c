@@ -1,0 +1,146 @@
+#include "core/cluster/boot/known_members.h"
+
+#include "base/err.h"
+
+static bool overflow(struct known_members *known)
+{
+    const bool is_news = !known->has_overflowed;
+    known->has_overflowed = true;
+    return is_news;
+}
+
+bool known_members_add_map(struct known_members *known, struct known_map map)
+{
+    for (size_t i = 0; i < known->map_count; i++) {
+        if (known->maps[i].cluster_id == map.cluster_id) {
+            const bool is_newer = map.version > known->maps[i].version;
+            known->maps[i] = is_newer ? map : known->maps[i];
+            return is_newer;
+        }
+    }
+    if (known->map_count == KNOWN_MAPS_MAX) {
+        return overflow(known);
+    }
+    known->maps[known->map_count++] = map;
+    return true;
+}
+
+bool known_members_add_address(struct known_members *known, const struct cluster_address *address)
+{
+    struct cluster_list *list = &known->addresses;
+    if (cluster_list_find(list, cluster_address_bytes(address)) != NODE_NONE) {
+        return false;
+    }
+    if (list->count == CLUSTER_NODES_MAX) {
+        return overflow(known);
+    }
+    size_t at = list->count++;
+    for (; at > 0 && cluster_address_compare(address, &list->addresses[at - 1]) < 0; at--) {
+        list->addresses[at] = list->addresses[at - 1];
+    }
+    list->addresses[at] = *address;
+    return true;
+}
+
+bool known_members_merge(struct known_members *known, const struct known_members *other)
+{
+    const bool is_one_cluster = known->map_count == 1 && other->map_count == 1 &&
+                                known->maps[0].cluster_id == other->maps[0].cluster_id;
+    if (is_one_cluster && other->maps[0].version < known->maps[0].version) {
+        return false;
+    }
+    if (is_one_cluster && other->maps[0].version > known->maps[0].version) {
+        *known = *other;
+        return true;
+    }
+    bool has_changed = other->has_overflowed && overflow(known);
+    for (size_t i = 0; i < other->map_count; i++) {
+        has_changed = known_members_add_map(known, other->maps[i]) || has_changed;
+    }
+    for (size_t i = 0; i < other->addresses.count; i++) {
+        has_changed =
+            known_members_add_address(known, &other->addresses.addresses[i]) || has_changed;
+    }
+    return has_changed;
+}
+
+bool known_members_are_complete(const struct known_members *known)
+{
+    for (size_t i = 0; i < known->map_count; i++) {
+        if (known->maps[i].version == 0) {
+            return false;
+        }
+    }
+    return known->map_count > 0 && known->addresses.count > 0 && !known->has_overflowed;
+}
+
+void known_members_write(struct writer *w, const struct known_members *known)
+{
+    write_u8(w, known->has_overflowed);
+    write_u8(w, (uint8_t)known->map_count);
+    for (size_t i = 0; i < known->map_count; i++) {
+        write_u64(w, known->maps[i].cluster_id);
+        write_u64(w, known->maps[i].version);
+    }
+    write_u8(w, known->addresses.count > 0);
+    if (known->addresses.count > 0) {
+        cluster_list_write(w, &known->addresses);
+    }
+}
+
+static bool read_flag(struct reader *r)
+{
+    const uint8_t flag = read_u8(r);
+    r->failed = r->failed || flag > 1;
+    return flag == 1;
+}
+
+void known_members_read(struct reader *r, struct known_members *out_known)
+{
+    memset(out_known, 0, sizeof *out_known);
+    out_known->has_overflowed = read_flag(r);
+    const size_t count = read_u8(r);
+    for (size_t i = 0; i < count && !r->failed; i++) {
+        const uint64_t cluster_id = read_u64(r);
+        /* The count shows a duplicate, or one too many. */
+        (void)known_members_add_map(out_known, (struct known_map){cluster_id, read_u64(r)});
+        r->failed = r->failed || cluster_id == 0 || out_known->map_count != i + 1;
+    }
+    if (read_flag(r)) {
+        cluster_list_read(r, &out_known->addresses);
+    }
+}
+
+void members_report_write(struct writer *w,
+                          const struct members_report *report,
+                          const struct known_members *known)
+{
+    const struct bytes sender = cluster_address_bytes(&report->sender);
+    write_u8(w, HELLO_MEMBERS);
+    write_u8(w, (uint8_t)report->kind);
+    write_u64(w, report->nonce);
+    write_u64(w, report->round);
+    write_u16(w, (uint16_t)sender.size);
+    write_bytes(w, sender);
+    known_members_write(w, known);
+}
+
+bool members_report_read(struct bytes body,
+                         struct members_report *out_report,
+                         struct known_members *out_known)
+{
+    struct reader r = reader_of(body);
+    const uint8_t flags = read_u8(&r);
+    const uint8_t kind = read_u8(&r);
+    if (flags != HELLO_MEMBERS || kind > MEMBERS_EMPTY) {
+        return false;
+    }
+    out_report->kind = (enum members_report_kind)kind;
+    out_report->nonce = read_u64(&r);
+    out_report->round = read_u64(&r);
+    const size_t size = read_u16(&r);
+    const struct bytes sender = read_bytes(&r, size);
+    known_members_read(&r, out_known);
+    return reader_is_done(&r) && out_report->nonce != 0 &&
+           cluster_address_set(&out_report->sender, sender) == Q_OK;
+}

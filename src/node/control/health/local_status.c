@@ -1,0 +1,182 @@
+#include "node/control/health/local_status.h"
+
+#include "base/check.h"
+#include "base/os/heap.h"
+#include "node/context/context.h"
+#include "node/control/health/private.h"
+#include "node/control/state.h"
+#include "node/leaderless/clock_driver.h"
+#include "node/links/cluster_clock.h"
+#include "node/links/peer_health.h"
+#include "node/links/peers.h"
+#include "node/raft/groups.h"
+#include "node/raft/liveness.h"
+#include "node/raft/replica.h"
+
+/* How many entries without a time are passed over to find one that has it. */
+#define LAG_ENTRIES_MAX 64
+
+bool node_is_alive(const struct control *control, node_id id)
+{
+    return peer_is_heard(control->links, id) && !reachability_cannot_connect(control, id);
+}
+
+bool node_may_answer(const struct control *control, node_id id)
+{
+    const struct peer *peer = links_peer(control->links, id);
+    return node_is_alive(control, id) || (peer != NULL && peer->connected);
+}
+
+bool node_sees_majority(const struct control *control)
+{
+    const struct cluster_members *voters = &control->ctx->view.map->root.replicas;
+    size_t count = 0;
+    for (size_t i = 0; i < voters->count; i++) {
+        count += node_may_answer(control, voters->nodes[i]) ? 1 : 0;
+    }
+    return 2 * count > voters->count;
+}
+
+bool node_takes_writes(struct control *control)
+{
+    hlc_time time = 0;
+    return control->ctx->booted && leaderless_clock_stamp(control->leaderless, 0, &time);
+}
+
+static void ask_silent_for(struct control *control, uint64_t ms)
+{
+    for (size_t i = 0; i < links_peer_count(control->links); i++) {
+        const node_id id = links_peer_at(control->links, i)->id;
+        if (links_silent_ms(control->links, id) >= ms) {
+            liveness_ask(control->groups, id);
+        }
+    }
+}
+
+void node_ask_silent(struct control *control)
+{
+    ask_silent_for(control, PEER_PING_AFTER_MS);
+}
+
+void peer_ping_tick(struct control *control)
+{
+    const uint32_t watch_ms = control->ctx->options.watch_ms;
+    if (watch_ms == 0 || control->ctx->now_ms < control->health->watch_at_ms) {
+        return;
+    }
+    control->health->watch_at_ms = control->ctx->now_ms + watch_ms;
+    ask_silent_for(control, watch_ms);
+}
+
+uint64_t peer_ping_deadline(const struct control *control)
+{
+    return control->ctx->options.watch_ms > 0 ? control->health->watch_at_ms : UINT64_MAX;
+}
+
+node_id node_group_leader(const struct control *control, group_id group)
+{
+    const struct route *route = groups_route(control->groups, group);
+    if (route == NULL) {
+        return NODE_NONE;
+    }
+    const node_id leader = route->replica != NULL ? route->replica->raft.leader : NODE_NONE;
+    if (leader != NODE_NONE) {
+        return leader;
+    }
+    const struct peer *announced = links_peer(control->links, route->announced);
+    if (announced == NULL || !node_may_answer(control, route->announced)) {
+        return route->hint;
+    }
+    /* A hint may name a follower that has answered, but is better than a leader that hangs. */
+    const bool trusts_notice = route->hint == NODE_NONE || peer_answers(control->ctx, announced);
+    return trusts_notice ? route->announced : route->hint;
+}
+
+bool node_group_lag(const struct control *control, size_t place, node_id member, uint64_t *out_lag)
+{
+    Q_CHECK(place < groups_replica_count(control->groups));
+    const struct raft *raft = &groups_replica_at(control->groups, place)->raft;
+    const struct raft_progress *progress = raft_progress_of(raft, member);
+    if (raft->role != RAFT_LEADER || progress == NULL) {
+        return false;
+    }
+    const raft_index last = raft->log.last_index;
+    const raft_index match = member == control->ctx->self ? last : progress->match_index;
+    *out_lag = match < last ? last - match : 0;
+    return true;
+}
+
+/* Only commands are stamped with the clock. Raft's own entries repeat the stamp before them, which
+ * can be of any age, or 0. NULL: there is none soon after `index`. */
+static const struct raft_entry *first_command(const struct raft_log *log, raft_index index)
+{
+    const raft_index first = index > log->start_index ? index : log->start_index + 1;
+    for (raft_index at = first; at <= log->last_index && at < first + LAG_ENTRIES_MAX; at++) {
+        if (raft_log_at(log, at)->kind == RAFT_ENTRY_COMMAND) {
+            return raft_log_at(log, at);
+        }
+    }
+    return NULL;
+}
+
+static uint64_t since(uint64_t then_ms, uint64_t now_ms)
+{
+    return now_ms > then_ms ? now_ms - then_ms : 0;
+}
+
+uint64_t node_group_lag_ms(const struct control *control, size_t place, node_id member)
+{
+    Q_CHECK(place < groups_replica_count(control->groups));
+    const struct replica *replica = groups_replica_at(control->groups, place);
+    const struct raft *raft = &replica->raft;
+    const struct raft_progress *progress = raft_progress_of(raft, member);
+    Q_CHECK(progress != NULL && progress->match_index < raft->log.last_index);
+    raft_index lacked = progress->match_index + 1;
+    if (progress->match_index == 0) {
+        lacked = progress->session != 0 ? progress->session : raft->term_start_index;
+    }
+    const uint64_t led_ms = since(raft->elected_at_ms, control->ctx->now_ms);
+    const uint64_t least_ms = lacked <= raft->term_start_index ? led_ms : 0;
+    const struct raft_entry *command = first_command(&raft->log, lacked);
+    uint64_t age_ms = 0;
+    if (command != NULL) {
+        age_ms = since(shard_time_at(&replica->machine.time, command->hlc),
+                       cluster_clock_peek(control->links));
+    } else if (progress->heard_at_ms > raft->elected_at_ms) {
+        age_ms = since(progress->heard_at_ms, control->ctx->now_ms);
+    }
+    return age_ms > least_ms ? age_ms : least_ms;
+}
+
+bool node_shard_requests(const struct control *control,
+                         size_t place,
+                         group_id *out_shard,
+                         uint64_t *out_count)
+{
+    if (place >= groups_route_count(control->groups)) {
+        return false;
+    }
+    *out_shard = groups_route_at(control->groups, place)->group;
+    *out_count = groups_route_at(control->groups, place)->requests;
+    return true;
+}
+
+bool peer_was_away(const struct control *control, const struct peer *peer)
+{
+    return peer->heard_at_ms != 0 &&
+           control->ctx->now_ms - peer->heard_at_ms >= RESUME_SILENCE_MS &&
+           control->ctx->now_ms < control->health->watch_at_ms + RESUME_SILENCE_MS / 2;
+}
+
+void health_init(struct control *control)
+{
+    control->health = heap_alloc(sizeof *control->health);
+}
+
+void health_deinit(struct control *control)
+{
+    reachability_stop(control);
+    survey_deinit(&control->health->survey);
+    heap_free(control->health->report.rows);
+    heap_free(control->health);
+}

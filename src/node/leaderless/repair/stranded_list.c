@@ -1,0 +1,304 @@
+#include "node/leaderless/repair/stranded_list.h"
+
+#include "base/check.h"
+#include "base/err.h"
+#include "base/os/heap.h"
+#include "node/context/context.h"
+#include "node/leaderless/clock_driver.h"
+#include "node/leaderless/private.h"
+#include "node/links/peers.h"
+
+#define ITEM_HEAD_SIZE 24
+/* A scan for writes that are only presumed waits longer, so that a peer's restart causes none. */
+#define PRESUMED_STALL_MS 5000
+
+static uint64_t higher(uint64_t a, uint64_t b)
+{
+    return a > b ? a : b;
+}
+
+/* ---- items ---- */
+
+struct reader stranded_list_read(const struct stranded_list *list, uint64_t offset)
+{
+    struct reader r = reader_of(buf_bytes(&list->items));
+    (void)read_bytes(&r, higher(offset, list->offset) - list->offset); /* Skips them. */
+    Q_CHECK(!r.failed);
+    return r;
+}
+
+struct stranded_item stranded_item_read(struct reader *r)
+{
+    struct stranded_item item;
+    item.time = read_u64(r);
+    item.index = read_u64(r);
+    item.source = read_u32(r);
+    item.key = read_sized(r);
+    Q_CHECK(!r->failed);
+    return item;
+}
+
+static void append_item(struct stranded_list *list, const struct stranded_item *item)
+{
+    buf_append_uint(&list->items, item->time, 8);
+    buf_append_uint(&list->items, item->index, 8);
+    buf_append_uint(&list->items, item->source, 4);
+    buf_append_sized(&list->items, item->key);
+    list->replica->shards->stranded.lists_size += ITEM_HEAD_SIZE + item->key.size;
+}
+
+/* Drops the items before `offset`, and those after them that V covers. */
+static void trim_items(struct stranded_list *list, uint64_t offset)
+{
+    struct reader r = stranded_list_read(list, offset);
+    size_t kept = reader_left(&r);
+    while (kept > 0 && stranded_item_read(&r).time <= list->covered) {
+        kept = reader_left(&r);
+    }
+    const size_t dropped = buf_size(&list->items) - kept;
+    buf_trim(&list->items, dropped);
+    list->offset += dropped;
+    list->replica->shards->stranded.lists_size -= dropped;
+    if (kept == 0) {
+        buf_deinit(&list->items);
+    }
+}
+
+/* The newest write of each origin in a record. */
+static struct vector writes_in(const struct leaderless_record *record)
+{
+    struct cells cells = {0};
+    const bool is_sound = !record->is_merged || cells_read(record->value, &cells);
+    Q_CHECK(is_sound);
+    (void)vector_raise(&cells.seen, record->version.dot); /* A full one has it already. */
+    return cells.seen;
+}
+
+hlc_time stranded_time_in(const struct leaderless_record *record, origin_id origin)
+{
+    const struct vector writes = writes_in(record);
+    const size_t at = vector_place(&writes, origin);
+    return at < writes.count ? writes.entries[at].hlc : 0;
+}
+
+/* ---- peers ---- */
+
+struct stranded_peer *stranded_list_peer(struct stranded_list *list, node_id node)
+{
+    for (size_t i = 0; i < list->peer_count; i++) {
+        if (list->peers[i].node == node) {
+            return &list->peers[i];
+        }
+    }
+    return NULL;
+}
+
+hlc_time stranded_peer_covered(const struct stranded_list *list, const struct stranded_peer *peer)
+{
+    return higher(list->covered, peer->covered);
+}
+
+bool stranded_peer_is_done(const struct stranded_list *list, const struct stranded_peer *peer)
+{
+    const hlc_time covered = stranded_peer_covered(list, peer);
+    const struct reader rest = stranded_list_read(list, peer->offset);
+    return covered >= higher(list->newest, list->unlisted) ||
+           (peer->pending_count == 0 && reader_left(&rest) == 0 &&
+            (peer->has_scanned || covered >= list->unlisted));
+}
+
+/* A list is delivered to all replicas but this one and the origin. */
+static void set_peers(struct stranded_list *list, const struct holders *holders)
+{
+    for (size_t i = list->peer_count; i > 0; i--) {
+        struct stranded_peer *peer = &list->peers[i - 1];
+        if (holders_place(holders, peer->node) == holders->count) {
+            buf_deinit(&peer->keys);
+            buf_deinit(&peer->pending);
+            *peer = list->peers[--list->peer_count];
+        }
+    }
+    for (size_t i = 0; i < holders->count; i++) {
+        const struct holder *holder = &holders->members[i];
+        if (holder->node != list->replica->ctx->self && holder->origin != list->origin &&
+            stranded_list_peer(list, holder->node) == NULL) {
+            list->peers[list->peer_count++] = (struct stranded_peer){.node = holder->node};
+        }
+    }
+}
+
+void stranded_reported(struct leaderless_replica *replica,
+                       node_id from,
+                       const struct vector *applied)
+{
+    for (struct list *link = replica->stranded.next; link != &replica->stranded;
+         link = link->next) {
+        struct stranded_list *list = LIST_ITEM(link, struct stranded_list, link);
+        struct stranded_peer *peer = stranded_list_peer(list, from);
+        if (peer != NULL) {
+            peer->covered = vector_time(applied, list->origin);
+        }
+    }
+}
+
+/* ---- lists ---- */
+
+static struct stranded_list *find_or_add_list(struct leaderless_replica *replica, origin_id origin)
+{
+    for (struct list *link = replica->stranded.next; link != &replica->stranded;
+         link = link->next) {
+        struct stranded_list *list = LIST_ITEM(link, struct stranded_list, link);
+        if (list->origin == origin) {
+            return list;
+        }
+    }
+    struct stranded_list *list = heap_alloc(sizeof *list);
+    list->replica = replica;
+    list->origin = origin;
+    list_append(&replica->stranded, &list->link);
+    replica->shards->stranded.origin_count++;
+    return list;
+}
+
+static void free_list(struct stranded_list *list)
+{
+    set_peers(list, &(struct holders){0});
+    trim_items(list, list->offset + buf_size(&list->items));
+    list->replica->shards->stranded.origin_count--;
+    list_remove(&list->link);
+    heap_free(list);
+}
+
+void stranded_stop(struct leaderless_replica *replica)
+{
+    while (!list_is_empty(&replica->stranded)) {
+        free_list(LIST_ITEM(replica->stranded.next, struct stranded_list, link));
+    }
+}
+
+/* Scans start over, once no further such write has come for a while. */
+static void note_unlisted(struct stranded_list *list, hlc_time time)
+{
+    list->unlisted = higher(list->unlisted, time);
+    list->since_ms = 0;
+    for (size_t i = 0; i < list->peer_count; i++) {
+        list->peers[i].has_scanned = false;
+        list->peers[i].scan_place = 0;
+    }
+}
+
+void stranded_note(struct leaderless_replica *replica, raft_index index)
+{
+    const struct leaderless_entry *entry = leaderless_entry_at(replica, index);
+    struct leaderless_record record;
+    const int err = leaderless_record_decode(payload_bytes(entry->payload), &record);
+    Q_CHECK(err == Q_OK && entry->kind == LEADERLESS_ENTRY_REPAIR);
+    /* Pages would fill the lists, and V covers nearly all of them at the end of the transfer. */
+    const bool is_page = entry->answer_to.node == NODE_NONE &&
+                         (!leaderless_has_state(replica) || replica->transfer != NULL);
+    /* Only the sender of a CONFIRM is certain to have the write. */
+    const node_id source = entry->answer_to.number == 0 ? entry->answer_to.node : NODE_NONE;
+    const struct vector writes = writes_in(&record);
+    for (size_t i = 0; i < writes.count; i++) {
+        const struct dot write = writes.entries[i];
+        if (vector_covers(&replica->core.applied, write)) {
+            continue;
+        }
+        struct stranded_list *list = find_or_add_list(replica, write.origin);
+        list->newest = higher(list->newest, write.hlc);
+        if (is_page || replica->shards->stranded.lists_size >= STRANDED_LISTS_SIZE_MAX) {
+            note_unlisted(list, write.hlc);
+        } else {
+            append_item(list, &(struct stranded_item){write.hlc, index, source, record.key});
+        }
+    }
+}
+
+void stranded_presume(struct leaderless_replica *replica)
+{
+    const struct holders holders = leaderless_holders(replica->shards, replica->group);
+    for (size_t i = 0; i < holders.count; i++) {
+        if (holders.members[i].node != replica->ctx->self) {
+            note_unlisted(find_or_add_list(replica, holders.members[i].origin), UINT64_MAX);
+        }
+    }
+}
+
+static bool is_in_log(const struct stranded_list *list, hlc_time covered)
+{
+    struct reader r = stranded_list_read(list, 0);
+    while (reader_left(&r) > 0 && list->unlisted <= covered) {
+        const struct stranded_item item = stranded_item_read(&r);
+        if (item.time > covered) {
+            return item.index >= list->replica->first;
+        }
+    }
+    return list->unlisted <= covered;
+}
+
+bool stranded_are_in_log(const struct leaderless_replica *replica)
+{
+    for (struct list *link = replica->stranded.next; link != &replica->stranded;
+         link = link->next) {
+        const struct stranded_list *list = LIST_ITEM(link, struct stranded_list, link);
+        if (!is_in_log(list, vector_time(&replica->core.applied, list->origin))) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static void follow_vector(struct stranded_list *list)
+{
+    const struct leaderless_shards *shards = list->replica->shards;
+    const uint64_t now_ms = shards->ctx->now_ms;
+    const hlc_time covered = vector_time(&list->replica->core.applied, list->origin);
+    if (list->unlisted == UINT64_MAX && leaderless_clock_is_set(shards)) {
+        /* The clock has refused every later write. */
+        list->unlisted =
+            higher(hlc_from_ms(leaderless_clock_peek_ms(shards) + ORIGIN_CLOCK_DRIFT_MS + 1),
+                   higher(shards->clock.stamps.ceiling, list->newest));
+    }
+    const bool is_presumed = list->newest <= covered;
+    /* V also stands still in an idle cluster, which has no heartbeats. */
+    const bool is_idle = is_presumed && shards->newest <= shards->stable.time &&
+                         peer_is_live(shards->links, list->origin);
+    if (covered != list->covered || list->since_ms == 0 || is_idle ||
+        !leaderless_has_state(list->replica)) {
+        list->covered = covered;
+        list->since_ms = now_ms;
+    }
+    list->is_stalled =
+        now_ms >= list->since_ms + (is_presumed ? PRESUMED_STALL_MS : LEADERLESS_OVERDUE_MS);
+}
+
+bool stranded_list_update(struct stranded_list *list)
+{
+    struct leaderless_replica *replica = list->replica;
+    const struct holders holders = leaderless_holders(replica->shards, replica->group);
+    follow_vector(list);
+    set_peers(list, &holders);
+    uint64_t delivered = list->offset + buf_size(&list->items);
+    bool is_done = true;
+    for (size_t i = 0; i < list->peer_count; i++) {
+        const struct stranded_peer *peer = &list->peers[i];
+        if (!stranded_peer_is_done(list, peer)) {
+            const uint64_t offset = peer->pending_count > 0 ? peer->batch_offset : peer->offset;
+            delivered = offset < delivered ? offset : delivered;
+            is_done = false;
+        }
+    }
+    /* The writes of an origin that has left are fetched by state transfer. Waiting for the stall
+     * gives the map time to name an origin that is new instead. */
+    const bool has_left = list->is_stalled && !holders_has_origin(&holders, list->origin);
+    if (!is_done && !has_left) {
+        trim_items(list, delivered);
+        return true;
+    }
+    const bool was_stalled = list->is_stalled;
+    free_list(list);
+    if (was_stalled) {
+        leaderless_log_release(replica); /* Its STATE record spares the next start a scan. */
+    }
+    return false;
+}

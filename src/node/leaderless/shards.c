@@ -1,0 +1,661 @@
+#include "node/leaderless/shards.h"
+
+#include "base/check.h"
+#include "base/err.h"
+#include "base/os/heap.h"
+#include "base/os/log.h"
+#include "node/context/context.h"
+#include "node/leaderless/clock_driver.h"
+#include "node/leaderless/conflicts.h"
+#include "node/leaderless/hints/hints.h"
+#include "node/leaderless/merging.h"
+#include "node/leaderless/moves/life_driver.h"
+#include "node/leaderless/moves/lost_replicas.h"
+#include "node/leaderless/moves/predecessor.h"
+#include "node/leaderless/moves/successor.h"
+#include "node/leaderless/pieces.h"
+#include "node/leaderless/private.h"
+#include "node/leaderless/repair/transfer.h"
+#include "node/leaderless/rounds/rounds.h"
+#include "node/links/peers.h"
+#include "node/raft/groups.h"
+#include "node/raft/liveness.h"
+#include "node/raft/replica.h"
+#include "node/router/requests.h"
+
+#include <stdio.h>
+
+#define ADVICE                                                                                     \
+    "leave this node stopped and let the others go on; started on an empty data directory it "     \
+    "comes back as a new member"
+/* Keepalives in an election timeout, to each peer that shares a shard with this node. */
+#define SIGNS_PER_TIMEOUT 3
+
+struct leaderless_shards *leaderless_shards_new(struct node_context *ctx,
+                                                struct links *links,
+                                                struct groups *groups,
+                                                struct router *router)
+{
+    struct leaderless_shards *shards = heap_alloc(sizeof *shards);
+    shards->ctx = ctx;
+    shards->links = links;
+    shards->groups = groups;
+    shards->router = router;
+    list_init(&shards->all);
+    list_init(&shards->logging);
+    list_init(&shards->news);
+    list_init(&shards->talking);
+    shards->fill_at_ms = UINT64_MAX;
+    shards->apply_at_ms = UINT64_MAX;
+    shards->scrubs.look_at_ms = UINT64_MAX;
+    median_clock_init(&shards->clock, NULL, false);
+    shards->merging = merging_new();
+    shards->pieces = pieces_new();
+    shards->hints = hints_new();
+    rounds_init(shards);
+    router_set_leaderless(router, &LEADERLESS_OPS, shards);
+    return shards;
+}
+
+void leaderless_shards_stop(struct leaderless_shards *shards)
+{
+    while (!list_is_empty(&shards->all)) {
+        leaderless_replica_free(LIST_ITEM(shards->all.next, struct leaderless_replica, link));
+    }
+}
+
+void leaderless_shards_free(struct leaderless_shards *shards)
+{
+    rounds_deinit(shards);
+    merging_free(shards->merging);
+    pieces_free(shards->pieces);
+    hints_free(shards->hints);
+    heap_free(shards->operations);
+    conflicts_free(shards->conflicts);
+    heap_free(shards);
+}
+
+size_t leaderless_shards_count(const struct leaderless_shards *shards)
+{
+    return shards->count;
+}
+
+/* ---- what the map says ---- */
+
+static void add_holder(const struct cluster_shard *shard, node_id id, struct holders *holders)
+{
+    if (holders_place(holders, id) < holders->count || holders->count == REPLICAS_MAX) {
+        return;
+    }
+    const bool is_changing = !cluster_members_same(&shard->replicas, &shard->target);
+    holders->members[holders->count++] = (struct holder){
+        .node = id,
+        .origin = id, /* A node's id is that of its data directory, and is never given again. */
+        .is_now = cluster_members_have(&shard->replicas, id),
+        .is_next = is_changing && cluster_members_have(&shard->target, id),
+    };
+}
+
+/* The holders as the map names them, this node first. */
+static struct holders holders_in_map(const struct node_context *ctx, group_id group)
+{
+    const struct cluster_shard *shard = cluster_map_shard(ctx->view.map, group);
+    struct holders holders = {.map_version = ctx->view.map->version};
+    if (shard == NULL) {
+        return holders;
+    }
+    const struct cluster_members *sets[] = {&shard->replicas, &shard->target, &shard->abandoned};
+    for (size_t i = 0; i < 3; i++) {
+        if (cluster_members_have(sets[i], ctx->self)) {
+            add_holder(shard, ctx->self, &holders);
+        }
+    }
+    for (size_t i = 0; i < 3; i++) {
+        for (size_t k = 0; k < sets[i]->count; k++) {
+            add_holder(shard, sets[i]->nodes[k], &holders);
+        }
+    }
+    return holders;
+}
+
+struct holders leaderless_holders(const struct leaderless_shards *shards, group_id group)
+{
+    struct leaderless_replica *replica = groups_leaderless(shards->groups, group);
+    if (replica != NULL && replica->holders.map_version != shards->ctx->view.map->version) {
+        replica->holders = holders_in_map(shards->ctx, group);
+    }
+    struct holders holders =
+        replica != NULL ? replica->holders : holders_in_map(shards->ctx, group);
+    holders.stable = shards->stable.time;
+    for (size_t i = 0; i < holders.count; i++) {
+        holders.members[i].is_live = peer_is_live(shards->links, holders.members[i].node);
+    }
+    return holders;
+}
+
+bool leaderless_shards_may_run(const struct leaderless_shards *shards)
+{
+    return shards->ctx->booted && groups_take_part(shards->groups);
+}
+
+bool leaderless_replica_is_member(const struct leaderless_replica *replica)
+{
+    const struct node_context *ctx = replica->ctx;
+    const struct cluster_shard *shard = cluster_map_shard(ctx->view.map, replica->group);
+    return shard != NULL && cluster_members_have(&shard->replicas, ctx->self);
+}
+
+bool leaderless_replica_may_serve(const struct leaderless_replica *replica)
+{
+    return leaderless_shards_may_run(replica->shards) && leaderless_has_state(replica) &&
+           leaderless_replica_is_member(replica);
+}
+
+/* All nodes that have, or are to have, a leaderless replica: time is stable when it is for them. */
+static void find_stable_nodes(struct leaderless_shards *shards)
+{
+    const struct cluster_map *map = shards->ctx->view.map;
+    node_id nodes[CLUSTER_NODES_MAX];
+    size_t count = 0;
+    uint64_t since = 0;
+    bool has[CLUSTER_NODES_MAX] = {false};
+    for (size_t i = 0; i < map->shard_count; i++) {
+        if (!group_is_leaderless(shards->groups, map->shards[i].group)) {
+            continue;
+        }
+        const struct holders holders = leaderless_holders(shards, map->shards[i].group);
+        since = map->shards[i].changed > since ? map->shards[i].changed : since;
+        for (size_t k = 0; k < holders.count; k++) {
+            const struct cluster_node *found = cluster_map_node(map, holders.members[k].node);
+            has[found - map->nodes] = true;
+        }
+    }
+    for (size_t i = 0; i < map->node_count; i++) {
+        if (has[i]) {
+            nodes[count++] = map->nodes[i].id;
+        }
+    }
+    stable_set_nodes(&shards->stable, since, nodes, count);
+    if (count == 1 && nodes[0] == shards->ctx->self) {
+        shards->clock.knows_stable = true;
+    }
+}
+
+static enum life_event_kind departure_of(const struct leaderless_shards *shards, node_id id)
+{
+    const struct cluster_node *member = cluster_map_node(shards->ctx->view.map, id);
+    if (member != NULL && member->state != CLUSTER_NODE_REMOVING) {
+        return LIFE_PEER_DRAINED;
+    }
+    return peer_is_live(shards->links, id) ? LIFE_PEER_REMOVED : LIFE_PEER_LOST;
+}
+
+/* Handles the peers that are no longer among `holders`. Nothing more is fetched from them, because
+ * the resyncs of other replicas would miss it. */
+static void note_departures(struct leaderless_replica *replica, const struct holders *holders)
+{
+    for (size_t i = 0; i < replica->core.peer_count; i++) {
+        const node_id id = replica->core.peers[i].node;
+        if (holders_place(holders, id) == holders->count) {
+            replica->departure_index = replica->last;
+            transfer_stop_from(replica, id);
+            life_driver_notify(replica, (struct life_event){
+                                            .kind = departure_of(replica->shards, id), .peer = id});
+        }
+    }
+}
+
+/* Whether a new replica of an idle shard still owes its first heartbeat. Tokens require every
+ * origin's entry to reach the stable time. */
+static bool has_yet_to_speak(const struct leaderless_replica *replica)
+{
+    const struct vector *applied = &replica->core.applied;
+    const size_t own = vector_place(applied, replica->ctx->self);
+    return leaderless_has_state(replica) && leaderless_replica_is_member(replica) &&
+           own < applied->count && applied->entries[own].hlc < replica->shards->stable.time;
+}
+
+/* A new replica on a seat that was vacant has to be filled although the map moves nothing. */
+static bool is_moving(const struct leaderless_replica *replica)
+{
+    return !replica_life_is_synced(&replica->life) || successor_is(replica) ||
+           replica->successor != KEYSPACE_NONE ||
+           cluster_shard_is_moving(cluster_map_shard(replica->ctx->view.map, replica->group));
+}
+
+void leaderless_shards_follow_map(struct leaderless_shards *shards)
+{
+    for (size_t i = 0; i < links_peer_count(shards->links); i++) {
+        links_peer_at(shards->links, i)->leaderless->shares_shard = false;
+    }
+    const uint64_t since = shards->stable.since;
+    find_stable_nodes(shards);
+    if (shards->stable.since != since && leaderless_clock_is_set(shards)) {
+        /* A replica may have left. Tokens that name its lost writes are waived once they are
+         * stable, even if another replica is down by then. */
+        leaderless_await_stable(shards, hlc_from_ms(leaderless_clock_peek_ms(shards)));
+    }
+    shards->is_moving = false;
+    for (struct list *link = shards->all.next; link != &shards->all; link = link->next) {
+        struct leaderless_replica *replica = LIST_ITEM(link, struct leaderless_replica, link);
+        const struct holders holders = leaderless_holders(shards, replica->group);
+        note_departures(replica, &holders);
+        leaderless_set_peers(&replica->core, &holders, shards->ctx->self);
+        predecessor_follow_map(replica);
+        shards->has_departed = shards->has_departed || life_driver_has_departed(replica);
+        shards->is_moving = shards->is_moving || is_moving(replica);
+        for (size_t i = 0; i < replica->core.peer_count; i++) {
+            struct peer *peer = links_peer(shards->links, replica->core.peers[i].node);
+            if (peer != NULL) {
+                peer->leaderless->shares_shard = true;
+            }
+        }
+        if (has_yet_to_speak(replica)) {
+            leaderless_note_write(shards, shards->stable.time + 1);
+        }
+        leaderless_replica_touch(replica);
+    }
+    if (shards->is_moving) {
+        leaderless_shards_are_busy(shards);
+        shards->beat_at_ms = shards->ctx->now_ms; /* A move may wait for this node's report. */
+    }
+    rounds_hurry(shards);
+}
+
+/* ---- life ---- */
+
+/* Q_OK, or Q_ECORRUPT with a text when db/ and wal/ cannot belong together. */
+static int judge(const struct leaderless_replica *replica,
+                 const struct leaderless_log_found *found,
+                 raft_index log_first,
+                 char *error,
+                 size_t error_size)
+{
+    const raft_index applied = replica->machine.meta.applied_index;
+    const raft_index released = replica->first - 1;
+    const char *what = NULL;
+    if (found->state == NULL && applied > 0) {
+        what = "db/ holds keys of it and wal/ says nothing: wal/ was lost or replaced";
+    } else if (log_first > replica->first) {
+        what = "entries are missing in wal/: files of it were lost";
+    } else if (applied < released || applied > replica->last) {
+        what = "db/ is not as old as wal/: one of them was lost or replaced by an older copy";
+    }
+    if (what != NULL) {
+        (void)snprintf(error, error_size, "shard %u cannot be used: %s; " ADVICE, replica->group,
+                       what);
+    }
+    return what != NULL ? Q_ECORRUPT : Q_OK;
+}
+
+/* Returns the index of the first entry; the next one when there is none. */
+static raft_index take_entries(struct leaderless_replica *replica,
+                               const struct leaderless_log_found *found)
+{
+    for (size_t i = 0; i < found->count; i++) {
+        const struct raft_entry *entry = &found->entries[i];
+        leaderless_log_again(replica, (enum leaderless_entry_kind)entry->kind,
+                             payload_of(entry->payload));
+    }
+    return found->count > 0 ? found->first : replica->first;
+}
+
+static void add_origins(struct leaderless_replica *replica)
+{
+    const struct holders holders = leaderless_holders(replica->shards, replica->group);
+    leaderless_init(&replica->core, replica->group);
+    replica->core.self = replica->ctx->self;
+    replica->core.applied.floor = replica->gone.floor;
+    for (size_t i = 0; i < replica->gone.count; i++) {
+        (void)leaderless_add_origin(&replica->core, replica->gone.entries[i].origin,
+                                    replica->gone.entries[i].hlc);
+    }
+    for (size_t i = 0; i <= holders.count; i++) {
+        const origin_id origin = i < holders.count ? holders.members[i].origin : replica->ctx->self;
+        if (vector_place(&replica->core.applied, origin) == replica->core.applied.count) {
+            (void)leaderless_add_origin(&replica->core, origin, 0);
+        }
+    }
+}
+
+/* After a start: peers may lack recovered writes, and tombstones may be due for purging. */
+static void note_what_is_left(const struct leaderless_replica *replica)
+{
+    struct leaderless_shards *shards = replica->shards;
+    const uint64_t due_ms = replica->machine.meta.expiring_from_ms;
+    if (due_ms != 0 && (shards->clean_at_ms == 0 || due_ms < shards->clean_at_ms)) {
+        shards->clean_at_ms = due_ms;
+    }
+    for (size_t i = 0; i < replica->core.applied.count; i++) {
+        const hlc_time time = replica->core.origins[i].logged;
+        shards->newest = time > shards->newest ? time : shards->newest;
+    }
+}
+
+static struct leaderless_replica *leaderless_replica_new(struct leaderless_shards *shards,
+                                                         group_id group)
+{
+    struct leaderless_replica *replica = heap_alloc(sizeof *replica);
+    replica->shards = shards;
+    replica->ctx = shards->ctx;
+    replica->group = group;
+    replica->first = 1;
+    list_init(&replica->link);
+    list_init(&replica->log_link);
+    list_init(&replica->news_link);
+    list_init(&replica->held);
+    list_init(&replica->senders);
+    list_init(&replica->stranded);
+    leaderless_feed_init(replica);
+    return replica;
+}
+
+static void add(struct leaderless_replica *replica)
+{
+    struct leaderless_shards *shards = replica->shards;
+    struct route *route = groups_route(replica->shards->groups, replica->group);
+    Q_CHECK(route != NULL && route->leaderless == NULL);
+    route->leaderless = replica;
+    list_append(&shards->all, &replica->link);
+    shards->count++;
+    leaderless_replica_touch(replica);
+    if (replica->last > 0) {
+        scrub_schedule(replica);
+    }
+}
+
+/* This node has just taken its vacant seat, and a replica that was seated earlier may have taken
+ * writes. The earliest one never waits, so replicas that are all late do not wait for each other.
+ */
+static bool is_seated_late(const struct leaderless_replica *replica)
+{
+    const struct node_context *ctx = replica->ctx;
+    const struct cluster_map *map = ctx->view.map;
+    const struct cluster_members *replicas = &cluster_map_shard(map, replica->group)->replicas;
+    const struct cluster_node *self = cluster_map_node(map, ctx->self);
+    for (size_t i = 0; i < replicas->count && ctx->has_joined && !ctx->booted; i++) {
+        const struct cluster_node *other = cluster_map_node(map, replicas->nodes[i]);
+        if (other->nonce != cluster_vacant_nonce(other->id) && other->changed < self->changed) {
+            return true;
+        }
+    }
+    return false;
+}
+
+static bool is_of_successor(const struct leaderless_replica *replica)
+{
+    const struct cluster_map *map = replica->ctx->view.map;
+    const struct cluster_shard *shard = cluster_map_shard(map, replica->group);
+    return shard != NULL && cluster_map_keyspace(map, shard->keyspace)->succeeds != KEYSPACE_NONE;
+}
+
+static void take_state(struct leaderless_replica *replica, const struct leaderless_state *state)
+{
+    replica->first = state->released + 1;
+    replica->last = state->released;
+    replica->gone = state->gone;
+    replica_life_init(&replica->life, !state->is_new, state->needs_resync, state->filled);
+    replica->resume.current = state->resume;
+    if (!state->has_stranded_in_log) {
+        stranded_presume(replica);
+    }
+}
+
+int leaderless_replica_start(struct leaderless_shards *shards,
+                             group_id group,
+                             const struct leaderless_log_found *found,
+                             char *error,
+                             size_t error_size)
+{
+    struct leaderless_replica *replica = leaderless_replica_new(shards, group);
+    if (found->state != NULL) {
+        take_state(replica, found->state);
+    } else {
+        /* A replica that comes later is one of the shard's only when it has everything. */
+        const bool has_state = leaderless_replica_is_member(replica) && !is_of_successor(replica) &&
+                               !is_seated_late(replica);
+        replica_life_init(&replica->life, has_state, false, 0);
+    }
+    const raft_index log_first = take_entries(replica, found);
+    int err =
+        machine_init_with(&replica->machine, shards->ctx->engine, group, &shards->ctx->shared);
+    if (err != Q_OK) {
+        (void)snprintf(error, error_size,
+                       "the state of shard %u in db/ cannot be read: %s (%s); " ADVICE, group,
+                       err_text(err), shards->ctx->engine->ops->error_text(shards->ctx->engine));
+    } else {
+        err = judge(replica, found, log_first, error, error_size);
+    }
+    if (err == Q_OK) {
+        add_origins(replica);
+        err = leaderless_log_apply_recovered(replica);
+        if (err != Q_OK) {
+            (void)snprintf(
+                error, error_size, "applying the log of shard %u to db/ failed: %s (%s); " ADVICE,
+                group, err_text(err), shards->ctx->engine->ops->error_text(shards->ctx->engine));
+        }
+    }
+    if (err != Q_OK) {
+        leaderless_replica_free(replica);
+        return err;
+    }
+    note_what_is_left(replica);
+    /* Peers' heartbeats were not logged. They send new ones. */
+    leaderless_recovered(&replica->core, &shards->clock.stamps, shards->ctx->self, 0);
+    if (found->state == NULL) {
+        leaderless_save_state(replica);
+    } else if (leaderless_has_state(replica)) {
+        replica->life.rollback = rollback_baseline(&replica->core);
+    }
+    add(replica);
+    return Q_OK;
+}
+
+struct leaderless_replica *leaderless_replica_new_shadow(struct leaderless_shards *shards,
+                                                         group_id group,
+                                                         const struct leaderless_state *state)
+{
+    struct leaderless_replica *replica = leaderless_replica_new(shards, group);
+    take_state(replica, state);
+    if (machine_init_with(&replica->machine, shards->ctx->engine, group, &shards->ctx->shared) !=
+        Q_OK) {
+        leaderless_replica_free(replica);
+        return NULL;
+    }
+    add_origins(replica);
+    return replica;
+}
+
+void leaderless_replica_free(struct leaderless_replica *replica)
+{
+    struct leaderless_shards *shards = replica->shards;
+    struct route *route = groups_route(shards->groups, replica->group);
+    transfer_stop(replica);
+    transfer_stop_sending(replica);
+    life_driver_stop(replica);
+    successor_stop(replica);
+    scrub_leave(replica);
+    stranded_stop(replica);
+    leaderless_drop_held(replica);
+    if (route != NULL && route->leaderless == replica) {
+        route->leaderless = NULL;
+        shards->count--;
+        rounds_leave(shards, replica->group, replica->life.sealed);
+    }
+    leaderless_feed_deinit(replica); /* After the route is cleared: watchers may ask again. */
+    list_remove(&replica->link);
+    list_remove(&replica->log_link);
+    list_remove(&replica->news_link);
+    leaderless_log_free_entries(replica);
+    for (size_t i = 0; i < replica->core.applied.count; i++) {
+        heap_free(replica->core.origins[i].stream.slots);
+    }
+    machine_deinit(&replica->machine);
+    heap_free(replica);
+}
+
+/* ---- turns ---- */
+
+void leaderless_shards_met(struct leaderless_shards *shards, node_id peer)
+{
+    struct peer *met = links_peer(shards->links, peer);
+    if (met != NULL) {
+        met->leaderless->is_greeted = false;
+    }
+    hints_met(shards, peer);
+}
+
+/* Even when all is quiet: one of the two may have lost something, or been away for long. */
+static void greet_peers(struct leaderless_shards *shards)
+{
+    for (size_t i = 0; i < links_peer_count(shards->links); i++) {
+        struct peer *peer = links_peer_at(shards->links, i);
+        if (peer->leaderless->is_greeted || !peer->connected || !peer->leaderless->shares_shard) {
+            continue;
+        }
+        peer->leaderless->is_greeted = true;
+        for (struct list *link = shards->all.next; link != &shards->all; link = link->next) {
+            struct leaderless_replica *replica = LIST_ITEM(link, struct leaderless_replica, link);
+            const struct holders holders = leaderless_holders(shards, replica->group);
+            if (holders_place(&holders, peer->id) < holders.count) {
+                leaderless_replica_report(replica, peer->id, true);
+            }
+        }
+    }
+}
+
+/* Peers count this node towards their quorums only while they hear from it. */
+static void show_life(struct leaderless_shards *shards)
+{
+    const uint64_t every_ms = shards->ctx->options.election_min_ms / SIGNS_PER_TIMEOUT + 1;
+    if (shards->ctx->now_ms < shards->life_at_ms) {
+        return;
+    }
+    shards->life_at_ms = shards->ctx->now_ms + every_ms;
+    lost_replicas_watch(shards, every_ms);
+    for (size_t i = 0; i < links_peer_count(shards->links); i++) {
+        const struct peer *peer = links_peer_at(shards->links, i);
+        if (peer->leaderless->shares_shard && peer->connected &&
+            shards->ctx->now_ms >= peer->sent_at_ms + every_ms) {
+            liveness_say(shards->groups, peer->id);
+        }
+    }
+}
+
+/* Successors go on by themselves: a page after the other, and not all of them in one turn. They
+ * take turns, because one that waited for another's whole scan would fall behind the streams. */
+static void fill(struct leaderless_shards *shards)
+{
+    shards->fill_at_ms = UINT64_MAX;
+    shards->own_pages = 0;
+    struct leaderless_replica *last = groups_leaderless(shards->groups, shards->last_filled);
+    struct list *const end = last != NULL ? &last->link : &shards->all;
+    struct list *link = end;
+    do {
+        link = link->next;
+        if (link != &shards->all) {
+            successor_turn(LIST_ITEM(link, struct leaderless_replica, link));
+        }
+    } while (link != end);
+}
+
+void leaderless_shards_turn(struct leaderless_shards *shards)
+{
+    if (!leaderless_shards_may_run(shards)) {
+        return;
+    }
+    if (shards->count == 0) {
+        leaderless_shards_flush(shards); /* That there is nothing here is an answer, too. */
+        return;
+    }
+    if (shards->ctx->now_ms >= shards->apply_at_ms) {
+        leaderless_shards_log_done(shards);
+    }
+    const uint32_t pace_ms = leaderless_shards_pace_ms(shards);
+    leaderless_clock_reserve(shards);
+    leaderless_clock_watch_wall(shards);
+    show_life(shards);
+    greet_peers(shards);
+    if (pace_ms > 0 && shards->ctx->now_ms >= shards->beat_at_ms) {
+        shards->beat_at_ms = shards->ctx->now_ms + pace_ms;
+        leaderless_shards_beat(shards);
+        leaderless_shards_report(shards);
+        fill(shards);
+        shards->has_departed = false;
+        size_t new_count = 0;
+        shards->is_moving = false;
+        for (struct list *link = shards->all.next; link != &shards->all; link = link->next) {
+            struct leaderless_replica *replica = LIST_ITEM(link, struct leaderless_replica, link);
+            life_driver_tick(replica);
+            shards->has_departed = shards->has_departed || life_driver_has_departed(replica);
+            shards->is_moving = shards->is_moving || is_moving(replica);
+            new_count += !leaderless_has_state(replica);
+        }
+        shards->new_count = new_count;
+    } else if (shards->ctx->now_ms >= shards->fill_at_ms) {
+        fill(shards);
+    }
+    scrubs_turn(shards);
+    stranded_turn(shards);
+    leaderless_shards_push(shards);
+    rounds_turn(shards);
+    leaderless_shards_flush(shards);
+}
+
+uint64_t leaderless_shards_deadline(const struct leaderless_shards *shards)
+{
+    if (!leaderless_shards_may_run(shards)) {
+        return UINT64_MAX;
+    }
+    if (!list_is_empty(&shards->talking)) {
+        return shards->ctx->now_ms;
+    }
+    const uint64_t pieces_ms = pieces_deadline(shards);
+    if (shards->count == 0) {
+        return pieces_ms;
+    }
+    const uint64_t scrub_ms = scrubs_deadline(shards);
+    uint64_t at_ms = rounds_deadline(shards);
+    at_ms = scrub_ms < at_ms ? scrub_ms : at_ms;
+    at_ms = pieces_ms < at_ms ? pieces_ms : at_ms;
+    const uint64_t stranded_ms = stranded_deadline(shards);
+    at_ms = stranded_ms < at_ms ? stranded_ms : at_ms;
+    const uint64_t push_ms = leaderless_shards_push_deadline(shards);
+    at_ms = push_ms < at_ms ? push_ms : at_ms;
+    const uint64_t clean_at_ms = shards->clean_at_ms - (uint64_t)shards->clock.offset_ms;
+    if (leaderless_shards_pace_ms(shards) > 0) {
+        at_ms = shards->beat_at_ms < at_ms ? shards->beat_at_ms : at_ms;
+    } else if (shards->clean_at_ms != 0 && clean_at_ms < at_ms) {
+        at_ms = clean_at_ms;
+    }
+    at_ms = shards->apply_at_ms < at_ms ? shards->apply_at_ms : at_ms;
+    at_ms = shards->fill_at_ms < at_ms ? shards->fill_at_ms : at_ms;
+    return shards->life_at_ms < at_ms ? shards->life_at_ms : at_ms;
+}
+
+void leaderless_shards_check(const struct leaderless_shards *shards)
+{
+    median_clock_check(&shards->clock);
+    for (struct list *link = shards->all.next; link != &shards->all; link = link->next) {
+        life_driver_check(LIST_ITEM(link, struct leaderless_replica, link));
+    }
+}
+
+void leaderless_shards_peer_added(struct peer *peer)
+{
+    peer->leaderless = heap_alloc(sizeof *peer->leaderless);
+    peer->leaderless->peer = peer;
+    list_init(&peer->leaderless->said_link);
+}
+
+void leaderless_shards_peer_freed(struct peer *peer)
+{
+    list_remove(&peer->leaderless->said_link);
+    buf_deinit(&peer->leaderless->said);
+    heap_free(peer->leaderless);
+}
+
+void leaderless_ignore_peer_until(struct peer *peer, uint64_t at_ms)
+{
+    peer->leaderless->resumes_at_ms = at_ms;
+}

@@ -1,0 +1,177 @@
+#!/usr/bin/python3
+# takes: 12 s
+"""`quorate dev --profile`: the sessions of docs/systems, and stopping and starting single nodes."""
+import json
+import pathlib
+import re
+import socket
+import sys
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parent.parent / "e2e"))
+
+from harness import (FOUND_AT_ONCE, LONG, QUORATE, ROOT, Process, Skip, case,  # noqa: E402
+                     contains, equal, expect, free_base_port, http_get, is_free, main,
+                     new_directory, run, wait_until)
+from system_pages import commands, paste  # noqa: E402
+
+FIRST_PORTS = {"raft-keys": 8080, "ring": 9000, "partitioned": 8081, "sharded": 8091,
+               "replicas": 5000}
+
+
+class Cluster:
+    """A running `quorate dev` with the default --dir, below a directory of the test."""
+
+    def __init__(self, *flags, directory=None, env=None):
+        self.directory = directory or new_directory()
+        self.process = Process([QUORATE, "dev", *flags], self.directory, "dev", env=env,
+                               cwd=self.directory)
+
+    def __enter__(self):
+        wait_until(lambda: "Ctrl-C" in self.process.stdout() or not self.process.is_running(), 60,
+                   "the cluster is ready")
+        expect(self.process.is_running(), self.process.stderr())
+        self.banner = self.process.stdout()
+        self.console = int(re.search(r"console: \w+://127.0.0.1:(\d+)", self.banner).group(1))
+        self.hints = re.findall(r"^  (.*)", self.banner, re.M)
+        return self
+
+    def __exit__(self, *_):
+        self.process.stop()
+
+    def dev(self, *words, code=0, env=None):
+        got, out, err = run([QUORATE, "dev", *words], cwd=self.directory, env=env)
+        equal(got, code, f"{words}: {out} {err}")
+        return out + err
+
+    def lab(self, path):
+        access = json.loads(http_get(self.console, "/v1/cluster/lab")[2])
+        equal(http_get(int(access["url"].rpartition(":")[2]), f"/v1/lab{path}", "POST",
+                       {"Authorization": f"Bearer {access['token']}"})[0], 200)
+
+
+def register(name):
+    @case(f"{name} answers the printed requests, has a console, and follows its page",
+          long_only=name not in ("ring", "partitioned"))
+    def session():
+        if not all(is_free(FIRST_PORTS[name] + i) for i in range(7)):
+            raise Skip("the page's ports are in use")
+        (start, _), *rest = commands(name, "sh")
+        equal(start.strip(), f"make run PROFILE={name}")
+        contains((ROOT / "README.md").read_text(), f"`{start.strip()}`")
+        with Cluster("--profile", name, env=None if LONG else FOUND_AT_ONCE) as cluster:
+            write, read = cluster.hints[:2]
+            paste([(write, ""), (read, "hello")], cluster.directory)
+            status = json.loads(http_get(cluster.console, "/status")[2])
+            linked = re.search(r"keyspace=(\S+)", cluster.banner).group(1)
+            expect(any(keyspace["name"] == linked for keyspace in status["keyspaces"]), linked)
+            paste(rest, cluster.directory)
+            equal(cluster.process.wait(), 0)
+        if LONG:
+            with Cluster("--profile", name, directory=cluster.directory) as again:
+                paste(list(zip(again.hints[1:], ("hello", "is down", "is ready"))), again.directory)
+
+
+for profile in FIRST_PORTS:
+    register(profile)
+
+
+@case("a stopped node stays down, and start reports a node that fails; with TLS")
+def single_nodes():
+    with Cluster("--nodes", 1, "--tls", "--base-port", free_base_port()) as cluster:
+        top = cluster.directory / "quorate-dev"
+        equal((top / "dev.control").stat().st_mode & 0o777, 0o600)
+        pid = (top / "nodes/1/pid").read_text()
+        contains(cluster.dev("kill", 1, 2, code=1), "there is no node 2; the nodes are 1 to 1")
+        contains(cluster.dev("start", 2, code=1), "there is no node 2")
+        for words in (["kill"], ["start"], ["stop", "x"], ["go", 1]):
+            contains(cluster.dev(*words, code=2), "with node numbers")
+        contains(cluster.dev("start", 1), "node 1 is ready")
+        equal((top / "nodes/1/pid").read_text(), pid, "a running node is left alone")
+        client = {"QUORATE_TLS_CA": str(top / "certs/ca.crt"), "QUORATE_PASSWORD": "other"}
+        contains(cluster.dev("stop", 1, env=client), "node 1 is down")
+        with socket.create_server(("127.0.0.1", cluster.console - 1)):
+            contains(cluster.dev("start", 1, code=1), "node 1 did not start")
+            cluster.dev("kill", 1)
+        contains(cluster.dev("start", 1), "node 1 is ready")
+    contains(cluster.dev("kill", 1, code=1), "no cluster runs in")
+
+
+@case("a later start keeps added and removed nodes, and refuses another shape", long_only=True)
+def saved_layout():
+    port = free_base_port()
+    profile = ("--profile", "partitioned")
+
+    def change(kind, node):
+        path = f"/kvs/view_update?type={kind}&ip_port=127.0.0.1:{port + node - 1}"
+        equal(http_get(port + 1, path, "PUT", limit_s=30)[0], 200)
+
+    with Cluster(*profile, "--port", port, "--nodes", 3, env={"K": "1"}) as cluster:
+        for key in range(20):
+            path = f"/kvs?key=k{key}&value=v&causal_payload="
+            wait_until(lambda path=path: http_get(port, path, "PUT")[0] in (200, 201), 30, path)
+        contains(cluster.dev("start", 5, code=1), "the next number adds one")
+        with socket.create_server(("127.0.0.1", port + 3)):
+            contains(cluster.dev("start", 4, code=1), f"port {port + 3}, which node 4 needs")
+        cluster.dev("start", 4)
+        change("add", 4)
+        change("remove", 1)
+        wait_until(lambda: b"invited" in http_get(cluster.console, "/readyz")[2], 30, "1 is idle")
+    contains(cluster.dev(*profile, "--nodes", 5, code=1), "created with --nodes=3, not 5")
+    contains(cluster.dev(*profile, code=1, env={"K": "2"}), "created with K=1, not 2")
+    contains(cluster.dev(*profile, code=1, env={"K": "x"}), "K in the environment")
+    with Cluster(*profile, directory=cluster.directory) as again:
+        expect(re.search("^node 1: .* not in the view$", again.banner, re.M), again.banner)
+        for key in range(20):
+            equal(http_get(port + 3, f"/kvs?key=k{key}&causal_payload=")[0], 200)
+    (cluster.directory / "quorate-dev/nodes/partitioned.json").write_text("{")
+    contains(cluster.dev(*profile, code=1), "partitioned.json is damaged")
+
+
+@case("five nodes of raft-keys run beside another cluster, and the lab cuts one off",
+      long_only=True)
+def lab():
+    port = free_base_port()
+    with Cluster("--profile", "raft-keys", "--nodes", 1, "--port", port + 10) as other, \
+            Cluster("--profile", "raft-keys", "--nodes", 5, "--port", port) as cluster:
+        expect(other.console != cluster.console)
+        contains(cluster.dev("--profile", "sharded", "--port", port, "--dir", "other", code=1),
+                 f"port {port} is in use")
+        cluster.lab("/nodes/5/isolate")
+        wait_until(lambda: http_get(port + 4, "/keys/a")[0] == 503, 30, "node 5 has no majority")
+        wait_until(lambda: http_get(port, "/keys/a")[0] == 404, 30, "the others serve")
+        cluster.lab("/heal")
+        cluster.dev("kill", 1, 2, 3, 4, 5)
+        contains(cluster.dev("start", 5), "node 5 runs, but is not ready")
+        contains(cluster.dev("start", 1, 2, 3, 4), "node 4 is ready")
+
+
+@case("with --tls, the printed requests use https", long_only=True)
+def https():
+    for name in ("raft-keys", "partitioned", "sharded"):
+        with Cluster("--profile", name, "--tls", "--nodes", 3,
+                     "--port", free_base_port()) as cluster:
+            contains(cluster.hints[2], "https://")
+            paste(list(zip(cluster.hints, ("", "", "hello", "is down", "is ready"))),
+                  cluster.directory)
+            if name != "raft-keys":
+                cluster.dev("start", 4)
+    contains(cluster.dev("--profile", "ring", "--tls", code=1), "have no TLS")
+
+
+@case("a detached manager prints commands that work, without its token", long_only=True)
+def detached():
+    top = new_directory()
+    directory = top / "it's here"
+    code, out, err = run([QUORATE, "dev", "--profile", "replicas", "--port", free_base_port(),
+                          "--dir", directory, "--detach", "--throw-away", "--", "--token=secret"])
+    try:
+        equal(code, 0, out + err)
+        expect("secret" not in out, out)
+        hints = zip(re.findall(r"^  (.*)", out, re.M), ("success", "hello", "is down", "is ready"))
+        paste([("QUORATE_TOKEN=secret", ""), *hints], top)
+    finally:
+        equal(run([QUORATE, "dev", "stop", "--dir", directory]), (0, "", ""))
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,120 @@
+/* Groups whose members are cancelled, stopped, or need a shard that is down. */
+#include "harness/root_world.h"
+#include "node/router/cross_shard/stats.h"
+#include "unit/node/router/caller.h"
+
+#define CALLER_COUNT 4
+
+static struct world world;
+static struct caller callers[CALLER_COUNT];
+
+static node_id node_of(const char *key)
+{
+    const struct node_context *ctx = world.places[1].node->ctx;
+    const group_id shard = node_group_of_key(ctx, KEYSPACE_NONE, bytes_of_text(key));
+    node_id id = 1;
+    while (groups_replica(world.places[id].node->groups, shard) == NULL) {
+        REQUIRE(++id <= 3);
+    }
+    return id;
+}
+
+/* The keys "a", "b" and "c" are each on one node. The callers are at that of "a". */
+static node_id open_three_shards(void)
+{
+    world_prepare(&world, 3);
+    world.options.shard_count = 3;
+    world.options.replication = 1;
+    world.dials = true;
+    for (node_id id = 1; id <= 3; id++) {
+        world_start(&world, id);
+    }
+    world_run_for(&world, 2000);
+    REQUIRE(node_of("c") != node_of("a") && node_of("c") != node_of("b"));
+    REQUIRE(node_says(&world, 1, "MSET a 0 b 0 c 0", "OK"));
+    for (size_t i = 0; i < CALLER_COUNT; i++) {
+        callers[i] = (struct caller){.world = &world, .node = node_of("a")};
+    }
+    return node_of("a");
+}
+
+static void close_all(void)
+{
+    for (size_t i = 0; i < CALLER_COUNT; i++) {
+        caller_close(&callers[i]);
+    }
+    world_close(&world);
+}
+
+TEST(a_shard_that_is_down_fails_only_the_members_that_need_it)
+{
+    const node_id id = open_three_shards();
+    isolate(&world, node_of("c"), true);
+    const struct answer *doomed = caller_send(&callers[0], "MSET a 1 c 1");
+    const struct answer *first = caller_send(&callers[1], "MSET a 2 b 2");
+    const struct answer *follower = caller_send(&callers[1], "MSET b 3 c 3");
+    const struct answer *second = caller_send(&callers[2], "MSET a 4 b 4");
+    EXPECT(answer_says(&world, first, "OK") && answer_says(&world, second, "OK"));
+    EXPECT(doomed->count == 0);
+    EXPECT(node_cross_shard_stats(world.places[id].node->router).grouped == 2);
+    EXPECT(answer_says(&world, doomed, "CLUSTERDOWN"));
+    EXPECT(answer_says(&world, follower, "CLUSTERDOWN"));
+    EXPECT(node_says(&world, id, "MGET a b", "4 4"));
+    close_all();
+}
+
+TEST(a_halted_pipeline_runs_nothing_behind_its_failure)
+{
+    const node_id id = open_three_shards();
+    isolate(&world, node_of("c"), true);
+    callers[0].pipeline.halts_on_error = true;
+    const struct answer *doomed = caller_send(&callers[0], "MSET a 1 c 1");
+    const struct answer *behind = caller_send(&callers[0], "MSET a 2 b 2");
+    EXPECT(answer_says(&world, doomed, "CLUSTERDOWN"));
+    answer_wait(&world, behind);
+    EXPECT(behind->request.refused && node_says(&world, id, "MGET a b", "0 0"));
+    close_all();
+}
+
+TEST(a_cancelled_member_has_no_effect_and_its_follower_goes_on)
+{
+    const node_id id = open_three_shards();
+    struct router *router = world.places[id].node->router;
+    isolate(&world, node_of("b"), true);
+    struct answer *cancelled = caller_send(&callers[0], "MSET a 1 {b}1 1");
+    const struct answer *follower = caller_send(&callers[0], "MSET a 2 {b}2 2");
+    const struct answer *other = caller_send(&callers[1], "MSET a 3 {b}3 3");
+    world_run_for(&world, 10);
+    struct answer *waiting = caller_send(&callers[2], "MSET a 4 {b}4 4");
+    REQUIRE(follower->request.state == REQUEST_TRANSACTING);
+    router_cancel(router, &cancelled->request);
+    router_cancel(router, &waiting->request);
+    requests_check(router);
+    isolate(&world, node_of("b"), false);
+    EXPECT(answer_says(&world, other, "OK") && answer_says(&world, follower, "OK"));
+    EXPECT(cancelled->count == 0 && waiting->count == 0);
+    EXPECT(node_says(&world, id, "MGET {b}1 {b}2 {b}3 {b}4", "nil 2 3 nil"));
+    close_all();
+}
+
+TEST(a_node_that_stops_refuses_each_member_once)
+{
+    const node_id id = open_three_shards();
+    isolate(&world, node_of("b"), true);
+    for (size_t i = 0; i < CALLER_COUNT; i++) {
+        (void)caller_send(&callers[i], "MSET a 1 b 1");
+        (void)caller_send(&callers[i], "MSET a 2 b 2");
+        world_run_for(&world, i % 2 * 10);
+    }
+    world_crash(&world, id, 0);
+    for (size_t i = 0; i < (size_t)2 * CALLER_COUNT; i++) {
+        const struct answer *answer = &callers[i / 2].answers[i % 2];
+        EXPECT(answer->count == 1 && answer->request.refused);
+    }
+    close_all();
+}
+
+TEST_MAIN(CASE(a_shard_that_is_down_fails_only_the_members_that_need_it),
+          CASE(a_halted_pipeline_runs_nothing_behind_its_failure),
+          CASE(a_cancelled_member_has_no_effect_and_its_follower_goes_on),
+          CASE(a_node_that_stops_refuses_each_member_once))
