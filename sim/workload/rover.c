@@ -318,15 +318,15 @@ static void draw_sequel(struct rover *rover)
     rover->goes_on = is_first && prng_chance(&rover->prng, 3, 4);
     struct rover *other = &world->rovers[(rover->number + 1) % world->options.rover_count];
     if (ask->write != 0 && is_ordered(rover) && other != rover && rover_is_idle(other)) {
-        other->errand = ask->key;
+        other->key_to_read = ask->key;
         rover_wake_after(other, 0);
     }
 }
 
 static uint32_t draw_key(struct rover *rover)
 {
-    if (rover->errand != 0) {
-        return rover->errand;
+    if (rover->key_to_read != 0) {
+        return rover->key_to_read;
     }
     if (!rover->goes_on) {
         return (uint32_t)prng_below(&rover->prng, ROVER_KEYS + ROVER_ORDERED_KEYS);
@@ -338,8 +338,8 @@ static void draw_deed(struct rover *rover)
 {
     struct world *world = rover->world;
     const bool closes = world->phase != PHASE_FIRE;
-    const bool writes_on = rover->goes_on && rover->errand == 0 && rover->ask.write != 0;
-    const bool reads_on = rover->errand != 0 || (rover->goes_on && rover->ask.write == 0);
+    const bool writes_on = rover->goes_on && rover->key_to_read == 0 && rover->ask.write != 0;
+    const bool reads_on = rover->key_to_read != 0 || (rover->goes_on && rover->ask.write == 0);
     const bool may_merge = closes || !world->options.rover_strings;
     rover->is_erasing = may_merge && rover_draw_erasure(rover);
     rover->is_merging =
@@ -368,7 +368,7 @@ static void draw_deed(struct rover *rover)
     }
     rover->deeds_left -= closes ? 0 : 1;
     rover->goes_on = false;
-    rover->errand = 0;
+    rover->key_to_read = 0;
 }
 
 static void say_erasure(struct rover *rover)
@@ -422,7 +422,7 @@ static void take_turn(struct rover *rover)
 {
     struct world *world = rover->world;
     rover->is_on_quota = world->phase == PHASE_FIRE && !rover->goes_on && !rover->erasing.goes_on &&
-                         rover->errand == 0 && !world->options.rover_strings &&
+                         rover->key_to_read == 0 && !world->options.rover_strings &&
                          quota_is_due(&rover->quota, world);
     if (rover->is_on_quota) {
         greet(rover);

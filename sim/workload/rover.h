@@ -50,8 +50,8 @@ struct rover {
     uint32_t greetings;   /* Replies to that which are due, ... */
     uint32_t replies_due; /* ... and all. */
     struct causal_ask ask;
-    bool goes_on;    /* The next deed is of the other engine, at once: cause and effect. */
-    uint32_t errand; /* Another rover has just written that key: it is read next. 0 = none. */
+    bool goes_on;         /* The next deed is of the other engine, at once: cause and effect. */
+    uint32_t key_to_read; /* Another rover has just written that key: it is read next. 0 = none. */
     bool is_deletion;
     bool is_merging;  /* It is about the counter or the set: `merged_ask`. */
     bool is_erasing;  /* It is about those that get deleted: `erasing`. */

@@ -38,7 +38,7 @@ bool rover_draw_erasure(struct rover *rover)
         erasing->key = world->roving.closed - ROVER_CLOSED;
         erasing->ask = (struct erasure_ask){
             .deed = ERASURE_READ, .level = CAUSAL_QUORUM, .client = CAUSAL_CLIENTS_MAX - 1};
-    } else if (world->phase == PHASE_FIRE && !rover->goes_on && rover->errand == 0 &&
+    } else if (world->phase == PHASE_FIRE && !rover->goes_on && rover->key_to_read == 0 &&
                (erasing->goes_on || prng_chance(&rover->prng, 1, 6))) {
         draw_under_fire(rover);
     } else {

@@ -27,11 +27,11 @@ static bool names_kill(const struct call *call)
     return call->arg_count == 2 && bytes_equal_word(call->args[1], "KILL");
 }
 
-/* Errands whose rows in the command table name no `start`. */
-static const struct errand {
+/* Tasks whose rows in the command table name no `start`. */
+static const struct task {
     start_fn start;
     bool (*applies)(const struct call *call); /* NULL = always. */
-} errands[CMD_LIMIT] = {
+} tasks[CMD_LIMIT] = {
     [CMD_CLIENT] = {start_client_admin, client_admin_covers_cluster},
     [CMD_COPY] = {start_transfer, names_database},
     [CMD_FLUSHDB] = {.start = start_flush},
@@ -45,9 +45,9 @@ static const struct errand {
 
 start_fn call_start(const struct call *call)
 {
-    const struct errand *errand = &errands[call->command->id];
-    return errand->start != NULL && (errand->applies == NULL || errand->applies(call))
-               ? errand->start
+    const struct task *task = &tasks[call->command->id];
+    return task->start != NULL && (task->applies == NULL || task->applies(call))
+               ? task->start
                : command_handlers[call->command->id].start;
 }
 

@@ -12,7 +12,7 @@
 #include "db/request.h"
 #include "front/resp/resp_print.h"
 
-struct resp_errand;
+struct resp_task;
 struct resp_session;
 
 /* One command being served. Lives on the stack while it is. */
@@ -38,7 +38,7 @@ struct call {
 #define COMMANDS_SINCE "0.1.0"
 
 /* NULL after printing an error to call->out. Its keyspace is there, if it has to do with one. */
-typedef struct resp_errand *(*start_fn)(struct call *call);
+typedef struct resp_task *(*start_fn)(struct call *call);
 
 struct handler {
     void (*answer)(struct call *call);
@@ -48,7 +48,7 @@ struct handler {
 /* By command id; all NULL for commands on data. */
 extern const struct handler command_handlers[CMD_LIMIT];
 
-/* What begins the command outside a transaction; NULL = it is not an errand. Some operations are
+/* What begins the command outside a transaction; NULL = it is not a task. Some operations are
  * requests only inside one. */
 start_fn call_start(const struct call *call);
 

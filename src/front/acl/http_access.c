@@ -274,10 +274,10 @@ bool http_access_has_prefix(struct http_session *http, const char *command)
 
 void http_access_revoke(struct http_session *http)
 {
-    struct http_errand *errand = http->errand;
-    if (http->dialect == &http_native && errand != NULL && is_reading(http)) {
-        http_errand_ended(http);
-        errand->abandon(errand);
+    struct http_task *task = http->task;
+    if (http->dialect == &http_native && task != NULL && is_reading(http)) {
+        http_task_ended(http);
+        task->abandon(task);
         http->is_closing = true;
         session_wake(http->session);
     }

@@ -13,8 +13,8 @@
 /* No encoded user is larger than its struct and the sizes of its three texts. */
 #define RECORD_SIZE_MAX (sizeof(struct cluster_user) + 6)
 
-struct change_errand {
-    struct http_errand base;
+struct change_task {
+    struct http_task base;
     struct http_session *http;
     struct user_change *change;
 };
@@ -111,26 +111,26 @@ static void answer(struct http_session *http, const struct user_change_outcome *
 
 static void on_done(void *owner, const struct user_change_outcome *outcome)
 {
-    struct change_errand *errand = owner;
-    http_errand_ended(errand->http);
-    answer(errand->http, outcome);
-    session_wake(errand->http->session);
-    heap_free(errand);
+    struct change_task *task = owner;
+    http_task_ended(task->http);
+    answer(task->http, outcome);
+    session_wake(task->http->session);
+    heap_free(task);
 }
 
-static void abandon(struct http_errand *base)
+static void abandon(struct http_task *base)
 {
-    struct change_errand *errand = LIST_ITEM(base, struct change_errand, base);
-    user_change_cancel(errand->change);
-    heap_free(errand);
+    struct change_task *task = LIST_ITEM(base, struct change_task, base);
+    user_change_cancel(task->change);
+    heap_free(task);
 }
 
 static void start(struct http_session *http, struct user_change *change)
 {
-    struct change_errand *errand = heap_alloc(sizeof *errand);
-    *errand = (struct change_errand){.base.abandon = abandon, .http = http, .change = change};
-    http_await(http, &errand->base);
-    user_change_start(change, on_done, errand);
+    struct change_task *task = heap_alloc(sizeof *task);
+    *task = (struct change_task){.base.abandon = abandon, .http = http, .change = change};
+    http_await(http, &task->base);
+    user_change_start(change, on_done, task);
 }
 
 void http_users_list(struct http_session *http, const struct http_words *words)

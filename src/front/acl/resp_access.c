@@ -215,11 +215,11 @@ void resp_access_revoke(struct resp_session *resp, bool is_logged_out)
     (void)resp_blocking_refuse(resp, "NOPERM",
                                "this user has lost permissions while the command was waiting");
     for (size_t i = 0; i < resp->slot_capacity; i++) {
-        struct resp_errand *errand = resp->slots[i] != NULL ? resp->slots[i]->errand : NULL;
-        if (errand != NULL && errand->watches_keys) {
-            resp_errand_ended(errand, bytes_of_text("-NOPERM this user has lost permissions while "
-                                                    "the command was waiting\r\n"));
-            errand->abandon(errand);
+        struct resp_task *task = resp->slots[i] != NULL ? resp->slots[i]->task : NULL;
+        if (task != NULL && task->watches_keys) {
+            resp_task_ended(task, bytes_of_text("-NOPERM this user has lost permissions while "
+                                                "the command was waiting\r\n"));
+            task->abandon(task);
         }
     }
     if (was_subscribed || is_logged_out) {

@@ -246,15 +246,15 @@ void answer_acl_cat(struct call *call)
 
 /* ---- changing ---- */
 
-struct change_errand {
-    struct resp_errand base;
+struct change_task {
+    struct resp_task base;
     struct user_change *change;
     bool deletes;
 };
 
 static void on_done(void *owner, const struct user_change_outcome *outcome)
 {
-    struct change_errand *errand = owner;
+    struct change_task *task = owner;
     struct buf out = {0};
     if (outcome->result == Q_EINVAL) {
         resp_print_error_format(&out, "ERR", "%s", outcome->text);
@@ -262,50 +262,50 @@ static void on_done(void *owner, const struct user_change_outcome *outcome)
         resp_print_error_format(&out, "OUTCOMEUNKNOWN", "%s", outcome->text);
     } else if (outcome->result != Q_OK) {
         resp_print_error_format(&out, "CLUSTERDOWN", "%s", outcome->text);
-    } else if (errand->deletes) {
+    } else if (task->deletes) {
         resp_print_integer(&out, (int64_t)outcome->deleted_count);
     } else {
         resp_print_status(&out, bytes_of_text("OK"));
     }
-    resp_errand_ended(&errand->base, buf_bytes(&out));
+    resp_task_ended(&task->base, buf_bytes(&out));
     buf_deinit(&out);
-    heap_free(errand);
+    heap_free(task);
 }
 
-static void run(struct resp_errand *base)
+static void run(struct resp_task *base)
 {
-    struct change_errand *errand = LIST_ITEM(base, struct change_errand, base);
-    user_change_start(errand->change, on_done, errand);
+    struct change_task *task = LIST_ITEM(base, struct change_task, base);
+    user_change_start(task->change, on_done, task);
 }
 
-static void abandon(struct resp_errand *base)
+static void abandon(struct resp_task *base)
 {
-    struct change_errand *errand = LIST_ITEM(base, struct change_errand, base);
-    user_change_cancel(errand->change);
-    heap_free(errand);
+    struct change_task *task = LIST_ITEM(base, struct change_task, base);
+    user_change_cancel(task->change);
+    heap_free(task);
 }
 
-static struct resp_errand *start(struct call *call, bool deletes)
+static struct resp_task *start(struct call *call, bool deletes)
 {
     if (directory_of(call) == NULL) {
         return NULL;
     }
     struct session *session = call->resp->session;
-    struct change_errand *errand = heap_alloc(sizeof *errand);
-    errand->base = (struct resp_errand){.run = run, .abandon = abandon};
-    errand->deletes = deletes;
-    errand->change =
+    struct change_task *task = heap_alloc(sizeof *task);
+    task->base = (struct resp_task){.run = run, .abandon = abandon};
+    task->deletes = deletes;
+    task->change =
         deletes ? user_change_new_delete(session, call->args + 2, call->arg_count - 2)
                 : user_change_new_set(session, call->args[2], call->args + 3, call->arg_count - 3);
-    return &errand->base;
+    return &task->base;
 }
 
-struct resp_errand *start_acl_setuser(struct call *call)
+struct resp_task *start_acl_setuser(struct call *call)
 {
     return start(call, false);
 }
 
-struct resp_errand *start_acl_deluser(struct call *call)
+struct resp_task *start_acl_deluser(struct call *call)
 {
     return start(call, true);
 }

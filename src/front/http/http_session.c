@@ -45,8 +45,8 @@ void http_session_free(struct http_session *http)
         http_change_free(http->change);
     } else if (http->cut != NULL) {
         http_cut_free(http->cut);
-    } else if (http->errand != NULL) {
-        http->errand->abandon(http->errand);
+    } else if (http->task != NULL) {
+        http->task->abandon(http->task);
     } else if (http->is_waiting) {
         router_cancel(http->session->front->node->router, &http->node_request);
     }
@@ -124,19 +124,19 @@ struct http_session *http_node_answered(struct node_request *request)
     return http;
 }
 
-/* --- Errands --- */
+/* --- Tasks --- */
 
-void http_await(struct http_session *http, struct http_errand *errand)
+void http_await(struct http_session *http, struct http_task *task)
 {
     Q_CHECK(!http->is_waiting);
-    http->errand = errand;
+    http->task = task;
     http->is_waiting = true;
 }
 
-void http_errand_ended(struct http_session *http)
+void http_task_ended(struct http_session *http)
 {
-    Q_CHECK(http->is_waiting && http->errand != NULL);
-    http->errand = NULL;
+    Q_CHECK(http->is_waiting && http->task != NULL);
+    http->task = NULL;
     http->is_waiting = false;
 }
 
@@ -207,8 +207,8 @@ static void serve_held(struct http_session *http)
 void http_session_process(struct http_session *http)
 {
     struct buf *input = &http->session->input;
-    if (http->errand != NULL && http->errand->go_on != NULL) {
-        http->errand->go_on(http->errand);
+    if (http->task != NULL && http->task->go_on != NULL) {
+        http->task->go_on(http->task);
     }
     if (http->held.data != NULL && !http->session->login.is_waiting) {
         serve_held(http);
@@ -256,8 +256,8 @@ void http_session_process(struct http_session *http)
 
 bool http_session_probe(struct http_session *http)
 {
-    /* An errand that goes on may be in the middle of its answer, and writes by itself. */
-    const bool has_begun = http->errand != NULL && http->errand->go_on != NULL;
+    /* A task that goes on may be in the middle of its answer, and writes by itself. */
+    const bool has_begun = http->task != NULL && http->task->go_on != NULL;
     if (!http->is_waiting || has_begun || http->request.minor == 0) {
         return false;
     }
@@ -268,7 +268,7 @@ bool http_session_probe(struct http_session *http)
 size_t http_session_memory(const struct http_session *http)
 {
     return http->kept.capacity + http->held.capacity +
-           (http->errand != NULL ? http->errand->memory : 0);
+           (http->task != NULL ? http->task->memory : 0);
 }
 
 bool http_session_is_full(const struct http_session *http)

@@ -14,11 +14,11 @@
 
 /* What an answer needs besides one answer of the node: embedded in whatever the dialect has begun.
  * It may ask the node itself (http_ask_node), as often as it likes. */
-struct http_errand {
+struct http_task {
     /* The client is gone: there is nobody to answer. */
-    void (*abandon)(struct http_errand *errand);
+    void (*abandon)(struct http_task *task);
     /* Output was written: there may be room for more of a stream. NULL = it answers at once. */
-    void (*go_on)(struct http_errand *errand);
+    void (*go_on)(struct http_task *task);
     size_t memory; /* That it holds for its client now. */
     /* That it reads or writes, so that SWAPDB waits for it; KEYSPACE_NONE = none. */
     keyspace_id keyspace;
@@ -41,14 +41,14 @@ struct http_session {
     void (*answered)(struct node_request *request, struct bytes reply); /* As http_ask_node. */
     struct http_change *change; /* Owned; NULL = none is under way. */
     struct http_cut *cut;       /* Likewise. */
-    struct http_errand *errand; /* Borrowed; NULL = none is under way. */
+    struct http_task *task;     /* Borrowed; NULL = none is under way. */
     struct token *token;        /* Likewise; of the last request that had one. */
     bool tells_token;           /* This one has. */
     struct buf headers;         /* Of the next answer, beside the usual ones. */
     struct buf kept;            /* Of the request, by its dialect, until it is answered. */
     struct buf held;  /* The bytes of `request` while it waits for its login or for SWAPDB. */
     bool awaits_swap; /* `request` is held until SWAPDB ends. */
-    bool is_waiting;  /* For the node, or the errand. */
+    bool is_waiting;  /* For the node, or the task. */
     enum http_framing stream; /* Of the answer that http_stream_begin began. */
     bool is_head;             /* Of the request being answered: no body. */
     bool close_after;         /* Close when it is answered. */
@@ -90,7 +90,7 @@ struct http_session *http_node_answered(struct node_request *request);
 uint64_t http_note_time(const struct http_session *http,
                         const struct request *request,
                         uint64_t began_us);
-/* Surround a request to the node. http_ask_node does this, and an errand for its own requests. */
+/* Surround a request to the node. http_ask_node does this, and a task for its own requests. */
 void http_timer_start(const struct http_session *http,
                       struct http_timer *timer,
                       struct node_request *ask);
@@ -98,10 +98,10 @@ void http_timer_stop(const struct http_session *http,
                      const struct http_timer *timer,
                      const struct node_request *ask);
 
-/* The answer comes when the errand is done: there http_errand_ended comes first, then an answer,
+/* The answer comes when the task is done: there http_task_ended comes first, then an answer,
  * and last session_wake. */
-void http_await(struct http_session *http, struct http_errand *errand);
-void http_errand_ended(struct http_session *http);
+void http_await(struct http_session *http, struct http_task *task);
+void http_task_ended(struct http_session *http);
 
 /* Appends the JSON of /status (http_status.c). */
 void http_status_print(struct buf *out, const struct front *front);

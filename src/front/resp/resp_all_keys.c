@@ -5,9 +5,9 @@
 #include "db/machine/meter.h"
 #include "db/reply.h"
 #include "front/resp/resp_causal.h"
-#include "front/resp/resp_errand.h"
 #include "front/resp/resp_handlers.h"
 #include "front/resp/resp_session.h"
+#include "front/resp/resp_task.h"
 #include "node/context/facts.h"
 #include "node/control/health/routing.h"
 
@@ -21,7 +21,7 @@
 #define SAMPLE_PAGES_MAX 64
 
 struct key_walk {
-    struct resp_errand base;
+    struct resp_task base;
     struct router *router; /* Borrowed. */
     struct node_request request;
     keyspace_id keyspace;
@@ -52,7 +52,7 @@ static void free_walk(struct key_walk *walk)
     heap_free(walk);
 }
 
-static void abandon(struct resp_errand *base)
+static void abandon(struct resp_task *base)
 {
     struct key_walk *walk = LIST_ITEM(base, struct key_walk, base);
     if (!base->has_yielded) {
@@ -63,7 +63,7 @@ static void abandon(struct resp_errand *base)
 
 static void end(struct key_walk *walk, struct bytes printed)
 {
-    resp_errand_ended(&walk->base, printed);
+    resp_task_ended(&walk->base, printed);
     free_walk(walk);
 }
 
@@ -183,11 +183,11 @@ static void ask(struct key_walk *walk)
 {
     ask_once(walk);
     if (buf_size(&walk->answer) > 0 && take_page(walk)) {
-        resp_errand_yield(&walk->base);
+        resp_task_yield(&walk->base);
     }
 }
 
-static void run(struct resp_errand *base)
+static void run(struct resp_task *base)
 {
     ask(LIST_ITEM(base, struct key_walk, base));
 }
@@ -205,7 +205,7 @@ static void on_page(struct node_request *request, struct bytes reply)
 static struct key_walk *begin(struct call *call)
 {
     struct key_walk *walk = heap_alloc(sizeof *walk);
-    walk->base = (struct resp_errand){.run = run, .abandon = abandon};
+    walk->base = (struct resp_task){.run = run, .abandon = abandon};
     walk->router = call->resp->session->front->node->router;
     walk->memory_max = node_command_memory(call->resp->session->front->node->ctx);
     walk->keyspace = call->keyspace->id;
@@ -214,14 +214,14 @@ static struct key_walk *begin(struct call *call)
     return walk;
 }
 
-struct resp_errand *start_keys(struct call *call)
+struct resp_task *start_keys(struct call *call)
 {
     struct key_walk *walk = begin(call);
     buf_append(&walk->pattern, call->args[1]);
     return &walk->base;
 }
 
-struct resp_errand *start_randomkey(struct call *call)
+struct resp_task *start_randomkey(struct call *call)
 {
     struct key_walk *walk = begin(call);
     walk->wants_one = true;

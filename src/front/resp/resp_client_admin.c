@@ -357,7 +357,7 @@ void answer_client_admin(struct call *call)
 /* ---- on all nodes ---- */
 
 struct survey {
-    struct resp_errand base;
+    struct resp_task base;
     struct broadcast broadcast;
     struct form form;
     struct buf message; /* Owned. */
@@ -412,19 +412,19 @@ static void on_done(struct broadcast *broadcast)
             "- node %u does not answer; the command took effect on the nodes that did",
             (unsigned)missing);
     }
-    resp_errand_ended(&survey->base, buf_bytes(&out));
+    resp_task_ended(&survey->base, buf_bytes(&out));
     buf_deinit(&out);
     free_survey(survey);
 }
 
-static void run(struct resp_errand *base)
+static void run(struct resp_task *base)
 {
     struct survey *survey = LIST_ITEM(base, struct survey, base);
     links_broadcast(survey->form.resp->session->front->node->links, &survey->broadcast,
                     buf_bytes(&survey->message));
 }
 
-static void abandon(struct resp_errand *base)
+static void abandon(struct resp_task *base)
 {
     struct survey *survey = LIST_ITEM(base, struct survey, base);
     links_broadcast_cancel(survey->form.resp->session->front->node->links, &survey->broadcast);
@@ -444,14 +444,14 @@ bool client_admin_covers_cluster(const struct call *call)
            node_has_version(session->front->node->ctx, CLUSTER_VERSION_3);
 }
 
-struct resp_errand *start_client_admin(struct call *call)
+struct resp_task *start_client_admin(struct call *call)
 {
     struct order order;
     if (!call_enter_subcommand(call) || !parse_own(call, &order)) {
         return NULL;
     }
     struct survey *survey = heap_alloc(sizeof *survey);
-    survey->base = (struct resp_errand){.run = run, .abandon = abandon, .runs_alone = true};
+    survey->base = (struct resp_task){.run = run, .abandon = abandon, .runs_alone = true};
     survey->broadcast = (struct broadcast){.answered = on_answer, .done = on_done};
     survey->form = form_of(call);
     buf_append_uint(&survey->message, CLIENT_ADMIN_TAG, 1);

@@ -17,7 +17,7 @@ struct front;
 
 /* Of a call of CLIENT: whether start_client_admin serves it, instead of its `answer` handler. */
 bool client_admin_covers_cluster(const struct call *call);
-struct resp_errand *start_client_admin(struct call *call);
+struct resp_task *start_client_admin(struct call *call);
 /* Appends this node's answer, of about `room` bytes at most; nothing if the message is malformed.
  */
 void client_admin_receive(struct front *front,

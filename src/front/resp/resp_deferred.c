@@ -11,8 +11,8 @@
 #define PRINTED_SIZE_MAX ((size_t)32 * 1024 * 1024)
 
 struct deferred {
-    struct resp_errand base;
-    struct resp_errand *errand; /* Of the command that is running; NULL = none. */
+    struct resp_task base;
+    struct resp_task *task; /* Of the command that is running; NULL = none. */
     /* Owned: those still to run. Each is place u32 | count u32 | arguments, each after a size u32.
      */
     struct buf lines;
@@ -61,8 +61,8 @@ static bool may_run(const struct deferred *deferred, struct call *call)
     return verdict == ACCESS_GRANTED;
 }
 
-/* Prints the reply of the first line, or returns the errand that will. */
-static struct resp_errand *start_line(struct deferred *deferred)
+/* Prints the reply of the first line, or returns the task that will. */
+static struct resp_task *start_line(struct deferred *deferred)
 {
     const struct slot *slot = deferred->base.slot;
     struct reader r = reader_of(buf_bytes(&deferred->lines));
@@ -80,10 +80,10 @@ static struct resp_errand *start_line(struct deferred *deferred)
     Q_CHECK(!r.failed && call.command != NULL);
     const start_fn start =
         call.command->id == CMD_FLUSHALL ? start_flush_others : call_start(&call);
-    struct resp_errand *errand = NULL;
+    struct resp_task *task = NULL;
     if (may_run(deferred, &call) && call_find_keyspace(&call)) {
         if (start != NULL) {
-            errand = start(&call);
+            task = start(&call);
         } else {
             call_answer(&call);
         }
@@ -91,35 +91,35 @@ static struct resp_errand *start_line(struct deferred *deferred)
     deferred->printed_size += buf_size(call.out);
     heap_free(args);
     buf_trim(&deferred->lines, buf_size(&deferred->lines) - reader_left(&r));
-    return errand;
+    return task;
 }
 
 /* One command at a time, and never from within a callback of the node. */
-static void run(struct resp_errand *base)
+static void run(struct resp_task *base)
 {
     struct deferred *deferred = LIST_ITEM(base, struct deferred, base);
     struct slot *slot = base->slot;
     if (buf_size(&deferred->lines) == 0) {
-        slot->errand = NULL;
+        slot->task = NULL;
         slot->node_request.done(&slot->node_request, buf_bytes(&deferred->committed));
         return;
     }
-    deferred->errand = start_line(deferred);
-    if (deferred->errand == NULL) {
-        resp_errand_yield(base);
+    deferred->task = start_line(deferred);
+    if (deferred->task == NULL) {
+        resp_task_yield(base);
         return;
     }
-    deferred->errand->slot = slot;
-    deferred->errand->run(deferred->errand);
+    deferred->task->slot = slot;
+    deferred->task->run(deferred->task);
 }
 
 /* The session frees it. */
-static void abandon(struct resp_errand *base)
+static void abandon(struct resp_task *base)
 {
     struct deferred *deferred = LIST_ITEM(base, struct deferred, base);
     fair_share_end(&base->slot->resp->session->front->share, base->slot->bulk);
-    if (deferred->errand != NULL) {
-        deferred->errand->abandon(deferred->errand);
+    if (deferred->task != NULL) {
+        deferred->task->abandon(deferred->task);
     }
 }
 
@@ -129,7 +129,7 @@ Q_NOINLINE struct deferred *deferred_new(struct slot *slot, struct bytes lines, 
         return NULL;
     }
     struct deferred *deferred = heap_alloc(sizeof *deferred + count * sizeof(struct buf));
-    deferred->base = (struct resp_errand){.run = run, .abandon = abandon, .slot = slot};
+    deferred->base = (struct resp_task){.run = run, .abandon = abandon, .slot = slot};
     deferred->count = count;
     buf_append(&deferred->lines, lines);
     return deferred;
@@ -162,22 +162,22 @@ bool deferred_begin(struct slot *slot, struct bytes reply)
         return false;
     }
     buf_append(&deferred->committed, reply);
-    slot->errand = &deferred->base;
-    resp_errand_yield(&deferred->base);
+    slot->task = &deferred->base;
+    resp_task_yield(&deferred->base);
     return true;
 }
 
-bool deferred_errand_ended(const struct resp_errand *errand, struct bytes printed)
+bool deferred_task_ended(const struct resp_task *task, struct bytes printed)
 {
-    struct deferred *deferred = deferred_of(errand->slot);
+    struct deferred *deferred = deferred_of(task->slot);
     if (deferred == NULL) {
         return false;
     }
-    Q_CHECK(deferred->errand == errand);
-    deferred->errand = NULL;
+    Q_CHECK(deferred->task == task);
+    deferred->task = NULL;
     deferred->printed_size += printed.size;
     buf_append(&deferred->replies[deferred->place], printed);
-    resp_errand_yield(&deferred->base);
+    resp_task_yield(&deferred->base);
     return true;
 }
 

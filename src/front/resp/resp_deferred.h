@@ -26,8 +26,8 @@ void deferred_free(struct deferred *deferred);
 /* Takes the node's reply to a slot. True: commands are to run first, and the slot's request is
  * answered once more afterwards. */
 bool deferred_begin(struct slot *slot, struct bytes reply);
-/* True if the errand was that of a deferred command, which has its reply now. */
-bool deferred_errand_ended(const struct resp_errand *errand, struct bytes printed);
+/* True if the task was that of a deferred command, which has its reply now. */
+bool deferred_task_ended(const struct resp_task *task, struct bytes printed);
 /* For resp_print_exec; NULL if the slot has no deferred commands. Borrowed until deferred_end. */
 const struct buf *deferred_replies(const struct slot *slot);
 /* The slot is answered. */

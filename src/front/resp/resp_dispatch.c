@@ -172,8 +172,8 @@ void dispatch_cancel_all(struct resp_session *resp)
     for (size_t i = 0; i < resp->slot_count; i++) {
         struct slot *slot = slot_at(resp, i);
         fair_share_end_write(share, slot->write_size);
-        if (!slot->is_done && slot->errand != NULL) {
-            slot->errand->abandon(slot->errand);
+        if (!slot->is_done && slot->task != NULL) {
+            slot->task->abandon(slot->task);
         } else if (!slot->is_done) {
             Q_MARK(FRONT_CANCELLED);
             end_request(slot);
@@ -307,14 +307,14 @@ static bool has_its_turn(const struct call *call, enum run run)
 }
 
 /* Whether it has to wait for what is in flight, because the node would not keep their order. */
-static bool is_of_other_run(const struct call *call, enum run run, bool by_errand)
+static bool is_of_other_run(const struct call *call, enum run run, bool by_task)
 {
     const struct resp_session *resp = call->resp;
     if (run == resp->run && !resp->is_mixed) {
-        return by_errand && run == RUN_WRITES; /* MOVE and COPY begin with a read of their own. */
+        return by_task && run == RUN_WRITES; /* MOVE and COPY begin with a read of their own. */
     }
     const struct node_context *ctx = resp->session->front->node->ctx;
-    return by_errand || resp->lane_keyspace == KEYSPACE_NONE ||
+    return by_task || resp->lane_keyspace == KEYSPACE_NONE ||
            resp->lane_keyspace !=
                pipeline_single_lane(call->command->op, node_keyspace(ctx, resp->keyspace));
 }
@@ -388,18 +388,18 @@ static void serve_by_node(struct call *call, enum run run, struct resp_batch *ba
                         call_fits_any_key(call, &batch->scope);
 }
 
-void resp_errand_ended(struct resp_errand *errand, struct bytes printed)
+void resp_task_ended(struct resp_task *task, struct bytes printed)
 {
-    struct slot *slot = errand->slot;
+    struct slot *slot = task->slot;
     struct resp_session *resp = slot->resp;
-    if (deferred_errand_ended(errand, printed)) {
+    if (deferred_task_ended(task, printed)) {
         return;
     }
-    Q_CHECK(!slot->is_done && slot->errand == errand && resp->in_flight > 0);
+    Q_CHECK(!slot->is_done && slot->task == task && resp->in_flight > 0);
     resp->in_flight--;
-    slot->errand = NULL;
+    slot->task = NULL;
     resp_count_printed(resp, slot->command, slot->began_us, printed);
-    slow_errand_answered(slot);
+    slow_task_answered(slot);
     isolation_note_reply(resp, printed);
     if (!slot->is_silent) {
         buf_append(&slot->text, printed);
@@ -408,37 +408,37 @@ void resp_errand_ended(struct resp_errand *errand, struct bytes printed)
     session_wake(resp->session);
 }
 
-Q_NOINLINE static void serve_by_errand(struct call *call)
+Q_NOINLINE static void serve_by_task(struct call *call)
 {
     struct resp_session *resp = call->resp;
     buf_clear(&resp->scratch);
     call->out = &resp->scratch;
-    struct resp_errand *errand = NULL;
+    struct resp_task *task = NULL;
     const bool is_keyless = call->command->id == CMD_INFO || call->command->id == CMD_CLIENT ||
                             strcmp(call->command->group, "pubsub") == 0;
     if (call_arity_fits(call) && (is_keyless || call_find_keyspace(call))) {
-        errand = call_start(call)(call);
+        task = call_start(call)(call);
     }
-    if (errand == NULL) {
+    if (task == NULL) {
         dispatch_answer(resp, call->command, buf_bytes(&resp->scratch));
         return;
     }
     struct slot *slot = slot_open(resp);
     slot->is_silent = resp->replies_off || resp->skip_this;
-    slot->errand = errand;
-    errand->slot = slot;
+    slot->task = task;
+    task->slot = slot;
     slot->command = call->command;
     slot->node_request.request.keyspace = call->request.keyspace; /* For the gate of SWAPDB. */
     slot->began_us = metrics_begin(resp->session->front->metrics);
-    slow_errand_note(slot, call);
-    resp->run = errand->runs_alone ? RUN_ALONE : RUN_READS;
+    slow_task_note(slot, call);
+    resp->run = task->runs_alone ? RUN_ALONE : RUN_READS;
     resp->lane_keyspace = KEYSPACE_NONE;
     resp->is_mixed = false;
-    if (errand->weight > 0) {
-        expect_replies_like(resp, resp->run, errand->weight);
+    if (task->weight > 0) {
+        expect_replies_like(resp, resp->run, task->weight);
     }
     resp->in_flight++;
-    errand->run(errand);
+    task->run(task);
 }
 
 static bool is_late(const struct call *call)
@@ -473,7 +473,7 @@ static enum access_verdict admit(struct call *call)
 /* How a command is served. */
 enum way {
     WAY_NODE,
-    WAY_ERRAND,
+    WAY_TASK,
     WAY_QUEUE, /* It joins the open transaction. */
     WAY_HERE,
     WAY_ERROR /* It is unknown, or not possible for a subscriber. */
@@ -492,7 +492,7 @@ static enum way way_of(const struct call *call)
         return WAY_QUEUE;
     }
     if (call_start(call) != NULL) {
-        return WAY_ERRAND;
+        return WAY_TASK;
     }
     return command_takes_options(call->command) ? WAY_NODE : WAY_HERE;
 }
@@ -573,11 +573,11 @@ static bool dispatch_new(struct resp_session *resp, struct resp_batch *batch)
         call->command = NULL;
     }
     const enum way way = way_of(call);
-    const bool by_node = way == WAY_NODE || way == WAY_ERRAND;
+    const bool by_node = way == WAY_NODE || way == WAY_TASK;
     const enum run run = by_node ? run_of(call->command) : RUN_ALONE;
     if (resp->in_flight > 0 &&
         (is_late(call) ||
-         (by_node && (is_of_other_run(call, run, way == WAY_ERRAND) || call_may_wait(call))))) {
+         (by_node && (is_of_other_run(call, run, way == WAY_TASK) || call_may_wait(call))))) {
         Q_MARK(FRONT_HELD);
         return false;
     }
@@ -601,8 +601,8 @@ static bool dispatch_new(struct resp_session *resp, struct resp_batch *batch)
         serve_by_node(call, run, batch);
     } else if (way == WAY_QUEUE) {
         serve_queued(call);
-    } else if (way == WAY_ERRAND) {
-        serve_by_errand(call);
+    } else if (way == WAY_TASK) {
+        serve_by_task(call);
     } else {
         serve_here(call);
     }

@@ -1,5 +1,5 @@
 /* Serves one parsed command of a RESP session, and puts its reply in line: answered by the front,
- * queued in a transaction, run as an errand, or submitted to the node. resp_session.h has the rules
+ * queued in a transaction, run as a task, or submitted to the node. resp_session.h has the rules
  * of order and back pressure. */
 #ifndef Q_FRONT_RESP_RESP_DISPATCH_H
 #define Q_FRONT_RESP_RESP_DISPATCH_H

@@ -12,7 +12,7 @@
 #define PAGE_COUNT 128
 
 struct flushing {
-    struct resp_errand base;
+    struct resp_task base;
     struct node *node;
     struct token *token; /* Borrowed: the session's. */
     struct node_request request;
@@ -31,7 +31,7 @@ static void free_flushing(struct flushing *flushing)
     heap_free(flushing);
 }
 
-static void abandon(struct resp_errand *base)
+static void abandon(struct resp_task *base)
 {
     struct flushing *flushing = LIST_ITEM(base, struct flushing, base);
     router_cancel(flushing->node->router, &flushing->request);
@@ -50,7 +50,7 @@ static void end(struct flushing *flushing, struct bytes error)
     } else {
         resp_print_error(&out, error);
     }
-    resp_errand_ended(&flushing->base, buf_bytes(&out));
+    resp_task_ended(&flushing->base, buf_bytes(&out));
     buf_deinit(&out);
     free_flushing(flushing);
 }
@@ -145,7 +145,7 @@ static void on_answer(struct node_request *request, struct bytes reply)
     }
 }
 
-static void run(struct resp_errand *base)
+static void run(struct resp_task *base)
 {
     go_on(LIST_ITEM(base, struct flushing, base));
 }
@@ -163,7 +163,7 @@ static bool is_wanted(const struct call *call,
 }
 
 /* `is_rest`: the selected keyspace has been emptied already. */
-static struct resp_errand *start(struct call *call, bool is_rest)
+static struct resp_task *start(struct call *call, bool is_rest)
 {
     if (!call_has_no_options(call)) {
         return NULL;
@@ -190,19 +190,19 @@ static struct resp_errand *start(struct call *call, bool is_rest)
         }
         flushing->keyspaces[flushing->count++] = keyspace->id;
     }
-    flushing->base = (struct resp_errand){.run = run, .abandon = abandon, .runs_alone = true};
+    flushing->base = (struct resp_task){.run = run, .abandon = abandon, .runs_alone = true};
     flushing->node = node;
     flushing->has_erased = is_rest;
     flushing->token = resp_causal_token(call->resp);
     return &flushing->base;
 }
 
-struct resp_errand *start_flush(struct call *call)
+struct resp_task *start_flush(struct call *call)
 {
     return start(call, false);
 }
 
-struct resp_errand *start_flush_others(struct call *call)
+struct resp_task *start_flush_others(struct call *call)
 {
     return start(call, true);
 }

@@ -15,8 +15,8 @@
 
 #define QUOTED_MAX 128
 
-struct function_errand {
-    struct resp_errand base;
+struct function_task {
+    struct resp_task base;
     struct front *front;
     enum command_id id;
     int protocol;
@@ -30,22 +30,22 @@ struct function_errand {
     uint64_t generation; /* Of the catalog after the change; 0 until it waits. */
 };
 
-static void free_errand(struct function_errand *errand)
+static void free_task(struct function_task *task)
 {
-    revocation_end(&errand->revocation, errand->front);
-    heap_free(errand->args);
-    buf_deinit(&errand->texts);
-    buf_deinit(&errand->name);
-    heap_free(errand);
+    revocation_end(&task->revocation, task->front);
+    heap_free(task->args);
+    buf_deinit(&task->texts);
+    buf_deinit(&task->name);
+    heap_free(task);
 }
 
-static void end(struct function_errand *errand, struct bytes reply)
+static void end(struct function_task *task, struct bytes reply)
 {
     struct buf printed = {0};
-    resp_print_reply(&printed, errand->protocol, NULL, reply);
-    resp_errand_ended(&errand->base, buf_bytes(&printed));
+    resp_print_reply(&printed, task->protocol, NULL, reply);
+    resp_task_ended(&task->base, buf_bytes(&printed));
     buf_deinit(&printed);
-    free_errand(errand);
+    free_task(task);
 }
 
 /* ---- replies ---- */
@@ -101,7 +101,7 @@ static void reply_library(const struct catalog_library *library,
     }
 }
 
-static void reply_list(const struct function_errand *errand,
+static void reply_list(const struct function_task *task,
                        struct bytes catalog,
                        struct reader *texts,
                        struct buf *out)
@@ -112,8 +112,8 @@ static void reply_list(const struct function_errand *errand,
     for (struct reader r = reader_of(catalog); catalog_read_library(&r, &library);) {
         struct reply_item text;
         const bool has_text = reply_read(texts, &text);
-        if (!errand->has_pattern ||
-            glob_matches(buf_bytes(&errand->name), library.name, GLOB_IGNORE_CASE)) {
+        if (!task->has_pattern ||
+            glob_matches(buf_bytes(&task->name), library.name, GLOB_IGNORE_CASE)) {
             reply_library(&library, has_text ? &text.bytes : NULL, &libraries);
             count++;
         }
@@ -173,42 +173,42 @@ static void reply_dump(struct reader *texts, struct buf *out)
 
 /* `rest` is what follows the generation in the answer of group 0; empty = there are no libraries.
  */
-static void succeed(struct function_errand *errand, struct bytes rest)
+static void succeed(struct function_task *task, struct bytes rest)
 {
     struct reader r = reader_of(rest);
     struct reply_item item;
     const bool has_catalog = reply_read(&r, &item) && item.kind == REPLY_BULK;
     const struct bytes catalog = has_catalog ? item.bytes : bytes_of_text("");
     struct buf reply = {0};
-    if (errand->id == CMD_FUNCTION_LIST) {
-        reply_list(errand, catalog, &r, &reply);
-    } else if (errand->id == CMD_FUNCTION_STATS) {
-        reply_stats(errand->front->node->router, catalog, &reply);
-    } else if (errand->id == CMD_FUNCTION_DUMP) {
+    if (task->id == CMD_FUNCTION_LIST) {
+        reply_list(task, catalog, &r, &reply);
+    } else if (task->id == CMD_FUNCTION_STATS) {
+        reply_stats(task->front->node->router, catalog, &reply);
+    } else if (task->id == CMD_FUNCTION_DUMP) {
         reply_dump(&r, &reply);
-    } else if (errand->id == CMD_FUNCTION_FLUSH && catalog.size > 0) {
+    } else if (task->id == CMD_FUNCTION_FLUSH && catalog.size > 0) {
         reply_error(&reply, "NOPERM",
                     "this user has no permissions to delete the cluster's functions: it is limited "
                     "to keyspaces");
-    } else if (errand->id == CMD_FUNCTION_LOAD) {
-        reply_bulk(&reply, buf_bytes(&errand->name));
+    } else if (task->id == CMD_FUNCTION_LOAD) {
+        reply_bulk(&reply, buf_bytes(&task->name));
     } else {
         reply_status(&reply, "OK");
     }
-    end(errand, buf_bytes(&reply));
+    end(task, buf_bytes(&reply));
     buf_deinit(&reply);
 }
 
-/* ---- the errand ---- */
+/* ---- the task ---- */
 
-static void wait_for_leases(struct function_errand *errand)
+static void wait_for_leases(struct function_task *task)
 {
-    struct front *front = errand->front;
+    struct front *front = task->front;
     if (front->function_changes.next == NULL) {
         list_init(&front->function_changes);
     }
-    revocation_begin(&errand->revocation, front);
-    list_append(&front->function_changes, &errand->link);
+    revocation_begin(&task->revocation, front);
+    list_append(&front->function_changes, &task->link);
 }
 
 /* Some programs load the same library before every call. That makes no new generation. */
@@ -219,66 +219,66 @@ static bool is_settled(struct front *front, uint64_t generation)
 
 static void on_answer(struct node_request *request, struct bytes reply)
 {
-    struct function_errand *errand = request->owner;
+    struct function_task *task = request->owner;
     struct reader r = reader_of(reply);
     struct reply_item item;
     if (!reply_read(&r, &item) || item.kind != REPLY_ARRAY || !reply_read(&r, &item)) {
-        end(errand, reply);
-    } else if (errand->base.runs_alone && !is_settled(errand->front, (uint64_t)item.integer)) {
-        errand->generation = (uint64_t)item.integer;
-        wait_for_leases(errand);
+        end(task, reply);
+    } else if (task->base.runs_alone && !is_settled(task->front, (uint64_t)item.integer)) {
+        task->generation = (uint64_t)item.integer;
+        wait_for_leases(task);
     } else {
-        succeed(errand, read_bytes(&r, reader_left(&r)));
+        succeed(task, read_bytes(&r, reader_left(&r)));
     }
 }
 
 /* Release 0.2.0 answers FLUSH and LIST, so they work before cluster version 3, as do all reads. */
-static void run(struct resp_errand *base)
+static void run(struct resp_task *base)
 {
-    struct function_errand *errand = LIST_ITEM(base, struct function_errand, base);
-    struct node *node = errand->front->node;
+    struct function_task *task = LIST_ITEM(base, struct function_task, base);
+    struct node *node = task->front->node;
     if (!node_has_version(node->ctx, CLUSTER_VERSION_3) &&
-        (!base->runs_alone || errand->id == CMD_FUNCTION_FLUSH)) {
-        succeed(errand, bytes_of_text(""));
+        (!base->runs_alone || task->id == CMD_FUNCTION_FLUSH)) {
+        succeed(task, bytes_of_text(""));
     } else {
-        router_submit(node->router, &errand->request);
+        router_submit(node->router, &task->request);
     }
 }
 
-static void abandon(struct resp_errand *base)
+static void abandon(struct resp_task *base)
 {
-    struct function_errand *errand = LIST_ITEM(base, struct function_errand, base);
-    if (errand->generation != 0) {
-        list_remove(&errand->link);
+    struct function_task *task = LIST_ITEM(base, struct function_task, base);
+    if (task->generation != 0) {
+        list_remove(&task->link);
     } else {
-        router_cancel(errand->front->node->router, &errand->request);
+        router_cancel(task->front->node->router, &task->request);
     }
-    free_errand(errand);
+    free_task(task);
 }
 
 /* NULL = none waits. */
-static struct function_errand *first_waiting(const struct front *front)
+static struct function_task *first_waiting(const struct front *front)
 {
     const struct list *waiting = &front->function_changes;
     return waiting->next != NULL && waiting->next != waiting
-               ? LIST_ITEM(waiting->next, struct function_errand, link)
+               ? LIST_ITEM(waiting->next, struct function_task, link)
                : NULL;
 }
 
 void resp_functions_turn(struct front *front, uint64_t now_ms)
 {
     while (resp_functions_deadline(front) <= now_ms) {
-        struct function_errand *errand = first_waiting(front);
-        list_remove(&errand->link);
-        front_function_cache(front)->settled_generation = errand->generation;
-        succeed(errand, bytes_of_text(""));
+        struct function_task *task = first_waiting(front);
+        list_remove(&task->link);
+        front_function_cache(front)->settled_generation = task->generation;
+        succeed(task, bytes_of_text(""));
     }
 }
 
 uint64_t resp_functions_deadline(const struct front *front)
 {
-    const struct function_errand *errand = first_waiting(front);
-    return errand != NULL ? revocation_deadline(&errand->revocation, front) : UINT64_MAX;
+    const struct function_task *task = first_waiting(front);
+    return task != NULL ? revocation_deadline(&task->revocation, front) : UINT64_MAX;
 }
 
 /* ---- arguments; each function returns false after appending an error ---- */
@@ -304,20 +304,20 @@ static bool refuse_count(const struct call *call, struct buf *error)
 }
 
 /* Makes it a request to store `count` texts, and returns the room for them. */
-static struct bytes *begin_store(struct function_errand *errand,
+static struct bytes *begin_store(struct function_task *task,
                                  enum function_policy policy,
                                  size_t count)
 {
-    struct request *request = &errand->request.request;
-    errand->args = heap_alloc((1 + count) * sizeof *errand->args);
+    struct request *request = &task->request.request;
+    task->args = heap_alloc((1 + count) * sizeof *task->args);
     request->op = OP_FUNCTION_STORE;
     request->a = policy;
-    request->args = errand->args;
+    request->args = task->args;
     request->arg_count = 1 + count;
-    return errand->args + 1;
+    return task->args + 1;
 }
 
-static bool take_load(struct function_errand *errand, const struct call *call, struct buf *error)
+static bool take_load(struct function_task *task, const struct call *call, struct buf *error)
 {
     for (size_t i = 2; i + 1 < call->arg_count; i++) {
         if (!bytes_equal_word(call->args[i], "REPLACE")) {
@@ -329,13 +329,13 @@ static bool take_load(struct function_errand *errand, const struct call *call, s
     if (!library_source_read(text, &source, error)) {
         return false;
     }
-    buf_append(&errand->name, source.name);
-    *begin_store(errand, call->arg_count > 3 ? FUNCTION_POLICY_REPLACE : FUNCTION_POLICY_LOAD, 1) =
+    buf_append(&task->name, source.name);
+    *begin_store(task, call->arg_count > 3 ? FUNCTION_POLICY_REPLACE : FUNCTION_POLICY_LOAD, 1) =
         text;
     return true;
 }
 
-static bool take_restore(struct function_errand *errand, const struct call *call, struct buf *error)
+static bool take_restore(struct function_task *task, const struct call *call, struct buf *error)
 {
     enum function_policy policy = FUNCTION_POLICY_APPEND;
     if (call->arg_count > 4) {
@@ -350,12 +350,12 @@ static bool take_restore(struct function_errand *errand, const struct call *call
                              "REPLACE.");
     }
     size_t count = 0;
-    if (!function_payload_read(call->args[2], &errand->texts, &count, error)) {
+    if (!function_payload_read(call->args[2], &task->texts, &count, error)) {
         return false;
     }
-    struct bytes *texts = begin_store(errand, policy, count);
+    struct bytes *texts = begin_store(task, policy, count);
     struct reply_item text;
-    for (struct reader r = reader_of(buf_bytes(&errand->texts)); reply_read(&r, &text);) {
+    for (struct reader r = reader_of(buf_bytes(&task->texts)); reply_read(&r, &text);) {
         *texts++ = text.bytes;
     }
     return true;
@@ -371,19 +371,19 @@ static bool take_flush(const struct call *call, struct buf *error)
            refuse(error, "FUNCTION FLUSH only supports SYNC|ASYNC option");
 }
 
-static bool take_list(struct function_errand *errand, const struct call *call, struct buf *error)
+static bool take_list(struct function_task *task, const struct call *call, struct buf *error)
 {
-    struct request *request = &errand->request.request;
+    struct request *request = &task->request.request;
     for (size_t i = 2; i < call->arg_count; i++) {
         if (request->b == 0 && bytes_equal_word(call->args[i], "WITHCODE")) {
             request->b = FUNCTION_WITH_TEXTS;
-        } else if (errand->has_pattern || !bytes_equal_word(call->args[i], "LIBRARYNAME")) {
+        } else if (task->has_pattern || !bytes_equal_word(call->args[i], "LIBRARYNAME")) {
             return refuse_word(error, "Unknown argument ", call->args[i]);
         } else if (++i == call->arg_count) {
             return refuse(error, "library name argument was not given");
         } else {
-            errand->has_pattern = true;
-            buf_append(&errand->name, call->args[i]);
+            task->has_pattern = true;
+            buf_append(&task->name, call->args[i]);
         }
     }
     return true;
@@ -396,38 +396,36 @@ static bool may_come_from_cluster_client(const struct call *call)
            call->keyspace->shard_count > 1;
 }
 
-static bool take_arguments(struct function_errand *errand,
-                           const struct call *call,
-                           struct buf *error)
+static bool take_arguments(struct function_task *task, const struct call *call, struct buf *error)
 {
-    struct request *request = &errand->request.request;
-    if (!errand->base.runs_alone) {
+    struct request *request = &task->request.request;
+    if (!task->base.runs_alone) {
         request->op = OP_FUNCTION_FETCH;
-        request->b = errand->id == CMD_FUNCTION_DUMP ? FUNCTION_WITH_TEXTS : 0;
-        return errand->id != CMD_FUNCTION_LIST || take_list(errand, call, error);
+        request->b = task->id == CMD_FUNCTION_DUMP ? FUNCTION_WITH_TEXTS : 0;
+        return task->id != CMD_FUNCTION_LIST || take_list(task, call, error);
     }
     const struct session *session = call->resp->session;
-    if (errand->id == CMD_FUNCTION_FLUSH && session->front->checks_access &&
+    if (task->id == CMD_FUNCTION_FLUSH && session->front->checks_access &&
         !session_user(session)->has_cluster_commands) {
         /* It only checks that there is nothing to delete: test suites send it before every test. */
-        errand->base.runs_alone = false;
+        task->base.runs_alone = false;
         request->op = OP_FUNCTION_FETCH;
         return take_flush(call, error);
     }
     request->b = may_come_from_cluster_client(call) ? FUNCTION_MAY_REPEAT : 0;
-    if (errand->id == CMD_FUNCTION_LOAD) {
-        return take_load(errand, call, error);
+    if (task->id == CMD_FUNCTION_LOAD) {
+        return take_load(task, call, error);
     }
-    if (errand->id == CMD_FUNCTION_RESTORE) {
-        return take_restore(errand, call, error);
+    if (task->id == CMD_FUNCTION_RESTORE) {
+        return take_restore(task, call, error);
     }
     request->op = OP_FUNCTION_DELETE;
     request->args = call->args + 2;
-    request->arg_count = errand->id == CMD_FUNCTION_DELETE ? 1 : 0;
-    return errand->id == CMD_FUNCTION_DELETE || take_flush(call, error);
+    request->arg_count = task->id == CMD_FUNCTION_DELETE ? 1 : 0;
+    return task->id == CMD_FUNCTION_DELETE || take_flush(call, error);
 }
 
-struct resp_errand *start_function(struct call *call)
+struct resp_task *start_function(struct call *call)
 {
     if (!call_enter_subcommand(call)) {
         return NULL;
@@ -445,19 +443,19 @@ struct resp_errand *start_function(struct call *call)
         resp_print_error_format(call->out, "OOM", OUT_OF_MEMORY_TEXT);
         return NULL;
     }
-    struct function_errand *errand = heap_alloc(sizeof *errand);
-    errand->base = (struct resp_errand){
+    struct function_task *task = heap_alloc(sizeof *task);
+    task->base = (struct resp_task){
         .run = run, .abandon = abandon, .runs_alone = (call->command->flags & COMMAND_WRITE) != 0};
-    errand->front = call->resp->session->front;
-    errand->id = call->command->id;
-    errand->protocol = call->protocol;
-    errand->request = (struct node_request){.done = on_answer, .owner = errand};
+    task->front = call->resp->session->front;
+    task->id = call->command->id;
+    task->protocol = call->protocol;
+    task->request = (struct node_request){.done = on_answer, .owner = task};
     struct buf error = {0};
-    if (take_arguments(errand, call, &error)) {
-        return &errand->base;
+    if (take_arguments(task, call, &error)) {
+        return &task->base;
     }
     resp_print_reply(call->out, call->protocol, NULL, buf_bytes(&error));
     buf_deinit(&error);
-    free_errand(errand);
+    free_task(task);
     return NULL;
 }

@@ -6,7 +6,7 @@
 #include "front/commands.h"
 
 #define DECLARE_answer(function) void function(struct call *call);
-#define DECLARE_start(function)  struct resp_errand *function(struct call *call);
+#define DECLARE_start(function)  struct resp_task *function(struct call *call);
 #define SERVER(id, name, arity, flags, group, syntax, summary, how, function)                      \
     DECLARE_##how(function)
 #include "db/commands.def"
@@ -17,7 +17,7 @@ void answer_command(struct call *call); /* Without a subcommand. */
 void call_answer(struct call *call);
 void call_print_unknown(const struct call *call);
 /* The part of a FLUSHALL inside MULTI that is about the databases that are not selected. */
-struct resp_errand *start_flush_others(struct call *call);
+struct resp_task *start_flush_others(struct call *call);
 
 /* These print the error themselves and return false. */
 bool call_integer(struct call *call, struct bytes text, int64_t *out_value);

@@ -7,7 +7,7 @@
 #include "node/router/map_change.h"
 
 struct recording {
-    struct resp_errand base;
+    struct resp_task base;
     struct router *router;
     struct map_change change;
     struct cluster_command command;
@@ -26,19 +26,19 @@ static void on_changed(struct map_change *change)
         resp_print_error_format(&reply, change->result == Q_EINVAL ? "ERR" : "TRYAGAIN", "%s",
                                 change->text);
     }
-    resp_errand_ended(&recording->base, buf_bytes(&reply));
+    resp_task_ended(&recording->base, buf_bytes(&reply));
     buf_deinit(&reply);
     heap_free(recording);
 }
 
-static void run(struct resp_errand *base)
+static void run(struct resp_task *base)
 {
     struct recording *recording = LIST_ITEM(base, struct recording, base);
     recording->change = (struct map_change){.done = on_changed, .owner = recording};
     router_change_map(recording->router, &recording->change, &recording->command, 0);
 }
 
-static void abandon(struct resp_errand *base)
+static void abandon(struct resp_task *base)
 {
     struct recording *recording = LIST_ITEM(base, struct recording, base);
     router_change_map_cancel(recording->router, &recording->change);
@@ -69,7 +69,7 @@ static bool parse_record(const struct call *call, struct import_record *out_reco
     return state == IMPORT_NONE ? call->arg_count == 2 : has_database;
 }
 
-struct resp_errand *start_import(struct call *call)
+struct resp_task *start_import(struct call *call)
 {
     const struct node *node = call->resp->session->front->node;
     const struct cluster_keyspace *keyspace = node_keyspace(node->ctx, call->resp->keyspace);
@@ -94,7 +94,7 @@ struct resp_errand *start_import(struct call *call)
         return NULL;
     }
     struct recording *recording = heap_alloc(sizeof *recording);
-    recording->base = (struct resp_errand){.run = run, .abandon = abandon, .runs_alone = true};
+    recording->base = (struct resp_task){.run = run, .abandon = abandon, .runs_alone = true};
     recording->router = node->router;
     recording->command.kind = CLUSTER_COMMAND_IMPORT;
     recording->command.made_for = keyspace->changed;

@@ -440,7 +440,7 @@ void answer_info(struct call *call)
 /* ---- counting keys: the replicas here answer at once, and no quorum is needed ---- */
 
 struct census {
-    struct resp_errand base;
+    struct resp_task base;
     struct session *session;
     uint32_t sections;
     size_t open_count; /* One more while they are being asked. */
@@ -457,7 +457,7 @@ static void close_one(struct census *census)
         .sections = census->sections, .counts = census->counts, .count_count = census->count};
     struct buf out = {0};
     print_report(census->session, &report, census->base.slot->protocol, &out);
-    resp_errand_ended(&census->base, buf_bytes(&out));
+    resp_task_ended(&census->base, buf_bytes(&out));
     buf_deinit(&out);
     heap_free(census);
 }
@@ -475,7 +475,7 @@ static void on_count(struct node_request *request, struct bytes reply)
     close_one(request->owner);
 }
 
-static void run(struct resp_errand *base)
+static void run(struct resp_task *base)
 {
     struct census *census = LIST_ITEM(base, struct census, base);
     census->open_count = census->count + 1;
@@ -494,7 +494,7 @@ static void run(struct resp_errand *base)
     close_one(census);
 }
 
-static void abandon(struct resp_errand *base)
+static void abandon(struct resp_task *base)
 {
     struct census *census = LIST_ITEM(base, struct census, base);
     for (size_t i = 0; i < census->count; i++) {
@@ -511,12 +511,12 @@ bool info_counts_keys(const struct call *call)
            node_has_version(call->resp->session->front->node->ctx, CLUSTER_VERSION_2);
 }
 
-struct resp_errand *start_info(struct call *call)
+struct resp_task *start_info(struct call *call)
 {
     const struct node_context *ctx = call->resp->session->front->node->ctx;
     const size_t count = node_keyspace_count(ctx);
     struct census *census = heap_alloc(sizeof *census + count * sizeof census->counts[0]);
-    census->base = (struct resp_errand){.run = run, .abandon = abandon};
+    census->base = (struct resp_task){.run = run, .abandon = abandon};
     census->session = call->resp->session;
     census->sections = sections_of(call);
     for (size_t i = 0; i < count; i++) {

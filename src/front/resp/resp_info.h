@@ -6,6 +6,6 @@
 
 bool info_counts_keys(const struct call *call);
 /* As the `start` of a handler. */
-struct resp_errand *start_info(struct call *call);
+struct resp_task *start_info(struct call *call);
 
 #endif

@@ -71,7 +71,7 @@ void isolation_note_reply(struct resp_session *resp, struct bytes printed)
 static bool waits_in_vain(const struct slot *slot)
 {
     const struct request *request = &slot->node_request.request;
-    return !slot->is_done && slot->errand == NULL && needs_leader(request->op, slot->level) &&
+    return !slot->is_done && slot->task == NULL && needs_leader(request->op, slot->level) &&
            is_unreachable(slot->resp->session->front, request->keyspace);
 }
 

@@ -19,7 +19,7 @@ struct delivery {
 };
 
 struct publishing {
-    struct resp_errand base;
+    struct resp_task base;
     struct links *links;
     struct buf text; /* Owned: the publication, or the reply that holds them. */
     void (*finish)(struct publishing *publishing);
@@ -60,7 +60,7 @@ static void send(struct publishing *publishing, size_t place, struct bytes publi
     links_broadcast(publishing->links, &delivery->broadcast, publication);
 }
 
-static void abandon(struct resp_errand *base)
+static void abandon(struct resp_task *base)
 {
     struct publishing *publishing = LIST_ITEM(base, struct publishing, base);
     for (size_t i = 0; i < publishing->count; i++) {
@@ -111,11 +111,11 @@ static void finish_alone(struct publishing *publishing)
 {
     struct buf out = {0};
     resp_print_integer(&out, (int64_t)publishing->deliveries[0].receivers);
-    resp_errand_ended(&publishing->base, buf_bytes(&out));
+    resp_task_ended(&publishing->base, buf_bytes(&out));
     buf_deinit(&out);
 }
 
-static void run_alone(struct resp_errand *base)
+static void run_alone(struct resp_task *base)
 {
     struct publishing *publishing = LIST_ITEM(base, struct publishing, base);
     send(publishing, 0, buf_bytes(&publishing->text));
@@ -123,7 +123,7 @@ static void run_alone(struct resp_errand *base)
     close_one(publishing);
 }
 
-struct resp_errand *start_publish(struct call *call)
+struct resp_task *start_publish(struct call *call)
 {
     const struct publication publication = {.channel = call->args[1],
                                             .message = call->args[2],
@@ -184,12 +184,12 @@ static void finish_committed(struct publishing *publishing)
         }
     }
     struct slot *slot = publishing->base.slot;
-    slot->errand = NULL;
+    slot->task = NULL;
     slot->node_request.done(&slot->node_request, buf_bytes(&reply));
     buf_deinit(&reply);
 }
 
-static void abandon_committed(struct resp_errand *base)
+static void abandon_committed(struct resp_task *base)
 {
     fair_share_end(&base->slot->resp->session->front->share, base->slot->bulk);
     abandon(base);
@@ -205,7 +205,7 @@ static bool may_send(const struct slot *slot, struct bytes encoded)
            resp_access_has_channel(slot->resp, publication.channel);
 }
 
-static void run_committed(struct resp_errand *base)
+static void run_committed(struct resp_task *base)
 {
     struct publishing *publishing = LIST_ITEM(base, struct publishing, base);
     base->run = NULL;
@@ -225,7 +225,7 @@ static void run_committed(struct resp_errand *base)
 }
 
 /* The first reply whose messages wait, unless a request before it has no reply yet. */
-static struct resp_errand *next_to_publish(const struct slot *answered)
+static struct resp_task *next_to_publish(const struct slot *answered)
 {
     const struct resp_session *resp = answered->resp;
     for (size_t i = 0; i < resp->slot_count && resp->unpublished_count > 0; i++) {
@@ -233,8 +233,8 @@ static struct resp_errand *next_to_publish(const struct slot *answered)
         if (slot->is_done) {
             continue;
         }
-        if (slot->errand == NULL ? slot != answered : slot->errand->run == run_committed) {
-            return slot->errand;
+        if (slot->task == NULL ? slot != answered : slot->task->run == run_committed) {
+            return slot->task;
         }
     }
     return NULL;
@@ -248,7 +248,7 @@ Q_NOINLINE static void publish_in_order(const struct slot *answered)
         return; /* A broadcast has ended within the loop below. */
     }
     resp->is_publishing = true;
-    for (struct resp_errand *next = next_to_publish(answered); next != NULL;
+    for (struct resp_task *next = next_to_publish(answered); next != NULL;
          next = next_to_publish(answered)) {
         run_committed(next);
     }
@@ -263,7 +263,7 @@ Q_NOINLINE static void hold_publications(struct slot *slot, struct bytes reply, 
     publishing->base.slot = slot;
     publishing->finish = finish_committed;
     buf_append(&publishing->text, reply);
-    slot->errand = &publishing->base;
+    slot->task = &publishing->base;
     slot->resp->unpublished_count++;
 }
 

@@ -7,7 +7,7 @@
 struct slot;
 
 /* Outside a transaction. As the `start` of a handler. */
-struct resp_errand *start_publish(struct call *call);
+struct resp_task *start_publish(struct call *call);
 
 /* For every reply of the node. True when it holds publications. They are broadcast once the
  * connection's earlier requests have their replies, and the request's `done` is then called again,

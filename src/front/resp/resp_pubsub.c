@@ -10,7 +10,7 @@
 #include <stdlib.h>
 
 struct survey {
-    struct resp_errand base;
+    struct resp_task base;
     struct broadcast broadcast;
     struct links *links;
     struct buf question; /* Owned. */
@@ -101,18 +101,18 @@ static void on_done(struct broadcast *broadcast)
     } else {
         print_names(survey, &out);
     }
-    resp_errand_ended(&survey->base, buf_bytes(&out));
+    resp_task_ended(&survey->base, buf_bytes(&out));
     buf_deinit(&out);
     free_survey(survey);
 }
 
-static void run(struct resp_errand *base)
+static void run(struct resp_task *base)
 {
     struct survey *survey = LIST_ITEM(base, struct survey, base);
     links_broadcast(survey->links, &survey->broadcast, buf_bytes(&survey->question));
 }
 
-static void abandon(struct resp_errand *base)
+static void abandon(struct resp_task *base)
 {
     struct survey *survey = LIST_ITEM(base, struct survey, base);
     links_broadcast_cancel(survey->links, &survey->broadcast);
@@ -122,7 +122,7 @@ static void abandon(struct resp_errand *base)
 static struct survey *survey_new(const struct call *call, uint8_t question, enum topic_kind kind)
 {
     struct survey *survey = heap_alloc(sizeof *survey);
-    survey->base = (struct resp_errand){.run = run, .abandon = abandon};
+    survey->base = (struct resp_task){.run = run, .abandon = abandon};
     survey->broadcast = (struct broadcast){.answered = on_answer, .done = on_done};
     survey->links = call->resp->session->front->node->links;
     buf_append_uint(&survey->question, question, 1);
@@ -130,7 +130,7 @@ static struct survey *survey_new(const struct call *call, uint8_t question, enum
     return survey;
 }
 
-static struct resp_errand *admit(struct call *call, struct survey *survey)
+static struct resp_task *admit(struct call *call, struct survey *survey)
 {
     if (!call_can_broadcast(call, buf_size(&survey->question))) {
         free_survey(survey);
@@ -139,7 +139,7 @@ static struct resp_errand *admit(struct call *call, struct survey *survey)
     return &survey->base;
 }
 
-struct resp_errand *start_pubsub_numsub(struct call *call)
+struct resp_task *start_pubsub_numsub(struct call *call)
 {
     const bool is_sharded = call->command->id == CMD_PUBSUB_SHARDNUMSUB;
     struct survey *survey =
@@ -152,7 +152,7 @@ struct resp_errand *start_pubsub_numsub(struct call *call)
     return admit(call, survey);
 }
 
-struct resp_errand *start_pubsub_channels(struct call *call)
+struct resp_task *start_pubsub_channels(struct call *call)
 {
     if (call->arg_count > 3) {
         resp_print_error_format(call->out, "ERR",
@@ -174,7 +174,7 @@ struct resp_errand *start_pubsub_channels(struct call *call)
     return admit(call, survey);
 }
 
-struct resp_errand *start_pubsub_numpat(struct call *call)
+struct resp_task *start_pubsub_numpat(struct call *call)
 {
     struct survey *survey = survey_new(call, QUESTION_LIST, TOPIC_PATTERN);
     survey->wants_count = true;

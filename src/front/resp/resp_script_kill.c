@@ -2,9 +2,9 @@
  */
 #include "base/os/heap.h"
 #include "front/acl/directory.h"
-#include "front/resp/resp_errand.h"
 #include "front/resp/resp_handlers.h"
 #include "front/resp/resp_session.h"
+#include "front/resp/resp_task.h"
 #include "node/control/health/local_status.h"
 #include "node/links/upgrade.h"
 #include "node/router/long_scripts/kill.h"
@@ -12,7 +12,7 @@
 #define KILL_TIMEOUT_MS 2000
 
 struct kill {
-    struct resp_errand base;
+    struct resp_task base;
     struct node *node;
     struct buf keyspaces; /* Owned: their ids. */
     int64_t kind;
@@ -23,7 +23,7 @@ struct kill {
     struct node_request requests[]; /* One for each node that is asked. */
 };
 
-static void free_kill(struct resp_errand *base)
+static void free_kill(struct resp_task *base)
 {
     struct kill *kill = LIST_ITEM(base, struct kill, base);
     for (size_t i = 0; i < kill->count; i++) {
@@ -61,7 +61,7 @@ static void end_if_decided(struct kill *kill)
     }
     struct buf out = {0};
     print_result(kill, &out);
-    resp_errand_ended(&kill->base, buf_bytes(&out));
+    resp_task_ended(&kill->base, buf_bytes(&out));
     buf_deinit(&out);
     free_kill(&kill->base);
 }
@@ -79,7 +79,7 @@ static void on_answer(struct node_request *request, struct bytes reply)
     end_if_decided(kill);
 }
 
-static void run(struct resp_errand *base)
+static void run(struct resp_task *base)
 {
     struct kill *kill = LIST_ITEM(base, struct kill, base);
     const struct bytes keyspaces = buf_bytes(&kill->keyspaces);
@@ -98,7 +98,7 @@ static void run(struct resp_errand *base)
     end_if_decided(kill);
 }
 
-struct resp_errand *start_script_kill(struct call *call)
+struct resp_task *start_script_kill(struct call *call)
 {
     if (!call_enter_subcommand(call)) {
         return NULL;
@@ -109,7 +109,7 @@ struct resp_errand *start_script_kill(struct call *call)
     const size_t node_count =
         map != NULL && node_has_version(node->ctx, CLUSTER_VERSION_4) ? map->node_count : 0;
     struct kill *kill = heap_alloc(sizeof *kill + (node_count + 1) * sizeof kill->requests[0]);
-    kill->base = (struct resp_errand){.run = run, .abandon = free_kill};
+    kill->base = (struct resp_task){.run = run, .abandon = free_kill};
     kill->node = node;
     kill->kind = call->command->id == CMD_FUNCTION_KILL ? KILL_FUNCTIONS : KILL_SCRIPTS;
     kill->requests[kill->count++].only_to = NODE_NONE;

@@ -208,7 +208,7 @@ void resp_session_process(struct resp_session *resp)
     }
     swap_gate_follow_map(resp->session->front);
     subscriptions_resume(resp);
-    resp_errands_resume(resp);
+    resp_tasks_resume(resp);
     serve_input(resp);
     if (resp->is_closing) {
         buf_clear(&resp->session->input);

@@ -32,9 +32,9 @@
 #include "front/commands.h"
 #include "front/resp/resp_blocking.h"
 #include "front/resp/resp_client.h"
-#include "front/resp/resp_errand.h"
 #include "front/resp/resp_slow.h"
 #include "front/resp/resp_subscribe.h"
+#include "front/resp/resp_task.h"
 #include "front/resp/resp_transaction.h"
 #include "front/resp/resp_wait.h"
 #include "front/session_private.h"
@@ -50,8 +50,8 @@ struct slot {
     struct resp_session *resp;
     const struct command *command;
     struct node_request node_request;
-    struct resp_errand *errand; /* Instead of it; NULL = none. */
-    struct buf text;            /* Owned. The printed reply, while slots before it are open. */
+    struct resp_task *task; /* Instead of it; NULL = none. */
+    struct buf text;        /* Owned. The printed reply, while slots before it are open. */
     bool is_done;
     bool is_silent; /* CLIENT REPLY: print nothing. */
     int protocol;   /* As it was when the command came. */
@@ -105,7 +105,7 @@ struct resp_session {
     bool is_mixed;             /* ... unless it is both reads and writes. */
     keyspace_id lane_keyspace; /* All that is in flight is in its one lane; else KEYSPACE_NONE. */
     size_t in_flight;          /* In the node. */
-    size_t yielded_count;      /* Errands that wait to be resumed. */
+    size_t yielded_count;      /* Tasks that wait to be resumed. */
     size_t
         unpublished_count; /* Replies whose messages wait for earlier replies (resp_publish.h). */
     size_t slot_first;

@@ -63,24 +63,24 @@ void slow_command_answered(const struct slot *slot, uint64_t took_us)
     }
 }
 
-/* Other errands wait on purpose, or may have secrets among their arguments. */
-static bool is_errand_on_data(enum command_id id)
+/* Other tasks wait on purpose, or may have secrets among their arguments. */
+static bool is_task_on_data(enum command_id id)
 {
     return id == CMD_KEYS || id == CMD_RANDOMKEY || id == CMD_FLUSHDB || id == CMD_FLUSHALL ||
            id == CMD_MOVE || id == CMD_COPY;
 }
 
-void slow_errand_note(struct slot *slot, const struct call *call)
+void slow_task_note(struct slot *slot, const struct call *call)
 {
     slot->node_request.times = (struct request_times){0};
-    if (is_errand_on_data(call->command->id)) {
+    if (is_task_on_data(call->command->id)) {
         slow_command_note(&slot->what, call);
     }
 }
 
-void slow_errand_answered(const struct slot *slot)
+void slow_task_answered(const struct slot *slot)
 {
-    if (is_errand_on_data(slot->command->id)) {
+    if (is_task_on_data(slot->command->id)) {
         slow_command_answered(slot,
                               metrics_begin(slot->resp->session->front->metrics) - slot->began_us);
     }

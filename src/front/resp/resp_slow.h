@@ -10,8 +10,8 @@ struct slot;
 void slow_command_note(struct slow_command *out, const struct call *call);
 /* The slot's command was answered: it is kept if it took long enough. */
 void slow_command_answered(const struct slot *slot, uint64_t took_us);
-/* The same for a command that an errand serves, which adds to the times of slot->node_request. */
-void slow_errand_note(struct slot *slot, const struct call *call);
-void slow_errand_answered(const struct slot *slot);
+/* The same for a command that a task serves, which adds to the times of slot->node_request. */
+void slow_task_note(struct slot *slot, const struct call *call);
+void slow_task_answered(const struct slot *slot);
 
 #endif

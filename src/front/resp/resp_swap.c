@@ -18,7 +18,7 @@ enum stage { STAGE_CLOSE, STAGE_CHANGE, STAGE_OPEN };
 
 /* It outlives its client, because the gates must be opened again. */
 struct swap {
-    struct resp_errand base;
+    struct resp_task base;
     struct front *front;
     struct broadcast broadcast;
     struct map_change change;
@@ -134,8 +134,8 @@ static void finish(struct swap *swap)
              "command");
     }
     if (swap->has_client) {
-        resp_errand_ended(&swap->base, buf_size(&swap->error) > 0 ? buf_bytes(&swap->error)
-                                                                  : bytes_of_text("+OK\r\n"));
+        resp_task_ended(&swap->base, buf_size(&swap->error) > 0 ? buf_bytes(&swap->error)
+                                                                : bytes_of_text("+OK\r\n"));
     }
     swap_gate_wake(swap->front);
     free_swap(swap);
@@ -186,22 +186,21 @@ void swap_stop(struct front *front)
         links_broadcast_cancel(front->node->links, &swap->broadcast);
     }
     if (swap->has_client) {
-        resp_errand_ended(&swap->base,
-                          bytes_of_text("-OUTCOMEUNKNOWN - this node is stopping\r\n"));
+        resp_task_ended(&swap->base, bytes_of_text("-OUTCOMEUNKNOWN - this node is stopping\r\n"));
     }
     free_swap(swap);
 }
 
 /* ---- the command ---- */
 
-static void run(struct resp_errand *base)
+static void run(struct resp_task *base)
 {
     struct swap *swap = LIST_ITEM(base, struct swap, base);
     swap->front->swapping.own = swap;
     enter(swap, STAGE_CLOSE);
 }
 
-static void abandon(struct resp_errand *base)
+static void abandon(struct resp_task *base)
 {
     LIST_ITEM(base, struct swap, base)->has_client = false;
 }
@@ -250,7 +249,7 @@ static bool all_nodes_can_take_part(struct call *call)
     return call_can_broadcast(call, 0);
 }
 
-struct resp_errand *start_swapdb(struct call *call)
+struct resp_task *start_swapdb(struct call *call)
 {
     if (!call_has_no_options(call) || !all_nodes_can_take_part(call)) {
         return NULL;

@@ -25,7 +25,7 @@
 enum stage { STAGE_READ, STAGE_WRITE, STAGE_DELETE, STAGE_UNDO };
 
 struct transfer {
-    struct resp_errand base;
+    struct resp_task base;
     struct list link; /* In front->transfers, once it runs. */
     struct front *front;
     struct router *router;
@@ -76,7 +76,7 @@ static void cancel(struct transfer *transfer)
 
 /* A MOVE that may have written its copy goes on. The request in flight borrows the session's token,
  * so it is cancelled and repeated. */
-static void abandon(struct resp_errand *base)
+static void abandon(struct resp_task *base)
 {
     struct transfer *transfer = LIST_ITEM(base, struct transfer, base);
     if (!transfer->moves || transfer->stage == STAGE_READ) {
@@ -269,7 +269,7 @@ static void go_on(struct transfer *transfer)
         buf_deinit(&answer);
     }
     if (buf_size(&out) > 0 && transfer->has_client) {
-        resp_errand_ended(&transfer->base, buf_bytes(&out));
+        resp_task_ended(&transfer->base, buf_bytes(&out));
     }
     if (buf_size(&out) > 0) {
         free_transfer(transfer);
@@ -286,7 +286,7 @@ static void on_answer(struct node_request *request, struct bytes reply)
     }
 }
 
-static void run(struct resp_errand *base)
+static void run(struct resp_task *base)
 {
     struct transfer *transfer = LIST_ITEM(base, struct transfer, base);
     if (transfer->front->transfers.next == NULL) {
@@ -316,9 +316,9 @@ static void release_client(struct transfer *transfer)
     if (transfer->has_client) {
         transfer->has_client = false;
         transfer->token = NULL;
-        resp_errand_ended(&transfer->base,
-                          bytes_of_text("-OUTCOMEUNKNOWN - the key may be in both databases until "
-                                        "their shards answer again\r\n"));
+        resp_task_ended(&transfer->base,
+                        bytes_of_text("-OUTCOMEUNKNOWN - the key may be in both databases until "
+                                      "their shards answer again\r\n"));
     }
 }
 
@@ -430,7 +430,7 @@ static const struct cluster_keyspace *find_target(struct call *call,
     return NULL;
 }
 
-struct resp_errand *start_transfer(struct call *call)
+struct resp_task *start_transfer(struct call *call)
 {
     struct front *front = call->resp->session->front;
     const bool moves = call->command->id == CMD_MOVE;

@@ -13,7 +13,7 @@
 /* Whether it is a well-formed MOVE or COPY that names another database than the selected one. */
 bool transfer_names_database(const struct call *call, int64_t *out_number);
 /* For such a command, and for any MOVE. */
-struct resp_errand *start_transfer(struct call *call);
+struct resp_task *start_transfer(struct call *call);
 
 struct front;
 

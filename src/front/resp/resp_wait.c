@@ -9,9 +9,9 @@
 
 #include "base/os/heap.h"
 #include "db/reply.h"
-#include "front/resp/resp_errand.h"
 #include "front/resp/resp_handlers.h"
 #include "front/resp/resp_session.h"
+#include "front/resp/resp_task.h"
 
 #define WAIT_MS_MAX (INT64_C(60) * 60 * 1000)
 
@@ -54,8 +54,8 @@ void written_note(struct written *written,
     }
 }
 
-struct wait_errand {
-    struct resp_errand base;
+struct wait_task {
+    struct resp_task base;
     struct front *front;
     struct node_request request;
     keyspace_id keyspace;
@@ -69,30 +69,30 @@ struct wait_errand {
     bool is_answered;
 };
 
-static void free_errand(struct wait_errand *errand)
+static void free_task(struct wait_task *task)
 {
-    heap_free(errand->groups);
-    heap_free(errand);
+    heap_free(task->groups);
+    heap_free(task);
 }
 
-static void abandon(struct resp_errand *base)
+static void abandon(struct resp_task *base)
 {
-    struct wait_errand *errand = LIST_ITEM(base, struct wait_errand, base);
-    router_cancel(errand->front->node->router, &errand->request);
-    free_errand(errand);
+    struct wait_task *task = LIST_ITEM(base, struct wait_task, base);
+    router_cancel(task->front->node->router, &task->request);
+    free_task(task);
 }
 
-static void end(struct wait_errand *errand)
+static void end(struct wait_task *task)
 {
     struct buf out = {0};
-    if (errand->is_aof) {
+    if (task->is_aof) {
         resp_print_array(&out, 2);
         resp_print_integer(&out, 1);
     }
-    resp_print_integer(&out, errand->least);
-    resp_errand_ended(&errand->base, buf_bytes(&out));
+    resp_print_integer(&out, task->least);
+    resp_task_ended(&task->base, buf_bytes(&out));
     buf_deinit(&out);
-    free_errand(errand);
+    free_task(task);
 }
 
 /* What any answered write of the shard is on, besides its leader. */
@@ -105,80 +105,80 @@ static int64_t sure_of(const struct front *front, group_id group)
 static void on_answer(struct node_request *request, struct bytes reply);
 
 /* Asks one leader after the other, as long as they answer at once. */
-static void go_on(struct wait_errand *errand)
+static void go_on(struct wait_task *task)
 {
-    const struct env *env = errand->front->env;
-    errand->is_asking = true;
-    while (errand->group_count > 0) {
-        const group_id group = errand->groups[errand->group_count - 1];
+    const struct env *env = task->front->env;
+    task->is_asking = true;
+    while (task->group_count > 0) {
+        const group_id group = task->groups[task->group_count - 1];
         const uint64_t now_ms = env->monotonic_ms(env->context);
-        const int64_t sure = sure_of(errand->front, group);
-        if (errand->wanted <= sure) {
-            errand->least = sure < errand->least ? sure : errand->least;
-            errand->group_count--;
+        const int64_t sure = sure_of(task->front, group);
+        if (task->wanted <= sure) {
+            task->least = sure < task->least ? sure : task->least;
+            task->group_count--;
             continue;
         }
-        errand->request = (struct node_request){
-            .request = {.op = OP_ACKNOWLEDGED, .keyspace = errand->keyspace, .a = errand->wanted},
+        task->request = (struct node_request){
+            .request = {.op = OP_ACKNOWLEDGED, .keyspace = task->keyspace, .a = task->wanted},
             .only_group = group,
-            .timeout_ms = errand->until_ms > now_ms ? (uint32_t)(errand->until_ms - now_ms) : 1,
+            .timeout_ms = task->until_ms > now_ms ? (uint32_t)(task->until_ms - now_ms) : 1,
             .done = on_answer,
-            .owner = errand};
-        errand->is_answered = false;
-        router_submit(errand->front->node->router, &errand->request);
-        if (!errand->is_answered) {
-            errand->is_asking = false;
+            .owner = task};
+        task->is_answered = false;
+        router_submit(task->front->node->router, &task->request);
+        if (!task->is_answered) {
+            task->is_asking = false;
             return;
         }
     }
-    end(errand);
+    end(task);
 }
 
 static void on_answer(struct node_request *request, struct bytes reply)
 {
-    struct wait_errand *errand = request->owner;
+    struct wait_task *task = request->owner;
     struct reader r = reader_of(reply);
     struct reply_item item = {0};
     (void)reply_read(&r, &item);
-    const int64_t sure = sure_of(errand->front, errand->groups[--errand->group_count]);
+    const int64_t sure = sure_of(task->front, task->groups[--task->group_count]);
     /* No leader answers: what is sure stays so. */
     const int64_t have = item.kind == REPLY_INTEGER && item.integer > sure ? item.integer : sure;
-    errand->least = have < errand->least ? have : errand->least;
-    errand->is_answered = true;
-    if (!errand->is_asking) {
-        go_on(errand);
+    task->least = have < task->least ? have : task->least;
+    task->is_answered = true;
+    if (!task->is_asking) {
+        go_on(task);
     }
 }
 
-static void run(struct resp_errand *base)
+static void run(struct resp_task *base)
 {
-    go_on(LIST_ITEM(base, struct wait_errand, base));
+    go_on(LIST_ITEM(base, struct wait_task, base));
 }
 
 /* The shards that this connection has written to; all of its keyspace when they were too many, or
  * none: then it is about what others have written. */
-static void take_groups(struct wait_errand *errand, const struct written *written)
+static void take_groups(struct wait_task *task, const struct written *written)
 {
-    const struct cluster_map *map = node_map(errand->front->node->ctx);
+    const struct cluster_map *map = node_map(task->front->node->ctx);
     const bool is_all =
         written->count == WRITTEN_GROUPS_MAX || (written->count == 0 && !written->has_leaderless);
     const size_t shard_count = is_all && map != NULL ? map->shard_count : 0;
-    errand->groups = heap_alloc((shard_count + WRITTEN_GROUPS_MAX) * sizeof *errand->groups);
+    task->groups = heap_alloc((shard_count + WRITTEN_GROUPS_MAX) * sizeof *task->groups);
     for (size_t i = 0; i < shard_count; i++) {
-        if (map->shards[i].keyspace == errand->keyspace) {
-            errand->groups[errand->group_count++] = map->shards[i].group;
+        if (map->shards[i].keyspace == task->keyspace) {
+            task->groups[task->group_count++] = map->shards[i].group;
         }
     }
     for (size_t i = 0; i < written->count && !is_all; i++) {
-        errand->groups[errand->group_count++] = written->groups[i];
+        task->groups[task->group_count++] = written->groups[i];
     }
-    errand->least = written->has_leaderless ? (int64_t)written->sure : INT64_MAX;
-    if (errand->group_count == 0 && !written->has_leaderless) {
-        errand->least = 0;
+    task->least = written->has_leaderless ? (int64_t)written->sure : INT64_MAX;
+    if (task->group_count == 0 && !written->has_leaderless) {
+        task->least = 0;
     }
 }
 
-static struct resp_errand *start(struct call *call, size_t at, bool is_aof)
+static struct resp_task *start(struct call *call, size_t at, bool is_aof)
 {
     int64_t wanted = 0;
     int64_t ms = 0;
@@ -191,26 +191,26 @@ static struct resp_errand *start(struct call *call, size_t at, bool is_aof)
                                 ms < 0 ? "timeout is negative" : "value is out of range");
         return NULL;
     }
-    struct wait_errand *errand = heap_alloc(sizeof *errand);
+    struct wait_task *task = heap_alloc(sizeof *task);
     const struct env *env = call->resp->session->front->env;
-    errand->base = (struct resp_errand){.run = run, .abandon = abandon};
-    errand->front = call->resp->session->front;
-    errand->keyspace = call->keyspace->id;
-    errand->wanted = wanted;
-    errand->is_aof = is_aof;
+    task->base = (struct resp_task){.run = run, .abandon = abandon};
+    task->front = call->resp->session->front;
+    task->keyspace = call->keyspace->id;
+    task->wanted = wanted;
+    task->is_aof = is_aof;
     /* 0 is for ever, as far as anybody waits. */
-    errand->until_ms = env->monotonic_ms(env->context) +
-                       (uint64_t)(ms == 0 || ms > WAIT_MS_MAX ? WAIT_MS_MAX : ms);
-    take_groups(errand, &call->resp->written);
-    return &errand->base;
+    task->until_ms = env->monotonic_ms(env->context) +
+                     (uint64_t)(ms == 0 || ms > WAIT_MS_MAX ? WAIT_MS_MAX : ms);
+    take_groups(task, &call->resp->written);
+    return &task->base;
 }
 
-struct resp_errand *start_wait(struct call *call)
+struct resp_task *start_wait(struct call *call)
 {
     return start(call, 1, false);
 }
 
-struct resp_errand *start_waitaof(struct call *call)
+struct resp_task *start_waitaof(struct call *call)
 {
     int64_t local = 0;
     if (!call_integer(call, call->args[1], &local)) {

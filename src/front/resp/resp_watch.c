@@ -2,26 +2,26 @@
 #include "base/os/heap.h"
 #include "front/http/long_poll.h"
 #include "front/resp/resp_causal.h"
-#include "front/resp/resp_errand.h"
 #include "front/resp/resp_handlers.h"
 #include "front/resp/resp_session.h"
+#include "front/resp/resp_task.h"
 
-struct feed_errand {
-    struct resp_errand base;
+struct feed_task {
+    struct resp_task base;
     struct feed feed;
 };
 
-static void abandon(struct resp_errand *base)
+static void abandon(struct resp_task *base)
 {
-    struct feed_errand *errand = LIST_ITEM(base, struct feed_errand, base);
-    feed_deinit(&errand->feed);
-    heap_free(errand);
+    struct feed_task *task = LIST_ITEM(base, struct feed_task, base);
+    feed_deinit(&task->feed);
+    heap_free(task);
 }
 
 /* [position, [[key, change, version] ...], 1 when changes were missed] */
 static void on_done(struct feed *feed, struct bytes error)
 {
-    struct feed_errand *errand = feed->owner;
+    struct feed_task *task = feed->owner;
     struct buf out = {0};
     if (error.size > 0) {
         resp_print_error(&out, error);
@@ -42,14 +42,14 @@ static void on_done(struct feed *feed, struct bytes error)
         resp_print_integer(&out, feed->has_missed);
         buf_deinit(&position);
     }
-    resp_errand_ended(&errand->base, buf_bytes(&out));
+    resp_task_ended(&task->base, buf_bytes(&out));
     buf_deinit(&out);
-    abandon(&errand->base);
+    abandon(&task->base);
 }
 
-static void run(struct resp_errand *base)
+static void run(struct resp_task *base)
 {
-    long_poll_go(base->slot->resp->session, &LIST_ITEM(base, struct feed_errand, base)->feed);
+    long_poll_go(base->slot->resp->session, &LIST_ITEM(base, struct feed_task, base)->feed);
 }
 
 /* FROM position, COUNT count, WAIT ms; false after printing an error. */
@@ -86,26 +86,26 @@ static bool take_options(struct call *call, struct feed *feed, struct bytes *out
     return true;
 }
 
-struct resp_errand *start_q_watch(struct call *call)
+struct resp_task *start_q_watch(struct call *call)
 {
-    struct feed_errand *errand = heap_alloc(sizeof *errand);
-    errand->base = (struct resp_errand){.run = run, .abandon = abandon, .watches_keys = true};
-    errand->feed = (struct feed){.front = call->resp->session->front,
-                                 .keyspace = call->keyspace->id,
-                                 .count_max = FEED_COUNT_DEFAULT,
-                                 .token = resp_causal_token(call->resp),
-                                 .done = on_done,
-                                 .owner = errand};
+    struct feed_task *task = heap_alloc(sizeof *task);
+    task->base = (struct resp_task){.run = run, .abandon = abandon, .watches_keys = true};
+    task->feed = (struct feed){.front = call->resp->session->front,
+                               .keyspace = call->keyspace->id,
+                               .count_max = FEED_COUNT_DEFAULT,
+                               .token = resp_causal_token(call->resp),
+                               .done = on_done,
+                               .owner = task};
     struct bytes position = {0};
-    if (!take_options(call, &errand->feed, &position)) {
-        heap_free(errand);
+    if (!take_options(call, &task->feed, &position)) {
+        heap_free(task);
         return NULL;
     }
-    if (!feed_init(&errand->feed, call->args[1], position)) {
+    if (!feed_init(&task->feed, call->args[1], position)) {
         resp_print_error_format(call->out, "ERR",
                                 "that is no position of this cluster: Q.WATCH returns one");
-        heap_free(errand);
+        heap_free(task);
         return NULL;
     }
-    return &errand->base;
+    return &task->base;
 }

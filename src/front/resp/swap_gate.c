@@ -107,7 +107,7 @@ static bool slot_is_busy(const struct front *front, const struct slot *slot)
 {
     const struct deferred *deferred = slot->resp->deferred;
     if (slot->is_done || slot->command->id == CMD_SWAPDB || !is_on_data(slot->command) ||
-        (slot->errand != NULL && slot->errand->watches_keys)) {
+        (slot->task != NULL && slot->task->watches_keys)) {
         return false;
     }
     return slot->command->id == CMD_FLUSHALL ||
@@ -132,9 +132,9 @@ static bool resp_is_busy(const struct front *front, struct resp_session *resp)
 
 static bool http_is_busy(const struct front *front, const struct http_session *http)
 {
-    if (http->errand != NULL) {
-        return http->errand->keyspace != KEYSPACE_NONE &&
-               swap_gate_is_closed(front, http->errand->keyspace);
+    if (http->task != NULL) {
+        return http->task->keyspace != KEYSPACE_NONE &&
+               swap_gate_is_closed(front, http->task->keyspace);
     }
     return http->is_waiting && http->change == NULL && http->cut == NULL &&
            swap_gate_is_closed(front, http->node_request.request.keyspace);

@@ -67,9 +67,9 @@ TEST(every_row_is_served_in_one_way_and_says_so_in_its_flags)
     }
 }
 
-/* Clients go by command_accepts_options, and the front refuses options wherever it starts an
- * errand. */
-TEST(a_command_accepts_and_shows_options_only_if_it_is_no_errand)
+/* Clients go by command_accepts_options, and the front refuses options wherever it starts a
+ * task. */
+TEST(a_command_accepts_and_shows_options_only_if_it_is_no_task)
 {
     for (size_t id = 0; id < CMD_LIMIT; id++) {
         struct bytes name = bytes_of_text(command_rows[id].name);
@@ -111,5 +111,5 @@ TEST(the_reference_page_is_made_from_the_table)
 
 TEST_MAIN(CASE(rows_are_sorted_and_found_in_any_case),
           CASE(every_row_is_served_in_one_way_and_says_so_in_its_flags),
-          CASE(a_command_accepts_and_shows_options_only_if_it_is_no_errand),
+          CASE(a_command_accepts_and_shows_options_only_if_it_is_no_task),
           CASE(the_reference_page_is_made_from_the_table))

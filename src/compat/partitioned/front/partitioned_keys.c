@@ -36,7 +36,7 @@
 enum stage { FINDING, SEARCHING, WRITING, SPREADING };
 
 struct key_work {
-    struct http_errand errand;
+    struct http_task task;
     struct http_session *http; /* Borrowed: waits for it. */
     enum op op;                /* GET, SET or DEL. */
     enum stage stage;
@@ -61,21 +61,21 @@ static uint64_t now_ms(const struct http_session *http)
 
 static struct key_work *work_of(const struct http_session *http)
 {
-    return LIST_ITEM(http->errand, struct key_work, errand);
+    return LIST_ITEM(http->task, struct key_work, task);
 }
 
 static void free_work(struct http_session *http)
 {
     struct key_work *work = work_of(http);
-    http->errand = NULL;
+    http->task = NULL;
     buf_deinit(&work->key);
     buf_deinit(&work->value);
     heap_free(work);
 }
 
-static void abandon(struct http_errand *errand)
+static void abandon(struct http_task *task)
 {
-    struct http_session *http = LIST_ITEM(errand, struct key_work, errand)->http;
+    struct http_session *http = LIST_ITEM(task, struct key_work, task)->http;
     if (http->is_waiting) {
         router_cancel(http->session->front->node->router, &http->node_request);
     }
@@ -324,9 +324,9 @@ void partitioned_serve_key(struct http_session *http)
     struct key_work *work = heap_alloc(sizeof *work);
     work->op = op;
     work->until_ms = now_ms(http) + ALL_MS;
-    work->errand.abandon = abandon;
+    work->task.abandon = abandon;
     work->http = http;
-    http->errand = &work->errand;
+    http->task = &work->task;
     const char *wrong = read_request(http, work);
     if (wrong != NULL) {
         fail(http, 404, wrong);

@@ -32,7 +32,7 @@
 #define TRIES_MAX 8
 
 struct view_change {
-    struct http_errand errand;
+    struct http_task task;
     struct front *front;       /* Borrowed. */
     struct http_session *http; /* Who waits for the answer; NULL = nobody any more. */
     bool is_add;
@@ -55,9 +55,9 @@ static uint64_t now_ms(const struct front *front)
 /* --- The answer ------------------------------------------------------------------------------- */
 
 /* The connection has closed. */
-static void abandon(struct http_errand *errand)
+static void abandon(struct http_task *task)
 {
-    LIST_ITEM(errand, struct view_change, errand)->http = NULL;
+    LIST_ITEM(task, struct view_change, task)->http = NULL;
 }
 
 /* Takes the session from the change, if there is one that waits. */
@@ -65,7 +65,7 @@ static struct http_session *detach(struct view_change *change)
 {
     struct http_session *http = change->http;
     if (http != NULL) {
-        http_errand_ended(http);
+        http_task_ended(http);
         change->http = NULL;
     }
     return http;
@@ -310,14 +310,14 @@ static void start(struct http_session *http, bool is_add, node_id node, const ch
 {
     struct front *front = http->session->front;
     struct view_change *change = heap_alloc(sizeof *change);
-    *change = (struct view_change){.errand.abandon = abandon,
+    *change = (struct view_change){.task.abandon = abandon,
                                    .front = front,
                                    .http = http,
                                    .is_add = is_add,
                                    .node = node,
                                    .answer_at_ms = now_ms(front) + ANSWER_MS};
     front->view_change = change;
-    http_await(http, &change->errand);
+    http_await(http, &change->task);
     if (is_add && node == NODE_NONE) {
         change->invitation = (struct node_invitation){.done = on_invited, .owner = change};
         node_invite(front->node->control, &change->invitation, peer);

@@ -42,8 +42,8 @@ struct replicas_server {
 };
 
 /* One request on its way through a thread of the pool. */
-struct errand {
-    struct http_errand base; /* First. */
+struct task {
+    struct http_task base; /* First. */
     uv_work_t work;
     struct replicas *replicas;
     struct http_session *http; /* NULL: the client is gone. */
@@ -53,46 +53,46 @@ struct errand {
 
 /* ---- requests ---- */
 
-static void run_errand(uv_work_t *work)
+static void run_task(uv_work_t *work)
 {
-    struct errand *errand = work->data;
-    replicas_carry_out(errand->replicas, &errand->request, &errand->answer);
+    struct task *task = work->data;
+    replicas_carry_out(task->replicas, &task->request, &task->answer);
 }
 
-static void errand_done(uv_work_t *work, int status)
+static void task_done(uv_work_t *work, int status)
 {
-    struct errand *errand = work->data;
+    struct task *task = work->data;
     Q_CHECK(status == 0); /* Nobody cancels work. */
-    if (errand->http != NULL) {
-        http_errand_ended(errand->http);
-        replicas_answer(errand->http, &errand->request, &errand->answer);
-        session_wake(errand->http->session);
+    if (task->http != NULL) {
+        http_task_ended(task->http);
+        replicas_answer(task->http, &task->request, &task->answer);
+        session_wake(task->http->session);
     }
-    replicas_request_deinit(&errand->request);
-    replicas_answer_deinit(&errand->answer);
-    heap_free(errand);
+    replicas_request_deinit(&task->request);
+    replicas_answer_deinit(&task->answer);
+    heap_free(task);
 }
 
 /* What was begun goes on: half a recovery would be none. */
-static void abandon(struct http_errand *base)
+static void abandon(struct http_task *base)
 {
-    struct errand *errand = (struct errand *)(void *)base;
-    errand->http = NULL;
+    struct task *task = (struct task *)(void *)base;
+    task->http = NULL;
 }
 
-static void send_errand(void *context,
-                        struct http_session *http,
-                        const struct replicas_request *request)
+static void send_task(void *context,
+                      struct http_session *http,
+                      const struct replicas_request *request)
 {
     struct replicas_server *server = context;
-    struct errand *errand = heap_alloc(sizeof *errand);
-    errand->base.abandon = abandon;
-    errand->work.data = errand;
-    errand->replicas = &server->replicas;
-    errand->http = http;
-    errand->request = *request;
-    http_await(http, &errand->base);
-    const int queued = uv_queue_work(loop_uv(server->loop), &errand->work, run_errand, errand_done);
+    struct task *task = heap_alloc(sizeof *task);
+    task->base.abandon = abandon;
+    task->work.data = task;
+    task->replicas = &server->replicas;
+    task->http = http;
+    task->request = *request;
+    http_await(http, &task->base);
+    const int queued = uv_queue_work(loop_uv(server->loop), &task->work, run_task, task_done);
     Q_CHECK(queued == 0);
 }
 
@@ -216,7 +216,7 @@ static int listen_to_clients(struct replicas_server *server,
     server->dialect = (struct replicas_dialect){.token = config->token,
                                                 .port = config->listen.port,
                                                 .context = server,
-                                                .carry_out = send_errand};
+                                                .carry_out = send_task};
     replicas_dialect_init(&server->dialect);
     struct listener_options options = {
         .address = config->listen,

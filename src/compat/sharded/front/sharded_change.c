@@ -23,7 +23,7 @@
 enum change_kind { ADD_NODE, REMOVE_NODE, ADD_MEMBER, RESHARD };
 
 struct view_change {
-    struct http_errand errand;
+    struct http_task task;
     struct http_session *http; /* Borrowed: waits for it. */
     enum change_kind kind;
     node_id node;       /* That is added, to the view or to a shard. */
@@ -50,9 +50,9 @@ static uint64_t now_ms(const struct front *front)
     return front->env->monotonic_ms(front->env->context);
 }
 
-static void abandon(struct http_errand *errand)
+static void abandon(struct http_task *task)
 {
-    struct view_change *change = LIST_ITEM(errand, struct view_change, errand);
+    struct view_change *change = LIST_ITEM(task, struct view_change, task);
     struct front *front = front_of(change);
     node_invite_cancel(&change->invitation);
     node_reserve_cancel(front->node->control, &change->reservation);
@@ -68,7 +68,7 @@ static void finish(struct view_change *change, int result, const char *text)
 {
     struct http_session *http = change->http;
     const struct node *node = front_of(change)->node;
-    http_errand_ended(http);
+    http_task_ended(http);
     if (result == Q_OK) {
         sharded_answer_result(http, change->status, change->result);
     } else if (result == Q_EINVAL) {
@@ -79,7 +79,7 @@ static void finish(struct view_change *change, int result, const char *text)
         sharded_answer_error(http, 503,
                              node_sees_majority(node->control) ? reason : VIEW_NO_QUORUM);
     }
-    abandon(&change->errand);
+    abandon(&change->task);
     session_wake(http->session);
 }
 
@@ -193,7 +193,7 @@ static struct view_change *begin(struct http_session *http,
                                  const char *result)
 {
     struct view_change *change = heap_alloc(sizeof *change);
-    change->errand.abandon = abandon;
+    change->task.abandon = abandon;
     change->http = http;
     change->kind = kind;
     change->status = status;
@@ -206,7 +206,7 @@ static struct view_change *begin(struct http_session *http,
     seating->silence_ms = kind == ADD_NODE ? 0 : kind == REMOVE_NODE ? DEAD_MS : SHARDED_SILENT_MS;
     seating->done = on_seated;
     seating->owner = change;
-    http_await(http, &change->errand);
+    http_await(http, &change->task);
     return change;
 }
 

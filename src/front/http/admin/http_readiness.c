@@ -9,7 +9,7 @@
 #include "node/control/membership/claims.h"
 
 struct readiness_check {
-    struct http_errand errand;
+    struct http_task task;
     struct http_session *http;
     struct node_probe probe;
     uint64_t began_us;
@@ -27,7 +27,7 @@ static void on_probed(struct node_probe *probe, struct bytes failure)
     const bool is_local = probe->level == LEVEL_LOCAL;
     const struct request timed = {.op = OP_NOTHING, .level = probe->level};
     char reason[READINESS_TEXT_SIZE];
-    http_errand_ended(http);
+    http_task_ended(http);
     (void)http_note_time(http, &timed, check->began_us);
     if (failure.size > 0) {
         answer_not_ready(http, "this level cannot be served here now", failure);
@@ -43,9 +43,9 @@ static void on_probed(struct node_probe *probe, struct bytes failure)
     session_wake(http->session);
 }
 
-static void abandon(struct http_errand *errand)
+static void abandon(struct http_task *task)
 {
-    struct readiness_check *check = LIST_ITEM(errand, struct readiness_check, errand);
+    struct readiness_check *check = LIST_ITEM(task, struct readiness_check, task);
     node_probe_cancel(check->http->session->front->node->control, &check->probe);
     heap_free(check);
 }
@@ -85,12 +85,12 @@ static void start_probe(struct http_session *http, enum level level, keyspace_id
     struct front *front = http->session->front;
     struct readiness_check *check = heap_alloc(sizeof *check);
     *check = (struct readiness_check){
-        .errand = {.abandon = abandon},
+        .task = {.abandon = abandon},
         .http = http,
         .probe = {.level = level, .keyspace = keyspace, .done = on_probed, .owner = check},
         .began_us = metrics_begin(front->metrics),
     };
-    http_await(http, &check->errand);
+    http_await(http, &check->task);
     node_probe_start(front->node->control, &check->probe);
 }
 

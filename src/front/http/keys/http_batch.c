@@ -107,7 +107,7 @@ struct place {
 };
 
 struct run {
-    struct http_errand errand;
+    struct http_task task;
     struct http_session *http;
     struct batch batch;
     struct node_request read; /* As each is asked for, but for what the operation says. */
@@ -127,9 +127,9 @@ static void run_free(struct run *run)
     heap_free(run);
 }
 
-static void abandon(struct http_errand *errand)
+static void abandon(struct http_task *task)
 {
-    struct run *run = LIST_ITEM(errand, struct run, errand);
+    struct run *run = LIST_ITEM(task, struct run, task);
     for (size_t i = 0; i < IN_FLIGHT_MAX; i++) {
         if (run->places[i].is_busy) {
             router_cancel(run->http->session->front->node->router, &run->places[i].ask);
@@ -223,7 +223,7 @@ static void walk(struct run *run)
         return;
     }
     struct http_session *http = run->http;
-    http_errand_ended(http);
+    http_task_ended(http);
     http_causal_tell(http, run->write.token != NULL ? &run->write : &run->read);
     batch_answer(http, &run->batch);
     run_free(run);
@@ -240,7 +240,7 @@ static void on_reply(struct node_request *ask, struct bytes reply)
     batch_note(&run->batch, &run->batch.operations[place->operation], &outcome);
     place->is_busy = false;
     run->in_flight--;
-    run->errand.memory = run->batch.size + run->batch.results_size;
+    run->task.memory = run->batch.size + run->batch.results_size;
     session_wake(run->http->session); /* Its memory is looked at. */
     if (!run->is_walking) {
         walk(run);
@@ -304,13 +304,13 @@ void http_batch_post(struct http_session *http, const struct http_words *words)
     struct run *run = heap_alloc(sizeof *run);
     run->http = http;
     run->batch = batch;
-    run->errand =
-        (struct http_errand){.abandon = abandon, .memory = batch.size, .keyspace = keyspace->id};
+    run->task =
+        (struct http_task){.abandon = abandon, .memory = batch.size, .keyspace = keyspace->id};
     if (!take_options(run, keyspace)) {
         run_free(run);
         return;
     }
     set_deadline(run);
-    http_await(http, &run->errand);
+    http_await(http, &run->task);
     walk(run);
 }

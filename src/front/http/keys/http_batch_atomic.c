@@ -15,7 +15,7 @@
 #include <stdio.h>
 
 struct atomic {
-    struct http_errand errand;
+    struct http_task task;
     struct http_session *http;
     struct node_request ask;
     struct batch batch;
@@ -28,9 +28,9 @@ static void atomic_free(struct atomic *atomic)
     heap_free(atomic);
 }
 
-static void abandon(struct http_errand *errand)
+static void abandon(struct http_task *task)
 {
-    struct atomic *atomic = LIST_ITEM(errand, struct atomic, errand);
+    struct atomic *atomic = LIST_ITEM(task, struct atomic, task);
     router_cancel(atomic->http->session->front->node->router, &atomic->ask);
     atomic_free(atomic);
 }
@@ -115,7 +115,7 @@ static void on_reply(struct node_request *ask, struct bytes reply)
     struct http_session *http = atomic->http;
     metrics_judge(http->session->front->metrics, reply);
     http_timer_stop(http, &atomic->timer, ask);
-    http_errand_ended(http);
+    http_task_ended(http);
     http_causal_tell(http, ask);
     answer(atomic, reply);
     atomic_free(atomic);
@@ -241,8 +241,8 @@ void batch_begin_atomic(struct http_session *http,
     struct atomic *atomic = heap_alloc(sizeof *atomic);
     atomic->http = http;
     atomic->batch = *batch;
-    atomic->errand =
-        (struct http_errand){.abandon = abandon, .memory = batch->size, .keyspace = keyspace->id};
+    atomic->task =
+        (struct http_task){.abandon = abandon, .memory = batch->size, .keyspace = keyspace->id};
     atomic->ask =
         (struct node_request){.request = {.op = OP_EXEC}, .done = on_reply, .owner = atomic};
     if (keyspace->engine == CLUSTER_ENGINE_LEADERLESS) {
@@ -257,6 +257,6 @@ void batch_begin_atomic(struct http_session *http,
         atomic_free(atomic);
         return;
     }
-    http_await(http, &atomic->errand);
+    http_await(http, &atomic->task);
     submit(atomic);
 }

@@ -21,15 +21,15 @@
 #define STREAM_WAIT_MS 20000
 
 struct changes {
-    struct http_errand errand;
+    struct http_task task;
     struct http_session *http;
     struct feed feed;
     bool is_stream;
 };
 
-static void abandon(struct http_errand *errand)
+static void abandon(struct http_task *task)
 {
-    struct changes *changes = LIST_ITEM(errand, struct changes, errand);
+    struct changes *changes = LIST_ITEM(task, struct changes, task);
     feed_deinit(&changes->feed);
     heap_free(changes);
 }
@@ -86,7 +86,7 @@ static void on_done(struct feed *feed, struct bytes error)
     struct http_session *http = changes->http;
     struct buf position = {0};
     struct buf body = {0};
-    http_errand_ended(http);
+    http_task_ended(http);
     if (error.size > 0) {
         http_refuse(http, error);
     } else {
@@ -100,7 +100,7 @@ static void on_done(struct feed *feed, struct bytes error)
     }
     buf_deinit(&position);
     buf_deinit(&body);
-    abandon(&changes->errand);
+    abandon(&changes->task);
     session_wake(http->session);
 }
 
@@ -177,7 +177,7 @@ void http_changes_read(struct http_session *http, const struct http_words *words
     }
     struct changes *changes = heap_alloc(sizeof *changes);
     changes->http = http;
-    changes->errand = (struct http_errand){.abandon = abandon};
+    changes->task = (struct http_task){.abandon = abandon};
     changes->feed = (struct feed){
         .front = http->session->front, .keyspace = keyspace->id, .done = on_done, .owner = changes};
     if (!begin(changes, keyspace)) {
@@ -185,9 +185,9 @@ void http_changes_read(struct http_session *http, const struct http_words *words
         return;
     }
     if (!http_overflow_admits_wait(http, &changes->feed.wait_ms)) {
-        abandon(&changes->errand);
+        abandon(&changes->task);
         return;
     }
-    http_await(http, &changes->errand);
+    http_await(http, &changes->task);
     long_poll_go(http->session, &changes->feed);
 }

@@ -15,7 +15,7 @@
 #include <stdio.h>
 
 struct commands {
-    struct http_errand errand; /* First, so that an errand is its struct commands. */
+    struct http_task task; /* First, so that a task is its struct commands. */
     struct http_session *http;
     struct session *inner; /* Owned. */
     struct front_listener listener;
@@ -209,7 +209,7 @@ static void print_reply(struct buf *out, struct bytes reply)
     }
 }
 
-/* --- The errand --- */
+/* --- The task --- */
 
 static void begin_result(struct commands *commands)
 {
@@ -243,9 +243,9 @@ static int take_replies(struct commands *commands)
     return Q_EAGAIN;
 }
 
-static void abandon(struct http_errand *errand)
+static void abandon(struct http_task *task)
 {
-    struct commands *commands = (struct commands *)errand;
+    struct commands *commands = (struct commands *)task;
     session_free(commands->inner);
     buf_deinit(&commands->body);
     heap_free(commands);
@@ -261,15 +261,15 @@ static void finish(struct commands *commands)
                                   "deeply; the command may have been executed"));
     }
     buf_append_text(&commands->body, "]}\n");
-    http_errand_ended(http);
+    http_task_ended(http);
     http_answer(http, 200, buf_bytes(&commands->body));
-    abandon(&commands->errand);
+    abandon(&commands->task);
     session_wake(http->session);
 }
 
-static void go_on(struct http_errand *errand)
+static void go_on(struct http_task *task)
 {
-    struct commands *commands = (struct commands *)errand;
+    struct commands *commands = (struct commands *)task;
     size_t before = 0;
     int result = Q_EAGAIN;
     do {
@@ -278,7 +278,7 @@ static void go_on(struct http_errand *errand)
         result = take_replies(commands);
     } while (result == Q_EAGAIN && commands->answered > before &&
              commands->answered < commands->count);
-    errand->memory = commands->body.capacity + session_memory(commands->inner);
+    task->memory = commands->body.capacity + session_memory(commands->inner);
     if (result != Q_EAGAIN || commands->answered == commands->count ||
         session_wants_close(commands->inner)) {
         finish(commands);
@@ -300,7 +300,7 @@ static void start(struct http_session *http,
     const struct session *outer = http->session;
     struct commands *commands = heap_alloc(sizeof *commands);
     *commands = (struct commands){
-        .errand = {.abandon = abandon, .go_on = go_on},
+        .task = {.abandon = abandon, .go_on = go_on},
         .http = http,
         .listener = {.name = "http", .moved = MOVED_NEVER, .ignores_trailing = true},
         .count = count};
@@ -312,12 +312,12 @@ static void start(struct http_session *http,
     inner->login.proof = outer->login.proof;
     inner->resp->keyspace = keyspace->id;
     inner->resp->keyspace_number = keyspace->number;
-    http_await(http, &commands->errand);
+    http_await(http, &commands->task);
     if (input.size > 0) {
         memcpy(session_input_reserve(inner, input.size), input.data, input.size);
         session_input_added(inner, input.size);
     }
-    go_on(&commands->errand);
+    go_on(&commands->task);
 }
 
 void http_commands_post(struct http_session *http, const struct http_words *words)

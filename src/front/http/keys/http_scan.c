@@ -30,7 +30,7 @@
 #define FILTERED_AT_ONCE 1000
 
 struct scan {
-    struct http_errand errand;
+    struct http_task task;
     struct http_session *http;
     struct scan_snapshot *snapshot; /* Owned; NULL = pages are of the newest state. */
     struct node_request ask;
@@ -65,9 +65,9 @@ static void scan_free(struct scan *scan)
     heap_free(scan);
 }
 
-static void abandon(struct http_errand *errand)
+static void abandon(struct http_task *task)
 {
-    struct scan *scan = LIST_ITEM(errand, struct scan, errand);
+    struct scan *scan = LIST_ITEM(task, struct scan, task);
     if (scan->is_asking && scan->snapshot == NULL) {
         router_cancel(scan->http->session->front->node->router, &scan->ask);
     }
@@ -171,7 +171,7 @@ static void print_cursor(struct buf *out, const struct scan *scan)
 static void end(struct scan *scan)
 {
     struct http_session *http = scan->http;
-    http_errand_ended(http);
+    http_task_ended(http);
     scan_free(scan);
     session_wake(http->session);
 }
@@ -354,9 +354,9 @@ static void on_reply(struct node_request *ask, struct bytes reply)
     }
 }
 
-static void go_on(struct http_errand *errand)
+static void go_on(struct http_task *task)
 {
-    struct scan *scan = LIST_ITEM(errand, struct scan, errand);
+    struct scan *scan = LIST_ITEM(task, struct scan, task);
     if (!scan->is_submitting) {
         walk(scan);
     }
@@ -452,8 +452,7 @@ void http_scan_read(struct http_session *http, const struct http_words *words)
     }
     struct scan *scan = heap_alloc(sizeof *scan);
     scan->http = http;
-    scan->errand =
-        (struct http_errand){.abandon = abandon, .go_on = go_on, .keyspace = keyspace->id};
+    scan->task = (struct http_task){.abandon = abandon, .go_on = go_on, .keyspace = keyspace->id};
     scan->ask.request.op = OP_SCAN;
     scan->request.keyspace = keyspace->id;
     if (!take_query(scan)) {
@@ -487,6 +486,6 @@ void http_scan_read(struct http_session *http, const struct http_words *words)
         scan->ask.request = scan->request;
         scan->snapshot = scan_snapshot_new(http->session->front->node->router, &scan->ask);
     }
-    http_await(http, &scan->errand);
+    http_await(http, &scan->task);
     walk(scan);
 }

@@ -116,7 +116,7 @@ static bool compact_raft(struct recovery *recovery,
 
 /* ---- leaderless shards ---- */
 
-static enum stream_mode begin_copy(struct leaderless_shards *leaderless, struct stream *stream)
+static enum stream_mode begin_replica(struct leaderless_shards *leaderless, struct stream *stream)
 {
     stream->shadow = leaderless_replica_new_shadow(leaderless, stream->group, &stream->leaderless);
     if (stream->shadow == NULL) {
@@ -153,7 +153,7 @@ static enum stream_mode begin(struct control *control, struct stream *stream, ra
     }
     if (route->is_leaderless) {
         return stream->has_leaderless && first == stream->leaderless.released + 1
-                   ? begin_copy(control->leaderless, stream)
+                   ? begin_replica(control->leaderless, stream)
                    : STREAM_LOADING;
     }
     const bool is_whole =

@@ -6,7 +6,7 @@
 #define LOOKS_PER_PATIENCE 8
 
 /* The calls for one row of a shard. */
-struct errand {
+struct task {
     const struct cross_shard_host *host;
     group_id group;
     struct attempt_id id;
@@ -15,46 +15,46 @@ struct errand {
     bool has_failed;
 };
 
-static void errand_answered(void *owner, void *detail, const struct call_result *result)
+static void task_answered(void *owner, void *detail, const struct call_result *result)
 {
     (void)detail;
-    struct errand *errand = owner;
-    errand->has_failed |=
-        result != NULL && (result->outcome != CALL_ANSWERED || result->answer != errand->wanted);
-    if (--errand->open_count > 0) {
+    struct task *task = owner;
+    task->has_failed |=
+        result != NULL && (result->outcome != CALL_ANSWERED || result->answer != task->wanted);
+    if (--task->open_count > 0) {
         return;
     }
-    const struct cross_shard_host *host = errand->host;
-    const struct machine *machine = host->led(host->context, errand->group);
-    struct lock_owner *row = machine != NULL ? lock_owner_find(machine, errand->id) : NULL;
-    const bool is_delivery = errand->wanted == ANSWER_OK;
-    if (row != NULL && !errand->has_failed && is_delivery == (row->state == LOCK_COMMITTED)) {
+    const struct cross_shard_host *host = task->host;
+    const struct machine *machine = host->led(host->context, task->group);
+    struct lock_owner *row = machine != NULL ? lock_owner_find(machine, task->id) : NULL;
+    const bool is_delivery = task->wanted == ANSWER_OK;
+    if (row != NULL && !task->has_failed && is_delivery == (row->state == LOCK_COMMITTED)) {
         row->is_settled = true;
         row->recover_at_ms =
             host->now_ms(host->context) + (is_delivery ? host->decision_keep_ms : 0);
     }
-    heap_free(errand);
+    heap_free(task);
 }
 
-/* `errand` is NULL when nobody waits for the answer. */
+/* `task` is NULL when nobody waits for the answer. */
 static void send(const struct cross_shard_host *host,
-                 struct errand *errand,
+                 struct task *task,
                  group_id group,
                  const struct request *request)
 {
-    if (errand != NULL) {
-        errand->open_count++;
+    if (task != NULL) {
+        task->open_count++;
     }
     host->send(host->context,
                &(struct shard_call){.group = group,
                                     .timeout_ms = host->decision_keep_ms,
-                                    .done = errand != NULL ? errand_answered : NULL,
-                                    .owner = errand},
+                                    .done = task != NULL ? task_answered : NULL,
+                                    .owner = task},
                request);
 }
 
 static void send_commit(const struct cross_shard_host *host,
-                        struct errand *errand,
+                        struct task *task,
                         struct attempt_id id,
                         const struct delivery *delivery)
 {
@@ -62,13 +62,13 @@ static void send_commit(const struct cross_shard_host *host,
     attempt_id_write(&head, id);
     buf_append_uint(&head, delivery->stamp, 8);
     const struct bytes args[] = {buf_bytes(&head), delivery->writes};
-    send(host, errand, delivery->group,
+    send(host, task, delivery->group,
          &(struct request){.op = OP_COMMIT, .args = args, .arg_count = 2});
     buf_deinit(&head);
 }
 
 static void send_id(const struct cross_shard_host *host,
-                    struct errand *errand,
+                    struct task *task,
                     group_id group,
                     struct request request,
                     struct attempt_id id)
@@ -78,7 +78,7 @@ static void send_id(const struct cross_shard_host *host,
     const struct bytes arg = buf_bytes(&encoded);
     request.args = &arg;
     request.arg_count = 1;
-    send(host, errand, group, &request);
+    send(host, task, group, &request);
     buf_deinit(&encoded);
 }
 
@@ -89,24 +89,24 @@ static void settle(const struct cross_shard_host *host,
                    const struct lock_owner *row)
 {
     const bool is_committed = row->state == LOCK_COMMITTED;
-    struct errand *errand = heap_alloc(sizeof *errand);
-    *errand = (struct errand){.host = host,
-                              .group = group,
-                              .id = row->head.id,
-                              .wanted = is_committed ? ANSWER_OK : ANSWER_ABORTED,
-                              .open_count = 1};
+    struct task *task = heap_alloc(sizeof *task);
+    *task = (struct task){.host = host,
+                          .group = group,
+                          .id = row->head.id,
+                          .wanted = is_committed ? ANSWER_OK : ANSWER_ABORTED,
+                          .open_count = 1};
     struct reader r = reader_of(buf_bytes(&row->deliveries));
     const uint64_t map_version = is_committed ? read_u64(&r) : row->head.map_version;
     while (reader_left(&r) > 0 && !r.failed) {
         const struct delivery delivery = delivery_read(&r);
         if (!host->is_gone(host->context, delivery.group, map_version)) {
-            send_commit(host, errand, row->head.id, &delivery);
+            send_commit(host, task, row->head.id, &delivery);
         }
     }
     if (!is_committed && !host->is_gone(host->context, row->head.home, map_version)) {
-        send_id(host, errand, row->head.home, (struct request){.op = OP_ABORT}, row->head.id);
+        send_id(host, task, row->head.home, (struct request){.op = OP_ABORT}, row->head.id);
     }
-    errand_answered(errand, NULL, NULL);
+    task_answered(task, NULL, NULL);
 }
 
 static void look_at(struct lock_recovery *recovery,

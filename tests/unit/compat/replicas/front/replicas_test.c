@@ -10,7 +10,7 @@
 
 /* A session without any node, and the last request that was handed on. */
 struct bench {
-    struct http_errand errand; /* First. */
+    struct http_task task; /* First. */
     struct env env;
     struct front front;
     struct replicas_dialect dialect;
@@ -28,9 +28,9 @@ static uint64_t no_time(void *context)
     return 1;
 }
 
-static void abandon(struct http_errand *errand)
+static void abandon(struct http_task *task)
 {
-    ((struct bench *)(void *)errand)->abandoned++;
+    ((struct bench *)(void *)task)->abandoned++;
 }
 
 static void carry_out(void *context,
@@ -42,7 +42,7 @@ static void carry_out(void *context,
     bench->request = *request;
     bench->http = http;
     bench->carried++;
-    http_await(http, &bench->errand);
+    http_await(http, &bench->task);
 }
 
 static void wake(void *context, struct session *session)
@@ -54,7 +54,7 @@ static void wake(void *context, struct session *session)
 static struct bench *bench_new(void)
 {
     struct bench *bench = heap_alloc(sizeof *bench);
-    bench->errand.abandon = abandon;
+    bench->task.abandon = abandon;
     bench->env.monotonic_ms = no_time;
     bench->front.env = &bench->env;
     bench->dialect = (struct replicas_dialect){
@@ -111,7 +111,7 @@ static bool answered(struct bench *bench, int status, const char *body)
 
 static void answer(struct bench *bench, const struct replicas_answer *answer)
 {
-    http_errand_ended(bench->http);
+    http_task_ended(bench->http);
     replicas_answer(bench->http, &bench->request, answer);
     session_wake(bench->session);
 }

@@ -1,18 +1,18 @@
 /* A command that takes more than one answer of the node: it has a slot of its session until it
  * ends, and asks as it likes. Embedded in whatever the command has begun. */
-#ifndef Q_FRONT_RESP_RESP_ERRAND_H
-#define Q_FRONT_RESP_RESP_ERRAND_H
+#ifndef Q_FRONT_RESP_RESP_TASK_H
+#define Q_FRONT_RESP_RESP_TASK_H
 
 #include "base/bytes.h"
 
 struct resp_session;
 struct slot;
 
-struct resp_errand {
-    /* Begins; resp_errand_ended may come from within it. */
-    void (*run)(struct resp_errand *errand);
-    /* The client is gone: cancels what is under way, and frees the errand. */
-    void (*abandon)(struct resp_errand *errand);
+struct resp_task {
+    /* Begins; resp_task_ended may come from within it. */
+    void (*run)(struct resp_task *task);
+    /* The client is gone: cancels what is under way, and frees the task. */
+    void (*abandon)(struct resp_task *task);
     struct slot *slot; /* The session's. */
     size_t weight;     /* Bytes that it holds meanwhile, for back pressure; 0 = not known. */
     bool has_yielded;
@@ -20,11 +20,11 @@ struct resp_errand {
     bool watches_keys; /* It tells of what is yet to happen: it ends when rights are taken away. */
 };
 
-/* The reply is there. The caller frees the errand. */
-void resp_errand_ended(struct resp_errand *errand, struct bytes printed);
+/* The reply is there. The caller frees the task. */
+void resp_task_ended(struct resp_task *task, struct bytes printed);
 /* Lets the node serve others: `run` is called again when the session is next resumed. */
-void resp_errand_yield(struct resp_errand *errand);
-/* Runs the first errand that has yielded, if there is one. */
-void resp_errands_resume(struct resp_session *resp);
+void resp_task_yield(struct resp_task *task);
+/* Runs the first task that has yielded, if there is one. */
+void resp_tasks_resume(struct resp_session *resp);
 
 #endif
