@@ -167,7 +167,7 @@ int boot_init(struct boot *boot,
         boot->existing = config->existing;
     }
     if (boot_knows_existing(boot) && config->empty_check != NULL) {
-        empty_check_note_cluster(config->empty_check, now_ms, boot->existing.cluster_id, false);
+        empty_check_note_cluster(config->empty_check, now_ms, &boot->existing, false);
     }
     boot_check(boot);
     return Q_OK;
@@ -231,18 +231,14 @@ static void note_existing(struct boot *boot,
     boot->hello_at_ms = 0; /* The other listed nodes must hear of it. */
 }
 
-/* Tells the empty check of a cluster. True when the check has already found it empty. */
-static bool is_proven_empty(struct boot *boot,
-                            uint64_t now_ms,
-                            uint64_t cluster_id,
-                            bool is_from_member)
+static void tell_empty_check(struct boot *boot,
+                             uint64_t now_ms,
+                             const struct known_cluster *cluster,
+                             bool is_from_member)
 {
-    struct empty_check *check = boot->config.empty_check;
-    if (check == NULL) {
-        return false;
+    if (boot->config.empty_check != NULL) {
+        empty_check_note_cluster(boot->config.empty_check, now_ms, cluster, is_from_member);
     }
-    empty_check_note_cluster(check, now_ms, cluster_id, is_from_member);
-    return check->has_passed;
 }
 
 static void try_to_forget(struct boot *boot, uint64_t now_ms, struct boot_effects *effects)
@@ -424,7 +420,7 @@ static void hear_map(struct boot *boot,
     judge_map(boot, now_ms, hello, effects);
     if (boot->state == BOOT_WAITING) {
         const struct known_cluster cluster = {hello->map.cluster_id, hello->self};
-        (void)is_proven_empty(boot, now_ms, cluster.cluster_id, true); /* Never, from a member. */
+        tell_empty_check(boot, now_ms, &cluster, true);
         note_existing(boot, &cluster, effects);
     }
 }
@@ -444,7 +440,8 @@ static void hear_notice(struct boot *boot,
         hold(boot, now_ms, notice->cluster.cluster_id, &notice->sender);
         return;
     }
-    if (is_proven_empty(boot, now_ms, notice->cluster.cluster_id, !is_relayed)) {
+    tell_empty_check(boot, now_ms, &notice->cluster, !is_relayed);
+    if (boot->config.empty_check != NULL && boot->config.empty_check->has_passed) {
         /* If nodes learned of it again from each other, they might never all forget it. */
         boot->check_hold = (struct boot_hold){.cluster_id = notice->cluster.cluster_id,
                                               .dialled = notice->sender,

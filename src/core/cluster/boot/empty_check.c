@@ -88,10 +88,12 @@ void empty_check_init(struct empty_check *check,
 
 void empty_check_note_cluster(struct empty_check *check,
                               uint64_t now_ms,
-                              uint64_t cluster_id,
+                              const struct known_cluster *cluster,
                               bool is_from_member)
 {
-    if (known_members_add_map(&check->known, (struct known_map){.cluster_id = cluster_id})) {
+    const struct known_map map = {.cluster_id = cluster->cluster_id};
+    const bool is_new_cluster = known_members_add_map(&check->known, map);
+    if (known_members_pin_address(&check->known, &cluster->member) || is_new_cluster) {
         note_change(check, now_ms);
     }
     if (is_from_member) {
@@ -156,8 +158,8 @@ void empty_check_explain(const struct empty_check *check, uint64_t now_ms, struc
         text_word(text, "; its members are unknown, so it is not discarded automatically");
         return;
     }
-    const char *joint = "; it is discarded automatically if all its nodes are empty. Start these, "
-                        "with or without their data: ";
+    const char *joint = "; it is discarded automatically if all its nodes are empty. Start these "
+                        "on 0.4.0 or later, with or without their data: ";
     for (size_t slot = 0; slot < slot_count(check); slot++) {
         const struct empty_answer *answer = &check->answers[slot];
         if (is_awaited(check, slot) &&

@@ -18,6 +18,7 @@
 #ifndef Q_CORE_CLUSTER_BOOT_EMPTY_CHECK_H
 #define Q_CORE_CLUSTER_BOOT_EMPTY_CHECK_H
 
+#include "core/cluster/boot/known_cluster.h"
 #include "core/cluster/boot/known_members.h"
 #include "core/cluster/text.h"
 
@@ -53,10 +54,11 @@ void empty_check_init(struct empty_check *check,
                       uint64_t run,
                       uint64_t now_ms);
 
-/* The node has heard of that cluster, from one of its members or from another empty node. */
+/* The node has heard of that cluster, from one of its members or from another empty node.
+ * From now on the member that it names has to answer, whatever the reported maps say. */
 void empty_check_note_cluster(struct empty_check *check,
                               uint64_t now_ms,
-                              uint64_t cluster_id,
+                              const struct known_cluster *cluster,
                               bool is_from_member);
 /* Takes any report. The caller answers questions. */
 void empty_check_receive(struct empty_check *check,

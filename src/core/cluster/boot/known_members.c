@@ -37,29 +37,56 @@ bool known_members_add_address(struct known_members *known, const struct cluster
     size_t at = list->count++;
     for (; at > 0 && cluster_address_compare(address, &list->addresses[at - 1]) < 0; at--) {
         list->addresses[at] = list->addresses[at - 1];
+        known->is_pinned[at] = known->is_pinned[at - 1];
     }
     list->addresses[at] = *address;
+    known->is_pinned[at] = false;
     return true;
+}
+
+bool known_members_pin_address(struct known_members *known, const struct cluster_address *address)
+{
+    const bool has_changed = known_members_add_address(known, address);
+    const node_id id = cluster_list_find(&known->addresses, cluster_address_bytes(address));
+    if (id == NODE_NONE || known->is_pinned[id - 1]) {
+        return has_changed;
+    }
+    known->is_pinned[id - 1] = true;
+    return true;
+}
+
+static void keep_only_pinned(struct known_members *known)
+{
+    struct cluster_list *list = &known->addresses;
+    size_t kept = 0;
+    for (size_t i = 0; i < list->count; i++) {
+        if (known->is_pinned[i]) {
+            known->is_pinned[kept] = true;
+            list->addresses[kept++] = list->addresses[i];
+        }
+    }
+    list->count = kept;
 }
 
 bool known_members_merge(struct known_members *known, const struct known_members *other)
 {
     const bool is_one_cluster = known->map_count == 1 && other->map_count == 1 &&
                                 known->maps[0].cluster_id == other->maps[0].cluster_id;
-    if (is_one_cluster && other->maps[0].version < known->maps[0].version) {
-        return false;
-    }
+    const bool is_older = is_one_cluster && other->maps[0].version < known->maps[0].version;
     if (is_one_cluster && other->maps[0].version > known->maps[0].version) {
-        *known = *other;
-        return true;
+        keep_only_pinned(known);
     }
     bool has_changed = other->has_overflowed && overflow(known);
     for (size_t i = 0; i < other->map_count; i++) {
         has_changed = known_members_add_map(known, other->maps[i]) || has_changed;
     }
     for (size_t i = 0; i < other->addresses.count; i++) {
-        has_changed =
-            known_members_add_address(known, &other->addresses.addresses[i]) || has_changed;
+        const struct cluster_address *address = &other->addresses.addresses[i];
+        if (other->is_pinned[i]) {
+            has_changed = known_members_pin_address(known, address) || has_changed;
+        } else if (!is_older) {
+            has_changed = known_members_add_address(known, address) || has_changed;
+        }
     }
     return has_changed;
 }
@@ -86,6 +113,9 @@ void known_members_write(struct writer *w, const struct known_members *known)
     if (known->addresses.count > 0) {
         cluster_list_write(w, &known->addresses);
     }
+    for (size_t i = 0; i < known->addresses.count; i++) {
+        write_u8(w, known->is_pinned[i]);
+    }
 }
 
 static bool read_flag(struct reader *r)
@@ -108,6 +138,9 @@ void known_members_read(struct reader *r, struct known_members *out_known)
     }
     if (read_flag(r)) {
         cluster_list_read(r, &out_known->addresses);
+    }
+    for (size_t i = 0; !r->failed && i < out_known->addresses.count; i++) {
+        out_known->is_pinned[i] = read_flag(r);
     }
 }
 

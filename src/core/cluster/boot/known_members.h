@@ -4,6 +4,9 @@
  * the addresses in their cluster map, and nodes without a cluster pass them on. A newer map of the
  * only known cluster replaces the addresses. With several clusters, addresses are only added.
  *
+ * An address at which a member was heard is pinned: no map removes it. That member's own map may be
+ * newer than any reported one, because reports can be lost and older releases send none.
+ *
  * A report is a HELLO body, which releases before 0.4.0 drop as malformed.
  * docs/formats/peer-messages.md has its layout, and empty_check.h its use.
  *
@@ -15,10 +18,11 @@
 #include "core/cluster/genesis.h"
 
 /* The whole first byte of a report; no other hello has this bit. */
-#define HELLO_MEMBERS             16u
-#define KNOWN_MAPS_MAX            8
-#define KNOWN_MEMBERS_ENCODED_MAX (3 + 16 * KNOWN_MAPS_MAX + CLUSTER_LIST_ENCODED_MAX)
-#define MEMBERS_REPORT_SIZE_MAX   (20 + CLUSTER_ADDRESS_SIZE_MAX + KNOWN_MEMBERS_ENCODED_MAX)
+#define HELLO_MEMBERS  16u
+#define KNOWN_MAPS_MAX 8
+#define KNOWN_MEMBERS_ENCODED_MAX                                                                  \
+    (3 + 16 * KNOWN_MAPS_MAX + CLUSTER_LIST_ENCODED_MAX + CLUSTER_NODES_MAX)
+#define MEMBERS_REPORT_SIZE_MAX (20 + CLUSTER_ADDRESS_SIZE_MAX + KNOWN_MEMBERS_ENCODED_MAX)
 
 struct known_map {
     uint64_t cluster_id;
@@ -29,8 +33,9 @@ struct known_map {
 struct known_members {
     struct known_map maps[KNOWN_MAPS_MAX];
     size_t map_count;
-    struct cluster_list addresses; /* Sorted; may be empty. */
-    bool has_overflowed;           /* A cluster or an address did not fit. */
+    struct cluster_list addresses;     /* Sorted; may be empty. */
+    bool is_pinned[CLUSTER_NODES_MAX]; /* For each of `addresses`. */
+    bool has_overflowed;               /* A cluster or an address did not fit. */
 };
 
 enum members_report_kind {
@@ -47,9 +52,10 @@ struct members_report {
     struct cluster_address sender;
 };
 
-/* These three return true when `known` has changed. */
+/* These four return true when `known` has changed. */
 bool known_members_add_map(struct known_members *known, struct known_map map);
 bool known_members_add_address(struct known_members *known, const struct cluster_address *address);
+bool known_members_pin_address(struct known_members *known, const struct cluster_address *address);
 bool known_members_merge(struct known_members *known, const struct known_members *other);
 
 /* True when a cluster is known, and so are the members of every known cluster. */

@@ -78,11 +78,11 @@ TEST(answers_from_different_rounds_prove_nothing)
 TEST(a_member_that_is_heard_or_a_cluster_of_unknown_members_blocks)
 {
     start("ab");
-    empty_check_note_cluster(&check, now_ms, 7, true);
+    empty_check_note_cluster(&check, now_ms, &(struct known_cluster){7, {"b:1"}}, true);
     EXPECT(!passes_after("bb"));
     now_ms += EMPTY_CHECK_QUIET_MS;
     EXPECT(passes_after("b"));
-    empty_check_note_cluster(&check, now_ms, 8, false);
+    empty_check_note_cluster(&check, now_ms, &(struct known_cluster){8, {"b:1"}}, false);
     EXPECT(!check.has_passed && !passes_after("bb") && says("members are unknown"));
 }
 
@@ -99,6 +99,22 @@ TEST(the_newest_map_counts_and_another_cluster_adds_its_members)
         hear_of(id, 1, "a");
     }
     EXPECT(!passes_after("bdfbdf"));
+}
+
+TEST(a_member_that_was_heard_must_answer_though_no_reported_map_has_it)
+{
+    start("abe");
+    empty_check_note_cluster(&check, now_ms, &(struct known_cluster){7, {"d:1"}}, false);
+    hear_of(7, 6, "abc");
+    EXPECT(!passes_after("bcbc") && says("their data: d:1"));
+
+    /* Another empty node learns of it, even from an older map than its own. */
+    const struct known_members relayed = check.known;
+    start("ab");
+    hear_of(7, 9, "ab");
+    empty_check_receive(&check, now_ms, &(struct members_report){.kind = MEMBERS_QUESTION},
+                        &relayed);
+    EXPECT(!passes_after("bb") && passes_after("dbd"));
 }
 
 TEST(a_vote_is_dropped_only_if_most_of_its_directories_are_gone)
@@ -133,10 +149,14 @@ TEST(random_reports_are_read_back_and_truncated_ones_are_refused)
                read.round == report.round);
         EXPECT(cluster_list_equal(&back.addresses, &known.addresses) &&
                memcmp(back.maps, known.maps, sizeof back.maps) == 0);
+        EXPECT(memcmp(back.is_pinned, known.is_pinned, sizeof back.is_pinned) == 0);
         EXPECT(back.has_overflowed == (count > CLUSTER_NODES_MAX));
         EXPECT(
             !members_report_read(bytes_of(body, prng_below(&prng, writer_size(&w))), &read, &back));
         (void)known_members_add_address(&known, &report.sender);
+        if (prng_chance(&prng, 1, 2)) {
+            (void)known_members_pin_address(&known, &report.sender);
+        }
         (void)known_members_add_map(
             &known, (struct known_map){1 + count % KNOWN_MAPS_MAX, prng_next(&prng)});
     }
@@ -146,5 +166,6 @@ TEST_MAIN(CASE(every_listed_address_and_every_member_must_answer),
           CASE(answers_from_different_rounds_prove_nothing),
           CASE(a_member_that_is_heard_or_a_cluster_of_unknown_members_blocks),
           CASE(the_newest_map_counts_and_another_cluster_adds_its_members),
+          CASE(a_member_that_was_heard_must_answer_though_no_reported_map_has_it),
           CASE(a_vote_is_dropped_only_if_most_of_its_directories_are_gone),
           CASE(random_reports_are_read_back_and_truncated_ones_are_refused))
