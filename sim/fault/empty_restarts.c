@@ -442,6 +442,7 @@ static void set_options(struct scenario *scenario, struct node_options *out)
     out->boots_by_majority = true;
     out->rejoin = true;
     out->joins_formed = true;
+    out->founds_anew = true;
     out->rebuilds_map = true;
     out->invited_only = !is_sharded;
     out->gives_up_lost = !is_sharded;

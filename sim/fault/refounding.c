@@ -506,7 +506,7 @@ static void play_absent(struct scenario *scenario)
     }
     scenario->ward.loss_percent = (uint32_t)prng_below(prng, 20);
     run_for(scenario, OBSERVE_MS);
-    const bool may_refound = scenario->options.rebuilds_map;
+    const bool may_refound = scenario->options.founds_anew;
     expect_blocked(scenario, absent,
                    may_refound ? "with or without their data" : "quorate recover");
     wipe(scenario, absent);
@@ -563,6 +563,7 @@ static void set_options(struct scenario *scenario, enum refounding_profile profi
     out->invited_only = profile == REFOUNDING_PARTITIONED;
     out->gives_up_lost = profile == REFOUNDING_PARTITIONED;
     if (has_view || profile == REFOUNDING_RING) {
+        out->founds_anew = true;
         out->rebuilds_map = true;
         out->resume_alone = true;
         set_keyspace(out);

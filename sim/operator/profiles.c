@@ -35,6 +35,7 @@ static void tune_raft_keys(struct node_options *options)
 static void tune_ring(struct node_options *options)
 {
     options->resume_alone = true;
+    options->founds_anew = true;
     options->rebuilds_map = true;
     options->request_timeout_ms = 2000;
     options->hint_bytes_max = (size_t)64 * 1024 * 1024;
@@ -55,6 +56,7 @@ static void tune_sharded(struct node_options *options)
     options->dead_after_ms = 2000;
     options->joins_formed = true;
     options->goes_on_alone = true;
+    options->founds_anew = true;
     options->rebuilds_map = true;
     options->own_replica_ms = 70;
     options->watch_ms = 100;
@@ -69,6 +71,7 @@ static void tune_partitioned(struct node_options *options)
     options->invited_only = true;
     options->gives_up_lost = true;
     options->goes_on_alone = true;
+    options->founds_anew = true;
     options->rebuilds_map = true;
 }
 

@@ -128,7 +128,10 @@ struct node_options {
      * such nodes were its majority: compat/common/node/map_rebuild.h. The same on all nodes.
      */
     bool rebuilds_map;
-    uint16_t rebuild_version; /* The cluster version that this needs, if later than 2. */
+    /* A known cluster is forgotten when all its nodes are empty: core/cluster/boot/empty_check.h.
+     */
+    bool founds_anew;
+    uint16_t rebuild_version; /* The cluster version that a rebuild needs, if later than 2. */
     /* A leaderless shard whose replicas all are on dead nodes that are being removed begins empty
      * elsewhere; else it waits for one of them. The same on all nodes. */
     bool gives_up_lost;

@@ -114,6 +114,7 @@ static void tune(struct node_options *node)
     node->invited_only = true;
     node->gives_up_lost = true;
     node->goes_on_alone = true;
+    node->founds_anew = true;
     node->rebuilds_map = true;
 }
 

@@ -88,6 +88,7 @@ static bool read_start(const struct options *options,
 /* Any two servers may be a majority of the cluster map's voters, and lose their disks together. */
 static void tune(struct node_options *node)
 {
+    node->founds_anew = true;
     node->rebuilds_map = true;
     node->rebuild_version = CLUSTER_VERSION_3; /* Earlier ring servers answer no roll call. */
 }

@@ -36,6 +36,7 @@ static void tune(struct node_options *node)
 {
     node->joins_formed = true;
     node->goes_on_alone = true;
+    node->founds_anew = true;
     node->rebuilds_map = true;
     node->own_replica_ms = SHARDED_WAIT_MS;
     node->watch_ms = WATCH_MS;

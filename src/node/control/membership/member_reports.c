@@ -14,7 +14,7 @@
 
 static bool is_enabled(const struct node_context *ctx)
 {
-    return ctx->options.rebuilds_map && ctx->options.version_max >= CLUSTER_VERSION_4;
+    return ctx->options.founds_anew && ctx->options.version_max >= CLUSTER_VERSION_4;
 }
 
 static struct cluster_address own_address(const struct node_context *ctx)

@@ -4,7 +4,7 @@
  * for the members then, it could never learn them. So a report precedes each claim, notice and
  * hello with a map, on the same connection.
  *
- * Without node_options.rebuilds_map, all of these functions do nothing.
+ * Without node_options.founds_anew, all of these functions do nothing.
  */
 #ifndef Q_NODE_CONTROL_MEMBERSHIP_MEMBER_REPORTS_H
 #define Q_NODE_CONTROL_MEMBERSHIP_MEMBER_REPORTS_H
