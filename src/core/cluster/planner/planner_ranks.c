@@ -6,13 +6,15 @@
  */
 #include "core/cluster/placement.h"
 #include "core/cluster/planner/planner_private.h"
+#include "core/cluster/version.h"
 
 /* Chosen by search: with 16 shards, any number of replicas and up to 7 nodes, each node holds some
  * shard, and is less than two shards from its share. */
 #define SHARD_HASH_BASE UINT64_C(13483984)
 
 /* What shards 16 to 27 add to the base in place of their index. Chosen by search to even out the
- * first 16: with 28 shards of one replica, each node is at most one shard from its share. */
+ * first 16: with 28 shards of one replica, each of up to 7 nodes is at most one shard from its
+ * share. */
 #define BALANCING_FIRST 16
 #define BALANCING_COUNT 12
 static const uint16_t BALANCING_OFFSETS[BALANCING_COUNT] = {21,  139, 144, 355, 527, 572,
@@ -53,14 +55,21 @@ bool planner_is_ranked(const struct planner *planner, const struct cluster_shard
            cluster_map_keyspace(planner->map, shard->keyspace)->placement == CLUSTER_PLACEMENT_RING;
 }
 
+/* Before cluster version 4 an older release may plan too, and would move these shards back. */
+static bool is_balancing(const struct cluster_map *map, const struct cluster_shard *shard)
+{
+    const size_t count = BALANCING_FIRST + BALANCING_COUNT;
+    return map->cluster_version >= CLUSTER_VERSION_4 && shard->index >= BALANCING_FIRST &&
+           shard->index < count && cluster_map_keyspace(map, shard->keyspace)->shard_count == count;
+}
+
 uint32_t planner_rank(const struct planner *planner,
                       const struct cluster_shard *shard,
                       size_t place)
 {
-    const bool balances =
-        shard->index >= BALANCING_FIRST && shard->index < BALANCING_FIRST + BALANCING_COUNT;
-    const uint16_t offset =
-        balances ? BALANCING_OFFSETS[shard->index - BALANCING_FIRST] : shard->index;
+    const uint16_t offset = is_balancing(planner->map, shard)
+                                ? BALANCING_OFFSETS[shard->index - BALANCING_FIRST]
+                                : shard->index;
     return (uint32_t)(placement_score(SHARD_HASH_BASE + offset, planner->labels[place]) >> 32);
 }
 
