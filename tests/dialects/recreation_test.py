@@ -185,6 +185,71 @@ def replicas_waiting():
         manager.all_readable("key", 20)
 
 
+def recover_together(manager, *nodes):
+    with concurrent.futures.ThreadPoolExecutor(len(nodes)) as pool:
+        list(pool.map(manager.recover, nodes))
+
+
+@contextlib.contextmanager
+def last_directory_away(manager):
+    manager.fail(0)
+    fail_and_wipe(manager, 1, 2)
+    away = (manager.directory / "data/node-0").rename(manager.directory / "away")
+    yield
+    away.rename(manager.directory / "data/node-0")
+
+
+@case("replicas: a directory that returns before a new cluster forms is joined", long_only=True)
+def replicas_directory_returns():
+    with new_manager() as manager, concurrent.futures.ThreadPoolExecutor(2) as pool:
+        with last_directory_away(manager):
+            answers = [pool.submit(manager.status, "POST", "/recover/1")]
+            wait_until((manager.directory / "data/node-1/data/identity").exists, SETTLE_S,
+                       "node 1 waits for other founders")
+        answers.append(pool.submit(manager.status, "POST", "/recover/2"))
+        concurrent.futures.wait(answers, timeout=5)  # Time in which the two could found a cluster.
+        manager.recover(0, 1, 2)
+        manager.all_readable("key", 20)
+        manager.write_all("after", 5)
+
+
+@case("replicas: a split brain is named, and its remedy works", long_only=True)
+def replicas_split_brain():
+    with new_manager() as manager:
+        with last_directory_away(manager):
+            recover_together(manager, 1, 2)
+        manager.ask("POST", "/recover/0")
+        wait_until(lambda: "Split brain" in manager.ask(
+            "POST", "/write", {"key": os.urandom(8).hex(), "value": 1})[1]["message"],
+            SETTLE_S, "a write names the cause")
+        fail_and_wipe(manager, 1, 2)
+        recover_together(manager, 1, 2)
+        manager.all_readable("key", 20)
+        manager.write_all("after", 5)
+
+
+@case("replicas: a node without its keys is not alive after the manager restarts", long_only=True)
+def replicas_restart_while_refilling():
+    with new_manager(5) as manager:
+        manager.use("consistent", 2)
+        source, emptied = manager.holders("key0")
+        manager.end()
+        manager.wipe(emptied)
+        identity = manager.directory / f"data/node-{source}/data/identity"
+        intact = identity.read_bytes()
+        identity.write_bytes(b"this node cannot start")
+        for start in ("first", "second"):
+            manager.start()
+            wait_until((manager.directory / f"data/node-{emptied}/data/map").exists, SETTLE_S,
+                       "it has joined")
+            expect(emptied not in manager.alive(), f"it lacks keys after the {start} start")
+            manager.end()
+        identity.write_bytes(intact)
+        manager.start()
+        wait_until(lambda: emptied in manager.alive(), SETTLE_S, "it is refilled")
+        manager.all_readable("key", 20)
+
+
 @case("replicas: hasty recreations always end in one cluster", long_only=True)
 def replicas_hasty():
     with new_manager() as manager, concurrent.futures.ThreadPoolExecutor(3) as pool:

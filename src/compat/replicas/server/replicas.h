@@ -53,8 +53,10 @@ struct replicas_node {
     atomic_uint member; /* Its number in the cluster map; 0 = not known yet. */
     bool is_failed;     /* Somebody wants it dead. */
     bool is_empty;      /* It was started without data, and is not a member yet. */
-    atomic_bool
-        is_refilling;    /* It was started without data, and has not been seen with its keys. */
+    /* It was started without data, and has not been seen with its keys. */
+    atomic_bool is_refilling;
+    /* It has not run since the cluster was given up, so any data that it has is that cluster's. */
+    bool predates_founding;
     bool is_placeholder; /* It is failed and has no data; its process only says so to the others. */
     size_t killers;      /* Threads that wait for the end of its process. */
     struct resp_connection *kept[REPLICAS_CONNECTIONS_MAX]; /* Owned. */
@@ -116,6 +118,9 @@ void replicas_note_founded(struct replicas *replicas);
 bool replicas_has_data(const struct replicas *replicas, size_t place);
 /* It has no data, and none that is only partly deleted. */
 bool replicas_is_erased(const struct replicas *replicas, size_t place);
+/* Sets `is_refilling` before the node starts. A file keeps it across restarts of this process. */
+void replicas_note_starting(struct replicas *replicas, size_t place);
+void replicas_note_refilled(struct replicas *replicas, size_t place);
 /* It runs, and has no data yet. */
 bool replicas_is_joining(struct replicas *replicas, size_t place);
 bool replicas_has_joiners(struct replicas *replicas);

@@ -45,7 +45,8 @@ enum found {
     FOUND_NOBODY, /* No replica has answered. */
     FOUND_NOTHING,
     FOUND_DONE,
-    FOUND_OTHER_TYPE /* A set or a hash, written through another interface. */
+    FOUND_SPLIT_BRAIN, /* The write was refused. */
+    FOUND_OTHER_TYPE   /* A set or a hash, written through another interface. */
 };
 
 /* ---- questions to a node ---- */
@@ -170,6 +171,9 @@ static struct resp_connection *ask_with_level(struct replicas *replicas,
 static enum found judge(const struct resp_connection *connection)
 {
     const struct resp_reply_item *reply = &connection->items[0];
+    if (resp_connection_failed(connection, "CLUSTERDOWN split brain:")) {
+        return FOUND_SPLIT_BRAIN;
+    }
     if (reply->type == RESP_TYPE_ERROR) {
         return resp_connection_failed(connection, "WRONGTYPE") ? FOUND_OTHER_TYPE : FOUND_NOBODY;
     }
@@ -309,6 +313,11 @@ static enum replicas_outcome outcome_of(enum found found, struct replicas_answer
     answer->reason = "No replica of the key is alive; nothing is known to be written";
     switch (found) {
     case FOUND_NOBODY: return REPLICAS_UNAVAILABLE;
+    case FOUND_SPLIT_BRAIN:
+        answer->reason = "Split brain: a new cluster was founded while a directory of the old one "
+                         "was away; nothing is written. To return to the old one, fail the other "
+                         "nodes, delete their directories and recover them";
+        return REPLICAS_UNAVAILABLE;
     case FOUND_NOTHING: return REPLICAS_MISSING;
     case FOUND_DONE: return REPLICAS_DONE;
     case FOUND_OTHER_TYPE: return REPLICAS_NOT_TEXT;

@@ -1,7 +1,7 @@
 /* Which nodes the cluster of the profile `replicas` has, and how an empty one becomes a member.
  *
- * Only the first start founds a cluster from a list of addresses. After that a node without data
- * is started with --join, so empty nodes never found a second cluster, however many they are. If a
+ * A cluster is founded from a list of addresses only when no node has data. Otherwise a node
+ * without data is started with --join, so that empty nodes cannot found a second cluster. If a
  * member has its address, that member has lost its directory, and this process has it replaced.
  */
 #include "base/os/log.h"
@@ -36,6 +36,33 @@ bool replicas_is_erased(const struct replicas *replicas, size_t place)
 {
     const bool has_never_joined = replicas->nodes[place].member == 0;
     return !has_file(replicas, place, has_never_joined ? "map" : ".");
+}
+
+static void refilling_path(const struct replicas *replicas, size_t place, char out[PATH_MAX])
+{
+    char name[48];
+    (void)snprintf(name, sizeof name, "node-%zu/refilling", place);
+    replicas_path(replicas, name, out);
+}
+
+void replicas_note_starting(struct replicas *replicas, size_t place)
+{
+    char path[PATH_MAX];
+    refilling_path(replicas, place, path);
+    const bool is_empty = !replicas_has_data(replicas, place);
+    FILE *file = is_empty ? fopen(path, "we") : NULL; /* If it fails, so does the start. */
+    if (file != NULL) {
+        (void)fclose(file);
+    }
+    replicas->nodes[place].is_refilling = is_empty || access(path, F_OK) == 0;
+}
+
+void replicas_note_refilled(struct replicas *replicas, size_t place)
+{
+    char path[PATH_MAX];
+    refilling_path(replicas, place, path);
+    (void)unlink(path); /* If it stays, the next start checks the node's shards again. */
+    replicas->nodes[place].is_refilling = false;
 }
 
 /* 0 when there is no valid file. */

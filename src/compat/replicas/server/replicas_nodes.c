@@ -102,9 +102,10 @@ static void start(struct replicas *replicas, size_t place)
     }
     if (!replicas_has_data(replicas, place)) {
         node->member = 0;
-        node->is_refilling = true;
         (void)mkdir(node->child.directory, 0700); /* If it fails, so does the start. */
     }
+    node->predates_founding = false;
+    replicas_note_starting(replicas, place);
     char error[400];
     if (!dev_child_start(&node->child, &launch, error, sizeof error)) {
         log_event(LOG_ERROR, "node_not_started", "node=%u reason=\"%s\"", node->child.number,
@@ -138,9 +139,10 @@ static void end_empty(struct replicas_node *node)
     node->is_placeholder = false;
 }
 
-/* With no member running and no directory left, there is no cluster to join. */
+/* With no member running and no directory left, a node that is to run has no cluster to join. */
 static void found_anew_if_lost(struct replicas *replicas)
 {
+    bool are_all_failed = true;
     for (size_t i = 0; i < replicas->count; i++) {
         const struct replicas_node *node = &replicas->nodes[i];
         if (!replicas->is_founded ||
@@ -148,9 +150,36 @@ static void found_anew_if_lost(struct replicas *replicas)
             replicas_has_data(replicas, i)) {
             return;
         }
+        are_all_failed = are_all_failed && node->is_failed;
     }
+    if (are_all_failed) {
+        return;
+    }
+    log_event(LOG_WARN, "cluster_forgotten", "reason=\"%s\"", "no node has a data directory");
     replicas->is_founded = false;
     replicas->map_version = 0;
+    for (size_t i = 0; i < replicas->count; i++) {
+        end_empty(&replicas->nodes[i]);
+        replicas->nodes[i].predates_founding = true;
+    }
+}
+
+/* If an old directory is back before the new cluster has formed, the empty nodes join it. */
+static void cancel_founding_if_restored(struct replicas *replicas)
+{
+    bool has_old_data = false;
+    for (size_t i = 0; i < replicas->count && !replicas->is_founded; i++) {
+        if (replicas_has_data(replicas, i)) {
+            if (!replicas->nodes[i].predates_founding) {
+                return;
+            }
+            has_old_data = true;
+        }
+    }
+    if (!has_old_data) {
+        return;
+    }
+    replicas->is_founded = true;
     for (size_t i = 0; i < replicas->count; i++) {
         end_empty(&replicas->nodes[i]);
     }
@@ -174,6 +203,7 @@ void replicas_look_after(struct replicas *replicas)
     (void)pthread_mutex_lock(&replicas->lock);
     const uint64_t now_ms = clock_monotonic_ms();
     found_anew_if_lost(replicas);
+    cancel_founding_if_restored(replicas);
     const bool has_placeholders = needs_placeholders(replicas);
     for (size_t i = 0; i < replicas->count && !replicas->is_stopping; i++) {
         struct replicas_node *node = &replicas->nodes[i];

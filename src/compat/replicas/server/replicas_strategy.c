@@ -26,7 +26,7 @@
     "The node is started, and does not have its keys yet; if other nodes are failed, recover them"
 
 #define ON_ALL_NODES "{\"rf\":\"all\"}"
-/* planner_ranks.c spreads 28 shards evenly over any number of nodes. */
+/* planner_ranks.c spreads 28 shards evenly over up to 7 nodes. */
 #define CREATE                                                                                     \
     "{\"name\":\"" REPLICAS_KEYSPACE "\",\"number\":1,\"engine\":\"leaderless\","                  \
     "\"placement\":\"ring\",\"shards\":28,\"rf\":\"all\"}"
@@ -162,7 +162,7 @@ enum replicas_stage replicas_open(struct replicas *replicas)
         replicas_catch_up(replicas, view.live_places, 0)) {
         stage = REPLICAS_COMPLETE;
         for (size_t i = 0; i < replicas->count; i++) {
-            replicas->nodes[i].is_refilling = false;
+            replicas_note_refilled(replicas, i);
         }
     }
     replicas_view_deinit(&view);

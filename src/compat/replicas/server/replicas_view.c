@@ -234,7 +234,7 @@ bool replicas_is_restored(struct replicas *replicas, size_t place)
         struct replicas_view view;
         replicas_view_init(&view, replicas);
         if ((view.live_places >> place & 1) != 0 && has_its_shards(&view, node->member)) {
-            node->is_refilling = false;
+            replicas_note_refilled(replicas, place);
         }
         replicas_view_deinit(&view);
     }
