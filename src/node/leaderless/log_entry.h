@@ -48,7 +48,7 @@ struct leaderless_state {
     struct vector gone;          /* ... and these are the last operations among them. */
     bool is_new;                 /* No complete state, unless a JUMP follows. */
     bool is_retired;             /* The replica has gone; its rows may be there still. */
-    bool has_stranded_in_log;    /* As stranded_are_in_log; from cluster version 4. */
+    bool skips_stranded_scan;    /* As stranded_are_in_log; from cluster version 4. */
     bool needs_resync;           /* As in struct replica_life. */
     uint64_t filled;             /* As in struct replica_life. */
     struct scan_position resume; /* Of an unfinished transfer, from cluster version 4. */

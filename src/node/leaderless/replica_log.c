@@ -31,7 +31,7 @@
 #define STALLED_POLL_MS 2
 /* The flag of a STATE that ends with the position of a transfer. */
 #define STATE_HAS_RESUME 8
-/* The flag for leaderless_state.has_stranded_in_log. */
+/* The flag for leaderless_state.skips_stranded_scan. */
 #define STATE_STRANDED_IN_LOG 16
 /* The unsynced bytes of a replica at which it stops asking for pages. */
 #define BACKLOG_SIZE_MAX ((uint64_t)4 << 20)
@@ -67,7 +67,7 @@ void leaderless_state_write(struct writer *w, const struct leaderless_state *sta
     write_u64(w, state->released);
     write_u8(w, (uint8_t)(state->is_new | state->is_retired << 1 | state->needs_resync << 2 |
                           (has_resume ? STATE_HAS_RESUME : 0) |
-                          (state->has_stranded_in_log ? STATE_STRANDED_IN_LOG : 0)));
+                          (state->skips_stranded_scan ? STATE_STRANDED_IN_LOG : 0)));
     write_u64(w, state->filled);
     write_vector(w, &state->gone);
     if (has_resume) {
@@ -86,7 +86,7 @@ struct leaderless_state leaderless_state_of(const struct leaderless_replica *rep
         .is_retired = replica_life_is_retired(&replica->life),
         .needs_resync = replica->life.needs_resync,
         .filled = replica->life.filled,
-        .has_stranded_in_log =
+        .skips_stranded_scan =
             node_has_version(replica->ctx, CLUSTER_VERSION_4) && stranded_are_in_log(replica),
         .resume = resume->earlier.place > resume->current.place ? resume->earlier : resume->current,
     };
@@ -115,7 +115,7 @@ bool leaderless_state_read(struct bytes in, struct leaderless_state *out_state)
     out_state->is_new = (flags & 1) != 0;
     out_state->is_retired = (flags & 2) != 0;
     out_state->needs_resync = (flags & 4) != 0;
-    out_state->has_stranded_in_log = (flags & STATE_STRANDED_IN_LOG) != 0;
+    out_state->skips_stranded_scan = (flags & STATE_STRANDED_IN_LOG) != 0;
     out_state->filled = read_u64(&r);
     read_vector(&r, &out_state->gone);
     if ((flags & STATE_HAS_RESUME) != 0) {

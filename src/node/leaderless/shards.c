@@ -396,7 +396,7 @@ static void take_state(struct leaderless_replica *replica, const struct leaderle
     replica->gone = state->gone;
     replica_life_init(&replica->life, !state->is_new, state->needs_resync, state->filled);
     replica->resume.current = state->resume;
-    if (!state->has_stranded_in_log) {
+    if (!state->skips_stranded_scan) {
         stranded_presume(replica);
     }
 }

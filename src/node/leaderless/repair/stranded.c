@@ -261,7 +261,7 @@ static void choose_delivery(struct stranded_list *list, struct delivery *next)
 void stranded_turn(struct leaderless_shards *shards)
 {
     struct stranded *stranded = &shards->stranded;
-    if (stranded->origin_count == 0 || shards->ctx->now_ms < stranded->turn_at_ms) {
+    if (stranded->list_count == 0 || shards->ctx->now_ms < stranded->turn_at_ms) {
         return;
     }
     struct delivery next = {0};
@@ -288,5 +288,5 @@ uint64_t stranded_deadline(const struct leaderless_shards *shards)
 {
     /* Watching needs no timer: a node with replicas wakes for its signs of life. */
     const struct stranded *stranded = &shards->stranded;
-    return stranded->origin_count > 0 && stranded->is_sending ? stranded->turn_at_ms : UINT64_MAX;
+    return stranded->list_count > 0 && stranded->is_sending ? stranded->turn_at_ms : UINT64_MAX;
 }

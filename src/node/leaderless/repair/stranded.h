@@ -28,7 +28,7 @@
 
 /* The node's part; all zero at first. */
 struct stranded {
-    size_t origin_count; /* Of all replicas here. */
+    size_t list_count; /* Of all replicas here. */
     size_t lists_size;
     uint64_t turn_at_ms;
     uint64_t request_count;

@@ -156,7 +156,7 @@ static struct stranded_list *find_or_add_list(struct leaderless_replica *replica
     list->replica = replica;
     list->origin = origin;
     list_append(&replica->stranded, &list->link);
-    replica->shards->stranded.origin_count++;
+    replica->shards->stranded.list_count++;
     return list;
 }
 
@@ -164,7 +164,7 @@ static void free_list(struct stranded_list *list)
 {
     set_peers(list, &(struct holders){0});
     trim_items(list, list->offset + buf_size(&list->items));
-    list->replica->shards->stranded.origin_count--;
+    list->replica->shards->stranded.list_count--;
     list_remove(&list->link);
     heap_free(list);
 }

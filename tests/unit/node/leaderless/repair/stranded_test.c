@@ -102,7 +102,7 @@ TEST(each_stranded_write_is_sent_once_and_no_vector_advances)
     EXPECT(state_at(2)->sent_count == 3 && state_at(3)->sent_count == 0);
     for (node_id at = 2; at <= 3; at++) {
         EXPECT(state_at(at)->scanned_count == 0);
-        EXPECT(state_at(at)->origin_count == 0 && state_at(at)->lists_size == 0);
+        EXPECT(state_at(at)->list_count == 0 && state_at(at)->lists_size == 0);
     }
     loose_close();
 }
@@ -113,7 +113,7 @@ TEST(nothing_is_sent_when_the_stream_follows)
     strand(OP_SET, "k", "new");
     loose_cut_off(1, false);
     root_run_for(&world, 3000);
-    EXPECT(loose_agrees() && state_at(2)->sent_count == 0 && state_at(2)->origin_count == 0);
+    EXPECT(loose_agrees() && state_at(2)->sent_count == 0 && state_at(2)->list_count == 0);
     loose_close();
 }
 
@@ -153,7 +153,7 @@ TEST(a_restart_scans_only_if_the_log_may_lack_a_stranded_write)
         EXPECT(state_at(2)->scanned_count == (ROWS[i].scans ? OLD_KEYS + 1 : 0));
         empty_log(2);
         restart(2);
-        EXPECT((state_at(2)->origin_count == 0) == (ROWS[i].version == 0));
+        EXPECT((state_at(2)->list_count == 0) == (ROWS[i].version == 0));
         loose_close();
     }
 }
