@@ -207,12 +207,26 @@ static void finish(struct feed *feed, struct bytes error)
     feed->done(feed, error);
 }
 
+/* Whether a reshard has removed the shard at hand since follow_map. */
+static bool is_shard_removed(const struct feed *feed)
+{
+    const struct node_context *ctx = feed->front->node->ctx;
+    return node_keyspace(ctx, feed->keyspace) != NULL &&
+           cluster_map_shard(node_map(ctx), feed->places[feed->at].group) == NULL;
+}
+
 /* A shard's answer. False: it ended the feed. */
 static bool take_answer(struct feed *feed)
 {
     struct change_page page;
     struct bytes error;
     if (!change_page_read(buf_bytes(&feed->answer), &page, &error)) {
+        if (is_shard_removed(feed)) {
+            feed->asks_leader = false;
+            feed->at = 0;
+            follow_map(feed);
+            return true;
+        }
         if (!feed->asks_leader && !feed->is_confirming) {
             feed->asks_leader = true; /* Which may make it wait, and so it is no loop. */
             return true;

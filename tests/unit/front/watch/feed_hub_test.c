@@ -1,4 +1,5 @@
 /* front/watch/feed_hub: a feed that waits is woken, also when its first look came too early. */
+#include "db/reply.h"
 #include "front/watch/feed.h"
 #include "harness/cluster_maps.h"
 #include "harness/test.h"
@@ -69,4 +70,30 @@ TEST(a_feed_whose_replica_was_behind_the_hub_looks_again)
     bench_free(bench);
 }
 
-TEST_MAIN(CASE(a_feed_whose_replica_was_behind_the_hub_looks_again))
+TEST(a_shard_that_is_merged_away_while_it_is_asked_is_a_gap_and_no_error)
+{
+    struct bench *bench = bench_new(SESSION_RESP);
+    bench->node.map = heap_alloc(sizeof *bench->node.map);
+    maps_init(bench->node.map, 3, 0, 2, 3);
+    bool is_done = false;
+    struct feed feed = {.front = &bench->front,
+                        .keyspace = bench->node.map->shards[0].keyspace,
+                        .count_max = 10,
+                        .done = on_done,
+                        .owner = &is_done};
+    EXPECT(feed_init(&feed, bytes_of_text(""), bytes_of_text("")));
+    feed_go(&feed);
+    EXPECT(answer(bench, false, 5, true));
+    bench->node.map->shard_count = 1;
+    struct buf refusal = {0};
+    reply_error(&refusal, "TRYAGAIN", "the shard has gone");
+    fake_answer(&bench->node, 1, &refusal);
+    buf_deinit(&refusal);
+    EXPECT(answer(bench, false, 5, false));
+    EXPECT(is_done && feed.has_missed && feed.found_count == 1 && feed.place_count == 1);
+    feed_deinit(&feed);
+    bench_free(bench);
+}
+
+TEST_MAIN(CASE(a_shard_that_is_merged_away_while_it_is_asked_is_a_gap_and_no_error),
+          CASE(a_feed_whose_replica_was_behind_the_hub_looks_again))
