@@ -637,6 +637,21 @@ static bool make_scenario(struct sim_options *out, uint64_t seed)
     return true;
 }
 
+/* Scenarios and short runs leave many classes of faults near the share of seeds that coverage.h
+ * requires. So one seed in eight has every class except disk damage. */
+static void add_missing_faults(struct sim_options *out)
+{
+    if (out->seed % 8 != 6) {
+        return;
+    }
+    const uint64_t interval_us = out->duration_us / 3;
+    for (size_t i = 0; i < FAULT_ROT; i++) {
+        if (out->fault_interval_us[i] == 0 || out->fault_interval_us[i] > interval_us) {
+            out->fault_interval_us[i] = interval_us;
+        }
+    }
+}
+
 /* A feed keeps one request for each shard waiting all the time. */
 static void make_room_for_feeds(struct sim_options *out)
 {
@@ -706,6 +721,7 @@ void sim_options_draw(struct sim_options *out, uint64_t seed)
     draw_functions_and_mover(out, seed);
     draw_crossers(out, seed);
     draw_command_memory(out, seed);
+    add_missing_faults(out);
     make_room_for_feeds(out);
     /* Of hundreds of appends that overtake each other nearly all are refused, and each refusal
      * brings as many again (seed 6300676). Connections keep the order; who has none, has few under
