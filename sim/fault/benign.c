@@ -76,6 +76,9 @@ static void begin(struct world *world, enum benign_fault fault, struct prng *prn
         return;
     case BENIGN_CUT: cut_link(world, from, to, prng); return;
     case BENIGN_RESTART:
+        if (world->hosts[from].node == NULL) {
+            return; /* It has not joined yet, or was removed. */
+        }
         faults_stop(&world->hosts[from], SECOND / 5);
         benign_keep_calm(world, RESTART_US);
         world->benign.excused = from;

@@ -54,6 +54,7 @@ void fault_clock(struct world *world)
     } else {
         clock->wall_offset_ms += step_ms;
     }
+    canaries_note_clock_step(world);
 }
 
 void fault_clock_end(struct world *world, uint64_t node)

@@ -1,5 +1,6 @@
 #include "sim/workload/canary.h"
 
+#include "db/machine/machine.h"
 #include "sim/world/world.h"
 
 #include <stdio.h>
@@ -21,6 +22,9 @@ static bool is_excused(const struct world *world, node_id id)
 static bool is_error(const struct actor *actor, const struct resp_reply *reply)
 {
     struct world *world = actor->world;
+    if (world->canaries.ids_may_expire && resp_is_error(reply, "REQIDEXPIRED ")) {
+        return true;
+    }
     if (reply->kind == RESP_ERROR && !is_excused(world, actor->connection.host) &&
         world->phase == PHASE_FIRE) {
         violation_report(&world->violation, "avoidable", "%s %u on node %u was answered %.*s",
@@ -45,8 +49,8 @@ static void count(struct actor *actor)
     char key[48];
     (void)snprintf(key, sizeof key, "canary:%u:%u:%u", actor->number, counter->generation,
                    counter->key);
-    const uint64_t wall_ms =
-        sim_clock_wall_ms(&world->hosts[actor->connection.host].clock, &actor->prng, world->now_us);
+    /* True time: an id from a node's wrong clock would rightly be refused. */
+    const uint64_t wall_ms = SIM_WALL_BASE_MS + world->now_us / MILLISECOND;
     actor_say(actor, "INCR %s", key);
     actor_say(actor, "Q.WITH REQID %llu-canary%u-%u INCR %s", (unsigned long long)wall_ms,
               actor->number, ++counter->last_id, key);
@@ -197,4 +201,16 @@ void canaries_init(struct world *world)
         actors_add(world, &WATCHER, 0, seconds);
         actors_add(world, &READER, 0, seconds / 4);
     }
+}
+
+void canaries_note_clock_step(struct world *world)
+{
+    const int64_t far_ms = ID_AHEAD_MS / 2;
+    size_t wrong_count = 0;
+    for (node_id id = 1; id <= world->options.node_count; id++) {
+        const struct sim_clock *clock = &world->hosts[id].clock;
+        const int64_t off_ms = clock->wall_offset_ms + clock->wall_hour_ms;
+        wrong_count += off_ms > far_ms || off_ms < -far_ms;
+    }
+    world->canaries.ids_may_expire |= wrong_count > 1;
 }

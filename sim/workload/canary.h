@@ -37,8 +37,11 @@ struct canaries {
     uint64_t entry_due_us;               /* When a counter is to feed the reader; 0 = never. */
     uint64_t entry_added_us;             /* When the last XADD was answered. */
     node_id popper_host;
+    bool ids_may_expire; /* Several clocks have been far off at once, and so may cluster time. */
 };
 
 void canaries_init(struct world *world);
+/* Call after a wall clock has stepped. One wrong clock excuses no error. */
+void canaries_note_clock_step(struct world *world);
 
 #endif

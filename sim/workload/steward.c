@@ -84,6 +84,9 @@ static bool draw_replication(struct world *world,
                              struct cluster_command *out)
 {
     keyspace_draw_alter(&world->prng, map, out);
+    if (world->options.benign == BENIGN_LINKS && out->keyspace.replication < 3) {
+        out->keyspace.replication = 3; /* With fewer, isolating one node takes a majority away. */
+    }
     /* The order within a shard holds with either setting, and while it changes. */
     out->keyspace.is_fully_ordered = world->options.pipeliner_count > 0 &&
                                      map->cluster_version >= CLUSTER_VERSION_2 &&
