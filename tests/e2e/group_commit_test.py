@@ -205,7 +205,7 @@ def versions():
 def rights():
     with crowd(4) as clients:
         equal(clients[0].ok("ACL", "SETUSER", "narrow", "on", ">a-long-password",
-                              "~{a}*", "~{b}*", "+@all"), "OK")
+                            "~{a}*", "~{b}*", "+@all"), "OK")
         equal(clients[1].ok("AUTH", "narrow", "a-long-password"), "OK")
         replies = together(clients,
                            [script("return redis.call('INCR', '{c}secret')", "{a}rights")] * 4)
