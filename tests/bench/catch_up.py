@@ -12,7 +12,8 @@ cluster, while clients overwrite random keys at a third of the link's rate:
   restore    the keyspace is backed up, and restored under another name
   large      SETs of 16 MiB, in a cluster of its own with 100 Mbit/s, 30 ms and --memory 1G
 
-Prints a Markdown row for each result as it comes. Exits with 1 if a target is missed.
+Prints a Markdown row for each result as it comes. Exits with 1 if a target is missed. If an event
+loop waits for a CPU for more than half of the time, the run measures the machine and not the link.
 """
 import argparse
 import concurrent.futures
@@ -21,6 +22,7 @@ import os
 import pathlib
 import re
 import shutil
+import statistics
 import sys
 import threading
 import time
@@ -65,13 +67,15 @@ def disk_usage(directory):
 
 
 class Usage(threading.Thread):
-    """Within `with`: each node's peak resident memory and disk, and the CPU time of all nodes."""
+    """Within `with`: each node's peak resident memory and disk, the CPU time of all nodes, and how
+    busy the machine was."""
 
     def __init__(self, cluster):
         super().__init__(daemon=True)
         self.cluster = cluster
         self.memory, self.disk, self.ticks = {}, {}, {}
         self.ticks_before = 0
+        self.loads, self.waits_ns = [], {}
         self.ended = threading.Event()
 
     def __enter__(self):
@@ -92,10 +96,13 @@ class Usage(threading.Thread):
             self.sample()
 
     def sample(self):
+        self.loads.append(os.getloadavg()[0])
         for node in self.cluster.running():
             proc = pathlib.Path(f"/proc/{self.cluster.processes[node].pid}")
             with contextlib.suppress(OSError):
                 self.ticks[proc] = sum(map(int, (proc / "stat").read_text().split()[13:15]))
+                waited_ns = int((proc / "schedstat").read_text().split()[1])
+                self.waits_ns.setdefault(proc, []).append(waited_ns)
                 for kib in re.findall(r"VmHWM:\s*(\d+)", (proc / "status").read_text()):
                     self.memory[node] = max(self.memory.get(node, 0), int(kib) * 1024)
             used = disk_usage(self.cluster.data_directory(node))
@@ -103,6 +110,10 @@ class Usage(threading.Thread):
 
     def cpu_s(self):
         return (sum(self.ticks.values()) - self.ticks_before) / os.sysconf("SC_CLK_TCK")
+
+    def cpu_wait_s(self):
+        """The most time that one event loop was ready to run without getting a CPU."""
+        return max(waits[-1] - waits[0] for waits in self.waits_ns.values()) / 1e9
 
 
 class Scenarios:
@@ -126,6 +137,8 @@ class Scenarios:
             receiver = getattr(self, name)(writes)
         took_s = time.monotonic() - began
         table.row("duration; CPU of all nodes", f"{took_s:.0f} s; {usage.cpu_s():.1f} s", "ends")
+        table.row("load average; an event loop's wait for a CPU",
+                  f"{statistics.mean(usage.loads):.1f}; {usage.cpu_wait_s() / took_s:.0%}")
         table.none_of("unplanned elections", cluster.unplanned_elections() - elections)
         if name != "load":
             table.none_of("client errors", writes.errors)
