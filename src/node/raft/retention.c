@@ -50,14 +50,12 @@ static uint64_t size_after(const struct replica *replica, raft_index index)
     return wal_history_size_after(replica->ctx->wal, replica->group, index);
 }
 
-/* The retained bytes that the group's refills need. Gives up those that need more than `room`, or
- * whose log is lost. */
+/* The retained bytes that the group's refills need. Gives up those that need more than `room`. */
 static uint64_t size_for_refills(struct replica *replica, uint64_t room)
 {
     const struct raft *raft = &replica->raft;
     uint64_t most = size_after(replica, snapshot_log_needed_after(replica));
-    if (most > room ||
-        (log_sender_serves(replica) && snapshot_send_index(replica) < raft_history_start(raft))) {
+    if (most > room) {
         snapshot_give_up(replica);
         most = 0;
     }

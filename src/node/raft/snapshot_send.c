@@ -11,9 +11,11 @@
 #include "base/mark.h"
 #include "base/os/heap.h"
 #include "base/os/log.h"
+#include "core/raft/history.h"
 #include "node/context/context.h"
 #include "node/links/peers.h"
 #include "node/raft/disk_space.h"
+#include "node/raft/log_sender.h"
 #include "node/raft/snapshot_private.h"
 #include "node/raft/snapshot_stream.h"
 
@@ -397,6 +399,17 @@ static bool is_wanted(const struct snapshot_sender *sender)
            raft_configuration_has_member(&raft->configuration, stream->to);
 }
 
+/* Without the leader's entries after the snapshot, the receiver would need another one at once. */
+static bool has_lost_log(const struct snapshot_stream *stream)
+{
+    struct replica *replica = stream->replica;
+    if (replica->raft.role != RAFT_LEADER || !log_sender_serves(replica)) {
+        return false;
+    }
+    log_sender_refresh(replica);
+    return stream->header.index < raft_history_start(&replica->raft);
+}
+
 static bool is_unanswered(const struct snapshot_sender *sender)
 {
     const struct snapshot_stream *stream = &sender->stream;
@@ -425,6 +438,10 @@ static void tick(struct snapshot_sender *sender)
     if (is_unanswered(sender)) {
         peer->raft->stream_after_ms = groups->ctx->now_ms + OTHERS_FIRST_MS;
         fail(sender, SNAPSHOT_FAILURE_SILENCE);
+        return;
+    }
+    if (has_lost_log(stream)) {
+        fail(sender, SNAPSHOT_FAILURE_READ);
         return;
     }
     const int err = snapshot_stream_tick(stream);

@@ -214,17 +214,39 @@ static void start_stalled_snapshot(void)
     world_cut(&world, rig.away, rig.leader, true);
 }
 
-TEST(a_snapshot_ends_when_the_log_after_it_is_lost)
+/* Returns the failure that is reported. */
+static enum snapshot_failure lose_log_after_snapshot(bool is_all_lost)
 {
     start_stalled_snapshot();
     const struct replica *leader = replica_at(rig.leader);
     const raft_index index = snapshot_send_index(leader);
     write_values(MISSED / 2);
     REQUIRE(snapshot_send_index(leader) == index);
-    wal_history_discard(leader->ctx->wal, GROUP_FIRST, index + 1);
+    if (is_all_lost) {
+        run_for(500);
+        wal_history_trim(leader->ctx->wal, 0);
+    } else {
+        wal_history_discard(leader->ctx->wal, GROUP_FIRST, index + 1);
+    }
     run_for(500);
-    EXPECT(snapshot_send_index(leader) > index);
+    REQUIRE(snapshot_send_index(leader) > index);
+    const struct transfer_record *record = transfer_find(leader->groups, GROUP_FIRST, rig.away);
+    REQUIRE(record != NULL);
+    const enum snapshot_failure failure = record->transfer.failure;
+    world_cut(&world, rig.away, rig.leader, false);
+    REQUIRE(catches_up());
     world_close(&world);
+    return failure;
+}
+
+TEST(a_snapshot_ends_when_the_log_after_it_is_lost)
+{
+    EXPECT(lose_log_after_snapshot(false) == SNAPSHOT_FAILURE_READ);
+}
+
+TEST(a_snapshot_ends_when_no_log_is_retained_any_more)
+{
+    EXPECT(lose_log_after_snapshot(true) == SNAPSHOT_FAILURE_READ);
 }
 
 TEST(a_failed_offer_leaves_the_log_that_another_sender_needs)
@@ -262,6 +284,7 @@ TEST_MAIN(CASE(a_follower_gets_what_it_missed_once_and_the_disk_is_then_given_ba
           CASE(a_read_error_that_passes_costs_no_snapshot),
           CASE(the_retained_log_counts_as_space_for_an_incoming_snapshot),
           CASE(a_snapshot_ends_when_the_log_after_it_is_lost),
+          CASE(a_snapshot_ends_when_no_log_is_retained_any_more),
           CASE(a_failed_offer_leaves_the_log_that_another_sender_needs),
           CASE(the_retained_log_is_deleted_gradually_unless_the_disk_needs_its_space),
           CASE(the_log_for_an_absent_member_follows_the_data_and_the_free_space),
