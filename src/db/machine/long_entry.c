@@ -6,6 +6,7 @@
 #include "base/os/fiber.h"
 #include "base/os/heap.h"
 #include "base/os/pages.h"
+#include "db/collection/rows.h"
 #include "db/machine/notify.h"
 
 /* A slice spills this much, or this part of the limit. */
@@ -185,4 +186,16 @@ void long_entry_cancel(struct long_entry *run)
     Q_CHECK(run->machine == NULL);
     (void)notifications_take(machine); /* They are discarded. */
     end(run, machine);
+}
+
+int machine_recover(struct machine *machine,
+                    struct engine *engine,
+                    group_id group,
+                    struct machine_shared *shared)
+{
+    const int err = machine_init_with(machine, engine, group, shared);
+    if (err == Q_OK) {
+        collection_recover_spill(machine);
+    }
+    return err;
 }

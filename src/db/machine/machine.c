@@ -112,18 +112,6 @@ int machine_init_with(struct machine *machine,
     return load(machine);
 }
 
-int machine_recover(struct machine *machine,
-                    struct engine *engine,
-                    group_id group,
-                    struct machine_shared *shared)
-{
-    const int err = machine_init_with(machine, engine, group, shared);
-    if (err == Q_OK) {
-        collection_recover_spill(machine);
-    }
-    return err;
-}
-
 int machine_init(struct machine *machine, struct engine *engine, group_id group)
 {
     struct bytes *args = pages_new(REQUEST_ARGS_MAX * sizeof *args);

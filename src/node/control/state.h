@@ -43,6 +43,7 @@ struct control_peer {
     struct health_peer health;
     uint64_t invite_at_ms;    /* Of a reserved seat: when its address is asked next. */
     uint32_t refill_grace_ms; /* See rebalance/refill_grace.h. */
+    bool is_refilled;         /* Set only during refill_grace_update. */
 };
 
 struct control {

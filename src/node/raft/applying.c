@@ -10,7 +10,6 @@
 
 #define APPLY_LARGE  ((size_t)16 * 1024) /* That takes longer than sending what waits. */
 #define APPLY_MS_MAX 10                  /* Of one batch, and one entry more. */
-#define NOTICE_MS    500                 /* Between two announcements of a long entry. */
 
 static bool is_large(const struct replica *replica, raft_index first, raft_index last)
 {
@@ -112,10 +111,7 @@ static int apply_long(struct replica *replica, raft_index index, const struct ra
                    ? Q_EAGAIN
                    : machine_apply(&replica->machine, index, entry, &groups->replies);
     }
-    if (suspended == NULL) {
-        groups->long_entry_notice_ms = groups->ctx->now_ms + NOTICE_MS;
-    } else if (groups->ctx->now_ms >= groups->long_entry_notice_ms) {
-        groups->long_entry_notice_ms = groups->ctx->now_ms + NOTICE_MS;
+    if (suspended != NULL) {
         busy_announce(groups);
     }
     return long_entry_apply(groups->long_entry, &replica->machine, entry, &groups->replies);
@@ -170,7 +166,6 @@ static bool apply_entries(struct replica *replica, raft_index first, raft_index 
         }
         const size_t start = buf_size(&groups->replies);
         const hlc_time time_before = replica->machine.meta.shard_time;
-        replica->machine.notifications = groups->change_memory.notifications;
         replica->machine.placed = keys[(i - first) % PREFETCH_REQUESTS_MAX];
         const int err = is_long ? apply_long(replica, i, &entry)
                                 : machine_apply(&replica->machine, i, &entry, &groups->replies);
@@ -179,6 +174,9 @@ static bool apply_entries(struct replica *replica, raft_index first, raft_index 
             return stop_at(replica, i, &entry, err);
         }
         changes_note(replica, i);
+        if (is_long) {
+            replica->machine.notifications = groups->change_memory.notifications;
+        }
         const struct bytes replies = buf_bytes(&groups->replies);
         outcomes_note(replica, i, &entry, time_before,
                       bytes_of(replies.data + start, replies.size - start));
@@ -236,6 +234,7 @@ void replica_apply(struct replica *replica, raft_index first, raft_index last)
         raft_batches_send(groups); /* What waits there must not wait for this. */
     }
     machine_borrow(&replica->machine, &groups->ctx->machine_scratch);
+    replica->machine.notifications = groups->change_memory.notifications;
     const bool is_applied = apply_entries(replica, first, last);
     replica->machine.notifications = NULL;
     if (!is_applied) {

@@ -7,7 +7,8 @@
 
 /* For so long after a node was busy, the work that has queued up behind it may still be under way.
  */
-#define AFTERMATH_MS 2000
+#define AFTERMATH_MS      2000
+#define ANNOUNCE_EVERY_MS 500
 /* The sender still sends its Raft messages, so only requests get more time. */
 #define FLAG_LOOP_RUNS 1
 
@@ -30,6 +31,10 @@ void busy_note_own(struct node_context *ctx)
 void busy_announce(struct groups *groups)
 {
     struct node_context *ctx = groups->ctx;
+    if (ctx->now_ms < groups->announce_at_ms) {
+        return;
+    }
+    groups->announce_at_ms = ctx->now_ms + ANNOUNCE_EVERY_MS;
     const bool has_flags = node_has_version(ctx, CLUSTER_VERSION_4);
     busy_note_own(ctx);
     for (size_t i = 0; i < links_peer_count(groups->links) && groups_take_part(groups); i++) {

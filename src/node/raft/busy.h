@@ -17,7 +17,8 @@
 bool node_write_busy(const struct groups *groups, node_id to, struct buf *out);
 /* Right after a long piece of work. */
 void busy_note_own(struct node_context *ctx);
-/* While long scripts run: gives the requests that wait for them more time, on all nodes. */
+/* Call it for each slice of a long script or entry: gives the waiting requests more time, on all
+ * nodes. It sends at most twice a second. */
 void busy_announce(struct groups *groups);
 /* Before the first turn after BUSY was sent. */
 void node_was_busy(struct groups *groups);

@@ -60,7 +60,7 @@ struct groups {
     struct log_sender *log_sender; /* Owned. */
     struct memory_limits memory_limits;
     struct long_entry *long_entry; /* Owned; NULL until an entry needs it. */
-    uint64_t long_entry_notice_ms; /* When the peers are next told that it goes on. */
+    uint64_t announce_at_ms;       /* busy_announce sends nothing before. */
     struct list lives;             /* Peers that quiet replicas monitor. */
     uint64_t lives_at_ms;          /* When `lives` is checked next. */
     uint64_t was_busy_at_ms;       /* When the event loop last resumed after a stall. */

@@ -218,7 +218,7 @@ static void withdraw(struct snapshot_sender *sender)
     struct groups *groups = sender->stream.replica->groups;
     const struct snapshot_transfer attempt = snapshot_stream_transfer(&sender->stream);
     const struct transfer_record *record = transfer_find(groups, attempt.group, attempt.to);
-    if (record != NULL && record->transfer.from == attempt.from && record->transfer.index > 0) {
+    if (record != NULL && record->transfer.index > 0) {
         (void)transfer_fail(groups, &attempt, SNAPSHOT_FAILURE_NONE);
     }
     finish(sender, 0);

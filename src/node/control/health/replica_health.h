@@ -7,7 +7,8 @@
  *
  * Reports go to every peer that supports cluster version 4, finalized or not, because a rolling
  * upgrade needs them. A node of an older release sends none, and only the others' reports judge it.
- * Leaderless requests avoid replicas that are catching up. No guarantee depends on any of this.
+ * Leaderless requests avoid replicas that are catching up, and the planner waits longer for a
+ * refill that has made progress (rebalance/refill_grace.h). No guarantee depends on any of this.
  */
 #ifndef Q_NODE_CONTROL_HEALTH_REPLICA_HEALTH_H
 #define Q_NODE_CONTROL_HEALTH_REPLICA_HEALTH_H

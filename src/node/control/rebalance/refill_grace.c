@@ -21,21 +21,18 @@ static uint32_t grace_of(const struct replica_health *health, uint32_t previous_
     return ms < previous_ms ? previous_ms : ms < GRACE_MS_MAX ? (uint32_t)ms : GRACE_MS_MAX;
 }
 
-static void update_peer(const struct control *control, struct peer *peer)
+static void update_new_replicas(const struct control *control, const struct cluster_shard *shard)
 {
-    const struct cluster_map *map = control->ctx->view.map;
-    uint32_t grace_ms = peer->control->refill_grace_ms;
-    bool is_refilled = false;
-    for (size_t i = 0; i < map->shard_count; i++) {
-        const struct cluster_shard *shard = &map->shards[i];
-        if (cluster_members_have(&shard->target, peer->id) &&
-            !cluster_members_have(&shard->replicas, peer->id)) {
-            const struct replica_health health = node_replica_health(control, shard, peer->id);
-            grace_ms = grace_of(&health, grace_ms);
-            is_refilled = true;
+    for (size_t i = 0; i < shard->target.count; i++) {
+        const node_id id = shard->target.nodes[i];
+        struct peer *peer =
+            cluster_members_have(&shard->replicas, id) ? NULL : links_peer(control->links, id);
+        if (peer != NULL) {
+            const struct replica_health health = node_replica_health(control, shard, id);
+            peer->control->refill_grace_ms = grace_of(&health, peer->control->refill_grace_ms);
+            peer->control->is_refilled = true;
         }
     }
-    peer->control->refill_grace_ms = is_refilled ? grace_ms : 0;
 }
 
 void refill_grace_update(struct control *control)
@@ -45,14 +42,12 @@ void refill_grace_update(struct control *control)
         return;
     }
     control->rebalance->grace_update_at_ms = ctx->now_ms + UPDATE_EVERY_MS;
-    bool is_moving = false;
-    for (size_t i = 0; i < ctx->view.map->shard_count && !is_moving; i++) {
-        is_moving = cluster_shard_is_moving(&ctx->view.map->shards[i]);
+    for (size_t i = 0; i < ctx->view.map->shard_count; i++) {
+        update_new_replicas(control, &ctx->view.map->shards[i]);
     }
     for (size_t i = 0; i < links_peer_count(control->links); i++) {
-        struct peer *peer = links_peer_at(control->links, i);
-        if (is_moving || peer->control->refill_grace_ms > 0) {
-            update_peer(control, peer);
-        }
+        struct control_peer *peer = links_peer_at(control->links, i)->control;
+        peer->refill_grace_ms = peer->is_refilled ? peer->refill_grace_ms : 0;
+        peer->is_refilled = false;
     }
 }

@@ -21,7 +21,6 @@ struct long_scripts {
     uint64_t slice_count;
     uint64_t slice_at_ms;    /* When the next slice is due. */
     uint64_t slice_ended_ms; /* Of the last one. */
-    uint64_t notice_at_ms;   /* When the peers are next told to give requests more time. */
 };
 
 /* The direct run of a request, which was interrupted. */

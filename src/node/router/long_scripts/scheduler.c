@@ -19,7 +19,6 @@
 /* A slice is as long as the node's other work since the last one, within these bounds. */
 #define SLICE_MS_MIN 2
 #define SLICE_MS_MAX 20
-#define NOTICE_MS    500
 /* So many scripts are under way at once. All but one hold 1 / MEMORY_SHARE of the limit at most. */
 #define FIBERS_MAX   4
 #define MEMORY_SHARE 16
@@ -288,10 +287,7 @@ void long_scripts_turn(struct router *router)
         return;
     }
     const uint64_t now_ms = read_clock(router);
-    if (now_ms >= scripts->notice_at_ms) {
-        scripts->notice_at_ms = now_ms + NOTICE_MS;
-        busy_announce(router->groups);
-    }
+    busy_announce(router->groups);
     const struct long_script *chosen = choose(scripts);
     /* Answering a request may append scripts, but removes none. */
     for (struct list *link = scripts->all.next; link != &scripts->all;) {
