@@ -151,6 +151,12 @@ static void snapshot_installed(void *owner, struct replica *replica, raft_index 
     requests_jumped(node->router, replica, index);
 }
 
+static void snapshot_missed(void *owner, uint64_t stream_id, const struct engine_miss *miss)
+{
+    struct node *node = owner;
+    fetching_for_snapshot(node->router, stream_id, miss);
+}
+
 struct groups_events node_groups_events(struct node *node)
 {
     return (struct groups_events){
@@ -171,5 +177,6 @@ struct groups_events node_groups_events(struct node *node)
         .role_changed = role_changed,
         .replica_fenced = replica_fenced,
         .snapshot_installed = snapshot_installed,
+        .snapshot_missed = snapshot_missed,
     };
 }

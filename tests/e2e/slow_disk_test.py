@@ -2,10 +2,12 @@
 # takes: 5 s
 """Reads that miss every cache of a node whose disk is slow: other threads wait for it."""
 import pathlib
+import random
 import re
+import time
 
-from harness import (QUORATE, Error, Resp, Serve, case, encode, equal, expect, http_get, main, run,
-                     wait_until)
+from harness import (QUORATE, Error, Resp, Serve, case, encode, equal, expect, http_get, main, note,
+                     run, wait_until)
 
 SHIM = pathlib.Path(__file__).resolve().parent.parent / "bench" / "preload" / "slow_disk.c"
 COUNT = 2000
@@ -23,6 +25,16 @@ def ask(client, commands):
     replies = [client.read() for _ in commands]
     equal([reply for reply in replies if isinstance(reply, Error)], [])
     return replies
+
+
+def restart_with_slow_disk(nodes, **options):
+    library, switch = nodes.directory / "slow_disk.so", nodes.directory / "slow"
+    code, _, err = run(["cc", "-shared", "-fPIC", "-o", library, SHIM])
+    equal(code, 0, err)
+    nodes.processes[1].stop()
+    nodes.start(1, env={"LD_PRELOAD": str(library), "SLOW_DISK_FILE": str(switch)}, **options)
+    nodes.wait_ready([1])
+    switch.touch()
 
 
 def fill(client):
@@ -49,9 +61,6 @@ READS = [[("GET", "key1")],
 @case("every kind of read waits in other threads, and gets the reply of a warm node")
 def reads():
     with Serve(1, ["--shards", 1, "--memory", "80M", "--table-memory", "2M"]) as nodes:
-        library, switch = nodes.directory / "slow_disk.so", nodes.directory / "slow"
-        code, _, err = run(["cc", "-shared", "-fPIC", "-o", library, SHIM])
-        equal(code, 0, err)
         nodes.start_all()
         create = [QUORATE, "keyspace", "create", "loose", "--engine", "leaderless", "--rf", 1,
                   "--shards", 1, "--number", 1, "--http", f"127.0.0.1:{nodes.http(1)}"]
@@ -63,10 +72,7 @@ def reads():
             for first in range(0, 400, 20):
                 ask(client, [("SELECT", 1),
                              *(("SET", f"key{first + n}", LARGE) for n in range(20))])
-        nodes.processes[1].stop()
-        nodes.start(1, env={"LD_PRELOAD": str(library), "SLOW_DISK_FILE": str(switch)})
-        nodes.wait_ready()
-        switch.touch()
+        restart_with_slow_disk(nodes)
         with Resp(nodes.resp(1)) as client:
             cold = iter(range(1000, COUNT))
             wait_until(lambda: client.command("GET", f"key{next(cold)}") and fetches(nodes) > 0, 60,
@@ -88,6 +94,38 @@ def reads():
             equal(ask(client, [("SELECT", 1), *(("GET", f"key{n}") for n in range(20))])[1:],
                   [LARGE] * 20)
             expect(fetches(nodes) > before, "the keys of a leaderless keyspace are not fetched")
+
+
+@case("a snapshot is read in other threads, also with values larger than the cache", long_only=True)
+def snapshot():
+    values = {f"key{n}": random.randbytes(1000 if n > 2 else 10**6) for n in range(8000)}
+    with Serve(2, ["--shards", 1, "--memory", "80M", "--log-keep-bytes", "256K",
+                   "--wal-segment-size", "1M", "--checksum-every-ms", 0]) as nodes:
+        first = f"127.0.0.1:{nodes.peer(1)}"
+        nodes.start(1, cluster=first, replication=1)
+        nodes.wait_ready([1])
+        with Resp(nodes.resp(1)) as client:
+            ask(client, [("SET", *pair) for pair in values.items()])
+        restart_with_slow_disk(nodes, cluster=first, replication=1)
+        receiver, waits = nodes.start(2, cluster=None, join=first), []
+        wait_until(lambda: "is normal" in receiver.stderr(), 60, "node 2 has joined")
+        code, _, err = run([QUORATE, "keyspace", "alter", "default", "--rf", 2,
+                            "--http", f"127.0.0.1:{nodes.http(2)}"])
+        equal(code, 0, err)
+        started = time.monotonic()
+        with Resp(nodes.resp(1)) as client:
+            def is_installed():
+                began = time.monotonic()
+                client.ok("PING")
+                waits.append(time.monotonic() - began)
+                return "snapshot_installed group=1" in receiver.stderr()
+            wait_until(is_installed, 120, "the snapshot is installed")
+        note(f"{time.monotonic() - started:.0f} s; the longest PING took {max(waits):.2f} s")
+        expect(fetches(nodes) > 20, "the snapshot was read in the event loop")
+        nodes.wait_ready()
+        with Resp(nodes.resp(2)) as client:
+            copies = ask(client, [("GET", key, "LEVEL", "local") for key in values])
+        expect(copies == list(values.values()), "the receiver has other values")
 
 
 if __name__ == "__main__":

@@ -6,6 +6,7 @@
 #include "core/raft/raft.h"
 
 struct buf;
+struct engine_miss;
 struct replica;
 struct route;
 
@@ -50,6 +51,9 @@ struct groups_events {
     void (*replica_fenced)(void *owner, struct replica *replica);
     /* The replica's state is now that of a snapshot at `index`. */
     void (*snapshot_installed)(void *owner, struct replica *replica, raft_index index);
+    /* An outgoing snapshot waits for the disk. The handler has the block fetched, and then calls
+     * snapshot_send_fetched. */
+    void (*snapshot_missed)(void *owner, uint64_t stream_id, const struct engine_miss *miss);
 };
 
 #endif

@@ -454,6 +454,15 @@ static void tick(struct snapshot_sender *sender)
     }
 }
 
+void snapshot_send_fetched(struct groups *groups, uint64_t stream_id)
+{
+    for (struct list *at = groups->streams.next; at != &groups->streams; at = at->next) {
+        if (sender_at(at)->stream.header.id == stream_id) {
+            sender_at(at)->stream.is_fetching = false;
+        }
+    }
+}
+
 void snapshot_send_tick(struct groups *groups)
 {
     struct list *next = NULL;

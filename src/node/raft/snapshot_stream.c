@@ -154,7 +154,7 @@ static void send_chunk(struct snapshot_stream *stream, const struct snapshot_dat
     }
 }
 
-/* When the next chunk is to be read; UINT64_MAX = not before a reply. */
+/* When the next chunk is to be read; UINT64_MAX = not before a reply or a fetch. */
 static uint64_t chunk_due_ms(const struct snapshot_stream *stream)
 {
     const struct source_position *head = source_head(&stream->source);
@@ -163,7 +163,8 @@ static uint64_t chunk_due_ms(const struct snapshot_stream *stream)
         prefers_control(stream) ? CONTROL_WINDOW_SIZE : stream->window_size;
     const bool is_open = head->sequence - stream->header.acked < stream->window_count &&
                          flight_size < window_size && flight_size < stream->room;
-    if (source_is_at_end(&stream->source) || (stream->phase != STREAM_MEASURING && !is_open)) {
+    if (stream->is_fetching || source_is_at_end(&stream->source) ||
+        (stream->phase != STREAM_MEASURING && !is_open)) {
         return UINT64_MAX;
     }
     return throttle_due_ms(&stream->throttle, stream->replica->ctx->now_ms);
@@ -305,7 +306,14 @@ int snapshot_stream_tick(struct snapshot_stream *stream)
     const uint64_t now_ms = stream->replica->ctx->now_ms;
     while (chunk_due_ms(stream) == now_ms) {
         struct snapshot_data chunk = offer_of(stream);
-        const int err = source_next(&stream->source, &chunk);
+        struct engine_miss miss;
+        const int err = source_next(&stream->source, &chunk, &miss);
+        if (err == Q_EAGAIN) {
+            const struct groups_events *events = &stream->replica->groups->events;
+            stream->is_fetching = true;
+            events->snapshot_missed(events->owner, stream->header.id, &miss);
+            break;
+        }
         if (err != Q_OK) {
             return err;
         }

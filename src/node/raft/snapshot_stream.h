@@ -19,7 +19,8 @@ struct snapshot_stream {
     enum stream_phase phase;
     struct snapshot_data header; /* What all messages share, with `round` and `acked` up to date. */
     struct snapshot_source source;
-    bool is_exact; /* source.total is, or is being, measured by reading the whole snapshot. */
+    bool is_exact;    /* source.total is, or is being, measured by reading the whole snapshot. */
+    bool is_fetching; /* Another thread reads the next rows from the disk. */
     uint64_t acked_size;
     /* Three limits on what is in flight. */
     uint32_t window_count;  /* Chunks; halved by a loss. */

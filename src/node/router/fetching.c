@@ -20,11 +20,13 @@
 /* A scan reads ahead, twice as far each time. */
 #define AHEAD_MIN       ((size_t)8 * 1024)
 #define AHEAD_DOUBLINGS 9
+#define SNAPSHOT_AHEAD  ((size_t)1024 * 1024)
 
 struct job {
     struct fetch fetch; /* First, so that a struct fetch is a struct job. */
     struct list link;   /* In `jobs`. */
     struct list reads;  /* The reads that wait for this fetch. */
+    uint64_t stream_id; /* The snapshot that waits for it; 0 = none. */
     size_t size;
     uint8_t keys[];
 };
@@ -247,6 +249,13 @@ void fetching_warm_entries(struct router *router,
     }
 }
 
+void fetching_for_snapshot(struct router *router,
+                           uint64_t stream_id,
+                           const struct engine_miss *miss)
+{
+    start_job(router, miss, SNAPSHOT_AHEAD)->stream_id = stream_id;
+}
+
 void router_fetched(struct router *router, struct fetch *fetch)
 {
     struct job *job = (struct job *)(void *)fetch;
@@ -261,6 +270,9 @@ void router_fetched(struct router *router, struct fetch *fetch)
         } else {
             request_refuse(router, request, "CLUSTERDOWN", router->ctx->failure_text);
         }
+    }
+    if (job->stream_id != 0) {
+        snapshot_send_fetched(router->groups, job->stream_id);
     }
     free_job(router, job);
 }

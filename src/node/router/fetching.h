@@ -42,6 +42,10 @@ void fetching_warm_entries(struct router *router,
                            struct replica *replica,
                            raft_index first,
                            raft_index last);
+/* Fetches the rows at which an outgoing snapshot has stopped, and some that follow. */
+void fetching_for_snapshot(struct router *router,
+                           uint64_t stream_id,
+                           const struct engine_miss *miss);
 
 /* From the fetcher: it is done with the fetch, which is freed. */
 void router_fetched(struct router *router, struct fetch *fetch);
