@@ -29,7 +29,7 @@ import time
 
 ROOT = pathlib.Path(__file__).resolve().parent.parent.parent
 sys.path.insert(0, str(ROOT / "tests" / "e2e"))
-from harness import Error, Skip, equal, temporary_directory, wait_until  # noqa: E402
+from harness import Error, Skip, equal, expect, temporary_directory, wait_until  # noqa: E402
 from limited_cluster import KEYSPACE, Client, Data, LimitedCluster, SteadyWrites  # noqa: E402
 
 MB, MIB, MBIT = 10**6, 1 << 20, 125_000
@@ -213,6 +213,8 @@ class Scenarios:
             shard = self.cluster.shards()[0]
             (other,) = set(self.cluster.members) - {receiver, shard["leader"]}
             self.cluster.cli("leader", "move", shard["id"], other)
+            expect(receiver not in self.cluster.shards()[0]["replicas"],
+                   "the leader changed only after the refill")
         return 0
 
     def large_key(self):

@@ -115,6 +115,26 @@ def _():
     cut_off_newcomer("leaderless")
 
 
+@case("leader move and leader evict neither wait for a refill nor restart it", long_only=True)
+def _():
+    with LimitedCluster("raft", options=OPTIONS) as cluster:
+        data = Data(DATA_SIZE)
+        data.load(cluster)
+        with refill(cluster, data, LINK_RATE / 100) as writes:
+            cluster.network.set_rate(LINK_RATE // 6)
+            new = cluster.begin_replacement(3)
+            wait_until(lambda: cluster.network.received(new) > 0.6 * DATA_SIZE, 60, "most has come")
+            cluster.network.set_cut(new, True)
+            shard = cluster.shards()[0]
+            other = 3 - shard["leader"]
+            cluster.cli("leader", "move", shard["id"], other, "--wait-s", 20)
+            cluster.cli("leader", "evict", other, "--wait-s", 20)
+            cluster.network.set_cut(new, False)
+            cluster.network.set_rate(LINK_RATE)
+            cluster.wait_replaced()
+            expect_sent_once(cluster, new, writes)
+
+
 @case("a leaderless replica of 0.3.0 is refilled under writes")
 def _():
     mixed_cluster("leaderless", [3])

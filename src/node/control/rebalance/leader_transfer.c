@@ -31,6 +31,14 @@ static bool has_slow_disk(const struct control *control, const struct cluster_me
     return control->ctx->options.prefer_after_ms > 0 && 2 * faster > replicas->count;
 }
 
+bool leader_is_ordered_away(const struct control *control, const struct cluster_shard *shard)
+{
+    const struct node_context *ctx = control->ctx;
+    const node_id pinned = cluster_pinned_leader(ctx->view.map, shard);
+    return pinned != NODE_NONE ? pinned != ctx->self
+                               : cluster_node_evicts_leaders(ctx->view.map, ctx->self);
+}
+
 bool leader_is_misplaced(const struct control *control, const struct cluster_shard *shard)
 {
     const struct node_context *ctx = control->ctx;

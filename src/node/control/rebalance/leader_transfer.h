@@ -22,6 +22,8 @@ struct leader_transfer {
         map_version; /* In which the shard, its keyspace or this node had last changed by then. */
 };
 
+/* If this node leads the group, a pin or an eviction asks for another one. */
+bool leader_is_ordered_away(const struct control *control, const struct cluster_shard *shard);
 /* If this node leads the group, another one may be wanted. */
 bool leader_is_misplaced(const struct control *control, const struct cluster_shard *shard);
 /* Of a leader that can act. True: a transfer has begun. */

@@ -282,6 +282,18 @@ static bool hears_majority(const struct replica *replica, const struct raft_conf
     return 2 * heard > next->voter_count;
 }
 
+/* A refill can take hours, so pins and evictions do not wait for it. Before cluster version 4 a
+ * change of leader would restart its snapshot. */
+static void hand_over_during_refill(struct control *control, struct replica *replica)
+{
+    const struct cluster_shard *shard = shard_of(replica);
+    if (node_has_version(control->ctx, CLUSTER_VERSION_4) &&
+        leader_is_ordered_away(control, shard)) {
+        /* If no transfer begins, the next step tries again. */
+        (void)leader_transfer_try(control, &replica->placing->transfer, replica, shard);
+    }
+}
+
 static void take_step(struct placing_job *job, const struct raft_configuration *wanted)
 {
     struct replica *replica = job->replica;
@@ -290,6 +302,7 @@ static void take_step(struct placing_job *job, const struct raft_configuration *
     const bool may_go = next_members(job, wanted, &next);
     note_commit(job);
     if (!may_go) {
+        hand_over_during_refill(job->control, replica);
         return;
     }
     raft_wake(&replica->raft, ctx->now_ms);
