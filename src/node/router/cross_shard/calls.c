@@ -328,11 +328,8 @@ void call_to_validate(struct coordination *transaction, struct workspace_shard *
 static void ids_answered(void *owner, void *first, const struct call_result *result)
 {
     struct coordination *transaction = owner;
-    if (!is_ok(result)) {
-        take_setback(transaction, member_id_shard(first), result);
-    } else if (workspace_is_too_big(&transaction->workspace)) {
-        coordination_fail_too_big(transaction);
-    } else if (!workspace_load_ids(first, result->rest)) {
+    if (may_load(transaction, member_id_shard(first), result) &&
+        !workspace_load_ids(first, result->rest)) {
         conclude(transaction, VERDICT_RESTART);
     }
     coordination_answered(transaction);
@@ -372,7 +369,7 @@ static bool has_succeeded(struct coordination *transaction,
                           struct workspace_shard *shard,
                           const struct call_result *result)
 {
-    if (result->outcome == CALL_ANSWERED && result->answer == ANSWER_OK) {
+    if (is_ok(result)) {
         return true;
     }
     if (result->outcome == CALL_ANSWERED || result->outcome == CALL_REFUSED) {
@@ -429,10 +426,9 @@ static void pace(struct coordination *transaction)
 void call_to_transfer(struct coordination *transaction)
 {
     struct workspace *workspace = &transaction->workspace;
-    struct buf *room = &transaction->coordinator->head;
+    struct buf *room = begin_head(transaction);
     struct request request;
     pace(transaction);
-    buf_clear(room);
     attempt_id_write(room, transaction->head.id);
     struct bytes args[2] = {buf_bytes(room)};
     struct workspace_shard *shard = workspace_ask_to_stage(workspace, &request, args);
