@@ -193,6 +193,20 @@ def messages():
         equal(sorted(int(listener.read()[2]) for _ in range(7)), list(range(1, 8)))
 
 
+@case("each member has its own keyspace events, and a feed has the last change")
+def events():
+    steps = [("SET", "{a}seen", 1), ("INCR", "{a}seen"), ("DEL", "{a}seen"), ("SADD", "{a}seen", 1)]
+    with connect() as client, connect(2) as listener:
+        listener.ok("CONFIG", "SET", "notify-keyspace-events", "KA")
+        listener.ok("SUBSCRIBE", "__keyspace@0__:{a}seen")
+        position, before = client.ok("Q.WATCH", "{a}seen")[0], metric("cross_shard_grouped_total")
+        pipeline(client, [multi(("INCR", "{b}seen"), step) for step in steps * 3])
+        expect(metric("cross_shard_grouped_total") > before, "no group was formed")
+        equal([listener.read()[2] for _ in range(12)], [b"set", b"incrby", b"del", b"sadd"] * 3)
+        _, changes, has_missed = client.ok("Q.WATCH", "{a}seen", "FROM", position)
+        equal((changes[-1][:2], has_missed), ([b"{a}seen", b"sadd"], 0))
+
+
 @case("a version that a client sees names one write")
 def versions():
     cross = [("MSET", "{a}v", 0, "{b}v", 0)]
