@@ -191,6 +191,7 @@ void commit_group_cancel(struct commit_group *group, struct member *member)
 static uint32_t extend_deadlines(void *context, struct commit_group *group, bool is_paused)
 {
     uint64_t deadline_ms = UINT64_MAX;
+    group->moved_ms = grouping_now_ms(group->grouping);
     for (struct list *link = group->members.next; link != &group->members; link = link->next) {
         struct transaction_order *order = &member_at(link)->order;
         if (order->done != NULL) {
@@ -214,8 +215,43 @@ static uint32_t group_advanced(void *context, void *group)
     return extend_deadlines(context, group, false);
 }
 
-/* Members must not fail for a shard that only others need, nor for a lock that only later requests
- * of a pipeline need. */
+static bool names_key(const struct member *member, uint64_t hash)
+{
+    for (size_t i = 0; i < member->named_count; i++) {
+        if (member->keys[i].hash == hash) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Whether all members but the followers name one key. */
+static bool has_common_key(const struct commit_group *group)
+{
+    const struct member *first = member_at(group->members.next);
+    for (size_t i = 0; i < first->named_count; i++) {
+        struct list *link = first->link.next;
+        while (link != &group->members &&
+               (is_follower(member_at(link)) || names_key(member_at(link), first->keys[i].hash))) {
+            link = link->next;
+        }
+        if (link == &group->members) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* A group is stalled when it has stood still for half its remaining time, or for longer than the
+ * locks of a dead coordinator last. A slow queue is no stall: splitting would make it longer. */
+static bool is_stalled(const struct commit_group *group, uint64_t now_ms)
+{
+    return now_ms > group->moved_ms + smaller(time_until(group->deadline_ms, group->moved_ms) / 2,
+                                              2 * (uint64_t)group->grouping->host->patience_ms);
+}
+
+/* Members must not fail for a shard or a lock that only others need. Members with a common key
+ * stay together, because they would wait for each other anyway. */
 static bool group_gives_up(void *owner, group_id unreached)
 {
     struct commit_group *group = owner;
@@ -223,6 +259,10 @@ static bool group_gives_up(void *owner, group_id unreached)
     const uint64_t now_ms = grouping_now_ms(grouping);
     if (group->has_followers && now_ms > (group->started_ms + group->deadline_ms) / 2) {
         group->retry_max = GROUP_MEMBERS_MAX;
+    }
+    if (unreached == 0 && group->count > 1 && is_stalled(group, now_ms)) {
+        group->moved_ms = now_ms;
+        group->retry_max = has_common_key(group) ? group->retry_max : 1;
     }
     if (unreached != 0) {
         size_t count = 0;
@@ -328,6 +368,7 @@ void commit_group_start(struct grouping *grouping, struct member_queue *queue)
     *group = (struct commit_group){.grouping = grouping,
                                    .queue = queue,
                                    .started_ms = now_ms,
+                                   .moved_ms = now_ms,
                                    .deadline_ms = UINT64_MAX,
                                    .count_max = GROUP_MEMBERS_MAX};
     list_init(&group->members);

@@ -65,8 +65,11 @@ struct member *member_new(struct grouping *grouping, const struct member_order *
                                 .hashes = hashes};
     if (request.size > MEMBER_SIZE_MAX || order->order.stamped != NULL ||
         !request_may_join_group(order->decoded, host->args) ||
-        !request_all_keys(order->decoded, host->args, REQUEST_ARGS_MAX, survey_key, &survey) ||
-        !request_all_commands(order->decoded, host->args, REQUEST_ARGS_MAX, survey_command,
+        !request_all_keys(order->decoded, host->args, REQUEST_ARGS_MAX, survey_key, &survey)) {
+        return NULL;
+    }
+    const uint32_t named_count = survey.count;
+    if (!request_all_commands(order->decoded, host->args, REQUEST_ARGS_MAX, survey_command,
                               &survey)) {
         return NULL;
     }
@@ -80,7 +83,8 @@ struct member *member_new(struct grouping *grouping, const struct member_order *
                               .size = size,
                               .renewal_ms = order->renewal_ms,
                               .group_max = GROUP_MEMBERS_MAX,
-                              .key_count = key_count};
+                              .key_count = key_count,
+                              .named_count = survey.writes ? named_count : 0};
     list_init(&member->link);
     for (size_t i = 0; i < key_count; i++) {
         member->keys[i] = (struct member_key){.hash = hashes[i]};
@@ -206,6 +210,9 @@ void member_retry(struct grouping *grouping, struct member *member)
     member->key_count = member->group_max > 1 ? member->key_count : 0;
     join_queue(grouping, member);
     list_append(member->queue->waiting.next, &member->link);
+    /* Members that end up in different queues also start in their old order. */
+    list_remove(&member->queue->due_link);
+    list_append(grouping->due.next, &member->queue->due_link);
 }
 
 static void forget_answered(struct grouping *grouping, struct member_queue *queue)

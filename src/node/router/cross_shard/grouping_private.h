@@ -24,9 +24,10 @@ struct member {
     shard_set shards; /* Of the keys that it names. */
     size_t size;      /* Of its allocation, which ends with the request and its id. */
     uint32_t renewal_ms;
-    uint32_t index;     /* In its group. */
-    uint32_t group_max; /* The most members that its next group may have. */
-    uint32_t key_count; /* 0 = it waits for no other member. */
+    uint32_t index;       /* In its group. */
+    uint32_t group_max;   /* The most members that its next group may have. */
+    uint32_t key_count;   /* 0 = it waits for no other member. */
+    uint32_t named_count; /* The first `keys` are real ones; the others stand for scripts. */
     struct member_key keys[];
 };
 
@@ -52,6 +53,7 @@ struct commit_group {
     size_t count;
     size_t bytes;
     uint64_t started_ms;
+    uint64_t moved_ms; /* When it started, moved up in a lock queue, or was checked for a stall. */
     uint64_t deadline_ms; /* The earliest one of its members. */
     uint32_t count_max;
     uint32_t retry_max; /* Not 0: it is being dissolved, into groups of at most this size. */

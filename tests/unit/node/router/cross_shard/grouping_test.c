@@ -1,6 +1,8 @@
-/* Groups whose members are cancelled, stopped, or need a shard that is down. */
+/* Groups whose members are cancelled, stopped, or need a locked key or a shard that is down. */
+#include "db/cross_shard/messages.h"
 #include "harness/root_world.h"
 #include "node/router/cross_shard/stats.h"
+#include "node/router/private.h"
 #include "unit/node/router/caller.h"
 
 #define CALLER_COUNT 4
@@ -63,6 +65,57 @@ TEST(a_shard_that_is_down_fails_only_the_members_that_need_it)
     close_all();
 }
 
+static void ignore_reply(struct node_request *request, struct bytes reply)
+{
+    (void)request;
+    (void)reply;
+}
+
+/* Locks the key for a minute, as a long script or a large RENAME does. */
+static void hold_lock(const char *key)
+{
+    static struct node_request call;
+    struct node *node = world.places[node_of(key)].node;
+    const group_id shard = node_group_of_key(node->ctx, KEYSPACE_NONE, bytes_of_text(key));
+    struct buf head = {0};
+    struct buf keys = {0};
+    lock_head_write(
+        &head, &(struct lock_head){.id = {1, 1}, .home = shard, .round = 1, .patience_ms = 60000});
+    buf_append_sized(&keys, bytes_of_text(key));
+    const struct bytes args[] = {buf_bytes(&head), buf_bytes(&keys)};
+    node_request_init(&call, &(struct request){.op = OP_LOCK, .args = args, .arg_count = 2});
+    call.done = ignore_reply;
+    request_submit(node->router, &call, shard);
+    world_run_for(&world, 100);
+    buf_deinit(&head);
+    buf_deinit(&keys);
+}
+
+TEST(a_key_that_stays_locked_does_not_fail_unrelated_members)
+{
+    const node_id id = open_three_shards();
+    hold_lock("c");
+    const struct answer *unrelated = caller_send(&callers[0], "MSET a 1 b 1");
+    const struct answer *between = caller_send(&callers[1], "MSET b 2 {a}x 2");
+    const struct answer *doomed = caller_send(&callers[2], "MSET {a}x 3 c 3");
+    EXPECT(answer_says(&world, unrelated, "OK") && answer_says(&world, between, "OK"));
+    EXPECT(answer_says(&world, doomed, "TRYAGAIN lock contention"));
+    EXPECT(node_says(&world, id, "MGET a b {a}x", "1 2 2"));
+    close_all();
+}
+
+TEST(members_with_a_common_key_wait_for_it_as_one)
+{
+    const node_id id = open_three_shards();
+    hold_lock("c");
+    const struct answer *first = caller_send(&callers[0], "MSET a 1 c 1");
+    const struct answer *second = caller_send(&callers[1], "MSET b 2 c 2");
+    EXPECT(answer_says(&world, first, "TRYAGAIN lock contention"));
+    EXPECT(answer_says(&world, second, "TRYAGAIN lock contention"));
+    EXPECT(node_cross_shard_stats(world.places[id].node->router).waits == 1);
+    close_all();
+}
+
 TEST(a_halted_pipeline_runs_nothing_behind_its_failure)
 {
     const node_id id = open_three_shards();
@@ -115,6 +168,8 @@ TEST(a_node_that_stops_refuses_each_member_once)
 }
 
 TEST_MAIN(CASE(a_shard_that_is_down_fails_only_the_members_that_need_it),
+          CASE(a_key_that_stays_locked_does_not_fail_unrelated_members),
+          CASE(members_with_a_common_key_wait_for_it_as_one),
           CASE(a_halted_pipeline_runs_nothing_behind_its_failure),
           CASE(a_cancelled_member_has_no_effect_and_its_follower_goes_on),
           CASE(a_node_that_stops_refuses_each_member_once))
