@@ -61,6 +61,7 @@ static void put_life(struct digest *digest, const struct replica_life *life)
     for (node_id id = 1; id <= LIFE_NODES; id++) {
         const struct move_report *report = move_step_report_of(life->move, id);
         put(digest, report != NULL ? report->map_version << 1 | report->is_done : 0);
+        put(digest, report != NULL && report->has_drained);
         if (report != NULL) {
             put_vector(digest, &report->applied);
         }

@@ -85,6 +85,9 @@ void move_step_reported(struct move_step *step,
     if (is_stale || place == REPLICAS_MAX) {
         return;
     }
+    /* A node that a newer map has dropped as lost also reports that it is done, with no vector. */
+    const bool is_holder = report->applied.count > 0 || report->map_version <= step->version;
+    const bool had_drained = place < step->count && step->reports[place].has_drained;
     if (place == step->count) {
         step->count++;
     } else if (!vector_dominates(&report->applied, &step->reports[place].applied)) {
@@ -92,6 +95,7 @@ void move_step_reported(struct move_step *step,
         step->has_goal = false;
     }
     step->reports[place] = *report;
+    step->reports[place].has_drained = report->is_done && (is_holder || had_drained);
 }
 
 void move_step_forget_lost(struct move_step *step, const struct life_view *view)

@@ -22,7 +22,8 @@
 
 struct move_report {
     node_id node;
-    bool is_done; /* The replica accepts no more writes, and `applied` covers all of its own. */
+    bool is_done;     /* The replica accepts no more writes, and `applied` covers all of its own. */
+    bool has_drained; /* Set by move_step_reported: it was done while it was still a holder. */
     uint64_t map_version;
     struct vector applied;
 };

@@ -117,7 +117,7 @@ static const struct move_report *move_report_of(const struct replica_life *life,
 
 /* The holders whose state the resync has yet to fetch, a bit each. A drain hands over only what
  * vectors cover, so leaving replicas count too, unless they have reported that they have nothing.
- */
+ * So do joining ones: a new target can take a leaving replica back, with its state. */
 static uint32_t resync_sources(const struct replica_life *life, const struct life_view *view)
 {
     uint32_t sources = 0;
@@ -125,7 +125,7 @@ static uint32_t resync_sources(const struct replica_life *life, const struct lif
         const struct holder *holder = &view->holders.members[i];
         const struct move_report *report = move_report_of(life, holder->node);
         const bool is_empty = report != NULL && report->applied.count == 0;
-        const bool is_source = holder->is_now || (!holder->is_next && !is_empty);
+        const bool is_source = holder->is_now || holder->is_next || !is_empty;
         if (is_source && holder->node != view->core->self &&
             !has_resynced_with(life, holder->node)) {
             sources |= 1U << i;
@@ -134,12 +134,24 @@ static uint32_t resync_sources(const struct replica_life *life, const struct lif
     return sources;
 }
 
+/* The holders that may have no state yet. A resync scans them when the move has filled them. */
+static uint32_t joiners(const struct holders *holders)
+{
+    uint32_t set = 0;
+    for (size_t i = 0; i < holders->count; i++) {
+        if (holders->members[i].is_next && !holders->members[i].is_now) {
+            set |= 1U << i;
+        }
+    }
+    return set;
+}
+
 static void continue_resync(struct replica_life *life,
                             const struct life_view *view,
                             struct life_effects *effects)
 {
     const uint32_t sources = resync_sources(life, view);
-    const uint32_t live = sources & holders_live(&view->holders);
+    const uint32_t live = sources & holders_live(&view->holders) & ~joiners(&view->holders);
     /* Peers purge tombstones once the resync ends, so the fetched ones must be durable by then. */
     if (sources == 0 && !view->is_vector_pending) {
         life->needs_resync = false;
@@ -183,7 +195,8 @@ static void note_departure(struct replica_life *life,
                            struct life_effects *effects)
 {
     const struct move_report *last = move_report_of(life, event->peer);
-    const bool has_drained = event->kind == LIFE_PEER_DRAINED || (last != NULL && last->is_done);
+    const bool has_drained =
+        event->kind == LIFE_PEER_DRAINED || (last != NULL && last->has_drained);
     /* The peer may have passed a lost origin's writes to a replica that is already scanned. */
     const bool was_awaited = life->needs_resync && !has_resynced_with(life, event->peer);
     if (!has_drained || was_awaited) {
@@ -212,8 +225,10 @@ static void take_report(struct replica_life *life,
     const struct leaderless_message *report = event->report;
     const node_id from = event->peer;
     if (life->move != NULL) {
-        const struct move_report its = {from, report->is_done, report->map_version,
-                                        report->applied};
+        const struct move_report its = {.node = from,
+                                        .is_done = report->is_done,
+                                        .map_version = report->map_version,
+                                        .applied = report->applied};
         move_step_reported(life->move, view, &its);
     }
     if (report->applied.count == 0 || view->is_successor) {
@@ -287,8 +302,9 @@ static void tick_in_target(struct replica_life *life,
 {
     move_step_forget_lost(life->move, view);
     if (replica_life_has_state(life)) {
-        const struct move_report own = {view->core->self, false, view->holders.map_version,
-                                        view->core->applied};
+        const struct move_report own = {.node = view->core->self,
+                                        .map_version = view->holders.map_version,
+                                        .applied = view->core->applied};
         move_step_reported(life->move, view, &own);
     }
     if (view->is_proposing || !is_move_coordinator(view)) {

@@ -209,13 +209,38 @@ TEST(one_of_four_replicas_is_lost_with_a_stranded_deletion)
 }
 
 /* Node 3 hears no peer, and so streams to none. Only node 4 hears it. */
-TEST(a_removed_replica_is_lost_to_some_peers_and_heard_by_another)
+static void remove_half_heard_replica(void)
 {
     begin(4, 0);
     strand_write(false);
     model.nodes[0].unheard = model.nodes[1].unheard = 1U << 3;
     model.nodes[2].unheard = ALL_NODES & ~(1U << 3);
     remove_node(3);
+}
+
+TEST(a_removed_replica_is_lost_to_some_peers_and_heard_by_another)
+{
+    remove_half_heard_replica();
+    EXPECT(all_runs_pass());
+}
+
+TEST(a_replica_that_was_dropped_as_lost_reports_to_a_peer_with_an_old_map)
+{
+    remove_half_heard_replica();
+    run_rounds(3);
+    REQUIRE(life_model_heal(&model));
+    EXPECT(all_runs_pass());
+}
+
+TEST(the_replica_with_a_stranded_deletion_is_moved_during_the_resync)
+{
+    begin(4, 0);
+    strand_write(true);
+    REQUIRE(lose(&model.nodes[2]));
+    for (int i = 0; i < 14; i++) {
+        step(); /* The last of these drops node 3 from the shard. */
+    }
+    REQUIRE(move_off(2));
     EXPECT(all_runs_pass());
 }
 
@@ -232,4 +257,6 @@ TEST_MAIN(CASE(a_replica_is_replaced),
           CASE(one_of_three_replicas_is_lost_with_a_stranded_value),
           CASE(one_of_four_replicas_is_lost_with_a_stranded_deletion),
           CASE(a_removed_replica_is_lost_to_some_peers_and_heard_by_another),
+          CASE(a_replica_that_was_dropped_as_lost_reports_to_a_peer_with_an_old_map),
+          CASE(the_replica_with_a_stranded_deletion_is_moved_during_the_resync),
           CASE(a_move_makes_room_in_vectors_while_the_stable_time_stands_still))
