@@ -310,22 +310,26 @@ static bool is_wanted(const struct seating *seating, node_id id)
     return is_found;
 }
 
+static void replace_wanted(struct seating *seating, node_id old_id, node_id new_id)
+{
+    for (size_t i = 0; i < seating->shard_count; i++) {
+        for (size_t k = 0; k < seating->shards[i].count; k++) {
+            if (seating->shards[i].nodes[k] == old_id) {
+                seating->shards[i].nodes[k] = new_id;
+                seating->has_told[i] = false;
+            }
+        }
+    }
+}
+
 /* A node that has restarted empty since the wish was made takes its predecessor's place in it. */
 static void follow_replacements(struct seating *seating)
 {
     const struct cluster_map *map = seating->control->ctx->view.map;
     for (size_t n = 0; n < map->node_count; n++) {
         const struct cluster_node *node = &map->nodes[n];
-        if (node->replaces == NODE_NONE || is_wanted(seating, node->id)) {
-            continue;
-        }
-        for (size_t i = 0; i < seating->shard_count; i++) {
-            for (size_t k = 0; k < seating->shards[i].count; k++) {
-                if (seating->shards[i].nodes[k] == node->replaces) {
-                    seating->shards[i].nodes[k] = node->id;
-                    seating->has_told[i] = false;
-                }
-            }
+        if (node->replaces != NODE_NONE && !is_wanted(seating, node->id)) {
+            replace_wanted(seating, node->replaces, node->id);
         }
     }
 }
