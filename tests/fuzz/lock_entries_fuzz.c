@@ -96,11 +96,12 @@ static void open_shard(struct machine *machine, struct engine *engine, struct bu
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct engine *engines[] = {memory_engine_new(), memory_engine_new()};
-    struct machine machines[2];
+    struct machine steady;
+    struct machine restarting;
     struct buf replies[2] = {0};
     struct buf head = {0};
-    open_shard(&machines[0], engines[0], &replies[0]);
-    open_shard(&machines[1], engines[1], &replies[1]);
+    open_shard(&steady, engines[0], &replies[0]);
+    open_shard(&restarting, engines[1], &replies[1]);
     struct reader r = reader_of(bytes_of(data, size));
     for (int step = 0; step < STEPS_MAX; step++) {
         struct bytes args[3];
@@ -108,18 +109,19 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         if (r.failed) {
             break;
         }
-        machine_deinit(&machines[1]);
-        Q_CHECK(machine_init(&machines[1], engines[1], GROUP) == Q_OK);
-        run(&machines[0], request, &replies[0]);
-        run(&machines[1], request, &replies[1]);
+        machine_deinit(&restarting);
+        Q_CHECK(machine_init(&restarting, engines[1], GROUP) == Q_OK);
+        run(&steady, request, &replies[0]);
+        run(&restarting, request, &replies[1]);
         /* A restart forgets whether a grant has its own stamp, so AWAIT asks for another round. */
         const bool asks_again = answer_of(&replies[1]) == ANSWER_CHANGED &&
                                 request.op == OP_AWAIT && answer_of(&replies[0]) == ANSWER_OK;
         Q_CHECK(asks_again || bytes_equal(buf_bytes(&replies[0]), buf_bytes(&replies[1])));
-        Q_CHECK(machines[0].meta.id_rows == 1);
+        Q_CHECK(steady.meta.id_rows == 1);
     }
+    machine_deinit(&steady);
+    machine_deinit(&restarting);
     for (size_t i = 0; i < 2; i++) {
-        machine_deinit(&machines[i]);
         engines[i]->ops->close(engines[i]);
         buf_deinit(&replies[i]);
     }
