@@ -5,20 +5,19 @@
 #include "node/leaderless/conflicts.h"
 #include "node/leaderless/replica_status.h"
 
-uint64_t node_conflict_total(const struct leaderless_shards *leaderless)
+uint64_t node_conflict_total(const struct leaderless_shards *shards)
 {
-    (void)leaderless;
+    (void)shards;
     return 2;
 }
 
-size_t node_conflict_count(const struct leaderless_shards *leaderless)
+size_t node_conflict_count(const struct leaderless_shards *shards)
 {
-    (void)leaderless;
+    (void)shards;
     return 1;
 }
 
-const struct node_conflict *node_conflict_at(const struct leaderless_shards *leaderless,
-                                             size_t place)
+const struct node_conflict *node_conflict_at(const struct leaderless_shards *shards, size_t place)
 {
     static const struct node_conflict conflict = {.keyspace = 1,
                                                   .wall_ms = 1700000000000,
@@ -30,16 +29,16 @@ const struct node_conflict *node_conflict_at(const struct leaderless_shards *lea
                                                   .value_size = 3,
                                                   .key = "k",
                                                   .value = "old"};
-    (void)leaderless;
+    (void)shards;
     (void)place;
     return &conflict;
 }
 
-void node_leaderless_status(const struct leaderless_shards *leaderless,
+void node_leaderless_status(const struct leaderless_shards *shards,
                             size_t place,
                             struct leaderless_status *out_status)
 {
-    (void)leaderless;
+    (void)shards;
     *out_status =
         (struct leaderless_status){.group = (group_id)(place + 2),
                                    .is_whole = place == 0,
@@ -47,10 +46,10 @@ void node_leaderless_status(const struct leaderless_shards *leaderless,
                                    .last_writes = {7}};
 }
 
-void node_leaderless_summary(const struct leaderless_shards *leaderless,
+void node_leaderless_summary(const struct leaderless_shards *shards,
                              struct leaderless_summary *out_summary)
 {
-    (void)leaderless;
+    (void)shards;
     *out_summary = (struct leaderless_summary){
         .count = 4,
         .forgettable = 2,
