@@ -2,7 +2,7 @@
 # takes: 10 s
 """Bulk data on slow links causes no election, and is sent once."""
 import contextlib
-import random
+import os
 import time
 
 from harness import LONG, QUORATE, case, encode, equal, expect, main, note, wait_until
@@ -34,6 +34,12 @@ def started():
         yield cluster
 
 
+def noise(size):
+    """The links are threads of this process. random.randbytes would hold the interpreter's lock,
+    and on a busy machine stop all heartbeats for longer than an election timeout."""
+    return os.urandom(size)
+
+
 def terms(cluster):
     pages = [cluster.status(node) for node in cluster.all_nodes()]
     return [group["term"] for page in pages for group in (page["map_group"], page["shards"][0])]
@@ -56,7 +62,7 @@ def large_value():
     with started() as cluster:
         replicas, leader = cluster.status(1)["shards"][0]["replicas"], cluster.leader()
         for node in cluster.all_nodes() if LONG else set(cluster.all_nodes()) - set(replicas):
-            value = random.randbytes(SIZE)
+            value = noise(SIZE)
             with cluster.client(node) as client:
                 with crosses_links(cluster, 2 + (node != leader), f"SET at {node}"):
                     client.ok("SET", "large", value)
@@ -75,13 +81,13 @@ def large_leaderless_value():
             with cluster.client(node) as client:
                 client.ok("SELECT", 1)
                 with crosses_links(cluster, 2 + (node not in replicas), f"SET at {node}"):
-                    client.ok("SET", f"large{node}", random.randbytes(SIZE))
+                    client.ok("SET", f"large{node}", noise(SIZE))
 
 
 @case("so does a large function library, which the cluster map's group holds", long_only=True)
 def large_library():
     code = ("#!lua name=large\nredis.register_function('one', function() return 1 end)\n--" +
-            random.randbytes(6 << 20).hex())
+            noise(6 << 20).hex())
     with started() as cluster:
         leader = wait_until(lambda: cluster.status(1)["map_group"]["leader"], 30, "a leader")
         with cluster.client(leader) as client, crosses_links(cluster, 2, "LOAD", len(code)):
@@ -95,7 +101,7 @@ def map_overtakes():
         before = terms(cluster)
         for node in cluster.all_nodes():
             client = stack.enter_context(cluster.client(node))
-            client.send(encode("SET", "large", random.randbytes(SIZE)))
+            client.send(encode("SET", "large", noise(SIZE)))
         wait_until(lambda: cluster.bytes_sent() > 4 * SIZE, 30, "the writes are queued")
         for node in cluster.all_nodes():
             cluster.admin(node, "keyspace", "alter", "default", "--quota", f"{node}0G")
