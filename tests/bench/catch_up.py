@@ -160,7 +160,7 @@ class Scenarios:
                            f"{disk / MB:.0f} MB, {disk / self.data.size:.2f} times the data")
 
     def load(self, _):
-        self.data.load(self.cluster)
+        self.table.row("writes repeated because of overload", self.data.load(self.cluster))
         for node in self.cluster.members:
             self.cluster.wait_caught_up(node, self.limit_s)
         self.cluster.network.set_rate(self.rate)

@@ -223,7 +223,9 @@ class Data:
         return b"".join(encode("SET", self.key(i), self.value(i, version)) for i in indexes)
 
     def load(self, cluster):
-        """Writes the keys in the order in which they are stored, which spares compactions."""
+        """Writes the keys in the order in which they are stored, which spares compactions. This can
+        overload a disk, so writes that time out are repeated. Returns how many were."""
+        late = []
         step = max(1, (2 << 20) // self.value_size)
         with Client(cluster, cluster.shards()[0]["leader"] or cluster.members[0]) as client:
             unanswered = ()
@@ -231,8 +233,16 @@ class Data:
                 indexes = range(first, min(first + step, len(self.versions)))
                 client.send(self.commands(indexes, 0))
                 for index in unanswered:
-                    equal(client.read(), "OK", f"loading key {index}")
+                    reply = client.read()
+                    if str(reply).startswith(("OUTCOMEUNKNOWN", "BUSY")):
+                        late.append(index)
+                    else:
+                        equal(reply, "OK", f"loading key {index}")
                 unanswered = indexes
+            for index in late:
+                wait_until(lambda: client.command("SET", self.key(index), self.value(index, 0))
+                           == "OK", LIMIT_S, f"key {index} is loaded")
+        return len(late)
 
     def verify(self, cluster, node, count=1000):
         """Compares a sample of the node's own replica with what was acknowledged."""
