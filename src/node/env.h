@@ -19,6 +19,7 @@ struct fetch {
     struct list link; /* For the fetcher, from `start` to router_fetched. */
     struct engine_miss miss;
     size_t ahead;    /* Bytes of the following rows that are wanted too. */
+    bool is_bulk;    /* The rows are for one long scan, and go only into the kernel's cache. */
     bool has_failed; /* Set by the fetcher. */
 };
 
@@ -28,8 +29,8 @@ struct fetcher {
     /* Whether the disk is slow enough that reads should be tried without I/O first. */
     bool (*is_slow)(void *context);
     /* Between these two, reads of the engine may fail with Q_EAGAIN instead of waiting for the
-     * disk; their iterators move only during tries. True when one has: `out_miss` is borrowed until
-     * the next try. */
+     * disk; iterators do not outlive them. True when one has: `out_miss` is borrowed until the next
+     * try. */
     void (*begin_try)(void *context);
     bool (*end_try)(void *context, struct engine_miss *out_miss);
     /* Starts the fetch, and calls router_fetched when it has ended. */

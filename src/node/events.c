@@ -151,10 +151,13 @@ static void snapshot_installed(void *owner, struct replica *replica, raft_index 
     requests_jumped(node->router, replica, index);
 }
 
-static void snapshot_missed(void *owner, uint64_t stream_id, const struct engine_miss *miss)
+static void snapshot_reads(void *owner,
+                           uint64_t stream_id,
+                           const struct engine_miss *rows,
+                           size_t size)
 {
     struct node *node = owner;
-    fetching_for_snapshot(node->router, stream_id, miss);
+    fetching_for_snapshot(node->router, stream_id, rows, size);
 }
 
 struct groups_events node_groups_events(struct node *node)
@@ -177,6 +180,6 @@ struct groups_events node_groups_events(struct node *node)
         .role_changed = role_changed,
         .replica_fenced = replica_fenced,
         .snapshot_installed = snapshot_installed,
-        .snapshot_missed = snapshot_missed,
+        .snapshot_reads = snapshot_reads,
     };
 }

@@ -33,7 +33,11 @@ static void run_first(struct fetch_threads *threads)
     struct fetch *fetch = LIST_ITEM(threads->waiting.next, struct fetch, link);
     list_remove(&fetch->link);
     (void)pthread_mutex_unlock(&threads->mutex);
-    fetch->has_failed = !rocks_fetch(threads->rocks, &fetch->miss, fetch->ahead);
+    if (fetch->is_bulk) {
+        rocks_read_ahead(threads->rocks, fetch->miss.key, fetch->miss.to, fetch->ahead);
+    } else {
+        fetch->has_failed = !rocks_fetch(threads->rocks, &fetch->miss, fetch->ahead);
+    }
     (void)pthread_mutex_lock(&threads->mutex);
     list_append(&threads->done, &fetch->link);
     (void)uv_async_send(&threads->wakeup);

@@ -41,6 +41,9 @@
 #define INDEX_RESTART_INTERVAL 8
 /* A fetch reads ahead by at most this part of the cache. */
 #define AHEAD_PART 16
+/* Reading ahead through deleted rows ends after so many in a row, or this multiple of its size. */
+#define AHEAD_DELETED_MAX 16384
+#define AHEAD_READ_FACTOR 4
 /* Below the table, this part of the cache's memory goes to the filter of all keys. */
 #define FILTER_PART 4
 
@@ -630,6 +633,15 @@ bool rocks_end_try(struct engine *engine, struct engine_miss *out_miss)
     return attempt->has_missed;
 }
 
+static size_t row_size(const rocksdb_iterator_t *iterator)
+{
+    size_t key_size = 0;
+    size_t value_size = 0;
+    (void)rocksdb_iter_key(iterator, &key_size);
+    (void)rocksdb_iter_value(iterator, &value_size);
+    return key_size + value_size;
+}
+
 /* Returns RocksDB's text of an error, or NULL. */
 static char *fetch_rows(struct rocks *rocks, const struct engine_miss *miss, size_t ahead)
 {
@@ -640,11 +652,7 @@ static char *fetch_rows(struct rocks *rocks, const struct engine_miss *miss, siz
     rocksdb_iterator_t *iterator = rocksdb_create_iterator(rocks->db, read);
     rocksdb_iter_seek(iterator, text_of(miss->key), miss->key.size);
     for (size_t size = 0; size < ahead && rocksdb_iter_valid(iterator);) {
-        size_t key_size = 0;
-        size_t value_size = 0;
-        (void)rocksdb_iter_key(iterator, &key_size);
-        (void)rocksdb_iter_value(iterator, &value_size);
-        size += key_size + value_size;
+        size += row_size(iterator);
         rocksdb_iter_next(iterator);
     }
     char *text = NULL;
@@ -673,6 +681,28 @@ bool rocks_fetch(struct engine *engine, const struct engine_miss *miss, size_t a
     const bool is_done = text == NULL;
     rocksdb_free(text);
     return is_done;
+}
+
+void rocks_read_ahead(struct engine *engine, struct bytes from, struct bytes to, size_t size)
+{
+    rocksdb_readoptions_t *read = new_read_options(READ_TIER_ALL);
+    rocksdb_readoptions_set_fill_cache(read, 0);
+    rocksdb_readoptions_set_iterate_upper_bound(read, text_of(to), to.size);
+    rocksdb_readoptions_set_max_skippable_internal_keys(read, AHEAD_DELETED_MAX);
+    rocksdb_iterator_t *iterator = rocksdb_create_iterator(rocks_of(engine)->db, read);
+    rocksdb_iter_seek(iterator, text_of(from), from.size);
+    rocksdb_perfcontext_t *counters = rocksdb_perfcontext_create(); /* Of this thread. */
+    rocksdb_perfcontext_reset(counters);
+    size_t passed = 0;
+    while (passed < size && rocksdb_iter_valid(iterator) &&
+           rocksdb_perfcontext_metric(counters, rocksdb_block_read_byte) <
+               AHEAD_READ_FACTOR * size) {
+        passed += row_size(iterator);
+        rocksdb_iter_next(iterator);
+    }
+    rocksdb_perfcontext_destroy(counters);
+    rocksdb_iter_destroy(iterator);
+    rocksdb_readoptions_destroy(read);
 }
 
 struct rocks_handles rocks_handles_of(struct engine *engine)

@@ -27,12 +27,13 @@ def ask(client, commands):
     return replies
 
 
-def restart_with_slow_disk(nodes, **options):
+def restart_with_slow_disk(nodes, env=(), **options):
     library, switch = nodes.directory / "slow_disk.so", nodes.directory / "slow"
     code, _, err = run(["cc", "-shared", "-fPIC", "-o", library, SHIM])
     equal(code, 0, err)
     nodes.processes[1].stop()
-    nodes.start(1, env={"LD_PRELOAD": str(library), "SLOW_DISK_FILE": str(switch)}, **options)
+    nodes.start(1, env={"LD_PRELOAD": str(library), "SLOW_DISK_FILE": str(switch), **dict(env)},
+                **options)
     nodes.wait_ready([1])
     switch.touch()
 
@@ -96,7 +97,7 @@ def reads():
             expect(fetches(nodes) > before, "the keys of a leaderless keyspace are not fetched")
 
 
-@case("a snapshot is read in other threads, also with values larger than the cache", long_only=True)
+@case("a snapshot is read from the disk in other threads", long_only=True)
 def snapshot():
     values = {f"key{n}": random.randbytes(1000 if n > 2 else 10**6) for n in range(8000)}
     with Serve(2, ["--shards", 1, "--memory", "80M", "--log-keep-bytes", "256K",
@@ -106,7 +107,7 @@ def snapshot():
         nodes.wait_ready([1])
         with Resp(nodes.resp(1)) as client:
             ask(client, [("SET", *pair) for pair in values.items()])
-        restart_with_slow_disk(nodes, cluster=first, replication=1)
+        restart_with_slow_disk(nodes, {"SLOW_DISK_CACHES": "1"}, cluster=first, replication=1)
         receiver, waits = nodes.start(2, cluster=None, join=first), []
         wait_until(lambda: "is normal" in receiver.stderr(), 60, "node 2 has joined")
         code, _, err = run([QUORATE, "keyspace", "alter", "default", "--rf", 2,
@@ -121,7 +122,9 @@ def snapshot():
                 return "snapshot_installed group=1" in receiver.stderr()
             wait_until(is_installed, 120, "the snapshot is installed")
         note(f"{time.monotonic() - started:.0f} s; the longest PING took {max(waits):.2f} s")
-        expect(fetches(nodes) > 20, "the snapshot was read in the event loop")
+        waited = nodes.processes[1].stderr().count("slow read in the main thread")
+        note(f"the event loop waited for {waited} blocks")
+        expect(waited < len(values) / 40, "the event loop read over a tenth of the blocks")
         nodes.wait_ready()
         with Resp(nodes.resp(2)) as client:
             copies = ask(client, [("GET", key, "LEVEL", "local") for key in values])

@@ -51,9 +51,12 @@ struct groups_events {
     void (*replica_fenced)(void *owner, struct replica *replica);
     /* The replica's state is now that of a snapshot at `index`. */
     void (*snapshot_installed)(void *owner, struct replica *replica, raft_index index);
-    /* An outgoing snapshot waits for the disk. The handler has the block fetched, and then calls
-     * snapshot_send_fetched. */
-    void (*snapshot_missed)(void *owner, uint64_t stream_id, const struct engine_miss *miss);
+    /* An outgoing snapshot is about to read `size` bytes of those rows. The handler has them
+     * fetched, and then calls snapshot_send_fetched. */
+    void (*snapshot_reads)(void *owner,
+                           uint64_t stream_id,
+                           const struct engine_miss *rows,
+                           size_t size);
 };
 
 #endif

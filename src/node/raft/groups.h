@@ -78,7 +78,7 @@ void raft_batches_send(struct groups *groups);
 /* snapshot_send.c */
 void snapshot_send_ack(struct groups *groups, node_id from, const struct snapshot_ack *ack);
 void snapshot_send_reply(struct groups *groups, node_id from, struct reader *r);
-/* Ends the wait that began with the event snapshot_missed. The stream may have ended meanwhile. */
+/* The rows of the event snapshot_reads have been fetched. The stream may have ended meanwhile. */
 void snapshot_send_fetched(struct groups *groups, uint64_t stream_id);
 void snapshot_send_tick(struct groups *groups);
 /* Cancels all outgoing snapshots. */

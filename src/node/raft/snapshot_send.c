@@ -458,7 +458,7 @@ void snapshot_send_fetched(struct groups *groups, uint64_t stream_id)
 {
     for (struct list *at = groups->streams.next; at != &groups->streams; at = at->next) {
         if (sender_at(at)->stream.header.id == stream_id) {
-            sender_at(at)->stream.is_fetching = false;
+            snapshot_stream_fetched(&sender_at(at)->stream);
         }
     }
 }

@@ -17,9 +17,6 @@
 #define PART_SIZE_MAX ((uint64_t)64 * 1024 * 1024)
 /* An iterator keeps files from being deleted, so a new one is taken after so many bytes. */
 #define ITERATED_SIZE_MAX ((uint64_t)8 * 1024 * 1024)
-/* After this many misses a chunk is read directly. Its rows may not fit the engine's cache, but the
- * fetches have brought them into the kernel's. */
-#define MISSES_MAX 3
 
 static struct source_position *position_at(struct list *link)
 {
@@ -87,32 +84,6 @@ static struct bytes read_rows(struct snapshot_source *source)
     return has_row ? ops->iterator_key(source->iterator) : (struct bytes){0};
 }
 
-/* As read_rows, without waiting for a slow disk. Returns as source_next does. */
-static int try_rows(struct snapshot_source *source,
-                    struct bytes *out_next_key,
-                    struct engine_miss *out_miss)
-{
-    const struct fetcher *fetcher = source->miss_count < MISSES_MAX ? source->fetcher : NULL;
-    const bool avoids_disk = fetcher != NULL && fetcher->is_slow(fetcher->context);
-    if (avoids_disk != source->avoids_disk) {
-        source_pause(source);
-        source->avoids_disk = avoids_disk;
-    }
-    if (fetcher != NULL) {
-        fetcher->begin_try(fetcher->context);
-    }
-    const struct bytes next_key = read_rows(source);
-    if (fetcher != NULL && fetcher->end_try(fetcher->context, out_miss)) {
-        source->miss_count++;
-        source_pause(source);
-        return Q_EAGAIN;
-    }
-    source->miss_count = 0;
-    *out_next_key = next_key;
-    const int err = source->engine->ops->iterator_error(source->iterator);
-    return err == Q_EAGAIN ? Q_EIO : err; /* Without a miss there is nothing to fetch. */
-}
-
 static bool ends_part(const struct snapshot_source *source, const struct source_position *after)
 {
     const struct ingester *ingester = source->engine->ingester;
@@ -133,7 +104,6 @@ void source_init(struct snapshot_source *source,
                         : group == CLUSTER_GROUP_ROOT             ? MAP_CHUNK_SIZE
                                                                   : CHUNK_SIZE;
     *source = (struct snapshot_source){.engine = engine,
-                                       .fetcher = ctx->env->fetcher,
                                        .group = group,
                                        .chunk_size = size,
                                        .is_legacy = is_legacy,
@@ -171,14 +141,12 @@ bool source_is_at_end(const struct snapshot_source *source)
     return source_head(source)->key_size == 0;
 }
 
-int source_next(struct snapshot_source *source,
-                struct snapshot_data *chunk,
-                struct engine_miss *out_miss)
+int source_next(struct snapshot_source *source, struct snapshot_data *chunk)
 {
     Q_CHECK(!source_is_at_end(source));
     const struct source_position *before = source_head(source);
-    struct bytes next_key = {0};
-    const int err = try_rows(source, &next_key, out_miss);
+    const struct bytes next_key = read_rows(source);
+    const int err = source->engine->ops->iterator_error(source->iterator);
     if (err != Q_OK) {
         return err;
     }

@@ -7,7 +7,6 @@
 #ifndef Q_NODE_RAFT_SNAPSHOT_SOURCE_H
 #define Q_NODE_RAFT_SNAPSHOT_SOURCE_H
 
-#include "node/env.h"
 #include "node/raft/snapshot_message.h"
 
 /* The place before a chunk, or after the last one. */
@@ -25,13 +24,10 @@ struct source_position {
 };
 
 struct snapshot_source {
-    struct engine *engine;         /* Borrowed. */
-    const struct fetcher *fetcher; /* Borrowed; NULL = reads wait for the disk. */
-    uint32_t miss_count;           /* Attempts at the next chunk that have missed the cache. */
+    struct engine *engine; /* Borrowed. */
     group_id group;
     size_t chunk_size; /* A chunk ends with the row that reaches this size. */
     bool is_legacy;    /* Chunks are not compressed, and there are no parts. */
-    bool avoids_disk;  /* The iterator fails instead of waiting for the disk. */
     uint64_t total;    /* The expected size. Parts depend on it, so it is set before the first. */
     struct engine_snapshot *snapshot; /* Owned. */
     struct engine_iterator *iterator; /* Owned: at the head's key, or NULL. */
@@ -53,11 +49,8 @@ struct source_position *source_head(const struct snapshot_source *source);
 struct source_position *source_find(const struct snapshot_source *source, uint32_t sequence);
 bool source_is_at_end(const struct snapshot_source *source);
 /* Reads the next chunk, and sets kind, sequence, rows_size, checksum and packed, which is borrowed
- * until the next call. Returns the engine's errors, or Q_EAGAIN: call again when `out_miss` has
- * been fetched. */
-int source_next(struct snapshot_source *source,
-                struct snapshot_data *chunk,
-                struct engine_miss *out_miss);
+ * until the next call. Returns the engine's errors. */
+int source_next(struct snapshot_source *source, struct snapshot_data *chunk);
 /* Makes that chunk the next one. False if its position is not known. */
 bool source_rewind(struct snapshot_source *source, uint32_t sequence);
 /* Forgets the positions before `acked`, except where a part begins at `durable` or later. */

@@ -27,6 +27,11 @@
  */
 #define COMPRESSION_MAX 4
 
+/* Another thread reads so far ahead, and does so again when a quarter of that is left. */
+#define READ_AHEAD_SIZE ((size_t)2 * 1024 * 1024)
+/* Reads can still wait for the disk, so a turn begins no further chunk after this time. */
+#define TICK_MS_MAX 20
+
 /* Group 0's window is small, because it shares the control channel with heartbeats. */
 #define CONTROL_WINDOW_SIZE     ((uint64_t)64 * 1024)
 #define CONTROL_FLIGHT_SIZE_MAX ((uint64_t)96 * 1024)
@@ -154,6 +159,30 @@ static void send_chunk(struct snapshot_stream *stream, const struct snapshot_dat
     }
 }
 
+/* Call it after each chunk. The first one is read directly, so a small shard needs no thread. */
+static void read_ahead(struct snapshot_stream *stream)
+{
+    if (stream->replica->ctx->env->fetcher == NULL || source_is_at_end(&stream->source) ||
+        stream->requested_size > stream->fetched_size ||
+        stream->fetched_size > stream->read_size + READ_AHEAD_SIZE / 4) {
+        return;
+    }
+    const struct source_position *head = source_head(&stream->source);
+    struct storage_key end;
+    storage_key_space(&end, stream->header.group, SPACE_END);
+    const struct engine_miss rows = {
+        .key = bytes_of(head->key, head->key_size), .is_scan = true, .to = storage_key_bytes(&end)};
+    const struct groups_events *events = &stream->replica->groups->events;
+    stream->requested_size = stream->read_size + READ_AHEAD_SIZE;
+    events->snapshot_reads(events->owner, stream->header.id, &rows, READ_AHEAD_SIZE);
+}
+
+static bool awaits_fetch(const struct snapshot_stream *stream)
+{
+    return stream->requested_size > stream->fetched_size &&
+           stream->read_size >= stream->fetched_size;
+}
+
 /* When the next chunk is to be read; UINT64_MAX = not before a reply or a fetch. */
 static uint64_t chunk_due_ms(const struct snapshot_stream *stream)
 {
@@ -163,7 +192,7 @@ static uint64_t chunk_due_ms(const struct snapshot_stream *stream)
         prefers_control(stream) ? CONTROL_WINDOW_SIZE : stream->window_size;
     const bool is_open = head->sequence - stream->header.acked < stream->window_count &&
                          flight_size < window_size && flight_size < stream->room;
-    if (stream->is_fetching || source_is_at_end(&stream->source) ||
+    if (awaits_fetch(stream) || source_is_at_end(&stream->source) ||
         (stream->phase != STREAM_MEASURING && !is_open)) {
         return UINT64_MAX;
     }
@@ -304,20 +333,17 @@ void snapshot_stream_deinit(struct snapshot_stream *stream)
 int snapshot_stream_tick(struct snapshot_stream *stream)
 {
     const uint64_t now_ms = stream->replica->ctx->now_ms;
-    while (chunk_due_ms(stream) == now_ms) {
+    const struct env *env = stream->replica->ctx->env;
+    const uint64_t until_ms = env->monotonic_ms(env->context) + TICK_MS_MAX;
+    while (chunk_due_ms(stream) == now_ms && env->monotonic_ms(env->context) <= until_ms) {
         struct snapshot_data chunk = offer_of(stream);
-        struct engine_miss miss;
-        const int err = source_next(&stream->source, &chunk, &miss);
-        if (err == Q_EAGAIN) {
-            const struct groups_events *events = &stream->replica->groups->events;
-            stream->is_fetching = true;
-            events->snapshot_missed(events->owner, stream->header.id, &miss);
-            break;
-        }
+        const int err = source_next(&stream->source, &chunk);
         if (err != Q_OK) {
             return err;
         }
         pace(stream, &chunk);
+        stream->read_size += chunk.rows_size;
+        read_ahead(stream);
         if (stream->phase == STREAM_MEASURING) {
             note_measured(stream);
         } else {
@@ -328,6 +354,11 @@ int snapshot_stream_tick(struct snapshot_stream *stream)
         ask(stream);
     }
     return Q_OK;
+}
+
+void snapshot_stream_fetched(struct snapshot_stream *stream)
+{
+    stream->fetched_size = stream->requested_size;
 }
 
 uint64_t snapshot_stream_deadline(const struct snapshot_stream *stream)

@@ -19,9 +19,12 @@ struct snapshot_stream {
     enum stream_phase phase;
     struct snapshot_data header; /* What all messages share, with `round` and `acked` up to date. */
     struct snapshot_source source;
-    bool is_exact;    /* source.total is, or is being, measured by reading the whole snapshot. */
-    bool is_fetching; /* Another thread reads the next rows from the disk. */
+    bool is_exact; /* source.total is, or is being, measured by reading the whole snapshot. */
     uint64_t acked_size;
+    /* Bytes of rows: read so far, fetched into the kernel's cache, and fetched or being fetched. */
+    uint64_t read_size;
+    uint64_t fetched_size;
+    uint64_t requested_size;
     /* Three limits on what is in flight. */
     uint32_t window_count;  /* Chunks; halved by a loss. */
     uint64_t window_size;   /* Bytes; follows the link's bandwidth-delay product. */
@@ -44,6 +47,7 @@ void snapshot_stream_init(struct snapshot_stream *stream,
 void snapshot_stream_deinit(struct snapshot_stream *stream);
 /* Sends what is due. Returns the engine's errors. */
 int snapshot_stream_tick(struct snapshot_stream *stream);
+void snapshot_stream_fetched(struct snapshot_stream *stream);
 uint64_t snapshot_stream_deadline(const struct snapshot_stream *stream);
 /* Takes a CONTINUE, GAP or RESTARTED. False if the stream cannot go back as far as is asked. */
 bool snapshot_stream_acknowledged(struct snapshot_stream *stream,

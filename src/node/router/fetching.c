@@ -20,7 +20,6 @@
 /* A scan reads ahead, twice as far each time. */
 #define AHEAD_MIN       ((size_t)8 * 1024)
 #define AHEAD_DOUBLINGS 9
-#define SNAPSHOT_AHEAD  ((size_t)1024 * 1024)
 
 struct job {
     struct fetch fetch; /* First, so that a struct fetch is a struct job. */
@@ -49,9 +48,7 @@ static struct bytes copy_key(uint8_t *to, struct bytes key)
     return bytes_of(key.size > 0 ? memcpy(to, key.data, key.size) : to, key.size);
 }
 
-Q_NOINLINE static struct job *start_job(struct router *router,
-                                        const struct engine_miss *miss,
-                                        size_t ahead)
+static struct job *add_job(struct router *router, const struct engine_miss *miss, size_t ahead)
 {
     struct fetching *fetching = &router->fetching;
     const size_t size = sizeof(struct job) + miss->key.size + miss->to.size;
@@ -67,6 +64,14 @@ Q_NOINLINE static struct job *start_job(struct router *router,
     list_append(&fetching->jobs, &job->link);
     fetching->size += size;
     fetching->fetches_total++;
+    return job;
+}
+
+Q_NOINLINE static struct job *start_job(struct router *router,
+                                        const struct engine_miss *miss,
+                                        size_t ahead)
+{
+    struct job *job = add_job(router, miss, ahead);
     router->ctx->env->fetcher->start(router->ctx->env->fetcher->context, &job->fetch);
     return job;
 }
@@ -251,9 +256,13 @@ void fetching_warm_entries(struct router *router,
 
 void fetching_for_snapshot(struct router *router,
                            uint64_t stream_id,
-                           const struct engine_miss *miss)
+                           const struct engine_miss *rows,
+                           size_t size)
 {
-    start_job(router, miss, SNAPSHOT_AHEAD)->stream_id = stream_id;
+    struct job *job = add_job(router, rows, size);
+    job->stream_id = stream_id;
+    job->fetch.is_bulk = true;
+    router->ctx->env->fetcher->start(router->ctx->env->fetcher->context, &job->fetch);
 }
 
 void router_fetched(struct router *router, struct fetch *fetch)

@@ -42,10 +42,11 @@ void fetching_warm_entries(struct router *router,
                            struct replica *replica,
                            raft_index first,
                            raft_index last);
-/* Fetches the rows at which an outgoing snapshot has stopped, and some that follow. */
+/* Reads `size` bytes of rows ahead of an outgoing snapshot. */
 void fetching_for_snapshot(struct router *router,
                            uint64_t stream_id,
-                           const struct engine_miss *miss);
+                           const struct engine_miss *rows,
+                           size_t size);
 
 /* From the fetcher: it is done with the fetch, which is freed. */
 void router_fetched(struct router *router, struct fetch *fetch);
