@@ -59,17 +59,17 @@ const struct placement *node_placement_view(const struct node_context *ctx, keys
     return NULL;
 }
 
-size_t node_leaderless_count(const struct leaderless_shards *leaderless)
+size_t node_leaderless_count(const struct leaderless_shards *shards)
 {
-    (void)leaderless;
+    (void)shards;
     return 1;
 }
 
-uint64_t node_leaderless_applied(const struct leaderless_shards *leaderless,
+uint64_t node_leaderless_applied(const struct leaderless_shards *shards,
                                  size_t place,
                                  group_id *out_group)
 {
-    (void)leaderless;
+    (void)shards;
     *out_group = (group_id)(place + 2);
     return 9;
 }
