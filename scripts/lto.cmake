@@ -35,7 +35,8 @@ if(QUORATE_LTO AND CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_BUILD_TYPE STREQ
     node/router/request_body.c node/router/request_state.c node/router/requests.c
     node/router/raft_*.c node/router/resolver.c node/router/routing.c node/router/scripting.c
     front/command_stats.c front/failover.c front/fair_share.c front/metrics.c front/request_level.c
-    front/session.c front/acl/audit.c
+    front/session.c front/acl/audit.c front/acl/category.c front/acl/directory.c
+    front/acl/resp_access.c front/acl/resp_permission.c db/access_rules.c db/key_access.c
     front/resp/resp_blocking.c front/resp/resp_causal.c front/resp/resp_deferred.c
     front/resp/resp_dispatch.c
     front/resp/resp_isolation.c front/resp/resp_observe.c front/resp/resp_options.c

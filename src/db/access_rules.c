@@ -1,6 +1,7 @@
 #include "db/access_rules.h"
 
 #include "base/glob.h"
+#include "base/inline.h"
 #include "base/limits.h"
 
 static struct bytes take_word(struct bytes *rules)
@@ -47,22 +48,42 @@ static bool take_pattern(struct bytes *rules, enum key_access access, struct byt
     return false;
 }
 
+static bool is_special(uint8_t byte)
+{
+    static const bool special[UINT8_MAX + 1] = {
+        ['*'] = true, ['?'] = true, ['['] = true, ['\\'] = true};
+    return special[byte];
+}
+
 /* What stands before its first special character. */
 static struct bytes literal_of(struct bytes pattern)
 {
     size_t size = 0;
-    while (size < pattern.size && memchr("*?[\\", pattern.data[size], 4) == NULL) {
+    while (size < pattern.size && !is_special(pattern.data[size])) {
         size++;
     }
     return bytes_of(pattern.data, size);
 }
 
-bool access_allows_key(struct bytes rules, struct bytes key, enum key_access access)
+/* Most patterns are a prefix and a star, and are decided without the glob matcher. */
+static bool pattern_matches(struct bytes pattern, struct bytes key)
+{
+    size_t at = 0;
+    for (; at < pattern.size && !is_special(pattern.data[at]); at++) {
+        if (at == key.size || key.data[at] != pattern.data[at]) {
+            return false;
+        }
+    }
+    return (at + 1 == pattern.size && pattern.data[at] == '*') ||
+           glob_matches(pattern, key, GLOB_EXACT);
+}
+
+Q_FLATTEN bool access_allows_key(struct bytes rules, struct bytes key, enum key_access access)
 {
     struct bytes pattern;
     /* A key that is too long is nobody's: matching takes the product of both sizes. */
     while (key.size <= KEY_SIZE_MAX && take_pattern(&rules, access, &pattern)) {
-        if (glob_matches(pattern, key, GLOB_EXACT)) {
+        if (pattern_matches(pattern, key)) {
             return true;
         }
     }

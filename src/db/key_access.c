@@ -1,100 +1,79 @@
 #include "db/key_access.h"
 
-/* Each list ends with CMD_LIMIT. */
-
 /* They return no value. */
-static const enum command_id METADATA[] = {CMD_EXISTS,
-                                           CMD_HEXISTS,
-                                           CMD_HLEN,
-                                           CMD_HSTRLEN,
-                                           CMD_LLEN,
-                                           CMD_MEMORY_USAGE,
-                                           CMD_OBJECT_ENCODING,
-                                           CMD_OBJECT_FREQ,
-                                           CMD_OBJECT_IDLETIME,
-                                           CMD_OBJECT_REFCOUNT,
-                                           CMD_SCARD,
-                                           CMD_SISMEMBER,
-                                           CMD_STRLEN,
-                                           CMD_TOUCH,
-                                           CMD_TYPE,
-                                           CMD_WATCH,
-                                           CMD_XLEN,
-                                           CMD_ZCARD,
-                                           CMD_LIMIT};
+static const bool METADATA[CMD_LIMIT] = {
+    [CMD_EXISTS] = true,          [CMD_HEXISTS] = true,     [CMD_HLEN] = true,
+    [CMD_HSTRLEN] = true,         [CMD_LLEN] = true,        [CMD_MEMORY_USAGE] = true,
+    [CMD_OBJECT_ENCODING] = true, [CMD_OBJECT_FREQ] = true, [CMD_OBJECT_IDLETIME] = true,
+    [CMD_OBJECT_REFCOUNT] = true, [CMD_SCARD] = true,       [CMD_SISMEMBER] = true,
+    [CMD_STRLEN] = true,          [CMD_TOUCH] = true,       [CMD_TYPE] = true,
+    [CMD_WATCH] = true,           [CMD_XLEN] = true,        [CMD_ZCARD] = true};
 /* They change their keys and return no value. Redis also counts XCLAIM and XAUTOCLAIM, which do. */
-static const enum command_id WRITE_ONLY[] = {CMD_APPEND,
-                                             CMD_DEL,
-                                             CMD_EXPIRE,
-                                             CMD_EXPIREAT,
-                                             CMD_GEOADD,
-                                             CMD_HDEL,
-                                             CMD_HEXPIRE,
-                                             CMD_HEXPIREAT,
-                                             CMD_HMSET,
-                                             CMD_HPERSIST,
-                                             CMD_HPEXPIRE,
-                                             CMD_HPEXPIREAT,
-                                             CMD_HSET,
-                                             CMD_HSETEX,
-                                             CMD_HSETNX,
-                                             CMD_LINSERT,
-                                             CMD_LPUSH,
-                                             CMD_LPUSHX,
-                                             CMD_LREM,
-                                             CMD_LSET,
-                                             CMD_LTRIM,
-                                             CMD_MSET,
-                                             CMD_MSETEX,
-                                             CMD_MSETNX,
-                                             CMD_PERSIST,
-                                             CMD_PEXPIRE,
-                                             CMD_PEXPIREAT,
-                                             CMD_PFADD,
-                                             CMD_PSETEX,
-                                             CMD_RESTORE_DUMP,
-                                             CMD_RPUSH,
-                                             CMD_RPUSHX,
-                                             CMD_SADD,
-                                             CMD_SETEX,
-                                             CMD_SETNX,
-                                             CMD_SETRANGE,
-                                             CMD_SREM,
-                                             CMD_UNLINK,
-                                             CMD_XACK,
-                                             CMD_XADD,
-                                             CMD_XDEL,
-                                             CMD_XGROUP_CREATE,
-                                             CMD_XGROUP_CREATECONSUMER,
-                                             CMD_XGROUP_DELCONSUMER,
-                                             CMD_XGROUP_DESTROY,
-                                             CMD_XGROUP_SETID,
-                                             CMD_XSETID,
-                                             CMD_XTRIM,
-                                             CMD_ZADD,
-                                             CMD_ZREM,
-                                             CMD_ZREMRANGEBYLEX,
-                                             CMD_ZREMRANGEBYRANK,
-                                             CMD_ZREMRANGEBYSCORE,
-                                             CMD_LIMIT};
+static const bool WRITE_ONLY[CMD_LIMIT] = {[CMD_APPEND] = true,
+                                           [CMD_DEL] = true,
+                                           [CMD_EXPIRE] = true,
+                                           [CMD_EXPIREAT] = true,
+                                           [CMD_GEOADD] = true,
+                                           [CMD_HDEL] = true,
+                                           [CMD_HEXPIRE] = true,
+                                           [CMD_HEXPIREAT] = true,
+                                           [CMD_HMSET] = true,
+                                           [CMD_HPERSIST] = true,
+                                           [CMD_HPEXPIRE] = true,
+                                           [CMD_HPEXPIREAT] = true,
+                                           [CMD_HSET] = true,
+                                           [CMD_HSETEX] = true,
+                                           [CMD_HSETNX] = true,
+                                           [CMD_LINSERT] = true,
+                                           [CMD_LPUSH] = true,
+                                           [CMD_LPUSHX] = true,
+                                           [CMD_LREM] = true,
+                                           [CMD_LSET] = true,
+                                           [CMD_LTRIM] = true,
+                                           [CMD_MSET] = true,
+                                           [CMD_MSETEX] = true,
+                                           [CMD_MSETNX] = true,
+                                           [CMD_PERSIST] = true,
+                                           [CMD_PEXPIRE] = true,
+                                           [CMD_PEXPIREAT] = true,
+                                           [CMD_PFADD] = true,
+                                           [CMD_PSETEX] = true,
+                                           [CMD_RESTORE_DUMP] = true,
+                                           [CMD_RPUSH] = true,
+                                           [CMD_RPUSHX] = true,
+                                           [CMD_SADD] = true,
+                                           [CMD_SETEX] = true,
+                                           [CMD_SETNX] = true,
+                                           [CMD_SETRANGE] = true,
+                                           [CMD_SREM] = true,
+                                           [CMD_UNLINK] = true,
+                                           [CMD_XACK] = true,
+                                           [CMD_XADD] = true,
+                                           [CMD_XDEL] = true,
+                                           [CMD_XGROUP_CREATE] = true,
+                                           [CMD_XGROUP_CREATECONSUMER] = true,
+                                           [CMD_XGROUP_DELCONSUMER] = true,
+                                           [CMD_XGROUP_DESTROY] = true,
+                                           [CMD_XGROUP_SETID] = true,
+                                           [CMD_XSETID] = true,
+                                           [CMD_XTRIM] = true,
+                                           [CMD_ZADD] = true,
+                                           [CMD_ZREM] = true,
+                                           [CMD_ZREMRANGEBYLEX] = true,
+                                           [CMD_ZREMRANGEBYRANK] = true,
+                                           [CMD_ZREMRANGEBYSCORE] = true};
 /* The destination comes before the sources. */
-static const enum command_id STORE_FIRST[] = {
-    CMD_BITOP,      CMD_GEOSEARCHSTORE, CMD_SDIFFSTORE,  CMD_SINTERSTORE, CMD_SUNIONSTORE,
-    CMD_ZDIFFSTORE, CMD_ZINTERSTORE,    CMD_ZRANGESTORE, CMD_ZUNIONSTORE, CMD_LIMIT};
+static const bool STORE_FIRST[CMD_LIMIT] = {
+    [CMD_BITOP] = true,       [CMD_GEOSEARCHSTORE] = true, [CMD_SDIFFSTORE] = true,
+    [CMD_SINTERSTORE] = true, [CMD_SUNIONSTORE] = true,    [CMD_ZDIFFSTORE] = true,
+    [CMD_ZINTERSTORE] = true, [CMD_ZRANGESTORE] = true,    [CMD_ZUNIONSTORE] = true};
 /* The source comes before the destination. */
-static const enum command_id STORE_LAST[] = {CMD_COPY, CMD_GEORADIUS, CMD_GEORADIUSBYMEMBER,
-                                             CMD_SORT, CMD_LIMIT};
+static const bool STORE_LAST[CMD_LIMIT] = {
+    [CMD_COPY] = true, [CMD_GEORADIUS] = true, [CMD_GEORADIUSBYMEMBER] = true, [CMD_SORT] = true};
 /* They take from the first key and add to the second. */
-static const enum command_id MOVES[] = {CMD_BLMOVE,   CMD_BRPOPLPUSH, CMD_LMOVE, CMD_RENAME,
-                                        CMD_RENAMENX, CMD_RPOPLPUSH,  CMD_SMOVE, CMD_LIMIT};
-
-static bool is_among(const struct command *command, const enum command_id *ids)
-{
-    while (*ids != CMD_LIMIT && *ids != command->id) {
-        ids++;
-    }
-    return *ids != CMD_LIMIT;
-}
+static const bool MOVES[CMD_LIMIT] = {
+    [CMD_BLMOVE] = true,   [CMD_BRPOPLPUSH] = true, [CMD_LMOVE] = true, [CMD_RENAME] = true,
+    [CMD_RENAMENX] = true, [CMD_RPOPLPUSH] = true,  [CMD_SMOVE] = true};
 
 static bool has_word(const struct bytes *args, size_t from, size_t count, const char *word)
 {
@@ -122,22 +101,22 @@ static enum key_access access_of(const struct command *command,
         return KEY_ACCESS_READ; /* It changes only the group. */
     }
     if ((command->flags & COMMAND_WRITE) != 0) {
-        return is_among(command, WRITE_ONLY) ? KEY_ACCESS_WRITE : KEY_ACCESS_BOTH;
+        return WRITE_ONLY[command->id] ? KEY_ACCESS_WRITE : KEY_ACCESS_BOTH;
     }
-    return is_among(command, METADATA) ? KEY_ACCESS_METADATA : KEY_ACCESS_READ;
+    return METADATA[command->id] ? KEY_ACCESS_METADATA : KEY_ACCESS_READ;
 }
 
 struct key_accesses command_key_accesses(const struct command *command,
                                          const struct bytes *args,
                                          size_t arg_count)
 {
-    if (is_among(command, STORE_FIRST)) {
+    if (STORE_FIRST[command->id]) {
         return (struct key_accesses){KEY_ACCESS_WRITE, KEY_ACCESS_READ};
     }
-    if (is_among(command, STORE_LAST)) {
+    if (STORE_LAST[command->id]) {
         return (struct key_accesses){KEY_ACCESS_READ, KEY_ACCESS_WRITE};
     }
-    if (is_among(command, MOVES)) {
+    if (MOVES[command->id]) {
         return (struct key_accesses){KEY_ACCESS_BOTH, KEY_ACCESS_WRITE};
     }
     if (command->id == CMD_PFMERGE) {

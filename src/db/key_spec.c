@@ -96,11 +96,11 @@ static struct bytes arg_at(const void *list, size_t index)
 }
 
 /* Not inlined, so that key_spec_each can be. */
-Q_NOINLINE static bool visit_several(const struct key_spec *spec,
-                                     const struct bytes *args,
-                                     size_t arg_count,
-                                     key_visit_fn visit,
-                                     void *context)
+Q_FLATTEN Q_NOINLINE static bool visit_several(const struct key_spec *spec,
+                                               const struct bytes *args,
+                                               size_t arg_count,
+                                               key_visit_fn visit,
+                                               void *context)
 {
     const struct key_words words = {.list = args, .count = arg_count, .at = arg_at};
     const struct key_ranges keys = key_spec_locate(spec, &words);

@@ -1,5 +1,6 @@
 /* The caller's ACL inside a script. The node that the client talks to sends it with the script, so
  * it does not depend on how new the leader's copy of the cluster map is. */
+#include "base/check.h"
 #include "db/access_rules.h"
 #include "db/script/calls.h"
 
@@ -13,22 +14,66 @@ static struct bytes take_until(struct bytes *text, uint8_t end)
     return part;
 }
 
-/* Subcommands are listed as "parent|name". */
-static bool has_command(struct bytes words, const struct command *command, struct bytes first)
+/* A binary search among words that each end in a space, as `word` does. */
+static bool has_sorted_word(struct bytes words, struct bytes word)
 {
-    const bool is_sub = command->id >= CMD_FIRST_SUBCOMMAND;
-    const struct bytes name = bytes_of_text(is_sub ? commands_find(first)->name : command->name);
-    const struct bytes sub = bytes_of_text(command->name);
-    const size_t size = name.size + (is_sub ? 1 + sub.size : 0);
-    const bool has_all = words.size == 0;
+    size_t low = 0;
+    size_t high = words.size;
+    while (low < high) {
+        const size_t middle = low + (high - low) / 2;
+        size_t start = middle;
+        while (start > 0 && words.data[start - 1] != ' ') {
+            start--;
+        }
+        size_t same = 0;
+        while (start + same < words.size && words.data[start + same] == word.data[same]) {
+            if (++same == word.size) {
+                return true;
+            }
+        }
+        if (start + same < words.size && words.data[start + same] < word.data[same]) {
+            low = middle + 1;
+            while (low < high && words.data[low - 1] != ' ') {
+                low++;
+            }
+        } else {
+            high = start;
+        }
+    }
+    return false;
+}
+
+static bool has_word(struct bytes words, struct bytes word)
+{
     while (words.size > 0) {
-        const struct bytes word = take_until(&words, ' ');
-        if (word.size == size && memcmp(word.data, name.data, name.size) == 0 &&
-            memcmp(word.data + size - sub.size, sub.data, sub.size) == 0) {
+        if (bytes_equal(take_until(&words, ' '), word)) {
             return true;
         }
     }
-    return has_all;
+    return false;
+}
+
+/* `words` are the allowed commands, or "-" and the denied ones. A subcommand is "parent|name". */
+static bool has_command(struct bytes words, const struct command *command, struct bytes first)
+{
+    if (words.size == 0) {
+        return true;
+    }
+    uint8_t name[2 * COMMAND_NAME_MAX + 2];
+    struct writer w = writer_of(name, sizeof name);
+    if (command->id >= CMD_FIRST_SUBCOMMAND) {
+        write_bytes(&w, bytes_of_text(commands_find(first)->name));
+        write_u8(&w, '|');
+    }
+    write_bytes(&w, bytes_of_text(command->name));
+    write_u8(&w, ' ');
+    Q_CHECK(!w.failed);
+    const bool is_listed = has_sorted_word(words, bytes_of(name, writer_size(&w)));
+    if (words.data[0] == '-') {
+        return !is_listed;
+    }
+    /* Nodes before release 0.4.0 do not sort the list. */
+    return is_listed || has_word(words, bytes_of(name, writer_size(&w) - 1));
 }
 
 static const char *find_refusal(const struct request *script,

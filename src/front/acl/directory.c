@@ -8,6 +8,7 @@
 #include "front/acl/resp_access.h"
 #include "front/acl/selectors.h"
 #include "front/acl/user_change.h"
+#include "node/links/upgrade.h"
 
 static const struct cluster_user open_default = {.name = USER_DEFAULT,
                                                  .is_enabled = true,
@@ -23,6 +24,14 @@ static struct session *next_session(struct front *front, struct session *session
 }
 
 /* ---- following the map ---- */
+
+static void free_script_rights(struct directory *directory)
+{
+    for (size_t i = 0; i < directory->user_count; i++) {
+        script_rights_deinit(&directory->script_rights[i]);
+    }
+    heap_free(directory->script_rights);
+}
 
 static void compile(struct directory *directory, const struct cluster_map *map)
 {
@@ -51,6 +60,8 @@ static void compile(struct directory *directory, const struct cluster_map *map)
     if (directory->is_open_to_all) {
         directory->anonymous = &directory->unrestricted;
     }
+    free_script_rights(directory);
+    directory->script_rights = heap_alloc(count * sizeof *directory->script_rights);
     directory->users = users;
     directory->user_count = count;
     directory->version = map->users_changed;
@@ -141,6 +152,7 @@ void directory_free(struct directory *directory)
     Q_CHECK(list_is_empty(&directory->attempts_hashing) && list_is_empty(&directory->changes));
     initial_admin_free(directory->initial);
     acl_log_clear(&directory->acl_log);
+    free_script_rights(directory);
     heap_free(directory->users);
     heap_free(directory);
 }
@@ -206,6 +218,25 @@ const struct user *session_user(const struct session *session)
 {
     const struct user *user = session->login.user;
     return user != NULL ? user : session->front->directory->anonymous;
+}
+
+void session_script_rights(const struct session *session,
+                           struct bytes out_parts[SCRIPT_RIGHTS_PARTS])
+{
+    const struct directory *directory = session->front->directory;
+    const struct user *user = session->front->checks_access ? session_user(session) : NULL;
+    if (user == NULL || user == &directory->unrestricted) {
+        for (size_t i = 0; i < SCRIPT_RIGHTS_PARTS; i++) {
+            out_parts[i] = bytes_of_text("");
+        }
+        return;
+    }
+    const size_t index = (size_t)(user - directory->users);
+    Q_CHECK(index < directory->user_count);
+    struct script_rights *rights = &directory->script_rights[index];
+    script_rights_update(rights, user,
+                         node_has_version(session->front->node->ctx, CLUSTER_VERSION_4));
+    memcpy(out_parts, rights->parts, sizeof rights->parts);
 }
 
 enum cluster_level session_user_level(const struct session *session)

@@ -15,7 +15,7 @@
 #define Q_FRONT_ACL_DIRECTORY_H
 
 #include "front/acl/acl_log.h"
-#include "front/acl/user.h"
+#include "front/acl/script_rights.h"
 #include "front/session_private.h"
 
 #define KNOWN_PASSWORDS_MAX ((size_t)CLUSTER_USERS_MAX * USER_PASSWORDS_MAX)
@@ -33,7 +33,8 @@ struct directory {
     uint64_t version;              /* The map's users_changed. */
     struct user *users;            /* Owned; by name, `default` among them; then selectors. */
     size_t user_count;
-    struct user unrestricted;     /* `default` while the map says nothing of it. */
+    struct script_rights *script_rights; /* Owned; one for each user. */
+    struct user unrestricted;            /* `default` while the map says nothing of it. */
     const struct user *anonymous; /* Of sessions that have not logged in; NULL = they must. */
     bool is_open_to_all;          /* These are unrestricted whatever the map says. */
 
@@ -70,6 +71,9 @@ bool front_guards_dialects(const struct front *front);
 
 /* Whose rights it has; NULL = nobody's. Its front has a directory. */
 const struct user *session_user(const struct session *session);
+/* The permissions that the session's scripts carry. Borrowed until the next turn. */
+void session_script_rights(const struct session *session,
+                           struct bytes out_parts[SCRIPT_RIGHTS_PARTS]);
 /* Its user's; 0 = none. */
 enum cluster_level session_user_level(const struct session *session);
 /* Its user is not limited to other keyspaces. This one whether access is checked or not. */

@@ -1,6 +1,7 @@
 #include "front/acl/resp_access.h"
 
 #include "base/err.h"
+#include "base/inline.h"
 #include "front/acl/directory.h"
 #include "front/acl/resp_permission.h"
 #include "front/resp/resp_handlers.h"
@@ -16,7 +17,7 @@ struct credentials {
 };
 
 /* False: the command has none. */
-static bool find_credentials(const struct call *call, struct credentials *out)
+Q_NOINLINE static bool find_credentials(const struct call *call, struct credentials *out)
 {
     const struct bytes *args = call->args;
     const size_t count = call->arg_count;
@@ -78,14 +79,14 @@ static bool log_in(struct call *call, struct bytes name)
 
 /* ---- verdicts ---- */
 
-static enum access_verdict refuse(struct call *call)
+Q_NOINLINE static enum access_verdict refuse(struct call *call)
 {
     call->resp->transaction.is_aborted |= call->resp->transaction.is_open;
     transaction_refuse_arguments(call);
     return ACCESS_REFUSED;
 }
 
-static enum access_verdict refuse_anonymous(struct call *call)
+Q_NOINLINE static enum access_verdict refuse_anonymous(struct call *call)
 {
     resp_print_error_format(call->out, "NOAUTH", "Authentication required.");
     return refuse(call);
@@ -93,7 +94,7 @@ static enum access_verdict refuse_anonymous(struct call *call)
 
 /* A node without a map has no keys and no users. Of itself it tells anybody, unless it has an
  * initial administrator. */
-static enum access_verdict judge_without_map(struct call *call, bool logs_in)
+Q_NOINLINE static enum access_verdict judge_without_map(struct call *call, bool logs_in)
 {
     const struct command *command = call->command;
     if (front_awaits_users(call->resp->session->front) && (command->flags & COMMAND_NO_AUTH) == 0) {
@@ -143,15 +144,14 @@ static enum access_verdict judge(struct call *call)
         return ACCESS_GRANTED; /* It is told that there is no such command. */
     }
     struct credentials credentials = {0};
-    const bool logs_in = find_credentials(call, &credentials);
     if (!session->front->directory->has_map) {
-        return judge_without_map(call, logs_in);
+        return judge_without_map(call, find_credentials(call, &credentials));
     }
     if ((call->command->flags & COMMAND_NO_AUTH) != 0) {
         /* What is in flight stays with the user that has begun it. */
-        const bool is_held =
-            resp->in_flight > 0 ||
-            (logs_in && !login_prepare(session, credentials.name, credentials.password));
+        const bool is_held = resp->in_flight > 0 ||
+                             (find_credentials(call, &credentials) &&
+                              !login_prepare(session, credentials.name, credentials.password));
         return is_held ? ACCESS_HELD : ACCESS_GRANTED;
     }
     const struct user *user = session_user(session);
@@ -165,12 +165,14 @@ static enum access_verdict judge(struct call *call)
     return is_granted ? ACCESS_GRANTED : refuse(call);
 }
 
-enum access_verdict resp_access_judge(const struct call *call)
+enum access_verdict resp_access_judge(struct call *call)
 {
-    struct call judged = *call;
-    judged.out = &call->resp->scratch;
-    buf_clear(judged.out);
-    return judge(&judged);
+    struct buf *out = call->out;
+    call->out = &call->resp->scratch;
+    buf_clear(call->out);
+    const enum access_verdict verdict = judge(call);
+    call->out = out;
+    return verdict;
 }
 
 bool resp_access_has_keys(struct call *call)

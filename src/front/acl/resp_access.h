@@ -15,7 +15,7 @@ enum access_verdict {
     ACCESS_REFUSED /* The error is in resp->scratch. */
 };
 
-enum access_verdict resp_access_judge(const struct call *call);
+enum access_verdict resp_access_judge(struct call *call);
 /* False after printing an error to call->out. */
 bool resp_access_has_keys(struct call *call);
 /* Prints OK if that user could run the command in this session, else why not. */

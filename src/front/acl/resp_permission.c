@@ -1,5 +1,6 @@
 #include "front/acl/resp_permission.h"
 
+#include "base/inline.h"
 #include "db/access_rules.h"
 #include "front/acl/directory.h"
 #include "front/pubsub/notifier.h"
@@ -15,8 +16,9 @@
 /* The subcommand, if there is one; *out_parent is NULL if not. */
 static const struct command *row_of(const struct call *call, const struct command **out_parent)
 {
-    const struct command *sub =
-        call->arg_count > 1 ? commands_find_sub(call->command, call->args[1]) : NULL;
+    const struct command *sub = call->command->subcommands != NULL && call->arg_count > 1
+                                    ? commands_find_sub(call->command, call->args[1])
+                                    : NULL;
     *out_parent = sub != NULL ? call->command : call->parent;
     return sub != NULL ? sub : call->command;
 }
@@ -48,7 +50,7 @@ static bool has_database(const struct node_context *ctx, const struct user *user
     return user_has_keyspace(user, keyspace != NULL ? keyspace : &future);
 }
 
-static bool has_selected_keyspace(const struct call *call, const struct user *user)
+Q_NOINLINE static bool has_selected_keyspace(const struct call *call, const struct user *user)
 {
     const struct resp_session *resp = call->resp;
     const struct node_context *ctx = resp->session->front->node->ctx;
@@ -68,10 +70,10 @@ static bool uses_keyspace(const struct command *command)
             (command->flags & (COMMAND_READONLY | COMMAND_WRITE)) != 0);
 }
 
-static bool has_keyspace(const struct call *call, const struct user *user)
+Q_NOINLINE static bool has_keyspace(const struct call *call, const struct user *user)
 {
     if (call->command->id != CMD_SELECT || call->arg_count != 2) {
-        return !uses_keyspace(call->command) || has_selected_keyspace(call, user);
+        return has_selected_keyspace(call, user) || !uses_keyspace(call->command);
     }
     const struct node_context *ctx = call->resp->session->front->node->ctx;
     int64_t number = 0;
@@ -81,7 +83,7 @@ static bool has_keyspace(const struct call *call, const struct user *user)
 }
 
 /* Of MOVE and COPY to another database. */
-static bool has_destination(const struct call *call, const struct user *user)
+Q_NOINLINE static bool has_destination(const struct call *call, const struct user *user)
 {
     int64_t number = 0;
     return !transfer_names_database(call, &number) ||
@@ -113,10 +115,10 @@ static bool has_notified_keys(const struct user *user, struct bytes channel, boo
     return is_pattern ? user_has_matches(user, key) : user_has_key(user, key);
 }
 
-static bool has_channel(const struct session *session,
-                        const struct user *user,
-                        struct bytes channel,
-                        bool is_pattern)
+Q_NOINLINE static bool has_channel(const struct session *session,
+                                   const struct user *user,
+                                   struct bytes channel,
+                                   bool is_pattern)
 {
     /* Sentinel's events tell no more than the command SENTINEL. */
     if (session->listener->mode == LISTENER_SENTINEL || sentinel_reserves(channel)) {
@@ -149,7 +151,7 @@ static size_t find_denied_channel(const struct call *call, const struct user *us
 /* ---- keys ---- */
 
 /* Of a command without key positions. */
-static bool has_unnamed_keys(const struct call *call, const struct user *user)
+Q_NOINLINE static bool has_unnamed_keys(const struct call *call, const struct user *user)
 {
     const struct command *command = call->command;
     if (strcmp(command->group, "scripting") == 0) {
@@ -212,9 +214,12 @@ bool permission_defers_keys(const struct call *call)
     return command_takes_options(call->command) && call_start(call) == NULL;
 }
 
-struct denial permission_check(const struct call *call, const struct user *user, bool checks_keys)
+/* The user's own rules have denied the command with `closest`. */
+Q_NOINLINE static struct denial check_selectors(const struct call *call,
+                                                const struct user *user,
+                                                bool checks_keys,
+                                                struct denial closest)
 {
-    struct denial closest = check_set(call, user, checks_keys);
     for (const struct user *set = user->selector; set != NULL && closest.reason != DENIED_NOTHING;
          set = set->selector) {
         const struct denial denial = check_set(call, set, checks_keys);
@@ -224,6 +229,13 @@ struct denial permission_check(const struct call *call, const struct user *user,
         }
     }
     return closest;
+}
+
+struct denial permission_check(const struct call *call, const struct user *user, bool checks_keys)
+{
+    const struct denial denial = check_set(call, user, checks_keys);
+    return denial.reason == DENIED_NOTHING ? denial
+                                           : check_selectors(call, user, checks_keys, denial);
 }
 
 bool permission_has_channel(const struct session *session, struct bytes channel)
@@ -303,9 +315,9 @@ static bool has_unknown_subcommand(const struct call *call)
            commands_find_sub(call->command, call->args[1]) == NULL;
 }
 
-void permission_refuse(const struct call *call,
-                       const struct user *user,
-                       const struct denial *denial)
+Q_NOINLINE void permission_refuse(const struct call *call,
+                                  const struct user *user,
+                                  const struct denial *denial)
 {
     struct buf cause = {0};
     append_cause(&cause, call, user, denial);

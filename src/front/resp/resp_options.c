@@ -229,11 +229,24 @@ static bool allows_trailing(const struct resp_session *resp)
                                                   : resp->trailing == TRAILING_ON;
 }
 
+/* A cheap test that rules out most lines. The line has two words or more. */
+static bool may_end_with_option(const struct call *call)
+{
+    for (size_t id = 0; id < OPTION_COUNT; id++) {
+        const struct bytes word = call->args[call->arg_count - options[id].width];
+        if (bytes_equal_word(word, options[id].name)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 static bool reads_trailing(const struct call *call)
 {
     const int arity = call->command->arity;
     return call->prefix == NULL && call->arg_count > (size_t)(arity < 0 ? -arity : arity) &&
-           command_takes_trailing_options(call->command) && allows_trailing(call->resp);
+           command_takes_trailing_options(call->command) && allows_trailing(call->resp) &&
+           may_end_with_option(call);
 }
 
 /* Takes a list of arbitrary words, which may end like an option. */

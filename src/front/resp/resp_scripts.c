@@ -8,7 +8,6 @@
 #include "db/script/evaluate.h"
 #include "db/script/registry.h"
 #include "front/acl/directory.h"
-#include "front/acl/rules.h"
 #include "front/memory_limit.h"
 #include "front/resp/resp_handlers.h"
 #include "front/resp/resp_observe.h"
@@ -39,7 +38,6 @@ struct script_call {
     struct buf function; /* Of FCALL, if it exists: SCRIPT_ARG_SHA of the request. */
     uint8_t function_flags;
     struct buf args; /* Of the request. */
-    struct buf rights;
 };
 
 static bool command_runs_script(const struct command *command)
@@ -341,7 +339,6 @@ void resp_scripts_release(struct resp_session *resp)
     buf_deinit(&script->answer);
     buf_deinit(&script->function);
     buf_deinit(&script->args);
-    buf_deinit(&script->rights);
     heap_free(script);
     resp->script = NULL;
 }
@@ -442,75 +439,6 @@ void answer_script(struct call *call)
 
 /* ---- the request ---- */
 
-static void add_if_allowed(const struct user *user,
-                           const struct command *parent,
-                           const struct command *command,
-                           struct buf *out,
-                           bool *out_lacks)
-{
-    if (!command_set_has(&user->commands, parent, command)) {
-        *out_lacks = true;
-        return;
-    }
-    if (parent != NULL) {
-        buf_append_text(out, parent->name);
-        buf_append_text(out, "|");
-    }
-    buf_append_text(out, command->name);
-    buf_append_text(out, " ");
-}
-
-static void write_commands(const struct user *user, struct buf *out)
-{
-    size_t count = 0;
-    const struct command *all = commands_all(&count);
-    const size_t start = buf_size(out);
-    bool lacks_any = false;
-    for (size_t i = 0; i < count; i++) {
-        add_if_allowed(user, NULL, &all[i], out, &lacks_any);
-        for (size_t j = 0; j < all[i].subcommand_count; j++) {
-            add_if_allowed(user, &all[i], &all[i].subcommands[j], out, &lacks_any);
-        }
-    }
-    if (!lacks_any) {
-        buf_chop_to(out, start);
-    } else if (buf_size(out) == start) {
-        buf_append_text(out, " "); /* No command, which is not the same as all. */
-    }
-}
-
-/* The patterns of keys ('~') or channels ('&'), and a space, which alone allows nothing. */
-static void write_patterns(const struct user *user, char sign, struct buf *out)
-{
-    if (!(sign == '~' ? user->has_all_keys : user->has_all_channels)) {
-        char patterns[USER_RULES_SIZE];
-        rules_print_patterns(&user->record, sign, patterns);
-        buf_append_format(out, "%s ", patterns);
-    }
-}
-
-/* The three arguments with the caller's ACL; `rights` holds their bytes. Each has a line for the
- * user and one for each of its selectors. */
-static void describe_rights(const struct session *session, struct buf *rights, struct bytes *args)
-{
-    const struct user *user = session->front->checks_access ? session_user(session) : NULL;
-    size_t ends[3] = {0};
-    for (size_t i = 0; i < 3; i++) {
-        for (const struct user *set = user; set != NULL; set = set->selector) {
-            if (i == 0) {
-                write_commands(set, rights);
-            } else {
-                write_patterns(set, i == 1 ? '~' : '&', rights);
-            }
-            buf_append_text(rights, set->selector != NULL ? "\n" : "");
-        }
-        ends[i] = buf_size(rights);
-    }
-    for (size_t i = 0, start = 0; i < 3; start = ends[i++]) {
-        args[SCRIPT_ARG_COMMANDS + i] = bytes_of(buf_bytes(rights).data + start, ends[i] - start);
-    }
-}
-
 /* `a` of the request. A local EVALSHA keeps its text, because it must work without other nodes. */
 static int64_t options_of(const struct call *call)
 {
@@ -553,7 +481,7 @@ Q_NOINLINE bool resp_scripts_prepare(struct call *call)
     call->request.a = options_of(call);
     args[SCRIPT_ARG_BODY] =
         (call->request.a & SCRIPT_BY_HASH) != 0 ? bytes_of_text("") : script->body;
-    describe_rights(call->resp->session, &script->rights, args);
+    session_script_rights(call->resp->session, args + SCRIPT_ARG_COMMANDS);
     memcpy(args + SCRIPT_ARG_KEY_COUNT, call->args + 2, rest * sizeof *args);
     call->request.args = args;
     call->request.arg_count = count;

@@ -1,0 +1,107 @@
+#include "front/acl/script_rights.h"
+
+#include "base/check.h"
+#include "base/os/heap.h"
+#include "front/acl/rules.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+struct named_command {
+    char name[2 * COMMAND_NAME_MAX + 2]; /* "get" or "config|set". */
+    bool is_allowed;
+};
+
+static struct named_command name_command(const struct user *user,
+                                         const struct command *parent,
+                                         const struct command *command)
+{
+    struct named_command named = {.is_allowed = command_set_has(&user->commands, parent, command)};
+    (void)snprintf(named.name, sizeof named.name, "%s%s%s", parent != NULL ? parent->name : "",
+                   parent != NULL ? "|" : "", command->name); /* Both names fit. */
+    return named;
+}
+
+static int compare_names(const void *a, const void *b)
+{
+    return strcmp(((const struct named_command *)a)->name, ((const struct named_command *)b)->name);
+}
+
+/* Fills `out` with all commands and subcommands, sorted by name. Returns their number. */
+static size_t name_commands(const struct user *user, struct named_command out[CMD_LIMIT])
+{
+    size_t count = 0;
+    for (size_t i = 0; i < CMD_FIRST_SUBCOMMAND; i++) {
+        const struct command *command = &command_rows[i];
+        out[count++] = name_command(user, NULL, command);
+        for (size_t j = 0; j < command->subcommand_count; j++) {
+            Q_CHECK(count < CMD_LIMIT);
+            out[count++] = name_command(user, command, &command->subcommands[j]);
+        }
+    }
+    qsort(out, count, sizeof *out, compare_names);
+    return count;
+}
+
+static void write_commands(const struct user *user, bool may_list_denied, struct buf *out)
+{
+    struct named_command *commands = heap_alloc_raw(CMD_LIMIT * sizeof *commands);
+    const size_t count = name_commands(user, commands);
+    size_t allowed_count = 0;
+    for (size_t i = 0; i < count; i++) {
+        allowed_count += commands[i].is_allowed ? 1 : 0;
+    }
+    if (allowed_count < count) {
+        const bool lists_denied = may_list_denied && allowed_count > count / 2;
+        /* An empty line would allow all commands. */
+        buf_append_text(out, lists_denied ? "- " : allowed_count == 0 ? " " : "");
+        for (size_t i = 0; i < count; i++) {
+            if (commands[i].is_allowed != lists_denied) {
+                buf_append_format(out, "%s ", commands[i].name);
+            }
+        }
+    }
+    heap_free(commands);
+}
+
+/* The patterns of keys ('~') or channels ('&'), and a space, which alone allows nothing. */
+static void write_patterns(const struct user *user, char sign, struct buf *out)
+{
+    if (!(sign == '~' ? user->has_all_keys : user->has_all_channels)) {
+        char patterns[USER_RULES_SIZE];
+        rules_print_patterns(&user->record, sign, patterns);
+        buf_append_format(out, "%s ", patterns);
+    }
+}
+
+void script_rights_update(struct script_rights *rights,
+                          const struct user *user,
+                          bool may_list_denied)
+{
+    if (rights->is_written && rights->may_list_denied == may_list_denied) {
+        return;
+    }
+    rights->is_written = true;
+    rights->may_list_denied = may_list_denied;
+    buf_clear(&rights->text);
+    size_t ends[SCRIPT_RIGHTS_PARTS] = {0};
+    for (size_t i = 0; i < SCRIPT_RIGHTS_PARTS; i++) {
+        for (const struct user *set = user; set != NULL; set = set->selector) {
+            if (i == 0) {
+                write_commands(set, may_list_denied, &rights->text);
+            } else {
+                write_patterns(set, i == 1 ? '~' : '&', &rights->text);
+            }
+            buf_append_text(&rights->text, set->selector != NULL ? "\n" : "");
+        }
+        ends[i] = buf_size(&rights->text);
+    }
+    for (size_t i = 0, start = 0; i < SCRIPT_RIGHTS_PARTS; start = ends[i++]) {
+        rights->parts[i] = bytes_of(buf_bytes(&rights->text).data + start, ends[i] - start);
+    }
+}
+
+void script_rights_deinit(struct script_rights *rights)
+{
+    buf_deinit(&rights->text);
+}
