@@ -120,6 +120,19 @@ def backup():
         process.kill()
 
 
+@case("a library that is large and slow to load is loaded once, and not for each call")
+def loaded_once():
+    code = ("#!lua name=slow\nlocal all = {} for i = 1, 20000 do all[i] = {i} end "
+            "for i = 1, 21e6 do end redis.log(redis.LOG_WARNING, 'top-level') "
+            "redis.register_function('count', function() return #all end)")
+    with Serve(1, ["--shards", "1"]) as node:
+        node.start_all()
+        equal(ask(1, "FUNCTION", "LOAD", code, of=node), b"slow")
+        equal([ask(1, "FCALL", "count", 0, of=node) for _ in range(3)], [20000] * 3)
+        equal(node.processes[1].stop(), 0)
+        equal(node.processes[1].stderr().count('text="top-level"'), 2, "LOAD and the first call")
+
+
 @case("libraries outlast SCRIPT FLUSH, FLUSHALL and the death of all nodes")
 def restart():
     equal([ask(1, "SCRIPT", "FLUSH"), ask(1, "FLUSHALL")], ["OK", "OK"])

@@ -21,8 +21,22 @@ struct allocator {
     void *free[CLASS_COUNT]; /* Each free chunk begins with the address of the next one. */
 };
 
-_Static_assert(sizeof(struct allocator) % 16 == 0 && sizeof(struct list) % 16 == 0,
-               "chunks are aligned to 16 bytes");
+struct block {
+    struct list link;
+    size_t size;   /* Once it is saved, without an unused end. */
+    bool is_saved; /* It belongs to an image. */
+    _Alignas(16) uint8_t data[];
+};
+
+struct arena_image {
+    struct list blocks; /* Owned. They keep their addresses, which the state refers to. */
+    size_t block_bytes;
+    size_t base_size;
+    size_t size;
+    uint8_t contents[]; /* Of the base, then of each block. */
+};
+
+_Static_assert(sizeof(struct allocator) % 16 == 0, "chunks are aligned to 16 bytes");
 
 static struct allocator *allocator_of(const struct arena *arena)
 {
@@ -43,10 +57,11 @@ static size_t class_of(size_t size, size_t *out_chunk_size)
 
 static uint8_t *add_block(struct arena *arena, size_t size)
 {
-    struct list *block = heap_alloc_raw(sizeof *block + size);
-    list_append(&arena->blocks, block);
+    struct block *block = heap_alloc_raw(sizeof *block + size);
+    *block = (struct block){.size = size};
+    list_append(&arena->blocks, &block->link);
     arena->block_bytes += size;
-    return (uint8_t *)(block + 1);
+    return block->data;
 }
 
 static void *take(struct arena *arena, size_t size)
@@ -74,10 +89,12 @@ static void *take(struct arena *arena, size_t size)
 static void give_back(struct arena *arena, void *memory, size_t size)
 {
     if (size > CHUNK_SIZE_MAX) {
-        struct list *block = (struct list *)memory - 1;
-        list_remove(block);
-        heap_free(block);
-        arena->block_bytes -= size;
+        struct block *block = (struct block *)memory - 1;
+        if (!block->is_saved) {
+            list_remove(&block->link);
+            heap_free(block);
+            arena->block_bytes -= size;
+        }
         return;
     }
     size_t chunk_size = 0;
@@ -119,32 +136,78 @@ size_t arena_size(const struct arena *arena)
     return BASE_SIZE + arena->block_bytes - (size_t)(allocator->end - allocator->next);
 }
 
-struct bytes arena_image(const struct arena *arena)
+struct arena_image *arena_save(struct arena *arena)
 {
-    return bytes_of(arena->base, list_is_empty(&arena->blocks) ? arena_size(arena) : 0);
+    struct allocator *allocator = allocator_of(arena);
+    const size_t unused = (size_t)(allocator->end - allocator->next);
+    const size_t size = arena_size(arena);
+    struct arena_image *image = heap_alloc_raw(sizeof *image + size);
+    image->size = size;
+    image->block_bytes = arena->block_bytes;
+    image->base_size = BASE_SIZE - (allocator->end == arena->base + BASE_SIZE ? unused : 0);
+    list_init(&image->blocks);
+    memcpy(image->contents, arena->base, image->base_size);
+    size_t at = image->base_size;
+    while (!list_is_empty(&arena->blocks)) {
+        struct block *block = LIST_ITEM(list_first(&arena->blocks), struct block, link);
+        list_remove(&block->link);
+        list_append(&image->blocks, &block->link);
+        block->is_saved = true;
+        block->size -= allocator->end == block->data + block->size ? unused : 0;
+        memcpy(image->contents + at, block->data, block->size);
+        at += block->size;
+    }
+    Q_CHECK(at == size);
+    return image;
+}
+
+size_t arena_image_memory(const struct arena_image *image)
+{
+    return image->size + image->block_bytes;
+}
+
+static void free_blocks(struct list *blocks)
+{
+    for (struct list *link = blocks->next; link != blocks;) {
+        struct block *block = LIST_ITEM(link, struct block, link);
+        link = link->next;
+        heap_free(block);
+    }
+    list_init(blocks);
+}
+
+void arena_image_free(struct arena_image *image)
+{
+    free_blocks(&image->blocks);
+    heap_free(image);
 }
 
 void arena_discard(struct arena *arena)
 {
-    struct list *block = arena->blocks.next;
-    while (block != &arena->blocks) {
-        struct list *next = block->next;
-        heap_free(block);
-        block = next;
-    }
-    list_init(&arena->blocks);
+    free_blocks(&arena->blocks);
     arena->block_bytes = 0;
 }
 
-void arena_restore(struct arena *arena, struct bytes image)
+/* A script changes few parts of its state, and comparing is faster than copying. */
+static void restore_range(uint8_t *to, const uint8_t *from, size_t size)
 {
-    Q_CHECK(image.size >= sizeof(struct allocator) && image.size <= BASE_SIZE);
-    arena_discard(arena);
-    /* A script changes few parts of its state, and comparing is faster than copying. */
-    for (size_t at = 0; at < image.size; at += RESTORE_STEP) {
-        const size_t size = image.size - at < RESTORE_STEP ? image.size - at : RESTORE_STEP;
-        if (memcmp(arena->base + at, image.data + at, size) != 0) {
-            memcpy(arena->base + at, image.data + at, size);
+    for (size_t at = 0; at < size; at += RESTORE_STEP) {
+        const size_t step = size - at < RESTORE_STEP ? size - at : RESTORE_STEP;
+        if (memcmp(to + at, from + at, step) != 0) {
+            memcpy(to + at, from + at, step);
         }
+    }
+}
+
+void arena_restore(struct arena *arena, const struct arena_image *image)
+{
+    arena_discard(arena);
+    arena->block_bytes = image->block_bytes;
+    restore_range(arena->base, image->contents, image->base_size);
+    size_t at = image->base_size;
+    for (struct list *link = image->blocks.next; link != &image->blocks; link = link->next) {
+        struct block *block = LIST_ITEM(link, struct block, link);
+        restore_range(block->data, image->contents + at, block->size);
+        at += block->size;
     }
 }

@@ -11,13 +11,14 @@ struct item {
     struct list bucket_link;
     struct list use_link;
     struct script_sha sha;
+    struct arena_image *image; /* Owned; in place of the contents. */
     size_t size;
     uint8_t contents[];
 };
 
 static struct list *bucket_of(struct script_cache *cache, const struct script_sha *sha)
 {
-    return &cache->buckets[hash_bytes(script_sha_bytes(sha)) % SCRIPT_CACHE_BUCKETS];
+    return &cache->buckets[hash_bytes(bytes_of(sha->digits, 8)) % SCRIPT_CACHE_BUCKETS];
 }
 
 static void drop_oldest(struct script_cache *cache)
@@ -27,6 +28,9 @@ static void drop_oldest(struct script_cache *cache)
     list_remove(&item->use_link);
     cache->count--;
     cache->bytes -= item->size;
+    if (item->image != NULL) {
+        arena_image_free(item->image);
+    }
     heap_free(item);
 }
 
@@ -46,9 +50,8 @@ void script_cache_clear(struct script_cache *cache)
     }
 }
 
-bool script_cache_get(struct script_cache *cache,
-                      const struct script_sha *sha,
-                      struct bytes *out_contents)
+/* Also makes it the most recently used. */
+static struct item *find(struct script_cache *cache, const struct script_sha *sha)
 {
     struct list *bucket = bucket_of(cache, sha);
     for (struct list *link = bucket->next; link != bucket; link = link->next) {
@@ -56,33 +59,62 @@ bool script_cache_get(struct script_cache *cache,
         if (memcmp(&item->sha, sha, sizeof *sha) == 0) {
             list_remove(&item->use_link);
             list_append(&cache->by_use, &item->use_link);
-            *out_contents = bytes_of(item->contents, item->size);
-            return true;
+            return item;
         }
     }
-    return false;
+    return NULL;
+}
+
+static void add(struct script_cache *cache, struct item *item)
+{
+    while (cache->count == COUNT_MAX ||
+           (cache->count > 0 && cache->bytes + item->size > BYTES_MAX)) {
+        drop_oldest(cache);
+    }
+    list_append(bucket_of(cache, &item->sha), &item->bucket_link);
+    list_append(&cache->by_use, &item->use_link);
+    cache->count++;
+    cache->bytes += item->size;
+}
+
+bool script_cache_get(struct script_cache *cache,
+                      const struct script_sha *sha,
+                      struct bytes *out_contents)
+{
+    const struct item *item = find(cache, sha);
+    if (item != NULL) {
+        *out_contents = bytes_of(item->contents, item->size);
+    }
+    return item != NULL;
 }
 
 void script_cache_put(struct script_cache *cache,
                       const struct script_sha *sha,
                       struct bytes contents)
 {
-    struct bytes known;
-    if (script_cache_get(cache, sha, &known)) {
+    if (find(cache, sha) != NULL) {
         return;
     }
-    while (cache->count == COUNT_MAX ||
-           (cache->count > 0 && cache->bytes + contents.size > BYTES_MAX)) {
-        drop_oldest(cache);
-    }
     struct item *item = heap_alloc_raw(sizeof *item + contents.size);
-    item->sha = *sha;
-    item->size = contents.size;
+    *item = (struct item){.sha = *sha, .size = contents.size};
     if (contents.size > 0) {
         memcpy(item->contents, contents.data, contents.size);
     }
-    list_append(bucket_of(cache, sha), &item->bucket_link);
-    list_append(&cache->by_use, &item->use_link);
-    cache->count++;
-    cache->bytes += contents.size;
+    add(cache, item);
+}
+
+const struct arena_image *script_cache_get_image(struct script_cache *cache,
+                                                 const struct script_sha *sha)
+{
+    const struct item *item = find(cache, sha);
+    return item != NULL ? item->image : NULL;
+}
+
+void script_cache_put_image(struct script_cache *cache,
+                            const struct script_sha *sha,
+                            struct arena_image *image)
+{
+    struct item *item = heap_alloc_raw(sizeof *item);
+    *item = (struct item){.sha = *sha, .image = image, .size = arena_image_memory(image)};
+    add(cache, item);
 }

@@ -1,8 +1,10 @@
-/* Bytes by the SHA-1 of a script, within a memory limit; the least recently used go first. */
+/* Texts or compiled images by the SHA-1 of a script, within a memory limit; the least recently used
+ * go first. One cache holds only one of the two kinds. */
 #ifndef Q_DB_SCRIPT_CACHE_H
 #define Q_DB_SCRIPT_CACHE_H
 
 #include "base/list.h"
+#include "db/script/arena.h"
 #include "db/script/source.h"
 
 #define SCRIPT_CACHE_BUCKETS 256
@@ -24,5 +26,12 @@ bool script_cache_get(struct script_cache *cache,
 void script_cache_put(struct script_cache *cache,
                       const struct script_sha *sha,
                       struct bytes contents);
+/* NULL when there is none. Borrowed until the cache next changes. */
+const struct arena_image *script_cache_get_image(struct script_cache *cache,
+                                                 const struct script_sha *sha);
+/* Takes over the image of a script that the cache does not have. */
+void script_cache_put_image(struct script_cache *cache,
+                            const struct script_sha *sha,
+                            struct arena_image *image);
 
 #endif

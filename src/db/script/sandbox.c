@@ -3,7 +3,8 @@
 #include "base/os/heap.h"
 #include "db/script/sandbox_private.h"
 
-#define REGISTRY_SCRIPT "script"
+#define REGISTRY_SCRIPT      "script"
+#define REGISTRY_ENTRY_POINT 1
 
 /* Between two looks at the clock. */
 #define CHECK_STEPS 256
@@ -16,6 +17,8 @@
 /* For the top level of a library in FUNCTION LOAD, as in Redis. */
 #define REGISTER_MS  500
 #define SCRATCH_KEEP ((size_t)64 * 1024)
+/* A larger state is compiled again for each run: its image would take twice as much memory. */
+#define IMAGE_SIZE_MAX ((size_t)16 * 1024 * 1024)
 
 /* ---- limits ---- */
 
@@ -324,29 +327,54 @@ static void push_array(lua_State *lua, const struct bytes *items, size_t count)
     }
 }
 
+/* The upvalues of `execute`. They are part of the image, so a run looks nothing up by name. */
+enum { UP_GLOBALS = 1, UP_HANDLER, UP_SCRIPT, UP_KEYS_NAME, UP_ARGV_NAME };
+
+static void set_global(lua_State *lua, int name, const struct bytes *items, size_t count)
+{
+    lua_pushvalue(lua, lua_upvalueindex(name));
+    push_array(lua, items, count);
+    lua_rawset(lua, lua_upvalueindex(UP_GLOBALS));
+}
+
 static int execute(lua_State *lua)
 {
     const struct script_run *run = sandbox_of(lua)->run;
     const bool is_function = run->kind == SCRIPT_CALLS_FUNCTION;
-    lua_getfield(lua, LUA_REGISTRYINDEX, REGISTRY_GLOBALS);
-    const int globals = lua_gettop(lua);
-    lua_pushcfunction(lua, describe_error);
+    const size_t other_count = run->arg_count - run->key_count;
+    lua_pushvalue(lua, lua_upvalueindex(UP_HANDLER));
     if (is_function) {
         function_api_push_callback(lua, run->function);
+        push_array(lua, run->args, run->key_count);
+        push_array(lua, run->args + run->key_count, other_count);
     } else {
-        lua_getfield(lua, LUA_REGISTRYINDEX, REGISTRY_SCRIPT);
+        set_global(lua, UP_KEYS_NAME, run->args, run->key_count);
+        set_global(lua, UP_ARGV_NAME, run->args + run->key_count, other_count);
+        lua_pushvalue(lua, lua_upvalueindex(UP_SCRIPT));
     }
-    push_array(lua, run->args, run->key_count);
-    push_array(lua, run->args + run->key_count, run->arg_count - run->key_count);
-    if (!is_function) {
-        lua_setfield(lua, globals, "ARGV");
-        lua_setfield(lua, globals, "KEYS");
-    }
-    const int status = lua_pcall(lua, is_function ? 2 : 0, 1, globals + 1);
+    const int status = lua_pcall(lua, is_function ? 2 : 0, 1, 1);
     if (status != 0 && status != LUA_ERRRUN) {
         return lua_error(lua);
     }
     convert_to_reply(lua);
+    return 0;
+}
+
+static int make_entry_point(lua_State *lua)
+{
+    lua_getfield(lua, LUA_REGISTRYINDEX, REGISTRY_GLOBALS);
+    if (sandbox_of(lua)->run->kind == SCRIPT_RUNS_CODE) {
+        lua_pushboolean(lua, false); /* Reserves their places in the table. */
+        lua_setfield(lua, -2, "ARGV");
+        lua_pushboolean(lua, false);
+        lua_setfield(lua, -2, "KEYS");
+    }
+    lua_pushcfunction(lua, describe_error);
+    lua_getfield(lua, LUA_REGISTRYINDEX, REGISTRY_SCRIPT);
+    lua_pushliteral(lua, "KEYS");
+    lua_pushliteral(lua, "ARGV");
+    lua_pushcclosure(lua, execute, UP_ARGV_NAME);
+    lua_rawseti(lua, LUA_REGISTRYINDEX, REGISTRY_ENTRY_POINT);
     return 0;
 }
 
@@ -361,46 +389,51 @@ static void call_protected(lua_State *lua, lua_CFunction function)
 static void save_image(struct sandbox *sandbox)
 {
     call_protected(sandbox->lua, dump_script);
-    arena_restore(&sandbox->arena, buf_bytes(&sandbox->pristine));
+    arena_restore(&sandbox->arena, sandbox->pristine);
     call_protected(sandbox->lua, load_dump);
     if (sandbox->run->kind == SCRIPT_CALLS_FUNCTION) {
         set_hook(sandbox, sandbox->lua);
         call_protected(sandbox->lua, register_functions);
     }
+    call_protected(sandbox->lua, make_entry_point);
     /* Otherwise each run would go on with a cycle that loading has begun. */
     (void)lua_gc(sandbox->lua, LUA_GCCOLLECT, 0);
     interning_make_room(sandbox->lua);
-    const struct bytes image = arena_image(&sandbox->arena);
-    if (image.size > 0) {
-        script_cache_put(&sandbox->compiled, &sandbox->run->sha, image);
+    if (arena_size(&sandbox->arena) <= IMAGE_SIZE_MAX) {
+        script_cache_put_image(&sandbox->compiled, &sandbox->run->sha, arena_save(&sandbox->arena));
     }
 }
 
 static void load_and_execute(struct sandbox *sandbox)
 {
     const struct script_run *run = sandbox->run;
-    struct bytes image = buf_bytes(&sandbox->pristine);
-    const bool is_compiled = script_cache_get(&sandbox->compiled, &run->sha, &image);
-    arena_restore(&sandbox->arena, image);
+    const struct arena_image *image = script_cache_get_image(&sandbox->compiled, &run->sha);
+    const bool is_compiled = image != NULL;
+    arena_restore(&sandbox->arena, is_compiled ? image : sandbox->pristine);
     if (!is_compiled) {
         call_protected(sandbox->lua, compile);
     }
     if (!is_compiled && run->host != NULL &&
-        (run->kind == SCRIPT_CALLS_FUNCTION || arena_image(&sandbox->arena).size > 0)) {
+        (run->kind == SCRIPT_CALLS_FUNCTION || arena_size(&sandbox->arena) <= IMAGE_SIZE_MAX)) {
         save_image(sandbox);
+    } else if (!is_compiled) {
+        call_protected(sandbox->lua, make_entry_point);
     }
     sandbox->largest = run->code.size;
     set_hook(sandbox, sandbox->lua);
     if (run->host != NULL) {
         check_time(sandbox);
-        call_protected(sandbox->lua, execute);
+        lua_rawgeti(sandbox->lua, LUA_REGISTRYINDEX, REGISTRY_ENTRY_POINT);
+        if (lua_pcall(sandbox->lua, 0, 0, 0) != 0) {
+            stop_with_error(sandbox->lua, "Error running script");
+        }
     }
 }
 
 static void list_functions(struct sandbox *sandbox)
 {
     const struct script_usage *usage = sandbox->run->usage;
-    arena_restore(&sandbox->arena, buf_bytes(&sandbox->pristine));
+    arena_restore(&sandbox->arena, sandbox->pristine);
     call_protected(sandbox->lua, compile);
     check_time(sandbox);
     const uint64_t steps_ms = usage->steps / SCRIPT_STEPS_PER_MS;
@@ -431,7 +464,7 @@ struct sandbox *sandbox_new(const struct script_limits *limits)
     const int status = lua_cpcall(sandbox->lua, library_open, NULL);
     Q_CHECK(status == 0);
     (void)lua_gc(sandbox->lua, LUA_GCCOLLECT, 0); /* It returns nothing of use. */
-    buf_append(&sandbox->pristine, arena_image(&sandbox->arena));
+    sandbox->pristine = arena_save(&sandbox->arena);
     return sandbox;
 }
 
@@ -442,7 +475,7 @@ void sandbox_free(struct sandbox *sandbox)
     }
     arena_deinit(&sandbox->arena);
     script_cache_clear(&sandbox->compiled);
-    buf_deinit(&sandbox->pristine);
+    arena_image_free(sandbox->pristine);
     buf_deinit(&sandbox->scratch);
     heap_free(sandbox);
 }

@@ -26,7 +26,7 @@ struct sandbox {
     struct script_limits limits;
     struct arena arena;
     lua_State *lua;
-    struct buf pristine;          /* Owned: the image of a state without a script. */
+    struct arena_image *pristine; /* Owned: the image of a state without a script. */
     struct script_cache compiled; /* Images of states with one. */
     struct buf scratch;           /* Owned: what a library function is building. */
 

@@ -19,6 +19,10 @@ struct script_context {
 };
 
 struct script_limits script_limits_of(const struct node_context *ctx);
+/* A long script takes the node's sandbox, and other scripts get a new one meanwhile. Returning it
+ * keeps what the script has compiled, which may be all that made it long. */
+struct sandbox *script_take_sandbox(struct router *router);
+void script_return_sandbox(struct router *router, struct sandbox *sandbox);
 /* The result borrows from the context and from the cluster map. */
 struct evaluation_host script_host_of(struct script_context *asking, const struct request *request);
 /* evaluation_host.find_text for a struct script_context. */

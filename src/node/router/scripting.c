@@ -76,6 +76,19 @@ static struct sandbox *sandbox_for(struct router *router)
     return scripting->sandbox;
 }
 
+struct sandbox *script_take_sandbox(struct router *router)
+{
+    struct sandbox *sandbox = sandbox_for(router);
+    router->scripting->sandbox = NULL;
+    return sandbox;
+}
+
+void script_return_sandbox(struct router *router, struct sandbox *sandbox)
+{
+    sandbox_free(router->scripting->sandbox);
+    router->scripting->sandbox = sandbox;
+}
+
 static struct computed *computed_of(struct router *router)
 {
     struct scripting *scripting = scripting_of(router);

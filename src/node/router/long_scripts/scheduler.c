@@ -89,8 +89,7 @@ static void resume(struct long_script *script)
     struct router *router = script->router;
     struct long_scripts *scripts = &router->long_scripts;
     if (script->fiber == NULL) {
-        const struct script_limits limits = script_limits_of(router->ctx);
-        script->evaluation.sandbox = sandbox_new(&limits);
+        script->evaluation.sandbox = script_take_sandbox(router);
         script->fiber = fiber_new(run_fiber, script);
     }
     script->has_returned = fiber_resume(script->fiber);
@@ -98,7 +97,11 @@ static void resume(struct long_script *script)
         return;
     }
     fiber_free(script->fiber);
-    sandbox_free(script->evaluation.sandbox);
+    if (script->must_stop) {
+        sandbox_free(script->evaluation.sandbox); /* The router may be closing. */
+    } else {
+        script_return_sandbox(router, script->evaluation.sandbox);
+    }
     script->fiber = NULL;
     script->evaluation.sandbox = NULL;
     scripts->large = scripts->large != script ? scripts->large : NULL;

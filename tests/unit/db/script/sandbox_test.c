@@ -282,7 +282,55 @@ TEST(long_strings_that_differ_in_few_bytes_stay_distinct_and_equal_ones_stay_one
     lua_bench_close(&bench);
 }
 
-TEST_MAIN(CASE(long_strings_that_differ_in_few_bytes_stay_distinct_and_equal_ones_stay_one),
+static uint64_t steps_of_function(struct lua_bench *bench, struct bytes library, int64_t expected)
+{
+    const struct script_host host = {0};
+    struct script_usage usage = {0};
+    const struct script_run run = {.kind = SCRIPT_CALLS_FUNCTION,
+                                   .function = bytes_of_text("change"),
+                                   .sha = script_sha_of(library),
+                                   .code = library,
+                                   .args = &(struct bytes){0},
+                                   .host = &host,
+                                   .usage = &usage};
+    struct buf reply = {0};
+    assert_true(sandbox_run(bench->sandbox, &run, &reply));
+    struct reader r = reader_of(buf_bytes(&reply));
+    struct reply_item item = {0};
+    assert_true(reply_read(&r, &item) && item.kind == REPLY_INTEGER && item.integer == expected);
+    buf_deinit(&reply);
+    return usage.steps;
+}
+
+/* Each call frees a block of the image. Together the images overflow the cache. */
+TEST(a_large_library_is_compiled_once_and_each_call_starts_from_its_first_state)
+{
+    struct lua_bench bench = lua_bench_open(1000);
+    struct buf library = {0};
+    for (int round = 0; round < 10; round++) {
+        buf_clear(&library);
+        buf_append_format(&library,
+                          "local all = {} for i = 1, 9000 do all[i] = {i + %d} end "
+                          "redis.register_function('change', function() "
+                          "local last = all[9000] last[1] = last[1] + 1 "
+                          "all = nil collectgarbage() return last[1] end) ",
+                          round % 9);
+        for (int i = 0; i < 700; i++) {
+            buf_append_format(&library, "redis.register_function('f%d', function() end) ", i);
+        }
+        const int64_t expected = 9001 + round % 9;
+        const uint64_t first = steps_of_function(&bench, buf_bytes(&library), expected);
+        const uint64_t second = steps_of_function(&bench, buf_bytes(&library), expected);
+        EXPECT(second < first / 3);
+        EXPECT(lua_says(&bench, "return 7", ":7"));
+        EXPECT(steps_of_function(&bench, buf_bytes(&library), expected) == second);
+    }
+    buf_deinit(&library);
+    lua_bench_close(&bench);
+}
+
+TEST_MAIN(CASE(a_large_library_is_compiled_once_and_each_call_starts_from_its_first_state),
+          CASE(long_strings_that_differ_in_few_bytes_stay_distinct_and_equal_ones_stay_one),
           CASE(no_loop_outlasts_the_time_limit),
           CASE(no_library_function_outlasts_the_time_limit),
           CASE(memory_is_limited_and_pcall_does_not_catch_that),
