@@ -8,7 +8,7 @@ cd "$(dirname "$0")/.."
 # Two lines for each benchmark: its name and description; then its program, its set of packages in
 # install_deps.sh, and its build targets.
 benchmarks="\
-report        rates, latency and failover beside Redis and etcd, into build/bench
+report        rates, latency and failover beside Redis, Kvrocks and etcd, into build/bench
     tests/bench/bench.py bench quorate quorate-sim loadgen template_load floor delay_relay
 away          catch-up of a leaderless replica after ten minutes of downtime
     tests/bench/away.py test quorate
@@ -18,7 +18,7 @@ churn         CPU time of collections under churn, mass expiry and large deletes
     tests/bench/churn.py test quorate
 console       the web console with 1,000 shards and 1,000,000 keys
     tests/bench/console.py test quorate
-cost          instructions for one command, beside Redis
+cost          instructions for the common commands of every type, beside Redis
     tests/bench/cost.py bench quorate
 contention    hot keys, job queues and imports on eight shards against one
     tests/bench/contention.py test quorate

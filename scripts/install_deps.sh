@@ -89,6 +89,9 @@ install_peer() {
 if [[ $1 == test* || $1 == bench ]]; then
     install_peer valkey valkey-server=9.1
 fi
+if [ "$1" = bench ]; then
+    install_peer kvrocks kvrocks=2.14
+fi
 if [ "$1" = test-long ]; then
     install_peer redis8 redis-server=8.8
     install_peer redis6 redis-server=6.2.6

@@ -1,8 +1,8 @@
 #!/usr/bin/python3
-"""`make bench`: Quorate beside redis-server, etcd and the floor, in one report.
+"""`make bench`: Quorate beside Redis, Kvrocks, etcd and the floor, in one report.
 
-Each row is saved as it ends, and replaces an earlier result of that row alone; the report is made
-of all that is saved. Exit code 1: something failed to run. A missed target is no failure.
+Each row is saved as it ends. Its turns join earlier ones of the same build and options, and replace
+others. Exit code 1: something failed to run. A missed target is no failure.
 docs/reference/performance.md has the method.
 """
 import argparse
@@ -35,7 +35,7 @@ def parse():
     add("--data", type=pathlib.Path, default=ROOT / "build/bench-data",
         help="a directory on the disk to be measured (build/bench-data)")
     add("--render", action="store_true", help="measure nothing: report what is saved")
-    add("--publish", action="store_true", help="as --render, and into docs/reference")
+    add("--publish", action="store_true", help="as --render, and into the manual and the README")
     options = parser.parse_args()
     if min(options.rounds, options.keys) < 1 or options.seconds < 0.01:
         parser.error("--rounds and --keys begin at 1, --seconds at 0.01")
@@ -65,8 +65,10 @@ def choose(parser, options):
 
 
 def is_complete(row, saved_row, options):
+    cells = saved_row["cells"]
     return (saved_row["setting"].endswith(results.sizes(options)) and
-            all("runs" in saved_row["cells"].get(entry.name, {}) for entry in row.entries))
+            all(entry.name in cells and not results.problem(cells[entry.name])
+                for entry in row.entries))
 
 
 def measure(rows, options):
@@ -80,10 +82,11 @@ def measure(rows, options):
                 if name not in saved or not is_complete(row, saved[name], options)}
     options.data.mkdir(parents=True, exist_ok=True)
     tempfile.tempdir = str(options.data.resolve())
-    setting = results.setting(options)
+    setting, pool = results.setting(options), results.pool_of(options)
     began, has_failed = time.monotonic(), False
     for name, cells in turns.measure_rows(rows, options):
-        row = {"title": rows[name].title, "setting": setting, "cells": cells}
+        row = {"title": rows[name].title, "setting": setting, "pool": pool, "cells": cells}
+        row = results.pooled(results.load(options.out, [name]).get(name, {}), row)
         results.save(options.out, name, row)
         has_failed |= any("failed" in cell for cell in cells.values())
         verdicts = [each for each in targets.judge({name: row}) if "value" in each]
@@ -108,7 +111,7 @@ def main():
         sys.exit(f"bench: {options.out} has no results; measure first")
     print(page.write(saved, options.out))
     if options.publish:
-        print(page.publish(saved, ROOT / "docs/reference/performance.md"))
+        print(page.publish(saved, ROOT / "docs/reference/performance.md", ROOT / "README.md"))
     return int(has_failed)
 
 

@@ -15,15 +15,16 @@ LOADGEN = TOOLS / "loadgen"
 
 class Load:
     """A load under way, as a context. `flags` are those of `quorate bench`; with `commands`, a
-    request is that template of template_load.c."""
+    request is that template of template_load.c. `login` has QUORATE_USER and QUORATE_PASSWORD."""
 
-    def __init__(self, ports, protocol="resp", commands=None, **flags):
+    def __init__(self, ports, protocol="resp", commands=None, login=None, **flags):
         words = [f"--{name.replace('_', '-')}={'true' if value is True else value}"
                  for name, value in flags.items()]
         program = [TOOLS / "template_load", commands] if commands else [LOADGEN, protocol]
         nodes = ",".join(f"127.0.0.1:{port}" for port in ports)
         self.directory = pathlib.Path(tempfile.mkdtemp(prefix="quorate-load-"))
-        self.process = Process([*program, "--nodes", nodes, "-o", "json", *words], self.directory)
+        self.process = Process([*program, "--nodes", nodes, "-o", "json", *words], self.directory,
+                               env=login)
         self.intervals = []
 
     def __enter__(self):

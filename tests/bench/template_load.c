@@ -7,6 +7,7 @@
  *
  *     {key}    a key drawn uniformly       {value}  random bytes of --value-size
  *     {same}   the last {key} again        {id}     a new request id, as long as libquorate's
+ *     {number} a number below --keys       {time}   the Unix time in milliseconds
  */
 #include "base/err.h"
 #include "base/os/clock.h"
@@ -24,7 +25,7 @@
 #define ID_SIZE         (ID_TIME_DIGITS + 1 + 24 + 1 + ID_COUNT_DIGITS)
 #define KEY_DIGITS      10
 
-enum field_kind { FIELD_KEY, FIELD_SAME, FIELD_VALUE, FIELD_ID };
+enum field_kind { FIELD_KEY, FIELD_SAME, FIELD_VALUE, FIELD_ID, FIELD_NUMBER, FIELD_TIME };
 
 /* A place in the encoded commands that changes with each request. */
 struct field {
@@ -71,7 +72,7 @@ static void add_field(struct session *session, enum field_kind kind, size_t size
     if (kind == FIELD_ID) {
         buf_append_format(out, "%0*d-%024" PRIx64 "_%0*d", ID_TIME_DIGITS, 0,
                           prng_next(&session->prng), ID_COUNT_DIGITS, 0);
-    } else if (kind == FIELD_VALUE) {
+    } else if (kind != FIELD_KEY && kind != FIELD_SAME) {
         memset(buf_reserve(out, size), 0, size);
         buf_added(out, size);
     } else {
@@ -89,6 +90,10 @@ static void add_word(struct session *session, struct bytes word)
         add_field(session, FIELD_VALUE, session->plan->value_size);
     } else if (bytes_equal(word, bytes_of_text("{id}"))) {
         add_field(session, FIELD_ID, ID_SIZE);
+    } else if (bytes_equal(word, bytes_of_text("{number}"))) {
+        add_field(session, FIELD_NUMBER, KEY_DIGITS);
+    } else if (bytes_equal(word, bytes_of_text("{time}"))) {
+        add_field(session, FIELD_TIME, ID_TIME_DIGITS);
     } else {
         buf_append_format(&session->encoded, "$%zu\r\n", word.size);
         buf_append(&session->encoded, word);
@@ -161,6 +166,10 @@ static void append(struct load_link *link, const struct load_request *request)
         } else if (field.kind == FIELD_ID) {
             put_digits(at, ID_TIME_DIGITS, clock_wall_ms());
             put_digits(at + ID_SIZE - ID_COUNT_DIGITS, ID_COUNT_DIGITS, session->id_count++);
+        } else if (field.kind == FIELD_NUMBER) {
+            put_digits(at, KEY_DIGITS, prng_below(&session->prng, session->plan->key_count));
+        } else if (field.kind == FIELD_TIME) {
+            put_digits(at, ID_TIME_DIGITS, clock_wall_ms());
         } else {
             if (field.kind == FIELD_KEY) {
                 key = prng_below(&session->prng, session->plan->key_count);

@@ -15,7 +15,7 @@ from harness import (QUORATE, ROOT, Process, Resp, Serve, case, contains, encode
                      free_base_port, main, need, new_directory, resp, run, wait_until)
 
 sys.path.insert(0, str(ROOT / "tests" / "bench"))
-from generator import TOOLS, run_load  # noqa: E402
+from generator import TOOLS, Load, run_load  # noqa: E402
 from report import background, page, results, rows, systems, targets, turns  # noqa: E402
 
 STALL_US = 400000
@@ -153,6 +153,12 @@ def template():
                             f"127.0.0.1:{node.resp(1)}", "--warm-up-ms", 0, "--duration-ms", 10])
         equal(code, 1)
         contains(err, "WRONGTYPE")
+        node.add_user()
+        for commands, errors in (("ZADD z {number} {time}", 0), ("FLUSHALL", 20)):
+            flags = {"login": node.login, "rate": 200, "warm_up_ms": 0, "duration_ms": 100}
+            with Load([node.resp(1)], commands=commands, clients=2, **flags) as logged_in:
+                logged_in.process.wait(60)
+                equal(json.loads(logged_in.process.stdout())["errors"], errors)
 
 
 @case("the relay delays both directions, and passes on the end of a connection")
@@ -209,17 +215,31 @@ def verdicts():
     busy, quiet = background.busy_intervals(*seen), background.quiet_intervals(*seen)
     work = background.compare(busy, quiet, 1)
     cells = {"set": {"quorate": runs("ops_per_s", 1, 80, 80, 85, 900),
-                     "floor": runs("ops_per_s", *[100] * 5), "redis": runs("ops_per_s", *[90] * 5),
-                     "tls": runs("ops_per_s", *[40] * 5)},
+                     "floor": runs("ops_per_s", *[100] * 5), "redis": runs("ops_per_s", *[90] * 5)},
+             "set-setups": {"quorate": runs("ops_per_s", *[80] * 5),
+                            "tls": runs("ops_per_s", *[40] * 5)},
              "compaction": {"quorate": {"runs": [work] * 4 + [{**work, "compaction_cpu_s": 1}]}},
              "failover": {"quorate": runs("gap_s", 0.1), "etcd": runs("gap_s", 1)},
              "memory": {"quorate": {"runs": [{"resident_bytes": 348 << 20, "ops_per_s": 36,
                                               "cached_ops_per_s": 100}] * 5}}}
     judged = targets.judge({name: {"cells": each} for name, each in cells.items()})
     equal([(round(each["value"], 2), each["verdict"]) for each in judged if "value" in each],
-          [(0.8, "not established"), (0.89, "missed"), (1.11, ""), (0.5, ""),
+          [(0.8, "not established"), (0.89, "not established"), (1.11, ""), (0.5, ""),
            (90, "missed (a compaction in only 1 of 5 turns)"), (0.1, "met (only 1 of 5 rounds)"),
            (0.36, "met"), (348, "missed")])
+
+
+@case("runs of one build are pooled, and a ratio uses only those that measured both sides")
+def pooling():
+    def measured(pool, **rates):
+        return {"pool": pool, "cells": {name: {"runs": [{"ops_per_s": rate}]}
+                                        for name, rate in rates.items()}}
+    row = {}
+    for each in (measured("old", quorate=1, redis=1), measured("new", quorate=50, redis=100),
+                 measured("new", quorate=999), measured("new", quorate=90, redis=100)):
+        row = results.pooled(row, each)
+    equal(results.values(row["cells"]["quorate"]), [50, 999, 90])
+    contains(page.headline({"set": row}), "| SET | 70 | 0.70 (0.50 to 0.90) | 2 |")
 
 
 @case("every main row but the one that waits for a compaction runs, and is not run again",

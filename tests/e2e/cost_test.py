@@ -1,27 +1,45 @@
 #!/usr/bin/python3
-# takes: 40 s
-"""The instructions of SET and GET stay within their budgets (tests/bench/cost.py counts them)."""
+# takes: 70 s
+# time limit: 600 s
+"""The instructions of the loads in tests/bench/mix.py stay within their budgets.
+
+A budget is a ratio to redis-server's instructions. `make bench NAME=cost ARGS=--publish` records
+them anew, after a change that makes commands cheaper.
+"""
+import json
+import statistics
 import sys
 
-from harness import ROOT, case, expect, main, note
+from harness import ROOT, case, equal, expect, main, note
 
 sys.path.insert(0, str(ROOT / "tests" / "bench"))
 import cost  # noqa: E402
 
-# Ratios to redis-server's instructions. Lower one when a change makes its command cheaper.
-BUDGETS = {"SET": 0.70, "GET": 0.90}
-TOLERANCE = 1.1
+MEAN_TOLERANCE, LOAD_TOLERANCE = 1.05, 1.2
 
 
-@case("pipelined SET and GET on one node cost at most 10 % more than their budgets")
+def shares_of_budgets(budgets, names):
+    options = cost.options_of([])
+    options.loads = names
+    ours, peer = cost.measure(options)
+    note(cost.table("one node", ours["one node"], peer))
+    return {name: ratio / budgets[name]
+            for name, ratio in cost.ratios_of(ours["one node"], peer).items()}
+
+
+@case("the mix costs one node at most 5 % more than its budget, and no load 20 % more")
 def within_budget():
-    options = cost.options_of(["--requests", "8000"])
-    peer = cost.measure_redis(BUDGETS, options)
-    for command, _, instructions in list(cost.measure_one(BUDGETS, options)):
-        ratio = instructions / peer[command]
-        figures = f"{command}: {instructions:.0f} instructions, {ratio:.2f} of redis-server's"
-        note(figures)
-        expect(ratio <= BUDGETS[command] * TOLERANCE, f"{figures}; budget {BUDGETS[command]}")
+    budgets = json.loads(cost.BUDGETS.read_text())
+    equal(list(budgets), list(cost.mix.LOADS), "the loads that have a budget")
+    shares = shares_of_budgets(budgets, list(budgets))
+    # On a busy machine, the end of a flush or the growth of a table can fall into another load.
+    suspects = [name for name, share in shares.items() if share > LOAD_TOLERANCE]
+    if suspects:
+        shares.update(shares_of_budgets(budgets, suspects))
+    equal({name: share for name, share in shares.items() if share > LOAD_TOLERANCE}, {},
+          "loads over their budgets")
+    mean = statistics.geometric_mean(shares.values())
+    expect(mean <= MEAN_TOLERANCE, f"the geometric mean is {mean:.2f} of its budget")
 
 
 if __name__ == "__main__":

@@ -5,7 +5,8 @@
 const { Queue, Worker } = require('bullmq');
 
 const [port, warmUp, seconds, jobs, concurrency] = process.argv.slice(2).map(Number);
-const connection = { host: '127.0.0.1', port };
+const { QUORATE_USER: username, QUORATE_PASSWORD: password } = process.env;
+const connection = { host: '127.0.0.1', port, username, password };
 const prefix = process.env.TAG || 'bull';
 const counts = { operations: 0, all_operations: 0 };
 let from = Infinity;

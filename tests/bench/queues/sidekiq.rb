@@ -38,7 +38,8 @@ end
 
 Sidekiq.logger.level = Logger::WARN
 Sidekiq.configure_server do |config|
-  config.redis = { host: "127.0.0.1", port: PORT.to_i }
+  config.redis = { host: "127.0.0.1", port: PORT.to_i, username: ENV["QUORATE_USER"],
+                   password: ENV["QUORATE_PASSWORD"] }.compact
   config.error_handlers << lambda do |error, *|
     warn error.message
     exit!(1)

@@ -3,7 +3,8 @@
 systems, loads, turns              what is measured, under which load, and how they take turns
 rows                               every row, by section
 background, failover, slow_disk,   rows that are more than a closed loop
-tail, growth, simulator
+tail, growth, simulator,
+structures, on_disk
 results, targets                   what is saved, and what follows from it
 tables, page                       how it is shown
 """

@@ -12,6 +12,8 @@ import probes
 from generator import run_load
 from harness import expect, need, resp, run
 
+from .systems import PASSWORD, USER
+
 QUEUES = pathlib.Path(__file__).resolve().parent.parent / "queues"
 WARM_UP_SHARE = 0.05
 # At level all, a few writes of one key end in doubt (docs/internals/costs.md). They are shown.
@@ -41,9 +43,12 @@ def long_pipeline(commands):
     return load
 
 
-def script(system, ports, seconds):
-    digest = resp(ports[0], "SCRIPT", "LOAD", SCRIPT).decode()
-    return generator(commands=f"EVALSHA {digest} 1 {{key}} {{value}}")(system, ports, seconds)
+def script(text, argument, **flags):
+    def load(system, ports, seconds):
+        digest = resp(ports[0], "SCRIPT", "LOAD", text).decode()
+        commands = f"EVALSHA {digest} 1 {{key}} {argument}"
+        return generator(commands=commands, **flags)(system, ports, seconds)
+    return load
 
 
 def output_and_cpu(command, seconds, env=None):
@@ -58,7 +63,7 @@ def redis_benchmark_get(_system, ports, seconds):
     the count follows from the rate of the warm-up."""
     def rate_and_cpu(count):
         out, cpu_s = output_and_cpu([need("redis-benchmark"), "-p", ports[0], "-t", "get", "-P", 16,
-                                     "-n", count, "--csv"], seconds)
+                                     "-n", count, "--csv", "--user", USER, "-a", PASSWORD], seconds)
         return float(out.splitlines()[-1].split(",")[1].strip('"')), cpu_s
 
     expect(resp(ports[0], "SET", "key:__rand_int__", "xxx") == "OK")
@@ -79,12 +84,14 @@ def job_figures(command, seconds, env):
 install_node_packages = functools.cache(node_packages.install)
 
 
-def bullmq(_system, ports, seconds):
+def bullmq(system, ports, seconds):
     install_node_packages()
     return job_figures([need("node"), QUEUES / "bullmq.js", ports[0], seconds * WARM_UP_SHARE,
-                        seconds, JOBS, CONCURRENCY], seconds, node_packages.ENVIRONMENT)
+                        seconds, JOBS, CONCURRENCY], seconds,
+                       {**node_packages.ENVIRONMENT, **system.login})
 
 
-def sidekiq(_system, ports, seconds):
+def sidekiq(system, ports, seconds):
     return job_figures([need("sidekiq"), "-c", CONCURRENCY, "-r", QUEUES / "sidekiq.rb"], seconds,
-                       {"BENCH": f"{ports[0]} {seconds * WARM_UP_SHARE} {seconds} {JOBS}"})
+                       {"BENCH": f"{ports[0]} {seconds * WARM_UP_SHARE} {seconds} {JOBS}",
+                        **system.login})

@@ -1,10 +1,13 @@
 """The report: Markdown and its JSON, by itself or inside a page of the documents."""
 import collections
+import json
 import re
 import sys
 
 from . import results, tables, targets
+from .rows import ROWS
 
+HEADLINE_ROWS = ("set", "set-p16", "get", "zadd", "limiter", "bullmq")
 BEGIN = "<!-- begin: written by tests/bench/bench.py --publish -->\n"
 END = "<!-- end: written by tests/bench/bench.py --publish -->\n"
 
@@ -13,7 +16,8 @@ def settings(saved):
     """Lists the rows by release, machine and options. Only the JSON names commits."""
     names = collections.defaultdict(list)
     for name, row in saved.items():
-        names[re.sub(r", commit [^;]*", "", row["setting"])].append(f"`{name}`")
+        pooled = f", {row['invocations']} runs pooled" if "invocations" in row else ""
+        names[re.sub(r", commit [^;]*", "", row["setting"]) + pooled].append(f"`{name}`")
     return "\n".join(f"- {setting}" + (f": {', '.join(of)}" if len(names) > 1 else "")
                      for setting, of in names.items())
 
@@ -41,12 +45,31 @@ def write(saved, directory):
     return path
 
 
-def publish(saved, path):
-    """Replaces what stands between the markers; the JSON goes into a folder of the page's name."""
-    before, _, rest = path.read_text().partition(BEGIN)
-    _, found, after = rest.partition(END)
+def headline(saved):
+    """The README's table."""
+    verdicts = [each.judge(saved) for each in targets.COMPARISONS
+                if each.row in HEADLINE_ROWS and (each.ours, each.theirs) == ("quorate", "redis")]
+    lines = [[each["title"].removesuffix(" / Redis"), tables.number(each["ours"]),
+              f"{each['value']:.2f} ({min(each['samples']):.2f} to {max(each['samples']):.2f})",
+              str(len(each["samples"]))] for each in verdicts if "value" in each]
+    return tables.table(["load", "Quorate, per second", "ratio to Valkey (range)", "rounds"], lines)
+
+
+def replace_block(path, text, begin=BEGIN, end=END):
+    before, _, rest = path.read_text().partition(begin)
+    _, found, after = rest.partition(end)
     if not found:
-        sys.exit(f"bench: {path} must have these two lines:\n{BEGIN}{END}")
-    text = render(saved, path.with_suffix(""), f"{path.stem}/")
-    path.write_text(f"{before}{BEGIN}\n{text}\n{END}{after}")
+        sys.exit(f"bench: {path} must have these two lines:\n{begin}{end}")
+    path.write_text(f"{before}{begin}\n{text.rstrip()}\n\n{end}{after}")
+
+
+def publish(saved, path, readme=None):
+    """Replaces what stands between the markers; the JSON goes into a folder of the page's name.
+    Published rows that were not measured again stay."""
+    published = path.with_suffix("") / "report.json"
+    known = {**(json.loads(published.read_text()) if published.exists() else {}), **saved}
+    rows = {name: known[name] for name in ROWS if name in known}
+    replace_block(path, render(rows, path.with_suffix(""), f"{path.stem}/"))
+    if readme:
+        replace_block(readme, headline(rows))
     return path

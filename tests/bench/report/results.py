@@ -1,11 +1,14 @@
-"""Results on disk: a JSON file for each row, {"title", "setting", "cells": {name: cell}}.
+"""Results on disk: a JSON file for each row, {"title", "setting", "pool", "cells": {name: cell}}.
 
 A cell is one entry of a row. It has a "title", and "runs" with the figures of each turn, or the
-reason why there are none under "failed" or "absent".
+reason why there are none under "failed" or "absent". Invocations with the same "pool" add their
+turns to the row, and each turn has the number of its "invocation".
 """
 import contextlib
+import hashlib
 import json
 import os
+import pathlib
 import re
 import shutil
 import statistics
@@ -13,7 +16,7 @@ import time
 import traceback
 
 import probes
-from harness import QUORATE, ROOT, Skip, run
+from harness import QUORATE, ROOT, Skip, need, run
 
 from .systems import peer_program
 
@@ -53,6 +56,8 @@ def setting(options):
     programs = {"Quorate": QUORATE, "etcd": "etcd"}
     with contextlib.suppress(Skip):
         programs[os.path.basename(peer_program())] = peer_program()
+    with contextlib.suppress(Skip):
+        programs["Kvrocks"] = need("kvrocks")
     versions = [name + " " + re.search(r"\d+(\.\d+)+", run([program, "--version"])[1]).group()
                 for name, program in programs.items() if shutil.which(program)]
     commit = ""
@@ -61,6 +66,33 @@ def setting(options):
     return (f"{time.strftime('%Y-%m-%d', time.gmtime())}, commit {commit or 'unknown'}; "
             f"{probes.hardware()}, {probes.file_system(options.data)}; {', '.join(versions)}; "
             f"{sizes(options)}")
+
+
+def pool_of(options):
+    """Equal for invocations that measure the same build in the same way."""
+    build = hashlib.sha256(pathlib.Path(QUORATE).read_bytes()).hexdigest()[:16]
+    return f"{build}; {probes.hardware()}; {options.seconds:g} s; {options.keys} keys"
+
+
+def pooled(earlier, row):
+    """The row, with the turns of the earlier one if that is of the same pool."""
+    if earlier.get("pool") != row["pool"]:
+        return row
+    number = earlier.get("invocations", 1)
+    cells = dict(earlier["cells"])
+    for name, cell in row["cells"].items():
+        runs = [*cells.get(name, {}).get("runs", []),
+                *({**each, "invocation": number} for each in cell.get("runs", []))]
+        cells[name] = {**cell, "runs": runs} if runs else cell
+    return {**row, "invocations": number + 1, "cells": cells}
+
+
+def in_common(cells):
+    """The cells, with only the turns of invocations that measured them all."""
+    shared = set.intersection(*({each.get("invocation") for each in cell["runs"]}
+                                for cell in cells))
+    return [{**cell, "runs": [each for each in cell["runs"] if each.get("invocation") in shared]}
+            for cell in cells]
 
 
 def to_json(rows):

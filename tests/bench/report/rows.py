@@ -1,9 +1,9 @@
 """Every row, by section. What a target compares is in one row, so that it takes turns."""
 import functools
 
-from . import background, failover, growth, loads, simulator, slow_disk, tail
+from . import background, failover, growth, loads, on_disk, simulator, slow_disk, structures, tail
 from .systems import Cells, DelayedQuorate, Echo, Floor, Quorate, ReadFloor, TlsQuorate, TlsRedis
-from .turns import ETCD_3, QUORATE_1, QUORATE_3, REDIS, Entry, Row, under
+from .turns import ETCD_3, KVROCKS, QUORATE_1, QUORATE_3, REDIS, Entry, Row, under
 
 LEADERLESS = functools.partial(Quorate, 3, leaderless=True)
 SHARDED = functools.partial(Quorate, 3, shards=16)
@@ -14,6 +14,7 @@ SET, GET = {"reads": 0}, {"reads": 100}
 SYSTEMS = {
     "quorate": ("Quorate", QUORATE_3, "leader", {}),
     "redis": ("Redis", REDIS, "leader", {}),
+    "kvrocks": ("Kvrocks", KVROCKS, "leader", {}),
     "etcd": ("etcd", ETCD_3, "leader", {}),
     "floor": ("floor", functools.partial(Floor, 3), "leader", {}),
     "echo": ("floor", functools.partial(Echo, 1), "leader", {}),
@@ -76,10 +77,12 @@ WRITE, READ, PAIRS = "SET {key} {value}", "GET {key}", loads.PIPELINE_PAIRS
 SECTIONS = {
     "main": {
         # Long enough to fill the log that is kept, which starts a flush.
-        "set": closed_loop("SET", "quorate redis floor follower shards quorum tls delay",
-                           length=1.6, **SET),
-        "set-p16": closed_loop("SET, pipeline 16", "quorate redis floor reqid", **SET, pipeline=16),
-        "get": closed_loop("GET", "quorate redis read-floor follower", **GET),
+        "set": closed_loop("SET", "quorate redis kvrocks floor", length=1.6, **SET),
+        "set-setups": closed_loop("SET, other setups", "quorate follower shards quorum tls delay",
+                                  length=1.6, **SET),
+        "set-p16": closed_loop("SET, pipeline 16", "quorate redis kvrocks floor reqid", **SET,
+                               pipeline=16),
+        "get": closed_loop("GET", "quorate redis kvrocks read-floor follower", **GET),
         "redis-benchmark": same_turn("redis-benchmark GET, pipeline 16",
                                      under(loads.redis_benchmark_get)),
         "set-c1": closed_loop("SET, 1 client", "quorate redis floor", length=0.5, clients=1, **SET),
@@ -89,9 +92,12 @@ SECTIONS = {
             pipeline("grouped", "grouped", [WRITE] * PAIRS + [READ] * PAIRS),
             pipeline("alternating", "alternating", [WRITE, READ] * PAIRS),
             pipeline("same-key", "each GET of the key just set", [WRITE, "GET {same}"] * PAIRS)]),
-        "script": same_turn("EVALSHA with a GET and a SET", under(loads.script, length=0.5)),
+        "script": same_turn("EVALSHA with a GET and a SET",
+                            under(loads.script(loads.SCRIPT, "{value}"), length=0.5)),
         "bullmq": same_turn("BullMQ jobs", under(loads.bullmq)),
         "sidekiq": same_turn("Sidekiq jobs", under(loads.sidekiq)),
+        **structures.ROWS,
+        **on_disk.ROWS,
         "compaction": background.COMPACTION,
         "checksum": background.CHECKSUM,
         "slow-disk": slow_disk.ROW,

@@ -19,6 +19,9 @@ PACING_PAUSE_S = 0.02  # Longer than any pause of those threads.
 PROBE_KEY = "bench:0000000000"
 ELEMENTS = 20  # Of each collection.
 DAY_S = 86400
+USER, PASSWORD = "app", "password-of-the-benchmark"
+# Queue libraries need INFO, and redis-benchmark needs CONFIG GET.
+RULES = ("on", f">{PASSWORD}", "~*", "&*", "+@all", "-@dangerous", "+info", "+config|get")
 
 
 def metric(page, name):
@@ -37,10 +40,12 @@ class System(Serve):
     """Has the ports, the directory and the processes of the harness; a subclass has `command`."""
     protocol = "resp"
     keyspace = 0
+    has_users = False
 
     def __init__(self, nodes, keys, value_size=128):
         super().__init__(nodes)
         self.keys, self.value_size = keys, value_size
+        self.login = {}  # The environment of clients.
 
     def __enter__(self):
         try:
@@ -78,9 +83,20 @@ class System(Serve):
     def flags(self):
         """What the generator must know of it."""
         return {"protocol": self.protocol, "keyspace": self.keyspace, "keys": self.keys,
-                "value_size": self.value_size}
+                "value_size": self.value_size, "login": self.login}
+
+    def add_user(self):
+        def is_known(node):
+            with self.client(node) as client:
+                return client.command("AUTH", USER, PASSWORD) == "OK"
+        with self.client(self.leader()) as client:
+            client.ok("ACL", "SETUSER", USER, *RULES)
+        wait_until(lambda: all(map(is_known, self.processes)), 60, "every node knows the user")
+        self.login = {"QUORATE_USER": USER, "QUORATE_PASSWORD": PASSWORD}
 
     def fill(self):
+        if self.has_users:
+            self.add_user()
         figures = run_load(self.ports("leader"), **self.flags(), fill=True, clients=16,
                            pipeline=max(1, min(64, 32768 // self.value_size)), timeout_ms=60000)
         self.settle(window_s=0.2)
@@ -157,6 +173,7 @@ class System(Serve):
 
 class Quorate(System):
     """With default settings, unless `shards` or `options` say otherwise."""
+    has_users = True
 
     def __init__(self, nodes, *data, shards=None, options=(), leaderless=False):
         super().__init__(nodes + 1, *data)  # Ports for one that joins.
@@ -330,6 +347,8 @@ class Etcd(System):
 
 
 class Redis(System):
+    has_users = True
+
     def command(self, node):
         self.data_directory(node).mkdir(exist_ok=True)
         return [peer_program(), "--port", self.resp(node), "--bind", "127.0.0.1",
@@ -372,6 +391,35 @@ class TlsRedis(Redis):
 
     def flags(self):
         return {**super().flags(), "tls_ca": self.authority.ca}
+
+
+class Kvrocks(System):
+    """Syncs each write, except while it is filled. It has no users with restricted commands."""
+
+    def __init__(self, *arguments, memory_mib=None):
+        super().__init__(*arguments)
+        self.is_synced = False
+        self.memory_flags = [] if memory_mib is None else [
+            "--rocksdb.block_cache_size", memory_mib // 2, "--rocksdb.write_buffer_size",
+            memory_mib // 4, "--rocksdb.max_write_buffer_number", 2]
+
+    def command(self, node):
+        return [need("kvrocks"), "--port", self.resp(node), "--bind", "127.0.0.1",
+                "--dir", self.data_directory(node), *self.memory_flags,
+                "--rocksdb.write_options.sync", "yes" if self.is_synced else "no"]
+
+    is_ready = Redis.is_ready
+
+    def prepare(self):
+        super().prepare()
+        self.processes[1].stop(limit_s=START_LIMIT_S)
+        self.is_synced = True
+        self.restart(1)
+        expect(resp(self.resp(1), "CONFIG", "GET", "rocksdb.write_options.sync")[1] == b"yes")
+        self.settle(window_s=0.2)
+
+    def syncs(self):
+        return json.loads(resp(self.resp(1), "STATS"))["rocksdb.wal.synced"]
 
 
 class Floor(System):

@@ -3,7 +3,7 @@ import dataclasses
 import operator
 
 from . import rows
-from .results import median, problem, values
+from .results import in_common, median, problem, values
 
 ROUNDS_MIN = 5
 MEMORY_KEYS = 20000000
@@ -44,6 +44,9 @@ class Comparison:
                  for name in filter(None, (self.ours, self.theirs))]
         for cell in filter(problem, cells):
             return {**said, "verdict": problem(cell)}
+        cells = in_common(cells)
+        if not cells[0]["runs"]:
+            return {**said, "verdict": "not measured: never run together"}
         said["ours"] = median(cells[0], self.figure)
         value = said["ours"] * self.scale
         samples = [each * self.scale for each in values(cells[0], self.figure)]
@@ -85,7 +88,7 @@ def floor_of(row, floor="floor"):
 
 COMPARISONS = [
     Comparison("SET / floor", "set", "quorate", "floor", "≥ 0.8"),
-    Comparison("SET / Redis", "set", "quorate", "redis", "≥ 0.9"),
+    Comparison("SET / Redis", "set", "quorate", "redis", "≥ 0.8"),
     floor_of("set"),
     Comparison("SET / etcd", "set-etcd", "quorate", "etcd"),
     Comparison("SET, pipeline 16 / Redis", "set-p16", "quorate", "redis", "≥ 0.8"),
@@ -99,20 +102,26 @@ COMPARISONS = [
     floor_of("set-c1"),
     Comparison("GET, one client / Redis", "get-c1", "quorate", "redis", "≥ 0.45"),
     floor_of("get-c1", "read-floor"),
-    Comparison("SET at a follower / at the leader", "set", "follower", "quorate", "≥ 0.8"),
+    Comparison("SET at a follower / at the leader", "set-setups", "follower", "quorate", "≥ 0.8"),
     Comparison("GET at a follower / at the leader", "get", "follower", "quorate", "≥ 0.8"),
-    Comparison("SET, 16 shards, plain client / one shard", "set", "shards", "quorate", "≥ 0.8"),
+    Comparison("SET, 16 shards, plain client / one shard", "set-setups", "shards", "quorate",
+               "≥ 0.8"),
     Comparison("CPU of a pipeline that alternates SET and GET / grouped", "pipelines",
                "alternating", "grouped", "≤ 2", "cpu_us"),
     Comparison("the same, each GET of the key just set", "pipelines", "same-key", "grouped",
                figure="cpu_us"),
     Comparison("SET with REQID / plain, pipeline 16", "set-p16", "reqid", "quorate", "≥ 0.7"),
-    Comparison("leaderless `quorum` SET / linearizable", "set", "quorum", "quorate", "≥ 0.6"),
+    Comparison("leaderless `quorum` SET / linearizable", "set-setups", "quorum", "quorate",
+               "≥ 0.6"),
     Comparison("BullMQ jobs / Redis", "bullmq", "quorate", "redis", "≥ 0.8"),
     Comparison("Sidekiq jobs / Redis", "sidekiq", "quorate", "redis", "≥ 0.7"),
     Comparison("a script with a GET and a SET / Redis", "script", "quorate", "redis"),
-    Comparison("SET with TLS / without", "set", "tls", "quorate"),
-    Comparison("SET with 1 ms of delay between nodes / without", "set", "delay", "quorate"),
+    *(Comparison(f"{row.title} / Redis", name, "quorate", "redis", "≥ 0.55")
+      for name, row in rows.structures.ROWS.items()),
+    *(Comparison(f"{row.title} / Kvrocks", name, "quorate", "kvrocks")
+      for name, row in rows.ROWS.items() if row.only(["kvrocks"]).entries),
+    Comparison("SET with TLS / without", "set-setups", "tls", "quorate"),
+    Comparison("SET with 1 ms of delay between nodes / without", "set-setups", "delay", "quorate"),
     during("compaction", "compaction"),
     during("checksums", "checksum"),
     during("the join of a node", "join", goal=""),

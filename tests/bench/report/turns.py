@@ -6,7 +6,7 @@ import probes
 from harness import wait_until
 
 from .results import attempt, problem
-from .systems import Etcd, Quorate, Redis
+from .systems import Etcd, Kvrocks, Quorate, Redis
 
 TRIES = 3
 STOLEN_CPUS_MAX = 0.25
@@ -16,6 +16,7 @@ QUORATE_3 = functools.partial(Quorate, 3)
 QUORATE_1 = functools.partial(Quorate, 1)
 ETCD_3 = functools.partial(Etcd, 3)
 REDIS = functools.partial(Redis, 1)
+KVROCKS = functools.partial(Kvrocks, 1)
 
 
 @dataclasses.dataclass
@@ -81,10 +82,13 @@ def counted_load(system, load, at, seconds):
             "resident_bytes": max(map(probes.resident_bytes, pids))}
 
 
-def steady_load(system, load, at, seconds):
+def steady_load(system, load, at, seconds, before=None):
     """As counted_load, but repeated when a leader moved: clients were then at a follower. A turn
-    that the hypervisor disturbed is repeated too, but the last try counts."""
+    that the hypervisor disturbed is repeated too, but the last try counts. Each try follows
+    before(system, seconds), which is not measured."""
     for repeats in range(TRIES):
+        if before:
+            before(system, seconds)
         leaders = wait_until(system.leaders, 60, "every shard has a leader")
         try:
             run = counted_load(system, load, at, seconds)
@@ -98,10 +102,10 @@ def steady_load(system, load, at, seconds):
     raise AssertionError(f"leaders moved in each of {TRIES} tries")
 
 
-def under(load, at="leader", length=1.0):
+def under(load, at="leader", length=1.0, before=None):
     """The turn of an entry: `load` at the leader, a follower or all nodes, for that share of
     --seconds."""
-    return lambda system, options: steady_load(system, load, at, length * options.seconds)
+    return lambda system, options: steady_load(system, load, at, length * options.seconds, before)
 
 
 @dataclasses.dataclass
