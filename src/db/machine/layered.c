@@ -1,5 +1,5 @@
-/* The rows are in a skip list, for walks, and in a hash table. A deleted range marks the rows that
- * it covers, and hides those below. */
+/* The rows are in a hash table. Most layers are never walked, so rows join the skip list only when
+ * a walk begins. A deleted range marks the rows that it covers, and hides those below. */
 #include "db/machine/layered.h"
 
 #include "base/check.h"
@@ -32,6 +32,7 @@ struct layered {
     struct engine engine;
     struct engine *below;
     struct row *head;
+    struct row *unsorted; /* The rows that the skip list lacks, linked by next[0]. */
     struct row **buckets; /* Owned. */
     size_t bucket_count;  /* A power of two, and at least the number of rows. */
     size_t row_count;
@@ -65,6 +66,27 @@ static struct row *seek(const struct layered *layered, struct bytes key, struct 
     return at->next[0];
 }
 
+static size_t height_of(uint64_t hash)
+{
+    return 1 + (size_t)__builtin_ctzll(hash | UINT64_C(1) << 2 * (HEIGHT_MAX - 1)) / 2;
+}
+
+/* Completes the skip list, and returns its first row at or after `key`. */
+static struct row *begin_walk(struct layered *layered, struct bytes key)
+{
+    while (layered->unsorted != NULL) {
+        struct row *row = layered->unsorted;
+        layered->unsorted = row->next[0];
+        struct row *before[HEIGHT_MAX];
+        (void)seek(layered, row->key, before);
+        for (size_t i = 0; i < height_of(row->hash); i++) {
+            row->next[i] = before[i]->next[i];
+            before[i]->next[i] = row;
+        }
+    }
+    return seek(layered, key, NULL);
+}
+
 /* By the high bits of the hash: the low ones choose a row's height. */
 static struct row **bucket_of(const struct layered *layered, uint64_t hash)
 {
@@ -93,6 +115,9 @@ static void make_buckets(struct layered *layered, size_t count)
     layered->buckets = (struct row **)heap_alloc(count * sizeof *layered->buckets);
     layered->bucket_count = count;
     for (struct row *row = layered->head->next[0]; row != NULL; row = row->next[0]) {
+        add_to_bucket(layered, row);
+    }
+    for (struct row *row = layered->unsorted; row != NULL; row = row->next[0]) {
         add_to_bucket(layered, row);
     }
 }
@@ -124,20 +149,15 @@ static struct row *find_or_add(struct layered *layered, struct bytes key)
     if (++layered->row_count > layered->bucket_count) {
         make_buckets(layered, 4 * layered->bucket_count);
     }
-    struct row *before[HEIGHT_MAX];
-    (void)seek(layered, key, before);
     const uint64_t hash = hash_bytes(key);
-    const uint64_t bits = hash | UINT64_C(1) << 2 * (HEIGHT_MAX - 1);
-    const size_t height = 1 + (size_t)__builtin_ctzll(bits) / 2;
+    const size_t height = height_of(hash);
     const size_t size = sizeof *row + height * sizeof(struct row *) + key.size;
     row = heap_alloc(size);
     row->key = copy_to((uint8_t *)&row->next[height], key);
     row->hash = hash;
     add_to_bucket(layered, row);
-    for (size_t i = 0; i < height; i++) {
-        row->next[i] = before[i]->next[i];
-        before[i]->next[i] = row;
-    }
+    row->next[0] = layered->unsorted;
+    layered->unsorted = row;
     layered->size += size;
     return row;
 }
@@ -152,7 +172,7 @@ static void erase(struct layered *layered, struct row *row)
 
 static void delete_range(struct layered *layered, struct bytes from, struct bytes to)
 {
-    for (struct row *row = seek(layered, from, NULL);
+    for (struct row *row = begin_walk(layered, from);
          row != NULL && bytes_compare(row->key, to) < 0; row = row->next[0]) {
         erase(layered, row);
     }
@@ -177,8 +197,13 @@ static int write_rows(struct engine *engine,
             continue;
         }
         struct row *row = find_or_add(layered, operation->key);
-        erase(layered, row);
         row->label = layered->label;
+        if (operation->kind == ENGINE_PUT && row->value != NULL &&
+            row->value_size == operation->value.size) {
+            (void)copy_to(row->value, operation->value);
+            continue;
+        }
+        erase(layered, row);
         if (operation->kind == ENGINE_PUT) {
             row->value = heap_alloc_raw(operation->value.size + 1);
             row->value_size = copy_to(row->value, operation->value).size;
@@ -271,7 +296,7 @@ static struct engine_iterator *iterator_new(struct engine *engine,
     Q_CHECK(snapshot == NULL);
     struct layered_iterator *iterator = heap_alloc(sizeof *iterator);
     iterator->layered = (struct layered *)engine;
-    iterator->row = seek(iterator->layered, from, NULL);
+    iterator->row = begin_walk((struct layered *)engine, from);
     iterator->below_is_due = true;
     buf_append(&iterator->to, to);
     open_below(iterator, from);
@@ -331,15 +356,21 @@ static void iterator_free(struct engine_iterator *handle)
 
 /* ---- the engine ---- */
 
+static void free_rows(struct row *row)
+{
+    while (row != NULL) {
+        struct row *next = row->next[0];
+        heap_free(row->value);
+        heap_free(row);
+        row = next;
+    }
+}
+
 static void close_layered(struct engine *engine)
 {
     struct layered *layered = (struct layered *)engine;
-    while (layered->head != NULL) {
-        struct row *row = layered->head;
-        layered->head = row->next[0];
-        heap_free(row->value);
-        heap_free(row);
-    }
+    free_rows(layered->head);
+    free_rows(layered->unsorted);
     while (layered->ranges != NULL) {
         struct range *range = layered->ranges;
         layered->ranges = range->next;

@@ -373,7 +373,11 @@ static int make_entry_point(lua_State *lua)
     lua_getfield(lua, LUA_REGISTRYINDEX, REGISTRY_SCRIPT);
     lua_pushliteral(lua, "KEYS");
     lua_pushliteral(lua, "ARGV");
-    lua_pushcclosure(lua, execute, UP_ARGV_NAME);
+    /* Keeps the strings of a status reply interned, which most runs would otherwise allocate. */
+    lua_pushliteral(lua, "ok");
+    lua_pushliteral(lua, "OK");
+    lua_pushliteral(lua, "err");
+    lua_pushcclosure(lua, execute, UP_ARGV_NAME + 3);
     lua_rawseti(lua, LUA_REGISTRYINDEX, REGISTRY_ENTRY_POINT);
     return 0;
 }

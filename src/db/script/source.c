@@ -36,15 +36,21 @@ bool script_sha_read(struct bytes text, struct script_sha *out_sha)
     return invalid == 0;
 }
 
+/* No separator comes after the comma in ASCII. */
+static bool is_separator(uint8_t byte, const char *separators)
+{
+    return byte <= ',' && strchr(separators, byte) != NULL;
+}
+
 /* Takes the next nonempty word off `text`; an empty one at the end. */
 static struct bytes take_word(struct bytes *text, const char *separators)
 {
     size_t start = 0;
-    while (start < text->size && strchr(separators, text->data[start]) != NULL) {
+    while (start < text->size && is_separator(text->data[start], separators)) {
         start++;
     }
     size_t end = start;
-    while (end < text->size && strchr(separators, text->data[end]) == NULL) {
+    while (end < text->size && !is_separator(text->data[end], separators)) {
         end++;
     }
     const struct bytes word = bytes_of(text->data + start, end - start);
