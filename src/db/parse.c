@@ -73,13 +73,19 @@ Q_NOINLINE static bool check_arguments(struct parse *parse)
     struct engine engine = {.ops = &no_rows};
     struct machine machine = {.engine = &engine, .follows_version_3 = true};
     struct buf reply = {0};
+    if (parse->request->arg_count > 0) {
+        machine.placed = (struct placed_key){parse->request->args[0], 1}; /* Saves hashing it. */
+    }
     const int err = machine_operate(&machine, parse->request, &reply);
     const bool is_refused = err == Q_OK && reply_error_text(buf_bytes(&reply)).size > 0;
     if (is_refused) {
         buf_append(parse->error, buf_bytes(&reply));
     }
     buf_deinit(&reply);
-    machine_deinit(&machine);
+    /* A command can allocate nothing else in the machine, and hardly any does before its read. */
+    if (machine.overlay.blocks != NULL || machine.value.data != NULL) {
+        machine_deinit(&machine);
+    }
     return !is_refused;
 }
 

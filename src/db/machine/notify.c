@@ -119,6 +119,7 @@ struct notifications {
     struct buf named;
     bool has_default;
     uint8_t defaults[OP_LIMIT];
+    uint8_t last_named[OP_LIMIT]; /* By notify_event, for each operation; saves a search. */
 };
 
 /* ---- names ---- */
@@ -209,7 +210,7 @@ bool notifications_are_sound(struct bytes records)
 }
 
 /* Consecutive events of one key share a record. */
-static void add_event(struct notifications *all, uint8_t event, struct bytes key)
+Q_NOINLINE static void add_event(struct notifications *all, uint8_t event, struct bytes key)
 {
     const size_t size = buf_size(&all->records);
     if (all->last < size) {
@@ -232,7 +233,7 @@ static void add_events(struct notifications *all, event_list events, struct byte
     }
 }
 
-static void add_records(struct notifications *all, const struct buf *records)
+Q_NOINLINE static void add_records(struct notifications *all, const struct buf *records)
 {
     struct reader r = reader_of(buf_bytes(records));
     struct notification notification;
@@ -246,9 +247,15 @@ static void add_records(struct notifications *all, const struct buf *records)
 void notify_event(struct machine *machine, const char *name, struct bytes key)
 {
     notify_no_event(machine);
-    if (machine->notifications != NULL) {
-        append_record(&machine->notifications->named, find_event(bytes_of_text(name)), key);
+    struct notifications *all = machine->notifications;
+    if (all == NULL) {
+        return;
     }
+    uint8_t *event = &all->last_named[machine->overlay.tag % OP_LIMIT];
+    if (*event == EVENT_NONE || strcmp(name, EVENTS[*event].name) != 0) {
+        *event = find_event(bytes_of_text(name));
+    }
+    append_record(&all->named, *event, key);
 }
 
 void notify_no_event(struct machine *machine)
@@ -397,21 +404,31 @@ Q_NOINLINE static void add_all_writes(const struct machine *machine, const struc
     }
 }
 
-/* As add_all_writes, for the usual command: it has changed one key's row, and has only its default
- * events. False for any other. */
+/* As add_all_writes, for the usual command: it has changed the row of one existing key. False for
+ * any other. */
 static bool add_only_write(const struct machine *machine, const struct request *request)
 {
     struct notifications *all = machine->notifications;
-    const size_t first = first_uncovered(machine);
+    size_t first = first_uncovered(machine);
     struct key_write write;
+    /* Pages and expiry rows are written before their key's row. */
+    while (first + 1 < machine->overlay.operation_count &&
+           !key_write_at(&machine->overlay, first, &write)) {
+        first++;
+    }
     if (first + 1 != machine->overlay.operation_count || all->last != SIZE_MAX ||
-        buf_size(&all->created) + buf_size(&all->named) > 0 ||
-        !key_write_at(&machine->overlay, first, &write) || write.is_gone || write.has_lost_fields) {
+        buf_size(&all->created) > 0 || !key_write_at(&machine->overlay, first, &write) ||
+        write.is_gone || write.has_lost_fields) {
+        return false;
+    }
+    if (all->defaults[request->op] == EVENT_RENAME_TO || request->op == OP_MSET) {
         return false;
     }
     const event_list events = default_events(all, request, false);
-    if (events == EVENT_NONE || events == EVENT_RENAME_TO || request->op == OP_MSET) {
-        return false;
+    if (events == EVENT_NONE || buf_size(&all->named) > 0) {
+        add_records(all, &all->named);
+        add_events(all, events, write.key);
+        return true;
     }
     all->last = buf_size(&all->records);
     append_record(&all->records, events, write.key);

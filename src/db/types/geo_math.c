@@ -10,9 +10,10 @@
 
 /* The Taylor series of the sine (`first` 2) or the cosine (1) behind its first term, over that
  * term. Precise up to a quarter of pi. */
-static double taylor_tail(double x, int first)
+static inline double taylor_tail(double x, int first)
 {
     double tail = 0;
+#pragma GCC unroll 9
     for (int n = first + 2 * (TAYLOR_TERMS - 1); n >= first; n -= 2) {
         tail = -(x * x) / (n * (n + 1)) * (1 + tail);
     }
