@@ -57,7 +57,10 @@ if(QUORATE_LTO AND CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_BUILD_TYPE STREQ
     node/leaderless/rounds/round_past.c node/leaderless/rounds/rounds.c
     # Scripts.
     db/script/arena.c db/script/calls.c db/script/convert.c db/script/redis_api.c
-    db/script/sandbox.c db/collection/collection.c db/collection/page*.c db/collection/tree_read.c)
+    db/script/sandbox.c
+    # Collections.
+    db/collection/collection.c db/collection/page*.c db/collection/tree_*.c
+    db/types/fields.c db/types/list_store.c db/types/zset.c)
   list(TRANSFORM patterns PREPEND ${CMAKE_SOURCE_DIR}/src/)
   file(GLOB sources CONFIGURE_DEPENDS ${patterns})
   set(is_static_library "$<STREQUAL:$<TARGET_PROPERTY:TYPE>,STATIC_LIBRARY>")

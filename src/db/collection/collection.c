@@ -1,6 +1,7 @@
 /* Opening, saving and closing a collection: between its rows and its pages in memory. */
 #include "base/check.h"
 #include "base/err.h"
+#include "base/inline.h"
 #include "base/os/heap.h"
 #include "db/collection/private.h"
 
@@ -12,6 +13,9 @@
 /* What the memory meter counts for a loaded page, besides its cells. */
 #define LEAF_COST  1100
 #define INNER_COST 3400
+
+/* Collections this small are many, and quickly decoded, so they are not cached. */
+#define SMALL_ROOT_SIZE 160
 
 static void fail(struct collection *collection, int err)
 {
@@ -48,13 +52,21 @@ void collection_drop_page(struct collection *collection, struct page *page)
     release_row(collection, &page->row, page->is_pinned);
     collection_refund(collection, page->charged);
     list_remove(&page->link);
-    page_free(page);
+    /* Its bytes are up to date if no change has begun since it was read, or saved in its tree. */
+    if (page->cache_hash != 0 && page->saved_changes == collection->changes &&
+        collection->err == Q_OK) {
+        page_cache_put(collection->machine->caches, page);
+    } else {
+        page_free(page);
+    }
 }
 
 /* ---- loading ---- */
 
 /* A snapshot is only read through iterators. The row is a copy, which is also its pin. */
-static int read_from_snapshot(struct collection *collection, uint64_t number, struct value *out_row)
+Q_NOINLINE static int read_from_snapshot(struct collection *collection,
+                                         uint64_t number,
+                                         struct value *out_row)
 {
     uint8_t rooms[2][STORAGE_KEY_PAGE_SIZE];
     const struct bytes from = storage_key_page(rooms[0], collection->group, collection->id, number);
@@ -91,13 +103,25 @@ static int read_row(struct collection *collection, uint64_t number, struct value
     return err == Q_ENOTFOUND ? Q_ECORRUPT : err;
 }
 
+/* As page_read. The roots have the numbers below zero. */
+static struct page *decode(const struct collection *collection, uint64_t number, struct bytes bytes)
+{
+    const struct machine *machine = collection->machine;
+    if (machine == NULL || (collection->id == 0 && bytes.size <= SMALL_ROOT_SIZE)) {
+        return page_cache_read(NULL, 0, bytes);
+    }
+    const uint64_t owner = collection->id != 0
+                               ? (collection->id << 20) + ((uint64_t)collection->group << 44)
+                               : machine->met_key.place;
+    return page_cache_read(machine->caches, owner + number, bytes);
+}
+
 /* NULL: it is malformed, or the read failed. */
 static struct page *read_page(struct collection *collection, uint64_t number)
 {
     struct value row;
     fail(collection, read_row(collection, number, &row));
-    uint64_t entries = 0;
-    struct page *page = collection->err == Q_OK ? page_read(row.contents, &entries) : NULL;
+    struct page *page = collection->err == Q_OK ? decode(collection, number, row.contents) : NULL;
     if (page == NULL) {
         release_row(collection, &row.pinned, row.is_pinned);
         return NULL;
@@ -105,14 +129,12 @@ static struct page *read_page(struct collection *collection, uint64_t number)
     page->row = (struct engine_value){.bytes = row.contents, .pin = row.pinned.pin};
     page->is_pinned = row.is_pinned;
     page->number = number;
-    page->entries = entries;
-    if (collection->machine != NULL) {
-        page->mark = overlay_mark(&collection->machine->overlay);
-    }
-    return page;
+    return adopt(collection, page);
 }
 
-struct page *collection_child(struct collection *collection, struct page *parent, size_t index)
+Q_FLATTEN Q_NOINLINE struct page *collection_child(struct collection *collection,
+                                                   struct page *parent,
+                                                   size_t index)
 {
     struct child *child = &parent->children[index];
     if (child->page != NULL) {
@@ -120,13 +142,7 @@ struct page *collection_child(struct collection *collection, struct page *parent
     }
     const uint64_t number = page_child_number(parent, index);
     collection->load_count++;
-    struct page *page = collection->machine != NULL && collection->err == Q_OK
-                            ? page_cache_take(collection->machine, collection->id, number)
-                            : NULL;
-    page = page != NULL ? page : read_page(collection, number);
-    if (page != NULL) {
-        adopt(collection, page)->saved_changes = 0;
-    }
+    struct page *page = read_page(collection, number);
     if (page == NULL || page->level + 1 != parent->level || page->entries != child->count) {
         fail(collection, Q_ECORRUPT);
         return NULL;
@@ -137,21 +153,22 @@ struct page *collection_child(struct collection *collection, struct page *parent
     return page;
 }
 
-static void load(struct collection *collection, struct bytes contents)
+Q_FLATTEN Q_NOINLINE static void load(struct collection *collection, struct bytes contents)
 {
     struct reader r = reader_of(contents);
     collection->id = varint_read(&r);
     collection->last_page = varint_read(&r);
     const struct bytes header = read_bytes(&r, read_u8(&r));
     r.failed = r.failed || header.size > COLLECTION_HEADER_SIZE;
-    if (!r.failed) {
+    if (!r.failed && header.size > 0) {
         memcpy(collection->header, header.data, header.size);
     }
     for (size_t i = 0; i < COLLECTION_TREES_MAX && !r.failed && reader_left(&r) > 0; i++) {
         struct tree *tree = &collection->trees[i];
         const struct bytes root = read_bytes(&r, varint_read(&r));
         if (root.size > 0) {
-            struct page *page = page_read(root, &tree->count);
+            struct page *page = decode(collection, ~i, root);
+            tree->count = page != NULL ? page->entries : 0;
             tree->root = page != NULL ? adopt(collection, page) : NULL;
             r.failed = page == NULL || tree->count >> PAGE_NUMBER_BITS != 0;
         }
@@ -238,16 +255,7 @@ void collection_open_contents(struct collection *collection,
     collection->machine = machine;
 }
 
-/* Only if no change has begun since it was read, or saved as part of the tree. With an empty
- * overlay this may be a read, which no commit follows. */
-static bool may_be_cached(const struct collection *collection, const struct page *page)
-{
-    return page->number != 0 && page->saved_changes == collection->changes &&
-           collection->err == Q_OK && collection->machine != NULL &&
-           collection->machine->overlay.operation_count > 0;
-}
-
-int collection_close(struct collection *collection)
+Q_FLATTEN Q_NOINLINE int collection_close(struct collection *collection)
 {
     const int err = collection->err;
     if (collection->engine == NULL) {
@@ -255,13 +263,7 @@ int collection_close(struct collection *collection)
     }
     for (struct list *link = list_first(&collection->pages); link != NULL;
          link = list_first(&collection->pages)) {
-        struct page *page = LIST_ITEM(link, struct page, link);
-        if (may_be_cached(collection, page)) {
-            list_remove(link);
-            page_cache_put(collection->machine, collection->id, page);
-        } else {
-            collection_drop_page(collection, page);
-        }
+        collection_drop_page(collection, LIST_ITEM(link, struct page, link));
     }
     collection_refund(collection, collection->charged);
     buf_deinit(&collection->freed);
@@ -295,7 +297,6 @@ static void write_page(struct collection *collection, struct page *page)
         overlay_put(&machine->overlay, key, page->bytes);
     }
     page->is_dirty = false;
-    page->mark = overlay_mark(&machine->overlay);
 }
 
 /* The first loaded child from `index` on; the count if there is none. */
@@ -347,19 +348,25 @@ static size_t trees_in_use(const struct collection *collection)
     return count;
 }
 
-void collection_write_trees(struct collection *collection)
+Q_FLATTEN Q_NOINLINE void collection_write_trees(struct collection *collection)
 {
     for (size_t i = 0; i < COLLECTION_TREES_MAX; i++) {
-        if (collection->trees[i].root != NULL) {
-            write_below(collection, collection->trees[i].root);
+        struct page *root = collection->trees[i].root;
+        if (root == NULL) {
+            continue;
         }
+        if (root->level > 0) {
+            write_below(collection, root);
+        }
+        root->entries = collection->trees[i].count;
+        root->saved_changes = collection->changes;
     }
 }
 
-void collection_write_pages(struct collection *collection, struct buf *out_contents)
+/* Writes all but the key's row. Returns an upper bound of the size of that row's contents. */
+static size_t write_rows(struct collection *collection)
 {
     struct machine *machine = collection->machine;
-    const size_t trees = trees_in_use(collection);
     Q_CHECK(collection->err == Q_OK);
     machine->meta.layout.is_on = true;
     collection_write_trees(collection);
@@ -368,25 +375,50 @@ void collection_write_pages(struct collection *collection, struct buf *out_conte
         garbage_add(machine, collection->id, buf_bytes(&collection->freed));
         buf_clear(&collection->freed);
     }
-    static const uint8_t zeros[8] = {0};
-    size_t header_size = COLLECTION_HEADER_SIZE;
-    while (header_size > 0 &&
-           memcmp(collection->header + header_size - sizeof zeros, zeros, sizeof zeros) == 0) {
-        header_size -= sizeof zeros;
+    size_t size = (2 + COLLECTION_TREES_MAX) * VARINT_SIZE_MAX + 1 + COLLECTION_HEADER_SIZE;
+    for (size_t i = 0; i < COLLECTION_TREES_MAX; i++) {
+        size += collection->trees[i].root != NULL ? collection->trees[i].root->bytes.size : 0;
     }
-    while (header_size > 0 && collection->header[header_size - 1] == 0) {
-        header_size--;
+    return size;
+}
+
+/* Without its trailing zeros. */
+static size_t header_size_of(const struct collection *collection)
+{
+    uint64_t word = 0;
+#pragma GCC unroll 8
+    for (size_t size = COLLECTION_HEADER_SIZE; size > 0; size -= sizeof word) {
+        memcpy(&word, collection->header + size - sizeof word, sizeof word);
+        if (word != 0) {
+            return size - (size_t)__builtin_clzll(word) / 8;
+        }
     }
-    varint_append(out_contents, collection->id);
-    varint_append(out_contents, collection->last_page);
-    buf_append_uint(out_contents, header_size, 1);
-    buf_append(out_contents, bytes_of(collection->header, header_size));
+    return 0;
+}
+
+/* `room` has the size that write_rows has returned. */
+static struct bytes encode_contents(const struct collection *collection, uint8_t *room)
+{
+    uint8_t *at = varint_put(varint_put(room, collection->id), collection->last_page);
+    *at = (uint8_t)header_size_of(collection);
+    memcpy(at + 1, collection->header, COLLECTION_HEADER_SIZE);
+    at += 1 + *at;
+    const size_t trees = trees_in_use(collection);
     for (size_t i = 0; i < trees; i++) {
         const struct page *root = collection->trees[i].root;
-        const struct bytes bytes = root != NULL ? root->bytes : bytes_of(NULL, 0);
-        varint_append(out_contents, bytes.size);
-        buf_append(out_contents, bytes);
+        at = varint_put(at, root != NULL ? root->bytes.size : 0);
+        if (root != NULL) {
+            memcpy(at, root->bytes.data, root->bytes.size);
+            at += root->bytes.size;
+        }
     }
+    return bytes_of(room, (size_t)(at - room));
+}
+
+void collection_write_pages(struct collection *collection, struct buf *out_contents)
+{
+    uint8_t *room = buf_reserve(out_contents, write_rows(collection));
+    buf_added(out_contents, encode_contents(collection, room).size);
 }
 
 void collection_save(struct collection *collection)
@@ -400,16 +432,17 @@ void collection_save(struct collection *collection)
     if (collection->err != Q_OK) {
         return;
     }
-    struct buf contents = {0};
-    (void)buf_reserve(&contents, (size_t)2 * PAGE_WEIGHT_MAX);
-    collection_write_pages(collection, &contents);
+    uint8_t usual[3 * PAGE_WEIGHT_MAX];
+    const size_t size = write_rows(collection);
+    uint8_t *large = size > sizeof usual ? heap_alloc_raw(size) : NULL;
+    const struct bytes contents = encode_contents(collection, large != NULL ? large : usual);
     const bool stays = collection->keeps_empty || trees_in_use(collection) > 0;
     struct value *row = &collection->row;
     const struct field_times times = stays ? collection->field_times : (struct field_times){0};
     const uint64_t expires_ms = stays ? field_times_end(&times, collection->expires_ms) : 0;
     if (stays) {
         const struct value value = {
-            .type = collection->tag, .contents = buf_bytes(&contents), .field_times = times};
+            .type = collection->tag, .contents = contents, .field_times = times};
         value_write_timed(machine, collection->key, row, &value, collection->expires_ms);
     } else if (collection->exists) {
         expiry_move(machine, collection->key, row->expires_ms, 0);
@@ -419,7 +452,7 @@ void collection_save(struct collection *collection)
     collection->exists = stays;
     row->expires_ms = expires_ms;
     row->field_times = times;
-    buf_deinit(&contents);
+    heap_free(large);
 }
 
 /* ---- whole collections ---- */

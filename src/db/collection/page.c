@@ -7,10 +7,11 @@
 #include <endian.h>
 
 #define HEADER_SIZE       2 /* The level and the number of cells. */
-#define VARINT_SIZE_MAX   (PAGE_NUMBER_BITS / 7)
 #define LEAF_CELL_WEIGHT  2
 #define INNER_CELL_WEIGHT 8
 #define ROOM_SPARE        128
+
+typedef uint32_t four_starts __attribute__((vector_size(16)));
 
 /* ---- fields ---- */
 
@@ -53,8 +54,17 @@ static inline const uint8_t *skip_sized(const uint8_t *at, const uint8_t *end)
 static inline uint64_t get_varint(const uint8_t **at)
 {
     uint64_t value = *(*at)++;
-    for (unsigned shift = 7; __builtin_expect(value >> shift != 0, 0); shift += 7) {
-        value = (value ^ UINT64_C(1) << shift) | (uint64_t) * (*at)++ << shift;
+    if (__builtin_expect(value < 0x80, 1)) {
+        return value;
+    }
+    /* Each further byte cancels the flag of the one before. */
+    value += ((uint64_t) * (*at)++ - 1) << 7;
+    if (value >> 14 == 0) {
+        return value;
+    }
+    value += ((uint64_t) * (*at)++ - 1) << 14;
+    for (unsigned shift = 21; value >> shift != 0; shift += 7) {
+        value += ((uint64_t) * (*at)++ - 1) << shift;
     }
     return value;
 }
@@ -109,28 +119,40 @@ static struct page *allocate(uint8_t level, size_t count, struct bytes bytes)
     return page;
 }
 
+/* For the usual leaf, whose sizes take one byte each. False: it is another one, or malformed. */
+static bool find_short_entries(struct page *page)
+{
+    const int8_t *data = (const int8_t *)page->bytes.data;
+    const size_t end = page->bytes.size;
+    size_t at = HEADER_SIZE;
+    const uint32_t *last = page->starts + page->count;
+    for (uint32_t *start = page->starts; start < last; start++) {
+        *start = (uint32_t)at;
+        if (at >= end) {
+            return false;
+        }
+        /* The first byte of a longer size is negative, and so leads past the end. */
+        at += (size_t)(uint32_t)data[at] + 1;
+        if (at >= end) {
+            return false;
+        }
+        at += (size_t)(uint32_t)data[at] + 1;
+    }
+    return at == end;
+}
+
 static bool find_entries(struct page *page)
 {
+    if (find_short_entries(page)) {
+        return true;
+    }
     const uint8_t *data = page->bytes.data;
     const uint8_t *end = data + page->bytes.size;
     const uint8_t *at = data + HEADER_SIZE;
-    const uint32_t *last = page->starts + page->count;
-    for (uint32_t *start = page->starts; start < last;) {
-        const uint8_t *value = skip_sized(at, end);
-        const uint8_t *next = value != NULL ? skip_sized(value, end) : NULL;
-        if (next == NULL) {
-            return false;
-        }
-        /* Neighbours often have the same sizes. Guessing so saves waiting for each load. */
-        const uint8_t key_size = *at;
-        const uint8_t value_size = *value;
-        const ptrdiff_t value_at = value - at;
-        const ptrdiff_t size = next - at;
-        const uint8_t *last_like = (key_size | value_size) < 0x80 ? end - size : at;
-        do {
-            *start++ = (uint32_t)(at - data);
-            at += size;
-        } while (at <= last_like && start < last && *at == key_size && at[value_at] == value_size);
+    for (size_t i = 0; i < page->count && at != NULL; i++) {
+        page->starts[i] = (uint32_t)(at - data);
+        at = skip_sized(at, end);
+        at = at != NULL ? skip_sized(at, end) : NULL;
     }
     return at == end;
 }
@@ -224,7 +246,7 @@ struct page *page_new(uint8_t level)
     return allocate(level, 0, bytes_of(header, sizeof header));
 }
 
-struct page *page_read(struct bytes in, uint64_t *out_entries)
+Q_NOINLINE struct page *page_read(struct bytes in, uint64_t *out_entries)
 {
     struct reader r = reader_of(in);
     const uint8_t level = read_u8(&r);
@@ -238,8 +260,16 @@ struct page *page_read(struct bytes in, uint64_t *out_entries)
         page_free(page);
         return NULL;
     }
+    page->entries = entries;
     *out_entries = entries;
     return page;
+}
+
+Q_NOINLINE void page_keep_copy(struct page *page)
+{
+    Q_CHECK(page->room == NULL);
+    page->room_size = page->bytes.size + ROOM_SPARE;
+    page->room = memcpy(heap_alloc_raw(page->room_size), page->bytes.data, page->bytes.size);
 }
 
 void page_free(struct page *page)
@@ -260,7 +290,8 @@ void page_end_use(struct page *page)
         page->old_room = NULL;
     }
     page->is_lent = false;
-    for (size_t i = page->loaded_from; i < page->loaded_end && i < page->count; i++) {
+    const size_t end = page->loaded_end < page->count ? page->loaded_end : page->count;
+    for (size_t i = page->loaded_from; i < end; i++) {
         page->children[i].page = NULL;
     }
     page->loaded_from = PAGE_CELLS_ROOM;
@@ -291,7 +322,7 @@ struct bytes page_value(const struct page *page, size_t index)
 struct tree_entry page_lend(struct page *page, size_t index)
 {
     const struct bytes key = key_at(page, index);
-    page->is_lent = page->room != NULL;
+    page->is_lent = page->bytes.data == page->room;
     return (struct tree_entry){key, get_sized(key.data + key.size)};
 }
 
@@ -302,55 +333,92 @@ uint64_t page_child_number(const struct page *page, size_t index)
     return child != NULL ? child->number : get_varint(&at);
 }
 
-/* The first eight bytes as a big-endian number, padded with zeros. Keys whose prefixes differ are
- * ordered as those. So many bytes may be read from the key's start. */
-static inline uint64_t prefix_of(struct bytes key, size_t readable)
+/* The first eight bytes of a key as a big-endian number, padded with zeros. Keys whose prefixes
+ * differ are ordered as those. Eight bytes must be readable. */
+static inline uint64_t prefix_at(const uint8_t *key, size_t size)
 {
+    static const uint64_t masks[] = {0,          0xff,         0xffff,         0xffffff,
+                                     0xffffffff, 0xffffffffff, 0xffffffffffff, 0xffffffffffffff};
     uint64_t word = 0;
-    if (__builtin_expect(readable < sizeof word, 0)) {
-        for (size_t i = 0; i < key.size; i++) {
-            word |= (uint64_t)key.data[i] << (56 - 8 * i);
-        }
-        return word;
-    }
-    memcpy(&word, key.data, sizeof word);
-    const size_t half = 4 * (key.size < sizeof word ? key.size : sizeof word);
-    return __builtin_bswap64(word) & ~(UINT64_MAX >> half >> half);
+    memcpy(&word, key, sizeof word);
+    return be64toh(size < sizeof word ? word & masks[size] : word);
 }
 
-/* Whether the search for a key, whose prefix is `wanted`, goes on behind the cell. */
-static bool is_before(const struct page *page, size_t index, struct bytes key, uint64_t wanted)
+static inline uint64_t prefix_of(struct bytes key)
 {
-    const struct bytes other = key_at(page, index);
-    const uint64_t prefix =
-        prefix_of(other, (size_t)(page->bytes.data + page->bytes.size - other.data));
-    return prefix == wanted ? bytes_compare(other, key) < (page->level == 0 ? 0 : 1)
-                            : prefix < wanted;
+    if (key.size >= sizeof(uint64_t)) {
+        return prefix_at(key.data, key.size);
+    }
+    uint64_t word = 0;
+    for (size_t i = 0; i < key.size; i++) {
+        word |= (uint64_t)key.data[i] << (56 - 8 * i);
+    }
+    return word;
 }
 
-Q_FLATTEN size_t page_search(struct page *page, struct bytes key)
+/* False: the cell's key is long, or too near to the end of the page. */
+static inline bool read_prefix(const struct page *page, size_t index, uint64_t *out_prefix)
 {
-    const bool is_leaf = page->level == 0;
-    const uint64_t wanted = prefix_of(key, key.size);
-    size_t low = is_leaf ? 0 : 1;
-    size_t left = page->count - low;
-    /* Keys that come in order take one comparison, with the last cell. */
-    if (page->is_ascending && left > 0 && is_before(page, page->count - 1, key, wanted)) {
-        return is_leaf ? page->count : page->count - 1;
+    const size_t at = page->starts[index];
+    const uint8_t *cell = page->bytes.data + at;
+    if (__builtin_expect(at + sizeof *out_prefix >= page->bytes.size || *cell >= 0x80, 0)) {
+        return false;
     }
+    *out_prefix = prefix_at(cell + 1, *cell);
+    return true;
+}
+
+/* Returns the first of `left` cells from `low` on that is not before the key. */
+Q_NOINLINE static size_t search_whole_keys(const struct page *page,
+                                           struct bytes key,
+                                           size_t low,
+                                           size_t left)
+{
     while (left > 0) {
         const size_t half = left / 2;
-        /* Without a branch, which would be mispredicted every other time. */
-        low += (left - half) & -(size_t)is_before(page, low + half, key, wanted);
+        const int order = bytes_compare(key_at(page, low + half), key);
+        if (order == 0 && key.size > 0) {
+            return low + half + (page->level > 0);
+        }
+        low += order < (page->level > 0) ? left - half : 0;
         left = half;
     }
-    page->is_ascending = low == page->count;
-    return is_leaf ? low : low - 1;
+    return low;
+}
+
+/* The same, by prefixes for as long as they decide. */
+static size_t search(const struct page *page, struct bytes key, size_t low, size_t left)
+{
+    const uint64_t wanted = prefix_of(key);
+    while (left > 0) {
+        const size_t half = left / 2;
+        uint64_t prefix = 0;
+        if (!read_prefix(page, low + half, &prefix) || prefix == wanted) {
+            return search_whole_keys(page, key, low, left);
+        }
+        /* Without a branch, which would be mispredicted every other time. */
+        low += (left - half) & -(size_t)(prefix < wanted);
+        left = half;
+    }
+    return low;
+}
+
+Q_FLATTEN Q_NOINLINE size_t page_search(struct page *page, struct bytes key)
+{
+    const size_t first = page->level > 0;
+    const size_t count = page->count;
+    /* Keys that come in order take one comparison, with the last cell. */
+    if (page->is_ascending && count > first && search(page, key, count - 1, 1) == count) {
+        return count - first;
+    }
+    const size_t index = search(page, key, first, count - first);
+    page->is_ascending = index == count;
+    return index - first;
 }
 
 /* ---- changing ---- */
 
-static void move_to_new_room(struct page *page, size_t at, size_t removed, size_t added)
+Q_NOINLINE static void move_to_new_room(struct page *page, size_t at, size_t removed, size_t added)
 {
     const struct bytes old = page->bytes;
     const size_t size = old.size - removed + added;
@@ -380,19 +448,21 @@ static uint8_t *splice(struct page *page, size_t at, size_t removed, size_t adde
     const bool leaves_room = added == 0 && removed > PAGE_WEIGHT_MAX;
     if (page->room == NULL || size > page->room_size || page->is_lent || leaves_room) {
         move_to_new_room(page, at, removed, added);
-    } else if (added != removed) {
+    } else if (added != removed && at + added < size) {
         memmove(page->room + at + added, page->room + at + removed, size - at - added);
     }
     page->bytes = bytes_of(page->room, size);
     page->is_dirty = true;
     if (added != removed) {
-        /* Two at a time: no start becomes negative, so nothing carries over. */
-        const uint64_t shift = (added - removed) * (UINT64_C(1) << 32 | 1);
+        const uint32_t shift = (uint32_t)(added - removed);
         const size_t count = page->count;
-        for (uint64_t two = 0; next < count; next += 2) {
-            memcpy(&two, &page->starts[next], sizeof two);
-            two += shift;
-            memcpy(&page->starts[next], &two, sizeof two);
+        for (four_starts four; next + 4 <= count; next += 4) {
+            memcpy(&four, &page->starts[next], sizeof four);
+            four += shift;
+            __builtin_memcpy(&page->starts[next], &four, sizeof four);
+        }
+        for (; next < count; next++) {
+            page->starts[next] += shift;
         }
         page->starts[count] = (uint32_t)size;
     }
@@ -438,7 +508,7 @@ static void set_key(struct page *page, size_t index, struct bytes key)
     (void)put_sized(splice(page, page->starts[index], old_size, sized_size(key), index + 1), key);
 }
 
-void page_insert(struct page *leaf, size_t index, struct bytes key, struct bytes value)
+Q_FLATTEN void page_insert(struct page *leaf, size_t index, struct bytes key, struct bytes value)
 {
     uint8_t *cell = insert_cell(leaf, index, sized_size(key) + sized_size(value));
     (void)put_sized(put_sized(cell, key), value);
@@ -487,17 +557,36 @@ void page_remove(struct page *page, size_t index, size_t count)
     }
 }
 
+Q_NOINLINE static void rewrite_child(struct page *page, size_t index)
+{
+    const struct child *child = &page->children[index];
+    const size_t size = varint_size(child->page->number) + varint_size(child->count);
+    uint8_t *rest = replace_rest(page, index, size);
+    (void)put_varint(put_varint(rest, child->page->number), child->count);
+}
+
 void page_update_child(struct page *page, size_t index)
 {
     const struct child *child = &page->children[index];
     Q_CHECK(child->page->number != 0 && child->count != 0);
     const uint8_t *at = behind_key(page, index);
     const bool is_blank = at == page->bytes.data + page->starts[index + 1];
-    if (is_blank || get_varint(&at) != child->page->number || get_varint(&at) != child->count) {
-        const size_t size = varint_size(child->page->number) + varint_size(child->count);
-        uint8_t *rest = replace_rest(page, index, size);
-        (void)put_varint(put_varint(rest, child->page->number), child->count);
+    if (is_blank || get_varint(&at) != child->page->number) {
+        rewrite_child(page, index);
+        return;
     }
+    const size_t count_at = (size_t)(at - page->bytes.data);
+    const uint64_t changed_bits = get_varint(&at) ^ child->count;
+    if (changed_bits == 0) {
+        return;
+    }
+    if (changed_bits >= 0x80 || page->room == NULL) {
+        rewrite_child(page, index);
+        return;
+    }
+    page->room[count_at] ^= (uint8_t)changed_bits;
+    page->bytes.data = page->room;
+    page->is_dirty = true;
 }
 
 /* ---- sizes ---- */
@@ -556,7 +645,12 @@ uint64_t varint_read(struct reader *r)
 
 void varint_append(struct buf *out, uint64_t value)
 {
-    Q_CHECK(value >> PAGE_NUMBER_BITS == 0);
     uint8_t *start = buf_reserve(out, VARINT_SIZE_MAX);
-    buf_added(out, (size_t)(put_varint(start, value) - start));
+    buf_added(out, (size_t)(varint_put(start, value) - start));
+}
+
+uint8_t *varint_put(uint8_t *at, uint64_t value)
+{
+    Q_CHECK(value >> PAGE_NUMBER_BITS == 0);
+    return put_varint(at, value);
 }

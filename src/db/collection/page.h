@@ -22,6 +22,7 @@ _Static_assert(PAGE_CELLS_ROOM <= UINT8_MAX, "an index fits into a byte");
 #define PAGE_LEVELS_MAX 64
 /* Page numbers and counts are below 2^56. */
 #define PAGE_NUMBER_BITS 56
+#define VARINT_SIZE_MAX  ((size_t)PAGE_NUMBER_BITS / 7)
 
 /* While a child is loaded, the number and count in its parent's bytes may be out of date. */
 struct child {
@@ -32,21 +33,20 @@ struct child {
 struct page {
     struct list link;   /* Among the loaded pages of its collection. */
     struct bytes bytes; /* Borrowed, or in `room`. */
-    uint8_t *room;      /* Owned; NULL until it is changed. */
+    uint8_t *room;      /* Owned: the same bytes. NULL until it is changed or cached. */
     size_t room_size;
-    uint8_t *old_room;        /* Owned: an entry that page_lend returned may still be in it. */
-    struct engine_value row;  /* What it was read from, unless it is a root or new. */
-    uint64_t number;          /* Of its row; 0 = it has none. */
-    size_t count;             /* Of cells. */
-    uint64_t collection_id;   /* Only while it is in the cache. */
-    uint64_t entries;         /* In it or below it, when it was last read or saved. */
-    struct overlay_mark mark; /* When its row was last read or written. */
-    uint64_t saved_changes;   /* The changes of its collection when it was last saved. */
-    uint32_t charged;         /* To the memory meter, when its collection took it. */
-    uint8_t level;            /* 0 = a leaf. */
-    uint8_t loaded_from;      /* No child before this one is loaded, ... */
-    uint8_t loaded_end;       /* ... and none from this one on. */
-    bool is_pinned;           /* `row` is to be released. */
+    uint8_t *old_room;       /* Owned: an entry that page_lend returned may still be in it. */
+    struct engine_value row; /* What it was read from, unless it is a root or new. */
+    uint64_t number;         /* Of its row; 0 = it has none. */
+    size_t count;            /* Of cells. */
+    uint64_t entries;        /* In it or below it, when it was last read or saved. */
+    uint64_t saved_changes;  /* The changes of its collection when it was last saved. */
+    uint32_t charged;        /* To the memory meter, when its collection took it. */
+    uint32_t cache_hash;     /* Its place in the page cache; 0 = it is not to be cached. */
+    uint8_t level;           /* 0 = a leaf. */
+    uint8_t loaded_from;     /* No child before this one is loaded, ... */
+    uint8_t loaded_end;      /* ... and none from this one on. */
+    bool is_pinned;          /* `row` is to be released. */
     bool is_dirty;
     bool is_lent;
     bool is_ascending;                    /* The last search ended behind all of its keys. */
@@ -60,10 +60,18 @@ static inline uint64_t page_reference(uint8_t level, uint64_t number)
     return (uint64_t)level << PAGE_NUMBER_BITS | number;
 }
 
+static inline size_t page_memory(const struct page *page)
+{
+    return sizeof *page + page->room_size +
+           (page->level > 0 ? PAGE_CELLS_ROOM * sizeof(struct child) : 0);
+}
+
 /* An empty one. The caller owns it. */
 struct page *page_new(uint8_t level);
 /* The caller owns the result, which borrows `in`. NULL: that is malformed. */
 struct page *page_read(struct bytes in, uint64_t *out_entries);
+/* Copies the bytes of a page that was just read into `room`. */
+void page_keep_copy(struct page *page);
 /* Not its children. NULL is fine. */
 void page_free(struct page *page);
 
@@ -105,5 +113,7 @@ uint64_t page_entries(const struct page *page);
 /* LEB128 in its shortest form, of at most PAGE_NUMBER_BITS bits. */
 uint64_t varint_read(struct reader *r);
 void varint_append(struct buf *out, uint64_t value);
+/* Writes at most VARINT_SIZE_MAX bytes, and returns their end. */
+uint8_t *varint_put(uint8_t *at, uint64_t value);
 
 #endif

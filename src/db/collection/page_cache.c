@@ -1,89 +1,116 @@
-/* Decoded pages that commands have left for later ones of their batch (docs/decisions/0088).
+/* Decoded pages that commands have left for later ones (docs/decisions/0088-decoded-pages.md).
  *
- * A page is taken out while a collection uses it. It is equal to its row unless the overlay has
- * written that row since the page's mark, so writers need not know of the cache.
+ * A cached page has its own copy of its bytes, and is used only if those equal the row that was
+ * just read. So nothing has to invalidate it, and pages whose names collide only cost time. A page
+ * is taken out while a collection uses it.
  */
+#include "base/inline.h"
 #include "base/os/heap.h"
 #include "db/collection/private.h"
+#include "db/machine/caches.h"
 
-#define SLOT_BITS 7
-/* Bounds the memory. A larger page has few cells, and is quickly decoded. */
+/* There is one slot for so many bytes of the limit. */
+#define BYTES_PER_SLOT 1536
+/* A larger page has few cells, and is quickly decoded. */
 #define PAGE_SIZE_MAX ((size_t)8 * 1024)
-/* Below this level a large tree has too many pages for one to be used again by chance. */
-#define SHARED_LEVEL_MIN 2
 
 struct slot {
     struct page *page; /* Owned; NULL = none. */
-    uint64_t offered;  /* The hash of the last page that was put here, or refused. */
+    uint32_t held;     /* The hash of that page's name. */
+    uint32_t asked;    /* The hash that was looked up here last. */
 };
 
 struct page_cache {
-    struct slot slots[1 << SLOT_BITS];
+    size_t size; /* Of its pages. */
+    size_t hand; /* The slot that was evicted last. */
+    size_t slot_count;
+    struct slot slots[];
 };
 
-static uint64_t hash_of(uint64_t id, uint64_t number)
+Q_NOINLINE static struct page_cache *new_cache(size_t size_max)
 {
-    return (number + (id << 20)) * UINT64_C(0x9e3779b97f4a7c15);
+    const size_t count = size_max / BYTES_PER_SLOT + 1;
+    struct page_cache *cache = heap_alloc(sizeof *cache + count * sizeof *cache->slots);
+    cache->slot_count = count;
+    return cache;
 }
 
-static struct slot *slot_of(struct page_cache *cache, uint64_t hash)
+static struct slot *slot_of(struct page_cache *cache, uint32_t hash)
 {
-    return &cache->slots[hash >> (64 - SLOT_BITS)];
+    return &cache->slots[hash * cache->slot_count >> 32];
 }
 
-static void drop(const struct machine *machine, struct page *page)
+static struct page *take(struct page_cache *cache, struct slot *slot)
 {
-    if (page != NULL && page->is_pinned) {
-        engine_value_release(machine->engine, &page->row);
-    }
-    page_free(page);
-}
-
-struct page *page_cache_take(struct machine *machine, uint64_t id, uint64_t number)
-{
-    struct slot *slot =
-        machine->pages != NULL ? slot_of(machine->pages, hash_of(id, number)) : NULL;
-    struct page *page = slot != NULL ? slot->page : NULL;
-    if (page == NULL || page->number != number || page->collection_id != id) {
-        return NULL;
-    }
-    uint8_t room[STORAGE_KEY_PAGE_SIZE];
-    const struct bytes key = storage_key_page(room, machine->group, id, number);
-    if (overlay_has_changed(&machine->overlay, key, page->mark)) {
-        return NULL;
-    }
+    struct page *page = slot->page;
+    cache->size -= page != NULL ? page_memory(page) : 0;
     slot->page = NULL;
-    machine->rows_read++; /* What a script may do does not depend on the cache. */
     return page;
 }
 
-void page_cache_put(struct machine *machine, uint64_t id, struct page *page)
+struct page *page_cache_read(struct machine_caches *caches, uint64_t name, struct bytes row)
 {
-    if (machine->pages == NULL) {
-        machine->pages = heap_alloc(sizeof *machine->pages);
+    uint64_t entries = 0;
+    if (caches == NULL || row.size > PAGE_SIZE_MAX) {
+        return page_read(row, &entries);
     }
-    const uint64_t hash = hash_of(id, page->number);
-    struct slot *slot = slot_of(machine->pages, hash);
-    /* Memory that is freed at once is reused while the processor still has it. So a low page stays
-     * only if it has been used before, or by a script, which often comes back to it. */
-    const bool stays =
-        page->level >= SHARED_LEVEL_MIN || slot->offered == hash || machine->is_speculative;
-    slot->offered = hash;
-    if (!stays || page->row.bytes.size > PAGE_SIZE_MAX || page->room_size > PAGE_SIZE_MAX) {
-        drop(machine, page);
+    if (caches->pages == NULL) {
+        caches->pages = new_cache(caches->pages_size_max);
+    }
+    const uint32_t hash = (uint32_t)(name * UINT64_C(0x9e3779b97f4a7c15) >> 32) | 1;
+    struct slot *slot = slot_of(caches->pages, hash);
+    const bool is_repeated = slot->asked == hash;
+    slot->asked = hash;
+    if (slot->page != NULL && slot->held == hash && bytes_equal(slot->page->bytes, row)) {
+        slot->page->bytes = row;
+        return take(caches->pages, slot);
+    }
+    struct page *page = page_read(row, &entries);
+    /* Memory that is freed at once is reused while the processor still has it. So the pages of a
+     * scan, or of random lookups in a large tree, are not kept. */
+    if (page != NULL && is_repeated) {
+        page_keep_copy(page);
+        page->cache_hash = hash;
+    }
+    return page;
+}
+
+void page_cache_put(struct machine_caches *caches, struct page *page)
+{
+    if (page->room_size > PAGE_SIZE_MAX) {
+        page_free(page);
         return;
     }
     page_end_use(page);
-    page->collection_id = id;
-    drop(machine, slot->page);
+    page->bytes.data = page->room;
+    page->row = (struct engine_value){0};
+    page->number = 0;
+    page->saved_changes = 0;
+    page->is_pinned = false;
+    page->is_dirty = false;
+    struct page_cache *cache = caches->pages;
+    struct slot *slot = slot_of(cache, page->cache_hash);
+    if (slot->page != NULL) {
+        page_free(take(cache, slot));
+    }
     slot->page = page;
+    slot->held = page->cache_hash;
+    cache->size += page_memory(page);
+    while (cache->size > caches->pages_size_max) {
+        cache->hand = (cache->hand + 1) % cache->slot_count;
+        page_free(take(cache, &cache->slots[cache->hand]));
+    }
 }
 
-void page_cache_clear(struct machine *machine)
+size_t page_cache_size(const struct page_cache *cache)
 {
-    for (size_t i = 0; machine->pages != NULL && i < 1 << SLOT_BITS; i++) {
-        drop(machine, machine->pages->slots[i].page);
+    return cache != NULL ? cache->size : 0;
+}
+
+void page_cache_free(struct page_cache *cache)
+{
+    for (size_t i = 0; cache != NULL && i < cache->slot_count; i++) {
+        page_free(cache->slots[i].page);
     }
-    heap_free(machine->pages);
-    machine->pages = NULL;
+    heap_free(cache);
 }

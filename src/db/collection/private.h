@@ -56,10 +56,10 @@ static inline bool collection_fits(struct collection *collection)
     return collection->err == Q_OK;
 }
 
-/* The caller owns the result. NULL: it has to be read. */
-struct page *page_cache_take(struct machine *machine, uint64_t id, uint64_t number);
-/* Takes over a page that was equal to its row at its mark. The overlay is not empty. */
-void page_cache_put(struct machine *machine, uint64_t id, struct page *page);
+/* As page_read. `name` should differ between pages. `caches` may be NULL. */
+struct page *page_cache_read(struct machine_caches *caches, uint64_t name, struct bytes row);
+/* Takes over a page that has a cache_hash, and whose bytes and `entries` are up to date. */
+void page_cache_put(struct machine_caches *caches, struct page *page);
 
 /* look_ahead.c. These do nothing outside a trial run, and are called only after an error. */
 /* A descent towards the key, or else towards that rank within the child, has failed. */

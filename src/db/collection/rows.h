@@ -27,8 +27,10 @@ bool tree_is_in_key_row(const struct tree *tree);
 typedef void (*page_visit_fn)(void *context, uint64_t number, struct bytes row);
 uint64_t tree_visit_pages(struct tree *tree, uint64_t rank, page_visit_fn visit, void *context);
 
-/* Frees the pages that commands have left decoded, before the overlay is written or dropped. */
-void page_cache_clear(struct machine *machine);
+/* The cache of decoded pages (page_cache.c), which may be NULL. */
+struct page_cache;
+size_t page_cache_size(const struct page_cache *cache);
+void page_cache_free(struct page_cache *cache);
 
 /* Deletes the spilled pages of a collection that is not kept. Q_OK or the engine's error. */
 int collection_delete_spilled(struct machine *machine, uint64_t id);

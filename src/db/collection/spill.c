@@ -95,7 +95,6 @@ int collection_delete_spilled(struct machine *machine, uint64_t id)
     const struct engine_operation deletion = {
         ENGINE_DELETE_RANGE, storage_key_page(rooms[0], machine->group, id, 0),
         storage_key_page(rooms[1], machine->group, id, UINT64_MAX)};
-    page_cache_clear(machine);
     return machine->engine->ops->write(machine->engine, &deletion, 1);
 }
 

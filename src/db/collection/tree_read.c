@@ -9,9 +9,9 @@
 static struct page *descend(struct path *path, struct tree *tree)
 {
     const struct step *step = &path->steps[path->depth - 1];
-    path->has_loaded_leaf =
-        step->page->level == 1 && step->page->children[step->index].page == NULL;
-    return collection_child(tree->collection, step->page, step->index);
+    struct page *loaded = step->page->children[step->index].page;
+    path->has_loaded_leaf = loaded == NULL && step->page->level == 1;
+    return loaded != NULL ? loaded : collection_child(tree->collection, step->page, step->index);
 }
 
 /* Finds the child with that rank of the page's `entries`, from the nearer end. Leaves the rank
@@ -74,6 +74,7 @@ uint64_t path_rank(const struct path *path)
     uint64_t rank = path->steps[path->depth - 1].index;
     for (size_t level = 0; level + 1 < path->depth; level++) {
         const struct step *step = &path->steps[level];
+#pragma GCC unroll 4
         for (size_t i = 0; i < step->index; i++) {
             rank += step->page->children[i].count;
         }

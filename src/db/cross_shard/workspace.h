@@ -70,6 +70,7 @@ struct workspace {
     void *context;
     uint64_t seed;                     /* For the hashes of keys; clients must not know it. */
     const struct key_history *history; /* Borrowed, for its note_conflict; may be NULL. */
+    struct machine_caches *caches;     /* Of the node, borrowed; may be NULL. */
     struct command_memory *memory;     /* Of the node, borrowed; NULL = it has no budget. */
     uint64_t shards_memory_max;        /* The lowest limit of its shards' replicas; 0 = none. */
     uint64_t writes_granted; /* By workspace_reserve_writes, above the usual bound; else 0. */

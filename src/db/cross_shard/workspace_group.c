@@ -178,9 +178,6 @@ static void run_member(struct group_run *run, struct workspace_member *member)
         member->state = MEMBER_EXPELLED;
         group->must_rerun = true;
     }
-    if (has_failed) {
-        page_cache_clear(machine);
-    }
     run->evaluation->is_turned_away = false;
     run->err = run->err == Q_OK ? err : run->err;
     run->is_full = is_slow || is_full(run);

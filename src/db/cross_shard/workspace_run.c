@@ -297,6 +297,7 @@ static void machine_begin(struct machine *machine,
         (struct machine){.engine = engine,
                          .group = WORKSPACE_GROUP,
                          .args = workspace->args,
+                         .caches = workspace->caches,
                          .is_speculative = true,
                          .meter = {.node = workspace->memory, .held = workspace_bytes(workspace)},
                          .follows_version_3 = true,
@@ -321,7 +322,6 @@ static void machine_begin(struct machine *machine,
 static void machine_end(struct machine *machine, struct workspace_scratch *scratch)
 {
     (void)notifications_take(machine); /* Leaves them empty for the next run. */
-    page_cache_clear(machine);
     overlay_clear(&machine->overlay);
     machine_give_back(machine, &scratch->memory);
     machine_deinit(machine);

@@ -46,7 +46,6 @@ static void exchange(struct long_entry *run)
 {
     EXCHANGE(struct shard_meta, meta);
     EXCHANGE(struct overlay, overlay);
-    EXCHANGE(struct page_cache *, pages);
     EXCHANGE(struct buf, value);
     EXCHANGE(struct meter, meter);
     EXCHANGE(struct notifications *, notifications);

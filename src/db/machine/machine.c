@@ -7,6 +7,7 @@
 #include "base/os/pages.h"
 #include "db/collection/rows.h"
 #include "db/cross_shard/locks.h"
+#include "db/machine/caches.h"
 #include "db/machine/long_entry.h"
 #include "db/machine/machine_private.h"
 #include "db/machine/notify.h"
@@ -106,6 +107,7 @@ int machine_init_with(struct machine *machine,
     *machine = (struct machine){.engine = engine,
                                 .group = group,
                                 .args = shared->args,
+                                .caches = shared->caches,
                                 .tables = &shared->tables,
                                 .history = shared->history,
                                 .meter.node = shared->memory.limit != 0 ? &shared->memory : NULL};
@@ -122,6 +124,7 @@ int machine_init(struct machine *machine, struct engine *engine, group_id group)
         machine->args = NULL;
     }
     machine->owns_args = err == Q_OK;
+    machine->caches = err == Q_OK ? machine_caches_new(0) : NULL;
     return err;
 }
 
@@ -130,7 +133,6 @@ void machine_deinit(struct machine *machine)
     if (machine->meter.long_entry != NULL) {
         long_entry_cancel(machine->meter.long_entry);
     }
-    page_cache_clear(machine);
     overlay_deinit(&machine->overlay);
     buf_deinit(&machine->value);
     buf_deinit(&machine->oldest_ids.rows);
@@ -140,6 +142,7 @@ void machine_deinit(struct machine *machine)
     handover_deinit(&machine->handover);
     locks_free(machine);
     if (machine->owns_args) {
+        machine_caches_free(machine->caches);
         pages_free(machine->args, REQUEST_ARGS_MAX * sizeof *machine->args);
     }
     *machine = (struct machine){0};
@@ -148,7 +151,6 @@ void machine_deinit(struct machine *machine)
 void machine_borrow(struct machine *machine, struct machine_scratch *scratch)
 {
     Q_CHECK(machine->overlay.operation_count == 0 && scratch->overlay.operation_count == 0);
-    Q_CHECK(machine->pages == NULL); /* Their marks are those of one overlay. */
     overlay_deinit(&machine->overlay);
     buf_deinit(&machine->value);
     machine->overlay = scratch->overlay;
@@ -158,7 +160,7 @@ void machine_borrow(struct machine *machine, struct machine_scratch *scratch)
 
 void machine_give_back(struct machine *machine, struct machine_scratch *scratch)
 {
-    Q_CHECK(machine->overlay.operation_count == 0 && machine->pages == NULL);
+    Q_CHECK(machine->overlay.operation_count == 0);
     if (machine->meter.node != NULL && (machine->overlay.operation_capacity > KEPT_OPERATIONS_MAX ||
                                         machine->value.capacity > KEPT_VALUE_MAX)) {
         overlay_deinit(&machine->overlay);
@@ -510,7 +512,6 @@ Q_FLATTEN bool machine_next_change(const struct machine *machine,
 static int write_overlay(struct machine *machine)
 {
     struct overlay *overlay = &machine->overlay;
-    page_cache_clear(machine); /* A pinned row cannot be overwritten in place. */
     overlay_compact(overlay);
     if (machine->slot_copy != NULL) {
         slot_copy_track(machine->slot_copy, overlay->operations, overlay->operation_count);

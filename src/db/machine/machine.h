@@ -1,7 +1,5 @@
 /* The state machine of one shard: applies log entries to the storage engine and answers reads.
  *
- * DESIGN
- *
  * Deterministic: state after entry i depends on entries 1..i alone, so every replica holds the
  * same. Entries are applied into an overlay; machine_commit writes it as one engine batch together
  * with the applied index, so that a crash leaves a consistent prefix. Reads (machine_read) are
@@ -105,6 +103,7 @@ struct machine_shared {
     struct list tables; /* Of reshards: struct handover_tables. */
     const struct key_history *history; /* Borrowed; may be NULL. */
     struct command_memory memory;
+    struct machine_caches *caches; /* Borrowed; may be NULL. */
 };
 
 /* The first rows of ID_ORDER, read ahead (ids_evict.c). */
@@ -120,17 +119,17 @@ struct machine {
     struct notifications *notifications; /* Borrowed (notify.h); NULL = none are collected. */
     struct computed *computed;           /* Borrowed (db/computed.h); may be NULL. */
     group_id group;
-    bool is_speculative; /* Another machine will apply the same entries. */
+    bool is_speculative;  /* Another machine will apply the same entries. */
+    bool overlay_has_ids; /* Rows of request ids are among what is not committed yet. */
+    bool past_has_grown;  /* ... and `past` is not, since it was stored. */
+    bool owns_args;       /* And `caches`; else both are borrowed. */
     struct shard_meta meta;
     struct shard_time time;
     struct id_store ids;
     struct oldest_ids oldest_ids;
     struct overlay overlay;
-    struct page_cache *pages; /* Owned: decoded by this batch; NULL = none. */
-    bool overlay_has_ids;     /* Rows of request ids are among what is not committed yet. */
-    bool past_has_grown;      /* ... and `past` is not, since it was stored. */
-    struct bytes *args;       /* Scratch of REQUEST_ARGS_MAX for decoding ... */
-    bool owns_args;           /* ... borrowed otherwise. */
+    struct machine_caches *caches; /* May be NULL. */
+    struct bytes *args;            /* Scratch of REQUEST_ARGS_MAX for decoding. */
     struct list *tables;      /* Borrowed: where tables of reshards are shared; NULL = nowhere. */
     struct handover handover; /* Which keys it has. */
     struct token *past;       /* Owned: what its values rest on elsewhere; NULL = on nothing. */

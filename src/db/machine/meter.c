@@ -268,7 +268,6 @@ static int operate_outermost(struct machine *machine,
     if (meter->engine_err != Q_OK) {
         return meter->engine_err;
     }
-    page_cache_clear(machine);
     machine->meta = meta;
     overlay_rewind(&machine->overlay, operations);
     buf_chop_to(reply, meter->reply_start);

@@ -379,7 +379,6 @@ int evaluate_write(struct evaluation *evaluation,
     computed_end(machine, is_kept && does_only_this && calls.err == Q_OK);
     machine->meta = meta;
     machine->failure = Q_OK;
-    page_cache_clear(machine);
     overlay_clear(&machine->overlay);
     calls_deinit(&calls);
     evaluation->entry_args[EFFECTS_KEY] = calls.home_key;

@@ -2,6 +2,7 @@
 
 #include "base/os/heap.h"
 #include "base/os/pages.h"
+#include "db/machine/caches.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -28,6 +29,7 @@ struct node_context *node_context_new(const struct node_options *options, const 
                                                  .lend = env->lend_memory,
                                                  .unused = env->unused_memory,
                                                  .context = env->context};
+    ctx->shared.caches = machine_caches_new(options->command_memory_max);
     list_init(&ctx->shared.tables);
     ctx->started_at_ms = ctx->now_ms;
     view_init(&ctx->view);
@@ -39,6 +41,7 @@ void node_context_free(struct node_context *ctx)
     wal_close(ctx->wal);
     view_deinit(&ctx->view);
     machine_scratch_deinit(&ctx->machine_scratch);
+    machine_caches_free(ctx->shared.caches);
     buf_deinit(&ctx->scratch);
     pages_free(ctx->args, REQUEST_ARGS_MAX * sizeof *ctx->args);
     heap_free(ctx);

@@ -248,6 +248,7 @@ struct cross_shard *cross_shard_new(struct router *router)
     cross_shard->host = (struct cross_shard_host){
         .context = router,
         .args = router->ctx->args,
+        .caches = router->ctx->shared.caches,
         .memory = router->ctx->shared.memory.limit != 0 ? &router->ctx->shared.memory : NULL,
         .patience_ms = 2 * router->ctx->options.election_max_ms,
         .decision_keep_ms = 2 * router->ctx->options.request_timeout_ms,

@@ -45,6 +45,7 @@ struct shard_call {
 struct cross_shard_host {
     void *context;
     struct bytes *args;            /* Scratch of REQUEST_ARGS_MAX, good within one call. */
+    struct machine_caches *caches; /* May be NULL. */
     struct command_memory *memory; /* NULL = the node has no memory budget. */
     const struct key_history *history;
     uint32_t patience_ms; /* Longer than an election takes. */

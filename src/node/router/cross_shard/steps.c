@@ -203,6 +203,7 @@ static void begin_attempt(struct coordination *transaction)
     *workspace = (struct workspace){.request = buf_bytes(&transaction->request),
                                     .group = transaction->order.group,
                                     .args = host->args,
+                                    .caches = host->caches,
                                     .memory = host->memory,
                                     .history = host->history,
                                     .locate = locate,

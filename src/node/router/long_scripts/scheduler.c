@@ -5,7 +5,6 @@
 #include "base/os/fiber.h"
 #include "base/os/heap.h"
 #include "base/os/pages.h"
-#include "db/collection/rows.h"
 #include "db/transaction.h"
 #include "node/context/context.h"
 #include "node/context/payload.h"
@@ -72,7 +71,6 @@ static bool extend_slice(void *context, size_t memory)
     if (!script->must_stop) {
         Q_MARK(SCRIPT_SUSPENDED);
         script->wants_memory = memory > 0;
-        page_cache_clear(script->evaluation.machine); /* It pins rows of the storage engine. */
         fiber_yield(script->fiber);
     }
     return !script->must_stop;

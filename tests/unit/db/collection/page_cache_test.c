@@ -1,7 +1,8 @@
-/* The pages that a batch keeps decoded must not show in what commands read or write. */
+/* The cache of decoded pages must not show in what commands read or write. */
 #include "base/hash.h"
 #include "base/prng.h"
 #include "db/collection/page.h"
+#include "db/machine/caches.h"
 #include "unit/db/collection/rows.h"
 
 #include <stdlib.h>
@@ -12,6 +13,7 @@ struct replica {
     struct bench bench;
     struct prng prng;
     uint64_t read_hash; /* Of all entries that it has read. */
+    uint64_t load_count;
     bool has_cache;
 };
 
@@ -50,10 +52,8 @@ static void change_some(struct replica *replica, struct tree *tree)
 
 static void close_tree(struct replica *replica, struct collection *collection)
 {
+    replica->load_count += collection->load_count;
     REQUIRE(collection_close(collection) == Q_OK);
-    if (!replica->has_cache) {
-        page_cache_clear(&replica->bench.machine);
-    }
 }
 
 /* Some commands abandon their changes, or the last of them; others have the key open twice. */
@@ -109,12 +109,18 @@ TEST(a_replica_with_the_cache_reads_and_stores_what_one_without_does)
             bench_open(&replica->bench);
             prng_init(&replica->prng, seed);
             replica->bench.machine.purge_max = seed % 4 == 0 ? 0 : 4;
-            replica->bench.machine.is_speculative = seed % 2 == 0;
+            replica->bench.machine.caches->pages_size_max >>= seed % 3 == 0 ? 8 : 0;
+            if (!replica->has_cache) {
+                machine_caches_free(replica->bench.machine.caches);
+                replica->bench.machine.caches = NULL;
+            }
             for (int i = 0; i < 400; i++) {
                 run_transaction(replica);
             }
             REQUIRE(machine_commit(&replica->bench.machine) == Q_OK);
         }
+        EXPECT(page_cache_size(replicas[0].bench.machine.caches->pages) > 0);
+        EXPECT(replicas[0].load_count == replicas[1].load_count);
         EXPECT(replicas[0].read_hash == replicas[1].read_hash);
         EXPECT(replicas[0].bench.machine.rows_read == replicas[1].bench.machine.rows_read);
         EXPECT(machine_hash(&replicas[0].bench.machine) ==
@@ -124,7 +130,7 @@ TEST(a_replica_with_the_cache_reads_and_stores_what_one_without_does)
     }
 }
 
-/* Whether the first leaf has its own copy of its bytes, as a page that was just read has not. */
+/* Whether the first leaf has its own copy of its bytes, as only a cached page has. */
 static bool rewrite_first_entry(struct bench *bench, uint8_t letter, size_t size)
 {
     static uint8_t value[100000];
@@ -140,15 +146,22 @@ static bool rewrite_first_entry(struct bench *bench, uint8_t letter, size_t size
     return was_cached;
 }
 
-TEST(a_leaf_stays_decoded_from_its_second_use_until_the_commit)
+TEST(a_leaf_stays_decoded_from_its_second_use_on)
 {
     struct bench b;
     bench_open(&b);
     fill_tree(&b, "k", 1000);
-    EXPECT(!rewrite_first_entry(&b, 1, 8) && !rewrite_first_entry(&b, 2, 8));
-    EXPECT(rewrite_first_entry(&b, 3, 8) && rewrite_first_entry(&b, 4, 8));
+    EXPECT(!rewrite_first_entry(&b, 1, 8) && rewrite_first_entry(&b, 2, 8));
     REQUIRE(machine_commit(&b.machine) == Q_OK);
-    EXPECT(b.machine.pages == NULL && !rewrite_first_entry(&b, 5, 8));
+    const size_t size = page_cache_size(b.machine.caches->pages);
+    struct collection collection;
+    struct tree_entry entry;
+    open_tree(&b, "k", &collection);
+    const size_t without_root = page_cache_size(b.machine.caches->pages);
+    EXPECT(tree_at(&collection.trees[0], 0, &entry) && entry.value.data[0] == 2);
+    EXPECT(page_cache_size(b.machine.caches->pages) < without_root);
+    REQUIRE(collection_close(&collection) == Q_OK);
+    EXPECT(page_cache_size(b.machine.caches->pages) == size);
     bench_close(&b);
 }
 
@@ -163,16 +176,21 @@ TEST(a_large_leaf_is_not_kept)
     bench_close(&b);
 }
 
-TEST(a_read_leaves_no_page_behind)
+TEST(one_scan_leaves_no_page_behind_and_many_stay_within_the_limit)
 {
     struct bench b;
     bench_open(&b);
-    fill_tree(&b, "k", 1000);
-    EXPECT(holds_numbers(&b, "k", 1000) && b.machine.pages == NULL);
+    struct machine_caches *caches = b.machine.caches;
+    caches->pages_size_max = 100000;
+    fill_tree(&b, "k", 2000);
+    EXPECT(holds_numbers(&b, "k", 2000) && page_cache_size(caches->pages) == 0);
+    EXPECT(holds_numbers(&b, "k", 2000) && page_cache_size(caches->pages) > 10000);
+    caches->pages_size_max = 10000;
+    EXPECT(holds_numbers(&b, "k", 2000) && page_cache_size(caches->pages) <= 10000);
     bench_close(&b);
 }
 
 TEST_MAIN(CASE(a_replica_with_the_cache_reads_and_stores_what_one_without_does),
-          CASE(a_leaf_stays_decoded_from_its_second_use_until_the_commit),
+          CASE(a_leaf_stays_decoded_from_its_second_use_on),
           CASE(a_large_leaf_is_not_kept),
-          CASE(a_read_leaves_no_page_behind))
+          CASE(one_scan_leaves_no_page_behind_and_many_stay_within_the_limit))
