@@ -213,19 +213,27 @@ static struct bytes reserve_key(struct machine *machine, uint64_t place, struct 
     return storage_key_into(room, machine->group, place, key);
 }
 
-static struct bytes reserve_value(struct machine *machine,
-                                  const struct value_header *header,
-                                  struct bytes contents)
+static void put_value(struct overlay *overlay,
+                      struct bytes row,
+                      const struct value_header *header,
+                      struct bytes contents)
 {
     uint8_t head[VALUE_HEADER_SIZE_MAX];
     struct writer w = writer_of(head, sizeof head);
     value_header_write(&w, header);
     Q_CHECK(!w.failed);
     const size_t head_size = writer_size(&w);
-    uint8_t *room = overlay_reserve(&machine->overlay, head_size + contents.size);
+    if (contents.size > OVERLAY_RECYCLED_MAX &&
+        overlay_put_again(overlay, row, head_size, contents)) {
+        memcpy(overlay_edit(overlay, bytes_of(contents.data - head_size, head_size)), head,
+               head_size);
+        return;
+    }
+    uint8_t *room = overlay_reserve(overlay, head_size + contents.size);
     (void)short_bytes_copy(room, bytes_of(head, head_size));
     (void)short_bytes_copy(room + head_size, contents);
-    return bytes_of(room, head_size + contents.size);
+    overlay_add(overlay,
+                (struct engine_operation){ENGINE_PUT, row, {room, head_size + contents.size}});
 }
 
 Q_FLATTEN bool key_row_put(struct machine *machine,
@@ -239,8 +247,7 @@ Q_FLATTEN bool key_row_put(struct machine *machine,
     const bool is_new = layout->is_on && !is_stored(machine, key, place, row);
     layout->key_count += is_new && place < layout->counted_to;
     machine->met_key.is_known = false;
-    const struct bytes value = reserve_value(machine, header, contents);
-    overlay_add(&machine->overlay, (struct engine_operation){ENGINE_PUT, row, value});
+    put_value(&machine->overlay, row, header, contents);
     return is_new;
 }
 

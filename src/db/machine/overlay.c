@@ -32,6 +32,15 @@ struct overlay_block {
     uint8_t data[];
 };
 
+/* Bytes that overlay_edit has overwritten in a value that earlier operations share. */
+struct __attribute__((packed)) overlay_undo {
+    struct overlay_undo *older;
+    uint8_t *at;
+    uint32_t size;
+    uint32_t operation; /* The index of the one that was edited. */
+    uint8_t data[];
+};
+
 /* A large batch takes large blocks, which waste less. A large value gets a block of its own. */
 Q_NOINLINE static uint8_t *allocate_in_new_block(struct overlay *overlay, size_t wanted)
 {
@@ -238,6 +247,37 @@ Q_FLATTEN Q_NOINLINE static void add(struct overlay *overlay,
     overlay_add(overlay, (struct engine_operation){kind, key, value});
 }
 
+Q_NOINLINE bool overlay_put_again(struct overlay *overlay,
+                                  struct bytes key,
+                                  size_t head_size,
+                                  struct bytes rest)
+{
+    struct bytes value = {0};
+    if (rest.size <= OVERLAY_RECYCLED_MAX || overlay_get(overlay, key, &value) != OVERLAY_VALUE ||
+        value.size != head_size + rest.size || value.data + head_size != rest.data) {
+        return false;
+    }
+    overlay->bytes += value.size;
+    overlay_add(overlay, (struct engine_operation){ENGINE_PUT, key, value});
+    return true;
+}
+
+Q_NOINLINE uint8_t *overlay_edit(struct overlay *overlay, struct bytes part)
+{
+    const struct bytes value = overlay_last_value(overlay);
+    Q_CHECK(part.data >= value.data && part.data + part.size <= value.data + value.size);
+    uint8_t *at = (uint8_t *)(uintptr_t)part.data;
+    const size_t last = overlay->operation_count - 1;
+    const uint32_t replaced = overlay->notes[last].replaces;
+    if (replaced > 0 && overlay->operations[replaced - 1].value.data == value.data) {
+        struct overlay_undo *undo = (void *)allocate(overlay, sizeof *undo + part.size);
+        *undo = (struct overlay_undo){overlay->undo, at, (uint32_t)part.size, (uint32_t)last};
+        memcpy(undo->data, at, part.size);
+        overlay->undo = undo;
+    }
+    return at;
+}
+
 void overlay_clear(struct overlay *overlay)
 {
     struct overlay_block *block = overlay->blocks;
@@ -257,6 +297,7 @@ void overlay_clear(struct overlay *overlay)
         kept->used = 0;
     }
     overlay->blocks = kept;
+    overlay->undo = NULL;
     memset((void *)overlay->spares, 0, sizeof overlay->spares);
     overlay->bytes = 0;
     overlay_rewind(overlay, 0);
@@ -265,6 +306,10 @@ void overlay_clear(struct overlay *overlay)
 void overlay_rewind(struct overlay *overlay, size_t operation_count)
 {
     Q_CHECK(operation_count <= overlay->operation_count);
+    while (overlay->undo != NULL && overlay->undo->operation >= operation_count) {
+        memcpy(overlay->undo->at, overlay->undo->data, overlay->undo->size);
+        overlay->undo = overlay->undo->older;
+    }
     for (size_t i = operation_count; operation_count > 0 && i < overlay->operation_count; i++) {
         if (overlay->notes[i].replaces > 0) {
             overlay->notes[overlay->notes[i].replaces - 1].is_replaced = false;
@@ -439,16 +484,6 @@ void overlay_prefetch(const struct overlay *overlay, const struct bytes *keys, s
     for (size_t i = 0; overlay->table_size > TABLE_CACHED && i < count; i++) {
         prefetch_memory(&overlay->table[hash_bytes(keys[i]) & mask_of(overlay)], 1);
     }
-}
-
-bool overlay_has_changed(const struct overlay *overlay, struct bytes key, struct overlay_mark mark)
-{
-    bool has_changed = overlay->rewind_count != mark.rewind_count;
-    for (size_t i = 0; i < OVERLAY_HIDDEN_MAX; i++) {
-        has_changed = has_changed || overlay->hidden[i] > mark.operation_count;
-    }
-    return has_changed || (overlay->operation_count > mark.operation_count &&
-                           find(overlay, key) > mark.operation_count);
 }
 
 bool overlay_tag(const struct overlay *overlay, size_t i, uint16_t *out_tag)

@@ -27,9 +27,10 @@ struct overlay_note {
 };
 
 /* Values of up to so many units are stored in whole units, so that their memory can be reused. */
-#define OVERLAY_UNIT       ((size_t)256)
-#define OVERLAY_UNITS_MAX  20
-#define OVERLAY_HIDDEN_MAX 2
+#define OVERLAY_UNIT         ((size_t)256)
+#define OVERLAY_UNITS_MAX    20
+#define OVERLAY_RECYCLED_MAX (OVERLAY_UNITS_MAX * OVERLAY_UNIT)
+#define OVERLAY_HIDDEN_MAX   2
 
 struct overlay {
     struct engine_operation *operations; /* Owned; keys and values point into blocks. */
@@ -43,6 +44,7 @@ struct overlay {
     struct overlay_family *families; /* Owned: open addressing, as large as the table, or NULL. */
     size_t family_count;
     struct overlay_block *blocks;        /* Owned. */
+    struct overlay_undo *undo;           /* Of the newest overlay_edit; in `blocks`. */
     uint8_t *spares[OVERLAY_UNITS_MAX];  /* Lists of recycled memory, by size. */
     size_t recycled_to;                  /* What the operations before it replace is recycled ... */
     size_t recycled_inner_to;            /* ... or was looked at for a `first` above 0. */
@@ -72,6 +74,22 @@ void overlay_compact(struct overlay *overlay);
 uint8_t *overlay_reserve(struct overlay *overlay, size_t size);
 /* Its key and its value, if it has one, are from overlay_reserve. */
 void overlay_add(struct overlay *overlay, struct engine_operation operation);
+
+/* If the key's newest value is large, and consists of `head_size` bytes and the very memory of
+ * `rest`: puts that value again without copying it, and counts it as a copy. `key` is from
+ * overlay_reserve. */
+bool overlay_put_again(struct overlay *overlay,
+                       struct bytes key,
+                       size_t head_size,
+                       struct bytes rest);
+/* The value of the last operation. */
+static inline struct bytes overlay_last_value(const struct overlay *overlay)
+{
+    return overlay->operations[overlay->operation_count - 1].value;
+}
+/* Lets the caller overwrite a part of that value. After overlay_put_again this also changes the
+ * value that was read before, until overlay_rewind restores it. */
+uint8_t *overlay_edit(struct overlay *overlay, struct bytes part);
 
 /* These copy their arguments. */
 void overlay_put(struct overlay *overlay, struct bytes key, struct bytes value);
@@ -106,20 +124,6 @@ enum overlay_found overlay_get_member(const struct overlay *overlay,
                                       struct bytes *out_value);
 /* As engine_prefetch. */
 void overlay_prefetch(const struct overlay *overlay, const struct bytes *keys, size_t count);
-
-/* A point in the overlay's history. */
-struct overlay_mark {
-    uint64_t rewind_count;
-    size_t operation_count;
-};
-
-static inline struct overlay_mark overlay_mark(const struct overlay *overlay)
-{
-    return (struct overlay_mark){overlay->rewind_count, overlay->operation_count};
-}
-
-/* Whether overlay_get may answer otherwise than it did then. Not for a key of a family. */
-bool overlay_has_changed(const struct overlay *overlay, struct bytes key, struct overlay_mark mark);
 
 /* The tag of an operation that is the newest one on its key; false: another one has followed. */
 bool overlay_tag(const struct overlay *overlay, size_t i, uint16_t *out_tag);

@@ -65,6 +65,19 @@ static uint32_t dense_group(struct bytes stored, size_t group)
     return (uint32_t)at[0] | (uint32_t)at[1] << 8 | (uint32_t)at[2] << 16;
 }
 
+/* Eight registers from a multiple of eight on. It reads two bytes before them, not behind. */
+static inline uint64_t dense_eight(struct bytes stored, size_t index)
+{
+    uint64_t word = 0;
+    memcpy(&word, stored.data + HLL_HEADER_SIZE + index / 8 * 6 - 2, sizeof word);
+    return word >> 16;
+}
+
+struct bytes hll_dense_part(struct bytes stored, size_t index)
+{
+    return bytes_of(stored.data + HLL_HEADER_SIZE + index / 4 * 3, 3);
+}
+
 uint8_t hll_dense_register(struct bytes stored, size_t index)
 {
     return (uint8_t)(dense_group(stored, index / 4) >> (index % 4 * 6) & RANK_MASK);
@@ -111,59 +124,67 @@ static inline struct run read_run(struct reader *r)
 }
 
 typedef uint8_t sixteen_bytes __attribute__((vector_size(16)));
+typedef uint64_t two_words __attribute__((vector_size(16)));
 
-/* Passes over runs, up to 16 at a time, while they have one byte each and end at `limit` or before.
- * They begin at register `index`; returns the register behind them. */
-static size_t skip_runs(struct reader *r, size_t index, size_t limit)
+/* The sum of sixteen bytes that are at most 127. */
+static inline size_t sum_of(sixteen_bytes bytes)
 {
     const uint64_t pairs = UINT64_C(0x0001000100010001);
-    const uint8_t *at = r->at;
-    for (sixteen_bytes codes; (size_t)(r->end - at) >= sizeof codes; at += sizeof codes) {
-        memcpy(&codes, at, sizeof codes);
-        const sixteen_bytes are_values = (sixteen_bytes)(codes >= RUN_VALUE);
-        const sixteen_bytes all_lengths = (codes & (0x3f ^ (are_values & 0x3c))) + 1;
-        const sixteen_bytes all_long = (sixteen_bytes)((codes & 0xc0) == RUN_LONG_ZEROS);
-        uint64_t lengths[2];
-        uint64_t are_long[2];
-        memcpy(lengths, &all_lengths, sizeof lengths);
-        memcpy(are_long, &all_long, sizeof are_long);
-        const bool has_long = (are_long[0] | are_long[1]) != 0;
-        if (has_long) {
-            lengths[0] &= (are_long[0] - 1) & ~are_long[0];
-            lengths[1] &= are_long[0] == 0 ? (are_long[1] - 1) & ~are_long[1] : 0;
-        }
-        const uint64_t both = lengths[0] + lengths[1];
-        const size_t sum = ((both & pairs * 0xff) + (both >> 8 & pairs * 0xff)) * pairs >> 48;
-        if (index + sum > limit) {
-            break;
-        }
-        index += sum;
-        if (has_long) {
-            at += are_long[0] != 0 ? __builtin_ctzll(are_long[0]) / 8
-                                   : 8 + __builtin_ctzll(are_long[1]) / 8;
-            break;
-        }
-    }
-    r->at = at;
-    return index;
+    const uint64_t both = ((two_words)bytes)[0] + ((two_words)bytes)[1];
+    return ((both & pairs * 0xff) + (both >> 8 & pairs * 0xff)) * pairs >> 48;
 }
 
-bool hll_sparse_covers(struct bytes stored, struct hll_update update)
+/* Passes over the runs that begin in the next 16 bytes, and returns their registers. The byte
+ * behind them must be readable. */
+static inline size_t pass_sixteen(const uint8_t **at)
 {
-    struct reader r = reader_of(stored);
-    (void)read_bytes(&r, HLL_HEADER_SIZE);
-    size_t index = skip_runs(&r, 0, update.index);
-    while (reader_left(&r) > 0 && !r.failed) {
-        const struct run run = read_run(&r);
-        if (index <= update.index && update.index < index + run.length && run.rank < update.rank) {
-            return false;
+    sixteen_bytes codes;
+    sixteen_bytes next;
+    memcpy(&codes, *at, sizeof codes);
+    memcpy(&next, *at + 1, sizeof next);
+    const sixteen_bytes look_long = (sixteen_bytes)((codes & 0xc0) == RUN_LONG_ZEROS);
+    /* The second byte of a long run may look like a first. Each round settles at least one more. */
+    sixteen_bytes are_long = look_long;
+    sixteen_bytes are_second;
+    two_words changed;
+    do {
+        const two_words words = (two_words)are_long;
+        are_second = (sixteen_bytes)(words << 8 | (two_words){0, words[0]} >> 56);
+        changed = (two_words)(are_long ^ (look_long & ~are_second));
+        are_long = look_long & ~are_second;
+    } while ((changed[0] | changed[1]) != 0);
+    const sixteen_bytes are_values = (sixteen_bytes)(codes >= RUN_VALUE);
+    const sixteen_bytes lengths = (codes & (0x3f ^ (are_values & 0x3c)) & ~are_long) + 1;
+    const sixteen_bytes low = (lengths & ~are_second) + (next & are_long & 0x3f);
+    *at += sizeof codes + (are_long[15] & 1U);
+    return sum_of(low) + 64 * sum_of((next & are_long) >> 6) +
+           256 * sum_of(codes & are_long & 0x3f);
+}
+
+/* Passes over the whole runs that end at `limit` or before. They begin at register `index`; returns
+ * the register behind them. */
+static size_t skip_runs(struct reader *r, size_t index, size_t limit)
+{
+    for (const uint8_t *at = r->at; (size_t)(r->end - at) > sizeof(sixteen_bytes); r->at = at) {
+        const size_t length = pass_sixteen(&at);
+        if (index + length > limit) {
+            break;
         }
-        index += run.length;
-        if (index > update.index || run.length > SHORT_ZEROS_MAX) {
-            index = skip_runs(&r, index, index <= update.index ? update.index : HLL_REGISTERS);
-        }
+        index += length;
     }
-    return !r.failed && index == HLL_REGISTERS;
+    for (struct reader ahead = *r;; r->at = ahead.at) {
+        const size_t length = read_run(&ahead).length;
+        if (ahead.failed || index + length > limit) {
+            return index;
+        }
+        index += length;
+    }
+}
+
+/* Whether the remaining runs, from register `index` on, end with the last register. */
+static bool ends_well(struct reader *r, size_t index)
+{
+    return skip_runs(r, index, HLL_REGISTERS) == HLL_REGISTERS && reader_is_done(r);
 }
 
 static bool merge_sparse(struct hll *hll, struct bytes stored)
@@ -189,11 +210,16 @@ bool hll_merge(struct hll *hll, struct bytes stored)
     if (!hll_is_dense(stored)) {
         return merge_sparse(hll, stored);
     }
-    for (size_t index = 0; index < HLL_REGISTERS; index += 4) {
-        const uint32_t group = dense_group(stored, index / 4);
-        for (size_t i = 0; i < 4; i++) {
-            raise_register(hll, index + i, group >> (6 * i) & RANK_MASK);
-        }
+    for (size_t index = 0; index < HLL_REGISTERS; index += sizeof(sixteen_bytes)) {
+        /* Spreads the registers from six bits to eight. */
+        two_words bits = {dense_eight(stored, index), dense_eight(stored, index + 8)};
+        bits = (bits & 0xffffff) | (bits >> 24) << 32;
+        bits = (bits & 0x00000fff00000fff) | (bits & 0x00fff00000fff000) << 4;
+        bits = (bits & 0x003f003f003f003f) | (bits & 0x0fc00fc00fc00fc0) << 2;
+        sixteen_bytes ranks;
+        memcpy(&ranks, hll->registers + index, sizeof ranks);
+        ranks ^= (ranks ^ (sixteen_bytes)bits) & (sixteen_bytes)((sixteen_bytes)bits >= ranks);
+        memcpy(hll->registers + index, &ranks, sizeof ranks);
     }
     hll->is_dense = true;
     return true;
@@ -223,25 +249,84 @@ static size_t run_at(const struct hll *hll, size_t index)
     return run;
 }
 
-/* Fails `w` when the sketch has no sparse form that fits. */
+/* Fails `w` when the run has no sparse form that fits. */
+static inline void write_run(struct writer *w, struct run run)
+{
+    w->failed |= run.rank > SPARSE_RANK_MAX;
+    if (run.rank == 0 && run.length > 0) {
+        if (run.length > SHORT_ZEROS_MAX) {
+            write_u8(w, (uint8_t)(RUN_LONG_ZEROS | (run.length - 1) >> 8));
+        }
+        write_u8(w, (uint8_t)(run.length - 1));
+        return;
+    }
+    while (run.length > 0) {
+        const size_t part = run.length < VALUES_MAX ? run.length : VALUES_MAX;
+        write_u8(w, (uint8_t)(RUN_VALUE | (run.rank - 1U) << 2 | (part - 1)));
+        run.length -= part;
+    }
+}
+
 static void write_sparse(const struct hll *hll, struct writer *w)
 {
     write_header(w, ENCODING_SPARSE);
     for (size_t index = 0; index < HLL_REGISTERS && !w->failed;) {
-        const size_t rank = hll->registers[index];
-        const size_t run = run_at(hll, index);
-        if (rank > SPARSE_RANK_MAX) {
-            w->failed = true;
-        } else if (rank > 0) {
-            write_u8(w, (uint8_t)(RUN_VALUE | (rank - 1) << 2 | (run - 1)));
-        } else {
-            if (run > SHORT_ZEROS_MAX) {
-                write_u8(w, (uint8_t)(RUN_LONG_ZEROS | (run - 1) >> 8));
-            }
-            write_u8(w, (uint8_t)(run - 1));
-        }
-        index += run;
+        const struct run run = {run_at(hll, index), hll->registers[index]};
+        write_run(w, run);
+        index += run.length;
     }
+}
+
+/* Joins a run to the pending one, or else writes that and takes its place. */
+static void join_run(struct writer *w, struct run *pending, struct run run)
+{
+    if (run.length == 0 || run.rank == pending->rank) {
+        pending->length += run.length;
+    } else {
+        write_run(w, *pending);
+        *pending = run;
+    }
+}
+
+enum hll_edit hll_sparse_raise(struct buf *stored, struct hll_update update)
+{
+    const struct bytes all = buf_bytes(stored);
+    struct reader r = reader_of(bytes_of(all.data + HLL_HEADER_SIZE, all.size - HLL_HEADER_SIZE));
+    size_t index = skip_runs(&r, 0, update.index > 0 ? update.index - 1U : 0);
+    const size_t from = (size_t)(r.at - all.data);
+    uint8_t codes[16]; /* For the runs of the register and of its two neighbours. */
+    struct writer w = writer_of(codes, sizeof codes);
+    struct run pending = {0};
+    bool is_raised = false;
+    while (index <= update.index + 1U && reader_left(&r) > 0 && !r.failed) {
+        struct run run = read_run(&r);
+        const size_t before = update.index - index;
+        index += run.length;
+        if (before < run.length && run.rank < update.rank) {
+            join_run(&w, &pending, (struct run){before, run.rank});
+            join_run(&w, &pending, (struct run){1, update.rank});
+            run.length -= before + 1;
+            is_raised = true;
+        }
+        join_run(&w, &pending, run);
+    }
+    write_run(&w, pending);
+    const size_t rest = reader_left(&r);
+    const size_t size = from + writer_size(&w) + rest;
+    if (!ends_well(&r, index) || w.failed || size > HLL_SPARSE_SIZE_MAX) {
+        return HLL_FAILED;
+    }
+    if (!is_raised) {
+        return HLL_UNCHANGED;
+    }
+    buf_append(stored, bytes_of(codes, writer_size(&w))); /* Only to make room. */
+    uint8_t *data = stored->data + stored->start;
+    memmove(data + size - rest, data + all.size - rest, rest);
+    memcpy(data + from, codes, writer_size(&w));
+    buf_chop_to(stored, size);
+    w = writer_of(data, HLL_HEADER_SIZE);
+    write_header(&w, ENCODING_SPARSE);
+    return HLL_CHANGED;
 }
 
 static void write_dense(const struct hll *hll, struct writer *w)
@@ -311,14 +396,10 @@ static double tau(double x)
     return x > 0 ? sum / 3 : 0;
 }
 
-int64_t hll_count(const struct hll *hll)
+static int64_t estimate_of(const uint32_t histogram[RANK_MASK + 1])
 {
     const double alpha = 0.721347520444481703680; /* 1 / (2 ln 2) */
     const double m = HLL_REGISTERS;
-    uint32_t histogram[RANK_MASK + 1] = {0};
-    for (size_t i = 0; i < HLL_REGISTERS; i++) {
-        histogram[hll->registers[i] & RANK_MASK]++;
-    }
     if (histogram[0] == HLL_REGISTERS) {
         return 0;
     }
@@ -333,4 +414,39 @@ int64_t hll_count(const struct hll *hll)
     }
     const int64_t whole = (int64_t)estimate;
     return whole + (estimate - (double)whole >= 0.5 ? 1 : 0);
+}
+
+int64_t hll_count(const struct hll *hll)
+{
+    uint32_t histogram[UINT8_MAX + 1] = {0};
+#pragma GCC unroll 16
+    for (size_t i = 0; i < HLL_REGISTERS; i++) {
+        histogram[hll->registers[i]]++;
+    }
+    return estimate_of(histogram);
+}
+
+bool hll_count_stored(struct bytes stored, int64_t *out_count)
+{
+    uint32_t histogram[RANK_MASK + 1] = {0};
+    struct reader r = reader_of(stored);
+    (void)read_bytes(&r, hll_is_dense(stored) ? stored.size : HLL_HEADER_SIZE);
+    size_t index = 0;
+    for (const size_t end = hll_is_dense(stored) ? HLL_REGISTERS : 0; index < end; index += 8) {
+        const uint64_t bits = dense_eight(stored, index);
+#pragma GCC unroll 8
+        for (size_t i = 0; i < 8; i++) {
+            histogram[bits >> 6 * i & RANK_MASK]++;
+        }
+    }
+    while (reader_left(&r) > 0 && !r.failed) {
+        const struct run run = read_run(&r);
+        histogram[run.rank] += (uint32_t)run.length;
+        index += run.length;
+    }
+    if (r.failed || index != HLL_REGISTERS) {
+        return false;
+    }
+    *out_count = estimate_of(histogram);
+    return true;
 }

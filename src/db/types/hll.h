@@ -33,8 +33,12 @@ bool hll_is_dense(struct bytes stored);
 uint8_t hll_dense_register(struct bytes stored, size_t index);
 /* Sets a register of a dense sketch in place, and drops its cached count. */
 void hll_dense_set(uint8_t *stored, struct hll_update update);
-/* True when a sparse sketch is valid, and the update would not change it. */
-bool hll_sparse_covers(struct bytes stored, struct hll_update update);
+/* The bytes that this changes, besides the header. */
+struct bytes hll_dense_part(struct bytes stored, size_t index);
+/* Applies an update to a sparse sketch by rewriting the runs around its register, and drops the
+ * cached count if that changes it. HLL_FAILED: the sketch is corrupt, or has to become dense. */
+enum hll_edit { HLL_UNCHANGED, HLL_CHANGED, HLL_FAILED };
+enum hll_edit hll_sparse_raise(struct buf *stored, struct hll_update update);
 /* False when the header holds no current count. */
 bool hll_cached_count(struct bytes stored, int64_t *out_count);
 /* Raises each register to that of a stored sketch. False: it is corrupt, and `hll` of no use. */
@@ -44,5 +48,7 @@ bool hll_merge(struct hll *hll, struct bytes stored);
 void hll_encode(const struct hll *hll, struct buf *out);
 /* The estimated number of distinct elements. */
 int64_t hll_count(const struct hll *hll);
+/* The same for a stored sketch, whatever count its header holds. False: it is corrupt. */
+bool hll_count_stored(struct bytes stored, int64_t *out_count);
 
 #endif

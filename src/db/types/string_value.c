@@ -42,8 +42,22 @@ void string_close(struct string *string)
     buf_deinit(&string->bytes);
 }
 
-static struct bytes flat_bytes(const struct string *string)
+/* Makes `bytes` the whole edited string. */
+Q_NOINLINE static void expand_patch(struct string *string)
 {
+    struct buf patch = string->bytes;
+    string->bytes = (struct buf){0};
+    buf_append(&string->bytes, string->value.contents);
+    memcpy(string->bytes.data + string->patch_offset, patch.data, buf_size(&patch));
+    string->has_only_patch = false;
+    buf_deinit(&patch);
+}
+
+static struct bytes flat_bytes(struct string *string)
+{
+    if (string->has_only_patch) {
+        expand_patch(string);
+    }
     return string->is_edited ? buf_bytes(&string->bytes)
                              : bytes_of(string->value.contents.data, string->size);
 }
@@ -98,6 +112,15 @@ static void split_into_chunks(struct string *string)
 
 static void patch_flat(struct string *string, size_t offset, struct bytes part, size_t size)
 {
+    if (!string->is_edited && size == string->size && part.size > 0) {
+        buf_append(&string->bytes, part);
+        string->patch_offset = offset;
+        string->has_only_patch = true;
+        return;
+    }
+    if (string->has_only_patch) {
+        expand_patch(string);
+    }
     (void)buf_reserve(&string->bytes, size + 1 - buf_size(&string->bytes));
     if (!string->is_edited) {
         buf_append(&string->bytes, string->value.contents);
@@ -127,13 +150,26 @@ int string_patch(struct string *string, size_t offset, struct bytes part)
     return string->chunks != NULL ? string->chunks->collection.err : Q_OK;
 }
 
+Q_NOINLINE static int save_patch(struct string *string)
+{
+    const struct bytes patch = buf_bytes(&string->bytes);
+    struct bytes contents = string->value.contents;
+    const int err = string_store_to_edit(string, &contents);
+    if (err == Q_OK) {
+        const struct bytes part = bytes_of(contents.data + string->patch_offset, patch.size);
+        memcpy(overlay_edit(&string->machine->overlay, part), patch.data, patch.size);
+    }
+    return err;
+}
+
 int string_save(struct string *string)
 {
     if (!string->is_edited) {
         return Q_OK;
     }
     if (string->chunks == NULL) {
-        return string_replace(string, buf_bytes(&string->bytes));
+        return string->has_only_patch ? save_patch(string)
+                                      : string_replace(string, buf_bytes(&string->bytes));
     }
     if (string->value.type == VALUE_STRING) {
         /* The new collection registers the expiry itself. */
@@ -154,7 +190,18 @@ Q_NOINLINE int string_replace(struct string *string, struct bytes contents)
     }
     string_write(string->machine, string->key, contents, old->expires_ms);
     string->is_edited = false;
+    string->has_only_patch = false;
     return Q_OK;
+}
+
+int string_store_to_edit(struct string *string, struct bytes *contents)
+{
+    const int err = string_replace(string, *contents);
+    if (err == Q_OK) {
+        const struct bytes row = overlay_last_value(&string->machine->overlay);
+        contents->data = row.data + row.size - contents->size;
+    }
+    return err;
 }
 
 int string_run(struct machine *machine,

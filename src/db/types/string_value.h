@@ -19,6 +19,8 @@ struct string {
     size_t size;           /* With the edits; 0 when there is no key. */
     struct chunks *chunks; /* Owned; NULL while it is flat. */
     struct buf bytes;      /* Flat: the edited string. In chunks: the last view. */
+    size_t patch_offset;   /* With `has_only_patch`. */
+    bool has_only_patch;   /* It is flat, and `bytes` holds only its one edit. */
     bool is_wrong_type;    /* The key holds another type, and the string is empty. */
     bool is_edited;
 };
@@ -45,6 +47,9 @@ int string_patch(struct string *string, size_t offset, struct bytes part);
 int string_save(struct string *string);
 /* Stores other contents instead. The key keeps its expiry. */
 int string_replace(struct string *string, struct bytes contents);
+/* As string_replace, and points `contents` at the stored bytes, which overlay_edit may change.
+ * Large contents that the batch has written before are not copied. */
+int string_store_to_edit(struct string *string, struct bytes *contents);
 
 /* The work of a command on a string; `parsed` is the command's own. */
 typedef int (*string_fn)(struct string *string, const void *parsed, struct buf *reply);

@@ -57,24 +57,37 @@ TEST(counts_and_sizes_are_those_of_redis)
     EXPECT(hll_count(&hll) == INT64_MAX);
 }
 
-/* A lookup without decoding must say what decoding says, also of a damaged sketch. */
+/* Counting and editing without decoding must agree with decoding, also for a damaged sketch. */
 static void check_lookups(struct prng *prng, struct bytes stored)
 {
-    if (!hll_has_header(stored) || hll_is_dense(stored)) {
+    if (!hll_has_header(stored)) {
         return;
     }
     struct hll hll = {0};
     const bool is_valid = hll_merge(&hll, stored);
-    for (size_t i = 0; i < 40; i++) {
+    int64_t count = 0;
+    REQUIRE(hll_count_stored(stored, &count) == is_valid &&
+            (!is_valid || count == hll_count(&hll)));
+    struct buf edited = {0};
+    buf_append(&edited, stored);
+    for (size_t i = 0; i < 40 && !hll_is_dense(stored); i++) {
         size_t index = i == 0 ? 0 : i == 1 ? HLL_REGISTERS - 1 : prng_below(prng, HLL_REGISTERS);
         while (i % 2 == 1 && index + 1 < HLL_REGISTERS && hll.registers[index] == 0) {
             index++;
         }
         struct hll_update update = {(uint16_t)index, hll.registers[index]};
-        REQUIRE(hll_sparse_covers(stored, update) == is_valid);
+        REQUIRE(hll_sparse_raise(&edited, update) == (is_valid ? HLL_UNCHANGED : HLL_FAILED));
         update.rank++;
-        REQUIRE(!hll_sparse_covers(stored, update));
+        if (hll_sparse_raise(&edited, update) == HLL_CHANGED) {
+            hll.registers[index]++;
+        } else {
+            REQUIRE(!is_valid || update.rank > 32 || buf_size(&edited) + 3 > HLL_SPARSE_SIZE_MAX);
+        }
     }
+    struct hll again = {0};
+    REQUIRE(hll_merge(&again, buf_bytes(&edited)) == is_valid);
+    REQUIRE(memcmp(hll.registers, again.registers, HLL_REGISTERS) == 0);
+    buf_deinit(&edited);
 }
 
 TEST(any_registers_survive_encoding_and_damage_is_harmless)
@@ -167,6 +180,81 @@ TEST(adding_to_a_dense_sketch_in_place_gives_the_bytes_of_encoding_it)
     bench_close(&bench);
 }
 
+static void apply_line(struct bench *bench, const char *text)
+{
+    struct line line;
+    REQUIRE(line_parse(bench, text, &line));
+    (void)apply(bench, &line.request);
+}
+
+TEST(a_rollback_undoes_edits_of_a_dense_sketch_that_the_batch_has_written)
+{
+    static const char *const edits[] = {"PFADD h b c",
+                                        "SETBIT h 9000 1",
+                                        "PFADD h d",
+                                        "SETRANGE h 99 abc",
+                                        "BITFIELD h SET u8 800 7 INCRBY u8 800 1",
+                                        "EXPIRE h 100",
+                                        "EXPIRE h 200",
+                                        "PFADD h e"};
+    const size_t count = sizeof edits / sizeof *edits;
+    for (size_t kept = 0; kept <= count; kept++) {
+        struct bench benches[2];
+        for (size_t i = 0; i < 2; i++) {
+            bench_open(&benches[i]);
+            apply_line(&benches[i], "SETRANGE h 0 HYLL");
+            apply_line(&benches[i], "SETBIT h 98431 0");
+        }
+        for (size_t i = 0; i < kept; i++) {
+            REQUIRE(machine_commit(&benches[0].machine) == Q_OK);
+            apply_line(&benches[0], edits[i]);
+            apply_line(&benches[1], edits[i]);
+        }
+        struct machine *machine = &benches[1].machine;
+        const struct shard_meta meta = machine->meta;
+        const size_t operations = machine->overlay.operation_count;
+        for (size_t i = kept; i < count; i++) {
+            const size_t before = machine->overlay.bytes;
+            apply_line(&benches[1], edits[i]);
+            EXPECT(machine->overlay.undo != NULL &&
+                   machine->overlay.bytes > before + HLL_DENSE_SIZE);
+        }
+        machine->meta = meta;
+        overlay_rewind(&machine->overlay, operations);
+        REQUIRE(machine_commit(machine) == Q_OK && machine_commit(&benches[0].machine) == Q_OK);
+        EXPECT(machine_hash(machine) == machine_hash(&benches[0].machine));
+        bench_close(&benches[0]);
+        bench_close(&benches[1]);
+    }
+}
+
+TEST(a_cached_count_follows_its_key_and_counts_as_the_same_work)
+{
+    struct bench bench;
+    bench_open(&bench);
+    struct hll hll = {0};
+    struct buf stored[2] = {0};
+    for (size_t i = 0; i < 2; i++) {
+        hll.registers[i] = 1;
+        hll_encode(&hll, &stored[i]);
+    }
+    /* Both keys get one version. */
+    (void)write_one(&bench, (struct request){.op = OP_MSET,
+                                             ARGS(T("a"), buf_bytes(&stored[0]), T("b"),
+                                                  buf_bytes(&stored[1]))});
+    for (size_t i = 0; i < 2; i++) {
+        const uint64_t before = bench.machine.work_steps;
+        EXPECT(line_says(&bench, RESP2, "PFCOUNT a", ":1"));
+        EXPECT(bench.machine.work_steps == before + HLL_REGISTERS / 16);
+        buf_deinit(&stored[i]);
+    }
+    static const char *const rows[][2] = {
+        {"PFCOUNT b", ":2"},   {"RENAME b a", "+OK"},  {"PFCOUNT a", ":2"},   {"PFCOUNT b", ":0"},
+        {"APPEND a 0", ":20"}, {"PFCOUNT a", CORRUPT}, {"PFCOUNT a", CORRUPT}};
+    EXPECT(ROWS_SAY(&bench, RESP2, rows));
+    bench_close(&bench);
+}
+
 TEST(at_most_4096_keys_are_merged)
 {
     static struct bytes keys[4097];
@@ -185,4 +273,6 @@ TEST_MAIN(CASE(bytes_are_those_of_redis),
           CASE(any_registers_survive_encoding_and_damage_is_harmless),
           CASE(commands_add_merge_and_refuse_what_is_no_sketch),
           CASE(adding_to_a_dense_sketch_in_place_gives_the_bytes_of_encoding_it),
+          CASE(a_rollback_undoes_edits_of_a_dense_sketch_that_the_batch_has_written),
+          CASE(a_cached_count_follows_its_key_and_counts_as_the_same_work),
           CASE(at_most_4096_keys_are_merged))
