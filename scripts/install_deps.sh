@@ -92,6 +92,9 @@ fi
 if [ "$1" = bench ]; then
     install_peer kvrocks kvrocks=2.14
 fi
+if [[ $1 == test* ]]; then
+    install_peer redis74 redis-server=7.4.7
+fi
 if [ "$1" = test-long ]; then
     install_peer redis8 redis-server=8.8
     install_peer redis6 redis-server=6.2.6

@@ -14,12 +14,12 @@ static bool class_matches(struct bytes pattern, size_t *at, uint8_t c, enum glob
     i += negated ? 1 : 0;
     bool found = false;
     while (i < pattern.size && pattern.data[i] != ']') {
-        if (pattern.data[i] == '\\' && i + 1 < pattern.size) {
-            i++;
-        }
+        const bool is_escaped = pattern.data[i] == '\\' && i + 1 < pattern.size;
+        i += is_escaped ? 1 : 0;
         uint8_t low = fold(pattern.data[i], how);
         uint8_t high = low;
-        if (i + 2 < pattern.size && pattern.data[i + 1] == '-' && pattern.data[i + 2] != ']') {
+        if ((!is_escaped || how == GLOB_ESCAPED_RANGES) && i + 2 < pattern.size &&
+            pattern.data[i + 1] == '-' && pattern.data[i + 2] != ']') {
             high = fold(pattern.data[i + 2], how);
             i += 2;
         }

@@ -5,8 +5,9 @@
 #include "base/bytes.h"
 
 enum glob_case {
-    GLOB_EXACT,      /* SCAN MATCH. */
-    GLOB_IGNORE_CASE /* ASCII; CONFIG GET, COMMAND LIST. */
+    GLOB_EXACT,          /* SCAN MATCH. */
+    GLOB_ESCAPED_RANGES, /* The same up to release 0.3.0: an escaped byte may begin a range. */
+    GLOB_IGNORE_CASE     /* ASCII; CONFIG GET, COMMAND LIST. */
 };
 
 /* True when the whole text matches. At most O(pattern * text) steps, no recursion. */

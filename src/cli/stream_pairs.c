@@ -8,8 +8,9 @@
 #define PAIR_PENDING  2
 #define KIND_GROUP    0
 #define KIND_CONSUMER 1
-/* The optional last byte of a consumer's value. */
+/* The optional tag after a consumer's time. */
 #define CONSUMER_NEVER_READ 1
+#define CONSUMER_ACTIVE_AT  2
 
 static void append_id(struct buf *out, struct rdb_id id)
 {
@@ -83,10 +84,10 @@ static void read_group_pair(struct reader *name, struct reader *value, struct st
         pair->group = read_bytes(name, read_u16(name));
         item->consumer.name = read_rest(name);
         item->consumer.seen_ms = (int64_t)read_u64(value);
-        /* The RDB types that an export writes have no place for this mark. */
-        if (reader_left(value) > 0 && read_u8(value) != CONSUMER_NEVER_READ) {
-            value->failed = true;
-        }
+        /* The RDB types that an export writes have no place for the last activity. */
+        const int tag = reader_left(value) > 0 ? read_u8(value) : CONSUMER_NEVER_READ;
+        (void)read_bytes(value, tag == CONSUMER_ACTIVE_AT ? 8 : 0);
+        value->failed |= tag != CONSUMER_NEVER_READ && tag != CONSUMER_ACTIVE_AT;
     }
 }
 

@@ -155,6 +155,9 @@ bool blocking_init(struct blocking *blocking, const struct request *command)
     for (size_t i = 0; i < positions.key_count; i++) {
         pairs[2 * i] = keys[i];
         pairs[2 * i + 1] = form->kind == WAIT_STREAM ? keys[positions.key_count + i] : detail;
+        if (form->kind == WAIT_STREAM && bytes_equal_word(pairs[2 * i + 1], "+")) {
+            pairs[2 * i + 1] = bytes_of_text("0"); /* Any entry ends the wait. */
+        }
     }
     blocking->command.args = blocking->words;
     blocking->command.token = bytes_of(NULL, 0);

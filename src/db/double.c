@@ -86,10 +86,11 @@ double double_decode_ordered(uint64_t code)
     return value;
 }
 
-void reply_double(struct buf *out, double value)
+void reply_double(struct buf *out, double value, bool is_shortest)
 {
     uint8_t room[DOUBLE_TEXT_MAX];
-    reply_write(out, (struct reply_item){.kind = REPLY_DOUBLE, .bytes = double_print(value, room)});
+    const struct bytes text = (is_shortest ? double_print_shortest : double_print)(value, room);
+    reply_write(out, (struct reply_item){.kind = REPLY_DOUBLE, .bytes = text});
 }
 
 bool parse_double(struct bytes text, double *out_value, struct buf *error)

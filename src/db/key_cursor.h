@@ -1,32 +1,28 @@
-/* The cursor of SCAN as clients see it from cluster version 3 on.
+/* The cursor of SCAN as clients see it. It encodes a place (db/machine/keys.h) in one of two forms,
+ * whose low bits tell them from each other and from the plain places of earlier releases:
  *
- * Some clients keep a cursor in a double, so it is below 2^53: the upper 51 bits of a place
- * (db/machine/keys.h), and then two bits. The lowest is always set, which tells it from a place.
- * The other says that the scan is a merged one (node/router/scan_cursor.h).
+ *   cluster version 3   the upper 51 bits of the place | merged | 1
+ *   cluster version 4   its upper 43 bits, reversed | merged | 1 | 0
+ *
+ * `merged` marks a merged scan (node/router/scan_cursor.h). The second form has at most the 14
+ * digits that Lua prints. Pages end at places with many trailing zeros, so it is usually far
+ * shorter.
  */
 #ifndef Q_DB_KEY_CURSOR_H
 #define Q_DB_KEY_CURSOR_H
 
-#include "db/machine/keys.h"
+#include <stdbool.h>
+#include <stdint.h>
 
-#define KEY_CURSOR_END    ((uint64_t)1 << 53)
-#define KEY_CURSOR_SHORT  1U
-#define KEY_CURSOR_MERGED 2U
+/* Where a page ends between a key at `last` and one at `next`: the place above `last` and up to
+ * `next` that has the shortest cursor. 0: the keys are too close, and belong to one page. */
+uint64_t key_cursor_boundary(uint64_t last, uint64_t next);
 
-static inline bool key_cursor_is_short(uint64_t cursor)
-{
-    return cursor < KEY_CURSOR_END && (cursor & KEY_CURSOR_SHORT) != 0;
-}
-
-static inline uint64_t key_cursor_of(uint64_t place)
-{
-    return place >> KEY_PLACE_COARSE_BITS << 2 | KEY_CURSOR_SHORT;
-}
-
-/* Of a short cursor. */
-static inline uint64_t key_cursor_place(uint64_t cursor)
-{
-    return cursor >> 2 << KEY_PLACE_COARSE_BITS;
-}
+/* A place that the second form cannot express gets the first. */
+uint64_t key_cursor_of(uint64_t place, bool is_merged, bool has_version_4);
+/* Whether the cursor has one of these forms. The functions below need that. */
+bool key_cursor_is_short(uint64_t cursor);
+bool key_cursor_is_merged(uint64_t cursor);
+uint64_t key_cursor_place(uint64_t cursor);
 
 #endif

@@ -67,7 +67,7 @@ enum op {
 };
 
 /* Every number is below it. */
-#define OP_LIMIT ((size_t)480)
+#define OP_LIMIT ((size_t)496)
 /* From this number on, the arguments of an operation are the words of a command after its name. */
 #define OP_FIRST_COMMAND 128
 

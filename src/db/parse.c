@@ -71,7 +71,8 @@ Q_NOINLINE static bool check_arguments(struct parse *parse)
 {
     static const struct engine_ops no_rows = {.get = refuse_read};
     struct engine engine = {.ops = &no_rows};
-    struct machine machine = {.engine = &engine, .follows_version_3 = true};
+    struct machine machine = {
+        .engine = &engine, .follows_version_3 = true, .follows_version_4 = !parse->lacks_version_4};
     struct buf reply = {0};
     if (parse->request->arg_count > 0) {
         machine.placed = (struct placed_key){parse->request->args[0], 1}; /* Saves hashing it. */

@@ -26,6 +26,7 @@ struct parse {
     bool is_run_at_once;     /* So the errors that its function finds in the arguments can wait. */
     uint64_t value_size_max; /* For the values in the payload of RESTORE; 0 = the largest. */
     bool has_newer_replies;  /* XINFO has the fields that Redis 7.2 added. Cluster version 3. */
+    bool lacks_version_4;    /* The options that need cluster version 4 are refused. */
     /* Results. */
     bool reads_any_key;     /* Besides those that it names. */
     reply_adapter_fn adapt; /* To be applied to the reply; NULL = it is typed already. */

@@ -12,7 +12,7 @@
  * u8 | if the level has HAS_ORIGIN, process u64 and sequence u64 | those fields that are present,
  * in the order of the bits below | argument count u32 | each argument as u32 size, bytes. Fields
  * that are zero are absent, so that the common request costs 8 bytes in the log besides its
- * arguments. The level also holds FOLLOWS_VERSION_3. */
+ * arguments. The level also holds FOLLOWS_VERSION_3 and FOLLOWS_VERSION_4. */
 enum present {
     PRESENT_MAX_STALE = 1,
     PRESENT_A = 2,
@@ -23,6 +23,7 @@ enum present {
     PRESENT_HIGH = 64,        /* u8: flags from the seventeenth on. */
     PRESENT_FINGERPRINT = 128 /* u64; only with an id. */
 };
+#define FOLLOWS_VERSION_4 0x20U
 #define HAS_ORIGIN        0x40U
 #define FOLLOWS_VERSION_3 0x80U
 #define FLAGS_ALL         0xffffffU
@@ -144,7 +145,8 @@ Q_FLATTEN void request_encode(const struct request *request, struct writer *out)
     const uint32_t present = has_optional_fields(request) ? present_of(request) : 0;
     const uint32_t level = (uint8_t)request->level |
                            (request->origin.process != 0 ? HAS_ORIGIN : 0) |
-                           (request->follows_version_3 ? FOLLOWS_VERSION_3 : 0);
+                           (request->follows_version_3 ? FOLLOWS_VERSION_3 : 0) |
+                           (request->follows_version_4 ? FOLLOWS_VERSION_4 : 0);
     if (request->op >= OP_WIDE) {
         write_u8(w, (uint8_t)(OP_WIDE | request->op >> 8));
     }
@@ -302,7 +304,7 @@ Q_FLATTEN Q_NOINLINE static int decode(struct bytes in,
     struct reader r = reader_of(in);
     const size_t op = read_op(&r);
     const uint8_t second = read_u8(&r);
-    const uint8_t level = second & (uint8_t) ~(HAS_ORIGIN | FOLLOWS_VERSION_3);
+    const uint8_t level = second & (uint8_t) ~(HAS_ORIGIN | FOLLOWS_VERSION_3 | FOLLOWS_VERSION_4);
     const uint8_t flags = read_u8(&r);
     if (op == OP_LIMIT || level > LEVEL_ALL) {
         return Q_EPROTO;
@@ -310,6 +312,7 @@ Q_FLATTEN Q_NOINLINE static int decode(struct bytes in,
     struct request request = {.op = (enum op)op,
                               .level = (enum level)level,
                               .follows_version_3 = (second & FOLLOWS_VERSION_3) != 0,
+                              .follows_version_4 = (second & FOLLOWS_VERSION_4) != 0,
                               .flags = flags};
     read_present(&r, &request, (second & HAS_ORIGIN) != 0);
     const uint32_t count = read_u32(&r);
@@ -506,7 +509,7 @@ Q_NOINLINE const char *request_needs_order(const struct request *request)
                          op == OP_TTL || op == OP_SCAN || op == OP_DBSIZE || op == OP_SLOT_COUNT ||
                          op == OP_SLOT_KEYS || op == OP_INSPECT || op == OP_CHANGES ||
                          op == OP_INCRBY || op == OP_RESTORE || request_merges_as_set(op) ||
-                         request_is_about_siblings(op) ||
+                         request_is_about_siblings(op) || op == OP_HSCAN ||
                          ((op == OP_MSET || request_merges_as_hash(op)) && request->flags == 0);
     return is_fine ? NULL
                    : "this command needs an order of writes, and so a raft keyspace; a leaderless "

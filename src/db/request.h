@@ -65,6 +65,7 @@ enum request_flag {
     /* SCAN in a raft keyspace: behind each key stand its value, nil when that is no string, and its
      * version; and fewer keys come when they are large (SCAN_BYTES). */
     REQUEST_SCAN_VALUES = 1 << 19,
+    REQUEST_NO_VALUES = REQUEST_SCAN_VALUES, /* HSCAN NOVALUES. Cluster version 4. */
     /* Set by a leader, on any write: the shard uses the layout of cluster version 2 from this entry
      * on (db/machine/layout.h). */
     REQUEST_USE_TREES = 1 << 22,
@@ -85,6 +86,8 @@ enum request_flag {
 #define RESTORE_POSITION_MAX INT64_C(4294967295)
 /* `b` of SET in a leaderless keyspace, if positive: the cluster time in ms after which it must not
  * be stamped. For a caller that gives up on a replica then, and repeats the write at another. */
+/* `a` of XREADGROUP: it registers its consumer and reads nothing. Cluster version 4. */
+#define XREADGROUP_ONLY_REGISTERS 1
 /* `b` of CHANGES: waits until there are some from that entry on. */
 #define CHANGES_WAIT 0
 
@@ -107,6 +110,7 @@ struct request {
     /* The node that took it knew of cluster version 3, so it has that version's limits, cursors and
      * orders (docs/formats/storage.md). The commands inside a transaction or script follow it. */
     bool follows_version_3;
+    bool follows_version_4; /* Likewise: commands behave as in Redis 7.4. */
     /* KEYSPACE_NONE = the one of number 0. Not encoded: it is found in the group, whose id is not
      * given twice, and a log entry or a forwarded request is one group's. */
     keyspace_id keyspace;

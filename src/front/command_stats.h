@@ -32,7 +32,7 @@ struct client_traffic {
     uint64_t refused; /* Connections. */
 };
 
-/* Commands a second, between the last two samples. */
+/* Commands or bytes a second, between the last two samples. */
 struct command_rate {
     uint64_t sampled_at_ms;
     uint64_t sampled_total;
@@ -47,6 +47,13 @@ struct command_stats {
     uint64_t hits; /* Of reads, by their replies. */
     uint64_t misses;
     struct command_rate rate;
+    struct command_rate input_rate;
+    struct command_rate output_rate;
+    /* Refusals of access control, by the reason in ACL LOG. */
+    uint64_t denied_logins;
+    uint64_t denied_commands;
+    uint64_t denied_keys;
+    uint64_t denied_channels;
     /* Counters that are kept elsewhere, as they were at the last reset. */
     uint64_t connections_before;
     uint64_t expired_before;

@@ -25,6 +25,9 @@ struct process_usage {
     uint64_t resident_peak_bytes;
     uint64_t user_us;
     uint64_t system_us;
+    uint64_t thread_user_us; /* Of the calling thread. */
+    uint64_t thread_system_us;
+    uint64_t machine_bytes; /* Physical memory. */
 };
 
 struct metrics {
@@ -41,6 +44,7 @@ struct metrics {
     struct front_history *history;               /* Owned by the server; NULL = none is kept. */
     struct process_usage (*process_usage)(void); /* NULL = not known. */
     struct client_traffic (*client_traffic)(void *context); /* Likewise. */
+    void (*release_memory)(void);                           /* For MEMORY PURGE. May be NULL. */
     /* Appends what only the process knows. */
     void (*print_process)(void *context, struct buf *out);
     void *context;

@@ -14,6 +14,17 @@
 #include "front/resp/swap_gate.h"
 #include "front/tracking/tracking.h"
 
+static void sample_rates(const struct front *front, uint64_t now_ms)
+{
+    struct metrics *metrics = front->metrics;
+    command_rate_sample(&metrics->commands.rate, front->commands_processed, now_ms);
+    if (metrics->client_traffic != NULL) {
+        const struct client_traffic traffic = metrics->client_traffic(metrics->context);
+        command_rate_sample(&metrics->commands.input_rate, traffic.input_bytes, now_ms);
+        command_rate_sample(&metrics->commands.output_rate, traffic.output_bytes, now_ms);
+    }
+}
+
 void front_turn(struct front *front)
 {
     const uint64_t now_ms = front->env->monotonic_ms(front->env->context);
@@ -32,8 +43,8 @@ void front_turn(struct front *front)
     script_caches_turn(front, now_ms);
     tracking_turn(front, now_ms);
     ring_held_turn(front, now_ms);
-    if (front->metrics != NULL) {
-        command_rate_sample(&front->metrics->commands.rate, front->commands_processed, now_ms);
+    if (front->metrics != NULL && now_ms >= front->metrics->commands.rate.sampled_at_ms + 1000) {
+        sample_rates(front, now_ms);
     }
 }
 

@@ -116,11 +116,16 @@ void allocator_trimmer_free(struct allocator_trimmer *trimmer)
     }
 }
 
+void allocator_release(void)
+{
+    control_arena(MALLCTL_ARENAS_ALL, "purge", NULL);
+}
+
 void allocator_set_short(bool is_short)
 {
     ssize_t decay_ms = is_short ? 0 : DECAY_MS;
     control_arena(ask_for_arena("thread.arena"), "dirty_decay_ms", &decay_ms);
-    control_arena(MALLCTL_ARENAS_ALL, "purge", NULL);
+    allocator_release();
 }
 
 static uint64_t read_resident(bool counts_files)
@@ -160,6 +165,9 @@ struct process_usage allocator_process_usage(void)
     struct rusage used = {0};
     (void)getrusage(RUSAGE_SELF, &used); /* It cannot fail for this process. */
     const uint64_t resident = allocator_resident_size();
+    struct rusage thread = {0};
+    (void)getrusage(RUSAGE_THREAD, &thread); /* It cannot fail for this thread. */
+    const long pages = sysconf(_SC_PHYS_PAGES);
     const uint64_t peak = (uint64_t)used.ru_maxrss * 1024;
     ssize_t epoch = 1;
     control("epoch", &epoch); /* Refreshes the statistics. */
@@ -171,5 +179,9 @@ struct process_usage allocator_process_usage(void)
                                   .resident_bytes = resident,
                                   .resident_peak_bytes = peak > resident ? peak : resident,
                                   .user_us = microseconds_of(used.ru_utime),
-                                  .system_us = microseconds_of(used.ru_stime)};
+                                  .system_us = microseconds_of(used.ru_stime),
+                                  .thread_user_us = microseconds_of(thread.ru_utime),
+                                  .thread_system_us = microseconds_of(thread.ru_stime),
+                                  .machine_bytes =
+                                      pages > 0 ? (uint64_t)pages * (uint64_t)getpagesize() : 0};
 }

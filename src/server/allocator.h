@@ -27,7 +27,9 @@ struct allocator_trimmer *allocator_trimmer_new(struct loop *loop, uint64_t budg
 /* Before loop_free. NULL is fine. */
 void allocator_trimmer_free(struct allocator_trimmer *trimmer);
 
-/* Returns all free pages to the kernel. While `is_short`, this thread also returns each page as
+/* Returns all free pages to the kernel. */
+void allocator_release(void);
+/* The same. While `is_short`, this thread also returns each page as
  * soon as it is freed. For a process with a budget. */
 void allocator_set_short(bool is_short);
 

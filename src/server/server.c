@@ -215,6 +215,7 @@ static void fill_front(struct server *server)
     server->metrics.now_us = clock_monotonic_us;
     server->metrics.print_process = server_print_process;
     server->metrics.process_usage = allocator_process_usage;
+    server->metrics.release_memory = allocator_release;
     server->metrics.client_traffic = server_client_traffic;
     server->metrics.context = server;
     server->metrics.history = front_history_new(clock_wall_ms(), front->started_at_ms);

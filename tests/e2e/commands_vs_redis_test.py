@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""The same commands at redis-server 7 (or Valkey 9) and at Quorate: the same replies, byte by byte.
+"""The same commands at Redis 7.4 (or Valkey 9) and at Quorate: the same replies, byte by byte.
 
 What differs on purpose is in the table DIFFERENCES, with the reason. The random part draws from
 every command with arguments of every kind; its seed is printed. The commands are in differential/,
@@ -16,6 +16,7 @@ from differential import Draw, families
 from harness import (IO_LIMIT_S, LONG, QUORATE, STEADY_LEADERS, Dev, Error, Process, Resp, case,
                      encode, equal, expect, is_free, main, need, new_directory, note, run,
                      wait_until)
+from peer_server import REDIS_7_4
 
 SHARDS = ["--shards", os.environ["SHARDS"]] if "SHARDS" in os.environ else []
 dev = Dev(3, options=["--", *STEADY_LEADERS, *SHARDS])
@@ -34,7 +35,12 @@ DIFFERENCES = [
 ]
 
 
-def start_redis(program="redis-server"):
+def comparison(name):
+    """A case that is skipped without Redis 7.4."""
+    return lambda function: case(name)(lambda: need(REDIS_7_4) and function())
+
+
+def start_redis(program=REDIS_7_4):
     port = next(p for p in random.sample(range(12000, 30000), 100) if is_free(p))
     directory = new_directory()
     process = Process([need(program), "--port", port, "--save", "", "--appendonly", "no",
@@ -106,7 +112,7 @@ def fixed_replies(names=CHOSEN):
         yield words, theirs, ours
 
 
-@case("both servers start")
+@comparison("both servers start")
 def start():
     dev.start()
     if SHARDS:
@@ -116,7 +122,7 @@ def start():
     servers["quorate"] = Resp(dev.resp(2))
 
 
-@case("fixed commands, their options and their errors are answered alike")
+@comparison("fixed commands, their options and their errors are answered alike")
 def fixed():
     different = [(words, theirs, ours) for words, theirs, ours in fixed_replies() if theirs != ours]
     for words, theirs, ours in different:
@@ -124,7 +130,7 @@ def fixed():
     equal(len(different), 0, "different replies")
 
 
-@case("fixed commands are answered alike in RESP3")
+@comparison("fixed commands are answered alike in RESP3")
 def fixed_resp3():
     for connection in servers.values():
         expect(isinstance(connection.command("HELLO", "3"), dict))
@@ -134,7 +140,7 @@ def fixed_resp3():
         connection.command("HELLO", "2")
 
 
-@case("the table of differences is still true")
+@comparison("the table of differences is still true")
 def differences():
     for words, wanted, reason in DIFFERENCES:
         with Resp(dev.resp(1)) as connection:
@@ -173,7 +179,7 @@ def draw_seed():
     return seed
 
 
-@case("random commands of each family are answered alike")
+@comparison("random commands of each family are answered alike")
 def random_by_family():
     seed = draw_seed()
     for name in CHOSEN:
@@ -185,14 +191,14 @@ def random_by_family():
                 compare_random(source, generators, 100 if LONG or len(CHOSEN) == 1 else 4, name)
 
 
-@case("6,000 random commands of all families are answered alike")
+@comparison("6,000 random commands of all families are answered alike")
 def random_commands():
     source = random.Random(draw_seed())
     names = [name for name in sorted({*CHOSEN, "keys", "strings"}) if not needs_one_shard(name)]
     compare_random(source, generators_of(source, names), 60, "mixed")
 
 
-@case("commands that Redis 7.0 lacks are answered as by Valkey")
+@comparison("commands that follow Valkey are answered as by it")
 def beside_valkey():
     redis, servers["redis"] = servers["redis"], Resp(start_redis("valkey-server"))
     try:
@@ -209,7 +215,7 @@ def beside_valkey():
         delete_all()
 
 
-@case("keys vanish at both when their time has come, from reads, counts and SCAN")
+@comparison("keys vanish at both when their time has come, from reads, counts and SCAN")
 def vanish():
     for connection in servers.values():
         before = connection.ok("DBSIZE")
@@ -230,7 +236,7 @@ def vanish():
         equal(connection.ok("DEL", "gone:3"), 1)
 
 
-@case("SCAN finds the same keys, with MATCH and TYPE too")
+@comparison("SCAN finds the same keys, with MATCH and TYPE too")
 def scan():
     for connection in servers.values():
         connection.send(b"".join(encode("SET", f"scan:{i}", "x") for i in range(300)))
@@ -244,7 +250,7 @@ def scan():
         equal(got["quorate"], got["redis"], f"SCAN {options}")
 
 
-@case("inline commands are understood alike")
+@comparison("inline commands are understood alike")
 def inline():
     for line in (b"PING\r\n", b"PING\n", b"SET inline 'a b'\r\n", b'GET inline\r\n',
                  b'SET inline "\\x41\\n"\r\n', b"GET   inline\r\n", b'ECHO ""\r\n'):
@@ -255,7 +261,7 @@ def inline():
         equal(replies[1], replies[0], repr(line))
 
 
-@case("malformed requests end the connection with the same error")
+@comparison("malformed requests end the connection with the same error")
 def malformed():
     for data in (b"*1\r\n+PING\r\n", b"*abc\r\n", b"*1\r\n$abc\r\n", b"*1\r\n$-5\r\n",
                  b"*2147483648\r\n", b"*1\r\n$536870913\r\n", b'GET "open\r\n'):

@@ -220,8 +220,9 @@ def fill_with_new_types(connection):
 def new_types_of(command):
     """What fill_with_new_types has made, without ages."""
     pending = command("XPENDING", "log", "workers", "-", "+", 100)
-    return [command("ZRANGE", "scores", 0, -1, "WITHSCORES"), command("PEXPIRETIME", "scores"),
-            command("ZRANGE", "wide", 0, -1, "WITHSCORES"), command("XRANGE", "full", "-", "+"),
+    zsets = [command("ZRANGE", key, 0, -1, "WITHSCORES") for key in ("scores", "wide")]
+    return [[(pairs[::2], list(map(float, pairs[1::2]))) for pairs in zsets],
+            command("PEXPIRETIME", "scores"), command("XRANGE", "full", "-", "+"),
             command("XRANGE", "log", "-", "+"), command("XINFO", "STREAM", "log")[6:],
             command("XINFO", "GROUPS", "log"), command("XINFO", "GROUPS", "empty"),
             [(entry, owner, age > 10**8, count) for entry, owner, age, count in pending]]

@@ -61,7 +61,7 @@ class Listing:
                 cursor, keys = until_served(connection, "SCAN", self.cursor, "MATCH", "p/*",
                                             "COUNT", self.limit)
             self.cursor, self.is_over = cursor.decode(), cursor == b"0"
-            expect(0 <= int(cursor) < 1 << 53, cursor)
+            expect(0 <= int(cursor) < 10 ** 14, cursor)
             self.keys += [key.decode() for key in keys]
             return
         query = {"prefix": "p/", "limit": self.limit}

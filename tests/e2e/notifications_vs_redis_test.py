@@ -6,13 +6,15 @@ import contextlib
 from differential import families
 from harness import (DEFAULT_SHARDS, IO_LIMIT_S, Dev, Process, Resp, answers_ping, case, equal,
                      free_base_port, main, need, new_directory, note, wait_until)
+from peer_server import REDIS_7_4
 
 MARK = b"end of the command"
 # They change nothing, so they have no event here. Redis has one.
-WITHOUT_EVENTS = [("SET", "e", "v", "PXAT", "1"), ("LTRIM", "l", "0", "99")]
+WITHOUT_EVENTS = [("SET", "e", "v", "PXAT", "1")]
 
 
 def start_redis(program):
+    program = REDIS_7_4 if program == "redis-server" else program
     port = free_base_port(1)
     Process([need(program), "--port", port, "--bind", "127.0.0.1", "--save", ""],
             new_directory(), "redis")
@@ -60,7 +62,7 @@ def events():
     compare_events("redis-server")
 
 
-@case("commands that Redis 7.0 lacks send Valkey's events")
+@case("commands that follow Valkey send its events")
 def events_of_valkey():
     compare_events("valkey-server")
 

@@ -51,7 +51,7 @@ def await_blocked(client, count):
 def client_fields():
     with connect(2) as ours, connect_to_redis() as redis:
         own, wanted = fields(ours.ok("CLIENT", "INFO")), fields(redis.ok("CLIENT", "INFO"))
-        equal(list(own)[:len(wanted)], list(wanted))
+        equal([name for name in own if name in wanted], list(wanted))
         for name in ("flags", "db", "multi", "cmd", "user", "redir", "resp", "events"):
             equal(own[name], wanted[name], name)
         equal(own["laddr"], f"127.0.0.1:{cluster.standalone(2)}")

@@ -72,7 +72,6 @@ CONVERSATIONS = [
 # (conversation, its last reply, reason): what differs on purpose.
 DIFFERENCES = [
     (["MULTI", "SET a 1 FOO", "EXEC"], "EXECABORT ", "syntax is judged when a command is queued"),
-    (["MULTI", "KEYS *"], "ERR 'keys' is not possible inside MULTI", "it names no key"),
     (["MULTI", "SELECT 1", "EXEC"], "EXECABORT ", "one transaction, one database"),
     (["MULTI", "GET a LEVEL local"], "ERR LEVEL, MAXSTALE and REQID", "EXEC takes options"),
 ]

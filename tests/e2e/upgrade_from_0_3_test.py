@@ -85,5 +85,54 @@ def pages_fetched_ahead():
             equal([client.ok("ZMSCORE", key, *members) for key in "abcd"], [scores] * 4)
 
 
+def observe_version(client, key):
+    """What differs between Redis 7.2, as 0.3.0 announced it, and 7.4."""
+    stream = key + "s"
+    client.ok("XGROUP", "CREATE", stream, "g", "$", "MKSTREAM")
+    client.ok("XREADGROUP", "GROUP", "g", "c", "STREAMS", stream, ">")
+    client.ok("RPUSH", key + "l", "a")
+    for words in ("WATCH", key + "l"), ("LTRIM", key + "l", 0, -1), ("MULTI",):
+        client.ok(*words)
+    return [client.ok("EXEC"), client.ok("HELLO")[3],
+            *client.ok("EVAL", "return {redis.REDIS_VERSION, redis.call('ECHO', 0.1), "
+                       "redis.call('ZINCRBY', KEYS[1], 0.1, 'm')}", 1, key),
+            len(client.ok("XINFO", "CONSUMERS", stream, "g")),
+            isinstance(client.command("HSCAN", "none", 0, "NOVALUES"), list),
+            client.command("XREAD", "STREAMS", stream, "+") is None]
+
+
+@case("Redis 7.4 begins with the finalization; entries and cursors of 0.3.0 keep their meaning")
+def redis_7_4():
+    before = [[], b"7.2.0", b"7.2.0", *2 * [b"0.10000000000000001"], 0, False, False]
+    names = sorted(b"k%d" % i for i in range(300))
+    with released.Mixed(1, ["--shards", 2]) as mixed:
+        mixed.release = "0.3.0"
+        mixed.start_released(1)
+        mixed.wait_ready()
+        settled(mixed.resp(1), "MSET", *[word for name in names for word in (name, 1)])
+        with Resp(mixed.resp(1)) as client:
+            client.ok("SADD", "set", *names)
+            pages = {words: client.ok(*words, 0, "MATCH", "k*")
+                     for words in (("SCAN",), ("SSCAN", "set"))}
+            equal(observe_version(client, "a"), before)
+        mixed.processes[1].stop(signal.SIGKILL)
+        mixed.start(1)
+        mixed.wait_ready()
+        settled(mixed.resp(1), "DBSIZE")
+        with Resp(mixed.resp(1)) as client:
+            equal(observe_version(client, "b"), before)
+            contains(quorate(mixed, 1, "upgrade", "finalize")[1], "finalized at version 4")
+            wait_finalized(mixed, [1])
+            equal(observe_version(client, "c"),
+                  [None, b"7.4.0", b"7.4.0", b"0.1", b"0.1", 1, True, True])
+            equal(client.ok("ZSCORE", "a", "m"), b"0.1")
+            equal(client.ok("XINFO", "CONSUMERS", "as", "g"), [])
+            for words, (cursor, found) in pages.items():
+                while cursor != b"0" and len(found) <= len(names):
+                    cursor, page = client.ok(*words, cursor, "MATCH", "k*")
+                    found += page
+                equal(sorted(found), names)
+
+
 if __name__ == "__main__":
     main()

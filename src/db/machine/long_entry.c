@@ -58,6 +58,7 @@ static void exchange(struct long_entry *run)
     EXCHANGE(bool, past_has_grown);
     EXCHANGE(bool, is_applying);
     EXCHANGE(bool, follows_version_3);
+    EXCHANGE(bool, follows_version_4);
 }
 
 /* The fiber outlives its entries, most of which are too small to pay for a new stack. */

@@ -452,6 +452,7 @@ Q_FLATTEN int machine_apply(struct machine *machine,
     machine->overlay.tag = OP_TICK;
     machine->rows_deleted = 0;
     machine->follows_version_3 = request.follows_version_3;
+    machine->follows_version_4 = request.follows_version_4;
     if (purges) {
         const bool is_tick = understood && request.op == OP_TICK;
         const size_t most = is_tick ? PURGE_PER_TICK : PURGE_PER_ENTRY;
@@ -558,6 +559,7 @@ int machine_read(struct machine *machine, const struct request *request, struct 
     Q_CHECK(!op_writes(request->op));
     const size_t before = buf_size(reply);
     machine->follows_version_3 = request->follows_version_3;
+    machine->follows_version_4 = request->follows_version_4;
     if (request->op == OP_NOTHING && request->a == MACHINE_SAY_INDEX) {
         return say_index(machine, reply);
     }

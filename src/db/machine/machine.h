@@ -156,6 +156,7 @@ struct machine {
     uint32_t purge_max;
     bool is_applying;       /* What is met beyond its time is removed. */
     bool follows_version_3; /* Of the request that is being served. */
+    bool follows_version_4; /* Likewise. */
     bool has_locks;         /* A transaction holds some, or is to be granted them. */
     uint64_t read_now_ms;   /* Of machine_read_at; 0 = none. */
     uint64_t read_due_ms;

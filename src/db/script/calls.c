@@ -8,6 +8,7 @@
 #include "db/machine/prefetch.h"
 #include "db/parse.h"
 #include "db/publication.h"
+#include "db/redis_version.h"
 #include "db/transaction.h"
 
 /* Roughly what a row costs; a write is executed again by every replica. */
@@ -56,9 +57,6 @@ static bool is_served_here(const struct command *command)
 static bool is_callable(struct calls *calls, const struct command *command, size_t arg_count)
 {
     const unsigned flags = command != NULL ? command->flags : 0;
-    /* Redis lets scripts call XREAD, XREADGROUP, BLMPOP and BZMPOP, which then do not wait. */
-    const bool always_blocks =
-        (flags & COMMAND_BLOCKING) != 0 && command->keys.search == KEY_SEARCH_NONE;
     if (command == NULL) {
         return refuse(calls, "Unknown Redis command called from script");
     }
@@ -70,7 +68,7 @@ static bool is_callable(struct calls *calls, const struct command *command, size
     }
     command = command->id == CMD_FLUSHALL ? &command_rows[CMD_FLUSHDB] : command;
     if (!is_served_here(command) &&
-        (!transaction_takes(command->op) || (flags & COMMAND_NO_SCRIPT) != 0 || always_blocks)) {
+        (!transaction_takes(command->op) || (flags & COMMAND_NO_SCRIPT) != 0)) {
         return refuse(calls, "This Redis command is not allowed from script");
     }
     /* Scripts themselves need version 2. */
@@ -260,21 +258,22 @@ bool calls_operate(struct calls *calls, const struct request *request, struct bu
 /* The fields that scripts ask for, and that are the same on every node. */
 static void reply_info(struct calls *calls, const struct bytes *args, size_t count)
 {
-    static const char *const SECTIONS[][2] = {{"SERVER", "# Server\r\nredis_version:7.2.0\r\n"},
-                                              {"REPLICATION", "# Replication\r\nrole:master\r\n"}};
+    const char *version = redis_version_text(calls->evaluation->machine->follows_version_4);
+    const char *const sections[][3] = {{"SERVER", "# Server\r\nredis_version", version},
+                                       {"REPLICATION", "# Replication\r\nrole", "master"}};
     struct buf text = {0};
     buf_append_text(&text, "txt:");
     const size_t empty = buf_size(&text);
-    for (size_t i = 0; i < sizeof SECTIONS / sizeof SECTIONS[0]; i++) {
+    for (size_t i = 0; i < sizeof sections / sizeof sections[0]; i++) {
         bool is_wanted = count == 1;
         for (size_t j = 1; j < count; j++) {
-            is_wanted |= bytes_equal_word(args[j], SECTIONS[i][0]) ||
+            is_wanted |= bytes_equal_word(args[j], sections[i][0]) ||
                          bytes_equal_word(args[j], "DEFAULT") || bytes_equal_word(args[j], "ALL") ||
                          bytes_equal_word(args[j], "EVERYTHING");
         }
         if (is_wanted) {
             buf_append_text(&text, buf_size(&text) > empty ? "\r\n" : "");
-            buf_append_text(&text, SECTIONS[i][1]);
+            buf_append_format(&text, "%s:%s\r\n", sections[i][1], sections[i][2]);
         }
     }
     if (buf_size(&text) > empty) {
@@ -474,6 +473,7 @@ struct script_reply calls_run(void *context, struct bytes *args, size_t arg_coun
                           .error = &calls->reply,
                           .keyspace = calls->evaluation->host->keyspace,
                           .is_run_at_once = true,
+                          .lacks_version_4 = !machine->follows_version_4,
                           .may_cross_shards = calls->evaluation->host->has_several_shards &&
                                               calls->evaluation->host->are_together == NULL,
                           .value_size_max = calls->evaluation->host->value_size_max};

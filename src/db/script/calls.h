@@ -80,5 +80,7 @@ void calls_list_keys(struct calls *calls, struct bytes pattern);
 void calls_random_key(struct calls *calls);
 void calls_count_keys(struct calls *calls);
 void calls_scan(struct calls *calls, const struct request *asked);
+/* calls_operate for one of these four in a transaction. */
+bool calls_walk_keys(struct calls *calls, const struct request *command, struct buf *reply);
 
 #endif

@@ -21,6 +21,11 @@ static bool is_script(size_t op)
     return op == OP_SCRIPT || op == OP_SCRIPT_RO;
 }
 
+static bool walks_keys(enum op op)
+{
+    return op >= OP_QUEUED_DBSIZE && op <= OP_QUEUED_SCAN;
+}
+
 void evaluation_deinit(struct evaluation *evaluation)
 {
     buf_deinit(&evaluation->reply);
@@ -39,15 +44,25 @@ bool request_script_name(const struct request *script,
     return true;
 }
 
-bool request_has_script(const struct request *request)
+static bool has_script(const struct request *request, bool or_key_walk)
 {
     for (size_t i = 0; request->op == OP_EXEC && i < transaction_command_count(request); i++) {
-        const struct bytes command = transaction_command(request, i);
-        if (command.size > 0 && is_script(command.data[0])) {
+        const enum op op = request_peek_op(transaction_command(request, i));
+        if (is_script(op) || (or_key_walk && walks_keys(op))) {
             return true;
         }
     }
     return is_script(request->op);
+}
+
+bool request_has_script(const struct request *request)
+{
+    return has_script(request, true);
+}
+
+bool request_runs_lua(const struct request *request)
+{
+    return has_script(request, false);
 }
 
 bool request_needs_evaluation(const struct request *request)
@@ -261,6 +276,14 @@ static bool watches_hold(struct calls *calls, const struct request *exec)
     return host->has_watch_failed == NULL || !host->has_watch_failed(host->context, exec);
 }
 
+static bool run_queued(struct calls *calls, const struct request *command, struct buf *reply)
+{
+    if (walks_keys(command->op)) {
+        return calls_walk_keys(calls, command, reply);
+    }
+    return (is_script(command->op) ? run_script : calls_operate)(calls, command, reply);
+}
+
 /* As calls_operate: a command that must end takes the whole transaction with it. */
 static bool run_transaction(struct calls *calls, const struct request *exec, struct buf *reply)
 {
@@ -284,7 +307,7 @@ static bool run_transaction(struct calls *calls, const struct request *exec, str
             reply_error(reply, "TOOBIG", "the transaction would take too long; nothing was done");
             return false;
         }
-        if (!(is_script(command.op) ? run_script : calls_operate)(calls, &command, reply) &&
+        if (!run_queued(calls, &command, reply) &&
             !trial_looks_ahead(machine->engine, calls->err)) {
             buf_trim(reply, start);
             return false;
@@ -363,6 +386,7 @@ int evaluate_write(struct evaluation *evaluation,
     machine->entry_hlc = stamp;
     machine->entry_start = 0;
     machine->follows_version_3 = request->follows_version_3;
+    machine->follows_version_4 = request->follows_version_4;
     machine->meta.layout.is_on = true; /* As the entry will say. */
     effects_clear(&evaluation->writes);
     computed_begin(machine);
@@ -403,6 +427,7 @@ int evaluate_read(struct evaluation *evaluation,
     Q_CHECK(machine->overlay.operation_count == 0 && request->op == OP_SCRIPT_RO);
     struct calls calls = calls_of(evaluation, request);
     machine->follows_version_3 = request->follows_version_3;
+    machine->follows_version_4 = request->follows_version_4;
     machine->read_now_ms = now_ms;
     machine->read_due_ms = 0;
     (void)run_request(&calls, request, &evaluation->reply); /* There is nothing to undo. */

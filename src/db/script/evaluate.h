@@ -83,6 +83,9 @@ bool request_script_name(const struct request *script,
                          struct bytes *out_function);
 /* Whether the request has a script, itself or in its transaction. */
 bool request_has_script(const struct request *request);
+/* request_has_script also counts a queued DBSIZE, KEYS, RANDOMKEY or SCAN, which runs as in a
+ * script. This function does not. */
+bool request_runs_lua(const struct request *request);
 /* Whether the leader must evaluate the request, instead of logging it as it is. */
 bool request_needs_evaluation(const struct request *request);
 

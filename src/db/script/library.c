@@ -346,13 +346,31 @@ static void open_base(lua_State *lua)
     lua_pop(lua, 1);
 }
 
+static int read_cpu_seconds(lua_State *lua)
+{
+    const struct script_limits *limits = &sandbox_of(lua)->limits;
+    const uint64_t ms = limits->cpu_ms != NULL ? limits->cpu_ms(limits->clock_context) : 0;
+    lua_pushnumber(lua, (double)ms / 1000);
+    return 1;
+}
+
+/* `os` has only `clock`, as in Redis. */
+static void open_os(lua_State *lua)
+{
+    lua_pushcfunction(lua, read_cpu_seconds);
+    lua_setfield(lua, -2, "clock");
+}
+
 static void open_libraries(lua_State *lua)
 {
     static const luaL_Reg RANDOM[] = {{"random", draw_random}, {"randomseed", seed_random}, {0}};
     static const struct {
         const char *name;
         void (*open)(lua_State *lua);
-    } OWN[] = {{"cmsgpack", msgpack_open}, {"struct", struct_pack_open}, {"redis", redis_api_open}};
+    } OWN[] = {{"cmsgpack", msgpack_open},
+               {"struct", struct_pack_open},
+               {"os", open_os},
+               {"redis", redis_api_open}};
     open_standard(lua, luaopen_table);
     library_guard(lua, "insert", guard_insert);
     library_guard(lua, "remove", guard_remove);

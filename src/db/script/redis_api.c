@@ -1,8 +1,7 @@
-/* The `redis` table of scripts, with the functions and error texts of Redis 7.0. */
+/* The `redis` table of scripts, with the functions and error texts of Redis 7.4. */
+#include "db/double.h"
+#include "db/redis_version.h"
 #include "db/script/sandbox_private.h"
-
-#include <math.h>
-#include <stdio.h>
 
 #define CALL_STEPS 64
 #define LOG_STEPS  20000 /* A line is a system call. */
@@ -33,16 +32,13 @@ _Noreturn void redis_api_raise(lua_State *lua, const char *text)
 
 /* ---- commands ---- */
 
-/* With 17 digits, as Redis 7.0 does: scripts have stored such texts as keys and fields. Lua's own
- * conversion keeps only 14. */
+/* Lua's own conversion keeps only 14 digits. */
 static void push_number_text(lua_State *lua, double number)
 {
-    const bool is_whole = (number != 0 || !signbit(number)) && number > -0x1p53 &&
-                          number < 0x1p53 && (double)(int64_t)number == number;
-    char text[32];
-    const size_t size = is_whole ? bytes_from_int64((int64_t)number, (uint8_t *)text)
-                                 : (size_t)snprintf(text, sizeof text, "%.17g", number);
-    lua_pushlstring(lua, text, size);
+    uint8_t room[DOUBLE_TEXT_MAX];
+    push_bytes(lua, sandbox_of(lua)->limits.has_version_4
+                        ? double_print_shortest(number != 0 ? number : 0, room)
+                        : double_print(number, room));
 }
 
 /* The arguments as the words of a command, in the sandbox's scratch. NULL if one is neither a
@@ -164,7 +160,7 @@ static int write_log(lua_State *lua)
     }
     const lua_Integer level = lua_tointeger(lua, 1);
     if (level < SCRIPT_LOG_DEBUG || level > SCRIPT_LOG_WARNING) {
-        redis_api_raise(lua, "Invalid debug level.");
+        redis_api_raise(lua, "Invalid log level.");
     }
     buf_clear(&sandbox->scratch);
     for (int i = 2; i <= count; i++) {
@@ -243,13 +239,15 @@ void redis_api_open(lua_State *lua)
                    {"REPL_AOF", 1},
                    {"REPL_SLAVE", 2},
                    {"REPL_REPLICA", 2},
-                   {"REPL_ALL", REPL_ALL},
-                   {"REDIS_VERSION_NUM", 0x070200}};
+                   {"REPL_ALL", REPL_ALL}};
     luaL_register(lua, NULL, FUNCTIONS);
     for (size_t i = 0; i < sizeof NUMBERS / sizeof NUMBERS[0]; i++) {
         lua_pushinteger(lua, NUMBERS[i].value);
         lua_setfield(lua, -2, NUMBERS[i].name);
     }
-    lua_pushliteral(lua, "7.2.0"); /* As INFO. */
+    const bool has_version_4 = sandbox_of(lua)->limits.has_version_4;
+    lua_pushinteger(lua, redis_version_number(has_version_4));
+    lua_setfield(lua, -2, "REDIS_VERSION_NUM");
+    lua_pushstring(lua, redis_version_text(has_version_4));
     lua_setfield(lua, -2, "REDIS_VERSION");
 }

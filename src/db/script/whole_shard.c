@@ -1,5 +1,5 @@
-/* Commands about all keys, inside a script. The front serves them with many requests; here the
- * machine has the whole keyspace, which is walked at once. */
+/* Commands about all keys, inside a script or transaction. The front serves them with many
+ * requests; here the machine has the whole keyspace, which is walked at once. */
 #include "base/err.h"
 #include "db/key_cursor.h"
 #include "db/machine/layered.h"
@@ -58,7 +58,9 @@ static size_t read_page(struct calls *calls, struct request *scan, struct buf *k
 
 void calls_scan(struct calls *calls, const struct request *asked)
 {
+    const struct machine *machine = calls->evaluation->machine;
     struct request scan = *asked;
+    scan.op = OP_SCAN;
     struct buf keys = {0};
     if (key_cursor_is_short((uint64_t)scan.a)) {
         scan.a = (int64_t)key_cursor_place((uint64_t)scan.a);
@@ -69,8 +71,10 @@ void calls_scan(struct calls *calls, const struct request *asked)
     struct engine *engine = begin_walk(calls, (uint64_t)scan.a);
     const size_t count = read_page(calls, &scan, &keys);
     end_walk(calls, engine);
-    const bool is_short = scan.a != 0 && calls->evaluation->machine->follows_version_3;
-    const int64_t cursor = is_short ? (int64_t)key_cursor_of((uint64_t)scan.a) : scan.a;
+    const bool is_short = scan.a != 0 && machine->follows_version_3;
+    const int64_t cursor =
+        is_short ? (int64_t)key_cursor_of((uint64_t)scan.a, false, machine->follows_version_4)
+                 : scan.a;
     uint8_t text[20];
     reply_array(&calls->reply, 2);
     reply_bulk(&calls->reply, bytes_of(text, bytes_from_int64(cursor, text)));
@@ -96,7 +100,7 @@ void calls_list_keys(struct calls *calls, struct bytes pattern)
         meter_refuse(&calls->reply, limit);
     } else if (scan.a != 0) {
         reply_error(&calls->reply, "TOOBIG",
-                    "KEYS in a script looks at %d keys at most; use SCAN over several scripts",
+                    "KEYS in a script or transaction looks at %d keys at most; use SCAN",
                     WALK_KEYS_MAX);
     } else {
         reply_array(&calls->reply, count);
@@ -138,4 +142,36 @@ void calls_count_keys(struct calls *calls)
         reply_error(&calls->reply, "ERR", "the number of keys is not known at the moment");
     }
     end_walk(calls, engine);
+}
+
+bool calls_walk_keys(struct calls *calls, const struct request *command, struct buf *reply)
+{
+    struct evaluation *evaluation = calls->evaluation;
+    buf_clear(&calls->reply);
+    if (evaluation->host->are_together != NULL) {
+        return parse_refuse(
+            reply,
+            "a command on all keys inside MULTI needs a keyspace of one shard; nothing was done");
+    }
+    if (evaluation->host->has_several_shards && !evaluation->has_all_shards) {
+        evaluation->is_turned_away = true;
+        reply_elsewhere(&calls->reply, (struct reply_elsewhere){.cause = ELSEWHERE_SPANS});
+        buf_append(reply, buf_bytes(&calls->reply));
+        return false;
+    }
+    calls->steps = 0;
+    if (command->op == OP_QUEUED_DBSIZE) {
+        calls_count_keys(calls);
+    } else if (command->op == OP_QUEUED_KEYS) {
+        calls_list_keys(calls, command->args[0]);
+    } else if (command->op == OP_QUEUED_RANDOMKEY) {
+        prng_init(&calls->random, (uint64_t)command->b);
+        calls_random_key(calls);
+    } else {
+        calls_scan(calls, command);
+    }
+    evaluation->machine->work_steps += calls->steps;
+    const size_t start = buf_size(reply);
+    buf_append(reply, buf_bytes(&calls->reply));
+    return calls->err == Q_OK && calls_fit_memory(calls, buf_size(reply), reply, start);
 }

@@ -67,6 +67,7 @@ struct listing {
     int64_t parts;      /* LIST_NAMES, LIST_VALUES. */
     const struct bytes *pattern;
     uint64_t looked_at;
+    enum glob_case glob;
     bool has_long_field; /* Among those. */
     uint64_t last_hash;  /* Of the last field that was looked at, once there is no room for more. */
 };
@@ -77,7 +78,7 @@ static bool list_field(void *context, struct bytes name, struct bytes value)
     listing->looked_at++;
     listing->has_long_field |=
         name.size > SMALL_FIELD_SIZE_MAX || value.size > SMALL_FIELD_SIZE_MAX;
-    if (listing->pattern == NULL || glob_matches(*listing->pattern, name, GLOB_EXACT)) {
+    if (listing->pattern == NULL || glob_matches(*listing->pattern, name, listing->glob)) {
         if ((listing->parts & LIST_NAMES) != 0) {
             reply_bulk(listing->out, name);
             listing->count++;
@@ -167,12 +168,13 @@ int fields_scan(struct machine *machine, const struct request *request, struct b
         return fields_close(&fields);
     }
     const int64_t count = request->b > SCAN_COUNT_MAX ? SCAN_COUNT_MAX : request->b;
+    const bool has_values = request->op == OP_HSCAN && (request->flags & REQUEST_NO_VALUES) == 0;
     struct buf found = {0};
-    struct listing listing = {.out = &found,
+    struct listing listing = {.glob = field_scan_glob(machine),
+                              .out = &found,
                               .size_max = SCAN_PAGE_SIZE,
                               .count_max = count > 0 ? (uint64_t)count : 1,
-                              .parts =
-                                  request->op == OP_SSCAN ? LIST_NAMES : LIST_NAMES | LIST_VALUES,
+                              .parts = has_values ? LIST_NAMES | LIST_VALUES : LIST_NAMES,
                               .pattern = request->arg_count > 1 ? &request->args[1] : NULL};
     const uint64_t next = list_page(&fields, (uint64_t)request->a, &listing);
     Q_MARK_IF(MACHINE_FIELDS_PAGE, next != 0);

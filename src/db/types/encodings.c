@@ -38,6 +38,16 @@ void adapt_to_element(struct reply_item *head, struct reader *rest)
     }
 }
 
+/* Reads are not recorded. The time since the last write would make a cleanup job delete keys that
+ * are in use. */
+void adapt_to_idle_time(struct reply_item *head, struct reader *rest)
+{
+    adapt_zero_to_nil(head, rest);
+    if (head->kind == REPLY_INTEGER) {
+        head->integer = 0;
+    }
+}
+
 void adapt_to_map(struct reply_item *head, struct reader *rest)
 {
     (void)rest;
@@ -72,8 +82,8 @@ void adapt_to_untracked(struct reply_item *head, struct reader *rest)
     if (head->kind == REPLY_INTEGER) {
         *head = (struct reply_item){
             .kind = REPLY_ERROR,
-            .bytes = bytes_of_text("ERR keys are never evicted, so idle time and access frequency "
-                                   "are not tracked")};
+            .bytes =
+                bytes_of_text("ERR keys are never evicted, so access frequency is not tracked")};
     }
 }
 

@@ -55,6 +55,7 @@ bool parse_expiry_finish(struct parse *parse, const struct parsed_expiry *expiry
 void adapt_nil_to_nil_array(struct reply_item *head, struct reader *rest);
 void adapt_ok_to_one(struct reply_item *head, struct reader *rest);  /* And nil to 0. */
 void adapt_to_element(struct reply_item *head, struct reader *rest); /* Of an array of one. */
+void adapt_to_idle_time(struct reply_item *head, struct reader *rest);
 void adapt_to_map(struct reply_item *head, struct reader *rest);
 void adapt_to_untracked(struct reply_item *head, struct reader *rest); /* And 0 to nil. */
 void adapt_to_ok(struct reply_item *head, struct reader *rest);

@@ -5,6 +5,7 @@
 #include "base/mark.h"
 #include "db/collection/rows.h"
 #include "db/inspection.h"
+#include "db/key_cursor.h"
 #include "db/machine/prefetch.h"
 #include "db/transaction.h"
 #include "db/types/chunks.h"
@@ -207,8 +208,8 @@ static uint64_t run_end(const struct machine *machine, uint64_t place)
     return (uint64_t)handover_run_end(&machine->handover, slot) << KEY_PLACE_HASH_BITS;
 }
 
-/* Visits `b` keys from place `a` on, or fewer when they are large, and further to the end of the
- * last place visited, because the cursor cannot point between two keys of one place. */
+/* Visits `b` keys from place `a` on, or fewer when they are large, and further until a cursor can
+ * point between two keys. */
 static int scan_in(struct machine *machine,
                    struct engine_snapshot *snapshot,
                    const struct request *request,
@@ -233,7 +234,7 @@ static int scan_in(struct machine *machine,
     int64_t visited = 0;
     const uint64_t end = run_end(machine, (uint64_t)request->a);
     uint64_t cursor = end < KEY_PLACE_END ? end : 0;
-    uint64_t last_place = 0;
+    uint64_t last_place = (uint64_t)request->a;
     int err = Q_OK;
     while (err == Q_OK && ops->iterator_next(iterator)) {
         uint64_t place = 0;
@@ -247,12 +248,11 @@ static int scan_in(struct machine *machine,
         if (!handover_has(&machine->handover, key)) {
             continue;
         }
-        place = place >> KEY_PLACE_COARSE_BITS << KEY_PLACE_COARSE_BITS;
         const bool is_enough = visited >= count || met >= SCAN_MET_BYTES ||
                                (has_values && buf_size(&keys) >= SCAN_BYTES);
-        if (is_enough && place != last_place) {
+        if (is_enough && key_cursor_boundary(last_place, place) != 0) {
             Q_MARK(SCAN_STOPS);
-            cursor = place;
+            cursor = key_cursor_boundary(last_place, place);
             break;
         }
         visited++;
@@ -327,6 +327,17 @@ static bool scan_count(struct parse *parse, struct bytes text)
     return true;
 }
 
+static bool scan_no_values(struct parse *parse)
+{
+    if (parse->request->op != OP_HSCAN) {
+        return parse_refuse(parse->error, "NOVALUES option can only be used in HSCAN");
+    }
+    parse->request->flags = REQUEST_NO_VALUES;
+    return !parse->lacks_version_4 ||
+           parse_refuse(parse->error,
+                        "NOVALUES needs cluster version 4: run `quorate upgrade finalize` first");
+}
+
 /* A cursor and the options behind it. A pattern takes the cursor's place, as the last argument. */
 static bool scan_options(struct parse *parse, struct bytes *words, size_t count)
 {
@@ -335,18 +346,25 @@ static bool scan_options(struct parse *parse, struct bytes *words, size_t count)
     }
     parse->request->b = SCAN_COUNT_DEFAULT;
     parse->request->arg_count = (size_t)(words - parse->request->args);
-    for (size_t i = 1; i < count; i += 2) {
+    for (size_t i = 1; i < count; i++) {
+        if (bytes_equal_word(words[i], "NOVALUES")) {
+            if (!scan_no_values(parse)) {
+                return false;
+            }
+            continue;
+        }
         if (i + 1 == count) {
             return parse_syntax_error(parse->error);
         }
-        const struct bytes value = words[i + 1];
+        const struct bytes option = words[i++];
+        const struct bytes value = words[i];
         bool taken = true;
-        if (bytes_equal_word(words[i], "MATCH")) {
+        if (bytes_equal_word(option, "MATCH")) {
             words[0] = value; /* The cursor was read. */
             parse->request->arg_count = (size_t)(words - parse->request->args) + 1;
-        } else if (bytes_equal_word(words[i], "COUNT")) {
+        } else if (bytes_equal_word(option, "COUNT")) {
             taken = scan_count(parse, value);
-        } else if (bytes_equal_word(words[i], "TYPE")) {
+        } else if (bytes_equal_word(option, "TYPE") && parse->request->op == OP_SCAN) {
             taken = scan_type(parse, value);
         } else {
             taken = parse_syntax_error(parse->error);
@@ -366,6 +384,5 @@ bool parse_scan(struct parse *parse)
 /* HSCAN and SSCAN: as SCAN without TYPE, behind a key. */
 bool parse_scan_fields(struct parse *parse)
 {
-    return scan_options(parse, parse->args + 2, parse->arg_count - 2) &&
-           (parse->request->flags == 0 || parse_syntax_error(parse->error));
+    return scan_options(parse, parse->args + 2, parse->arg_count - 2);
 }

@@ -304,6 +304,8 @@ int list_trim(struct machine *machine, const struct request *request, struct buf
     if (keeps_some && end - first < count) {
         list_store_trim(&list, first, end);
         list_store_save(&list);
+    } else if (keeps_some && machine->follows_version_4) {
+        list_store_save(&list); /* WATCH and notifications see a write, as in Redis. */
     }
     const int err = list_store_close(&list);
     int64_t removed = 0;

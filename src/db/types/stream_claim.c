@@ -77,8 +77,11 @@ static int run_claim(struct machine *machine,
     if (stream_open(&stream, machine, request->args[0], reply) &&
         stream_group_require(&stream, &claim->group, NO_KEY_OR_GROUP, reply)) {
         work(&stream, claim, reply);
-        if (stream_reply_fits(&stream, start, reply) && claim->claimed_count > 0) {
+        const bool fits = stream_reply_fits(&stream, start, reply);
+        if (fits && claim->claimed_count > 0) {
             stream_consumer_touch(&stream, &claim->group, &claim->consumer);
+        } else if (fits && machine->follows_version_4) {
+            stream_consumer_see(&stream, &claim->group, &claim->consumer);
         }
     }
     buf_deinit(&claim->claimed);

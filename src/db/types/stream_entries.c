@@ -316,6 +316,9 @@ static const char *set_state(struct stream *stream, const struct stream_state *w
     if (!stream->collection.exists) {
         return "no such key";
     }
+    if (stream->machine->follows_version_4 && wanted->last_id < stream->state.max_deleted_id) {
+        return "The ID specified in XSETID is smaller than current max_deleted_entry_id";
+    }
     if (wanted->last_id < stream_top_id(stream)) {
         return "The ID specified in XSETID is smaller than the target stream top item";
     }

@@ -224,7 +224,11 @@ void stream_group_advance(const struct stream *stream,
                           stream_id id,
                           struct stream_group *group)
 {
-    if (group->entries_read == ENTRIES_READ_UNKNOWN || has_gap_from(stream, first_id, id)) {
+    const bool may_skip =
+        stream->machine->follows_version_4
+            ? group->last_id < first_id || has_gap_from(stream, first_id, group->last_id)
+            : has_gap_from(stream, first_id, id);
+    if (group->entries_read == ENTRIES_READ_UNKNOWN || may_skip) {
         group->entries_read = entries_up_to(stream, first_id, id);
     } else if (group->entries_read < INT64_MAX) {
         group->entries_read++;
@@ -244,6 +248,11 @@ bool stream_group_lag(struct stream *stream, const struct stream_group *group, i
         return true;
     }
     const stream_id first_id = stream_first_id(stream);
+    const bool is_before_all = group->last_id < first_id && stream->state.max_deleted_id < first_id;
+    if (stream->machine->follows_version_4 && (stream_length(stream) == 0 || is_before_all)) {
+        *out_lag = (int64_t)stream_length(stream);
+        return true;
+    }
     int64_t read = group->entries_read;
     if (read == ENTRIES_READ_UNKNOWN || has_gap_from(stream, first_id, group->last_id)) {
         read = entries_up_to(stream, first_id, group->last_id);
@@ -256,6 +265,11 @@ bool stream_group_lag(struct stream *stream, const struct stream_group *group, i
 }
 
 /* ---- consumers ---- */
+
+/* A tag like CONSUMER_UNUSED. The time of the last activity follows it. */
+#define CONSUMER_ACTIVE_AT 2
+/* A consumer that polls in vain rewrites its stream at most once in this time. */
+#define SEEN_PRECISION_MS 100
 
 /* `consumer`: NULL for the prefix of all. */
 static struct bytes consumer_key(struct row *row,
@@ -280,9 +294,14 @@ static bool consumer_decode(struct tree_entry entry,
     read_name(&key, out_group);
     read_last_name(&key, &out_consumer->name);
     out_consumer->seen_ms = (int64_t)read_u64(&value);
-    out_consumer->is_unused = reader_left(&value) > 0;
-    return is_consumer && (!out_consumer->is_unused || read_u8(&value) == CONSUMER_UNUSED) &&
-           reader_is_done(&key) && reader_is_done(&value) && out_consumer->seen_ms >= 0;
+    out_consumer->active_ms = out_consumer->seen_ms;
+    if (reader_left(&value) > 0) {
+        const uint8_t tag = read_u8(&value);
+        out_consumer->active_ms = tag == CONSUMER_ACTIVE_AT ? (int64_t)read_u64(&value) : -1;
+        value.failed |= tag != CONSUMER_UNUSED && out_consumer->active_ms < 0;
+    }
+    return is_consumer && reader_is_done(&key) && reader_is_done(&value) &&
+           out_consumer->seen_ms >= 0;
 }
 
 struct stream_ranks stream_consumers(struct stream *stream, const struct stream_group *group)
@@ -313,13 +332,16 @@ static bool put_consumer(struct stream *stream,
                          const struct stream_group *group,
                          const struct stream_name *consumer,
                          int64_t seen_ms,
-                         bool is_unused)
+                         int64_t active_ms)
 {
     struct row key;
     struct row value;
     write_u64(row_begin(&value), (uint64_t)seen_ms);
-    if (is_unused && stream->machine->follows_version_3) {
+    if (active_ms < 0 && stream->machine->follows_version_3) {
         write_u8(&value.w, CONSUMER_UNUSED);
+    } else if (active_ms >= 0 && active_ms != seen_ms) {
+        write_u8(&value.w, CONSUMER_ACTIVE_AT);
+        write_u64(&value.w, (uint64_t)active_ms);
     }
     stream->is_changed = true;
     return tree_put(tree_of(stream, STREAM_GROUPS), consumer_key(&key, group, consumer),
@@ -331,15 +353,34 @@ bool stream_consumer_put(struct stream *stream,
                          const struct stream_name *consumer,
                          int64_t seen_ms)
 {
-    return put_consumer(stream, group, consumer, seen_ms, false);
+    return put_consumer(stream, group, consumer, seen_ms, seen_ms);
 }
 
 void stream_consumer_create(struct stream *stream,
                             const struct stream_group *group,
                             const struct stream_name *consumer)
 {
-    (void)put_consumer(stream, group, consumer, stream_now_ms(stream), true); /* It is new. */
+    (void)put_consumer(stream, group, consumer, stream_now_ms(stream), -1); /* It is new. */
     notify_event(stream->machine, "xgroup-createconsumer", stream->key);
+}
+
+void stream_consumer_see(struct stream *stream,
+                         const struct stream_group *group,
+                         const struct stream_name *consumer)
+{
+    struct row key;
+    struct tree_entry entry;
+    struct stream_name group_name;
+    struct stream_consumer known;
+    const int64_t now_ms = stream_now_ms(stream);
+    if (!tree_find(tree_of(stream, STREAM_GROUPS), consumer_key(&key, group, consumer), NULL,
+                   &entry)) {
+        stream_consumer_create(stream, group, consumer);
+    } else if (!consumer_decode(entry, &group_name, &known)) {
+        (void)stream_corrupt(stream); /* stream_close reports it. */
+    } else if (now_ms - known.seen_ms >= SEEN_PRECISION_MS) {
+        (void)put_consumer(stream, group, consumer, now_ms, known.active_ms); /* It exists. */
+    }
 }
 
 void stream_consumer_touch(struct stream *stream,
@@ -516,9 +557,11 @@ bool stream_group_restore(struct stream *stream, enum stream_tree tree, struct t
         return true;
     }
     struct stream_consumer consumer;
-    if (!consumer_decode(entry, &group.name, &consumer)) {
+    /* Replicas of release 0.3.0 refuse a value with two times. */
+    if (!consumer_decode(entry, &group.name, &consumer) ||
+        (entry.value.size > 2 * sizeof(int64_t) && !stream->machine->follows_version_4)) {
         return false;
     }
-    (void)put_consumer(stream, &group, &consumer.name, consumer.seen_ms, consumer.is_unused);
+    (void)put_consumer(stream, &group, &consumer.name, consumer.seen_ms, consumer.active_ms);
     return true;
 }

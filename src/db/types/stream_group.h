@@ -21,8 +21,8 @@ struct stream_group {
 };
 
 struct stream_consumer {
-    int64_t seen_ms; /* When it was created, or last read or claimed entries. */
-    bool is_unused;  /* It has done neither. */
+    int64_t seen_ms;   /* When it was created, or last tried to read or claim entries. */
+    int64_t active_ms; /* When it last got some; -1 = never. */
     struct stream_name name;
 };
 
@@ -85,10 +85,14 @@ bool stream_consumer_put(struct stream *stream,
 void stream_consumer_create(struct stream *stream,
                             const struct stream_group *group,
                             const struct stream_name *consumer);
-/* Notes that it was seen now, and creates it with a keyspace event if it is new. */
+/* Notes that it was seen and active now, and creates it with a keyspace event if it is new. */
 void stream_consumer_touch(struct stream *stream,
                            const struct stream_group *group,
                            const struct stream_name *consumer);
+/* The same for a read or claim that gave it no new pending entry. Needs cluster version 4. */
+void stream_consumer_see(struct stream *stream,
+                         const struct stream_group *group,
+                         const struct stream_name *consumer);
 /* With its pending entries, of which there are *out_count. False, and nothing is done, when that
  * would take more than STREAM_ITEMS_MAX single removals. */
 bool stream_consumer_remove(struct stream *stream,

@@ -248,8 +248,7 @@ static void describe_consumers(struct report *report, bool is_full)
         if (is_full) {
             reply_integer(field(report, "seen-time"), consumer.seen_ms);
             if (report->tells_activity) {
-                reply_integer(field(report, "active-time"),
-                              consumer.is_unused ? -1 : consumer.seen_ms);
+                reply_integer(field(report, "active-time"), consumer.active_ms);
             }
             describe_pending(report, &consumer.name);
         } else {
@@ -257,7 +256,7 @@ static void describe_consumers(struct report *report, bool is_full)
             reply_integer(field(report, "idle"), idle_ms(report, consumer.seen_ms));
             if (report->tells_activity) {
                 reply_integer(field(report, "inactive"),
-                              consumer.is_unused ? -1 : idle_ms(report, consumer.seen_ms));
+                              consumer.active_ms < 0 ? -1 : idle_ms(report, consumer.active_ms));
             }
         }
     }

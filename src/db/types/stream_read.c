@@ -21,6 +21,7 @@ struct reading {
     bool is_full;       /* An entry had no room in the reply. */
     bool has_group;
     bool skips_pending; /* NOACK. */
+    bool only_registers;
 };
 
 static bool refuse_in_xread(const char *option, struct buf *error)
@@ -65,11 +66,24 @@ static bool parse_option(const struct request *request,
     *at += left;
     reading->keys = words + 1;
     reading->key_count = left / 2;
+    if (left % 2 == 0 && reading->machine->follows_version_4) {
+        reply_error(
+            error, "ERR",
+            "Unbalanced '%s' list of streams: for each stream key an ID or '%c' must be specified.",
+            reading->is_for_group ? "xreadgroup" : "xread", reading->is_for_group ? '>' : '$');
+        return false;
+    }
     return left % 2 == 1 || parse_refuse(error, "Unbalanced XREAD list of streams: for each stream "
                                                 "key an ID or '$' must be specified.");
 }
 
-/* Both "$" and ">" become the greatest id: nothing is after it, and a group takes it to mean its
+static bool wants_last_entry(const struct reading *reading, size_t i)
+{
+    return reading->machine->follows_version_4 &&
+           bytes_equal_word(reading->keys[reading->key_count + i], "+");
+}
+
+/* "$", "+" and ">" become the greatest id: nothing is after it, and a group takes it to mean its
  * own position. */
 static bool parse_after(const struct reading *reading,
                         size_t i,
@@ -78,12 +92,15 @@ static bool parse_after(const struct reading *reading,
 {
     const struct bytes text = reading->keys[reading->key_count + i];
     *out_id = STREAM_ID_MAX;
-    if (bytes_equal_word(text, "$")) {
-        return !reading->is_for_group ||
-               parse_refuse(error, "The $ ID is meaningless in the context of XREADGROUP: you want "
-                                   "to read the history of this consumer by specifying a proper "
-                                   "ID, or use the > ID to get new messages. The $ ID would just "
-                                   "return an empty result set.");
+    if (bytes_equal_word(text, "$") || wants_last_entry(reading, i)) {
+        if (reading->is_for_group) {
+            reply_error(error, "ERR",
+                        "The %c ID is meaningless in the context of XREADGROUP: you want to read "
+                        "the history of this consumer by specifying a proper ID, or use the > ID "
+                        "to get new messages. The %c ID would just return an empty result set.",
+                        text.data[0], text.data[0]);
+        }
+        return !reading->is_for_group;
     }
     if (bytes_equal_word(text, ">")) {
         return reading->is_for_group ||
@@ -172,7 +189,7 @@ static void deliver_new(struct stream *stream, struct reading *reading, struct b
 {
     struct stream_group *group = &reading->group;
     const struct stream_ranks ranks = stream_entries_after(stream, group->last_id);
-    if (ranks.from == ranks.end) {
+    if (ranks.from == ranks.end || reading->only_registers) {
         return;
     }
     const stream_id first_id = stream_first_id(stream);
@@ -219,6 +236,18 @@ static void deliver_history(struct stream *stream,
     }
 }
 
+static void note_consumer(struct stream *stream,
+                          const struct reading *reading,
+                          bool is_served,
+                          bool has_new_pending)
+{
+    if (reading->machine->follows_version_4 && !has_new_pending) {
+        stream_consumer_see(stream, &reading->group, &reading->consumer);
+    } else if (is_served) {
+        stream_consumer_touch(stream, &reading->group, &reading->consumer);
+    }
+}
+
 static void serve(struct stream *stream, struct reading *reading, stream_id after)
 {
     const bool is_history = reading->is_for_group && after < STREAM_ID_MAX;
@@ -233,16 +262,18 @@ static void serve(struct stream *stream, struct reading *reading, stream_id afte
     } else {
         read_after(stream, reading, after, &batch);
     }
-    if (batch.count > 0 || (is_history && !reading->is_full)) {
+    const bool is_served = batch.count > 0 || (is_history && !reading->is_full);
+    if (is_served) {
         reply_entry(&reading->served);
         reply_bulk(&reading->served, stream->key);
         reply_array(&reading->served, batch.count);
         stream_move_replies(reading->machine, &reading->served, &batch.entries);
         reading->served_count++;
         reading->delivered += batch.count;
-        if (reading->is_for_group) {
-            stream_consumer_touch(stream, &reading->group, &reading->consumer);
-        }
+    }
+    if (reading->is_for_group) {
+        const bool has_new_pending = batch.count > 0 && !is_history && !reading->skips_pending;
+        note_consumer(stream, reading, is_served, has_new_pending);
     }
     buf_deinit(&batch.entries);
 }
@@ -262,7 +293,8 @@ static int visit_streams(struct machine *machine,
             (!reading->is_for_group ||
              stream_group_require(&stream, &reading->group, NO_KEY_OR_GROUP_TO_READ, reply)) &&
             serves && parse_after(reading, i, &after, reply)) {
-            serve(&stream, reading, after);
+            const bool reads_last = wants_last_entry(reading, i) && stream_length(&stream) > 0;
+            serve(&stream, reading, reads_last ? stream_top_id(&stream) - 1 : after);
         }
         err = stream_close(&stream);
     }
@@ -273,7 +305,8 @@ int stream_read(struct machine *machine, const struct request *request, struct b
 {
     struct reading reading = {.machine = machine,
                               .is_for_group = op_writes(request->op),
-                              .reads_batches = !machine->follows_version_3};
+                              .reads_batches = !machine->follows_version_3,
+                              .only_registers = request->a == XREADGROUP_ONLY_REGISTERS};
     if (!parse_reading(request, &reading, reply)) {
         return Q_OK;
     }

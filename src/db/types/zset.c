@@ -328,11 +328,14 @@ void zset_remove_span(struct zset *zset, struct zset_span span)
 
 /* ---- for the commands ---- */
 
-void zset_reply_member(struct buf *reply, struct zset_member member, bool with_score)
+void zset_reply_member(const struct machine *machine,
+                       struct buf *reply,
+                       struct zset_member member,
+                       bool with_score)
 {
     reply_bulk(reply, member.name);
     if (with_score) {
-        reply_double(reply, member.score);
+        reply_double(reply, member.score, machine->follows_version_4);
     }
 }
 

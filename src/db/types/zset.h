@@ -76,7 +76,10 @@ uint64_t zset_scan(
     struct zset *zset, uint64_t cursor, uint64_t count, zset_visit_fn visit, void *context);
 
 /* Appends the member's name, and its score if wanted. */
-void zset_reply_member(struct buf *reply, struct zset_member member, bool with_score);
+void zset_reply_member(const struct machine *machine,
+                       struct buf *reply,
+                       struct zset_member member,
+                       bool with_score);
 /* The head of a reply of `count` members. */
 void zset_reply_head(struct buf *reply, uint64_t count, bool with_scores);
 

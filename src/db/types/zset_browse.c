@@ -3,6 +3,7 @@
 #include "base/glob.h"
 #include "db/double.h"
 #include "db/parse.h"
+#include "db/types/field_cursor.h"
 #include "db/types/pick.h"
 #include "db/types/zset.h"
 
@@ -13,6 +14,7 @@
 #define SCAN_PAGE_SIZE ((size_t)4 * 1024 * 1024)
 
 struct page {
+    const struct machine *machine;
     const struct bytes *pattern; /* NULL: every member. */
     int64_t count;
     struct buf found;
@@ -48,10 +50,13 @@ static bool parse_page(const struct request *request,
 static bool add_to_page(void *context, struct zset_member member)
 {
     struct page *page = context;
-    if (page->pattern == NULL || glob_matches(*page->pattern, member.name, GLOB_EXACT)) {
+    if (page->pattern == NULL ||
+        glob_matches(*page->pattern, member.name, field_scan_glob(page->machine))) {
         uint8_t room[DOUBLE_TEXT_MAX];
         reply_bulk(&page->found, member.name);
-        reply_bulk(&page->found, double_print(member.score, room));
+        reply_bulk(&page->found, page->machine->follows_version_4
+                                     ? double_print_shortest(member.score, room)
+                                     : double_print(member.score, room));
         page->found_count += 2;
     }
     page->bytes_seen += member.name.size;
@@ -77,7 +82,7 @@ static bool fill_with_all(struct zset *zset, struct page *page)
 int zset_zscan(struct machine *machine, const struct request *request, struct buf *reply)
 {
     int64_t cursor = 0;
-    struct page page = {.count = PAGE_COUNT_DEFAULT};
+    struct page page = {.machine = machine, .count = PAGE_COUNT_DEFAULT};
     if (!parse_page(request, &cursor, &page, reply)) {
         return Q_OK;
     }
@@ -98,12 +103,13 @@ int zset_zscan(struct machine *machine, const struct request *request, struct bu
     return zset_close(&zset);
 }
 
-static bool append_member(void *zset, uint64_t rank, bool with_score, struct buf *out)
+static bool append_member(void *context, uint64_t rank, bool with_score, struct buf *out)
 {
+    struct zset *zset = context;
     struct zset_member member;
     const bool is_there = zset_at(zset, rank, &member);
     if (is_there) {
-        zset_reply_member(out, member, with_score);
+        zset_reply_member(zset->machine, out, member, with_score);
     }
     return is_there;
 }

@@ -325,7 +325,7 @@ static int deliver(struct combination *c, const struct request *request, struct 
     zset_batch_sort_by_score(&c->batch);
     zset_reply_head(reply, c->batch.count, c->with_scores);
     for (size_t i = 0; i < c->batch.count && meter_fits(c->machine, 0); i++) {
-        zset_reply_member(reply, c->batch.items[i].member, c->with_scores);
+        zset_reply_member(c->machine, reply, c->batch.items[i].member, c->with_scores);
     }
     return Q_OK;
 }

@@ -126,7 +126,7 @@ static int add(struct machine *machine,
     } else if (results[ADD_SKIPPED] > 0) {
         reply_nil(reply);
     } else {
-        reply_double(reply, given.score);
+        reply_double(reply, given.score, machine->follows_version_4);
     }
     return zset_close(&zset);
 }
@@ -175,7 +175,7 @@ static void reply_score(struct zset *zset, struct bytes name, struct buf *reply)
 {
     double score = 0;
     if (zset_score(zset, name, &score)) {
-        reply_double(reply, score);
+        reply_double(reply, score, zset->machine->follows_version_4);
     } else {
         reply_nil(reply);
     }
@@ -224,7 +224,7 @@ static int reply_rank(struct machine *machine,
         }
         reply_integer(reply, (int64_t)(is_reverse ? zset_count(&zset) - 1 - rank : rank));
         if (has_score) {
-            reply_double(reply, member.score);
+            reply_double(reply, member.score, machine->follows_version_4);
         }
     } else if (has_score) {
         reply_nil_array(reply);

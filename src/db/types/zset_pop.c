@@ -52,7 +52,7 @@ static void pop_members(struct zset *zset,
         if (pop->form == POP_NESTED) {
             reply_array(reply, 2);
         }
-        zset_reply_member(reply, member, true);
+        zset_reply_member(zset->machine, reply, member, true);
         if (buf_size(reply) - start > WRITE_REPLY_SIZE_MAX) {
             buf_chop_to(reply, start);
             reply_error(reply, "TOOBIG",

@@ -195,7 +195,7 @@ static int list(struct machine *machine,
          i < span.end - span.from && buf_size(reply) <= size_max &&
          zset_at(&zset, range.is_reverse ? span.end - 1 - i : span.from + i, &member);
          i++) {
-        zset_reply_member(reply, member, range.with_scores);
+        zset_reply_member(machine, reply, member, range.with_scores);
     }
     return zset_close(&zset);
 }

@@ -16,10 +16,9 @@ static const char patterns[] =
     "cluster|addslots cluster|addslotsrange cluster|bumpepoch cluster|cancelslotmigrations "
     "cluster|count-failure-reports cluster|delslots cluster|delslotsrange cluster|failover "
     "cluster|flushslot cluster|flushslots cluster|forget cluster|getslotmigrations "
-    "cluster|meet cluster|migrateslots cluster|migration cluster|myshardid cluster|replicate "
+    "cluster|meet cluster|migrateslots cluster|migration cluster|replicate "
     "cluster|reset cluster|saveconfig cluster|set-config-epoch cluster|setslot cluster|slot-stats "
-    "cluster|syncslots config|rewrite latency|doctor latency|graph "
-    "memory|malloc-stats memory|purge "
+    "cluster|syncslots config|rewrite latency|graph "
     "module|load module|loadex module|unload script|debug script|show";
 
 bool command_is_absent(struct bytes name)

@@ -2,6 +2,7 @@
 
 #include "base/os/heap.h"
 #include "front/acl/directory.h"
+#include "front/metrics.h"
 #include "front/resp/resp_handlers.h"
 #include "front/resp/resp_session.h"
 
@@ -92,12 +93,28 @@ static void describe_client(struct buf *out, const struct session *session)
     }
 }
 
+static void count_refusal(struct command_stats *stats, const char *reason)
+{
+    if (strcmp(reason, "auth") == 0) {
+        stats->denied_logins++;
+    } else if (strcmp(reason, "command") == 0) {
+        stats->denied_commands++;
+    } else if (strcmp(reason, "channel") == 0) {
+        stats->denied_channels++;
+    } else {
+        stats->denied_keys++;
+    }
+}
+
 void acl_log_add(const struct session *session,
                  const char *user,
                  const char *reason,
                  struct bytes object)
 {
     struct acl_log *log = &session->front->directory->acl_log;
+    if (session->front->metrics != NULL) {
+        count_refusal(&session->front->metrics->commands, reason);
+    }
     const bool is_in_multi = session->kind == SESSION_RESP && session->resp->transaction.is_open;
     const uint64_t now_ms = wall_ms(session->front);
     struct entry wanted = {.id = log->next_id,

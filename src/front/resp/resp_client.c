@@ -214,6 +214,9 @@ static void print_redis_line(struct buf *out, const struct resp_session *resp, u
                       (now_ms - session->started_at_ms) / 1000,
                       (now_ms - session->heard_at_ms) / 1000);
     print_modes(out, resp, true);
+    if (node_has_version(session->front->node->ctx, CLUSTER_VERSION_4)) {
+        buf_append_format(out, " watch=%zu", resp->transaction.watch_count);
+    }
     buf_append_format(out, " qbuf=%zu qbuf-free=%zu argv-mem=%zu multi-mem=%zu", input,
                       session->input.capacity - input, resp->args_capacity * sizeof *resp->args,
                       resp->transaction.bytes);

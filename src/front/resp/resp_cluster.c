@@ -463,6 +463,15 @@ void answer_cluster_myid(struct call *call)
     heap_free(picture);
 }
 
+void answer_cluster_myshardid(struct call *call)
+{
+    struct picture *picture = picture_new(call);
+    const struct shown_node *self = node_of(picture, picture->self);
+    const bool is_master = is_leading(self) || self->follows == NODE_NONE;
+    print_id(call->out, picture, is_master ? picture->self : self->follows);
+    heap_free(picture);
+}
+
 void answer_cluster_keyslot(struct call *call)
 {
     resp_print_integer(call->out, slot_of_key(call->args[2]));

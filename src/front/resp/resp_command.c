@@ -57,10 +57,13 @@ static void print_flags(struct buf *out, int protocol, const struct command *com
     }
 }
 
-/* Commands that take trailing options have no fixed number of arguments. */
-static int64_t arity_of(const struct command *command)
+/* Commands that take trailing options have no fixed number of arguments. Only the cluster port says
+ * so; other ports give Redis's arity. */
+static int64_t arity_of(const struct call *call, const struct command *command)
 {
-    return command_takes_options(command) && command->arity > 0 ? -command->arity : command->arity;
+    const bool counts_options = call->resp->session->listener->mode == LISTENER_CLUSTER;
+    return counts_options && command_takes_options(command) && command->arity > 0 ? -command->arity
+                                                                                  : command->arity;
 }
 
 /* One step of a key specification, up to the `field_count` fields of its "spec". */
@@ -166,7 +169,7 @@ static void print_info(struct call *call, const struct command *parent, const st
     struct buf *out = call->out;
     resp_print_array(out, 10);
     print_name(out, parent, c);
-    resp_print_integer(out, arity_of(c));
+    resp_print_integer(out, arity_of(call, c));
     print_flags(out, call->protocol, c);
     resp_print_integer(out, c->keys.first);
     resp_print_integer(out, c->keys.last);

@@ -8,6 +8,7 @@
 #include "front/acl/directory.h"
 #include "front/metrics.h"
 #include "front/pubsub/notifier.h"
+#include "front/resp/neutral_values.h"
 #include "front/resp/resp_handlers.h"
 #include "front/resp/resp_select.h"
 #include "front/resp/resp_session.h"
@@ -305,6 +306,14 @@ static void print_setting(const struct front *front, const struct setting *setti
     }
 }
 
+/* The one setting that depends on the listener. */
+static struct setting cluster_enabled(const struct call *call)
+{
+    const bool is_cluster = call->resp->session->listener->mode == LISTENER_CLUSTER;
+    return (struct setting){"cluster-enabled", .value = is_cluster ? "yes" : "no",
+                            .why_fixed = BY_FLAG};
+}
+
 /* ---- CONFIG GET ---- */
 
 /* Prints the pair if a pattern matches the name. Returns how many it has printed. */
@@ -336,6 +345,11 @@ void answer_config_get(struct call *call)
         print_remembered(&front->settings, i, &value);
         count += offer(call, REMEMBERED[i].name, buf_bytes(&value), &pairs);
         count += offer(call, REMEMBERED[i].alias, buf_bytes(&value), &pairs);
+    }
+    const struct setting mode = cluster_enabled(call);
+    count += offer(call, mode.name, bytes_of_text(mode.value), &pairs);
+    for (const struct neutral_setting *row = neutral_settings; row->name != NULL; row++) {
+        count += offer(call, row->name, bytes_of_text(row->value), &pairs);
     }
     resp_print_map(call->out, call->protocol, count);
     buf_append(call->out, buf_bytes(&pairs));
@@ -392,6 +406,17 @@ static bool set_one(struct call *call, struct draft *draft, struct bytes name, s
             draft->settings.is_remembered[i] = true;
             return judge(call, is_named(name, row->name) ? row->name : row->alias,
                          parse_value(row->unit, row->least, text, &draft->settings.remembered[i]));
+        }
+    }
+    const struct setting mode = cluster_enabled(call);
+    if (is_named(name, mode.name)) {
+        return keep_fixed(call, &mode, text);
+    }
+    for (const struct neutral_setting *row = neutral_settings; row->name != NULL; row++) {
+        if (is_named(name, row->name)) {
+            const struct setting fixed = {row->name, row->value,
+                                          .why_fixed = "Quorate does not use this setting"};
+            return keep_fixed(call, &fixed, text);
         }
     }
     resp_print_error_format(call->out, "ERR",

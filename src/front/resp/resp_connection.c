@@ -1,11 +1,10 @@
 /* Commands about the connection itself. */
+#include "db/redis_version.h"
 #include "front/acl/resp_access.h"
 #include "front/resp/resp_client.h"
 #include "front/resp/resp_handlers.h"
 #include "front/resp/resp_isolation.h"
 #include "front/resp/resp_session.h"
-
-static const char *const redis_version = "7.2.0";
 
 static void print_ok(struct call *call)
 {
@@ -61,7 +60,8 @@ static void print_greeting(struct call *call)
     resp_print_text(out, "server");
     resp_print_text(out, "quorate");
     resp_print_text(out, "version");
-    resp_print_text(out, redis_version);
+    resp_print_text(
+        out, redis_version_text(node_has_version(session->front->node->ctx, CLUSTER_VERSION_4)));
     resp_print_text(out, "proto");
     resp_print_integer(out, call->protocol);
     resp_print_text(out, "id");

@@ -1,13 +1,17 @@
 #include "front/resp/resp_info.h"
 
 #include "base/os/heap.h"
+#include "db/redis_version.h"
 #include "front/metrics.h"
 #include "front/pubsub/channels.h"
+#include "front/resp/function_cache.h"
+#include "front/resp/neutral_values.h"
 #include "front/resp/resp_handlers.h"
 #include "front/resp/resp_isolation.h"
 #include "front/resp/resp_scripts.h"
 #include "front/resp/resp_sentinel.h"
 #include "front/resp/resp_session.h"
+#include "front/resp/resp_slow.h"
 #include "front/tracking/tracking.h"
 #include "node/control/health/placement_view.h"
 
@@ -70,8 +74,10 @@ static void info_server(struct buf *out, const struct report *report)
     const struct front_listener *listener =
         is_as_redis(report) ? report->listener : &report->front->listeners[0];
     const uint64_t up = (now_of(report->front) - report->front->started_at_ms) / 1000;
-    buf_append_format(out, "# Server\r\nredis_version:7.2.0\r\nredis_mode:%s\r\n",
-                      listener_mode_text(report->listener->mode));
+    buf_append_format(
+        out, "# Server\r\nredis_version:%s\r\nredis_mode:%s\r\n",
+        redis_version_text(node_has_version(report->front->node->ctx, CLUSTER_VERSION_4)),
+        listener_mode_text(report->listener->mode));
     buf_append_format(out, "quorate_version:%s\r\nrun_id:%s\r\ntcp_port:%u\r\n", QUORATE_VERSION,
                       report->front->run_id, (unsigned)listener->port);
     buf_append_format(out, "process_id:%ld\r\nuptime_in_seconds:%llu\r\nuptime_in_days:%llu\r\n",
@@ -90,12 +96,17 @@ static void info_clients(struct buf *out, const struct report *report)
     buf_append_format(out, "maxclients:%zu\r\nrequests_in_flight:%zu\r\n",
                       report->front->clients_max, report->status.waiting);
     size_t subscribers = 0;
+    size_t watchers = 0;
+    size_t watches = 0;
     size_t input_max = 0;
     size_t output_max = 0;
     const struct list *end = &report->front->sessions;
     for (struct list *at = end->next; at != end; at = at->next) {
         const struct session *session = LIST_ITEM(at, struct session, link);
         subscribers += session->resp != NULL && subscriptions_are_there(session->resp) ? 1 : 0;
+        const size_t watched = session->resp != NULL ? session->resp->transaction.watch_count : 0;
+        watchers += watched > 0 ? 1 : 0;
+        watches += watched;
         input_max = session->input.capacity > input_max ? session->input.capacity : input_max;
         output_max = session->output.capacity > output_max ? session->output.capacity : output_max;
     }
@@ -104,6 +115,7 @@ static void info_clients(struct buf *out, const struct report *report)
                       "client_recent_max_output_buffer:%zu\r\n",
                       subscribers, input_max, output_max);
     buf_append_format(out, "tracking_clients:%zu\r\n", tracking_counts(report->front).clients);
+    buf_append_format(out, "watching_clients:%zu\r\ntotal_watched_keys:%zu\r\n", watchers, watches);
 }
 
 static void print_size(struct buf *out, const char *name, uint64_t bytes)
@@ -119,6 +131,15 @@ static void print_size(struct buf *out, const char *name, uint64_t bytes)
                       UNITS[unit]);
 }
 
+uint64_t info_client_memory(const struct front *front)
+{
+    uint64_t size = front->queued_bytes;
+    for (struct list *at = front->sessions.next; at != &front->sessions; at = at->next) {
+        size += session_memory(LIST_ITEM(at, struct session, link));
+    }
+    return size;
+}
+
 static void info_memory(struct buf *out, const struct report *report)
 {
     buf_append_text(out, "# Memory\r\n");
@@ -127,13 +148,25 @@ static void info_memory(struct buf *out, const struct report *report)
         print_size(out, "used_memory", usage->allocated_bytes);
         print_size(out, "used_memory_rss", usage->resident_bytes);
         /* Memory that is allocated need not be resident. */
-        print_size(out, "used_memory_peak",
-                   usage->resident_peak_bytes > usage->allocated_bytes ? usage->resident_peak_bytes
-                                                                       : usage->allocated_bytes);
+        const uint64_t peak = usage->resident_peak_bytes > usage->allocated_bytes
+                                  ? usage->resident_peak_bytes
+                                  : usage->allocated_bytes;
+        print_size(out, "used_memory_peak", peak);
         const double allocated = usage->allocated_bytes > 0 ? (double)usage->allocated_bytes : 1;
         buf_append_format(out, "mem_fragmentation_ratio:%.2f\r\n",
                           (double)usage->resident_bytes / allocated);
+        buf_append_format(out, "mem_fragmentation_bytes:%" PRId64 "\r\n",
+                          (int64_t)usage->resident_bytes - (int64_t)usage->allocated_bytes);
+        buf_append_format(out, "used_memory_peak_perc:%.2f%%\r\n", 100 * allocated / (double)peak);
+        buf_append_format(out,
+                          "allocator_allocated:%" PRIu64 "\r\nallocator_resident:%" PRIu64 "\r\n",
+                          usage->allocated_bytes, usage->resident_bytes);
+        print_size(out, "total_system_memory", usage->machine_bytes);
     }
+    const struct function_index *functions = &front_function_cache(report->session->front)->index;
+    buf_append_format(out, "number_of_functions:%zu\r\nnumber_of_libraries:%zu\r\n",
+                      functions->count, functions->library_count);
+    buf_append_format(out, "mem_clients_normal:%" PRIu64 "\r\n", info_client_memory(report->front));
     buf_append_format(out, "number_of_cached_scripts:%zu\r\n", resp_scripts_cached(report->front));
     print_size(out, "maxmemory", report->front->settings.memory_max);
     buf_append_text(out, "maxmemory_policy:noeviction\r\n");
@@ -183,6 +216,15 @@ static void info_stats(struct buf *out, const struct report *report)
                       "tracking_total_keys:%zu\r\ntracking_total_items:%zu\r\n"
                       "tracking_total_prefixes:%zu\r\n",
                       tracked.keys, tracked.items, tracked.prefixes);
+    const struct command_stats *stats = report->stats;
+    buf_append_format(out, "instantaneous_input_kbps:%.2f\r\ninstantaneous_output_kbps:%.2f\r\n",
+                      (double)stats->input_rate.per_second / 1024,
+                      (double)stats->output_rate.per_second / 1024);
+    buf_append_format(
+        out,
+        "acl_access_denied_auth:%" PRIu64 "\r\nacl_access_denied_cmd:%" PRIu64
+        "\r\nacl_access_denied_key:%" PRIu64 "\r\nacl_access_denied_channel:%" PRIu64 "\r\n",
+        stats->denied_logins, stats->denied_commands, stats->denied_keys, stats->denied_channels);
     buf_append_text(out, "sync_full:0\r\nsync_partial_ok:0\r\nsync_partial_err:0\r\n"
                          "latest_fork_usec:0\r\ntotal_forks:0\r\n");
 }
@@ -191,6 +233,21 @@ static void info_cpu(struct buf *out, const struct report *report)
 {
     buf_append_format(out, "# CPU\r\nused_cpu_sys:%.6f\r\nused_cpu_user:%.6f\r\n",
                       (double)report->usage.system_us / 1e6, (double)report->usage.user_us / 1e6);
+    buf_append_format(out, "used_cpu_sys_main_thread:%.6f\r\nused_cpu_user_main_thread:%.6f\r\n",
+                      (double)report->usage.thread_system_us / 1e6,
+                      (double)report->usage.thread_user_us / 1e6);
+}
+
+static void info_modules(struct buf *out, const struct report *report)
+{
+    (void)report;
+    buf_append_text(out, "# Modules\r\n");
+}
+
+static void info_latencystats(struct buf *out, const struct report *report)
+{
+    buf_append_text(out, "# Latencystats\r\n");
+    latency_print_percentiles(report->front, out);
 }
 
 static void info_commandstats(struct buf *out, const struct report *report)
@@ -357,8 +414,10 @@ static const struct info_section {
     {"STATS", info_stats},
     {"REPLICATION", info_replication},
     {"CPU", info_cpu},
+    {"MODULES", info_modules},
     {"COMMANDSTATS", info_commandstats},
     {"ERRORSTATS", info_errorstats},
+    {"LATENCYSTATS", info_latencystats},
     {"CLUSTER", info_cluster},
     {"SENTINEL", info_sentinel},
     {"KEYSPACE", info_keyspace},
@@ -377,7 +436,8 @@ static uint32_t sections_named(struct bytes word)
     for (size_t i = 0; i < SECTION_COUNT; i++) {
         const bool is_named = is_all || (has_settings && info_sections[i].print == info_keyspace) ||
                               bytes_equal_word(word, info_sections[i].name) ||
-                              (is_default && info_sections[i].print != info_commandstats);
+                              (is_default && info_sections[i].print != info_commandstats &&
+                               info_sections[i].print != info_latencystats);
         sections |= (uint32_t)is_named << i;
     }
     return sections;
@@ -425,6 +485,7 @@ static void print_report(const struct session *session,
         if ((report->sections >> i & 1) != 0) {
             buf_append_text(&text, buf_size(&text) > 0 ? "\r\n" : "");
             info_sections[i].print(&text, report);
+            neutral_fields_print(info_sections[i].name, &text);
         }
     }
     client_print_page(session->resp, protocol, out, buf_bytes(&text));

@@ -1,8 +1,10 @@
 /* Small commands about the server: its time, role, persistence and memory. */
 #include "base/err.h"
+#include "db/redis_version.h"
 #include "front/memory_limit.h"
 #include "front/metrics.h"
 #include "front/resp/resp_handlers.h"
+#include "front/resp/resp_info.h"
 #include "front/resp/resp_isolation.h"
 #include "front/resp/resp_sentinel.h"
 #include "front/resp/resp_session.h"
@@ -70,8 +72,12 @@ void answer_lolwut(struct call *call)
         !call_integer(call, call->args[2], &version)) {
         return;
     }
-    client_print_page(call->resp, call->protocol, call->out,
-                      bytes_of_text("Quorate " QUORATE_VERSION ", speaking Redis ver. 7.2.0\n"));
+    struct buf text = {0};
+    buf_append_format(&text, "Quorate " QUORATE_VERSION ", speaking Redis ver. %s\n",
+                      redis_version_text(node_has_version(call->resp->session->front->node->ctx,
+                                                          CLUSTER_VERSION_4)));
+    client_print_page(call->resp, call->protocol, call->out, buf_bytes(&text));
+    buf_deinit(&text);
 }
 
 /* ---- persistence: a write is on disk before it is acknowledged ---- */
@@ -136,6 +142,15 @@ void answer_memory_doctor(struct call *call)
     buf_deinit(&text);
 }
 
+void answer_memory_purge(struct call *call)
+{
+    const struct metrics *metrics = call->resp->session->front->metrics;
+    if (metrics != NULL && metrics->release_memory != NULL) {
+        metrics->release_memory();
+    }
+    resp_print_status(call->out, bytes_of_text("OK"));
+}
+
 void answer_memory_stats(struct call *call)
 {
     const struct front *front = call->resp->session->front;
@@ -143,10 +158,6 @@ void answer_memory_stats(struct call *call)
     const struct process_usage usage = metrics != NULL && metrics->process_usage != NULL
                                            ? metrics->process_usage()
                                            : (struct process_usage){0};
-    uint64_t clients = 0;
-    for (struct list *at = front->sessions.next; at != &front->sessions; at = at->next) {
-        clients += session_memory(LIST_ITEM(at, struct session, link));
-    }
     const struct {
         const char *name;
         uint64_t bytes;
@@ -156,7 +167,7 @@ void answer_memory_stats(struct call *call)
                                : usage.allocated_bytes},
         {"total.allocated", usage.allocated_bytes},
         {"clients.slaves", 0},
-        {"clients.normal", clients + front->queued_bytes},
+        {"clients.normal", info_client_memory(front)},
         {"allocator.allocated", usage.allocated_bytes},
         {"allocator.resident", usage.resident_bytes},
     };

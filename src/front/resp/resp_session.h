@@ -163,6 +163,7 @@ struct call_scope {
     uint64_t value_size_max;
     bool may_redirect;
     bool has_newer_replies; /* As in struct parse. */
+    bool lacks_version_4;   /* Likewise. */
     bool crosses_shards;
 };
 

@@ -3,6 +3,7 @@
 
 #include "base/inline.h"
 #include "front/metrics.h"
+#include "front/resp/resp_client.h"
 #include "front/resp/resp_handlers.h"
 #include "front/resp/resp_session.h"
 #include "front/slow_entries.h"
@@ -209,6 +210,24 @@ void answer_latency_latest(struct call *call)
     }
 }
 
+void answer_latency_doctor(struct call *call)
+{
+    const struct front *front = call->resp->session->front;
+    struct buf text = {0};
+    if (has_spikes(front->metrics)) {
+        buf_append_format(&text, "command: %llu latency spikes, the worst of %llu ms.\n",
+                          (unsigned long long)front->metrics->spikes.count,
+                          (unsigned long long)front->metrics->spikes.longest_ms);
+    } else if (front->settings.latency_threshold_ms == 0) {
+        buf_append_text(&text, "Latency monitoring is disabled: set latency-monitor-threshold.\n");
+    } else {
+        buf_append_text(&text, "No latency spike was observed on this node.\n");
+    }
+    buf_append_text(&text, "`quorate top` shows where the time of slow commands goes.\n");
+    client_print_page(call->resp, call->protocol, call->out, buf_bytes(&text));
+    buf_deinit(&text);
+}
+
 void answer_latency_reset(struct call *call)
 {
     struct metrics *metrics = call->resp->session->front->metrics;
@@ -306,4 +325,31 @@ void answer_latency_histogram(struct call *call)
     resp_print_map(real, call->protocol, found);
     buf_append(real, buf_bytes(&out));
     buf_deinit(&out);
+}
+
+/* ---- INFO latencystats ---- */
+
+/* The upper bound of the step that holds the quantile. */
+static double quantile_us(const struct histogram *histogram, uint64_t per_mille)
+{
+    const uint64_t rank = (histogram_count(histogram) * per_mille + 999) / 1000;
+    size_t step = 0;
+    for (uint64_t count = histogram->counts[0]; count < rank && step + 1 < HISTOGRAM_STEPS;) {
+        count += histogram->counts[++step];
+    }
+    return (double)histogram_step_us(step);
+}
+
+void latency_print_percentiles(const struct front *front, struct buf *out)
+{
+    size_t count = 0;
+    const struct command *all = commands_all(&count);
+    for (size_t i = 0; i < count; i++) {
+        const struct histogram times = histogram_of(front, all[i].op);
+        if (histogram_count(&times) > 0 && is_counted(all, count, i)) {
+            buf_append_format(out, "latency_percentiles_usec_%s:p50=%.3f,p99=%.3f,p99.9=%.3f\r\n",
+                              all[i].name, quantile_us(&times, 500), quantile_us(&times, 990),
+                              quantile_us(&times, 999));
+        }
+    }
 }

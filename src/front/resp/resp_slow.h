@@ -5,6 +5,7 @@
 #include "front/commands.h"
 #include "front/slow_log.h"
 
+struct front;
 struct slot;
 
 void slow_command_note(struct slow_command *out, const struct call *call);
@@ -13,5 +14,8 @@ void slow_command_answered(const struct slot *slot, uint64_t took_us);
 /* The same for a command that a task serves, which adds to the times of slot->node_request. */
 void slow_task_note(struct slot *slot, const struct call *call);
 void slow_task_answered(const struct slot *slot);
+
+/* Appends the lines of INFO latencystats. */
+void latency_print_percentiles(const struct front *front, struct buf *out);
 
 #endif

@@ -458,7 +458,36 @@ static bool queue_flushall(struct transaction *transaction, struct call *call)
            queue_request(transaction, &selected) && defer(transaction, call);
 }
 
-/* A command that is not about data. */
+/* DBSIZE, KEYS, RANDOMKEY or SCAN. */
+static bool queue_key_walk(struct transaction *transaction, struct call *call)
+{
+    const enum command_id id = call->command->id;
+    const struct node_context *ctx = call->resp->session->front->node->ctx;
+    if (!node_has_version(ctx, CLUSTER_VERSION_4)) {
+        resp_print_error_format(call->out, "ERR",
+                                "'%s' is not possible inside MULTI before cluster version 4: run "
+                                "`quorate upgrade finalize` first",
+                                call->command->name);
+        return false;
+    }
+    if (!has_raft_keyspace(call) ||
+        (command_takes_options(call->command) && !resp_session_prepare(call)) ||
+        !joins_slot(transaction, call)) {
+        return false;
+    }
+    if (id == CMD_KEYS) {
+        call->request =
+            (struct request){.op = OP_QUEUED_KEYS, .args = call->args + 1, .arg_count = 1};
+    } else if (id == CMD_RANDOMKEY) {
+        call->request = (struct request){.op = OP_QUEUED_RANDOMKEY,
+                                         .b = (int64_t)(resp_session_random(call->resp) >> 1)};
+    } else {
+        call->request.op = id == CMD_SCAN ? OP_QUEUED_SCAN : OP_QUEUED_DBSIZE;
+    }
+    return queue_request(transaction, call);
+}
+
+/* A command that names no keys. */
 static bool queue_other(struct transaction *transaction, struct call *call)
 {
     const struct command *command = call->command;
@@ -468,6 +497,10 @@ static bool queue_other(struct transaction *transaction, struct call *call)
     }
     if (command->id == CMD_FLUSHALL) {
         return queue_flushall(transaction, call);
+    }
+    if (command->id == CMD_DBSIZE || command->id == CMD_KEYS || command->id == CMD_RANDOMKEY ||
+        command->id == CMD_SCAN) {
+        return queue_key_walk(transaction, call);
     }
     struct call inner = *call;
     if (!call_enter_subcommand(&inner)) {

@@ -195,6 +195,7 @@ Q_NOINLINE Q_FLATTEN void router_submit(struct router *router, struct node_reque
         return;
     }
     request->request.follows_version_3 = node_has_version(router->ctx, CLUSTER_VERSION_3);
+    request->request.follows_version_4 = node_has_version(router->ctx, CLUSTER_VERSION_4);
     struct command_memory *memory = &router->ctx->shared.memory;
     if ((memory->limit != 0 && !fits_in_memory(memory, request)) ||
         scripting_submit(router, request)) {

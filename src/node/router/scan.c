@@ -3,7 +3,7 @@
  * A key that is there from the first call to the last is returned at least once.
  *
  * By place and by shard, the cursor names one group. A group that has nothing more passes on to the
- * next; those without a key that fits are walked through in one call, up to a limit.
+ * next; one call walks through them until it has COUNT keys, up to a limit.
  *
  * A merged page asks every group (node/router/scan_page.h). During a reshard it asks each twice: a
  * key moves at most once, so if it moved during the first pass, the second finds it.
@@ -24,7 +24,7 @@
 #include "node/router/scan_cursor.h"
 #include "node/router/scan_page.h"
 
-/* How many groups without a matching key one call may pass. */
+/* How many groups one call may pass. */
 #define GROUPS_MAX 64
 /* How many keys one call may examine in such groups, which may all be local and answer in one turn.
  * It is enough for one call to cover as many shards as the first keyspace has. */
@@ -56,8 +56,10 @@ struct scan {
     size_t ask_count;    /* Requests sent for this page. */
     size_t ask_total;    /* Requests needed: one for each group, two during a reshard. */
     size_t open_count;   /* Parts without an answer. */
-    size_t walked_count; /* Groups passed without a matching key. */
-    bool is_going_on;    /* Guards go_on against reentry from a reply. */
+    size_t walked_count; /* Groups passed. */
+    struct buf found;    /* Their keys, encoded. */
+    size_t found_count;
+    bool is_going_on; /* Guards go_on against reentry from a reply. */
     struct scan_page page;
     struct buf reply; /* An error, or what the one group has said. */
     size_t part_count;
@@ -85,26 +87,32 @@ static void drop_page(struct scan *scan)
 static void scan_free(struct scan *scan)
 {
     drop_page(scan);
+    buf_deinit(&scan->found);
     buf_deinit(&scan->pattern);
     buf_deinit(&scan->reply);
     heap_free(scan);
 }
 
-/* Takes over `reply`, and returns it with the cursor that clients get. */
+/* Takes over `reply`, and returns it with the keys of the groups passed and the cursor that clients
+ * get. */
 static struct buf for_client(const struct scan *scan, struct buf *reply)
 {
     uint64_t cursor = 0;
     size_t count = 0;
-    struct bytes keys;
+    struct bytes keys = {0};
     if (!scan_reply_read(buf_bytes(reply), &cursor, &count, &keys)) {
-        return buf_take_spare(reply);
+        if (scan->found_count == 0) {
+            return buf_take_spare(reply);
+        }
+        cursor = scan->cursor; /* The next call meets the error. */
     }
     struct buf out = {0};
     uint8_t text[20];
     cursor = scan_cursor_for_client(node_cluster_version(scan->router->ctx), scan->order, cursor);
     reply_array(&out, 2);
     reply_bulk(&out, bytes_of(text, bytes_from_int64((int64_t)cursor, text)));
-    reply_array(&out, count);
+    reply_array(&out, scan->found_count + count);
+    buf_append(&out, buf_bytes(&scan->found));
     buf_append(&out, keys);
     buf_deinit(reply);
     return out;
@@ -285,6 +293,7 @@ static void ask_group(struct scan *scan)
                                        .is_part = scan->ask_count > 0};
     struct request *request = &part->base.request;
     request->a = (int64_t)scan->stop.place;
+    request->b -= (int64_t)scan->found_count;
     request->args = &pattern;
     request->arg_count = scan->has_pattern ? 1 : 0;
     if (scan->is_merged) {
@@ -327,8 +336,16 @@ static bool may_walk_on(const struct scan *scan)
            scan->router->ctx->now_ms < scan->deadline_ms;
 }
 
-/* Appends the reply to the page, all of whose groups have answered. False when it has no keys and
- * the scan goes on with the next group instead. */
+/* Whether these keys of one more group complete the reply. */
+static bool is_enough(const struct scan *scan, size_t count, struct bytes keys)
+{
+    return count > 0 &&
+           (scan->page.has_values || (int64_t)(scan->found_count + count) >= scan->request.b ||
+            buf_size(&scan->found) + keys.size >= SCAN_PAGE_BYTES);
+}
+
+/* Appends the reply to the page, all of whose groups have answered. False when the scan goes on
+ * with the next group instead. */
 static bool finish_page(struct scan *scan, struct buf *out)
 {
     if (scan->is_merged && buf_size(&scan->reply) == 0) {
@@ -343,11 +360,13 @@ static bool finish_page(struct scan *scan, struct buf *out)
     size_t count = 0;
     struct bytes keys;
     scan->walked_count += scan->group_count;
-    if (!scan_reply_read(buf_bytes(out), &cursor, &count, &keys) || count > 0 || cursor == 0 ||
-        cursor != scan->stop.next || !may_walk_on(scan)) {
+    if (!scan_reply_read(buf_bytes(out), &cursor, &count, &keys) || is_enough(scan, count, keys) ||
+        cursor == 0 || cursor != scan->stop.next || !may_walk_on(scan)) {
         return true;
     }
     Q_MARK(SCAN_WALKS_ON);
+    buf_append(&scan->found, keys);
+    scan->found_count += count;
     scan->cursor = cursor;
     buf_clear(out);
     return false;

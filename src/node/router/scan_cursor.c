@@ -66,23 +66,26 @@ uint64_t scan_cursor_from_client(uint16_t cluster_version, uint64_t cursor)
     if (cluster_version < CLUSTER_VERSION_2 || !key_cursor_is_short(cursor)) {
         return cursor;
     }
-    const bool is_merged = (cursor & KEY_CURSOR_MERGED) != 0;
+    const bool is_merged = key_cursor_is_merged(cursor);
     return scan_cursor_at(is_merged ? SCAN_MERGED : SCAN_BY_PLACE, 0, key_cursor_place(cursor));
 }
 
 uint64_t scan_cursor_for_client(uint16_t cluster_version, enum scan_order order, uint64_t cursor)
 {
+    const bool has_version_4 = cluster_version >= CLUSTER_VERSION_4;
     uint64_t place = 0;
-    if (order == SCAN_BY_SHARD && cursor > 1 && key_cursor_is_short(cursor)) {
-        return cursor - 1; /* One place earlier, so that it is not taken for a short one. */
+    if (order == SCAN_BY_SHARD && cursor > 3 && key_cursor_is_short(cursor)) {
+        return cursor / 4 * 4; /* Slightly earlier, so that it is not taken for a short one. */
     }
     if (cluster_version < CLUSTER_VERSION_3 || cursor == 0) {
         return cursor;
     }
     if (cursor >= MERGED_FIRST && scan_merged_place(SCAN_MERGED, cursor, &place)) {
-        return key_cursor_of(place) | KEY_CURSOR_MERGED;
+        return key_cursor_of(place, true, has_version_4);
     }
-    return order == SCAN_BY_PLACE && cursor < KEY_PLACE_END ? key_cursor_of(cursor) : cursor;
+    return order == SCAN_BY_PLACE && cursor < KEY_PLACE_END
+               ? key_cursor_of(cursor, false, has_version_4)
+               : cursor;
 }
 
 uint64_t scan_place_of(struct bytes key)

@@ -1,6 +1,7 @@
 #include "node/router/scan_page.h"
 
 #include "base/os/heap.h"
+#include "db/key_cursor.h"
 #include "db/machine/machine.h"
 #include "db/reply.h"
 #include "node/router/scan_cursor.h"
@@ -131,9 +132,9 @@ void scan_page_cut(struct scan_page *page, size_t count)
     struct scan_item *last = NULL;
     for (size_t i = 0; i < total; i++) {
         struct scan_item *item = page->items[i];
-        const uint64_t place = item->place >> KEY_PLACE_COARSE_BITS << KEY_PLACE_COARSE_BITS;
+        const uint64_t place = last != NULL ? key_cursor_boundary(last->place, item->place) : 0;
         const bool is_full = page->count >= count || page->size >= SCAN_PAGE_BYTES;
-        if (is_full && last != NULL && place > last->place && place < page->end) {
+        if (is_full && place != 0 && place < page->end) {
             page->end = place;
         }
         if (item->place >= page->end) {

@@ -60,6 +60,7 @@ struct script_limits script_limits_of(const struct node_context *ctx)
 {
     const size_t memory = ctx->options.script_memory_max;
     return (struct script_limits){.time_ms = scripting_time_limit_ms(ctx),
+                                  .has_version_4 = node_has_version(ctx, CLUSTER_VERSION_4),
                                   .memory = memory > 0 ? memory : SCRIPT_MEMORY_DEFAULT,
                                   .clock_ms = ctx->env->monotonic_ms,
                                   .cpu_ms = ctx->env->cpu_ms,
@@ -69,7 +70,9 @@ struct script_limits script_limits_of(const struct node_context *ctx)
 static struct sandbox *sandbox_for(struct router *router)
 {
     struct scripting *scripting = scripting_of(router);
-    if (scripting->sandbox == NULL) {
+    if (scripting->sandbox == NULL || sandbox_has_version_4(scripting->sandbox) !=
+                                          node_has_version(router->ctx, CLUSTER_VERSION_4)) {
+        sandbox_free(scripting->sandbox); /* Its compiled scripts hold the announced version. */
         const struct script_limits limits = script_limits_of(router->ctx);
         scripting->sandbox = sandbox_new(&limits);
     }
@@ -431,7 +434,7 @@ bool scripting_submit(struct router *router, struct node_request *request)
     if (request->request.op == OP_VERSIONS && !node_has_version(router->ctx, CLUSTER_VERSION_2)) {
         request->request.a = 0;
     }
-    if (router->ctx->options.scripts_off && request_has_script(&request->request)) {
+    if (router->ctx->options.scripts_off && request_runs_lua(&request->request)) {
         request_refuse_unsubmitted(request, "ERR", OFF_TEXT);
         return true;
     }
@@ -456,7 +459,7 @@ static bool may_run(struct router *router,
     if (!request_has_script(decoded)) {
         return true;
     }
-    if (router->ctx->options.scripts_off) {
+    if (router->ctx->options.scripts_off && request_runs_lua(decoded)) {
         request_refuse(router, request, "ERR",
                        "scripts are switched off on the shard's leader (setting `scripts`)");
         return false;

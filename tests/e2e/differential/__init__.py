@@ -4,7 +4,7 @@ FIXED                    command lines, run in order on an empty database
 generators(draw)         a list of functions, each of which returns a random command line
 normalize(reply, words)  the reply with what may differ taken out; it sees every family's replies
 ONE_SHARD                true: it runs in database 1, which has one shard, and not in the mixed run
-PEER                     "valkey-server": Redis 7.0 lacks its commands, so it runs only beside that
+PEER                     "valkey-server": its commands follow Valkey, so it runs only beside that
 """
 import importlib
 import pkgutil

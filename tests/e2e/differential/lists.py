@@ -62,7 +62,8 @@ def generators(draw):
                  *[word for name in source.sample(["RANK", "COUNT", "MAXLEN"], source.randrange(4))
                    for word in (name, str(source.choice([0, 1, 1, 2, 5, -1, -2, 2**63 - 1])))]),
         lambda: ("LINDEX", key(), index()),
-        lambda: ("LSET", key(), index(), value()),
+        # Redis 7.4 overflows on a huge index, and replaces an element of a small list.
+        lambda: ("LSET", key(), str(sorted([-2**30, int(index()), 2**30])[1]), value()),
         lambda: ("LTRIM", key(), index(), index()),
         lambda: ("LINSERT", key(), source.choice(["BEFORE", "AFTER"]), value(), value()),
         lambda: ("LREM", key(), str(source.choice([0, 1, -1, 3, -3, 2**63 - 1])), value()),

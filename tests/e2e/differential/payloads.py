@@ -15,3 +15,8 @@ FIXED = [tuple({"PAYLOAD": PAYLOAD, "DAMAGED": DAMAGED}.get(word, word) for word
     RESTORE t 100000 PAYLOAD IDLETIME 5; TTL t; RESTORE t 4000000000123 PAYLOAD ABSTTL REPLACE
     PEXPIRETIME t; RESTORE t 1 PAYLOAD ABSTTL REPLACE; RESTORE t 1 PAYLOAD ABSTTL; EXISTS t
     RPUSH l a; RESTORE l 0 DAMAGED REPLACE; LLEN l; RESTORE l 0 PAYLOAD REPLACE FREQ 9; GET l""")]
+
+
+def normalize(reply, words):
+    """Payloads end with the RDB version, which is that of Redis 7.0 here, and a checksum."""
+    return reply[:-10] if "DUMP" in words[:2] and isinstance(reply, bytes) else reply

@@ -14,12 +14,14 @@ FIXED = lines("""
     XRANGE s (- +; XRANGE s - (0-0; XRANGE s (18446744073709551615-18446744073709551615 +
     XRANGE s - + COUNT; XRANGE s - + COUNT x; XRANGE s ( +; XRANGE none - + COUNT 0
     XREAD STREAMS s s 0; XREAD COUNT 1 COUNT 2; XREAD STREAMS s >; XREAD STREAMS s +
+    XREADGROUP GROUP g c STREAMS s s >; XREAD BLOCK 5 STREAMS none s + +
     XREAD NOACK STREAMS s 0; XREAD GROUP g c STREAMS s 0; XREAD BLOCK x STREAMS s 0
     XREAD BLOCK -1 STREAMS s 0; XREAD COUNT x STREAMS s 0; XREAD BLOCK 5 COUNT -1 STREAMS s 0
     XGROUP CREATE s g 0; XGROUP CREATE s h -; XGROUP CREATE s h 0 BOGUS; XGROUP
     XGROUP CREATE s h 0 ENTRIESREAD -2; XGROUP SETID s g 0 MKSTREAM; XGROUP SETID s g -
     XGROUP DESTROY s; XGROUP HELP x; XINFO HELP x; XINFO STREAM s x; XINFO STREAM s FULL COUNT
     XINFO STREAM s FULL COUNT x; XREADGROUP COUNT 1 COUNT 1 STREAMS s >
+    XREADGROUP GROUP g c STREAMS s +
     XREADGROUP GROUP g c STREAMS s $; XREADGROUP GROUP g c STREAMS s >; XACK s g x
     XPENDING s g -; XPENDING s g IDLE 1 - +; XPENDING s g IDLE x - + 1; XPENDING s g - + x
     XPENDING s g x + 1; XPENDING s g IDLE 99999999 - + 9; XCLAIM s g d x 9; XCLAIM s g d 0 9 BOGUS
@@ -31,6 +33,8 @@ FIXED = lines("""
     """)
 
 VARYING = (b"idle", b"seen-time", b"radix-tree-keys", b"radix-tree-nodes")
+# redis_version_test.py compares these.
+STANDALONE_ONLY = (b"inactive", b"active-time")
 
 
 def without_time(pending):
@@ -45,7 +49,8 @@ def masked(reply):
         return reply
     return [None if name in VARYING
             else without_time(item) if name == b"pending" and isinstance(item, list)
-            else masked(item) for name, item in zip([None, *reply], reply)]
+            else masked(item) for name, item in zip([None, *reply], reply)
+            if name not in STANDALONE_ONLY and item not in STANDALONE_ONLY]
 
 
 def normalize(reply, words):
@@ -116,7 +121,7 @@ def generators(draw):
         lambda: ("XDEL", key(), *ids()),
         lambda: ("XRANGE", key(), end("-"), end("+"), *some(count())),
         lambda: ("XREVRANGE", key(), end("+"), end("-"), *some(count())),
-        lambda: ("XREAD", *some(count()), *streams("$", "0")),
+        lambda: ("XREAD", *some(count()), *streams("$", "0", "+")),
         lambda: ("XGROUP", "CREATE", key(), group(), *position(), *some(("MKSTREAM",))),
         lambda: source.choice([
             ("XGROUP", "SETID", key(), group(), *position()), ("XGROUP", "DESTROY", key(), group()),

@@ -16,6 +16,7 @@ struct bench {
     raft_index index;
     uint64_t ms;            /* Leader's wall clock; shard time is bound to it. */
     bool follows_version_3; /* All requests do. */
+    bool follows_version_4; /* All requests do. */
 };
 
 static inline void bench_open(struct bench *bench)
@@ -55,6 +56,7 @@ static inline struct reply_item apply(struct bench *bench, const struct request 
 static inline struct reply_item write_one(struct bench *bench, struct request request)
 {
     request.follows_version_3 |= bench->follows_version_3;
+    request.follows_version_4 |= bench->follows_version_4;
     const struct reply_item item = apply(bench, &request);
     REQUIRE(machine_commit(&bench->machine) == Q_OK);
     return item;
@@ -69,6 +71,7 @@ static inline void bench_use_trees(struct bench *bench)
 static inline struct reply_item read_one(struct bench *bench, struct request request)
 {
     request.follows_version_3 |= bench->follows_version_3;
+    request.follows_version_4 |= bench->follows_version_4;
     buf_clear(&bench->reply);
     machine_read(&bench->machine, &request, &bench->reply);
     struct reader r = reader_of(buf_bytes(&bench->reply));

@@ -4,6 +4,8 @@
 #include "harness/test.h"
 
 #include <math.h>
+#include <stdio.h>
+#include <stdlib.h>
 
 static bool reprints(const char *text, const char *wanted)
 {
@@ -55,6 +57,66 @@ TEST(every_double_is_read_back_bit_for_bit)
     }
 }
 
-TEST_MAIN(CASE(numbers_print_as_in_redis),
+TEST(the_shortest_form_has_an_exponent_where_redis_has)
+{
+    static const char *const texts[] = {"0",
+                                        "-0",
+                                        "inf",
+                                        "-inf",
+                                        "nan",
+                                        "19.99",
+                                        "0.000001",
+                                        "1e-7",
+                                        "0.0012345678",
+                                        "1.2345678e-4",
+                                        "1.23451234567e+4",
+                                        "0.30000000000000004",
+                                        "100000000000000000",
+                                        "1e+19",
+                                        "12345678901234567000",
+                                        "5e-324",
+                                        "-1.7976931348623157e+308"};
+    for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
+        uint8_t room[DOUBLE_TEXT_MAX];
+        EXPECT(bytes_equal(double_print_shortest(strtod(texts[i], NULL), room),
+                           bytes_of_text(texts[i])));
+    }
+}
+
+static int count_digits(struct bytes text)
+{
+    int count = 0;
+    for (size_t i = 0; i < text.size && text.data[i] != 'e'; i++) {
+        count += text.data[i] > '0' || (count > 0 && text.data[i] == '0');
+    }
+    return count;
+}
+
+TEST(the_shortest_form_reads_back_and_has_no_digit_to_spare)
+{
+    struct prng prng;
+    prng_init(&prng, 2);
+    for (int i = 0; i < 20000; i++) {
+        const uint64_t exponent =
+            i % 4 == 0 ? prng_below(&prng, 2047) : 950 + prng_below(&prng, 140);
+        const uint64_t mantissa = prng_next(&prng) >> 12;
+        const uint64_t bits = exponent << 52 | (mantissa & UINT64_MAX << prng_below(&prng, 56));
+        double value = 0;
+        double back = 0;
+        memcpy(&value, &bits, sizeof value);
+        uint8_t room[DOUBLE_TEXT_MAX];
+        const struct bytes text = double_print_shortest(value, room);
+        EXPECT(double_read(text, &back) && back == value);
+        if (memchr(text.data, '.', text.size) != NULL && count_digits(text) > 1) {
+            char shorter[512];
+            (void)snprintf(shorter, sizeof shorter, "%.*e", count_digits(text) % 32 - 2, value);
+            EXPECT(strtod(shorter, NULL) != value);
+        }
+    }
+}
+
+TEST_MAIN(CASE(the_shortest_form_has_an_exponent_where_redis_has),
+          CASE(the_shortest_form_reads_back_and_has_no_digit_to_spare),
+          CASE(numbers_print_as_in_redis),
           CASE(bounds_are_read_more_leniently_than_scores),
           CASE(every_double_is_read_back_bit_for_bit))

@@ -196,7 +196,7 @@ TEST(a_node_with_the_map_from_before_a_reshard_misses_no_key)
 TEST(a_cursor_of_the_released_order_goes_on_until_the_keyspace_changes)
 {
     open_keyspace(CLUSTER_ENGINE_RAFT, CLUSTER_PLACEMENT_RING, 5);
-    struct listing listing = {.cursor = 2}; /* At the very beginning of the first shard. */
+    struct listing listing = {.cursor = 4}; /* At the very beginning of the first shard. */
     while (listing.cursor < (uint64_t)3 << SCAN_PLACE_BITS) {
         REQUIRE(read_page(&listing, 2, 10) && listing.cursor != 0);
     }

@@ -203,8 +203,9 @@ static void reply_scan(struct read *read, struct buf *reply)
     elements->count = kept;
     reply_array(reply, 2);
     reply_bulk(reply, bytes_of_text("0"));
-    reply_all(elements, read->view.kind == CELLS_SET ? LIST_NAMES : LIST_NAMES | LIST_VALUES,
-              reply);
+    const bool has_values =
+        read->view.kind != CELLS_SET && (request->flags & REQUEST_NO_VALUES) == 0;
+    reply_all(elements, has_values ? LIST_NAMES | LIST_VALUES : LIST_NAMES, reply);
 }
 
 /* A field may be named any number of times. */

@@ -9,6 +9,7 @@
 #include "base/os/heap.h"
 #include "db/reply.h"
 #include "node/context/context.h"
+#include "node/links/upgrade.h"
 #include "node/raft/groups.h"
 #include "node/router/blocking/blocking.h"
 #include "node/router/blocking/unblock.h"
@@ -21,11 +22,24 @@
 #define PLACE_PAUSE_MS 50
 /* How often a grant is given back while an earlier key has an element for another waiter. */
 #define DEFERRALS_MAX 64
+/* The most by which the registration of a consumer delays its timeout. */
+#define REGISTRATION_TIMEOUT_MS 1000
+
+/* The write that makes a blocked XREADGROUP's consumer visible to XINFO. It takes no entry, so it
+ * runs beside the waiter's steps, and its failure is ignored. */
+struct registration {
+    struct node_request request;
+    bool is_done;
+    bool delays_check;
+};
 
 static size_t memory_of(const struct waiter *waiter)
 {
     const size_t each = KEY_MEMORY + (waiter->children != NULL ? sizeof *waiter : 0);
-    return sizeof *waiter + waiter->blocking.memory + waiter->blocking.key_count * each;
+    const size_t registration =
+        waiter->blocking.condition.a == WAIT_GROUP ? sizeof(struct registration) : 0;
+    return sizeof *waiter + registration + waiter->blocking.memory +
+           waiter->blocking.key_count * each;
 }
 
 static size_t child_count(const struct waiter *waiter)
@@ -68,6 +82,9 @@ static void detach(struct waiter *waiter)
     for (size_t i = 0; i < child_count(waiter); i++) {
         withdraw(&waiter->children[i]);
     }
+    if (waiter->registration != NULL) {
+        router_cancel(waiter->router, &waiter->registration->request);
+    }
     timer_heap_clear(&waits->timers, &waiter->timer);
     waits->memory -= memory_of(waiter);
     waiter->request->waiter = NULL;
@@ -79,6 +96,7 @@ static void waiter_free(struct waiter *waiter)
     blocking_deinit(&waiter->blocking);
     buf_deinit(&waiter->last_reply);
     heap_free(waiter->children);
+    heap_free(waiter->registration);
     heap_free(waiter);
 }
 
@@ -163,13 +181,52 @@ static void locate(struct waiter *waiter)
 }
 
 /* A leader's silence does not show that nothing is there: it may have been deposed. */
-static void check(struct waiter *waiter)
+static void send_check(struct waiter *waiter)
 {
     if (waiter->children != NULL) {
         waiter->is_overdue = true; /* Only a transaction sees all its keys at one time. */
         attempt(waiter, WAIT_ALL_KEYS);
     } else {
         send_step(waiter, WAITER_CHECKING, waiter->blocking.condition);
+    }
+}
+
+static void on_registered(struct node_request *request, struct bytes reply)
+{
+    (void)reply;
+    struct waiter *waiter = request->owner;
+    waiter->registration->is_done = true;
+    if (waiter->registration->delays_check &&
+        (waiter->state == WAITER_WAITING || waiter->state == WAITER_UNPLACED)) {
+        send_check(waiter);
+    }
+}
+
+/* Does nothing the second time, and never frees the waiter. */
+static void register_consumer(struct waiter *waiter)
+{
+    if (waiter->blocking.condition.a != WAIT_GROUP || waiter->registration != NULL ||
+        !node_has_version(waiter->router->ctx, CLUSTER_VERSION_4)) {
+        return;
+    }
+    waiter->registration = heap_alloc(sizeof *waiter->registration);
+    struct node_request *request = &waiter->registration->request;
+    *request = (struct node_request){.request = waiter->blocking.command,
+                                     .timeout_ms = REGISTRATION_TIMEOUT_MS,
+                                     .done = on_registered,
+                                     .owner = waiter};
+    request->request.a = XREADGROUP_ONLY_REGISTERS;
+    router_submit(waiter->router, request);
+}
+
+/* A consumer is registered before its client hears of the timeout. */
+static void check(struct waiter *waiter)
+{
+    register_consumer(waiter);
+    if (waiter->registration != NULL && !waiter->registration->is_done) {
+        waiter->registration->delays_check = true;
+    } else {
+        send_check(waiter);
     }
 }
 
@@ -497,6 +554,7 @@ void waiter_blocked(struct waiter *waiter)
     waiter = root_of(waiter);
     if (!waiter->is_blocked) {
         waiter->is_blocked = true;
+        register_consumer(waiter);
         waiter->request->blocked(waiter->request);
     }
 }

@@ -44,7 +44,8 @@ struct waiter {
     struct router *router;
     struct node_request *request; /* Borrowed: the client's. */
     struct blocking blocking;
-    struct node_request step; /* The read or attempt of its state. */
+    struct node_request step;          /* The read or attempt of its state. */
+    struct registration *registration; /* Owned; NULL until an XREADGROUP has blocked. */
     struct hash_link id_link;
     struct list link;             /* In its channel, or in waits->unplaced. */
     struct wait_channel *channel; /* NULL = none. */

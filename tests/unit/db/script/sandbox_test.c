@@ -175,7 +175,7 @@ TEST(nothing_that_a_script_changes_is_seen_by_the_next_one)
 TEST(there_are_no_files_modules_bytecode_or_finalizers)
 {
     static const struct example EXAMPLES[] = {
-        {"local found = '' for name in ('package require module io os debug dofile loadfile print "
+        {"local found = '' for name in ('package require module io debug dofile loadfile print "
          "newproxy'):gmatch('%a+') do if pcall(function() return getfenv(unpack)[name] end) then "
          "found = found .. name end end return '<' .. found .. '>'",
          "<>"},

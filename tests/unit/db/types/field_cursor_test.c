@@ -63,6 +63,24 @@ TEST(a_scan_has_short_cursors_from_the_page_on_that_follows_version_3)
     }
 }
 
+TEST(a_scan_of_an_earlier_version_goes_on_with_cursors_of_31_bits)
+{
+    for (size_t i = 0; i < 2 * sizeof KINDS / sizeof KINDS[0]; i++) {
+        struct bench bench;
+        open_filled(&bench, &KINDS[i / 2]);
+        size_t found = 0;
+        int64_t cursor = 0;
+        for (size_t page = 0; page == 0 || (cursor != 0 && page <= COUNT); page++) {
+            bench.follows_version_4 = page >= 20;
+            bench.follows_version_3 = bench.follows_version_4 || i % 2 == 0;
+            found += read_page(&bench, &KINDS[i / 2], &cursor);
+            EXPECT(bench.follows_version_4 == (cursor <= INT32_MAX));
+        }
+        EXPECT(cursor == 0 && found == COUNT);
+        bench_close(&bench);
+    }
+}
+
 TEST(small_collections_are_listed_and_scanned_as_in_redis)
 {
     struct bench bench;
@@ -87,5 +105,6 @@ TEST(small_collections_are_listed_and_scanned_as_in_redis)
     bench_close(&bench);
 }
 
-TEST_MAIN(CASE(a_scan_has_short_cursors_from_the_page_on_that_follows_version_3),
+TEST_MAIN(CASE(a_scan_of_an_earlier_version_goes_on_with_cursors_of_31_bits),
+          CASE(a_scan_has_short_cursors_from_the_page_on_that_follows_version_3),
           CASE(small_collections_are_listed_and_scanned_as_in_redis))

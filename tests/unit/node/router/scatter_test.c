@@ -193,7 +193,7 @@ TEST(a_scan_meets_every_key_of_every_group_once)
         for (int i = 0; i < 200; i++) {
             EXPECT(seen[i] == 1);
         }
-        EXPECT(COUNTS[c] < 1000 || calls == GROUPS);
+        EXPECT(COUNTS[c] < 1000 || calls == 1);
     }
     bench_close(&bench);
 }
