@@ -28,6 +28,7 @@ if(QUORATE_LTO AND CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_BUILD_TYPE STREQ
     node/raft/applying.c node/raft/changes.c node/raft/groups.c node/raft/outcomes.c
     node/raft/disk_space.c node/raft/maintenance.c node/router/blocking/blocking.c
     node/raft/replica.c node/raft/shard_clock.c node/raft/snapshot_receive.c
+    node/raft/recent_messages.c
     node/router/admission.c node/router/answering.c node/router/attached_reads.c
     node/router/causality.c node/router/counting.c node/router/elsewhere.c
     node/router/expiring.c node/router/fetching.c node/router/forwarding.c node/router/keyspaces.c

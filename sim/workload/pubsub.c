@@ -7,7 +7,9 @@
 /* A subscriber changes its node at every eighth. */
 #define SUBSCRIBER_STEPS 24
 
-#define SCRIPT "redis.call('SADD',KEYS[1],ARGV[1]);return(redis.call('PUBLISH','news',ARGV[1]))"
+#define SCRIPT                                                                                     \
+    "for\t_,k\tin\tipairs(KEYS)do\tredis.call('RPUSH',k,ARGV[1])end;"                              \
+    "return(redis.call('PUBLISH','news',ARGV[1]))"
 
 enum message_form {
     FORM_ALONE,
@@ -24,16 +26,28 @@ static struct publisher *publisher_of(const struct actor *actor)
     return &actor->world->pubsub.publishers[actor->number];
 }
 
+static bool has_version_4(const struct host *host)
+{
+    return host_has_booted(host) && node_has_version(host->node->ctx, CLUSTER_VERSION_4);
+}
+
+static const struct host *host_of(const struct actor *actor)
+{
+    return &actor->world->hosts[actor->connection.host];
+}
+
 static void say_message(struct actor *actor, enum message_form form)
 {
     struct publisher *publisher = publisher_of(actor);
     const uint32_t log = (uint32_t)prng_below(&actor->prng, PUBLICATION_LOGS);
+    const bool has_both = actor_has_version_3(actor) && prng_chance(&actor->prng, 1, 3);
+    const uint32_t logs = has_both ? 3 : 1U << log;
     const uint32_t message =
         publications_add(&actor->world->pubsub.publications,
                          (struct published){.publisher = actor->number,
-                                            .log = log,
+                                            .logs = form != FORM_ALONE ? logs : 0,
                                             .connection = actor->connection.epoch,
-                                            .is_logged = form != FORM_ALONE,
+                                            .follows_log = has_version_4(host_of(actor)),
                                             .is_refused = form == FORM_DISCARDED});
     if (form == FORM_WATCHED) {
         actor_say(actor, "WATCH {p%u}watched", log);
@@ -41,11 +55,16 @@ static void say_message(struct actor *actor, enum message_form form)
     }
     if (form == FORM_ALONE) {
         actor_say(actor, "PUBLISH news %u", message);
+    } else if (form == FORM_SCRIPT && has_both) {
+        actor_say(actor, "EVAL " SCRIPT " 2 {p%u}log {p%u}log %u", log, 1 - log, message);
     } else if (form == FORM_SCRIPT) {
         actor_say(actor, "EVAL " SCRIPT " 1 {p%u}log %u", log, message);
     } else {
         actor_say(actor, "MULTI");
-        actor_say(actor, "SADD {p%u}log %u", log, message);
+        actor_say(actor, "RPUSH {p%u}log %u", log, message);
+        if (has_both) {
+            actor_say(actor, "RPUSH {p%u}log %u", 1 - log, message);
+        }
         actor_say(actor, "PUBLISH news %u", message);
         actor_say(actor, "%s", form == FORM_DISCARDED ? "DISCARD" : "EXEC");
     }
@@ -55,7 +74,7 @@ static void say_message(struct actor *actor, enum message_form form)
 static void read_log(struct actor *actor, uint32_t log)
 {
     publisher_of(actor)->log = log;
-    actor_say(actor, "SMEMBERS {p%u}log", log);
+    actor_say(actor, "LRANGE {p%u}log 0 -1", log);
 }
 
 static bool has_reached_all(const struct actor *actor)
@@ -78,6 +97,7 @@ static void publisher_act(struct actor *actor)
     struct publisher *publisher = publisher_of(actor);
     publisher->first = world->pubsub.publications.count;
     publisher->count = 0;
+    publisher->unconfirmed = host_of(actor)->front.unconfirmed_messages;
     if (world->phase != PHASE_FIRE) {
         if (has_reached_all(actor)) {
             read_log(actor, publisher->logs_closed);
@@ -105,12 +125,17 @@ static void publisher_hear(struct actor *actor, uint32_t at, const struct resp_r
         actor_complain(actor, reply);
     }
     if (publisher->count == 0 && reply->kind == RESP_ARRAY) {
-        publications_log_read(publications, publisher->log, actor->sent_us, reply->text);
-        publisher->logs_closed += actor->world->phase == PHASE_CLOSING && has_reached_all(actor);
+        const bool is_complete =
+            publications_log_read(publications, publisher->log, actor->sent_us, reply->text);
+        publisher->logs_closed +=
+            is_complete && actor->world->phase == PHASE_CLOSING && has_reached_all(actor);
     }
     for (uint32_t i = 0; i < publisher->count; i++) {
         if (publisher->ends[i] == at && (is_refused || reply->kind == RESP_NIL)) {
             publications_refused(publications, publisher->first + i);
+        } else if (publisher->ends[i] == at && reply->kind != RESP_ERROR &&
+                   publisher->unconfirmed == host_of(actor)->front.unconfirmed_messages) {
+            publications_confirmed(publications, publisher->first + i);
         }
     }
 }
@@ -125,7 +150,6 @@ static bool publisher_has_work(const struct actor *actor)
 static void subscriber_act(struct actor *actor)
 {
     if (!actor->is_greeted) {
-        publications_subscribed(&actor->world->pubsub.publications, actor->number);
         actor_say(actor, "%s",
                   prng_chance(&actor->prng, 1, 2) ? "SUBSCRIBE news" : "PSUBSCRIBE n*");
     }
@@ -139,12 +163,18 @@ static void subscriber_hear(struct actor *actor, uint32_t at, const struct resp_
         from--;
     }
     int64_t last = 0; /* The message, or the number of subscriptions. */
+    if (resp_is_error(reply, "BEHIND ")) {
+        return; /* Its connection ends. */
+    }
     if (reply->kind != RESP_ARRAY ||
         !bytes_to_int64(bytes_of(text.data + from, text.size - from), &last)) {
         actor_complain(actor, reply);
     } else if (at == ACTOR_PUSH) {
+        actor->world->pubsub.publications.has_version_4 |= has_version_4(host_of(actor));
         publications_delivered(&actor->world->pubsub.publications, actor->number, last,
                                actor->world->now_us);
+    } else {
+        publications_subscribed(&actor->world->pubsub.publications, actor->number);
     }
     actor->is_greeted = true;
 }
@@ -159,7 +189,8 @@ void pubsub_init(struct world *world)
     static const struct actor_role PUBLISHER = {.name = "publisher",
                                                 .has_work = publisher_has_work,
                                                 .act = publisher_act,
-                                                .hear = publisher_hear};
+                                                .hear = publisher_hear,
+                                                .wakes_in_step = true};
     static const struct actor_role SUBSCRIBER = {.name = "subscriber",
                                                  .has_work = subscriber_has_work,
                                                  .act = subscriber_act,

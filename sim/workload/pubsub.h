@@ -1,8 +1,8 @@
 /* Simulated publishers and subscribers, for the checker `publications`.
  *
  * A publisher pipelines messages: alone, in transactions that commit, fail or are discarded, and in
- * scripts. After the faults it publishes until every subscriber has heard it, or the run cannot
- * end.
+ * scripts, also across shards. After the faults it publishes until every subscriber has heard it
+ * and has all that was committed, or the run cannot end.
  */
 #ifndef Q_SIM_WORKLOAD_PUBSUB_H
 #define Q_SIM_WORKLOAD_PUBSUB_H
@@ -15,6 +15,7 @@
 struct world;
 
 struct publisher {
+    uint64_t unconfirmed;               /* Its node's unconfirmed_messages before the batch. */
     uint32_t first;                     /* The first message of its batch. */
     uint32_t count;                     /* Its messages; 0 = it reads a log. */
     uint32_t ends[PUBLISHER_DEPTH_MAX]; /* The reply that decides each. */

@@ -225,6 +225,11 @@
     X(MACHINE_SET_EXPIRED, "a SET would be over at once")                                          \
     X(MACHINE_LIST_OVERWRITTEN, "a SET replaces a list")                                           \
     X(MACHINE_FIELDS_PAGE, "HSCAN or SSCAN stops before the last field")                           \
+    X(MESSAGE_UNANNOUNCED, "a logged message is read before its writer announces it")              \
+    X(MESSAGE_AWAITS_SHARD, "logged messages wait for those of another shard")                     \
+    X(MESSAGE_QUEUED, "a plain message waits behind logged ones")                                  \
+    X(MESSAGE_GAP, "a replica lacks logged messages that a node asks for")                         \
+    X(MESSAGE_MISSED, "a subscriber that may have missed a message is disconnected")               \
     X(CHANGES_FORGOTTEN, "the oldest changes are forgotten, for want of room")                     \
     X(CHANGES_TOO_OLD, "a watcher comes for changes that are forgotten")                           \
     X(CHANGES_SOURCE_ASKED, "changes are asked of the copy on another node that a position names") \

@@ -1,8 +1,8 @@
 /* PUBLISH and SPUBLISH as operations, for transactions and scripts.
  *
- * They change no state. Their reply is a REPLY_PUBLICATION that holds the message, and the node
- * that has the client's connection publishes it when the reply arrives, which is after the commit.
- * So neither other replicas nor a replay of the log publish anything.
+ * They change no state. Their reply is a REPLY_PUBLICATION that holds the message. From cluster
+ * version 4 on, replicas keep it for subscribers (logged_messages.h). Before, the node that has the
+ * client's connection broadcasts it when the reply arrives.
  *
  * The calls of a script reach that node's monitors the same way, as a trace.
  */

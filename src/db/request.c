@@ -391,6 +391,13 @@ enum op request_peek_op(struct bytes in)
     return (enum op)read_op(&r);
 }
 
+bool request_peek_version_4(struct bytes in)
+{
+    struct reader r = reader_of(in);
+    (void)read_op(&r);
+    return (read_u8(&r) & FOLLOWS_VERSION_4) != 0;
+}
+
 Q_FLATTEN struct bytes request_peek_key(struct bytes in)
 {
     struct reader r = reader_of(in);

@@ -173,6 +173,8 @@ struct request_origin request_origin_of(struct bytes in);
 struct bytes request_peek_key(struct bytes in);
 /* Likewise its operation; OP_LIMIT = none. */
 enum op request_peek_op(struct bytes in);
+/* Likewise its follows_version_4. */
+bool request_peek_version_4(struct bytes in);
 /* True for a transaction that holds Q.INSPECT, Q.OUTCOME, Q.SIBLINGS, Q.REPLACE or Q.REMOVE.
  * request_decode refuses it, but release 0.1.0 committed it and applied it as an entry without
  * effect. `args` is scratch, as for request_decode. */

@@ -8,6 +8,7 @@
 #include "front/acl/resp_access.h"
 #include "front/http/http_session.h"
 #include "front/http/long_poll.h"
+#include "front/pubsub/inbox.h"
 #include "front/resp/resp_observe.h"
 #include "front/resp/resp_session.h"
 #include "front/resp/script_caches.h"
@@ -123,6 +124,7 @@ void session_free(struct session *session)
         buf_deinit(&session->front->spare_input);
         script_caches_release(session->front);
         tracking_free(session->front);
+        inbox_free(session->front);
     }
     heap_free(session);
 }

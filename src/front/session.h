@@ -65,6 +65,9 @@ struct front_listener {
     const struct front_listener *master;
     bool ignores_trailing;  /* trailing-options=off. */
     bool shows_two_masters; /* See CLUSTER_LENT_SLOT. */
+    bool names_redis;       /* hello=redis. */
+    uint16_t unix_mode;     /* The permissions of ... */
+    const char *unix_path;  /* ... its Unix socket. Borrowed; NULL = it has none. */
     /* Since start. */
     uint64_t requests;  /* Handed to the node. */
     uint64_t forwarded; /* Of them, answered by way of another node. */
@@ -151,6 +154,8 @@ struct front {
     struct list transfers;     /* MOVEs and COPYs under way; all zero before the first. */
     struct audience *audience; /* Owned (front/pubsub/audience.h); NULL before the first turn. */
     struct tracking *tracking; /* Owned (front/tracking/tracking.h); NULL = nobody tracks keys. */
+    struct inbox *inbox; /* Owned (front/pubsub/inbox.h); NULL = nobody has subscribed lately. */
+    uint64_t unconfirmed_messages; /* Publications that some node had not acknowledged in time. */
 };
 
 /* `wake` is called when output appeared outside session_input_added (a reply came later); it must

@@ -4,6 +4,7 @@
 #include "front/acl/directory.h"
 #include "front/metrics.h"
 #include "front/pubsub/audience.h"
+#include "front/pubsub/inbox.h"
 #include "front/pubsub/notifier.h"
 #include "front/receiver.h"
 #include "front/resp/resp_functions.h"
@@ -37,6 +38,7 @@ void front_turn(struct front *front)
         directory_turn(front->directory);
     }
     notifiers_turn(front);
+    inbox_turn(front, now_ms);
     failover_turn(front, now_ms);
     pause_turn(front, now_ms);
     resp_functions_turn(front, now_ms);
@@ -64,6 +66,8 @@ uint64_t front_deadline(const struct front *front)
     at_ms = transfers_ms < at_ms ? transfers_ms : at_ms;
     const uint64_t ring_ms = ring_held_deadline(front);
     at_ms = ring_ms < at_ms ? ring_ms : at_ms;
+    const uint64_t inbox_ms = inbox_deadline(front);
+    at_ms = inbox_ms < at_ms ? inbox_ms : at_ms;
     at_ms = audience_has_work(front) ? 0 : at_ms;
     return tracking_ms < at_ms ? tracking_ms : at_ms;
 }

@@ -67,7 +67,7 @@ def prefixes():
                                r'[^";]*?"([A-Z]{2,})"', text))
         used |= set(re.findall(r'"([A-Z]{3,}) [a-z]+ [^"]*"', "\n".join(
             line for line in text.split("\n")
-            if re.match(r"#define TEXT_| *end_connection", line))))
+            if re.match(r"#define TEXT_", line))))
     shown = {text.split(" ")[0] for text in rows("reference/errors.md")
              if re.match(r"[A-Z]{2,}\b", text)} - {"HELLO", "REQID", "MAXSTALE"}
     same(used, shown, "prefixes")

@@ -93,6 +93,12 @@ bool router_unblock(struct router *router, struct node_request *request, struct 
     return true;
 }
 
+void router_resume_pipeline(struct router *router, struct pipeline *pipeline)
+{
+    (void)router;
+    (void)pipeline;
+}
+
 void router_cancel(struct router *router, struct node_request *request)
 {
     struct fake_node *node = fake_of(router);

@@ -11,6 +11,7 @@ static void report(struct publications *publications, int64_t message, const cha
 uint32_t publications_add(struct publications *publications, struct published published)
 {
     Q_CHECK(publications->count < PUBLICATIONS_MAX);
+    memcpy(published.owed_to, publications->connections, sizeof published.owed_to);
     publications->all[publications->count] = published;
     return publications->count++;
 }
@@ -23,10 +24,40 @@ void publications_refused(struct publications *publications, uint32_t message)
     }
 }
 
+void publications_confirmed(struct publications *publications, uint32_t message)
+{
+    publications->all[message].confirmed_at = publications->count;
+    if (publications->all[message].is_overtaken) {
+        report(publications, message, "was delivered after a later one of its connection");
+    }
+}
+
 void publications_subscribed(struct publications *publications, uint32_t subscriber)
 {
-    for (uint32_t i = 0; i < publications->count; i++) {
-        publications->all[i].is_received[subscriber] = false;
+    publications->connections[subscriber]++;
+}
+
+static bool is_received(const struct publications *publications,
+                        const struct published *published,
+                        uint32_t subscriber)
+{
+    const struct receipt receipt = published->receipts[subscriber];
+    return receipt.number != 0 && receipt.connection == publications->connections[subscriber];
+}
+
+/* A subscriber has got `later` before `message`. */
+static void check_overtaking(struct publications *publications, int64_t message, int64_t later)
+{
+    struct published *own = &publications->all[message];
+    const struct published *other = &publications->all[later];
+    const bool are_broadcast = !publications->has_version_4 || (own->logs | other->logs) == 0;
+    if (other->publisher == own->publisher && other->connection == own->connection) {
+        own->is_overtaken = true;
+        if (are_broadcast || own->confirmed_at != 0) {
+            report(publications, message, "was delivered after a later one of its connection");
+        }
+    } else if (own->confirmed_at != 0 && later >= own->confirmed_at) {
+        report(publications, message, "was delivered after one that was sent after its reply");
     }
 }
 
@@ -40,16 +71,16 @@ void publications_delivered(struct publications *publications,
         return;
     }
     struct published *own = &publications->all[message];
-    for (int64_t i = message; i < publications->count; i++) {
-        const struct published *other = &publications->all[i];
-        if (other->is_received[subscriber] && other->publisher == own->publisher &&
-            other->connection == own->connection) {
-            report(publications, message,
-                   i == message ? "was delivered twice"
-                                : "was delivered after a later one of its connection");
+    if (is_received(publications, own, subscriber)) {
+        report(publications, message, "was delivered twice");
+    }
+    for (int64_t i = message + 1; i < publications->count; i++) {
+        if (is_received(publications, &publications->all[i], subscriber)) {
+            check_overtaking(publications, message, i);
         }
     }
-    own->is_received[subscriber] = true;
+    own->receipts[subscriber] =
+        (struct receipt){publications->connections[subscriber], ++publications->delivery_count};
     own->delivered_us = own->delivered_us == 0 ? now_us : own->delivered_us;
 }
 
@@ -60,19 +91,50 @@ bool publications_have_reached(const struct publications *publications,
 {
     for (uint32_t i = first; i < publications->count; i++) {
         const struct published *published = &publications->all[i];
-        if (published->publisher == publisher && published->is_received[subscriber]) {
+        if (published->publisher == publisher && is_received(publications, published, subscriber)) {
             return true;
         }
     }
     return false;
 }
 
-void publications_log_read(struct publications *publications,
+/* Returns whether the subscriber's present connection lacks nothing. */
+static bool check_commit_order(struct publications *publications,
+                               uint32_t subscriber,
+                               const uint32_t *log,
+                               size_t count)
+{
+    bool is_complete = true;
+    for (size_t i = 0; i < count; i++) {
+        const struct published *own = &publications->all[log[i]];
+        const struct receipt receipt = own->receipts[subscriber];
+        const uint32_t owed_to = own->owed_to[subscriber];
+        const bool is_missing = own->follows_log && receipt.connection < owed_to;
+        is_complete &= !is_missing || owed_to != publications->connections[subscriber];
+        for (size_t j = i + 1; j < count && own->follows_log; j++) {
+            const struct receipt later = publications->all[log[j]].receipts[subscriber];
+            if (!publications->all[log[j]].follows_log) {
+                continue;
+            }
+            if (is_missing && later.connection == owed_to) {
+                report(publications, log[i],
+                       "was committed, but a subscriber got a later one without it");
+            } else if (later.connection == receipt.connection && later.number < receipt.number) {
+                report(publications, log[i], "was delivered after one that was committed later");
+            }
+        }
+    }
+    return is_complete;
+}
+
+bool publications_log_read(struct publications *publications,
                            uint32_t log,
                            uint64_t began_us,
                            struct bytes found)
 {
     bool is_in_log[PUBLICATIONS_MAX] = {false};
+    uint32_t order[PUBLICATIONS_MAX];
+    size_t count = 0;
     for (size_t at = 0, number = 0; at <= found.size && found.size > 0; at++) {
         if (at < found.size && found.data[at] != ',') {
             number = number * 10 + (size_t)(found.data[at] - '0');
@@ -80,16 +142,26 @@ void publications_log_read(struct publications *publications,
         }
         if (number >= publications->count || publications->all[number].is_refused) {
             report(publications, (int64_t)number, "was committed, but refused or never sent");
-            return;
+            return false;
         }
+        if (is_in_log[number]) {
+            report(publications, (int64_t)number, "was committed twice");
+            return false;
+        }
+        order[count++] = (uint32_t)number;
         is_in_log[number] = true;
         number = 0;
     }
     for (uint32_t i = 0; i < publications->count; i++) {
         const struct published *published = &publications->all[i];
-        if (published->log == log && published->is_logged && !is_in_log[i] &&
-            published->delivered_us != 0 && published->delivered_us < began_us) {
+        if ((published->logs >> log & 1) != 0 && !is_in_log[i] && published->delivered_us != 0 &&
+            published->delivered_us < began_us) {
             report(publications, i, "was delivered before its transaction was committed");
         }
     }
+    bool is_complete = true;
+    for (uint32_t subscriber = 0; subscriber < SUBSCRIBERS; subscriber++) {
+        is_complete &= check_commit_order(publications, subscriber, order, count);
+    }
+    return is_complete;
 }

@@ -1,10 +1,14 @@
 /* The checker `publications`: numbered messages, and the subscribers that get them.
  *
- *   - A subscriber's connection gets a message at most once, and those of one publisher's
- *     connection in the order sent.
- *   - A message that was refused or discarded is never delivered.
- *   - A transaction or script adds its message to one of the logs, which are sets. A read of it
- *     that begins after a delivery finds the message: so it was committed by then.
+ *   - A subscriber's connection gets a message at most once, and none that was refused or
+ *     discarded.
+ *   - A transaction or script appends its message to one or both logs, which are lists. A read that
+ *     begins after a delivery finds the message: so it was committed by then.
+ *   - From cluster version 4 on, a connection gets the messages of a log in that log's order. It
+ *     skips none that was sent after it had subscribed.
+ *   - Broadcast messages of one publisher's connection arrive in the order sent.
+ *   - A message that all nodes have acknowledged precedes the later ones of its connection, and all
+ *     that are sent after its reply.
  */
 #ifndef Q_SIM_CHECK_MODELS_PUBLICATIONS_H
 #define Q_SIM_CHECK_MODELS_PUBLICATIONS_H
@@ -16,26 +20,40 @@
 #define PUBLICATION_LOGS 2
 #define SUBSCRIBERS      2
 
+/* The last delivery of a message to one subscriber. Zeroed = none. */
+struct receipt {
+    uint32_t connection;
+    uint32_t number; /* Among all deliveries. */
+};
+
 struct published {
     uint64_t connection;   /* Of its publisher. */
     uint64_t delivered_us; /* For the first time; 0 = never. */
     uint32_t publisher;
-    uint32_t log;
-    bool is_logged;
+    uint32_t logs;         /* A bit for each. */
+    uint32_t confirmed_at; /* The count of messages when its reply came; 0 = it is not confirmed. */
+    uint32_t owed_to[SUBSCRIBERS]; /* Their subscribed connections when it was sent. */
+    struct receipt receipts[SUBSCRIBERS];
+    bool follows_log; /* Its node had cluster version 4 when it was sent. */
     bool is_refused;
-    bool is_received[SUBSCRIBERS]; /* On their present connections. */
+    bool is_overtaken; /* By a later one of its connection. */
 };
 
 struct publications {
     struct violation *violation;
     struct published all[PUBLICATIONS_MAX];
     uint32_t count;
+    uint32_t delivery_count;
+    uint32_t connections[SUBSCRIBERS]; /* From 1. */
+    bool has_version_4;                /* Some node may have. */
 };
 
 /* Returns its number. There must be room. */
 uint32_t publications_add(struct publications *publications, struct published published);
 void publications_refused(struct publications *publications, uint32_t message);
-/* The subscriber has a new connection. */
+/* Its reply has come, and all nodes have acknowledged it. */
+void publications_confirmed(struct publications *publications, uint32_t message);
+/* A new connection of the subscriber has its confirmation. */
 void publications_subscribed(struct publications *publications, uint32_t subscriber);
 void publications_delivered(struct publications *publications,
                             uint32_t subscriber,
@@ -46,8 +64,9 @@ bool publications_have_reached(const struct publications *publications,
                                uint32_t subscriber,
                                uint32_t publisher,
                                uint32_t first);
-/* A read of that log began at `began_us`, and found these numbers, joined by ','. */
-void publications_log_read(struct publications *publications,
+/* A read of that log began at `began_us`, and found these numbers, joined by ','. Returns whether
+ * the present connections have got all of them that they are owed. */
+bool publications_log_read(struct publications *publications,
                            uint32_t log,
                            uint64_t began_us,
                            struct bytes found);

@@ -136,6 +136,9 @@ void write_set_write(struct buf *out, const struct write_set *set)
     buf_append_sized(out, set->changes);
     buf_append_sized(out, set->ids);
     buf_append_sized(out, set->events);
+    if ((set->flags & WRITES_PUBLISH) != 0) {
+        buf_append_sized(out, set->messages);
+    }
 }
 
 bool write_set_read(struct bytes in, struct write_set *out_set)
@@ -149,13 +152,17 @@ bool write_set_read(struct bytes in, struct write_set *out_set)
         set.ids = read_sized(&r);
         set.events = read_sized(&r);
     }
+    if ((set.flags & WRITES_PUBLISH) != 0) {
+        set.messages = read_sized(&r);
+    }
     struct reader changes = reader_of(set.changes);
     while (!changes.failed && reader_left(&changes) > 0) {
         const struct key_change change = key_change_read(&changes);
         changes.failed = changes.failed || !change_is_sound(&change);
     }
-    if (!reader_is_done(&r) || changes.failed || set.flags > (WRITES_FLUSH | WRITES_SET_HOLD) ||
-        !ids_are_sound(set.ids) || !notifications_are_sound(set.events)) {
+    if (!reader_is_done(&r) || changes.failed ||
+        set.flags > (WRITES_FLUSH | WRITES_SET_HOLD | WRITES_PUBLISH) || !ids_are_sound(set.ids) ||
+        !notifications_are_sound(set.events)) {
         return false;
     }
     *out_set = set;

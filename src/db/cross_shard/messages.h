@@ -88,7 +88,7 @@ struct shard_state {
 };
 
 /* The first byte of a write set. */
-enum { WRITES_FLUSH = 1, WRITES_SET_HOLD = 2 };
+enum { WRITES_FLUSH = 1, WRITES_SET_HOLD = 2, WRITES_PUBLISH = 4 };
 
 /* What a transaction does to one key. */
 struct key_change {
@@ -105,9 +105,10 @@ struct key_change {
 struct write_set {
     uint8_t flags;
     uint64_t expiry_held_ms;
-    struct bytes changes; /* For key_change_read. */
-    struct bytes ids;     /* Each: slot u16, the id and its row, both with a size u32. */
-    struct bytes events;  /* db/machine/notify.h. */
+    struct bytes changes;  /* For key_change_read. */
+    struct bytes ids;      /* Each: slot u16, the id and its row, both with a size u32. */
+    struct bytes events;   /* db/machine/notify.h. */
+    struct bytes messages; /* With WRITES_PUBLISH, in the home: db/logged_messages.h. */
 };
 
 /* A write set for another shard, as the home stores it. */

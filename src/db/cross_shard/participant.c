@@ -231,8 +231,10 @@ int cross_shard_decide(struct machine *machine, const struct request *request, s
         return answer(reply, ANSWER_MALFORMED);
     }
     struct lock_owner *owner = lock_owner_find(machine, outcome.id);
+    /* Messages are announced with a stamp by which they are in this log (db/logged_messages.h). */
+    const size_t stamp_size = (outcome.writes.flags & WRITES_PUBLISH) != 0 ? sizeof(hlc_time) : 0;
     if (owner != NULL && owner->state == LOCK_COMMITTED) {
-        return answer(reply, ANSWER_OK);
+        return answer_with(reply, ANSWER_OK, machine->meta.shard_time - 1, stamp_size);
     }
     if (owner == NULL || owner->state != LOCK_HELD || owner->stamp != outcome.stamp) {
         return outcome.id.number <= machine->meta.layout.forgotten_to
@@ -243,7 +245,7 @@ int cross_shard_decide(struct machine *machine, const struct request *request, s
     lock_owner_set(machine, owner, LOCK_COMMITTED, owner->head.scope);
     buf_append(&owner->deliveries, request->args[2]);
     store_renewed(machine, owner);
-    (void)answer(reply, ANSWER_OK);
+    (void)answer_with(reply, ANSWER_OK, machine->meta.shard_time, stamp_size);
     const int err = write_set_apply(machine, &outcome.writes, outcome.stamp);
     return err == Q_OK ? locks_grant(machine) : err;
 }

@@ -5,6 +5,7 @@
 #include "db/command.h"
 #include "db/cross_shard/workspace_group.h"
 #include "db/cross_shard/workspace_private.h"
+#include "db/logged_messages.h"
 #include "db/machine/notify.h"
 #include "db/transaction.h"
 
@@ -100,8 +101,9 @@ static void add_request(struct workspace *workspace)
     (void)request_all_keys(&request, workspace->args + request.arg_count,
                            REQUEST_ARGS_MAX - request.arg_count, add_key, workspace);
     workspace->has_script |= request_has_script(&request);
-    workspace->is_read_only &=
-        request.request_id.size == 0 && !request_watches_absent_keys(&request);
+    workspace->is_read_only &= request.request_id.size == 0 &&
+                               !request_watches_absent_keys(&request) &&
+                               !(request.follows_version_4 && request_may_publish(&request));
     if (request.op != OP_EXEC) {
         note_command(workspace, &request);
     }

@@ -9,6 +9,7 @@
 #include "db/collection/rows.h"
 #include "db/cross_shard/workspace_group.h"
 #include "db/cross_shard/workspace_private.h"
+#include "db/logged_messages.h"
 #include "db/machine/notify.h"
 
 #include <stdlib.h>
@@ -239,9 +240,25 @@ static void add_events(struct workspace *workspace, struct machine *machine)
     }
 }
 
-/* Q_ETOOBIG, or Q_OK. */
+static void gather_messages(struct workspace *workspace, struct buf *out)
+{
+    const struct workspace_group *group = workspace->group;
+    for (size_t at = 0; workspace_next_request(workspace, &at);) {
+        if (request_peek_version_4(workspace->request) &&
+            op_has(request_peek_op(workspace->request), COMMAND_MAY_HAVE_SCRIPT)) {
+            messages_of_reply(
+                buf_bytes(group != NULL ? &group->members[at - 1].reply : &workspace->reply), out);
+        }
+    }
+}
+
+/* The home's set has the messages. Q_ETOOBIG, or Q_OK. */
 static int encode_sets(struct workspace *workspace, struct write_set set)
 {
+    struct buf messages = {0};
+    gather_messages(workspace, &messages);
+    set.messages = buf_bytes(&messages);
+    set.flags |= set.messages.size > 0 ? WRITES_PUBLISH : 0;
     size_t size = 0;
     for (size_t i = 0; i < workspace->shard_count; i++) {
         struct workspace_shard *shard = workspace->shards[i];
@@ -252,7 +269,9 @@ static int encode_sets(struct workspace *workspace, struct write_set set)
         write_set_write(&shard->writes, &set);
         size += buf_size(&shard->writes);
         buf_deinit(&shard->changes);
+        set.flags &= (uint8_t)~WRITES_PUBLISH;
     }
+    buf_deinit(&messages);
     return size > workspace_writes_max(workspace) ? Q_ETOOBIG : Q_OK;
 }
 

@@ -1,9 +1,9 @@
 /* What a STAGE entry carries of a slot copy (slot_copy.h). docs/formats/storage.md has the bytes.
  *
  * The entry's arguments are the reshard's plan, a struct handover_head, a struct copy_head and
- * records. `a` and `b` are those of OP_TAKE. The reply is an integer: how many parts of this copy
- * the target has applied, or minus the end of the slots that it owns already, if that is above
- * `from`.
+ * records; the last part adds the giver's position (db/logged_messages.h). `a` and `b` are those of
+ * OP_TAKE. The reply is an integer: how many parts of this copy the target has applied, or minus
+ * the end of the slots that it owns already, if that is above `from`.
  */
 #ifndef Q_DB_MACHINE_COPY_FORMAT_H
 #define Q_DB_MACHINE_COPY_FORMAT_H

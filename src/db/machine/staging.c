@@ -246,7 +246,7 @@ int staging_apply(struct machine *machine, const struct request *request, struct
 {
     struct handover_head head;
     struct copy_head copy;
-    if (request->arg_count != 4 || !copy_head_read(request->args[2], &copy)) {
+    if (request->arg_count < 4 || !copy_head_read(request->args[2], &copy)) {
         reply_error(reply, "ERR", "this part of a slot copy is malformed");
         return Q_OK;
     }

@@ -252,34 +252,60 @@ bool subscription_push(const struct subscription *subscription,
     return true;
 }
 
-static uint64_t deliver_to(const struct topic *topic, const struct publication *publication)
+static uint64_t deliver_to(const struct topic *topic,
+                           const struct publication *publication,
+                           bool only_counts)
 {
     uint64_t count = 0;
     for (struct list *at = topic->subscriptions.next; at != &topic->subscriptions; at = at->next) {
         const struct subscription *subscription = LIST_ITEM(at, struct subscription, topic_link);
         if (subscription->subscriber->resp->session->listener->mode != LISTENER_SENTINEL) {
-            count += subscription_push(subscription, publication->channel, publication->message);
+            count += only_counts ? push_is_possible(subscription->subscriber->resp)
+                                 : subscription_push(subscription, publication->channel,
+                                                     publication->message);
         }
     }
     return count;
 }
 
-static uint64_t deliver(const struct channels *all, const struct publication *publication)
+static uint64_t deliver(const struct channels *all,
+                        const struct publication *publication,
+                        bool only_counts)
 {
-    if (sentinel_reserves(publication->channel)) {
+    if (all == NULL || sentinel_reserves(publication->channel)) {
         return 0;
     }
     const enum topic_kind kind = publication->is_sharded ? TOPIC_SHARD_CHANNEL : TOPIC_CHANNEL;
     const struct topic *topic = find_topic(all, kind, publication->channel);
-    uint64_t count = topic != NULL ? deliver_to(topic, publication) : 0;
+    uint64_t count = topic != NULL ? deliver_to(topic, publication, only_counts) : 0;
     const struct list *end = &all->topics[TOPIC_PATTERN];
     for (struct list *at = end->next; at != end && !publication->is_sharded; at = at->next) {
         const struct topic *pattern = LIST_ITEM(at, struct topic, link);
         if (glob_matches(name_of(pattern), publication->channel, GLOB_EXACT)) {
-            count += deliver_to(pattern, publication);
+            count += deliver_to(pattern, publication, only_counts);
         }
     }
     return count;
+}
+
+uint64_t channels_deliver(const struct front *front, const struct publication *publication)
+{
+    return deliver(front->channels, publication, false);
+}
+
+uint64_t channels_count_receivers(const struct front *front, const struct publication *publication)
+{
+    return deliver(front->channels, publication, true);
+}
+
+void subscriber_disconnect(const struct subscriber *subscriber, struct bytes error)
+{
+    struct resp_session *resp = subscriber->resp;
+    if (!resp->is_closing) {
+        resp_print_error(&resp->session->output, error);
+        resp->is_closing = true;
+        session_wake(resp->session);
+    }
 }
 
 /* ---- answers to other nodes ---- */
@@ -317,11 +343,6 @@ void pubsub_receive(const struct front *front,
 {
     const struct channels *all = front->channels;
     if (all == NULL) {
-        return;
-    }
-    struct publication publication;
-    if (publication_decode(message, &publication)) {
-        buf_append_uint(answer, deliver(all, &publication), 8);
         return;
     }
     struct reader r = reader_of(message);

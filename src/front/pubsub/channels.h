@@ -1,11 +1,10 @@
 /* The subscriptions of one node's clients, and the delivery of messages to them.
  *
- * Delivery does not depend on knowing other nodes' subscriptions. A publication, and a question of
- * PUBSUB, is broadcast to all nodes (node/links/broadcast.h), and each answers for its own
- * clients:
+ * Delivery does not depend on knowing other nodes' subscriptions. A publication (inbox.h), and a
+ * question of PUBSUB, is broadcast to all nodes (node/links/broadcast.h), and each answers for its
+ * own clients:
  *
  *   message                                   answer
- *   a publication (db/publication.h)          receivers u64
  *   'N', kind u8, names (u32 size, bytes)     0 u8, then the subscribers of each, u32
  *   'L', kind u8, glob pattern                0 u8, then the matching names (u32 size, bytes)
  *
@@ -19,6 +18,7 @@
 
 struct front;
 struct notifier;
+struct publication;
 struct resp_session;
 struct subscription;
 
@@ -73,6 +73,13 @@ bool subscription_push(const struct subscription *subscription,
 /* Whether the connection can take more output that it has not asked for; if not, it is closed. */
 bool push_is_possible(struct resp_session *resp);
 void push_print_head(struct buf *out, int protocol, size_t count);
+
+/* Pushes a message to the node's subscribers, and returns their number. */
+uint64_t channels_deliver(const struct front *front, const struct publication *publication);
+/* Only returns that number. */
+uint64_t channels_count_receivers(const struct front *front, const struct publication *publication);
+/* Sends the error, and closes the connection. */
+void subscriber_disconnect(const struct subscriber *subscriber, struct bytes error);
 
 /* Appends the answer to one of the messages above, of about `room` bytes at most. */
 void pubsub_receive(const struct front *front,

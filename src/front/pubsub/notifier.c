@@ -204,28 +204,19 @@ static void go_on(struct followed *followed)
     followed->is_going = false;
 }
 
-static void end_connection(struct resp_session *resp, struct bytes why)
-{
-    if (!resp->is_closing) {
-        resp_print_error(&resp->session->output, why);
-        resp->is_closing = true;
-        session_wake(resp->session);
-    }
-}
-
 static void on_done(struct feed *feed, struct bytes error)
 {
     struct followed *followed = feed->owner;
-    struct resp_session *resp = followed->subscriber->resp;
     if (error.size > 0 && !followed->is_named &&
         node_keyspace(feed->front->node->ctx, feed->keyspace) == NULL) {
         return; /* It was dropped. */
     }
     if (error.size > 0) {
-        end_connection(resp, error);
+        subscriber_disconnect(followed->subscriber, error);
     } else if (feed->has_missed) {
-        end_connection(resp, bytes_of_text("BEHIND changes were forgotten before you read them; "
-                                           "subscribe again, or use Q.WATCH"));
+        subscriber_disconnect(followed->subscriber,
+                              bytes_of_text("BEHIND changes were forgotten before you read them; "
+                                            "subscribe again, or use Q.WATCH"));
     } else {
         publish_found(followed);
         go_on(followed);

@@ -8,6 +8,7 @@
 #include "db/transaction.h"
 #include "front/acl/resp_access.h"
 #include "front/metrics.h"
+#include "front/pubsub/inbox.h"
 #include "front/request_level.h"
 #include "front/resp/resp_causal.h"
 #include "front/resp/resp_deferred.h"
@@ -497,13 +498,14 @@ static enum way way_of(const struct call *call)
     return command_takes_options(call->command) ? WAY_NODE : WAY_HERE;
 }
 
-/* For a pause, for the feed that tracks its keys, or for its script. */
+/* For a pause, for the feed that tracks its keys, for earlier messages, or for its script. */
 static bool has_to_wait(struct call *call, enum way way)
 {
     return call->command != NULL &&
            ((call->resp->session->front->pause.until_ms != 0 && pause_holds(call)) ||
             ((call->resp->tracker != NULL || call->command->id == CMD_CLIENT) &&
              tracking_holds_command(call)) ||
+            ((call->command->flags & COMMAND_SUBSCRIBED) != 0 && inbox_holds_command(call)) ||
             (way != WAY_ERROR && resp_scripts_hold(call)));
 }
 

@@ -2,8 +2,9 @@
 
 #include "base/inline.h"
 #include "base/os/heap.h"
-#include "db/publication.h"
+#include "db/logged_messages.h"
 #include "front/acl/resp_access.h"
+#include "front/pubsub/inbox.h"
 #include "front/resp/resp_handlers.h"
 #include "front/resp/resp_observe.h"
 #include "front/resp/resp_sentinel.h"
@@ -20,11 +21,12 @@ struct delivery {
 
 struct publishing {
     struct resp_task base;
-    struct links *links;
+    struct front *front;
     struct buf text; /* Owned: the publication, or the reply that holds them. */
     void (*finish)(struct publishing *publishing);
     size_t open_count; /* One more while they are being sent. */
     size_t count;
+    bool pauses_pipeline;
     struct delivery deliveries[];
 };
 
@@ -47,6 +49,8 @@ static void on_done(struct broadcast *broadcast)
 {
     struct delivery *delivery = LIST_ITEM(broadcast, struct delivery, broadcast);
     delivery->is_open = false;
+    delivery->publishing->front->unconfirmed_messages +=
+        broadcast->silent != NODE_NONE || broadcast->disconnected != NODE_NONE;
     close_one(delivery->publishing);
 }
 
@@ -57,7 +61,7 @@ static void send(struct publishing *publishing, size_t place, struct bytes publi
                                   .publishing = publishing,
                                   .is_open = true};
     publishing->open_count++;
-    links_broadcast(publishing->links, &delivery->broadcast, publication);
+    links_broadcast(publishing->front->node->links, &delivery->broadcast, publication);
 }
 
 static void abandon(struct resp_task *base)
@@ -65,7 +69,8 @@ static void abandon(struct resp_task *base)
     struct publishing *publishing = LIST_ITEM(base, struct publishing, base);
     for (size_t i = 0; i < publishing->count; i++) {
         if (publishing->deliveries[i].is_open) {
-            links_broadcast_cancel(publishing->links, &publishing->deliveries[i].broadcast);
+            links_broadcast_cancel(publishing->front->node->links,
+                                   &publishing->deliveries[i].broadcast);
         }
     }
     buf_deinit(&publishing->text);
@@ -77,7 +82,7 @@ static struct publishing *publishing_new(const struct resp_session *resp, size_t
     struct publishing *publishing =
         heap_alloc(sizeof *publishing + count * sizeof publishing->deliveries[0]);
     publishing->base.abandon = abandon;
-    publishing->links = resp->session->front->node->links;
+    publishing->front = resp->session->front;
     publishing->open_count = 1;
     publishing->count = count;
     return publishing;
@@ -164,8 +169,40 @@ Q_NOINLINE static size_t count_publications(struct bytes reply)
     return count;
 }
 
+static void pause_pipeline(struct publishing *publishing, group_id group)
+{
+    struct pipeline *pipeline = &publishing->base.slot->resp->session->pipeline;
+    const bool is_only = pipeline->announcing_count == 0 || pipeline->announcing_group == group;
+    pipeline->announcing_group = is_only ? group : CLUSTER_GROUP_ROOT;
+    pipeline->announcing_count += !publishing->pauses_pipeline;
+    pipeline->has_published = true;
+    publishing->pauses_pipeline = true;
+}
+
+/* Other nodes read the message from the log. They learn here that it is due, and count its
+ * receivers. */
+static void announce(struct publishing *publishing, size_t place, struct publication publication)
+{
+    const struct node_request *request = &publishing->base.slot->node_request;
+    const struct log_position position =
+        request->decided_at != 0 ? (struct log_position){request->decided_in, request->decided_at}
+                                 : (struct log_position){request->group, request->version.hlc};
+    struct buf text = {0};
+    buf_append_uint(&text, ANNOUNCEMENT_TAG, 1);
+    log_position_write(&text, position);
+    publication.message = bytes_of(NULL, 0);
+    publication_encode(&publication, &text);
+    pause_pipeline(publishing, position.group);
+    send(publishing, place, buf_bytes(&text));
+    buf_deinit(&text);
+}
+
 static void finish_committed(struct publishing *publishing)
 {
+    struct pipeline *pipeline = &publishing->base.slot->resp->session->pipeline;
+    if (publishing->pauses_pipeline && --pipeline->announcing_count == 0) {
+        router_resume_pipeline(publishing->front->node->router, pipeline);
+    }
     struct buf reply = {0};
     struct reader r = reader_of(buf_bytes(&publishing->text));
     struct reply_item item;
@@ -195,14 +232,26 @@ static void abandon_committed(struct resp_task *base)
     abandon(base);
 }
 
-/* The user may have lost the channel since, and a script's channels were not seen before. A repeat
- * was published by its first try, unless that was this node's own, whose reply got lost. */
-static bool may_send(const struct slot *slot, struct bytes encoded)
+/* A repeat was published by its first try, unless that was this node's own, whose reply got lost.
+ * The user may have lost a channel since, and a script's channels were not seen before. */
+static void send_committed(struct publishing *publishing, size_t place, struct bytes encoded)
 {
+    struct slot *slot = publishing->base.slot;
     struct publication publication;
-    return encoded.size <= BROADCAST_SIZE_MAX && publication_decode(encoded, &publication) &&
-           (!publication.is_repeat || slot->node_request.maybe_executed) &&
-           resp_access_has_channel(slot->resp, publication.channel);
+    if (!publication_decode(encoded, &publication)) {
+        return;
+    }
+    if (publication.is_trace) {
+        monitors_show_trace(slot, publication.message);
+    } else if (publication.is_repeat && !slot->node_request.maybe_executed) {
+        return;
+    } else if (slot->node_request.request.follows_version_4 &&
+               channel_follows_log(publication.channel)) {
+        announce(publishing, place, publication);
+    } else if (encoded.size <= BROADCAST_SIZE_MAX &&
+               resp_access_has_channel(slot->resp, publication.channel)) {
+        send(publishing, place, encoded);
+    }
 }
 
 static void run_committed(struct resp_task *base)
@@ -213,12 +262,8 @@ static void run_committed(struct resp_task *base)
     struct reader r = reader_of(buf_bytes(&publishing->text));
     struct reply_item item;
     for (size_t place = 0; reply_read(&r, &item); place += item.kind == REPLY_PUBLICATION) {
-        struct publication publication;
-        if (item.kind == REPLY_PUBLICATION && publication_decode(item.bytes, &publication) &&
-            publication.is_trace) {
-            monitors_show_trace(base->slot, publication.message);
-        } else if (item.kind == REPLY_PUBLICATION && may_send(base->slot, item.bytes)) {
-            send(publishing, place, item.bytes);
+        if (item.kind == REPLY_PUBLICATION) {
+            send_committed(publishing, place, item.bytes);
         }
     }
     close_one(publishing);

@@ -9,9 +9,9 @@ struct slot;
 /* Outside a transaction. As the `start` of a handler. */
 struct resp_task *start_publish(struct call *call);
 
-/* For every reply of the node. True when it holds publications. They are broadcast once the
- * connection's earlier requests have their replies, and the request's `done` is then called again,
- * with their receiver counts in their place. */
+/* For every reply of the node. True when it holds publications. They are announced (pubsub/inbox.h)
+ * or broadcast once the connection's earlier requests have their replies, and the request's `done`
+ * is then called again, with their receiver counts in their place. */
 bool resp_publish_committed(struct slot *slot, struct bytes reply);
 
 /* Whether a message of this size can be broadcast now. False after printing why not. */

@@ -5,6 +5,7 @@
 #include "base/inline.h"
 #include "base/mark.h"
 #include "base/os/heap.h"
+#include "front/pubsub/inbox.h"
 #include "front/receiver.h"
 #include "front/resp/resp_deferred.h"
 #include "front/resp/resp_dispatch.h"
@@ -98,6 +99,7 @@ void resp_session_free(struct resp_session *resp)
     subscriptions_end(resp);
     monitor_end(resp);
     pause_release(resp);
+    inbox_release(resp);
     client_unregister(resp);
     heap_free(resp);
 }

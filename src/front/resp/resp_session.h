@@ -108,6 +108,7 @@ struct resp_session {
     size_t yielded_count;      /* Tasks that wait to be resumed. */
     size_t
         unpublished_count; /* Replies whose messages wait for earlier replies (resp_publish.h). */
+    uint64_t awaited_item; /* Of the inbox, by the held command (pubsub/inbox.h); 0 = none. */
     size_t slot_first;
     size_t slot_count;
     size_t waiting_bytes; /* Printed in slots. */

@@ -4,6 +4,7 @@
 #include "front/resp/resp_subscribe.h"
 
 #include "base/check.h"
+#include "front/pubsub/inbox.h"
 #include "front/pubsub/notifier.h"
 #include "front/resp/resp_handlers.h"
 #include "front/resp/resp_session.h"
@@ -112,6 +113,7 @@ static void subscribe(struct call *call, enum topic_kind kind)
             if (!has_room(call, call->args[i])) {
                 break;
             }
+            inbox_note_subscription(call->resp, call->args[i]);
             notifier_add(subscriber, subscription_add(subscriber, kind, call->args[i]));
         }
         print_head(call, &call->args[i]);

@@ -178,8 +178,9 @@ static bool apply_entries(struct replica *replica, raft_index first, raft_index 
             replica->machine.notifications = groups->change_memory.notifications;
         }
         const struct bytes replies = buf_bytes(&groups->replies);
-        outcomes_note(replica, i, &entry, time_before,
-                      bytes_of(replies.data + start, replies.size - start));
+        const struct bytes reply = bytes_of(replies.data + start, replies.size - start);
+        outcomes_note(replica, i, &entry, time_before, reply);
+        recent_messages_note(replica, &entry, time_before, reply);
         groups->events.entry_applied(groups->events.owner, replica, i, entry.term, start);
         const bool is_full = groups->replies.capacity > batch_max(groups, APPLY_REPLIES_MAX) ||
                              replica->machine.overlay.bytes > batch_max(groups, APPLY_WRITES_MAX);

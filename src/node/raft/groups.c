@@ -75,6 +75,7 @@ struct groups *groups_new(struct node_context *ctx,
     list_init(&groups->kept_outcomes);
     liveness_init(groups);
     log_sender_init(groups);
+    list_init(&groups->message_memory.records);
     list_init(&groups->change_memory.blocks);
     groups->change_memory.notifications = notifications_new();
     const size_t changes_max = groups->ctx->options.changes_bytes_max;

@@ -81,6 +81,7 @@ struct groups {
     struct list fenced;  /* Replicas whose state is to be replaced. */
     struct buf replies;  /* Replies of the batch being applied. */
     struct change_memory change_memory;
+    struct message_memory message_memory;
     size_t outcome_bytes;      /* Memory of all remembered replies. */
     struct list kept_outcomes; /* Of removed shards, the oldest first (outcomes.c). */
 };

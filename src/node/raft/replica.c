@@ -693,6 +693,7 @@ struct replica *replica_new(struct groups *groups, group_id group)
     fence_init(&replica->fence);
     list_init(&replica->stream_link);
     changes_init(&replica->changes);
+    list_init(&replica->messages.records);
     outcomes_init(&replica->outcomes);
     groups->events.replica_added(replica);
     return replica;
@@ -716,6 +717,7 @@ void replica_free(struct replica *replica)
     groups->log_bytes -= replica->log_bytes_noted;
     groups->ctx->log_memory -= replica->log_memory_noted;
     changes_clear(replica->groups, &replica->changes);
+    recent_messages_clear(replica);
     outcomes_clear(replica);
     machine_deinit(&replica->machine);
     groups->events.replica_freed(replica);

@@ -17,6 +17,7 @@
 #include "node/raft/maintenance.h"
 #include "node/raft/memory_limits.h"
 #include "node/raft/outcomes.h"
+#include "node/raft/recent_messages.h"
 #include "node/raft/role_history.h"
 #include "node/raft/shard_clock.h"
 #include "store/wal.h"
@@ -92,6 +93,7 @@ struct replica {
     uint64_t leaving_since_ms; /* When `is_leaving` was set. */
 
     struct changes changes; /* What its entries have changed lately. */
+    struct recent_messages messages;
     struct outcomes outcomes;
     struct role_history role_history;
     struct watches watches; /* The peers that a quiet replica monitors (liveness.h). */

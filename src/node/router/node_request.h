@@ -18,6 +18,8 @@
 struct node_request {
     struct request request; /* In: its bytes are copied during router_submit (request_body.h). */
     uint32_t timeout_ms;    /* In: 0 = the node's default. */
+    group_id decided_in; /* Out: the home of a transaction across shards that has published, ... */
+    hlc_time decided_at; /* ... and a stamp by which it had the decision; else 0. */
     /* In: called exactly once, maybe from within router_submit; `reply` (db/reply.h) is borrowed
      * during the call. */
     void (*done)(struct node_request *request, struct bytes reply);

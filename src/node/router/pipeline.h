@@ -44,10 +44,15 @@ struct pipeline {
     bool is_halted;
     bool is_exclusive;   /* The one request in a lane has keys of several lanes. */
     bool has_moved_keys; /* Held requests may name groups that no longer have their keys. */
-    bool has_script;     /* A queued script may cross shards: no other lane may be used. */
-    uint64_t only_lane;  /* The lane of all requests since the lanes were empty, if the same. */
-    uint32_t window;     /* Held requests to release together; restarts at 1 after a rejection. */
-    uint64_t id;         /* 0 = not used yet. */
+    bool keeps_one_lane; /* A queued request may cross shards or publish. */
+    bool has_published;  /* In: one of its requests has. */
+    /* In: so many replies whose messages are being announced, and the shard of the last one. Until
+     * router_resume_pipeline, requests for other shards wait. */
+    uint32_t announcing_count;
+    group_id announcing_group;
+    uint64_t only_lane; /* The lane of all requests since the lanes were empty, if the same. */
+    uint32_t window;    /* Held requests to release together; restarts at 1 after a rejection. */
+    uint64_t id;        /* 0 = not used yet. */
     /* The lane of the first request since the lanes were empty, which is usually the only lane, and
      * its last request or NULL. The tails of other lanes are in the router's table. */
     uint64_t first_lane;

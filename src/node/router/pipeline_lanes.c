@@ -4,6 +4,7 @@
 #include "base/hash.h"
 #include "base/inline.h"
 #include "base/os/heap.h"
+#include "db/logged_messages.h"
 #include "db/script/evaluate.h"
 #include "db/transaction.h"
 #include "node/context/context.h"
@@ -11,6 +12,7 @@
 #include "node/router/cross_shard/adapter.h"
 #include "node/router/private.h"
 #include "node/router/requests.h"
+#include "node/router/router.h"
 
 /* More than a session has in flight. */
 #define WINDOW_MAX 2048
@@ -68,10 +70,24 @@ static bool may_leave_lane(const struct node_context *ctx,
                            const struct node_request *request,
                            const struct cluster_keyspace *keyspace)
 {
-    return op_has(request->request.op, COMMAND_MAY_HAVE_SCRIPT) &&
-           keyspace_crosses_shards(ctx, keyspace) && keyspace_has_several_shards(keyspace) &&
+    return keyspace_crosses_shards(ctx, keyspace) && keyspace_has_several_shards(keyspace) &&
            request_is_well_formed(&request->request, ctx->args) &&
            request_has_script(&request->request);
+}
+
+/* Messages arrive in commit order, so requests that publish must commit in the order sent. Under
+ * the slot rule, scripts on several shards stay parallel until one has published. */
+Q_NOINLINE static bool may_publish(const struct node_request *request,
+                                   const struct cluster_keyspace *keyspace)
+{
+    const struct request *asked = &request->request;
+    if (!asked->follows_version_4 || keyspace == NULL) {
+        return false;
+    }
+    if (asked->op == OP_SCRIPT) {
+        return !keyspace->refuses_cross_shard || request->pipeline->has_published;
+    }
+    return asked->op == OP_EXEC && transaction_fits(asked) && request_may_publish(asked);
 }
 
 /* ---- lanes ---- */
@@ -124,8 +140,10 @@ static bool try_queue(struct router *router, struct node_request *request)
     struct pipeline *pipeline = request->pipeline;
     const struct cluster_keyspace *keyspace = node_keyspace(router->ctx, request->request.keyspace);
     const uint64_t lane = lane_of(router, request, keyspace);
-    const bool has_script = may_leave_lane(router->ctx, request, keyspace) ||
-                            (pipeline->has_script && pipeline->queued_count > 0);
+    const bool keeps_one_lane =
+        (op_has(request->request.op, COMMAND_MAY_HAVE_SCRIPT) &&
+         (may_publish(request, keyspace) || may_leave_lane(router->ctx, request, keyspace))) ||
+        pipeline->announcing_count > 0 || (pipeline->keeps_one_lane && pipeline->queued_count > 0);
     if (pipeline->queued_count == 0) {
         pipeline->first_lane = lane;
         pipeline->only_lane = lane;
@@ -133,12 +151,12 @@ static bool try_queue(struct router *router, struct node_request *request)
         pipeline->is_exclusive = lane == LANE_SEVERAL;
         pipeline->has_moved_keys &= request->order.is_in_backlog;
     } else if (pipeline->is_exclusive || lane == LANE_SEVERAL ||
-               (has_script && lane != pipeline->only_lane) ||
+               (keeps_one_lane && lane != pipeline->only_lane) ||
                (keyspace != NULL && keyspace->changed > pipeline->map_version)) {
         return false;
     }
     pipeline->only_lane = lane == pipeline->only_lane ? lane : LANE_SEVERAL;
-    pipeline->has_script = has_script;
+    pipeline->keeps_one_lane = keeps_one_lane;
     struct node_request *tail = find_tail(router, pipeline, lane);
     if (tail != NULL) {
         tail->order.next = request;
@@ -267,6 +285,14 @@ static bool may_follow(const struct router *router, const struct node_request *r
            (!passes_reads || attached_reads_fit(router, request));
 }
 
+/* Messages of another shard could reach a subscriber before those that are being announced. */
+static bool awaits_announcement(const struct node_request *request)
+{
+    const struct pipeline *pipeline = request->pipeline;
+    return pipeline->announcing_count > 0 && request->group != pipeline->announcing_group &&
+           request->order.lane == pipeline->first_lane;
+}
+
 /* Returns false after holding or refusing the request. */
 static bool may_start(struct router *router, struct node_request *request, bool can_follow)
 {
@@ -275,11 +301,12 @@ static bool may_start(struct router *router, struct node_request *request, bool 
         refuse_halted(router, request);
         return false;
     }
-    if (is_head ? !awaits_barrier(request) : can_follow && may_follow(router, request)) {
+    if (is_head ? !awaits_barrier(request) && !awaits_announcement(request)
+                : can_follow && may_follow(router, request)) {
         return true;
     }
     request_move(request, REQUEST_HELD);
-    if (is_head) {
+    if (is_head && awaits_barrier(request)) {
         send_barrier(router, request->pipeline);
     }
     return false;
@@ -390,6 +417,15 @@ void lanes_turn(struct router *router)
         }
         link = list_first(&router->lanes.ready);
     }
+}
+
+void router_resume_pipeline(struct router *router, struct pipeline *pipeline)
+{
+    struct node_request *head = pipeline->first_lane_tail;
+    while (head != NULL && head->order.previous != NULL) {
+        head = head->order.previous;
+    }
+    wake(router, head);
 }
 
 bool lanes_have_work(const struct router *router)

@@ -14,6 +14,8 @@
 void router_submit(struct router *router, struct node_request *request);
 /* Abandons the request: `done` will not be called. A write may still take effect. */
 void router_cancel(struct router *router, struct node_request *request);
+/* Call it when the pipeline's announcing_count has fallen to 0. */
+void router_resume_pipeline(struct router *router, struct pipeline *pipeline);
 /* Tells the peers to choose other coordinators for leaderless requests. The node should stay a
  * moment, to answer the forwards that are on their way. */
 void router_announce_stop(struct router *router);

@@ -82,6 +82,16 @@ static void depend_on(const struct router *router,
     token_merge(request->token, &told);
 }
 
+static void answer_messages(struct router *router,
+                            struct replica *replica,
+                            struct node_request *request)
+{
+    struct buf reply = {0};
+    recent_messages_print(replica, (hlc_time)request->request.a, &reply);
+    request_finish(router, request, buf_bytes(&reply));
+    buf_deinit(&reply);
+}
+
 void changes_read(struct router *router,
                   struct replica *replica,
                   struct node_request *request,
@@ -90,13 +100,18 @@ void changes_read(struct router *router,
     struct changes *changes = &replica->changes;
     const raft_index applied = replica->machine.meta.applied_index;
     changes_skip_to(replica->groups, changes, applied);
-    if ((raft_index)asked->a > applied && asked->b == CHANGES_WAIT) {
+    const bool wants_messages = (asked->flags & CHANGES_AS_MESSAGES) != 0;
+    const bool has_news = wants_messages ? recent_messages_have_news(replica, (hlc_time)asked->a)
+                                         : (raft_index)asked->a <= applied;
+    if (!has_news && asked->b == CHANGES_WAIT) {
         /* Also waits if the cursor is from a replica that is ahead. */
         request->due_ms = 0;
         request_wait(request, REQUEST_DUE, &replica->requests->due_reads);
-        return;
+    } else if (wants_messages) {
+        answer_messages(router, replica, request);
+    } else {
+        changes_answer(router, changes, request, asked);
     }
-    changes_answer(router, changes, request, asked);
 }
 
 void changes_answer(struct router *router,
@@ -115,6 +130,11 @@ void changes_answer(struct router *router,
 
 void changes_answer_nothing(struct router *router, struct node_request *request)
 {
+    struct replica *replica = groups_replica(router->groups, request->group);
+    if (replica != NULL && (request->request.flags & CHANGES_AS_MESSAGES) != 0) {
+        answer_messages(router, replica, request); /* Its reader advances past the other entries. */
+        return;
+    }
     const struct change_page nothing = {0};
     answer(router, request, &nothing);
 }

@@ -7,6 +7,7 @@
 #include "base/os/log.h"
 #include "core/cluster/slot.h"
 #include "db/cross_shard/locks.h"
+#include "db/logged_messages.h"
 #include "db/reply.h"
 #include "node/context/context.h"
 #include "node/control/rebalance/copy_sender.h"
@@ -350,9 +351,11 @@ void resharding_submit_part(struct control *control,
     struct writer w = writer_of(encoded, sizeof encoded);
     handover_head_write(&w, &head);
     Q_CHECK(!w.failed);
+    struct buf position = {0}; /* Messages about the keys precede the taker's. */
+    log_position_write(&position, (struct log_position){machine->group, machine->meta.shard_time});
     const struct bytes args[] = {buf_bytes(&machine->handover.tables->plan),
                                  bytes_of(encoded, writer_size(&w)), is_staged ? copy_head : rows,
-                                 rows};
+                                 rows, buf_bytes(&position)};
     uint8_t past[TOKEN_SIZE_MAX];
     struct writer p = writer_of(past, sizeof past);
     if (machine->past != NULL) {
@@ -366,10 +369,11 @@ void resharding_submit_part(struct control *control,
         .a = (int64_t)(now > machine->meta.shard_time ? now : machine->meta.shard_time),
         .b = (int64_t)machine->time.offset_ms,
         .args = args,
-        .arg_count = is_staged ? 4 : 3,
+        .arg_count = is_staged ? 4 + (size_t)head.is_last : 3,
     };
     request->is_part = true;
     request_submit(control->router, request, group_at(map, keyspace, head.index));
+    buf_deinit(&position);
 }
 
 /* With the part that is there; `is_last` and `end` as in struct handover_head. */

@@ -460,6 +460,8 @@ static void transaction_done(void *owner, const struct transaction_end *end)
         token_merge(request->token, end->token);
     }
     request->group = end->home;
+    request->decided_in = end->decided_in;
+    request->decided_at = end->decided_at;
     request_times_add(&request->times, &end->times);
     request->version = (struct dot){end->version, ORIGIN_RAFT};
     request->refused =

@@ -465,6 +465,9 @@ static void decision_answered(void *owner, void *shard, const struct call_result
     } else if (!is_ok(result)) {
         transaction->has_lost_answer = true;
         conclude(transaction, is_answered ? VERDICT_FAIL : VERDICT_WAIT);
+    } else if (result->rest.size > 0) {
+        struct reader r = reader_of(result->rest);
+        transaction->decided_at = read_u64(&r);
     }
     coordination_answered(transaction);
 }
@@ -509,6 +512,8 @@ void call_to_commit(struct coordination *transaction, struct workspace_shard *sh
                                  buf_bytes(&shard->writes)};
     send(transaction, shard,
          &(struct request){.op = OP_COMMIT,
+                           .a = (int64_t)transaction->decided_at,
+                           .b = transaction->decided_at != 0 ? transaction->head.home : 0,
                            .request_id = buf_bytes(&transaction->request_id),
                            .args = args,
                            .arg_count = 2},

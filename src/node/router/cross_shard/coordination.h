@@ -52,6 +52,7 @@ struct coordination {
     enum phase phase;
     enum verdict verdict;
     struct buf error;
+    hlc_time decided_at; /* As in struct node_request. */
     uint64_t due_ms;
     size_t open_count;
     size_t row_bytes;   /* Of its workspace, as counted in the coordinator. */

@@ -296,6 +296,8 @@ void coordination_answer(struct coordination *transaction,
                        .reply = reply,
                        .token = transaction->token,
                        .home = transaction->head.home,
+                       .decided_in = transaction->head.home,
+                       .decided_at = transaction->decided_at,
                        .times = transaction->times,
                        .version = outcome == TRANSACTION_DONE ? workspace->version : 0});
     }

@@ -30,6 +30,8 @@ struct transaction_end {
     struct bytes reply;        /* Borrowed. */
     const struct token *token; /* NULL if the order had none. */
     group_id home;
+    group_id decided_in; /* Both as in struct node_request. */
+    hlc_time decided_at;
     hlc_time version; /* As in struct workspace. */
     struct request_times times;
 };

@@ -62,8 +62,14 @@ static void send_commit(const struct cross_shard_host *host,
     attempt_id_write(&head, id);
     buf_append_uint(&head, delivery->stamp, 8);
     const struct bytes args[] = {buf_bytes(&head), delivery->writes};
-    send(host, task, delivery->group,
-         &(struct request){.op = OP_COMMIT, .args = args, .arg_count = 2});
+    struct request commit = {.op = OP_COMMIT, .args = args, .arg_count = 2};
+    const struct machine *home = task != NULL ? host->led(host->context, task->group) : NULL;
+    if (home != NULL) {
+        /* The decision may have published messages. Release 0.3.0 ignores both fields. */
+        commit.a = (int64_t)home->meta.shard_time;
+        commit.b = task->group;
+    }
+    send(host, task, delivery->group, &commit);
     buf_deinit(&head);
 }
 
