@@ -266,6 +266,7 @@ bool session_is_busy(const struct session *session)
     switch (session->kind) {
     case SESSION_RESP:
         return session->resp->slot_count > 0 || session->resp->is_paused ||
+               (session->has_ended && session->resp->is_held) ||
                (!session->is_finishing &&
                 (subscriptions_are_there(session->resp) || monitor_is_on(session->resp)));
     case SESSION_HTTP: return session->http->is_waiting || session->http->awaits_swap;

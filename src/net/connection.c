@@ -234,6 +234,19 @@ static void tell_end(struct connection *connection)
     }
 }
 
+void connection_break(struct connection *connection)
+{
+    if (connection->session == NULL || !limits_of(connection)->finishes_at_eof) {
+        connection_close(connection);
+        return;
+    }
+    connection->is_gone = true;
+    connection->is_stuck = false;
+    connection->moved_ms = clock_monotonic_ms();
+    tell_end(connection);
+    connection_finish(connection);
+}
+
 bool connection_is_short_of_memory(const struct connection *connection)
 {
     const struct budget *budget = connection->listener->options.budget;
@@ -290,7 +303,9 @@ void connection_take_input(struct connection *connection, ssize_t size)
     }
     if (size < 0) {
         if (size != UV_EOF || connection->session == NULL) {
-            connection_close(connection);
+            connection_break(connection);
+        }
+        if (connection->is_closing) {
             return;
         }
         /* "printf ... | nc" ends its side at once and still wants the answers. */
@@ -356,7 +371,7 @@ static void leave(struct connection *connection)
         try_write(connection, buf_bytes(&connection->tls->out));
         buf_deinit(&connection->tls->out);
     }
-    if (connection->is_finished) {
+    if (connection->is_finished || connection->is_gone) {
         connection_close(connection);
         return;
     }
@@ -438,7 +453,7 @@ static void flush(struct loop_work *work)
         return;
     }
     if (!push(connection, session)) {
-        connection_close(connection);
+        connection_break(connection);
         return;
     }
     catch_up(connection);
@@ -540,7 +555,12 @@ void connection_check_time(struct connection *connection, uint64_t now_ms)
     if (connection->session == NULL) {
         return;
     }
-    if (is_broken(connection) || !connection_tls_check(connection, now_ms)) {
+    if (is_broken(connection)) {
+        connection_break(connection);
+        return;
+    }
+    if ((connection->is_gone && now_ms >= connection->moved_ms + limits->stall_ms) ||
+        !connection_tls_check(connection, now_ms)) {
         connection_close(connection);
         return;
     }

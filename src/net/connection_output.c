@@ -16,7 +16,7 @@ static void end_write(struct connection *connection, int status)
     connection->is_stuck = false;
     buf_deinit(&connection->writing);
     if (status != 0) {
-        connection_close(connection);
+        connection_break(connection);
         return;
     }
     connection->moved_ms = clock_monotonic_ms();
@@ -45,8 +45,9 @@ static bool write_later(struct connection *connection)
     const struct bytes rest = buf_bytes(&connection->writing);
     const uv_buf_t piece = {.base = (char *)(uintptr_t)rest.data, .len = rest.size};
     connection->write.data = connection;
-    return uv_write(&connection->write, (uv_stream_t *)&connection->socket, &piece, 1,
-                    on_written) == 0;
+    connection->is_writing = uv_write(&connection->write, (uv_stream_t *)&connection->socket,
+                                      &piece, 1, on_written) == 0;
+    return connection->is_writing;
 }
 
 static void on_sent(void *context, size_t sent)
@@ -59,7 +60,7 @@ static void on_sent(void *context, size_t sent)
     } else if (buf_size(&connection->writing) == 0) {
         end_write(connection, 0);
     } else if (!write_later(connection)) {
-        connection_close(connection);
+        connection_break(connection);
     }
 }
 
@@ -121,6 +122,14 @@ static bool write_output(struct connection *connection, struct buf *output)
 bool connection_send_output(struct connection *connection, struct buf *output)
 {
     struct tls_channel *tls = connection->tls;
+    if (connection->is_gone) {
+        connection->moved_ms = buf_size(output) > 0 ? clock_monotonic_ms() : connection->moved_ms;
+        buf_deinit(output);
+        if (tls != NULL) {
+            buf_deinit(&tls->out);
+        }
+        return true;
+    }
     if (tls == NULL) {
         return connection->is_undecided || write_output(connection, output);
     }

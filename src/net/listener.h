@@ -36,7 +36,9 @@ struct connection_limits {
     /* While the listener drains, a connection is read until it was inactive for so long: a client
      * that is about to send a request gets an answer, which tells it of the end. */
     uint32_t linger_ms;
-    bool finishes_at_eof; /* When the client ends its side, the owner's `finish` is called. */
+    /* When the client ends its side or resets, the owner's `finish` is called, and it serves what
+     * has arrived. */
+    bool finishes_at_eof;
 };
 
 /* What a server for many small requests wants. */

@@ -52,8 +52,9 @@ struct connection {
     bool is_reading;
     bool is_held;     /* The owner was full, or output passed output_stop: resume it. */
     bool is_finished; /* The client sent its end of file. */
-    bool is_probed;   /* Whether it has gone (connection_owner). */
-    bool is_leaving;  /* Our side is shut down; what comes is thrown away until the client ends. */
+    bool is_gone;   /* The socket has broken: its input is still served, and output is discarded. */
+    bool is_probed; /* Whether it has gone (connection_owner). */
+    bool is_leaving; /* Our side is shut down; what comes is thrown away until the client ends. */
     bool is_closing;
     bool is_stuck;   /* Its replies do not move: it is read ahead. */
     bool is_overrun; /* That took too much: what it has sent ahead, and sends, is thrown away. */
@@ -70,6 +71,9 @@ struct connection {
 /* Frees the listener when nothing of it is left. */
 void listener_release(struct listener *listener);
 
+/* A read or write has failed. Closes the connection, or with finishes_at_eof lets the owner serve
+ * the input that has arrived. */
+void connection_break(struct connection *connection);
 /* The last step of connection_close. It frees the connection within the next turns. */
 void connection_close_socket(struct connection *connection);
 /* The budget has less left than a turn of the loop may bring. */
