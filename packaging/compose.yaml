@@ -31,9 +31,9 @@ services:
       <<: *environment
       QUORATE_ADVERTISE: node1:7482
       QUORATE_LISTENER: >-
-        name=standalone,listen=0.0.0.0:7483,mode=standalone
+        name=standalone,listen=0.0.0.0:7483,mode=standalone,hello=redis
         name=host,listen=0.0.0.0:7479,advertise=127.0.0.1:7480
-        name=host-standalone,listen=0.0.0.0:7478,advertise=127.0.0.1:7483,mode=standalone
+        name=host-standalone,listen=0.0.0.0:7478,advertise=127.0.0.1:7483,mode=standalone,hello=redis
     ports: ["127.0.0.1:7480:7479", "127.0.0.1:7481:7481", "127.0.0.1:7483:7478"]
     volumes: ["node1:/var/lib/quorate"]
   node2:
@@ -42,9 +42,9 @@ services:
       <<: *environment
       QUORATE_ADVERTISE: node2:7482
       QUORATE_LISTENER: >-
-        name=standalone,listen=0.0.0.0:7483,mode=standalone
+        name=standalone,listen=0.0.0.0:7483,mode=standalone,hello=redis
         name=host,listen=0.0.0.0:7479,advertise=127.0.0.1:7490
-        name=host-standalone,listen=0.0.0.0:7478,advertise=127.0.0.1:7493,mode=standalone
+        name=host-standalone,listen=0.0.0.0:7478,advertise=127.0.0.1:7493,mode=standalone,hello=redis
     ports: ["127.0.0.1:7490:7479", "127.0.0.1:7491:7481", "127.0.0.1:7493:7478"]
     volumes: ["node2:/var/lib/quorate"]
   node3:
@@ -53,9 +53,9 @@ services:
       <<: *environment
       QUORATE_ADVERTISE: node3:7482
       QUORATE_LISTENER: >-
-        name=standalone,listen=0.0.0.0:7483,mode=standalone
+        name=standalone,listen=0.0.0.0:7483,mode=standalone,hello=redis
         name=host,listen=0.0.0.0:7479,advertise=127.0.0.1:7500
-        name=host-standalone,listen=0.0.0.0:7478,advertise=127.0.0.1:7503,mode=standalone
+        name=host-standalone,listen=0.0.0.0:7478,advertise=127.0.0.1:7503,mode=standalone,hello=redis
     ports: ["127.0.0.1:7500:7479", "127.0.0.1:7501:7481", "127.0.0.1:7503:7478"]
     volumes: ["node3:/var/lib/quorate"]
 

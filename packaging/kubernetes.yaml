@@ -88,7 +88,7 @@ spec:
               value: quorate-0.$(DOMAIN),quorate-1.$(DOMAIN),quorate-2.$(DOMAIN)
             - {name: QUORATE_ADVERTISE, value: $(POD).$(DOMAIN)}
             - {name: QUORATE_LISTEN, value: "0.0.0.0:7480"}
-            - {name: QUORATE_LISTENER, value: "name=standalone,listen=0.0.0.0:7483,mode=standalone"}
+            - {name: QUORATE_LISTENER, value: "name=standalone,listen=0.0.0.0:7483,mode=standalone,hello=redis"}
             - {name: QUORATE_HTTP, value: "0.0.0.0:7481"}
             - {name: QUORATE_PEER, value: "0.0.0.0:7482"}
             - {name: QUORATE_TLS_CA, value: /etc/quorate/tls/ca.crt}

@@ -5,6 +5,7 @@
 #include <netinet/in.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/un.h>
 
 static bool resolve(const char *host,
                     uint16_t number,
@@ -72,6 +73,10 @@ void address_print(const struct sockaddr_storage *socket_address, char *out)
         const struct sockaddr_in6 *v6 = (const void *)socket_address;
         (void)inet_ntop(AF_INET6, &v6->sin6_addr, host, sizeof host);
         (void)snprintf(out, ADDRESS_TEXT_SIZE_MAX, "[%s]:%u", host, ntohs(v6->sin6_port));
+    } else if (socket_address->ss_family == AF_UNIX) {
+        const struct sockaddr_un *local = (const void *)socket_address;
+        (void)snprintf(out, ADDRESS_TEXT_SIZE_MAX, "%.*s:0", ADDRESS_TEXT_SIZE_MAX - 3,
+                       local->sun_path);
     } else {
         (void)snprintf(out, ADDRESS_TEXT_SIZE_MAX, "?");
     }

@@ -8,6 +8,7 @@
 
 #include <netinet/in.h>
 #include <netinet/tcp.h>
+#include <poll.h>
 #include <sys/ioctl.h>
 #include <unistd.h>
 
@@ -501,13 +502,8 @@ static bool is_broken(const struct connection *connection)
 /* Its end of file came, or waits behind input that nobody reads now. */
 static bool has_ended(const struct connection *connection)
 {
-    struct tcp_info info = {0};
-    socklen_t size = sizeof info;
-    uv_os_fd_t fd = -1;
-    return !connection->is_reading &&
-           uv_fileno((const uv_handle_t *)&connection->socket, &fd) == 0 &&
-           getsockopt(fd, IPPROTO_TCP, TCP_INFO, &info, &size) == 0 &&
-           info.tcpi_state == TCP_CLOSE_WAIT;
+    struct pollfd state = {.fd = connection_descriptor(connection), .events = POLLRDHUP};
+    return !connection->is_reading && poll(&state, 1, 0) == 1 && (state.revents & POLLRDHUP) != 0;
 }
 
 /* A client that closed all looks like one that ended its side alone, until it is sent something. */
@@ -592,7 +588,7 @@ void connection_check_time(struct connection *connection, uint64_t now_ms)
     probe(connection);
 }
 
-/* All only fail on a socket that is dead already; reading it will tell. */
+/* They fail on a Unix socket, which needs none, and on a dead one, which a read reports. */
 static void set_options(struct connection *connection)
 {
     const int unsent_max = UNSENT_MAX;
@@ -633,7 +629,11 @@ void connection_print_peer(const struct connection *connection, char *out)
     struct sockaddr_storage from = {0};
     int size = (int)sizeof from;
     (void)uv_tcp_getpeername(&connection->socket, (struct sockaddr *)&from, &size);
-    address_print(&from, out);
+    if (from.ss_family == AF_UNIX) {
+        connection_print_local(connection, out); /* The client has no name. */
+    } else {
+        address_print(&from, out);
+    }
 }
 
 void connection_print_local(const struct connection *connection, char *out)
@@ -649,6 +649,15 @@ int connection_descriptor(const struct connection *connection)
     uv_os_fd_t fd = -1;
     (void)uv_fileno((const uv_handle_t *)&connection->socket, &fd); /* Else it stays -1. */
     return fd;
+}
+
+static bool is_unix(const struct connection *connection)
+{
+    int domain = AF_UNSPEC;
+    socklen_t size = sizeof domain;
+    return getsockopt(connection_descriptor(connection), SOL_SOCKET, SO_DOMAIN, &domain, &size) ==
+               0 &&
+           domain == AF_UNIX;
 }
 
 static bool attach(struct connection *connection, int fd)
@@ -683,7 +692,7 @@ void connection_accept(struct listener *listener, int fd)
     connection->heard_ms = clock_monotonic_ms();
     connection->moved_ms = connection->heard_ms;
     const bool is_admitted = admission_admit(connection);
-    if (listener->options.tls != NULL) {
+    if (listener->options.tls != NULL && !is_unix(connection)) {
         connection_tls_begin(connection);
     }
     if (!is_admitted) {

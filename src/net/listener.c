@@ -5,6 +5,7 @@
 #include "base/os/clock.h"
 #include "base/os/heap.h"
 #include "net/listener_private.h"
+#include "net/unix_socket.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -133,14 +134,30 @@ static int bind_and_listen(struct listener *listener, const struct sockaddr_stor
     return result;
 }
 
+/* A TCP handle of libuv takes any stream socket. */
+static int listen_at_path(struct listener *listener)
+{
+    const int fd = unix_socket_bind(listener->options.unix_path, listener->options.unix_mode);
+    if (fd < 0) {
+        return uv_translate_sys_error(-fd);
+    }
+    listener->owns_file = true;
+    const int result = uv_tcp_open(&listener->socket, fd);
+    if (result != 0) {
+        (void)close(fd);
+        return result;
+    }
+    return uv_listen((uv_stream_t *)&listener->socket, BACKLOG, on_client);
+}
+
 int listener_new(struct loop *loop,
                  const struct listener_options *options,
                  struct listener **out_listener,
                  char *error,
                  size_t error_size)
 {
-    struct sockaddr_storage where;
-    if (!address_resolve(&options->address, &where)) {
+    struct sockaddr_storage where = {.ss_family = AF_UNSPEC};
+    if (options->unix_path == NULL && !address_resolve(&options->address, &where)) {
         (void)snprintf(error, error_size, "cannot listen on %s:%u: no such host",
                        options->address.host, (unsigned)options->address.port);
         return Q_EINVAL;
@@ -158,11 +175,17 @@ int listener_new(struct loop *loop,
     listener->socket.data = listener;
     listener->sweep.data = listener;
     if (result == 0) {
-        result = bind_and_listen(listener, &where);
+        result = options->unix_path != NULL ? listen_at_path(listener)
+                                            : bind_and_listen(listener, &where);
     }
     if (result != 0) {
-        (void)snprintf(error, error_size, "cannot listen on %s:%u: %s", options->address.host,
-                       (unsigned)options->address.port, uv_strerror(result));
+        if (options->unix_path != NULL) {
+            (void)snprintf(error, error_size, "cannot listen on %s: %s", options->unix_path,
+                           uv_strerror(result));
+        } else {
+            (void)snprintf(error, error_size, "cannot listen on %s:%u: %s", options->address.host,
+                           (unsigned)options->address.port, uv_strerror(result));
+        }
         listener_close(listener);
         return result == UV_EADDRINUSE ? Q_EEXIST : Q_EIO;
     }
@@ -190,6 +213,9 @@ void listener_stop(struct listener *listener)
 {
     if (!listener->stopped) {
         listener->stopped = true;
+        if (listener->owns_file) {
+            (void)unlink(listener->options.unix_path); /* Else the next start replaces it. */
+        }
         uv_close((uv_handle_t *)&listener->socket, handle_closed);
     }
 }

@@ -1,4 +1,4 @@
-/* A listening TCP socket and the connections it accepted. */
+/* A listening TCP or Unix socket and the connections it accepted. */
 #ifndef Q_NET_LISTENER_H
 #define Q_NET_LISTENER_H
 
@@ -45,6 +45,9 @@ struct connection_limits {
 struct connection_limits connection_limits_default(void);
 
 struct listener_options {
+    /* Replaces `address`; NULL = none. Lives as long as the listener. Its clients use no TLS. */
+    const char *unix_path;
+    uint16_t unix_mode;
     struct address address;
     /* Also an address that this machine has not at the moment: it is served when it comes. Else
      * that is an error, since it is mostly a slip of the pen. */

@@ -26,6 +26,7 @@ struct listener {
     uint64_t tls_log_at_ms;    /* The next failure from then on is logged. */
     size_t handles;            /* Of its own, not yet closed: socket and timer. */
     uint16_t port;
+    bool owns_file; /* At options.unix_path. */
     bool stopped;
     bool is_draining; /* Connections read nothing more and end when all is answered. */
     bool closing;

@@ -236,7 +236,7 @@ static void deal_out(void *context, int fd)
 {
     struct door *door = context;
     struct server *server = door->server;
-    size_t cell = door->dealt_count++ % server->config.cell_count;
+    size_t cell = server->endpoint != NULL ? door->dealt_count++ % server->config.cell_count : 0;
     while (cell != 0) {
         if (endpoint_hand_over(server->endpoint, cell, (size_t)(door - server->resp), fd)) {
             return;
@@ -260,11 +260,26 @@ static int open_shared(struct server *server, size_t place, char *error, size_t 
     return listener_new(server->loop, &options, &door->shared, error, error_size);
 }
 
+static int open_unix_socket(struct door *door, char *error, size_t error_size)
+{
+    if (door->front->unix_path == NULL || door->server->place.cell > 0) {
+        return Q_OK;
+    }
+    const struct listener_options options = {.unix_path = door->front->unix_path,
+                                             .unix_mode = door->front->unix_mode,
+                                             .limits = connection_limits_default(),
+                                             .owner = {.context = door},
+                                             .hand_over = deal_out};
+    return listener_new(door->server->loop, &options, &door->unix_socket, error, error_size);
+}
+
 static void close_shared(struct server *server)
 {
     for (size_t i = 0; i < server->config.listener_count; i++) {
         listener_close(server->resp[i].shared);
         server->resp[i].shared = NULL;
+        listener_close(server->resp[i].unix_socket);
+        server->resp[i].unix_socket = NULL;
     }
 }
 
@@ -338,6 +353,9 @@ int server_open_doors(struct server *server, char *error, size_t error_size)
             config->mode == LISTENER_SENTINEL ? &front->listeners[config->master] : NULL;
         door->front->shows_two_masters = server->config.has_default_shards;
         door->front->ignores_trailing = config->ignores_trailing;
+        door->front->names_redis = config->names_redis;
+        door->front->unix_path = config->unix_path[0] != '\0' ? config->unix_path : NULL;
+        door->front->unix_mode = config->unix_mode;
         (void)snprintf(door->front->name, sizeof door->front->name, "%s", config->name);
         if (server->endpoint != NULL) {
             door->front->shared_port = server->place.process->listeners[i].listen.port;
@@ -345,6 +363,9 @@ int server_open_doors(struct server *server, char *error, size_t error_size)
         int result = open_shared(server, i, error, error_size);
         if (result == Q_OK) {
             result = open_door(server, door, &config->listen, error, error_size);
+        }
+        if (result == Q_OK) {
+            result = open_unix_socket(door, error, error_size);
         }
         if (result != Q_OK) {
             return result;

@@ -36,6 +36,7 @@ struct door {
     struct listener *listener;
     /* At the first of several cells: the port of the process, whose clients are dealt out. */
     struct listener *shared;
+    struct listener *unix_socket; /* At the first cell; its clients are dealt out too. */
     size_t dealt_count;
 };
 

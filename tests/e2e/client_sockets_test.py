@@ -1,12 +1,21 @@
 #!/usr/bin/python3
 # takes: 3 s
-"""How connections begin and end."""
+"""How connections begin and end: Unix sockets, HELLO, and clients that close without reading."""
 import socket
 import struct
 
-from harness import Resp, Serve, case, equal, main, settled, wait_until
+from harness import Resp, Serve, case, contains, equal, expect, main, settled, wait_until
+from tls_harness import Authority, TlsServe, context
 
 cluster = Serve(3)
+
+
+class UnixResp(Resp):
+    def __init__(self, path):
+        self.socket = socket.socket(socket.AF_UNIX)
+        self.socket.settimeout(20)
+        self.socket.connect(str(path))
+        self.file = self.socket.makefile("rb")
 
 
 def send_and_close(client, commands, resets):
@@ -40,6 +49,39 @@ def cancelled_commands():
     wait_until(lambda: b"name=gone" not in settled(cluster.resp(2), "CLIENT", "LIST"), 20,
                "their sessions end")
     equal(settled(cluster.resp(2), "GET", "never"), None)
+
+
+@case("a listener with TLS serves a Unix socket without, with its settings, also after a kill")
+def unix_socket():
+    authority = Authority()
+    with TlsServe(1, context(authority.ca), [*authority.flags(), "--cells", "2"]) as node:
+        path = node.directory / "socket"
+        for count in (2, 4):
+            process = node.start(1, listener=f"name=client,unix={path},unix-mode=660,hello=redis")
+            node.wait_ready()
+            equal(path.stat().st_mode & 0o777, 0o660)
+            for sender in (UnixResp(path), node.client()):
+                send_and_close(sender, ["PING", "GET n", "PUBLISH ch x", "INCR n"], 0)
+            with UnixResp(path) as client:
+                wait_until(lambda: client.command("GET", "n") == b"%d" % count, 20, "both wrote")
+                equal(client.ok("HELLO")[:2], [b"server", b"redis"])
+                equal(client.ok("CONFIG", "GET", "unixsocket"), [b"unixsocket", bytes(path)])
+                contains(client.ok("CLIENT", "INFO").decode(), "flags=U")
+            (process.kill if count == 2 else process.stop)()
+        expect(not path.exists(), "a stop removes the socket")
+
+
+@case("a Unix socket replaces neither another file nor a socket that is in use")
+def unix_path_taken():
+    with Serve(1) as node, socket.socket(socket.AF_UNIX) as other:
+        other.bind(str(node.directory / "used"))
+        other.listen()
+        (node.directory / "file").write_text("kept")
+        for name, cause in (("used", "already in use"), ("file", "already exists")):
+            process = node.start(1, listener=f"name=client,unix={node.directory / name}")
+            expect(process.wait() != 0)
+            contains(process.stderr(), cause)
+            expect((node.directory / name).exists())
 
 
 if __name__ == "__main__":

@@ -187,6 +187,7 @@ static void print_modes(struct buf *out, const struct resp_session *resp, bool h
     buf_append_text(out, subscriptions_are_there(resp) ? "P" : "");
     buf_append_text(out, transaction->is_open ? "x" : "");
     buf_append_text(out, resp->blocking.is_blocked || resp->is_paused ? "b" : "");
+    buf_append_text(out, resp->session->peer[0] == '/' ? "U" : "");
     buf_append_text(out, tracking_flags(resp));
     buf_append_text(out, buf_size(out) == before ? "N" : "");
     if (has_database) {

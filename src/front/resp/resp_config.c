@@ -202,6 +202,29 @@ static void get_port(const struct front *front, struct buf *out)
     buf_append_format(out, "%u", (unsigned)front->listeners[0].port);
 }
 
+/* The first listener with a Unix socket; NULL = none. */
+static const struct front_listener *unix_listener(const struct front *front)
+{
+    for (size_t i = 0; i < front->listener_count; i++) {
+        if (front->listeners[i].unix_path != NULL) {
+            return &front->listeners[i];
+        }
+    }
+    return NULL;
+}
+
+static void get_unix_path(const struct front *front, struct buf *out)
+{
+    const struct front_listener *listener = unix_listener(front);
+    buf_append_text(out, listener != NULL ? listener->unix_path : "");
+}
+
+static void get_unix_mode(const struct front *front, struct buf *out)
+{
+    const struct front_listener *listener = unix_listener(front);
+    buf_append_format(out, "%o", listener != NULL ? listener->unix_mode : 0U);
+}
+
 static void get_value_size(const struct front *front, struct buf *out)
 {
     buf_append_format(out, "%" PRIu64, front->value_size_max);
@@ -293,6 +316,8 @@ static const struct setting {
     {"slowlog-max-len", .get = get_slow_count, .why_fixed = "the slow log has a fixed size"},
     {"timeout", .get = get_timeout, .set = set_timeout},
     {"tracking-table-max-keys", .get = get_tracked_keys, .set = set_tracked_keys},
+    {"unixsocket", .get = get_unix_path, .why_fixed = BY_FLAG},
+    {"unixsocketperm", .get = get_unix_mode, .why_fixed = BY_FLAG},
 };
 
 #define SETTING_COUNT (sizeof SETTINGS / sizeof SETTINGS[0])

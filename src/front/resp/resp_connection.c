@@ -58,7 +58,7 @@ static void print_greeting(struct call *call)
     struct buf *out = call->out;
     resp_print_map(out, call->protocol, 7);
     resp_print_text(out, "server");
-    resp_print_text(out, "quorate");
+    resp_print_text(out, call->resp->session->listener->names_redis ? "redis" : "quorate");
     resp_print_text(out, "version");
     resp_print_text(
         out, redis_version_text(node_has_version(session->front->node->ctx, CLUSTER_VERSION_4)));

@@ -6,6 +6,8 @@
 #include <string.h>
 #include <unistd.h>
 
+#define UNIX_MODE_DEFAULT 0600
+
 /* Where errors go, and the entry they are about. */
 struct reading {
     const char *entry;
@@ -64,6 +66,19 @@ static bool read_mode(const char *text, enum listener_mode *out_mode)
     return false;
 }
 
+static bool read_permissions(const char *text, uint16_t *out_mode)
+{
+    unsigned mode = 0;
+    for (; *text >= '0' && *text <= '7' && mode <= 077; text++) {
+        mode = 8 * mode + (unsigned)(*text - '0');
+    }
+    if (*text != '\0' || mode == 0) {
+        return false;
+    }
+    *out_mode = (uint16_t)mode;
+    return true;
+}
+
 /* What an entry says; empty = nothing. */
 struct entry {
     char name[LISTENER_NAME_SIZE];
@@ -74,7 +89,42 @@ struct entry {
     bool has_moved;
     bool has_trailing;
     bool has_mode;
+    bool has_hello;
+    bool has_unix_mode;
 };
+
+static bool take_extra_part(const struct reading *reading,
+                            const char *key,
+                            const char *value,
+                            struct entry *entry)
+{
+    struct listener_config *config = &entry->config;
+    if (strcmp(key, "hello") == 0) {
+        config->names_redis = strcmp(value, "redis") == 0;
+        if (entry->has_hello || !(config->names_redis || strcmp(value, "quorate") == 0)) {
+            return fail(reading, "hello: once, one of quorate|redis");
+        }
+        entry->has_hello = true;
+        return true;
+    }
+    if (strcmp(key, "unix") == 0) {
+        if (config->unix_path[0] != '\0' || value[0] != '/' ||
+            strlen(value) >= UNIX_PATH_SIZE_MAX) {
+            return fail(reading, "unix: once, an absolute path of at most 107 bytes");
+        }
+        memcpy(config->unix_path, value, strlen(value) + 1);
+        return true;
+    }
+    if (strcmp(key, "unix-mode") == 0) {
+        if (entry->has_unix_mode || !read_permissions(value, &config->unix_mode)) {
+            return fail(reading, "unix-mode: once, octal permissions such as 660");
+        }
+        entry->has_unix_mode = true;
+        return true;
+    }
+    return fail(reading, "its parts are name=, listen=, advertise=, moved=, mode=, master=, "
+                         "hello=, unix=, unix-mode= and trailing-options=, with commas between");
+}
 
 static bool take_part(const struct reading *reading,
                       const char *key,
@@ -134,14 +184,13 @@ static bool take_part(const struct reading *reading,
         (void)snprintf(entry->master, sizeof entry->master, "%s", value);
         return true;
     }
-    return fail(reading, "its parts are name=, listen=, advertise=, moved=, mode=, master= and "
-                         "trailing-options=, with commas between");
+    return take_extra_part(reading, key, value, entry);
 }
 
 /* "key=value,key=value": `text` is cut in place. */
 static bool read_entry(const struct reading *reading, char *text, struct entry *entry)
 {
-    *entry = (struct entry){0};
+    *entry = (struct entry){.config.unix_mode = UNIX_MODE_DEFAULT};
     for (char *at = text; at != NULL;) {
         char *comma = strchr(at, ',');
         if (comma != NULL) {
@@ -162,6 +211,9 @@ static bool read_entry(const struct reading *reading, char *text, struct entry *
     }
     if (entry->config.mode == LISTENER_STANDALONE && entry->config.moved == MOVED_ALWAYS) {
         return fail(reading, "mode=standalone never answers MOVED: leave moved=always out");
+    }
+    if (entry->has_unix_mode && entry->config.unix_path[0] == '\0') {
+        return fail(reading, "unix-mode= needs unix=");
     }
     if (entry->master[0] != '\0' && entry->config.mode != LISTENER_SENTINEL) {
         return fail(reading, "master= needs mode=sentinel");
@@ -195,7 +247,7 @@ static bool add_http(const struct reading *reading,
         return fail(reading, "two listeners have this name");
     }
     if (!entry->has_advertise || entry->has_listen || entry->has_moved || entry->has_mode ||
-        entry->has_trailing) {
+        entry->has_trailing || entry->has_hello || entry->config.unix_path[0] != '\0') {
         return fail(reading, "the listener 'http' is the one of --http, and takes only advertise=");
     }
     *list->http_advertise = entry->config.advertise;
@@ -218,10 +270,10 @@ static bool add_entry(const struct reading *reading,
                                  "there and leave listen= out here");
         }
         list->named_default = true;
-        list->items[0].moved = entry->config.moved;
-        list->items[0].mode = entry->config.mode;
-        list->items[0].ignores_trailing = entry->config.ignores_trailing;
-        list->items[0].advertise = entry->config.advertise;
+        const struct address listen = list->items[0].listen;
+        list->items[0] = entry->config;
+        list->items[0].listen = listen;
+        memcpy(list->items[0].name, entry->name, sizeof entry->name);
         list->told[0] = entry->has_advertise;
         return true;
     }

@@ -16,6 +16,7 @@
 
 #include "front/session.h"
 #include "net/address.h"
+#include "net/unix_socket.h"
 #include "server/config/options_private.h"
 
 /* HTTP has two more: LISTENER_HTTP, and a profile's. */
@@ -31,6 +32,9 @@ struct listener_config {
     /* LISTENER_SENTINEL: the place of the listener whose address it gives for the master. */
     size_t master;
     bool ignores_trailing; /* trailing-options=off. */
+    bool names_redis;      /* hello=redis. */
+    uint16_t unix_mode;
+    char unix_path[UNIX_PATH_SIZE_MAX]; /* Empty = it has no Unix socket. */
 };
 
 /* What a listener advertises unless it is told: its own address. One on all interfaces advertises

@@ -251,7 +251,7 @@ bool dev_child_start(struct dev_child *child,
     char standalone[96];
     if (launch->has_standalone) {
         (void)snprintf(standalone, sizeof standalone,
-                       "--listener=name=standalone,listen=127.0.0.1:%u,mode=standalone",
+                       "--listener=name=standalone,listen=127.0.0.1:%u,mode=standalone,hello=redis",
                        child->port + DEV_STANDALONE_OFFSET);
         words[count++] = standalone;
     }
