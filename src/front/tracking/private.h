@@ -37,6 +37,7 @@ struct tracker {
     bool skips_own;   /* NOLOOP. */
     bool has_caching; /* CLIENT CACHING was the last command, or stood before MULTI. */
     bool is_redirect_broken;
+    uint64_t ping;             /* The number of its PING that waits; 0 = none. */
     uint64_t redirect;         /* A client id; 0 = none. */
     struct key_list prefixes;  /* Owned. */
     struct key_list read_keys; /* Owned: of the command being served, or its transaction. */
@@ -65,7 +66,9 @@ struct tracked_request {
 struct followed {
     struct list link;
     struct feed feed;
-    uint64_t pass; /* The last one that was begun. */
+    uint64_t pass;        /* The last one that was begun. */
+    uint64_t pass_ping;   /* The last PING before the pass under way, ... */
+    uint64_t served_ping; /* ... and the last one whose invalidations are sent. */
     uint64_t confirmed_at_ms;
     uint64_t retry_at_ms;
     struct list writes;       /* Held replies, the oldest first. */
@@ -88,6 +91,7 @@ struct tracking {
     struct list by_age; /* Registrations. */
     size_t memory;
     uint64_t seed; /* Clients choose the keys, so they must not know the hashes. */
+    uint64_t ping_count;
     uint64_t map_version;
     uint64_t used_at_ms; /* When it last had a tracker, or a command that waited to make one. */
     uint64_t check_at_ms;
@@ -127,6 +131,8 @@ struct followed *followed_need(struct tracking *tracking, const struct cluster_k
 struct followed *followed_find(const struct tracking *tracking, keyspace_id keyspace);
 /* Follows all keyspaces; true when all are started. */
 bool followed_need_all(struct tracking *tracking);
+/* Whether the writes that were acknowledged before that PING have been reported. */
+bool followed_have_served(const struct tracking *tracking, uint64_t ping);
 void followed_turn(struct tracking *tracking, uint64_t now_ms);
 void followed_free_all(struct tracking *tracking);
 /* The tracker's own write that made the change, or NULL. A write within one shard is recognised

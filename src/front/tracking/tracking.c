@@ -39,12 +39,25 @@ static bool asks_for_broadcast(const struct call *call)
     return has_word;
 }
 
+static bool holds_ping(struct tracker *tracker)
+{
+    struct tracking *tracking = tracking_of(tracker);
+    if (tracker->ping == 0) {
+        tracker->ping = ++tracking->ping_count;
+        tracking->has_work = true;
+    }
+    return !followed_have_served(tracking, tracker->ping);
+}
+
 bool tracking_holds_command(const struct call *call)
 {
     const struct resp_session *resp = call->resp;
     struct front *front = resp->session->front;
     if (asks_for_broadcast(call)) {
         return !followed_need_all(tracking_need(front));
+    }
+    if (resp->tracker != NULL && call->command->id == CMD_PING) {
+        return holds_ping(resp->tracker);
     }
     if (resp->tracker == NULL || !command_takes_options(call->command)) {
         return false;
@@ -99,6 +112,7 @@ void tracking_begin_command(const struct call *call)
     const bool goes_on = transaction->is_open ? id != CMD_EXEC && id != CMD_DISCARD
                                               : id == CMD_MULTI || id == CMD_CLIENT;
     tracker->has_caching &= goes_on;
+    tracker->ping = 0;
 }
 
 /* ---- requests ---- */

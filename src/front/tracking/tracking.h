@@ -12,6 +12,8 @@
  *   flight is reported behind that reply.
  * - The reply to a tracking client's write waits until the feed has passed that write, so that the
  *   client reads its own writes as on Redis.
+ * - A tracking client's PING waits for a pass that asks the leaders, so that all invalidations of
+ *   acknowledged writes precede its reply.
  * - When a feed has a gap, fails, or is silent for TRACKING_SILENCE_MS, all caches are flushed.
  */
 #ifndef Q_FRONT_TRACKING_TRACKING_H

@@ -167,6 +167,23 @@ static void release_writes(struct followed *followed, uint64_t up_to_pass)
     }
 }
 
+static void release_pings(struct tracking *tracking, struct followed *followed, uint64_t up_to)
+{
+    if (up_to <= followed->served_ping) {
+        return;
+    }
+    followed->served_ping = up_to;
+    const struct list *const lists[] = {&tracking->trackers, &tracking->broadcasters};
+    for (size_t i = 0; i < sizeof lists / sizeof lists[0]; i++) {
+        for (struct list *at = lists[i]->next; at != lists[i]; at = at->next) {
+            const struct tracker *tracker = LIST_ITEM(at, struct tracker, link);
+            if (tracker->ping != 0) {
+                session_wake(tracker->resp->session);
+            }
+        }
+    }
+}
+
 /* Commands wait for that. */
 static void note_started(struct followed *followed)
 {
@@ -187,6 +204,7 @@ static void lose(struct tracking *tracking, struct followed *followed)
         flush_all(tracking, false);
     }
     release_writes(followed, UINT64_MAX);
+    release_pings(tracking, followed, tracking->ping_count);
     note_started(followed);
 }
 
@@ -207,9 +225,12 @@ static void begin_pass(struct followed *followed)
 {
     const bool has_writes = !list_is_empty(&followed->writes);
     followed->pass++;
+    followed->pass_ping = followed->feed.front->tracking->ping_count;
+    followed->feed.is_linearizable = followed->pass_ping > followed->served_ping;
     followed->pass_past = followed->writes_past;
     followed->feed.token = has_writes ? &followed->pass_past : NULL;
-    followed->feed.wait_ms = has_writes || !followed->is_started ? 0 : WAIT_MS;
+    followed->feed.wait_ms =
+        has_writes || followed->feed.is_linearizable || !followed->is_started ? 0 : WAIT_MS;
     followed->is_reading = true;
     if (!has_writes) {
         followed->writes_past = (struct token){0};
@@ -250,6 +271,7 @@ static void take_result(struct tracking *tracking, struct followed *followed, ui
     }
     if (feed->found_count < feed->count_max && buf_size(&feed->found) < PAGE_SIZE_WHOLE) {
         release_writes(followed, followed->pass);
+        release_pings(tracking, followed, followed->pass_ping);
     }
     if (now_ms >= followed->confirmed_at_ms + WAIT_MS / 2 && is_in_contact(feed)) {
         followed->confirmed_at_ms = now_ms;
@@ -270,7 +292,8 @@ static void unfollow(struct followed *followed)
 
 static void drive(struct tracking *tracking, struct followed *followed, uint64_t now_ms)
 {
-    if (followed->is_reading && !list_is_empty(&followed->writes)) {
+    if (followed->is_reading &&
+        (!list_is_empty(&followed->writes) || tracking->ping_count > followed->served_ping)) {
         feed_stop_waiting(&followed->feed);
     }
     /* Twice, so that a pass which the replica here answers releases its writes in this turn. */
@@ -311,6 +334,10 @@ static struct followed *follow(struct tracking *tracking, keyspace_id keyspace, 
                                    .owner = followed};
     (void)feed_init(&followed->feed, (struct bytes){0}, (struct bytes){0});
     followed->confirmed_at_ms = now_of(tracking->front);
+    /* No read of a leaderless keyspace is cached, so no PING waits for one. */
+    const bool is_raft =
+        node_keyspace(tracking->front->node->ctx, keyspace)->engine == CLUSTER_ENGINE_RAFT;
+    followed->served_ping = is_raft ? tracking->ping_count : UINT64_MAX;
     list_init(&followed->writes);
     list_append(&tracking->followed, &followed->link);
     begin_pass(followed);
@@ -339,6 +366,16 @@ bool followed_need_all(struct tracking *tracking)
         are_started &= followed == NULL || followed->is_started;
     }
     return are_started;
+}
+
+bool followed_have_served(const struct tracking *tracking, uint64_t ping)
+{
+    for (struct list *at = tracking->followed.next; at != &tracking->followed; at = at->next) {
+        if (followed_at(at)->served_ping < ping) {
+            return false;
+        }
+    }
+    return true;
 }
 
 void followed_turn(struct tracking *tracking, uint64_t now_ms)

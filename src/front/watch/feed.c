@@ -255,7 +255,7 @@ static void on_answer(struct node_request *request, struct bytes reply);
 /* A replica that does not hear its leader lacks the entries that woke the feed. */
 static bool needs_leader(const struct feed *feed, const struct feed_place *place)
 {
-    return feed->asks_leader || feed->is_confirming ||
+    return feed->is_linearizable || feed->asks_leader || feed->is_confirming ||
            (node_shard_contact(feed->front->node->router, place->group) == SHARD_UNCERTAIN &&
             feed_hub_is_ahead(feed, place));
 }
@@ -293,7 +293,7 @@ static void ask(struct feed *feed)
 static bool may_pass_over(const struct feed *feed)
 {
     return (feed->token == NULL || feed->woken > 0) && !feed->asks_leader &&
-           feed_hub_has_nothing(feed, &feed->places[feed->at]);
+           !feed->is_linearizable && feed_hub_has_nothing(feed, &feed->places[feed->at]);
 }
 
 static bool is_time_up(const struct feed *feed)
@@ -352,7 +352,7 @@ static void step(struct feed *feed)
         return;
     }
     /* Keyspace notifications promise nothing about the time between two of them. */
-    if (!has_news(feed) && !feed->is_confirming && !feed->wants_events) {
+    if (!has_news(feed) && !feed->is_confirming && !feed->wants_events && !feed->is_linearizable) {
         feed->is_confirming = true;
         feed->at = 0;
         if (!ask_shards(feed)) {

@@ -39,8 +39,9 @@ struct feed {
     keyspace_id keyspace;
     size_t count_max;
     uint64_t wait_ms;
-    bool from_first;   /* Without a position it begins at the first entry, not now. */
-    bool wants_events; /* Keyspace notifications instead of changes. */
+    bool from_first;      /* Without a position it begins at the first entry, not now. */
+    bool is_linearizable; /* It asks the leaders, and so finds all that was acknowledged. */
+    bool wants_events;    /* Keyspace notifications instead of changes. */
     struct token
         *token; /* Borrowed: what the client has seen is in what it gets; NULL = nothing. */
     /* Called once for each feed_go, maybe from within it. `error`: as a reply has it; empty = it

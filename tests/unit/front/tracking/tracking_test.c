@@ -48,8 +48,8 @@ static enum world_verdict delay_replies(struct world *of, const struct world_mes
     return world_message_finds_losses(message) ? WORLD_DROP : WORLD_PASS;
 }
 
-/* The key "k" is overwritten while the reply to the client's read of it is on its way. */
-static bool overtaken_read_gives(const char *tracking, const char *wanted)
+/* The client caches the key "k". Returns the leader. */
+static node_id open_client(const char *tracking)
 {
     const node_id leader = open_one_shard(&world, 3);
     REQUIRE(node_says(&world, leader, "SET k old", "OK"));
@@ -66,17 +66,28 @@ static bool overtaken_read_gives(const char *tracking, const char *wanted)
     send_text("GET k\r\n");
     run_for(100);
     REQUIRE(has_output(OLD_VALUE));
+    return leader;
+}
 
-    world.judge = delay_replies;
-    send_text("GET k\r\n");
-    run_for(10);
-    REQUIRE(node_says(&world, leader, "SET k new", "OK"));
+static bool ends_with_output(const char *wanted)
+{
     run_for(400);
     const bool is_wanted = has_output(wanted);
     session_free(client);
     front_stop(&front);
     world_close(&world);
     return is_wanted;
+}
+
+/* The key is overwritten while the reply to the client's read of it is on its way. */
+static bool overtaken_read_gives(const char *tracking, const char *wanted)
+{
+    const node_id leader = open_client(tracking);
+    world.judge = delay_replies;
+    send_text("GET k\r\n");
+    run_for(10);
+    REQUIRE(node_says(&world, leader, "SET k new", "OK"));
+    return ends_with_output(wanted);
 }
 
 TEST(a_reply_that_its_invalidation_overtook_is_invalidated_again)
@@ -95,6 +106,15 @@ TEST(a_key_outside_the_prefixes_is_not_invalidated)
     EXPECT(overtaken_read_gives("CLIENT TRACKING ON BCAST PREFIX other\r\n", OLD_VALUE));
 }
 
-TEST_MAIN(CASE(a_reply_that_its_invalidation_overtook_is_invalidated_again),
+TEST(a_ping_is_answered_after_the_invalidation_of_an_acknowledged_write)
+{
+    const node_id leader = open_client("CLIENT TRACKING ON\r\n");
+    REQUIRE(node_says(&world, leader, "SET k new", "OK"));
+    send_text("PING\r\n");
+    EXPECT(ends_with_output(INVALIDATION "+PONG\r\n"));
+}
+
+TEST_MAIN(CASE(a_ping_is_answered_after_the_invalidation_of_an_acknowledged_write),
+          CASE(a_reply_that_its_invalidation_overtook_is_invalidated_again),
           CASE(a_reply_that_a_broadcast_overtook_is_invalidated_again),
           CASE(a_key_outside_the_prefixes_is_not_invalidated))
