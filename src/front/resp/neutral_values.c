@@ -207,8 +207,6 @@ const struct neutral_setting neutral_settings[] = {
     {"tls-session-cache-size", "20480"},
     {"tls-session-cache-timeout", "300"},
     {"tls-session-caching", "yes"},
-    {"unixsocket", ""},
-    {"unixsocketperm", "0"},
     {NULL, NULL},
 };
 
