@@ -36,7 +36,7 @@ static void drop_oldest(struct script_cache *cache)
 
 void script_cache_init(struct script_cache *cache)
 {
-    *cache = (struct script_cache){0};
+    *cache = (struct script_cache){.bytes_max = BYTES_MAX};
     list_init(&cache->by_use);
     for (size_t i = 0; i < SCRIPT_CACHE_BUCKETS; i++) {
         list_init(&cache->buckets[i]);
@@ -68,7 +68,7 @@ static struct item *find(struct script_cache *cache, const struct script_sha *sh
 static void add(struct script_cache *cache, struct item *item)
 {
     while (cache->count == COUNT_MAX ||
-           (cache->count > 0 && cache->bytes + item->size > BYTES_MAX)) {
+           (cache->count > 0 && cache->bytes + item->size > cache->bytes_max)) {
         drop_oldest(cache);
     }
     list_append(bucket_of(cache, &item->sha), &item->bucket_link);

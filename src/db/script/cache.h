@@ -14,6 +14,7 @@ struct script_cache {
     struct list by_use; /* Owns the items. */
     size_t count;
     size_t bytes;
+    size_t bytes_max; /* The owner may raise it. */
 };
 
 void script_cache_init(struct script_cache *cache);

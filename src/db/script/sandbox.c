@@ -17,8 +17,10 @@
 /* For the top level of a library in FUNCTION LOAD, as in Redis. */
 #define REGISTER_MS  500
 #define SCRATCH_KEEP ((size_t)64 * 1024)
-/* A larger state is compiled again for each run: its image would take twice as much memory. */
-#define IMAGE_SIZE_MAX ((size_t)16 * 1024 * 1024)
+/* Images may take this part of a script's memory limit, if that is more than a cache's default. */
+#define CACHE_PART 4
+/* A state may take this part of the cache. Its image takes twice as much. */
+#define STATE_PART 8
 
 /* ---- limits ---- */
 
@@ -328,7 +330,16 @@ static void push_array(lua_State *lua, const struct bytes *items, size_t count)
 }
 
 /* The upvalues of `execute`. They are part of the image, so a run looks nothing up by name. */
-enum { UP_GLOBALS = 1, UP_HANDLER, UP_SCRIPT, UP_KEYS_NAME, UP_ARGV_NAME };
+enum {
+    UP_GLOBALS = 1,
+    UP_HANDLER,
+    UP_SCRIPT,
+    UP_KEYS_NAME,
+    UP_ARGV_NAME,
+    UP_OK_FIELD,
+    UP_OK_TEXT,
+    UP_ERR_FIELD
+};
 
 static void set_global(lua_State *lua, int name, const struct bytes *items, size_t count)
 {
@@ -377,7 +388,7 @@ static int make_entry_point(lua_State *lua)
     lua_pushliteral(lua, "ok");
     lua_pushliteral(lua, "OK");
     lua_pushliteral(lua, "err");
-    lua_pushcclosure(lua, execute, UP_ARGV_NAME + 3);
+    lua_pushcclosure(lua, execute, UP_ERR_FIELD);
     lua_rawseti(lua, LUA_REGISTRYINDEX, REGISTRY_ENTRY_POINT);
     return 0;
 }
@@ -387,6 +398,11 @@ static void call_protected(lua_State *lua, lua_CFunction function)
     if (lua_cpcall(lua, function, NULL) != 0) {
         stop_with_error(lua, "Error running script");
     }
+}
+
+static bool state_fits_cache(const struct sandbox *sandbox)
+{
+    return arena_size(&sandbox->arena) <= sandbox->compiled.bytes_max / STATE_PART;
 }
 
 /* Every run copies the image, so the script moves to a new state without the compiler's garbage. */
@@ -403,7 +419,7 @@ static void save_image(struct sandbox *sandbox)
     /* Otherwise each run would go on with a cycle that loading has begun. */
     (void)lua_gc(sandbox->lua, LUA_GCCOLLECT, 0);
     interning_make_room(sandbox->lua);
-    if (arena_size(&sandbox->arena) <= IMAGE_SIZE_MAX) {
+    if (state_fits_cache(sandbox)) {
         script_cache_put_image(&sandbox->compiled, &sandbox->run->sha, arena_save(&sandbox->arena));
     }
 }
@@ -418,7 +434,7 @@ static void load_and_execute(struct sandbox *sandbox)
         call_protected(sandbox->lua, compile);
     }
     if (!is_compiled && run->host != NULL &&
-        (run->kind == SCRIPT_CALLS_FUNCTION || arena_size(&sandbox->arena) <= IMAGE_SIZE_MAX)) {
+        (run->kind == SCRIPT_CALLS_FUNCTION || state_fits_cache(sandbox))) {
         save_image(sandbox);
     } else if (!is_compiled) {
         call_protected(sandbox->lua, make_entry_point);
@@ -462,6 +478,9 @@ struct sandbox *sandbox_new(const struct script_limits *limits)
     sandbox->check_at_memory = limits->memory;
     arena_init(&sandbox->arena);
     script_cache_init(&sandbox->compiled);
+    if (limits->memory / CACHE_PART > sandbox->compiled.bytes_max) {
+        sandbox->compiled.bytes_max = limits->memory / CACHE_PART;
+    }
     sandbox->lua = lua_newstate(allocate, sandbox);
     Q_CHECK(sandbox->lua != NULL);
     Q_CHECK(interning_fits(sandbox->lua));
@@ -492,6 +511,11 @@ bool sandbox_has_version_4(const struct sandbox *sandbox)
 size_t sandbox_memory_used(const struct sandbox *sandbox)
 {
     return sandbox->arena.block_bytes;
+}
+
+size_t sandbox_compiled_size(const struct sandbox *sandbox)
+{
+    return sandbox != NULL ? sandbox->compiled.bytes : 0;
 }
 
 bool sandbox_run(struct sandbox *sandbox, const struct script_run *run, struct buf *reply)

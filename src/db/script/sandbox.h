@@ -108,6 +108,8 @@ size_t sandbox_slice_memory(const struct sandbox *sandbox);
 /* For the host of a running script: suspends it until it may hold more than that. False: it is
  * interrupted, and the host must end it. */
 bool sandbox_await_memory(struct sandbox *sandbox);
+/* The memory of its cached scripts. NULL is fine. */
+size_t sandbox_compiled_size(const struct sandbox *sandbox);
 /* Appends the script's reply, which may be an error that it raised. False: it did not compile or
  * was ended, the reply says why, and its writes are to be undone. */
 bool sandbox_run(struct sandbox *sandbox, const struct script_run *run, struct buf *reply);

@@ -33,9 +33,9 @@ static size_t name_commands(const struct user *user, struct named_command out[CM
     size_t count = 0;
     for (size_t i = 0; i < CMD_FIRST_SUBCOMMAND; i++) {
         const struct command *command = &command_rows[i];
+        Q_CHECK(count + command->subcommand_count < CMD_LIMIT);
         out[count++] = name_command(user, NULL, command);
         for (size_t j = 0; j < command->subcommand_count; j++) {
-            Q_CHECK(count < CMD_LIMIT);
             out[count++] = name_command(user, command, &command->subcommands[j]);
         }
     }

@@ -19,8 +19,8 @@ struct script_context {
 };
 
 struct script_limits script_limits_of(const struct node_context *ctx);
-/* A long script takes the node's sandbox, and other scripts get a new one meanwhile. Returning it
- * keeps what the script has compiled, which may be all that made it long. */
+/* A long script takes the node's sandbox, and other scripts get a new one meanwhile. On its return
+ * the node keeps the one that has compiled more: compiling may be all that made the script long. */
 struct sandbox *script_take_sandbox(struct router *router);
 void script_return_sandbox(struct router *router, struct sandbox *sandbox);
 /* The result borrows from the context and from the cluster map. */

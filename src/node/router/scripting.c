@@ -88,6 +88,10 @@ struct sandbox *script_take_sandbox(struct router *router)
 
 void script_return_sandbox(struct router *router, struct sandbox *sandbox)
 {
+    if (sandbox_compiled_size(sandbox) < sandbox_compiled_size(router->scripting->sandbox)) {
+        sandbox_free(sandbox);
+        return;
+    }
     sandbox_free(router->scripting->sandbox);
     router->scripting->sandbox = sandbox;
 }

@@ -95,11 +95,7 @@ static void resume(struct long_script *script)
         return;
     }
     fiber_free(script->fiber);
-    if (script->must_stop) {
-        sandbox_free(script->evaluation.sandbox); /* The router may be closing. */
-    } else {
-        script_return_sandbox(router, script->evaluation.sandbox);
-    }
+    script_return_sandbox(router, script->evaluation.sandbox);
     script->fiber = NULL;
     script->evaluation.sandbox = NULL;
     scripts->large = scripts->large != script ? scripts->large : NULL;
