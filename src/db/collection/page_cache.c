@@ -11,8 +11,8 @@
 
 /* There is one slot for so many bytes of the limit. */
 #define BYTES_PER_SLOT 1536
-/* A larger page has few cells, and is quickly decoded. */
-#define PAGE_SIZE_MAX ((size_t)8 * 1024)
+/* A larger page has few cells, so decoding it costs less than comparing it. */
+#define PAGE_SIZE_MAX ((size_t)2 * 1024)
 
 struct slot {
     struct page *page; /* Owned; NULL = none. */

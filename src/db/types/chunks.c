@@ -57,7 +57,8 @@ static uint8_t *edit_chunk(struct chunks *chunks, size_t index)
     }
     const struct bytes stored = chunk_at(chunks, index);
     (void)meter_take(chunks->collection.machine, CHUNK_SIZE); /* Saving checks. */
-    chunk = heap_alloc(CHUNK_SIZE);
+    chunk = heap_alloc_raw(CHUNK_SIZE);
+    memset(chunk + stored.size, 0, CHUNK_SIZE - stored.size);
     if (stored.size > 0) {
         memcpy(chunk, stored.data, stored.size);
     }

@@ -22,6 +22,9 @@ enum add_result { ADD_SKIPPED, ADD_SAME, ADD_NEW, ADD_UPDATED, ADD_NAN, ADD_RESU
 static unsigned add_flag_named(struct bytes word)
 {
     static const char *const names[] = {"NX", "XX", "GT", "LT", "CH", "INCR"};
+    if (word.size == 0 || word.data[0] <= '9') {
+        return 0; /* Most scores. */
+    }
     for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
         if (bytes_equal_word(word, names[i])) {
             return 1U << i;
