@@ -148,8 +148,8 @@ static int add_to_sparse(struct sketch *sketch, const struct request *request, s
         result = edit != HLL_UNCHANGED ? edit : result;
     }
     int err = Q_OK;
-    /* A change encodes all runs anew, which may give other bytes. */
-    if (result != HLL_UNCHANGED) {
+    /* Before cluster version 4 a change encodes all runs anew, which may give other bytes. */
+    if (result == HLL_FAILED || (result == HLL_CHANGED && !machine->follows_version_4)) {
         err = add_by_decoding(sketch, request, reply);
     } else {
         work_add(machine, 0, HLL_REGISTERS); /* The same as for decoding it. */

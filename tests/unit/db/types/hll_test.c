@@ -180,6 +180,26 @@ TEST(adding_to_a_dense_sketch_in_place_gives_the_bytes_of_encoding_it)
     bench_close(&bench);
 }
 
+TEST(only_entries_of_version_4_leave_distant_runs_as_they_are)
+{
+    /* Empty, with two single zeros at its start. */
+    static const char loose[] = "HYLL\1\0\0\0\0\0\0\0\0\0\0\0\0\0\x7f\xfd";
+    for (size_t is_new = 0; is_new < 2; is_new++) {
+        struct bench bench;
+        bench_open(&bench);
+        (void)write_one(&bench, (struct request){.op = OP_SET,
+                                                 ARGS(T("h"), bytes_of(loose, sizeof loose - 1))});
+        const struct request request = {.op = command_rows[CMD_PFADD].op,
+                                        .follows_version_3 = true,
+                                        .follows_version_4 = is_new,
+                                        ARGS(T("h"), T("a"))};
+        EXPECT(write_one(&bench, request).integer == 1 &&
+               line_says(&bench, RESP2, "PFCOUNT h", ":1"));
+        EXPECT(line_format(&bench, "GET h").bytes.size == HLL_HEADER_SIZE + 5 + 2 * is_new);
+        bench_close(&bench);
+    }
+}
+
 static void apply_line(struct bench *bench, const char *text)
 {
     struct line line;
@@ -273,6 +293,7 @@ TEST_MAIN(CASE(bytes_are_those_of_redis),
           CASE(any_registers_survive_encoding_and_damage_is_harmless),
           CASE(commands_add_merge_and_refuse_what_is_no_sketch),
           CASE(adding_to_a_dense_sketch_in_place_gives_the_bytes_of_encoding_it),
+          CASE(only_entries_of_version_4_leave_distant_runs_as_they_are),
           CASE(a_rollback_undoes_edits_of_a_dense_sketch_that_the_batch_has_written),
           CASE(a_cached_count_follows_its_key_and_counts_as_the_same_work),
           CASE(at_most_4096_keys_are_merged))
