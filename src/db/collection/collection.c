@@ -52,8 +52,8 @@ void collection_drop_page(struct collection *collection, struct page *page)
     release_row(collection, &page->row, page->is_pinned);
     collection_refund(collection, page->charged);
     list_remove(&page->link);
-    /* Its bytes are up to date if no change has begun since it was read, or saved in its tree. */
-    if (page->cache_hash != 0 && page->saved_changes == collection->changes &&
+    /* Its bytes are up to date if nothing was edited since it was read, or saved in its tree. */
+    if (page->cache_hash != 0 && page->saved_edits == collection->edits &&
         collection->err == Q_OK) {
         page_cache_put(collection->machine->caches, page);
     } else {
@@ -333,7 +333,7 @@ static void write_below(struct collection *collection, struct page *root)
         }
         struct step *parent = &steps[depth - 1];
         page->entries = parent->page->children[parent->index].count;
-        page->saved_changes = collection->changes;
+        page->saved_edits = collection->edits;
         page_update_child(parent->page, parent->index++);
     }
 }
@@ -359,7 +359,7 @@ Q_FLATTEN Q_NOINLINE void collection_write_trees(struct collection *collection)
             write_below(collection, root);
         }
         root->entries = collection->trees[i].count;
-        root->saved_changes = collection->changes;
+        root->saved_edits = collection->edits;
     }
 }
 

@@ -56,6 +56,7 @@ struct collection {
     uint64_t id;         /* 0 = it never had a page outside the key's row. */
     uint64_t last_page;  /* Page numbers are not reused. */
     uint64_t changes;    /* How many were begun since it was opened. */
+    uint64_t edits;      /* Grows with those of them that alter a page. */
     struct list pages;   /* Owned: those that are loaded. */
     struct buf freed;    /* Owned: page references, to be deleted once it is saved. */
     struct meter *meter; /* Of the running command; NULL = it is not metered. */

@@ -40,7 +40,7 @@ struct page {
     uint64_t number;         /* Of its row; 0 = it has none. */
     size_t count;            /* Of cells. */
     uint64_t entries;        /* In it or below it, when it was last read or saved. */
-    uint64_t saved_changes;  /* The changes of its collection when it was last saved. */
+    uint64_t saved_edits;    /* The edits of its collection when it was last saved. */
     uint32_t charged;        /* To the memory meter, when its collection took it. */
     uint32_t cache_hash;     /* Its place in the page cache; 0 = it is not to be cached. */
     uint8_t level;           /* 0 = a leaf. */

@@ -77,7 +77,7 @@ struct page *page_cache_read(struct machine_caches *caches, uint64_t name, struc
 
 void page_cache_put(struct machine_caches *caches, struct page *page)
 {
-    if (page->room_size > PAGE_SIZE_MAX) {
+    if (page->bytes.size > PAGE_SIZE_MAX || page->room_size > 2 * PAGE_SIZE_MAX) {
         page_free(page);
         return;
     }
@@ -85,7 +85,7 @@ void page_cache_put(struct machine_caches *caches, struct page *page)
     page->bytes.data = page->room;
     page->row = (struct engine_value){0};
     page->number = 0;
-    page->saved_changes = 0;
+    page->saved_edits = 0;
     page->is_pinned = false;
     page->is_dirty = false;
     struct page_cache *cache = caches->pages;

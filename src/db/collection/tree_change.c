@@ -31,6 +31,7 @@ static bool begin_change(struct tree *tree)
 /* The page at the end of the path has gained entries, or lost them. */
 static void note_change(struct tree *tree, const struct path *path, int64_t gained)
 {
+    tree->collection->edits++;
     tree->count += (uint64_t)gained;
     for (size_t i = 0; i + 1 < path->depth; i++) {
         path->steps[i].page->children[path->steps[i].index].count += (uint64_t)gained;
@@ -330,6 +331,7 @@ static void replace(struct tree *tree, const struct path *path, struct bytes val
     if (bytes_equal(before, value)) {
         return;
     }
+    tree->collection->edits++;
     page_set_value(last->page, last->index, value);
     collection_charge(tree->collection, value.size);
     if (value.size > before.size) {
@@ -349,6 +351,7 @@ static bool replace_last_read(struct tree *tree, struct bytes key, struct bytes 
         return false;
     }
     if (begin_change(tree) && !bytes_equal(page_value(leaf, index), value)) {
+        tree->collection->edits++;
         page_set_value(leaf, index, value);
     }
     return true;

@@ -165,6 +165,21 @@ TEST(a_leaf_stays_decoded_from_its_second_use_on)
     bench_close(&b);
 }
 
+TEST(a_write_that_changes_nothing_leaves_its_pages_cached)
+{
+    struct bench b;
+    bench_open(&b);
+    fill_tree(&b, "k", 1000);
+    EXPECT(!rewrite_first_entry(&b, 'a', 2) && rewrite_first_entry(&b, 'b', 2));
+    const size_t size = page_cache_size(b.machine.caches->pages);
+    struct collection collection;
+    open_tree(&b, "k", &collection);
+    tree_set_at(&collection.trees[0], 0, bytes_of_text("bb"));
+    REQUIRE(collection_close(&collection) == Q_OK);
+    EXPECT(size > 0 && page_cache_size(b.machine.caches->pages) == size);
+    bench_close(&b);
+}
+
 TEST(a_large_leaf_is_not_kept)
 {
     struct bench b;
@@ -192,5 +207,6 @@ TEST(one_scan_leaves_no_page_behind_and_many_stay_within_the_limit)
 
 TEST_MAIN(CASE(a_replica_with_the_cache_reads_and_stores_what_one_without_does),
           CASE(a_leaf_stays_decoded_from_its_second_use_on),
+          CASE(a_write_that_changes_nothing_leaves_its_pages_cached),
           CASE(a_large_leaf_is_not_kept),
           CASE(one_scan_leaves_no_page_behind_and_many_stay_within_the_limit))
