@@ -58,7 +58,8 @@ if(QUORATE_LTO AND CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_BUILD_TYPE STREQ
     node/leaderless/rounds/round_past.c node/leaderless/rounds/rounds.c
     # Scripts.
     db/script/arena.c db/script/calls.c db/script/convert.c db/script/redis_api.c
-    db/script/sandbox.c
+    db/script/sandbox.c db/script/cache.c db/script/evaluate.c db/script/rights.c db/computed.c
+    db/effects.c db/machine/layered.c node/raft/speculation.c node/router/script_texts.c
     # Collections.
     db/collection/collection.c db/collection/page*.c db/collection/tree_*.c
     db/types/fields.c db/types/list_store.c db/types/zset.c)
