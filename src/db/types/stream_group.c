@@ -269,7 +269,7 @@ bool stream_group_lag(struct stream *stream, const struct stream_group *group, i
 /* A tag like CONSUMER_UNUSED. The time of the last activity follows it. */
 #define CONSUMER_ACTIVE_AT 2
 /* A consumer that polls in vain rewrites its stream at most once in this time. */
-#define SEEN_PRECISION_MS 100
+#define SEEN_PRECISION_MS 2000
 
 /* `consumer`: NULL for the prefix of all. */
 static struct bytes consumer_key(struct row *row,
@@ -378,7 +378,7 @@ void stream_consumer_see(struct stream *stream,
         stream_consumer_create(stream, group, consumer);
     } else if (!consumer_decode(entry, &group_name, &known)) {
         (void)stream_corrupt(stream); /* stream_close reports it. */
-    } else if (now_ms - known.seen_ms >= SEEN_PRECISION_MS) {
+    } else if (stream->is_changed || now_ms - known.seen_ms >= SEEN_PRECISION_MS) {
         (void)put_consumer(stream, group, consumer, now_ms, known.active_ms); /* It exists. */
     }
 }

@@ -24,11 +24,16 @@
 #define DEFERRALS_MAX 64
 /* The most by which the registration of a consumer delays its timeout. */
 #define REGISTRATION_TIMEOUT_MS 1000
+/* A consumer that gets an entry within this time is registered by that read. */
+#define REGISTRATION_DELAY_MS 100
+/* In the rank of a timer: it belongs to a registration. */
+#define REGISTRATION_RANK (UINT64_C(1) << 63)
 
 /* The write that makes a blocked XREADGROUP's consumer visible to XINFO. It takes no entry, so it
  * runs beside the waiter's steps, and its failure is ignored. */
 struct registration {
     struct node_request request;
+    struct timer timer; /* Set until the request is sent. */
     bool is_done;
     bool delays_check;
 };
@@ -83,6 +88,7 @@ static void detach(struct waiter *waiter)
         withdraw(&waiter->children[i]);
     }
     if (waiter->registration != NULL) {
+        timer_heap_clear(&waits->timers, &waiter->registration->timer);
         router_cancel(waiter->router, &waiter->registration->request);
     }
     timer_heap_clear(&waits->timers, &waiter->timer);
@@ -202,8 +208,8 @@ static void on_registered(struct node_request *request, struct bytes reply)
     }
 }
 
-/* Does nothing the second time, and never frees the waiter. */
-static void register_consumer(struct waiter *waiter)
+/* Does nothing the second time. */
+static void schedule_registration(struct waiter *waiter)
 {
     if (waiter->blocking.condition.a != WAIT_GROUP || waiter->registration != NULL ||
         !node_has_version(waiter->router->ctx, CLUSTER_VERSION_4)) {
@@ -216,15 +222,22 @@ static void register_consumer(struct waiter *waiter)
                                      .done = on_registered,
                                      .owner = waiter};
     request->request.a = XREADGROUP_ONLY_REGISTERS;
-    router_submit(waiter->router, request);
+    waiter->registration->timer.rank = REGISTRATION_RANK | waiter->id;
+    timer_heap_set(&waits_of(waiter->router)->timers, &waiter->registration->timer,
+                   waiter->began_ms + REGISTRATION_DELAY_MS);
 }
 
 /* A consumer is registered before its client hears of the timeout. */
 static void check(struct waiter *waiter)
 {
-    register_consumer(waiter);
-    if (waiter->registration != NULL && !waiter->registration->is_done) {
-        waiter->registration->delays_check = true;
+    schedule_registration(waiter);
+    struct registration *registration = waiter->registration;
+    if (registration != NULL && timer_is_set(&registration->timer)) {
+        timer_heap_clear(&waits_of(waiter->router)->timers, &registration->timer);
+        router_submit(waiter->router, &registration->request);
+    }
+    if (registration != NULL && !registration->is_done) {
+        registration->delays_check = true;
     } else {
         send_check(waiter);
     }
@@ -554,7 +567,7 @@ void waiter_blocked(struct waiter *waiter)
     waiter = root_of(waiter);
     if (!waiter->is_blocked) {
         waiter->is_blocked = true;
-        register_consumer(waiter);
+        schedule_registration(waiter);
         waiter->request->blocked(waiter->request);
     }
 }
@@ -614,6 +627,10 @@ void waiters_expire(struct router *router)
     struct waits *waits = waits_of(router);
     for (struct timer *timer = timer_heap_take(&waits->timers, router->ctx->now_ms); timer != NULL;
          timer = timer_heap_take(&waits->timers, router->ctx->now_ms)) {
+        if ((timer->rank & REGISTRATION_RANK) != 0) {
+            router_submit(router, &LIST_ITEM(timer, struct registration, timer)->request);
+            continue;
+        }
         struct waiter *waiter = LIST_ITEM(timer, struct waiter, timer);
         waiter->is_expired = true;
         if (waiter->state != WAITER_WAITING && waiter->state != WAITER_UNPLACED) {
