@@ -75,7 +75,7 @@ static bool pattern_matches(struct bytes pattern, struct bytes key)
         }
     }
     return (at + 1 == pattern.size && pattern.data[at] == '*') ||
-           glob_matches(pattern, key, GLOB_EXACT);
+           glob_matches(pattern, key, GLOB_ESCAPED_RANGES);
 }
 
 Q_FLATTEN bool access_allows_key(struct bytes rules, struct bytes key, enum key_access access)
@@ -159,7 +159,7 @@ bool access_has_channel(struct bytes rules, struct bytes name, bool is_pattern)
             continue;
         }
         const struct bytes own = bytes_of(word.data + 1, word.size - 1);
-        if (is_pattern ? bytes_equal(own, name) : glob_matches(own, name, GLOB_EXACT)) {
+        if (is_pattern ? bytes_equal(own, name) : glob_matches(own, name, GLOB_ESCAPED_RANGES)) {
             return true;
         }
     }

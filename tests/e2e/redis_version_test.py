@@ -126,13 +126,15 @@ def info_fields():
     redis().ok("CONFIG", "SET", "appendonly", "no")
 
 
-@case("CONFIG has every setting of Redis once, and takes back the values that it gives")
+@case("CONFIG has every setting of Redis once, and takes back its values, except on security")
 def settings():
     with connect() as client:
         ours = client.ok("CONFIG", "GET", "*")
         equal(sorted(ours[::2]), sorted(redis().ok("CONFIG", "GET", "*")[::2]))
-        client.ok("CONFIG", "SET", *ours)
-        contains(str(client.command("CONFIG", "SET", "requirepass", "x")), "does not use")
+        for name, value in as_map(ours).items():
+            is_security = re.fullmatch(b"requirepass|bind|protected-mode|tls-.*", name)
+            equal(client.command("CONFIG", "SET", name, value) == "OK", not is_security, str(name))
+        contains(str(client.command("CONFIG", "SET", "hz", 11)), "does not use")
         equal(as_map(ours)[b"cluster-enabled"], b"no")
     with Resp(dev.resp(1)) as client:
         equal(client.ok("CONFIG", "GET", "cluster-enabled")[1], b"yes")
@@ -203,13 +205,13 @@ def consumers(client, key="s"):
 
 @case("a consumer that finds nothing is listed, and is seen without being active")
 def waiting_consumers():
-    for client in redis(), connect():
+    for client, idle_ms in (redis(), 150), (connect(), 2100):
         pipeline(client, lines("""FLUSHDB; XGROUP CREATE s g $ MKSTREAM
             XREADGROUP GROUP g polls STREAMS s >; XREADGROUP GROUP g blocks BLOCK 1 STREAMS s >
             XAUTOCLAIM s g claims 0 0; XADD s 1 f v; XREADGROUP GROUP g works STREAMS s >"""))
         equal({name: row[b"inactive"] >= 0 for name, row in consumers(client).items()},
               {"polls": False, "blocks": False, "claims": False, "works": True})
-        wait_until(lambda: consumers(client)["works"][b"idle"] > 150, IO_LIMIT_S, "time passes")
+        wait_until(lambda: consumers(client)["works"][b"idle"] > idle_ms, IO_LIMIT_S, "it idles")
         client.ok("XREADGROUP", "GROUP", "g", "works", "BLOCK", 1, "STREAMS", "s", ">")
         client.ok("COPY", "s", "copy")
         row = consumers(client, "copy")["works"]

@@ -415,6 +415,18 @@ static bool keep_fixed(struct call *call, const struct setting *setting, struct 
     return is_same;
 }
 
+/* An OK to the neutral value of these would claim that a protection was removed. NULL for others.
+ */
+static const char *security_refusal(const char *name)
+{
+    if (strcmp(name, "requirepass") == 0) {
+        return "use ACL SETUSER default";
+    }
+    const bool is_of_listener = strcmp(name, "bind") == 0 || strcmp(name, "protected-mode") == 0 ||
+                                strncmp(name, "tls-", 4) == 0;
+    return is_of_listener ? BY_FLAG : NULL;
+}
+
 /* False after printing an error. */
 static bool set_one(struct call *call, struct draft *draft, struct bytes name, struct bytes text)
 {
@@ -441,7 +453,8 @@ static bool set_one(struct call *call, struct draft *draft, struct bytes name, s
         if (is_named(name, row->name)) {
             const struct setting fixed = {row->name, row->value,
                                           .why_fixed = "Quorate does not use this setting"};
-            return keep_fixed(call, &fixed, text);
+            return judge(call, row->name, security_refusal(row->name)) &&
+                   keep_fixed(call, &fixed, text);
         }
     }
     resp_print_error_format(call->out, "ERR",
