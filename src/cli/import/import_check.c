@@ -22,6 +22,7 @@ struct import_question {
     size_t answer_at;    /* In `answers`. */
     size_t answer_size;  /* 0: the answer is a time, ... */
     uint64_t expires_ms; /* ... this one; 0 = never. */
+    bool has_scores;     /* The answer is that of ZMSCORE, with normalized scores. */
     bool is_of_stream;   /* Instead: the answer is a whole stream, ... */
     uint64_t digest;     /* ... whose pairs have this sum of digests. */
 };
@@ -115,6 +116,31 @@ static int subtract_pair(void *context, struct bytes name, struct bytes value)
     return Q_OK;
 }
 
+/* Versions of Redis and of Quorate print scores with different numbers of digits. */
+static void normalize_score(struct bytes text, char *out, size_t size)
+{
+    char given[128];
+    (void)snprintf(given, sizeof given, "%.*s", (int)text.size,
+                   text.size > 0 ? (const char *)text.data : "");
+    const double score = strtod(given, NULL);
+    (void)snprintf(out, size, "%.17g", score != 0 ? score : 0);
+}
+
+static bool has_same_scores(const struct resp_connection *connection, struct bytes wanted)
+{
+    struct buf got = {0};
+    buf_append_format(&got, "*%zu\r\n", connection->item_count - 1);
+    for (size_t i = 1; i < connection->item_count && connection->items[i].type == RESP_TYPE_BULK;
+         i++) {
+        char score[32];
+        normalize_score(connection->items[i].bytes, score, sizeof score);
+        resp_word(&got, bytes_of_text(score));
+    }
+    const bool is_same = bytes_equal(buf_bytes(&got), wanted);
+    buf_deinit(&got);
+    return is_same;
+}
+
 static enum verdict judge(struct import_check *check,
                           const struct import_question *question,
                           const struct resp_connection *connection)
@@ -131,7 +157,9 @@ static enum verdict judge(struct import_check *check,
     const struct bytes got = bytes_of(buf_bytes(&connection->in).data, connection->reply_size);
     const struct bytes wanted =
         bytes_of(buf_bytes(&check->answers).data + question->answer_at, question->answer_size);
-    return bytes_equal(got, wanted) ? SAME : DIFFERENT;
+    const bool is_same =
+        bytes_equal(got, wanted) || (question->has_scores && has_same_scores(connection, wanted));
+    return is_same ? SAME : DIFFERENT;
 }
 
 /* A session_reply_fn. */
@@ -290,6 +318,7 @@ static void ask_part(struct import_check *check)
     buf_append_format(&check->answers, "*%zu\r\n", check->part_count);
     buf_append(&check->answers, buf_bytes(&check->part));
     add_question(check, at, 0);
+    check->questions[check->question_count - 1].has_scores = check->kind == RECORD_ZSET;
     buf_clear(&check->part_names);
     buf_clear(&check->part);
     check->part_count = 0;
@@ -352,14 +381,9 @@ static void take_name(struct import_check *check, struct bytes name)
     resp_word(&check->part_names, name);
 }
 
-/* Versions of Redis print scores with different numbers of digits. */
 static void take_score(struct import_check *check, struct bytes text)
 {
-    char given[128];
-    (void)snprintf(given, sizeof given, "%.*s", (int)text.size,
-                   text.size > 0 ? (const char *)text.data : "");
-    const double score = strtod(given, NULL);
-    (void)snprintf(check->score, sizeof check->score, "%.17g", score != 0 ? score : 0);
+    normalize_score(text, check->score, sizeof check->score);
 }
 
 static void ask_field_time(struct import_check *check, struct bytes name)

@@ -58,7 +58,7 @@ struct import_check {
     bool has_times;       /* Each field of the hash comes behind its expiry time, ... */
     int64_t field_ms;     /* ... this one; -1 = the next element is that time. */
     bool has_field; /* The next element is its value; in a sorted set, the member of that score. */
-    char score[32]; /* As ZMSCORE prints it. */
+    char score[32]; /* With 17 digits. */
     bool is_alone;  /* The last name is asked for without others. */
 };
 
