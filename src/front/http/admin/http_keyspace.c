@@ -255,9 +255,10 @@ static const struct http_field fields[] = {
 
 _Static_assert(CLUSTER_SHARDS_MAX == 4096 && CLUSTER_NUMBER_MAX == 9999 &&
                    CLUSTER_REPLICAS_MAX == 7 && CLUSTER_SPLIT_SIZE_MAX == 63 &&
-                   PREFIX_SIZE_MAX == 63 && PREFIX_RULES_SIZE_MAX == 510 &&
                    CLUSTER_NAME_SIZE_MAX == 64 && VALUE_SIZE_MAX == 16777216,
                "the texts of the fields name these limits");
+_Static_assert(PREFIX_SIZE_MAX == 63 && PREFIX_RULES_SIZE_MAX == 510,
+               "the text of the prefix rules names these limits");
 
 bool http_keyspace_is_reshard(const struct http_keyspace *wanted)
 {
