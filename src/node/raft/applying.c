@@ -10,6 +10,7 @@
 
 #define APPLY_LARGE  ((size_t)16 * 1024) /* That takes longer than sending what waits. */
 #define APPLY_MS_MAX 10                  /* Of one batch, and one entry more. */
+#define BUSY_MS      500                 /* An entry that takes longer is announced. */
 
 static bool is_large(const struct replica *replica, raft_index first, raft_index last)
 {
@@ -111,7 +112,9 @@ static int apply_long(struct replica *replica, raft_index index, const struct ra
                    ? Q_EAGAIN
                    : machine_apply(&replica->machine, index, entry, &groups->replies);
     }
-    if (suspended != NULL) {
+    if (suspended == NULL) {
+        groups->long_entry_began_ms = groups->ctx->now_ms;
+    } else if (groups->ctx->now_ms >= groups->long_entry_began_ms + BUSY_MS) {
         busy_announce(groups);
     }
     return long_entry_apply(groups->long_entry, &replica->machine, entry, &groups->replies);

@@ -60,15 +60,16 @@ struct groups {
     struct log_sender *log_sender; /* Owned. */
     struct memory_limits memory_limits;
     struct long_entry *long_entry; /* Owned; NULL until an entry needs it. */
-    uint64_t announce_at_ms;       /* busy_announce sends nothing before. */
-    struct list lives;             /* Peers that quiet replicas monitor. */
-    uint64_t lives_at_ms;          /* When `lives` is checked next. */
-    uint64_t was_busy_at_ms;       /* When the event loop last resumed after a stall. */
-    uint64_t was_busy_before_ms;   /* The previous value of `was_busy_at_ms`. */
-    uint64_t log_bytes;            /* Of the logs of all replicas. */
-    struct list streams;           /* Snapshots being sent: struct snapshot_sender, owned. */
-    struct list streams_wanted;    /* Replicas that wait to send a snapshot, oldest first. */
-    struct snapshots *snapshots;   /* Owned (snapshot_private.h). */
+    uint64_t long_entry_began_ms;
+    uint64_t announce_at_ms;     /* busy_announce sends nothing before. */
+    struct list lives;           /* Peers that quiet replicas monitor. */
+    uint64_t lives_at_ms;        /* When `lives` is checked next. */
+    uint64_t was_busy_at_ms;     /* When the event loop last resumed after a stall. */
+    uint64_t was_busy_before_ms; /* The previous value of `was_busy_at_ms`. */
+    uint64_t log_bytes;          /* Of the logs of all replicas. */
+    struct list streams;         /* Snapshots being sent: struct snapshot_sender, owned. */
+    struct list streams_wanted;  /* Replicas that wait to send a snapshot, oldest first. */
+    struct snapshots *snapshots; /* Owned (snapshot_private.h). */
     uint64_t last_stream_id;
     uint64_t resume_at_ms; /* When the next rollback check has work. */
     uint64_t resume_log_at_ms;
