@@ -691,6 +691,7 @@ void rocks_read_ahead(struct engine *engine, struct bytes from, struct bytes to,
     rocksdb_readoptions_set_max_skippable_internal_keys(read, AHEAD_DELETED_MAX);
     rocksdb_iterator_t *iterator = rocksdb_create_iterator(rocks_of(engine)->db, read);
     rocksdb_iter_seek(iterator, text_of(from), from.size);
+    rocksdb_set_perf_level(rocksdb_enable_count);
     rocksdb_perfcontext_t *counters = rocksdb_perfcontext_create(); /* Of this thread. */
     rocksdb_perfcontext_reset(counters);
     size_t passed = 0;
