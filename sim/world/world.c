@@ -423,7 +423,7 @@ static void end_quiet(struct world *world)
 {
     const bool is_overdue = world->now_us >= world->phase_until_us + CALM_WITHIN_US;
     if (!judge_has_converged(world)) {
-        if (is_overdue) {
+        if (is_overdue && !extend_for_sweep(world)) {
             report_liveness(world);
         }
     } else if (is_overdue || !judge_has_purge_backlog(world)) {
