@@ -11,6 +11,9 @@
     "for\t_,k\tin\tipairs(KEYS)do\tredis.call('RPUSH',k,ARGV[1])end;"                              \
     "return(redis.call('PUBLISH','news',ARGV[1]))"
 
+/* Their slots are far apart, so that the logs are in different shards if there are several. */
+static const char *const TAGS[PUBLICATION_LOGS] = {"p0", "p3"};
+
 enum message_form {
     FORM_ALONE,
     FORM_SCRIPT,
@@ -50,20 +53,20 @@ static void say_message(struct actor *actor, enum message_form form)
                                             .follows_log = has_version_4(host_of(actor)),
                                             .is_refused = form == FORM_DISCARDED});
     if (form == FORM_WATCHED) {
-        actor_say(actor, "WATCH {p%u}watched", log);
-        actor_say(actor, "INCR {p%u}watched", log);
+        actor_say(actor, "WATCH {%s}watched", TAGS[log]);
+        actor_say(actor, "INCR {%s}watched", TAGS[log]);
     }
     if (form == FORM_ALONE) {
         actor_say(actor, "PUBLISH news %u", message);
     } else if (form == FORM_SCRIPT && has_both) {
-        actor_say(actor, "EVAL " SCRIPT " 2 {p%u}log {p%u}log %u", log, 1 - log, message);
+        actor_say(actor, "EVAL " SCRIPT " 2 {%s}log {%s}log %u", TAGS[log], TAGS[1 - log], message);
     } else if (form == FORM_SCRIPT) {
-        actor_say(actor, "EVAL " SCRIPT " 1 {p%u}log %u", log, message);
+        actor_say(actor, "EVAL " SCRIPT " 1 {%s}log %u", TAGS[log], message);
     } else {
         actor_say(actor, "MULTI");
-        actor_say(actor, "RPUSH {p%u}log %u", log, message);
+        actor_say(actor, "RPUSH {%s}log %u", TAGS[log], message);
         if (has_both) {
-            actor_say(actor, "RPUSH {p%u}log %u", 1 - log, message);
+            actor_say(actor, "RPUSH {%s}log %u", TAGS[1 - log], message);
         }
         actor_say(actor, "PUBLISH news %u", message);
         actor_say(actor, "%s", form == FORM_DISCARDED ? "DISCARD" : "EXEC");
@@ -74,7 +77,7 @@ static void say_message(struct actor *actor, enum message_form form)
 static void read_log(struct actor *actor, uint32_t log)
 {
     publisher_of(actor)->log = log;
-    actor_say(actor, "LRANGE {p%u}log 0 -1", log);
+    actor_say(actor, "LRANGE {%s}log 0 -1", TAGS[log]);
 }
 
 static bool has_reached_all(const struct actor *actor)
