@@ -42,13 +42,14 @@ TEST(many_connections_are_served_at_once_and_one_too_many_is_told_so)
     int fds[COUNT];
     for (int i = 0; i < COUNT; i++) {
         fds[i] = client_connect(listener_port(echo.listener), 0);
-        EXPECT(send(fds[i], &i, sizeof i, 0) == sizeof i);
+        const int number = 2 * i; /* No byte of it is '!', which ends an echo session. */
+        EXPECT(send(fds[i], &number, sizeof number, 0) == sizeof number);
     }
     bool ended = false;
     for (int i = 0; i < COUNT; i++) {
         int answer = -1;
         EXPECT(client_receive(echo.loop, fds[i], (char *)&answer, sizeof answer, &ended) == 4);
-        EXPECT(answer == i);
+        EXPECT(answer == 2 * i);
     }
     const int extra = client_connect(listener_port(echo.listener), 0);
     char refusal[64];
