@@ -7,6 +7,9 @@
 #define TOO_LARGE_VALUE "@value"
 #define TOO_LARGE_KEY   "@key"
 
+/* The refusal across shards; oddity_accepts also takes the one within a shard. */
+static const char OVER_MEMORY_LIMIT[] = "TOOBIG within the memory budget";
+
 struct oddity {
     const char *command; /* Words, one space between them. */
     const char *error;   /* Beginning of the only error it may get besides those of any request. */
@@ -16,8 +19,7 @@ struct oddity {
 static const struct oddity ODDITIES[] = {
     {"DBSIZE", NULL, false},
     {"SCAN 0 COUNT 1", NULL, false},
-    {"MGET f0 f1 f2 f3 f4 f5 f6 f7 f8 f9 f10 f11 f12 f13 f14 f15",
-     "TOOBIG within the memory budget", false},
+    {"MGET f0 f1 f2 f3 f4 f5 f6 f7 f8 f9 f10 f11 f12 f13 f14 f15", OVER_MEMORY_LIMIT, false},
     {"EXISTS o0 o1 o2 o3 o4 o5 o6 o7 o8 o9 o10 o11 o12 o13 o14 o15 o16 o17", NULL, false},
     {"SET o0 word", NULL, false},
     {"SET o0 once NX", NULL, false},
@@ -142,6 +144,10 @@ bool oddity_accepts(uint8_t oddity, const struct resp_reply *reply)
         if (starts_with(reply->text, TROUBLE[i])) {
             return true;
         }
+    }
+    if (odd->error == OVER_MEMORY_LIMIT &&
+        starts_with(reply->text, "TOOBIG the request needs more than")) {
+        return true;
     }
     return odd->error != NULL && starts_with(reply->text, odd->error);
 }
