@@ -15,11 +15,9 @@
 /* Keys of one PFCOUNT or PFMERGE: each costs a pass over all registers. */
 #define HLL_KEYS_MAX       65536
 #define HLL_KEYS_VERSION_2 4096
-/* Adding more elements to a sparse sketch costs more than decoding it. Stored bytes depend on it.
- */
+/* For more elements, decoding a sparse sketch is cheaper. Stored bytes depend on this value. */
 #define SPARSE_EDITS_MAX 8
-/* For more elements, saving a whole dense sketch for a rollback costs less than saving each part.
- */
+/* For more elements, a rollback saves the whole dense sketch instead of each part. */
 #define DENSE_EDITS_MAX 256
 #define CACHED_COUNTS   4096
 
