@@ -31,8 +31,8 @@ void write_round_stamped(struct write_round *round, struct dot dot)
 
 bool write_round_is_due(struct write_round *round, uint64_t now_ms)
 {
-    const bool is_alone = round->level == LEADERLESS_ONE || round->level == LEADERLESS_CAUSAL;
-    if (is_alone || now_ms < round->due_at_ms) {
+    const bool needs_one = round->level == LEADERLESS_ONE || round->level == LEADERLESS_CAUSAL;
+    if ((needs_one && round->confirmed_count == 0) || now_ms < round->due_at_ms) {
         return false;
     }
     round->due_at_ms = now_ms + WRITE_ROUND_RETRY_MS;

@@ -55,7 +55,8 @@ int write_round_begin(struct write_round *round,
 /* It has been logged under this dot. Call it once. */
 void write_round_stamped(struct write_round *round, struct dot dot);
 /* True when every live replica that has not confirmed is to be asked now: at once, and again after
- * each WRITE_ROUND_RETRY_MS. `one` and `causal` need nobody but this node. */
+ * each WRITE_ROUND_RETRY_MS. Call it after WRITE_WAITS. At `one` and `causal`, others are asked
+ * only if the write still waits once it is durable here: this node has left the shard. */
 bool write_round_is_due(struct write_round *round, uint64_t now_ms);
 bool write_round_has(const struct write_round *round, node_id node);
 /* A replica, this one as well, has it durably. */

@@ -113,6 +113,23 @@ TEST(replicas_are_asked_again_and_one_needs_nobody_else)
     EXPECT(write_round_judge(&round, &holders, 0) == WRITE_DONE);
 }
 
+TEST(a_coordinator_that_has_left_asks_the_replicas)
+{
+    static const enum leaderless_level LEVELS[] = {LEADERLESS_ONE, LEADERLESS_CAUSAL};
+    for (size_t i = 0; i < 2; i++) {
+        struct holders holders = live_holders(3);
+        struct write_round round;
+        REQUIRE(write_round_begin(&round, LEVELS[i], &holders, 0, DEADLINE) == Q_OK);
+        write_round_stamped(&round, (struct dot){50, 1});
+        holders.members[0].is_now = false;
+        confirm(&round, 1, 50);
+        EXPECT(write_round_judge(&round, &holders, 10) == WRITE_WAITS);
+        EXPECT(write_round_is_due(&round, 10));
+        confirm(&round, 2, 50);
+        EXPECT(write_round_judge(&round, &holders, 10) == WRITE_DONE);
+    }
+}
+
 TEST(more_replicas_than_there_can_be_confirm_nothing)
 {
     const struct holders holders = live_holders(3);
@@ -131,4 +148,5 @@ TEST_MAIN(CASE(too_few_live_replicas_refuse_a_write_before_it_is_made),
           CASE(a_replica_that_holds_nothing_has_forgotten_a_newer_deletion),
           CASE(a_quorum_is_counted_by_the_newest_map),
           CASE(replicas_are_asked_again_and_one_needs_nobody_else),
+          CASE(a_coordinator_that_has_left_asks_the_replicas),
           CASE(more_replicas_than_there_can_be_confirm_nothing))
