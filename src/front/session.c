@@ -292,6 +292,11 @@ void session_probe(struct session *session)
     }
 }
 
+void session_note_gone(struct session *session)
+{
+    session->is_gone = true;
+}
+
 void session_finish(struct session *session)
 {
     session->is_finishing = true;

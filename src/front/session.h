@@ -201,6 +201,8 @@ bool session_is_mid_command(const struct session *session);
  * they are in the output now: sent to one that has gone they bring a reset. Where there are no such
  * words, its long polls are answered, and its blocking command ends without an error. */
 void session_probe(struct session *session);
+/* No reply can reach the client any more, so commands that only read are skipped. */
+void session_note_gone(struct session *session);
 /* The transport is to end soon. Long polls are answered, subscriptions are not waited for, and HTTP
  * answers the last request that it has read with `Connection: close`. */
 void session_finish(struct session *session);

@@ -29,6 +29,7 @@ struct session {
     bool is_killed;    /* Close at once, whatever is in flight. */
     bool is_finishing; /* session_finish was called. */
     bool has_ended;    /* The client has closed its side. */
+    bool is_gone;      /* Its socket has broken, so replies are discarded. */
     bool ends_long_polls;
     struct list long_polls; /* Feeds; borrowed (front/http/long_poll.h). */
     /* Owned. */

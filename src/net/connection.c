@@ -244,6 +244,9 @@ void connection_break(struct connection *connection)
     connection->is_gone = true;
     connection->is_stuck = false;
     connection->moved_ms = clock_monotonic_ms();
+    if (owner_of(connection)->gone != NULL) {
+        owner_of(connection)->gone(connection->session);
+    }
     tell_end(connection);
     connection_finish(connection);
 }

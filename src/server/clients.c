@@ -113,6 +113,11 @@ static void probe(void *session)
     session_probe(session);
 }
 
+static void gone(void *session)
+{
+    session_note_gone(session);
+}
+
 static void finish(void *session)
 {
     session_finish(session);
@@ -166,6 +171,7 @@ struct connection_owner clients_owner(
         .is_mid_command = is_mid_command,
         .is_busy = is_busy,
         .probe = probe,
+        .gone = gone,
         .finish = finish,
         .is_polling = is_polling,
         .overflowed = overflowed,

@@ -563,6 +563,15 @@ static bool dispatch_repeated(struct resp_batch *batch)
     return true;
 }
 
+/* Whether the reply is the command's only effect. A read-only script may publish, and a blocking
+ * read may cancel the commands behind it. */
+static bool only_replies(const struct command *command)
+{
+    return (command->flags & (COMMAND_READONLY | COMMAND_BLOCKING | COMMAND_SESSION)) ==
+               COMMAND_READONLY &&
+           run_of(command) == RUN_READS && !op_has(command->op, COMMAND_MAY_HAVE_SCRIPT);
+}
+
 static bool dispatch_new(struct resp_session *resp, struct resp_batch *batch)
 {
     struct call *call = &batch->call;
@@ -599,6 +608,8 @@ static bool dispatch_new(struct resp_session *resp, struct resp_batch *batch)
     }
     if (access == ACCESS_REFUSED) {
         dispatch_answer(resp, call->command, buf_bytes(&resp->scratch));
+    } else if (resp->session->is_gone && by_node && only_replies(call->command)) {
+        dispatch_answer(resp, call->command, bytes_of("$-1\r\n", 5));
     } else if (way == WAY_NODE) {
         serve_by_node(call, run, batch);
     } else if (way == WAY_QUEUE) {
