@@ -14,8 +14,7 @@ static struct scene *open_scene(void)
     struct scene *scene = heap_alloc(sizeof *scene);
     scene->publications.violation = &scene->violation;
     (void)publications_add(&scene->publications, (struct published){.connection = 1});
-    (void)publications_add(&scene->publications,
-                           (struct published){.connection = 1, .is_logged = true});
+    (void)publications_add(&scene->publications, (struct published){.connection = 1, .logs = 1});
     (void)publications_add(&scene->publications, (struct published){.connection = 2});
     return scene;
 }
