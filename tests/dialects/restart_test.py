@@ -317,6 +317,7 @@ def first_and_third():
         expect("map_rebuilt" not in nodes.processes[2].stderr(), "rebuilt without node 4")
         nodes.start(4)
         nodes.expect_one_cluster(nodes.first)
+        nodes.wait_until_replicated(nodes.first)
         equal([nodes.partition(node) for node in nodes.first], before, "the partitions")
 
 
@@ -344,6 +345,7 @@ def whole_shard():
     with Sharded(4, 2) as nodes:
         nodes.start(*nodes.first)
         nodes.fill(nodes.first)
+        nodes.wait_until_seated([3])
         own = json.loads(nodes.ask(3, "GET", "/shard/node-shard-id")[1])["node-shard-id"]
         kept = [key for key in KEYS if nodes.request(2, "GET", key)[1]["shard-id"] == own]
         nodes.wipe(1, 2)
