@@ -37,9 +37,9 @@ def moves():
 def pipelined():
     for node in dev.all_nodes():
         with connect(node, 0) as source, connect(node, 1) as target:
-            source.send(b"SET piped 1\r\nCOPY piped copy DB 1\r\nINCR piped\r\nMOVE piped 1\r\n")
+            source.send(b"SET piped 1\r\nCOPY piped twin DB 1\r\nINCR piped\r\nMOVE piped 1\r\n")
             equal([source.read() for _ in range(4)], ["OK", 1, 2, 1])
-            equal([target.ok("GETDEL", key) for key in ("copy", "piped")], [b"1", b"2"])
+            equal([target.ok("GETDEL", key) for key in ("twin", "piped")], [b"1", b"2"])
 
 
 @case("MOVE and COPY send Redis's keyspace events in both databases")
