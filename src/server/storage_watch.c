@@ -18,6 +18,8 @@
 /* The largest compaction: of level 0, in multiples of the table's memory, or of another level. */
 #define LEVEL_0_TABLES 8
 #define COMPACTION_MAX (2 * ROCKS_COMPACTION_SIZE_MAX)
+/* A smaller database is cheap to rewrite, and a large level 0 would multiply its size. */
+#define BATCHING_SIZE_MIN (512 * MIB)
 
 /* RocksDB's numbers are behind its mutex. */
 #define LOOK_MS        100
@@ -124,8 +126,10 @@ void storage_watch_reclaim(struct server *server)
         (void)server->table->ops->flush(server->table, false); /* The next write fails, too. */
     }
     if (watch->total > 0) {
+        const bool is_batching = !is_eager && watch->rocks.size >= BATCHING_SIZE_MIN;
         rocks_reclaim(server->rocks,
                       (struct reclaim_order){.is_eager = is_eager,
+                                             .is_batching = is_batching,
                                              .free = minus(watch->free, table.unflushed),
                                              .need = compaction_need(server, watch->rocks.size)});
     }

@@ -271,6 +271,7 @@ static int rocks_write(struct engine *engine,
     struct rocks *rocks = rocks_of(engine);
     if (rocks->loader != NULL) {
         reclaimer_sample(rocks->reclaimer, operations, count);
+        rocks_loader_throttle(rocks->loader, rocks->db, reclaimer_is_batching(rocks->reclaimer));
         const int err =
             take_write_error(rocks, rocks_load(rocks->loader, rocks->db, operations, count));
         rocks_filter_add(rocks->filter, operations, count);

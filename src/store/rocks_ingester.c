@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "base/os/heap.h"
 #include "store/ingester.h"
+#include "store/rocks_options.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -133,17 +134,6 @@ static int ingest_files(rocksdb_t *db, char **paths, uint32_t count, bool is_com
     return rocks_error_code(error);
 }
 
-static void set_base_level_size(rocksdb_t *db, uint64_t size)
-{
-    const char *const name = "max_bytes_for_level_base";
-    char text[24];
-    (void)snprintf(text, sizeof text, "%" PRIu64, size);
-    const char *const value = text;
-    char *error = NULL;
-    rocksdb_set_options(db, 1, &name, &value, &error);
-    rocksdb_free(error); /* Only the copy of the options in a file can fail. */
-}
-
 /* A small database uses only level 0 and the last level, where one file may span the empty range.
  * The parts would then go to level 0, and be rewritten in a single compaction. A lower target size
  * opens another level for them. */
@@ -152,11 +142,11 @@ static int ingest_compacted(const struct rocks_handles *rocks, char **paths, uin
     const uint64_t base_size = rocksdb_options_get_max_bytes_for_level_base(rocks->options);
     const uint64_t lower_size = reclaimer_usage(rocks->reclaimer).size / 4 + 1;
     if (lower_size < base_size) {
-        set_base_level_size(rocks->db, lower_size);
+        rocks_set_option(rocks->db, "max_bytes_for_level_base", lower_size);
     }
     const int err = ingest_files(rocks->db, paths, count, true);
     if (lower_size < base_size) {
-        set_base_level_size(rocks->db, base_size);
+        rocks_set_option(rocks->db, "max_bytes_for_level_base", base_size);
     }
     return err;
 }

@@ -4,6 +4,7 @@
 #include "base/os/heap.h"
 #include "base/prefetch.h"
 #include "store/rocks_ingester.h"
+#include "store/rocks_level0.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -37,14 +38,7 @@
 /* The size of a smaller file says little about its rows. */
 #define JUDGED_SIZE_MIN ((uint64_t)1024 * 1024)
 
-/* Compactions are behind when so many files wait in level 0 (they begin at 4), or so many bytes. */
-#define BEHIND_FILES 7
-#define BEHIND_SIZE  ((uint64_t)1 << 30)
-/* They have time until one more file waits than they began with, or half as many bytes. */
-#define LATE_FILES 5
-#define LATE_SIZE  (BEHIND_SIZE / 2)
-/* Then reads get slow, and a batch waits for them; RocksDB would hold up only ordinary writes. */
-#define FULL_FILES   24
+/* The longest wait of a flush for a full level 0; RocksDB would hold up only ordinary writes. */
 #define FULL_WAIT_MS 1000
 
 /* Of one thread. */
@@ -133,24 +127,14 @@ static void filter_gone(void *context)
     (void)context;
 }
 
-static uint64_t number_of(rocksdb_t *db, const char *property)
+void rocks_loader_throttle(struct rocks_loader *loader, rocksdb_t *db, bool is_batching)
 {
-    char *text = rocksdb_property_value(db, property);
-    int64_t number = 0;
-    const bool is_known = text != NULL && bytes_to_int64(bytes_of_text(text), &number);
-    rocksdb_free(text);
-    return is_known ? (uint64_t)number : 0;
-}
-
-static void mind_compactions(struct rocks_loader *loader, rocksdb_t *db)
-{
-    static const char FILES[] = "rocksdb.num-files-at-level0";
-    const uint64_t files = number_of(db, FILES);
-    const uint64_t size = number_of(db, "rocksdb.estimate-pending-compaction-bytes");
-    atomic_store(&loader->is_late, files >= LATE_FILES || size >= LATE_SIZE);
-    atomic_store(&loader->is_behind, files >= BEHIND_FILES || size >= BEHIND_SIZE);
+    const enum compaction_backlog backlog = rocks_level0_backlog(db, is_batching);
+    atomic_store(&loader->is_late, backlog >= BACKLOG_LATE);
+    atomic_store(&loader->is_behind, backlog >= BACKLOG_BEHIND);
     const uint64_t until_ms = clock_monotonic_ms() + FULL_WAIT_MS;
-    while (number_of(db, FILES) >= FULL_FILES && clock_monotonic_ms() < until_ms) {
+    while (rocks_level0_backlog(db, is_batching) == BACKLOG_FULL &&
+           clock_monotonic_ms() < until_ms) {
         (void)usleep(PAUSE_US);
     }
 }
@@ -356,7 +340,6 @@ char *rocks_load(struct rocks_loader *loader,
         static const char TEXT[] = "IO error: cannot remove db" FILE_NAME;
         return memcpy(heap_alloc_raw(sizeof TEXT), TEXT, sizeof TEXT);
     }
-    mind_compactions(loader, db);
     char *error = write_file(loader, operations, count);
     if (error != NULL) {
         (void)unlink(loader->path); /* The disk may be full. */

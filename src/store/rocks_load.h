@@ -29,6 +29,8 @@ void rocks_loader_pace_scan(struct rocks_loader *loader, size_t size);
 /* See rocks_note_work. */
 void rocks_loader_note_work(struct rocks_loader *loader, uint64_t reads, uint64_t written);
 
+/* Before each batch: sets the pace of compactions by their backlog, and may wait for them. */
+void rocks_loader_throttle(struct rocks_loader *loader, rocksdb_t *db, bool is_batching);
 /* A batch as rocks_open_below_table wants it, atomically and durably. Returns NULL, or RocksDB's
  * text of the error, which the caller frees. */
 char *rocks_load(struct rocks_loader *loader,

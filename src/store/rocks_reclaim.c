@@ -5,6 +5,8 @@
 #include "base/os/heap.h"
 #include "base/os/thread.h"
 #include "store/dead_bytes.h"
+#include "store/rocks_level0.h"
+#include "store/rocks_options.h"
 
 #include <pthread.h>
 #include <stdio.h>
@@ -43,6 +45,7 @@ struct reclaimer {
     atomic_uint_fast64_t reclaims;
     atomic_bool is_done;
     atomic_bool is_closing;
+    atomic_bool is_batching; /* As RocksDB was last told. */
     bool has_thread;
     bool is_paused; /* RocksDB's own compactions are. */
     char path[];
@@ -234,6 +237,10 @@ static uint64_t size_min(struct reclaim_order order)
 static void *run(void *context)
 {
     struct reclaimer *reclaimer = context;
+    if (reclaimer->order.is_batching != reclaimer_is_batching(reclaimer)) {
+        rocks_level0_set_batching(reclaimer->db, reclaimer->order.is_batching);
+        atomic_store(&reclaimer->is_batching, reclaimer->order.is_batching);
+    }
     struct dead_bytes garbage = {0};
     Q_CHECK(pthread_mutex_lock(&reclaimer->compacting) == 0);
     Q_CHECK(pthread_mutex_lock(&reclaimer->lock) == 0);
@@ -263,16 +270,6 @@ static void join(struct reclaimer *reclaimer)
     Q_CHECK(pthread_join(reclaimer->thread, NULL) == 0);
     reclaimer->has_thread = false;
     reclaimer->next_at_ms = clock_monotonic_ms() + LOOK_MS;
-}
-
-static void pause_compactions(struct reclaimer *reclaimer, bool is_paused)
-{
-    const char *const name = "disable_auto_compactions";
-    const char *const value = is_paused ? "true" : "false";
-    char *error = NULL;
-    rocksdb_set_options(reclaimer->db, 1, &name, &value, &error);
-    rocksdb_free(error); /* Only the copy of the options in a file can fail. */
-    reclaimer->is_paused = is_paused;
 }
 
 /* ---- what others call ---- */
@@ -332,9 +329,15 @@ struct rocks_usage reclaimer_usage(struct reclaimer *reclaimer)
     Q_CHECK(pthread_mutex_unlock(&reclaimer->lock) == 0);
     return (struct rocks_usage){.size = number_of(reclaimer, "rocksdb.live-sst-files-size"),
                                 .garbage = garbage,
+                                .is_batching = reclaimer_is_batching(reclaimer),
                                 .reclaims = atomic_load(&reclaimer->reclaims),
                                 .is_compacting =
                                     number_of(reclaimer, "rocksdb.num-running-compactions") > 0};
+}
+
+bool reclaimer_is_batching(const struct reclaimer *reclaimer)
+{
+    return atomic_load(&reclaimer->is_batching);
 }
 
 void reclaimer_run(struct reclaimer *reclaimer, struct reclaim_order order)
@@ -348,9 +351,12 @@ void reclaimer_run(struct reclaimer *reclaimer, struct reclaim_order order)
     }
     const bool is_short = order.free < order.need;
     if (is_short != reclaimer->is_paused && !usage.is_compacting) {
-        pause_compactions(reclaimer, is_short);
+        rocks_set_option(reclaimer->db, "disable_auto_compactions", is_short);
+        reclaimer->is_paused = is_short;
     }
-    if (usage.garbage < size_min(order) || clock_monotonic_ms() < reclaimer->next_at_ms ||
+    const bool has_work =
+        usage.garbage >= size_min(order) || order.is_batching != usage.is_batching;
+    if (!has_work || clock_monotonic_ms() < reclaimer->next_at_ms ||
         (is_short && usage.is_compacting)) {
         return;
     }

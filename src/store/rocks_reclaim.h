@@ -30,6 +30,8 @@ bool reclaimer_purge(struct reclaimer *reclaimer,
 
 struct rocks_usage reclaimer_usage(struct reclaimer *reclaimer);
 uint64_t reclaimer_size_of(const struct reclaimer *reclaimer, struct bytes from, struct bytes to);
+/* In any thread: the value of reclaim_order.is_batching that is in force. */
+bool reclaimer_is_batching(const struct reclaimer *reclaimer);
 void reclaimer_run(struct reclaimer *reclaimer, struct reclaim_order order);
 
 #endif

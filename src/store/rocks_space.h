@@ -20,6 +20,7 @@ struct rocks_usage {
     uint64_t garbage;  /* Estimated, before compression. */
     uint64_t reclaims; /* Compactions for the sake of garbage, since the start. */
     bool is_compacting;
+    bool is_batching; /* See struct reclaim_order. */
 };
 struct rocks_usage rocks_usage(struct engine *engine);
 /* RocksDB's error if the scan that rebuilds the key filter has failed, else NULL. Returns it once
@@ -29,9 +30,10 @@ const char *rocks_take_filter_error(struct engine *engine);
 uint64_t rocks_size_of(struct engine *engine, struct bytes from, struct bytes to);
 
 struct reclaim_order {
-    bool is_eager; /* A little garbage is worth it: the node is idle, or space is needed. */
-    uint64_t free; /* Bytes of the disk that a compaction may use. */
-    uint64_t need; /* Bytes that any compaction is content with. */
+    bool is_eager;    /* A little garbage is worth it: the node is idle, or space is needed. */
+    bool is_batching; /* Level 0 collects more flushes, which trades space for fewer writes. */
+    uint64_t free;    /* Bytes of the disk that a compaction may use. */
+    uint64_t need;    /* Bytes that any compaction is content with. */
 };
 /* Starts compacting what is worth it and fits, unless that is under way. While less than `need` is
  * free, RocksDB begins no compaction of its own: one that hits a full disk stops the engine. */

@@ -75,7 +75,7 @@ class Usage(threading.Thread):
         self.cluster = cluster
         self.memory, self.disk, self.ticks = {}, {}, {}
         self.ticks_before = 0
-        self.loads, self.waits_ns = [], {}
+        self.loads, self.waits_ns, self.written = [], {}, {}
         self.ended = threading.Event()
 
     def __enter__(self):
@@ -103,6 +103,8 @@ class Usage(threading.Thread):
                 self.ticks[proc] = sum(map(int, (proc / "stat").read_text().split()[13:15]))
                 waited_ns = int((proc / "schedstat").read_text().split()[1])
                 self.waits_ns.setdefault(proc, []).append(waited_ns)
+                written = re.search(r"\nwrite_bytes: (\d+)", (proc / "io").read_text())[1]
+                self.written.setdefault(proc, []).append(int(written))
                 for kib in re.findall(r"VmHWM:\s*(\d+)", (proc / "status").read_text()):
                     self.memory[node] = max(self.memory.get(node, 0), int(kib) * 1024)
             used = disk_usage(self.cluster.data_directory(node))
@@ -110,6 +112,10 @@ class Usage(threading.Thread):
 
     def cpu_s(self):
         return (sum(self.ticks.values()) - self.ticks_before) / os.sysconf("SC_CLK_TCK")
+
+    def written_bytes(self):
+        """The most that one process has written to its disk."""
+        return max(counts[-1] - counts[0] for counts in self.written.values())
 
     def cpu_wait_s(self):
         """The most time that one event loop was ready to run without getting a CPU."""
@@ -139,6 +145,7 @@ class Scenarios:
         table.row("duration; CPU of all nodes", f"{took_s:.0f} s; {usage.cpu_s():.1f} s", "ends")
         table.row("load average; an event loop's wait for a CPU",
                   f"{statistics.mean(usage.loads):.1f}; {usage.cpu_wait_s() / took_s:.0%}")
+        table.row("written to disk by a node", f"{usage.written_bytes() / MB:.0f} MB")
         table.none_of("unplanned elections", cluster.unplanned_elections() - elections)
         if name != "load":
             table.none_of("client errors", writes.errors)

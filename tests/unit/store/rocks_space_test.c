@@ -198,7 +198,57 @@ TEST(seven_flushes_skip_compression_after_one_that_did_not_shrink)
     temporary_directory_remove(&bench.directory);
 }
 
-TEST_MAIN(CASE(seven_flushes_skip_compression_after_one_that_did_not_shrink),
+static void order_batching(struct bench *bench, bool is_batching)
+{
+    const uint64_t until_ms = clock_monotonic_ms() + 120000;
+    while (rocks_usage(bench->rocks).is_batching != is_batching) {
+        REQUIRE(clock_monotonic_ms() < until_ms);
+        rocks_reclaim(bench->rocks,
+                      (struct reclaim_order){.is_batching = is_batching, .free = AMPLE});
+        (void)usleep(1000);
+    }
+}
+
+/* Overwrites shard 1 in so many flushes, and expects that all versions are still stored. */
+static void collect_flushes(struct bench *bench, uint64_t count)
+{
+    for (uint64_t i = 0; i < count; i++) {
+        write_rows(bench, 1, ENGINE_PUT, VALUE_SIZE);
+        flush(bench);
+        REQUIRE(!rocks_usage(bench->rocks).is_compacting);
+    }
+    REQUIRE(is_about(rocks_usage(bench->rocks).size, (2 + count) * ALL));
+}
+
+static void await_compaction(struct bench *bench)
+{
+    const uint64_t until_ms = clock_monotonic_ms() + 120000;
+    while (!is_about(rocks_usage(bench->rocks).size, 2 * ALL) ||
+           rocks_usage(bench->rocks).is_compacting) {
+        REQUIRE(clock_monotonic_ms() < until_ms);
+        (void)usleep(1000);
+    }
+}
+
+TEST(level_0_collects_twelve_flushes_until_batching_ends)
+{
+    struct bench bench;
+    bench_open(&bench);
+    order_batching(&bench, true);
+    collect_flushes(&bench, 11);
+    write_rows(&bench, 1, ENGINE_PUT, VALUE_SIZE);
+    flush(&bench);
+    await_compaction(&bench);
+    collect_flushes(&bench, 4);
+    order_batching(&bench, false);
+    await_compaction(&bench);
+    EXPECT(rocks_usage(bench.rocks).reclaims == 0); /* RocksDB has begun both by itself. */
+    close_engines(&bench);
+    temporary_directory_remove(&bench.directory);
+}
+
+TEST_MAIN(CASE(level_0_collects_twelve_flushes_until_batching_ends),
+          CASE(seven_flushes_skip_compression_after_one_that_did_not_shrink),
           CASE(deleted_rows_are_garbage_also_after_a_restart),
           CASE(a_deleted_range_is_garbage),
           CASE(values_that_became_small_are_garbage_and_only_what_stays_needs_room),

@@ -1,0 +1,75 @@
+#include "store/rocks_level0.h"
+
+#include "store/rocks_options.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+/* A compaction begins at so many files, or at 256 MiB. */
+#define DEFAULT_FILES 4
+#define BATCH_FILES   12
+
+/* Level 0 is late or behind with so many files more than that, or with so many MiB. */
+#define LATE_FILES   1
+#define LATE_MIB     288
+#define BEHIND_FILES 3
+#define BEHIND_MIB   320
+/* RocksDB lets the base level grow with level 0, so these limits bound the size of a compaction. */
+#define FULL_FILES     20
+#define FULL_MIB       384
+#define FULL_FILES_MIN 8 /* For FULL_MIB, which a single flush of a large cache can exceed. */
+
+/* Limits of the bytes that wait for compaction in all levels. */
+#define BEHIND_PENDING ((uint64_t)1 << 30)
+#define LATE_PENDING   (BEHIND_PENDING / 2)
+
+struct level {
+    uint64_t files;
+    uint64_t mib;
+};
+
+static unsigned trigger_of(bool is_batching)
+{
+    return is_batching ? BATCH_FILES : DEFAULT_FILES;
+}
+
+/* The property is a table with a row for each level: its number, its files and its MiB. */
+static struct level measure_level0(rocksdb_t *db)
+{
+    static const char ROW[] = "\n  0 ";
+    struct level level = {0};
+    char *text = rocksdb_property_value(db, "rocksdb.levelstats");
+    char *at = text != NULL ? strstr(text, ROW) : NULL;
+    if (at != NULL) {
+        level.files = (uint64_t)strtod(at + strlen(ROW), &at);
+        level.mib = (uint64_t)strtod(at, NULL);
+    }
+    rocksdb_free(text);
+    return level;
+}
+
+static bool exceeds(struct level level, bool is_batching, uint64_t extra_files, uint64_t mib)
+{
+    return level.files >= trigger_of(is_batching && level.mib < mib) + extra_files;
+}
+
+void rocks_level0_set_batching(rocksdb_t *db, bool is_batching)
+{
+    rocks_set_option(db, "level0_file_num_compaction_trigger", trigger_of(is_batching));
+}
+
+enum compaction_backlog rocks_level0_backlog(rocksdb_t *db, bool is_batching)
+{
+    const struct level level = measure_level0(db);
+    if (level.files >= (level.mib >= FULL_MIB ? FULL_FILES_MIN : FULL_FILES)) {
+        return BACKLOG_FULL;
+    }
+    uint64_t pending = 0;
+    (void)rocksdb_property_int(db, "rocksdb.estimate-pending-compaction-bytes", &pending);
+    if (pending >= BEHIND_PENDING || exceeds(level, is_batching, BEHIND_FILES, BEHIND_MIB)) {
+        return BACKLOG_BEHIND;
+    }
+    const bool is_late =
+        pending >= LATE_PENDING || exceeds(level, is_batching, LATE_FILES, LATE_MIB);
+    return is_late ? BACKLOG_LATE : BACKLOG_NONE;
+}
