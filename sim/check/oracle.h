@@ -78,6 +78,7 @@ struct mirror {
     uint64_t quiet_at_ms;  /* The node's clock at the last check of its quiet ... */
     uint64_t deaf_ms;     /* ... and how long it has been quiet without hearing whom it rests on. */
     uint64_t stuck_us;    /* How long it has led while its log device hung. */
+    uint64_t outrun_us;   /* The part of that time in which the others had committed its log. */
     uint64_t round_sent;  /* ReadIndex: the newest round sent by then ... */
     size_t round_waiting; /* ... and how many reads waited for it or an earlier one. */
     /* What a crash of this machine would leave. */

@@ -25,17 +25,22 @@ void raft_commit_to(struct raft *raft, raft_index index)
     }
 }
 
+raft_index raft_quorum_match(const struct raft *raft)
+{
+    uint64_t matches[REPLICAS_MAX];
+    for (size_t i = 0; i < raft->progress_count; i++) {
+        matches[i] = raft->progress[i].match_index;
+    }
+    return raft_agreed(raft, matches);
+}
+
 void raft_commit_by_quorum(struct raft *raft)
 {
     Q_CHECK(raft->role == RAFT_LEADER);
     if (raft->lease.wait_until_ms != 0) {
         return; /* An earlier leader may still be reading by its lease. */
     }
-    uint64_t matches[REPLICAS_MAX];
-    for (size_t i = 0; i < raft->progress_count; i++) {
-        matches[i] = raft->progress[i].match_index;
-    }
-    const raft_index agreed = raft_agreed(raft, matches);
+    const raft_index agreed = raft_quorum_match(raft);
     const raft_index limit = raft_pacing_limit(raft);
     const raft_index held = agreed < limit ? agreed : limit;
     Q_MARK_IF(RAFT_COMMIT_HELD_BACK, held > raft->commit_index && held < raft->term_start_index);

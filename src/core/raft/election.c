@@ -88,6 +88,8 @@ static void become_leader(struct raft *raft)
     raft->leader = raft->config.self;
     raft->elected_at_ms = raft->now_ms;
     raft->busy_at_ms = raft->now_ms;
+    raft->kept_up_at_ms = raft->now_ms;
+    raft->step_down = RAFT_STEP_DOWN_NONE;
     raft->role_changed = true;
     reset_progress(raft);
     raft_transfer_clear(raft);

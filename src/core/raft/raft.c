@@ -180,6 +180,7 @@ static void check_quorum(struct raft *raft)
     if (raft_agreed(raft, active) == 0) {
         Q_MARK(RAFT_CHECK_QUORUM);
         raft_become_follower(raft, raft->hard.term, NODE_NONE);
+        raft->step_down = RAFT_STEP_DOWN_QUORUM;
     }
 }
 

@@ -49,6 +49,9 @@
 
 enum raft_role { RAFT_FOLLOWER, RAFT_PRE_CANDIDATE, RAFT_CANDIDATE, RAFT_LEADER };
 
+/* Why a leader has stepped down without a successor. */
+enum raft_step_down { RAFT_STEP_DOWN_NONE, RAFT_STEP_DOWN_QUORUM, RAFT_STEP_DOWN_DISK };
+
 #define RAFT_OUTBOX_MAX 22 /* Replies waiting for collect; beyond it messages are dropped. */
 #define RAFT_SAVES_MAX  40 /* SAVE effects in flight; at the limit collect emits none. */
 
@@ -132,6 +135,9 @@ struct raft {
 
     struct raft_lease lease;
 
+    /* The last tick at which the followers were not storing entries ahead of their leader. */
+    uint64_t kept_up_at_ms;
+    enum raft_step_down step_down; /* Of its last leadership. */
     node_id transfer_target;
     uint64_t transfer_deadline_ms;
     bool transfer_sent;

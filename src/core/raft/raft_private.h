@@ -67,6 +67,8 @@ void raft_want_heartbeats(struct raft *raft);
 
 /* Moves commit_index forward to `index` if it is larger. */
 void raft_commit_to(struct raft *raft, raft_index index);
+/* Leader: the highest index that is durable on a quorum. */
+raft_index raft_quorum_match(const struct raft *raft);
 /* Leader: commits what a quorum holds. */
 void raft_commit_by_quorum(struct raft *raft);
 /* Drops the tail after `last`; no save in flight speaks for it any more. */

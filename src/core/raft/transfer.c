@@ -3,6 +3,10 @@
 #include "base/mark.h"
 #include "core/raft/raft_private.h"
 
+/* Election timeouts for which a leader with a stalled disk stays while its followers store nothing
+ * either. Requests are refused after that, instead of ending with an unknown outcome. */
+#define SHARED_STALL_TIMEOUTS 6
+
 void raft_transfer_clear(struct raft *raft)
 {
     raft->transfer_target = NODE_NONE;
@@ -73,10 +77,46 @@ node_id raft_best_successor(const struct raft *raft)
     return best == NULL ? NODE_NONE : best->id;
 }
 
+/* Whether a quorum without the leader has stored more than it has, including every entry that the
+ * leader has been saving for election_min_ms. */
+static bool followers_are_ahead(const struct raft *raft)
+{
+    raft_index needed = raft->stable_index + 1;
+    for (size_t i = 0; i < raft->save_count; i++) {
+        const struct raft_save *save = &raft->saves[(raft->save_first + i) % RAFT_SAVES_MAX];
+        if (save->emitted_at_ms + raft->config.election_min_ms <= raft->now_ms &&
+            save->last_index > needed) {
+            needed = save->last_index;
+        }
+    }
+    return raft_quorum_match(raft) >= needed;
+}
+
+/* Replicas flush and compact at the same moments, so load tends to stall all of their disks. A new
+ * leader helps only if the followers' disks work. */
+static bool must_yield_to_disk_stall(const struct raft *raft)
+{
+    if (!raft_storage_is_stuck(raft)) {
+        return false;
+    }
+    const uint64_t stalled_ms = raft->now_ms - raft->saves[raft->save_first].emitted_at_ms;
+    return raft->now_ms >= raft->kept_up_at_ms + raft->config.election_min_ms ||
+           stalled_ms >= SHARED_STALL_TIMEOUTS * (uint64_t)raft->config.election_max_ms;
+}
+
+static void step_down(struct raft *raft)
+{
+    raft_become_follower(raft, raft->hard.term, NODE_NONE);
+    raft->step_down = raft->is_fenced ? RAFT_STEP_DOWN_NONE : RAFT_STEP_DOWN_DISK;
+}
+
 void raft_transfer_tick(struct raft *raft)
 {
     Q_CHECK(raft->role == RAFT_LEADER);
-    const bool stuck = raft_storage_is_stuck(raft) || raft->is_fenced;
+    if (raft->save_count == 0 || !followers_are_ahead(raft)) {
+        raft->kept_up_at_ms = raft->now_ms;
+    }
+    const bool stuck = must_yield_to_disk_stall(raft) || raft->is_fenced;
     if (raft->transfer_target != NODE_NONE) {
         if (raft->now_ms < raft->transfer_deadline_ms) {
             return;
@@ -84,7 +124,7 @@ void raft_transfer_tick(struct raft *raft)
         Q_MARK(RAFT_TRANSFER_TIMED_OUT);
         raft_transfer_clear(raft); /* Nothing came of it: proposals are welcome again. */
         if (stuck) {
-            raft_become_follower(raft, raft->hard.term, NODE_NONE);
+            step_down(raft);
         }
         return;
     }
@@ -93,7 +133,7 @@ void raft_transfer_tick(struct raft *raft)
         const node_id successor = raft_best_successor(raft);
         if (successor == NODE_NONE) {
             Q_MARK(RAFT_NO_SUCCESSOR);
-            raft_become_follower(raft, raft->hard.term, NODE_NONE);
+            step_down(raft);
         } else {
             Q_MARK_IF(RAFT_TRANSFER_DISK_STUCK, !raft->is_fenced);
             Q_MARK_IF(RAFT_TRANSFER_FENCED, raft->is_fenced);

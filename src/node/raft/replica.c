@@ -476,6 +476,10 @@ static void do_role(struct replica *replica)
         log_event(LOG_INFO, "raft_role", "group=%u role=%s leader=%u term=%llu", replica->group,
                   raft_role_name(raft->role), raft->leader, (unsigned long long)raft->hard.term);
     }
+    if (replica->role == RAFT_LEADER && raft->step_down != RAFT_STEP_DOWN_NONE) {
+        log_event(LOG_INFO, "leader_stepped_down", "group=%u reason=%s", replica->group,
+                  raft->step_down == RAFT_STEP_DOWN_DISK ? "disk_stalled" : "no_quorum");
+    }
     if ((raft->role == RAFT_LEADER) != (replica->role == RAFT_LEADER)) {
         leader_notices_role_changed(replica->groups, raft->role == RAFT_LEADER);
     }

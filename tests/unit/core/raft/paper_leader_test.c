@@ -247,14 +247,19 @@ TEST(the_target_campaigns_at_once_without_asking_first)
 
 /* ---- B40: a leader whose disk does not answer ---- */
 
-static void hang_disk_for_an_election_timeout(void)
+/* Entries 2 and 3 wait for the leader's disk. */
+static void hang_disk(void)
 {
     one_start_empty(&one, 3);
     one_win_and_settle(&one);
     (void)one_propose(&one, 10);
+    (void)one_propose(&one, 11);
     one_collect(&one);
-    one_ack(&one, 3, 2);
-    for (int i = 0; i < 12; i++) {
+}
+
+static void keep_leading_for(int ms)
+{
+    for (int i = 0; i < ms / 50; i++) {
         REQUIRE(one.raft.role == RAFT_LEADER && one.raft.transfer_target == NODE_NONE);
         one_advance(&one, 50);
         heartbeat_reply(2, 0);
@@ -263,9 +268,34 @@ static void hang_disk_for_an_election_timeout(void)
     }
 }
 
+TEST(a_leader_outlasts_a_stall_of_all_disks)
+{
+    hang_disk();
+    one_ack(&one, 2, 2); /* Their last writes before the stall. */
+    one_ack(&one, 3, 2);
+    keep_leading_for(3000);
+    one_ack(&one, 2, 3); /* Their disks recover a little earlier. */
+    one_ack(&one, 3, 3);
+    keep_leading_for(200);
+    one_persist(&one);
+    keep_leading_for(1000);
+    EXPECT(one.raft.role == RAFT_LEADER && one.raft.stable_index == 3);
+}
+
+TEST(a_leader_whose_disk_alone_hangs_hands_over_after_one_election_timeout)
+{
+    hang_disk();
+    one_ack(&one, 2, 3);
+    one_ack(&one, 3, 3);
+    keep_leading_for(600);
+    EXPECT(one_sent(&one, RAFT_MSG_TIMEOUT_NOW, 2, 0) != NULL);
+}
+
 TEST(a_leader_whose_disk_hangs_hands_over_to_the_best_follower)
 {
-    hang_disk_for_an_election_timeout();
+    hang_disk();
+    one_ack(&one, 3, 3);
+    keep_leading_for(6 * 600);
     EXPECT(one.raft.transfer_target == 3);
     EXPECT(one_sent(&one, RAFT_MSG_TIMEOUT_NOW, 3, 0) != NULL);
     for (int i = 0; i < 12 && one.raft.role == RAFT_LEADER; i++) {
@@ -274,6 +304,7 @@ TEST(a_leader_whose_disk_hangs_hands_over_to_the_best_follower)
         heartbeat_reply(3, 0);
     }
     EXPECT(one.raft.role == RAFT_FOLLOWER); /* Nobody took it: leaving is all that is left. */
+    EXPECT(one.raft.step_down == RAFT_STEP_DOWN_DISK);
 }
 
 /* Nothing but its own disk is wrong: no other rule makes it go. */
@@ -283,7 +314,7 @@ TEST(a_leader_whose_disk_hangs_gives_up_when_there_is_no_successor)
     one_win_and_settle(&one);
     (void)one_propose(&one, 10);
     one_collect(&one);
-    for (int i = 0; i < 12; i++) {
+    for (int i = 0; i < 6 * 12; i++) {
         REQUIRE(one.raft.role == RAFT_LEADER);
         one_advance(&one, 50);
     }
@@ -536,6 +567,8 @@ TEST_MAIN(CASE(reads_wait_for_the_first_commit_of_the_term),
           CASE(the_time_of_a_transfer_counts_from_when_it_was_asked_for),
           CASE(a_transfer_needs_a_leader_and_a_voter),
           CASE(the_target_campaigns_at_once_without_asking_first),
+          CASE(a_leader_outlasts_a_stall_of_all_disks),
+          CASE(a_leader_whose_disk_alone_hangs_hands_over_after_one_election_timeout),
           CASE(a_leader_whose_disk_hangs_hands_over_to_the_best_follower),
           CASE(a_leader_whose_disk_hangs_gives_up_when_there_is_no_successor),
           CASE(a_candidate_that_starts_over_from_a_snapshot_is_a_follower),
