@@ -11,6 +11,8 @@
 #define SET_BIT      UINT64_C(1)
 
 #define SAMPLE_AGE_MS_MAX 5000
+/* A sample hides earlier times only this long, because a restarted peer may have gone back. */
+#define OVERTAKING_MS 1000
 /* A smaller difference from the median may be only the delay of messages. */
 #define TOLERANCE_MS 20
 /* The most latency that is allowed for; with TOLERANCE_MS below half of ORIGIN_CLOCK_DRIFT_MS. */
@@ -206,6 +208,12 @@ static int64_t correction_ms(const struct median_clock *clock,
         const int64_t slew_ms = is_majority ? elapsed_ms * SLEW_PER_MILLE / 1000 : 0;
         return target_offset(clock, view) > clock->offset_ms ? slew_ms : -slew_ms;
     }
+    /* Peers also seem behind while their messages wait in a queue. As long as they accept this
+     * node's writes, it does not fall behind a confirmed cluster time for them. */
+    if (view->is_cluster_confirmed && change_ms < 0 && change_ms > -ORIGIN_CLOCK_DRIFT_MS) {
+        const int64_t ahead_ms = clock->offset_ms - target_offset(clock, view);
+        change_ms = ahead_ms <= 0 ? 0 : change_ms < -ahead_ms ? -ahead_ms : change_ms;
+    }
     return change_ms < -elapsed_ms ? -elapsed_ms : change_ms;
 }
 
@@ -337,16 +345,22 @@ uint64_t median_clock_announce(const struct median_clock *clock,
     return STEPPING_BIT | time_ms << 1 | (is_volatile ? 0 : SET_BIT);
 }
 
-struct median_sample median_sample_of(uint64_t announced, uint64_t now_ms)
+void median_sample_update(struct median_sample *sample, uint64_t announced, uint64_t now_ms)
 {
     const uint64_t flags = announced & (STEPPING_BIT | SET_BIT);
-    return (struct median_sample){
+    const struct median_sample next = {
         .offset_ms = (int64_t)((announced & ~STEPPING_BIT) >> 1) - (int64_t)now_ms,
         .expires_at_ms = now_ms + SAMPLE_AGE_MS_MAX + 1,
         .is_set = flags != 0,
         .is_stepping = (flags & STEPPING_BIT) != 0,
         .is_step_volatile = flags == STEPPING_BIT,
     };
+    const int64_t age_ms = (int64_t)(next.expires_at_ms - sample->expires_at_ms);
+    const bool is_overtaken = sample->is_set && next.is_set && age_ms < OVERTAKING_MS &&
+                              next.offset_ms + age_ms < sample->offset_ms;
+    if (!is_overtaken) {
+        *sample = next;
+    }
 }
 
 bool median_clock_is_behind(const struct median_clock *clock,

@@ -141,7 +141,8 @@ int64_t median_clock_earliest(const struct median_clock *clock, const struct med
 uint64_t median_clock_announce(const struct median_clock *clock,
                                uint64_t time_ms,
                                bool tells_volatile);
-struct median_sample median_sample_of(uint64_t announced, uint64_t now_ms);
+/* Replaces a peer's sample, unless a later announcement has overtaken this one. */
+void median_sample_update(struct median_sample *sample, uint64_t announced, uint64_t now_ms);
 /* Whether that peer is so far ahead that this node refuses its writes. */
 bool median_clock_is_behind(const struct median_clock *clock,
                             const struct median_sample *sample,

@@ -21,6 +21,8 @@
  * absent replica lacks writes. */
 #define PACE_MS      50
 #define PACE_SLOW_MS 1000
+/* A time that is queued for longer is overtaken. Well below ORIGIN_CLOCK_DRIFT_MS. */
+#define SEND_AHEAD_MS 200
 
 /* ---- leaderless time ---- */
 
@@ -162,7 +164,23 @@ void leaderless_clock_heard(struct leaderless_shards *shards, node_id from, uint
 {
     struct peer *peer = links_peer(shards->links, from);
     if (peer != NULL) {
-        peer->leaderless->clock = median_sample_of(told, shards->ctx->now_ms);
+        median_sample_update(&peer->leaderless->clock, told, shards->ctx->now_ms);
+    }
+}
+
+void leaderless_clock_send_ahead(struct leaderless_shards *shards, struct peer *peer)
+{
+    if (shards->ctx->now_ms < peer->leaderless->clock_due_ms ||
+        !link_channels_are_separate(shards->ctx)) {
+        return;
+    }
+    peer->leaderless->clock_due_ms = shards->ctx->now_ms + SEND_AHEAD_MS;
+    const uint64_t word = leaderless_clock_announce(shards);
+    struct buf *out =
+        links_send_begin_on(shards->links, peer->id, PEER_LEADERLESS, CHANNEL_CONTROL);
+    if (out != NULL) {
+        buf_append_uint(out, word, 8);
+        links_send_end(shards->links, peer->id);
     }
 }
 

@@ -23,6 +23,8 @@ uint64_t leaderless_clock_earliest_ms(struct leaderless_shards *shards);
 /* The clock word for an outgoing message, and that of an incoming one. */
 uint64_t leaderless_clock_announce(struct leaderless_shards *shards);
 void leaderless_clock_heard(struct leaderless_shards *shards, node_id from, uint64_t told);
+/* After each message: now and then, repeats the time where bulk data cannot delay it. */
+void leaderless_clock_send_ahead(struct leaderless_shards *shards, struct peer *peer);
 /* Logs a new ceiling when timestamps are in demand and the reservation runs low. */
 void leaderless_clock_reserve(struct leaderless_shards *shards);
 /* Notes in the log when the wall clock here has jumped: a start may have nothing else to go by. */

@@ -21,6 +21,7 @@ struct leaderless_shards_peer {
     /* How much of its present silence passed while this node was not isolated. */
     uint64_t confirmed_silence_ms;
     struct median_sample clock;
+    uint64_t clock_due_ms; /* When this node next sends its time on the control channel. */
     /* When it was sent a batch of stranded writes that it has not confirmed; 0 = none. */
     uint64_t stranded_sent_ms;
 };

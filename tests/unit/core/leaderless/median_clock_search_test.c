@@ -115,7 +115,7 @@ static void turn(size_t index)
     const uint64_t word = median_clock_announce(clock, time_ms, true);
     for (size_t i = 0; i < model.count; i++) {
         if (i != index && are_linked(self, &model.machines[i])) {
-            model.machines[i].samples[index] = median_sample_of(word, model.now_ms);
+            median_sample_update(&model.machines[i].samples[index], word, model.now_ms);
         }
     }
 }
