@@ -3,13 +3,15 @@
 #include "core/hlc/hlc.h"
 #include "node/context/log_memory.h"
 #include "node/control/health/tolerance.h"
+#include "node/leaderless/clock_driver.h"
 #include "sim/world/world.h"
 
 #include <stdio.h>
 
 /* Within this time of a fault, nodes have noticed it and elected new leaders. */
-#define NOTICE_US (3 * SECOND)
-#define RECENT_MS 500
+#define NOTICE_US        (3 * SECOND)
+#define RECENT_MS        500
+#define CLOCK_LAG_MS_MAX 250
 /* Allowed for the start of a refill and for each interruption: the time to find the receiver's
  * position, and the bytes that were in flight. */
 #define RESUME_US    (2 * SECOND)
@@ -124,6 +126,22 @@ static void check_log_memory(struct world *world, const struct host *host)
     }
 }
 
+/* All wall clocks are right in these runs. */
+static void check_clock(struct world *world, const struct host *host)
+{
+    if (host->node == NULL || !leaderless_clock_is_set(host->node->leaderless) ||
+        is_excused(world) || !is_on(world, CHECK_LOAD_CLOCK)) {
+        return;
+    }
+    const uint64_t wall_ms = SIM_WALL_BASE_MS + world->now_us / MILLISECOND;
+    const uint64_t time_ms = leaderless_clock_peek_ms(host->node->leaderless);
+    if (time_ms + CLOCK_LAG_MS_MAX < wall_ms) {
+        violation_report(&world->violation, "load_clock",
+                         "the leaderless time of node %u is %llu ms behind its wall clock",
+                         host->id, (unsigned long long)(wall_ms - time_ms));
+    }
+}
+
 void catch_up_audit_step(struct world *world)
 {
     struct catch_up_audit *audit = &world->catch_up.audit;
@@ -132,6 +150,7 @@ void catch_up_audit_step(struct world *world)
     }
     for (node_id id = 1; id <= world->options.node_count; id++) {
         check_log_memory(world, &world->hosts[id]);
+        check_clock(world, &world->hosts[id]);
     }
     const struct cluster_shard *shard = cluster_map_shard(world->maps.map, world->catch_up.group);
     if (shard == NULL) {

@@ -16,7 +16,8 @@ enum catch_up_check {
     CHECK_REFILL_BYTES = 2,  /* It costs at most 1.3 times what was missing, plus the writes. */
     CHECK_LOAD_ELECTION = 4, /* Terms change only right after a fault or a handover. */
     CHECK_MAY_FAIL = 8,      /* Replicas that count towards "may fail" can acknowledge writes. */
-    CHECK_LOAD_ERROR = 16    /* Writers get errors only right after a fault or a handover. */
+    CHECK_LOAD_ERROR = 16,   /* Writers get errors only right after a fault or a handover. */
+    CHECK_LOAD_CLOCK = 32    /* Queues on the links do not hold leaderless time back. */
 };
 
 /* A node's statement that `spare` nodes may fail, when the shard had committed `index`. */
@@ -49,7 +50,7 @@ struct catch_up_audit {
     struct refill_account refill;
 };
 
-/* Checks terms, log memory and claims of fault tolerance. */
+/* Checks terms, clocks, log memory and claims of fault tolerance. */
 void catch_up_audit_step(struct world *world);
 /* A fault or handover begins now, and keeps the receiver away for `outage_us`. */
 void catch_up_audit_disturb(struct world *world, uint64_t outage_us);

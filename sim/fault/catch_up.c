@@ -13,6 +13,7 @@
 #define DISK_AMPLIFICATION 2
 #define LARGE_VALUES       2
 #define STEP_GAP_US        (3 * SECOND)
+#define STALL_SPREAD_US    (100 * MILLISECOND)
 
 /* ---- options ---- */
 
@@ -56,6 +57,7 @@ void catch_up_draw(struct sim_options *out, enum catch_up_mode mode)
     out->request_timeout_ms = 5000;
     out->linger_ms = (uint32_t)prng_below(&prng, 3);
     out->quiet_after_ms = prng_chance(&prng, 1, 2) ? 1000 : 0;
+    out->disks_stall_ms = prng_chance(&prng, 2, 3) ? (uint32_t)prng_between(&prng, 800, 2000) : 0;
 }
 
 const char *catch_up_misfit(const struct sim_options *options)
@@ -222,6 +224,23 @@ static void interrupt(struct world *world)
     }
 }
 
+/* Replicas apply the same entries, so their flushes and compactions block all logs together. */
+static void stall_disks(struct world *world)
+{
+    struct catch_up *run = &world->catch_up;
+    const bool is_bulk = run->stage == CATCH_UP_LOADING || run->stage == CATCH_UP_RESHARDING;
+    if (!is_bulk || world->options.disks_stall_ms == 0 || world->now_us < run->next_stall_us ||
+        world->now_us < run->stage_began_us + STEP_GAP_US) {
+        return;
+    }
+    const uint64_t until_us = world->now_us + world->options.disks_stall_ms * MILLISECOND;
+    world_trace(world, "catch-up: all disks stall for %u ms", world->options.disks_stall_ms);
+    for (node_id id = 1; id <= world->options.node_count; id++) {
+        world->hosts[id].hung_until_us = until_us + prng_below(&run->prng, STALL_SPREAD_US);
+    }
+    run->next_stall_us = until_us + 3 * STEP_GAP_US;
+}
+
 /* ---- stages ---- */
 
 static const char *const STAGES[] = {"forming",   "loading",       "settling",   "absent",
@@ -371,6 +390,7 @@ void catch_up_step(struct world *world)
     world->phase_until_us = world->now_us + SECOND;
     catch_up_audit_step(world);
     check_stage_ends(world);
+    stall_disks(world);
     switch (run->stage) {
     case CATCH_UP_FORMING: form(world); return;
     case CATCH_UP_LOADING:

@@ -53,6 +53,7 @@ struct catch_up {
     uint32_t interruptions;     /* Those that are still to come. */
     uint32_t step_count;        /* Interruptions or large values so far. */
     uint64_t next_step_us;      /* The earliest time for the next of them. */
+    uint64_t next_stall_us;     /* The earliest time at which all disks stall again. */
     struct map_change change;
 };
 

@@ -159,7 +159,8 @@
     X(bool, bulk_leaderless, "bulk_leaderless", 0, 1, 0, "... into a leaderless keyspace")         \
     X(uint32_t, missed_percent, "missed_percent", 0, 400, 0, "of them change before the restart")  \
     X(uint32_t, interruptions, "interruptions", 0, 7, 0, "sum of 1 cut, 2 handover, 4 restart")    \
-    X(uint32_t, catch_up_skips, "catch_up_skips", 0, 31, 0, "checks left out (not drawn)")         \
+    X(uint32_t, disks_stall_ms, "disks_stall_ms", 0, 10000, 0, "all at once, in load and reshard") \
+    X(uint32_t, catch_up_skips, "catch_up_skips", 0, 63, 0, "checks left out (not drawn)")         \
     X(bool, permanent, "permanent", 0, 1, 0, "a minority stays broken after the faults")           \
     X(bool, strands, "strands", 0, 1, 0, "... namely an origin with undelivered writes")           \
     X(bool, firewalls, "firewalls", 0, 1, 0, "one-way cuts also block new connections")            \
