@@ -9,7 +9,8 @@
 #define DEFAULT_FILES 4
 #define BATCH_FILES   12
 
-/* Level 0 is late or behind with so many files more than that, or with so many MiB. */
+/* Level 0 is late or behind with so many files more than that. From so many MiB on, a compaction
+ * has begun because of the size, so the files count from DEFAULT_FILES. */
 #define LATE_FILES   1
 #define LATE_MIB     288
 #define BEHIND_FILES 3

@@ -136,7 +136,7 @@ class Scenarios:
         cluster, table = self.cluster, self.table
         if name == "reshard" and cluster.engine == "raft":
             self.fill_large_key()
-        elections = cluster.unplanned_elections()
+        elections, leaders = cluster.unplanned_elections(), cluster.leader_count()
         writes = SteadyWrites(cluster, self.data, self.rate / 3, cluster.members)
         began = time.monotonic()
         with Usage(cluster) as usage, contextlib.nullcontext() if name == "load" else writes:
@@ -147,6 +147,7 @@ class Scenarios:
                   f"{statistics.mean(usage.loads):.1f}; {usage.cpu_wait_s() / took_s:.0%}")
         table.row("written to disk by a node", f"{usage.written_bytes() / MB:.0f} MB")
         table.none_of("unplanned elections", cluster.unplanned_elections() - elections)
+        table.row("new leaders, planned or not", cluster.leader_count() - leaders)
         if name != "load":
             table.none_of("client errors", writes.errors)
             rate = writes.written() / took_s
@@ -258,6 +259,9 @@ class Scenarios:
         self.table.row(f"longest wait on a key of {self.options.key_mb} MB", f"{longest_s:.2f} s",
                        "1 s", longest_s < 1)
         self.table.none_of("errors on that key", errors)
+        frozen_ms = max(self.cluster.status(node)["handed_over"]["longest_pause_ms"]
+                        for node in self.cluster.members)
+        self.table.row("longest freeze of any key", f"{frozen_ms / 1000:.2f} s")
 
     def restore(self, _):
         with temporary_directory() as directory:

@@ -178,6 +178,10 @@ class LimitedCluster:
             return sorted(node["number"] for node in self.status()["nodes"]) == self.members
         wait_until(is_done, limit_s, "the replaced node has left")
 
+    def leader_count(self):
+        """How often any group has got a leader so far."""
+        return sum(process.stderr().count(" role=leader ") for process in self.all_processes)
+
     def unplanned_elections(self):
         """The (group, term) of elections so far that began with a pre-vote, as no handover does.
         A group's first election is left out."""

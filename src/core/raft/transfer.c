@@ -3,8 +3,8 @@
 #include "base/mark.h"
 #include "core/raft/raft_private.h"
 
-/* Election timeouts for which a leader with a stalled disk stays while its followers store nothing
- * either. Requests are refused after that, instead of ending with an unknown outcome. */
+/* Election timeouts for which a leader with a stalled disk stays while no quorum stores entries
+ * without it. Requests are refused after that, instead of ending with an unknown outcome. */
 #define SHARED_STALL_TIMEOUTS 6
 
 void raft_transfer_clear(struct raft *raft)

@@ -43,8 +43,8 @@ static void flush_peer(struct leaderless_shards *shards, struct peer *peer)
         buf_append_uint(out, leaderless_clock_announce(shards), 8);
         buf_append(out, buf_bytes(&peer->leaderless->said));
         links_send_end(shards->links, peer->id);
-        leaderless_clock_send_ahead(shards, peer);
     }
+    leaderless_clock_send_ahead(shards, peer);
     buf_recycle(&peer->leaderless->said, 2 * SAID_SIZE_MAX);
 }
 
