@@ -484,6 +484,9 @@ static rocksdb_options_t *make_options(size_t cache_size)
     rocksdb_options_set_paranoid_checks(options, 1);
     rocksdb_options_set_max_open_files(options, OPEN_FILES_MAX);
     rocksdb_options_set_max_background_jobs(options, BACKGROUND_JOBS);
+    /* Otherwise the last reader of a compacted file deletes it, and that is often the event loop.
+     */
+    rocksdb_options_set_avoid_unnecessary_blocking_io(options, 1);
     /* Files reach the disk in small steps: a sync of the log must not queue behind a whole one. */
     rocksdb_options_set_bytes_per_sync(options, SYNC_EVERY_SIZE);
     rocksdb_options_set_write_buffer_size(options, WRITE_BUFFER_SIZE);

@@ -9,6 +9,7 @@
 #include "store/rocks_space.h"
 #include "store/table.h"
 
+#include <fcntl.h>
 #include <unistd.h>
 
 #define ROWS       100
@@ -247,7 +248,34 @@ TEST(level_0_collects_twelve_flushes_until_batching_ends)
     temporary_directory_remove(&bench.directory);
 }
 
-TEST_MAIN(CASE(level_0_collects_twelve_flushes_until_batching_ends),
+static _Thread_local int tables_deleted_here;
+
+/* Replaces the C library's function for RocksDB. */
+int unlink(const char *name)
+{
+    tables_deleted_here += strstr(name, ".sst") != NULL;
+    return unlinkat(AT_FDCWD, name, 0);
+}
+
+TEST(the_last_reader_of_compacted_files_does_not_wait_for_their_deletion)
+{
+    struct bench bench;
+    bench_open(&bench);
+    collect_flushes(&bench, 3);
+    struct engine_iterator *iterator = bench.rocks->ops->iterator_new(
+        bench.rocks, NULL, bytes_of(BOUNDS[1], 4), bytes_of(BOUNDS[2], 4));
+    write_rows(&bench, 1, ENGINE_PUT, VALUE_SIZE);
+    flush(&bench);
+    await_compaction(&bench);
+    tables_deleted_here = 0;
+    bench.rocks->ops->iterator_free(iterator);
+    EXPECT(tables_deleted_here == 0);
+    close_engines(&bench);
+    temporary_directory_remove(&bench.directory);
+}
+
+TEST_MAIN(CASE(the_last_reader_of_compacted_files_does_not_wait_for_their_deletion),
+          CASE(level_0_collects_twelve_flushes_until_batching_ends),
           CASE(seven_flushes_skip_compression_after_one_that_did_not_shrink),
           CASE(deleted_rows_are_garbage_also_after_a_restart),
           CASE(a_deleted_range_is_garbage),
