@@ -131,5 +131,23 @@ def snapshot():
         expect(copies == list(values.values()), "the receiver has other values")
 
 
+@case("a reshard reads the keys that it moves in other threads")
+def reshard():
+    values = {f"key{n}": random.randbytes(16000) for n in range(1500)}
+    with Serve(1, ["--shards", 1, "--memory", "80M", "--checksum-every-ms", 0]) as nodes:
+        nodes.start(1)
+        nodes.wait_ready([1])
+        with Resp(nodes.resp(1)) as client:
+            for pair in values.items():
+                client.ok("SET", *pair)
+        restart_with_slow_disk(nodes, {"SLOW_DISK_CACHES": "1"})
+        code, _, err = run([QUORATE, "reshard", "default", "--shards", 2,
+                            "--http", f"127.0.0.1:{nodes.http(1)}"], limit_s=120)
+        equal(code, 0, err)
+        waited = nodes.processes[1].stderr().count("slow read in the main thread")
+        note(f"the event loop waited for {waited} blocks")
+        expect(waited < len(values) / 4, "the event loop read over half of the moved values")
+
+
 if __name__ == "__main__":
     main()

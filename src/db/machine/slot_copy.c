@@ -641,6 +641,15 @@ struct buf *slot_copy_records(struct slot_copy *copy, uint16_t target)
     return &copy->records[target];
 }
 
+struct bytes slot_copy_position(const struct slot_copy *copy, uint8_t room[STORAGE_KEY_PAGE_SIZE])
+{
+    if (list_is_empty(&copy->unscanned)) {
+        return storage_key_bytes(&copy->cursor);
+    }
+    const struct tracked_tree *tree = tree_of(copy->unscanned.next);
+    return storage_key_page(room, copy->machine->group, tree->id, tree->scan_from);
+}
+
 int slot_copy_produce(struct slot_copy *copy, size_t size, bool is_frozen)
 {
     Q_CHECK(copy->machine->overlay.operation_count == 0 && !copy->status.is_broken);

@@ -15,6 +15,7 @@
 #ifndef Q_DB_MACHINE_SLOT_COPY_H
 #define Q_DB_MACHINE_SLOT_COPY_H
 
+#include "db/machine/keys.h"
 #include "db/machine/machine.h"
 
 /* Dirty rows take memory, so those beyond this number are sent before the scan goes on. */
@@ -48,6 +49,8 @@ struct buf *slot_copy_records(struct slot_copy *copy, uint16_t target);
 /* Appends records, until it has read about `size` bytes or none is left. `is_frozen`: no client or
  * transaction can change the range any more. Q_OK or the engine's error. */
 int slot_copy_produce(struct slot_copy *copy, size_t size, bool is_frozen);
+/* The row at which an unfinished scan goes on. Valid until the copy or `room` changes. */
+struct bytes slot_copy_position(const struct slot_copy *copy, uint8_t room[STORAGE_KEY_PAGE_SIZE]);
 
 /* Notes a batch that the machine writes to its engine. */
 void slot_copy_track(struct slot_copy *copy,

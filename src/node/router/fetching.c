@@ -236,6 +236,24 @@ bool fetching_awaits_key(struct router *router, struct node_request *request)
     return true;
 }
 
+static void ignore_read(struct groups *groups, const struct bulk_read *read)
+{
+    (void)groups;
+    (void)read;
+}
+
+/* OP_CLEAN scans the keys that a reshard has moved. This covers its rows and the next entry's. */
+static void warm_moved_keys(struct router *router, const struct replica *replica)
+{
+    if (replica->machine.handover.cleaned >= KEY_PLACE_END) {
+        return;
+    }
+    struct storage_key from;
+    storage_key_at_place(&from, replica->group, replica->machine.handover.cleaned);
+    fetching_for_scan(router, storage_key_bytes(&from),
+                      (struct bulk_read){.group = replica->group, .done = ignore_read});
+}
+
 void fetching_warm_entries(struct router *router,
                            struct replica *replica,
                            raft_index first,
@@ -244,8 +262,13 @@ void fetching_warm_entries(struct router *router,
     for (raft_index i = first; i <= last && is_worth_warming(router); i++) {
         const struct raft_entry *entry = raft_log_at(&replica->raft.log, i);
         struct request write;
-        if (entry->kind == RAFT_ENTRY_COMMAND &&
-            request_decode(entry->payload, &write, router->ctx->args) == Q_OK) {
+        if (entry->kind != RAFT_ENTRY_COMMAND ||
+            request_decode(entry->payload, &write, router->ctx->args) != Q_OK) {
+            continue;
+        }
+        if (write.op == OP_CLEAN) {
+            warm_moved_keys(router, replica);
+        } else {
             (void)warm_keys((struct warming){router, replica->group, NULL}, &write);
         }
     }

@@ -43,7 +43,7 @@ void fetching_warm_entries(struct router *router,
                            struct replica *replica,
                            raft_index first,
                            raft_index last);
-/* Reads ahead of a snapshot or a state transfer. */
+/* Reads ahead of a snapshot, a state transfer or a reshard. */
 void fetching_for_scan(struct router *router, struct bytes from, struct bulk_read read);
 
 /* From the fetcher: it is done with the fetch, which is freed. */

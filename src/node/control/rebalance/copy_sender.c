@@ -9,6 +9,7 @@
 #include "node/context/context.h"
 #include "node/control/rebalance/private.h"
 #include "node/control/state.h"
+#include "node/raft/groups.h"
 #include "node/raft/replica.h"
 #include "node/router/requests.h"
 
@@ -87,7 +88,9 @@ struct copy_sender {
     uint64_t latency_ms; /* `fastest_ms` of the target that ended the last round trip. */
     uint64_t delivered;  /* Of the bytes that the copy has produced. */
     uint64_t progress_ms;
-    bool is_lost; /* A target has discarded the copy. */
+    bool is_lost;        /* A target has discarded the copy. */
+    uint64_t read_id;    /* Of the read-ahead that the scan waits for; 0 = none. */
+    size_t cached_parts; /* How many more parts the last read-ahead covers. */
     /* Holding writes back. */
     int64_t balance_max; /* The highest value so far of produced - 2 * dirtied. */
     int64_t period_lead; /* The value of `lead_of` at `period_began_ms`. */
@@ -321,6 +324,35 @@ static bool limit_writes(struct copy_sender *sender, bool is_frozen)
     return is_limited;
 }
 
+/* ---- reading ahead ---- */
+
+static void on_rows_read(struct groups *groups, const struct bulk_read *read)
+{
+    const struct replica *replica = groups_replica(groups, read->group);
+    struct copy_sender *sender = replica != NULL ? resharding_sender(replica) : NULL;
+    if (sender != NULL && sender->read_id == read->id) {
+        sender->read_id = 0;
+        sender->cached_parts = BULK_READ_SIZE / PART_SIZE;
+        resharding_wake_at(sender->control, now_of(sender));
+    }
+}
+
+/* Call it after each part of the scan. Another thread waits for the disk, so that heartbeats and
+ * clients do not. */
+static void read_ahead(struct copy_sender *sender)
+{
+    struct control *control = sender->control;
+    sender->cached_parts -= sender->cached_parts > 0;
+    if (sender->cached_parts > 0 || slot_copy_status(sender->copy)->is_scanned ||
+        control->ctx->env->fetcher == NULL) {
+        return;
+    }
+    uint8_t room[STORAGE_KEY_PAGE_SIZE];
+    sender->read_id = ++control->rebalance->resharding.read_count;
+    groups_read_ahead(control->groups, slot_copy_position(sender->copy, room),
+                      (struct bulk_read){sender->replica->group, sender->read_id, on_rows_read});
+}
+
 /* ---- ranges ---- */
 
 static void begin(struct copy_sender *sender, uint16_t end)
@@ -429,12 +461,17 @@ enum copy_state copy_sender_step(struct copy_sender *sender, bool rests)
     const bool is_limited = limit_writes(sender, is_frozen);
     /* The last changes do not wait for the answers to a full window. */
     const bool reads = (!rests || is_frozen || is_limited) && !status->is_complete &&
+                       sender->read_id == 0 &&
                        undelivered(sender) < (is_frozen ? 2 : 1) * sender->window;
+    const bool scans = reads && !status->is_scanned;
     const int err = reads ? slot_copy_produce(sender->copy, sender->part_size, is_final) : Q_OK;
     if (err != Q_OK) {
         node_judge_read(sender->control->ctx, err);
         copy_sender_reset(sender);
         return COPY_WAITING;
+    }
+    if (scans) {
+        read_ahead(sender);
     }
     if (undelivered(sender) == 0 && !status->is_scanned) {
         sender->progress_ms = now_of(sender); /* The scan is among keys that stay. */

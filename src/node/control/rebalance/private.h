@@ -25,6 +25,7 @@ struct reshardings {
     uint64_t paced_ms;       /* When the present interval of work began, ... */
     uint64_t paced_cpu_ms;   /* ... and the thread's CPU time then. */
     uint64_t copy_count;     /* Slot copies that this process has begun. */
+    uint64_t read_count;     /* Their read-aheads. */
     struct resharding_stats stats;
 };
 
@@ -32,6 +33,8 @@ struct node_request;
 
 /* Makes resharding_turn step its jobs by that time. */
 void resharding_wake_at(struct control *control, uint64_t at_ms);
+/* NULL unless the replica leads a shard that is copying slots. */
+struct copy_sender *resharding_sender(const struct replica *replica);
 /* Sends rows of the replica's shard to the log of shard `head.index`: as OP_STAGE, or as OP_TAKE if
  * `copy_head` is empty. The caller sets the request's timeout, callback and owner, and the head's
  * `index`, `end` and `is_last`. */

@@ -587,6 +587,11 @@ static void clean(struct resharding_job *job, const struct cluster_keyspace *key
     }
 }
 
+struct copy_sender *resharding_sender(const struct replica *replica)
+{
+    return replica->resharding != NULL ? replica->resharding->sender : NULL;
+}
+
 static void copy_slots(struct resharding_job *job)
 {
     struct control *control = job->control;
