@@ -3,7 +3,6 @@
 #include "base/check.h"
 #include "base/err.h"
 #include "base/inline.h"
-#include "base/short_bytes.h"
 #include "core/cluster/slot.h"
 #include "db/blocking.h"
 #include "db/effects.h"
@@ -157,16 +156,6 @@ static void write_optional(const struct request *request, struct writer *w)
     }
 }
 
-/* As write_sized. Most arguments are short. */
-static void write_argument(struct writer *w, struct bytes argument)
-{
-    write_u32(w, (uint32_t)argument.size);
-    w->failed = w->failed || argument.size > (size_t)(w->end - w->at);
-    if (!w->failed) {
-        w->at += short_bytes_copy(w->at, argument).size;
-    }
-}
-
 Q_FLATTEN void request_encode(const struct request *request, struct writer *out)
 {
     /* A copy stays in registers: any byte that is written might be part of `*out`. */
@@ -197,7 +186,7 @@ Q_FLATTEN void request_encode(const struct request *request, struct writer *out)
     }
     write_u32(w, (uint32_t)request->arg_count);
     for (size_t i = 0; i < request->arg_count; i++) {
-        write_argument(w, request->args[i]);
+        write_sized(w, request->args[i]);
     }
     *out = cursor;
 }

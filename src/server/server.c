@@ -333,6 +333,7 @@ int server_start_node(struct server *server, char *error, size_t error_size)
         meter_ceiling_of_limit(meter_limit_of_budget(server->config.memory.size));
     options->log_pending_max = server->config.memory.log_pending;
     options->changes_bytes_max = server->config.memory.changes;
+    options->stream_history_max = server->config.memory.stream_history;
     int result = open_engines(server, seeds[1], error, error_size);
     if (result != Q_OK) {
         return result;

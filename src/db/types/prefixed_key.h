@@ -16,11 +16,11 @@ static inline struct bytes prefixed_key_build(struct prefixed_key *key,
                                               uint64_t prefix,
                                               struct bytes name)
 {
-    const uint64_t stored = __builtin_bswap64(prefix);
-    const size_t size = sizeof stored + name.size;
+    const size_t size = sizeof prefix + name.size;
     uint8_t *room = size <= sizeof key->usual ? key->usual : buf_reserve(&key->large, size);
-    memcpy(room, &stored, sizeof stored);
-    (void)short_bytes_copy(room + sizeof stored, name);
+    struct writer w = writer_of(room, sizeof prefix);
+    write_u64_ordered(&w, prefix);
+    (void)short_bytes_copy(room + sizeof prefix, name);
     return bytes_of(room, size);
 }
 

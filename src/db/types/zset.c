@@ -38,8 +38,9 @@ static uint64_t prefix_of(struct bytes bytes)
 
 static struct bytes write_prefix(uint64_t prefix, uint8_t room[PREFIX_SIZE])
 {
-    const uint64_t stored = __builtin_bswap64(prefix);
-    return bytes_of(memcpy(room, &stored, PREFIX_SIZE), PREFIX_SIZE);
+    struct writer w = writer_of(room, PREFIX_SIZE);
+    write_u64_ordered(&w, prefix);
+    return bytes_of(room, PREFIX_SIZE);
 }
 
 static struct bytes name_of(struct bytes key)

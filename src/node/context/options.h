@@ -67,6 +67,8 @@ struct node_options {
     size_t changes_bytes_max; /* Of changes remembered for watchers; 0 = CHANGES_BYTES_MAX. */
     size_t log_pending_max;   /* Bytes that wait for the log device; 0 = LOG_PENDING_MAX. */
     size_t waiting_bytes_max; /* Their bytes in sum, or one; 0 = WAITING_BYTES_MAX. */
+    /* Bytes of stream entries kept for moving readers; 0 = STREAM_HISTORY_BYTES_MAX. */
+    size_t stream_history_max;
     /* Groups that the keys are dealt out to, 1..SHARDS_MAX; 0 = 1. The same on all nodes and at
      * each start, until a cluster map says it. */
     uint32_t replication; /* Replicas of each group; 0 = on every node. The same on all nodes. */

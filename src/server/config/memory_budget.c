@@ -5,6 +5,7 @@
 #include "db/machine/meter.h"
 #include "net/peer_link.h"
 #include "node/raft/changes.h"
+#include "node/router/blocking/stream_history.h"
 #include "server/config/options_private.h"
 
 #include <inttypes.h>
@@ -30,6 +31,9 @@
 #define SHARE_LOG_PENDING 4
 #define SHARE_PEER_QUEUE  2
 #define SHARE_CHANGES     1
+#define SHARE_STREAMS     1
+/* Of a cell, whatever SHARE_STREAMS comes to. */
+#define STREAM_HISTORY_MIN (512 * KIB)
 /* Of the whole budget, for the largest value: it is copied about ten times between the client's
  * socket and a compaction. */
 #define VALUE_PART 32
@@ -156,6 +160,8 @@ bool memory_budget_plan(struct options *options,
         .requests = min_u64(SHARE_REQUESTS * unit, cells * WAITING_BYTES_MAX),
         .log_pending = min_u64(SHARE_LOG_PENDING * unit, cells * LOG_PENDING_MAX),
         .changes = min_u64(SHARE_CHANGES * unit, cells * CHANGES_BYTES_MAX),
+        .stream_history = min_u64(max_u64(SHARE_STREAMS * unit, cells * STREAM_HISTORY_MIN),
+                                  cells * STREAM_HISTORY_BYTES_MAX),
         .peer_queue = min_u64(SHARE_PEER_QUEUE * unit, cells * PEER_QUEUE_SIZE_MAX),
     };
     return true;
@@ -169,5 +175,6 @@ void memory_budget_divide(struct memory_budget *budget, size_t cell_count)
     budget->requests /= cell_count;
     budget->log_pending /= cell_count;
     budget->changes /= cell_count;
+    budget->stream_history /= cell_count;
     budget->peer_queue /= cell_count;
 }

@@ -24,6 +24,7 @@ struct memory_budget {
     size_t requests;    /* In flight. */
     size_t log_pending;
     size_t changes;
+    size_t stream_history;
     size_t command;    /* For the one that is running (db/machine/meter.h). */
     size_t peer_queue; /* Of each link. */
 };

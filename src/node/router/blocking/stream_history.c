@@ -13,9 +13,6 @@
 
 /* A time u64, and the last index u64 that was logged before it. */
 #define LOG_TIME_SIZE 16
-/* Under a memory budget: this part of what requests in flight may take, but at least so much. */
-#define BUDGET_SHARE 4
-#define BYTES_MIN    ((size_t)512 * 1024)
 
 struct recording {
     struct hash_entry entry;
@@ -108,15 +105,6 @@ static void count_added(struct stream_history *history,
         history->bytes += memory_of(last);
     }
     last->count++;
-}
-
-static size_t bytes_max_of(const struct node_context *ctx)
-{
-    const size_t share = ctx->options.waiting_bytes_max / BUDGET_SHARE;
-    if (share == 0 || share > STREAM_HISTORY_BYTES_MAX) {
-        return STREAM_HISTORY_BYTES_MAX;
-    }
-    return share > BYTES_MIN ? share : BYTES_MIN;
 }
 
 /* Drops additions of that list until the history has at most so many bytes. */
@@ -265,7 +253,8 @@ void stream_history_due(struct router *router,
         history->bytes += addition->newest.capacity;
         list_remove(&addition->age_link);
         list_append(&history->additions, &addition->age_link);
-        trim(history, &history->additions, bytes_max_of(router->ctx));
+        const size_t share = router->ctx->options.stream_history_max;
+        trim(history, &history->additions, share > 0 ? share : STREAM_HISTORY_BYTES_MAX);
     }
 }
 

@@ -110,7 +110,8 @@ TEST(the_parts_leave_room_in_every_budget_and_a_cgroup_raises_no_default)
         const uint64_t table = options_number(&options, "table-memory");
         const uint64_t clients = options_number(&options, "client-memory-max");
         EXPECT(table + clients + budget.block_cache + budget.log + budget.requests +
-                   budget.log_pending + budget.changes + 2 * budget.peer_queue <
+                   budget.log_pending + budget.changes + budget.stream_history +
+                   2 * budget.peer_queue <
                limit / 5 * 4);
         EXPECT(table <= 128 * MIB && clients <= 512 * MIB && budget.block_cache <= 48 * MIB);
         EXPECT(options_number(&options, "log-keep-bytes") <= 64 * MIB);

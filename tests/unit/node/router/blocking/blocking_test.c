@@ -308,7 +308,7 @@ TEST(a_memory_budget_limits_the_entries_that_are_kept_for_moving_readers)
 {
     const size_t size = (size_t)64 * 1024;
     const node_id leader = open_one_shard(&world, 3);
-    world.places[leader].node->ctx->options.waiting_bytes_max = 64 * size;
+    world.places[leader].node->ctx->options.stream_history_max = 16 * size;
     struct router *router = world.places[leader].node->router;
     stream_history_record(router, GROUP_FIRST);
     struct buf line = {0};
