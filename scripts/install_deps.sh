@@ -2,7 +2,7 @@
 # Installs the packages that a set of targets needs with apt; does nothing if all are there.
 #
 # usage: scripts/install_deps.sh SET [--list]
-#        SET: run build runtime deb dist cross sysroot test test-long bench chart cover
+#        SET: run build runtime deb dist cross sysroot smoke test test-long bench chart cover
 #
 # This is the only place that knows package names: make, .ci/run and the Dockerfile call it. All
 # output goes to stderr, so that the caller's stdout stays its own. --list prints the set instead.
@@ -31,6 +31,10 @@ case $(uname -m) in
     *) cross_packages=(gcc-aarch64-linux-gnu libc6-dev-arm64-cross) ;;
 esac
 deb_packages=(build-essential debhelper)
+# For unit tests and the simplest process tests.
+smoke_packages=(
+    libcmocka-dev python3 python3-redis redis-server redis-tools curl openssl iproute2 procps
+)
 test_packages=(
     libcmocka-dev clang libclang-rt-dev clang-format clang-tidy binutils lld chromium
     flake8 mypy shellcheck git patch
@@ -66,6 +70,7 @@ case ${1:-} in
     dist) packages+=("${dist_packages[@]}") ;;
     cross) packages+=("${dist_packages[@]}" "${cross_packages[@]}") ;;
     deb) packages+=("${deb_packages[@]}") ;;
+    smoke) packages+=("${smoke_packages[@]}") ;;
     test) packages+=("${test_packages[@]}") ;;
     test-long) packages+=("${test_packages[@]}" "${test_long_packages[@]}") ;;
     bench) packages+=("${bench_packages[@]}") ;;

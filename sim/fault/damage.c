@@ -561,7 +561,7 @@ bool damage_started(struct host *host)
         return false;
     }
     if (!is_member) {
-        damage->watch = WATCH_STRANGER;
+        damage->watch = WATCH_NONMEMBER;
     } else if (has_forgotten(host)) {
         if (!is_witnessed(host) || holds_what_was_lost(host)) {
             world_trace(host->world, "node %u has its own disk back: nobody could know", host->id);
@@ -588,7 +588,7 @@ static bool can_be_told(const struct host *host)
     return false;
 }
 
-static void look_at_stranger(struct host *host)
+static void look_at_nonmember(struct host *host)
 {
     struct violation *violation = &host->world->violation;
     if (host_has_booted(host)) {
@@ -622,7 +622,7 @@ void damage_look(struct host *host)
     /* Others remember that start: the disk as it was before is an old copy from now on. */
     damage->has_taken_part |= host->node != NULL && node_takes_part(host->node->groups);
     switch (damage->watch) {
-    case WATCH_STRANGER: look_at_stranger(host); return;
+    case WATCH_NONMEMBER: look_at_nonmember(host); return;
     case WATCH_STALE:
         if (is_late) {
             violation_report(&host->world->violation, "stale",
@@ -641,7 +641,7 @@ void damage_look(struct host *host)
 void damage_sends_raft(struct host *host, group_id group)
 {
     struct damage *damage = &host->damage;
-    if (damage_is_judged_here(host, group) || damage->watch == WATCH_STRANGER) {
+    if (damage_is_judged_here(host, group) || damage->watch == WATCH_NONMEMBER) {
         violation_report(&host->world->violation, "stale",
                          "node %u came back with %s and takes part in group %u", host->id,
                          KINDS[damage->done], group);

@@ -54,8 +54,8 @@ enum damage_kind {
 
 enum damage_watch {
     WATCH_NOTHING,
-    WATCH_STALE,   /* It has forgotten what a witness knows. */
-    WATCH_STRANGER /* Its directory is new: it may take no part. */
+    WATCH_STALE,    /* It has forgotten what a witness knows. */
+    WATCH_NONMEMBER /* Its directory is new: it may take no part. */
 };
 
 /* The largest promise of one node that another's present process has heard. */

@@ -280,7 +280,7 @@ static bool may_start(struct host *host)
     if (host->is_absent) {
         return false;
     }
-    if (host->is_condemned && host->damage.watch != WATCH_STRANGER) {
+    if (host->is_condemned && host->damage.watch != WATCH_NONMEMBER) {
         return false;
     }
     if (host->hung_until_us > now_us) {

@@ -15,8 +15,6 @@ from harness import ROOT, case, contains, equal, main, run
 from hosts import ENVIRONMENT, do, forbid_service_starts, minimal_debian
 
 BUILD_LIMIT_S = 1500
-TEST_PACKAGES = ("libcmocka-dev python3 python3-redis redis-server redis-tools curl openssl "
-                 "iproute2 procps")
 UNIT_TESTS = ("unit/store/rocks*", "unit/store/engine*", "unit/net/*", "wire/http*")
 SCRIPTS = ("fixtures", "front_door", "http_inputs", "tls", "send_thread", "damage", "slow_disk")
 
@@ -58,7 +56,7 @@ def expect_passes(program):
 def release():
     contains(sh("make release; ldd build/release/quorate"), "librocksdb.so.9")
     forbid_service_starts(system())
-    sh(f"apt-get install --yes --no-install-recommends {TEST_PACKAGES}")
+    sh("scripts/install_deps.sh smoke")
 
 
 @case("every package that another target needs can be installed")

@@ -269,7 +269,7 @@ int handover_pass(struct machine *machine, const struct request *request, struct
     const bool settles = (request->b & HANDOVER_SETTLE) != 0;
     if (request->arg_count != 1 || passed > frozen || frozen > SLOT_COUNT || request->a < 0 ||
         request->a >= CLUSTER_SHARDS_MAX) {
-        reply_error(reply, "ERR", "this hands over nothing");
+        reply_error(reply, "ERR", "malformed slot migration request");
         return Q_OK;
     }
     if (!take_part(machine, request->args[0], (uint16_t)request->a, reply)) {
@@ -447,7 +447,7 @@ bool handover_admits_part(struct machine *machine,
                           struct buf *reply)
 {
     if (request->arg_count < 3 || !handover_head_read(request->args[1], out_head)) {
-        reply_error(reply, "ERR", "this hands over nothing");
+        reply_error(reply, "ERR", "malformed slot migration request");
         return false;
     }
     if (machine->time.offset_ms > 0 && machine_ms(machine) < handover_giver_ms(request)) {

@@ -141,7 +141,9 @@ static struct slot *committing_write(const struct resp_session *resp)
 }
 
 /* As Redis does after FLUSHDB of any database. A feed shows FLUSHDB only as a gap, so after a gap a
- * connection first gets the reply to the transaction that may have caused it. */
+ * connection first gets the reply to the transaction that may have caused it.
+ * NEEDSWORK: an unrelated transaction delays the flush too, until its reply. A feed that named the
+ * version of FLUSHDB would let followed_own_write decide. */
 static void flush_all(struct tracking *tracking, bool is_gap)
 {
     const struct list *const lists[] = {&tracking->trackers, &tracking->broadcasters};
