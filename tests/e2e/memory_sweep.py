@@ -15,8 +15,8 @@ BUDGET = 80 * MIB
 OPTIONS = ("--shards", "2", "--request-timeout-ms", "100000")
 VALUE = b"v" * (2 * MIB)
 WAYS = ("alone", "in MULTI", "in a script", "across shards")
-# These use all that a command may take. The budget does not cover that while all other parts are
-# full (docs/guide/capacity.md), so the short sweep, which rarely restarts, does so before them.
+# These use all that a command may take. The budget does not cover that while RocksDB compacts the
+# large strings (docs/decisions/0118-command-memory.md), so the short sweep restarts before them.
 AT_THE_LIMIT = ("copy @list @to", "sort @list ALPHA LIMIT 0 1")
 # The short sweep takes the ways in turn for the other recipes.
 ALWAYS_ALL_WAYS = ("copy @any @to", "lrange @list 0 -1", "eval @loop 80 @strings PUBLISH @value")
