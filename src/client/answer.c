@@ -39,7 +39,9 @@ static void judge_error(struct quorate *db,
         connection->is_outdated = true;
     }
     request_explain(request, quorate_reply_bytes(reply).data);
-    request->shunned = (uint16_t)(connection->place - db->routes.places);
+    if (verdict != VERDICT_HALTED) {
+        request->shunned = (uint16_t)(connection->place - db->routes.places);
+    }
     db->wants_to_learn = db->wants_to_learn || reply_has_prefix(reply, "CLUSTERDOWN");
     request_judge(db, request, verdict);
 }
@@ -262,7 +264,6 @@ static size_t lose_held(struct quorate *db, struct connection *connection, bool 
 static size_t lose_out(struct quorate *db, struct connection *connection, bool is_over)
 {
     size_t kept = 0;
-    recovery_begin(db, connection);
     for (uint64_t i = connection->first_ticket; i < connection->next_ticket; i++) {
         const struct ticket ticket = *connection_ticket(connection, i);
         if (ticket.request == NULL) {

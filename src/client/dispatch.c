@@ -13,17 +13,26 @@ static const char *level_text(int level)
 
 /* ---- connections ---- */
 
-/* After an error the node refuses what is behind it until this is sent again, so that a request
- * that is repeated is not overtaken. Nodes of 0.1.0 do not know the command. */
-static void resume(struct connection *connection)
+static void set_on_error(struct connection *connection, const char *mode)
 {
     stream_command(&connection->out, 3);
     stream_word_text(&connection->out, "CLIENT");
     stream_word_text(&connection->out, "ON-ERROR");
-    stream_word_text(&connection->out, "HALT");
+    stream_word_text(&connection->out, mode);
+    connection_expect(connection, TICKET_NOTE, NULL);
+}
+
+/* After an error the node refuses what is behind it until this is sent again, so that a request
+ * that is repeated is not overtaken. Nodes before 0.4.0 refuse STRICT, and those of 0.1.0 also
+ * HALT. Leaderless writes are never repeated after a lost reply, so they do not need STRICT. */
+static void resume(const struct quorate *db, struct connection *connection)
+{
     connection->resumed_at = connection->next_ticket;
     connection->is_halted = false;
-    connection_expect(connection, TICKET_NOTE, NULL);
+    set_on_error(connection, "HALT");
+    if (!db->keyspace.is_leaderless) {
+        set_on_error(connection, "STRICT");
+    }
 }
 
 /* What a new connection says first. Nothing else is sent before it was answered: a request must not
@@ -43,7 +52,7 @@ static void introduce(const struct quorate *db, struct connection *connection)
     stream_word_text(out, "CLIENT");
     stream_word_text(out, "TRAILING-OPTIONS");
     connection_expect(connection, TICKET_OPTIONS, NULL);
-    resume(connection);
+    resume(db, connection);
     if (connection->route == ROUTE_DIRECT) {
         /* Has no other effect than that MOVED is answered. */
         stream_command(out, 1);
@@ -138,7 +147,7 @@ static uint16_t find_home(struct quorate *db, uint16_t shunned, uint64_t now_ms)
 static struct connection *choose(struct quorate *db, const struct request *request, uint64_t now_ms)
 {
     /* Only one connection can keep order across shards. */
-    const bool is_routed = request->slot != SLOT_NONE && !db->keyspace.is_fully_ordered;
+    const bool is_routed = order_slot(db, request) != SLOT_NONE && !db->keyspace.is_fully_ordered;
     const uint16_t leader = is_routed ? db->routes.leaders[request->slot] : PLACE_NONE;
     /* Nodes that send it around know less than whoever sends it on. */
     if (leader != PLACE_NONE && leader != request->shunned && request->moved_count < 5 &&
@@ -332,13 +341,16 @@ static void flush(struct quorate *db)
 
 void dispatch_request(struct quorate *db,
                       struct request *request,
-                      const struct connection *only,
+                      struct connection *only,
+                      bool may_forward,
                       uint64_t now_ms)
 {
     if (request->not_before_ms > now_ms || !may_have_token(db, request)) {
         return;
     }
-    struct connection *connection = choose(db, request, now_ms);
+    const bool follows =
+        may_forward && only != NULL && only->route == ROUTE_PLAIN && !only->is_silent;
+    struct connection *connection = follows ? only : choose(db, request, now_ms);
     if (connection != NULL && (only == NULL || connection == only) && connection->is_ready &&
         !connection->is_halted &&
         connection_has_room(connection, db->tokens.count + request->before_count + 2)) {
@@ -351,8 +363,8 @@ static void resume_halted(struct quorate *db)
     for (struct list *link = db->connections.next; link != &db->connections; link = link->next) {
         struct connection *connection = LIST_ITEM(link, struct connection, link);
         if (connection->is_halted && connection->is_ready && !connection->is_dead &&
-            connection_has_room(connection, 1)) {
-            resume(connection);
+            connection_has_room(connection, 2)) {
+            resume(db, connection);
         }
     }
 }

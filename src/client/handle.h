@@ -15,7 +15,7 @@
  * answer.c   takes replies, and connections that fail  learn.c     finds the cluster
  * poll.c     a turn: descriptors and time              watch.c     time-outs, nodes that are silent
  * cover.c    tokens that were lost                    routes.c, verdict.c  what is known
- * order.c    keeps requests in order                  recovery.c  writes of a lost connection
+ * order.c    keeps requests in order
  * handle.c   open, close, settings                     calls.c, many.c, transaction.c
  * encode.c   a command with its options, as bytes
  *
@@ -26,7 +26,6 @@
 #define Q_CLIENT_HANDLE_H
 
 #include "client/connection.h"
-#include "client/recovery.h"
 #include "client/tokens.h"
 #include "client/verdict.h"
 #include "db/command_options.h"
@@ -63,6 +62,7 @@ struct request {
     size_t key_at;              /* Where its first key stands in `before`. */
     const struct command *name; /* NULL: not known to the library. */
     int32_t slot;               /* Of all its keys; SLOT_NONE: of several, or it has none. */
+    bool has_other_slots;       /* A transaction: `slot` is only that of its first command. */
     struct key_ranges keys;     /* Among the words after its name. */
     struct destination destination;
     struct tries tries;
@@ -84,7 +84,6 @@ struct request {
     uint64_t ticket;
     struct connection *holder; /* While it waits there for the token behind its answer. */
 
-    struct recovery recovery;
     struct caller caller;
     int result;                  /* When it is done. */
     struct quorate_reply *reply; /* Owned; NULL without an answer. */
@@ -124,9 +123,8 @@ struct quorate {
     struct list waiting;
     struct list out;
     struct list done;
-    struct list unfinished;   /* All that are not done, in the order in which they were begun. */
-    struct list doubts;       /* Owned: writes that were given up in doubt (order.c). */
-    uint64_t recovered_count; /* The last number of a struct recovery. */
+    struct list unfinished; /* All that are not done, in the order in which they were begun. */
+    struct list doubts;     /* Owned: writes that were given up in doubt (order.c). */
     size_t request_count;
     size_t request_bytes;
     uint64_t look_at_ms; /* When time-outs are due at the earliest. */
@@ -168,9 +166,10 @@ struct quorate {
 bool request_options(const struct quorate_options *given, struct quorate_options *out);
 /* What is wrong with a command; NULL: nothing. */
 const char *request_words_mistake(const struct quorate_bytes *words, size_t count);
-bool request_names_keys(const struct quorate_bytes *words, size_t count);
 /* The slot of all its keys, if they have one; SLOT_NONE. */
 int32_t request_slot(const struct quorate_bytes *words, size_t count);
+/* The index of its first key in `words`; `count` if it has none. */
+size_t request_key_position(const struct quorate_bytes *words, size_t count);
 /* A request without words and slot yet, for request_start; NULL: *out_result says why not. */
 struct request *request_new(struct quorate *db,
                             const struct quorate_options *given,
@@ -212,26 +211,22 @@ void dispatch_keep_tokens(struct quorate *db);
 /* A new connection, registered. NULL: it failed at once, which is noted. */
 struct connection *dispatch_connect(struct quorate *db, struct place *place, enum route route);
 
-/* Sends it if the connection that it needs is ready and is `only`; NULL = any. */
+/* Sends it if the connection that it needs is ready and is `only`; NULL = any. With `may_forward`,
+ * it takes `only` instead of its leader's connection if that node forwards requests. */
 void dispatch_request(struct quorate *db,
                       struct request *request,
-                      const struct connection *only,
+                      struct connection *only,
+                      bool may_forward,
                       uint64_t now_ms);
 
 /* ---- order.c ---- */
 
 /* Sends the requests that wait, as far as their order allows. */
 void order_dispatch(struct quorate *db, uint64_t now_ms);
+/* The slot that decides its lane and its node; SLOT_NONE if it may use several shards, or none. */
+int32_t order_slot(const struct quorate *db, const struct request *request);
 /* Remembers a write that ends in doubt, so that it is withdrawn before a later one is sent. */
 void order_note_doubt(struct quorate *db, const struct request *request);
-/* Of a request that has a slot; of a transaction, the first argument. Borrowed. */
-struct bytes order_first_key(const struct request *request);
-/* Begins a Q.OUTCOME that is ordered just before `next`, with its deadline. NULL: no memory. */
-struct request *order_ask_outcome(struct quorate *db,
-                                  struct bytes key,
-                                  const char *id,
-                                  const struct caller *caller,
-                                  struct request *next);
 void order_deinit(struct quorate *db);
 
 /* ---- answer.c ---- */

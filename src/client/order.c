@@ -1,9 +1,9 @@
 /* Keeps a handle's requests in order, over several connections and through retries.
  *
- * A node keeps the order of one connection, and halts it after an error that the library would
- * retry. So a request may be sent while earlier ones of its lane are unfinished only if they are
- * all out on the same connection, in order, since that was last resumed. Otherwise it waits. A
- * write also waits for earlier reads: one that is repeated must not see it.
+ * A node keeps the order of one connection, and halts it after any error that a retry might
+ * not get again. So a request may be sent while earlier ones of its lane are unfinished only if
+ * they are all out on the same connection, in order, since that was last resumed. Otherwise it
+ * waits. A write also waits for earlier reads: one that is repeated must not see it.
  *
  * A write that was given up in doubt may still be in the socket of a paused node. Before a later
  * write of its lane is sent, Q.OUTCOME withdraws its id.
@@ -19,7 +19,7 @@
 /* One key of a write in doubt. */
 struct doubt {
     struct list link;
-    int32_t slot;
+    int32_t slot;  /* SLOT_NONE: the key stands for a transaction on several slots. */
     bool is_asked; /* Q.OUTCOME is under way. */
     char id[REQUEST_ID_SIZE_MAX + 1];
     size_t key_size;
@@ -28,11 +28,10 @@ struct doubt {
 
 /* Where the unfinished requests of a lane are, as far as a walk has come. All zero = none. */
 struct lane {
-    const struct connection *connection;
+    struct connection *connection;
     uint64_t ticket;
     bool is_blocked;
     bool has_read;
-    bool has_question; /* Of recovery.c. */
 };
 
 struct walk {
@@ -52,9 +51,15 @@ static int lane_of_slot(const struct quorate *db, int32_t slot)
     return db->keyspace.has_slots ? db->routes.lanes[slot] : 0;
 }
 
+int32_t order_slot(const struct quorate *db, const struct request *request)
+{
+    const bool has_one_lane = !db->keyspace.has_slots || db->routes.run_count == 1;
+    return request->has_other_slots && !has_one_lane ? SLOT_NONE : request->slot;
+}
+
 static int lane_of(const struct quorate *db, const struct request *request)
 {
-    if (request->slot != SLOT_NONE) {
+    if (order_slot(db, request) != SLOT_NONE) {
         return lane_of_slot(db, request->slot);
     }
     const struct command *name = request->name;
@@ -85,7 +90,8 @@ static void add_doubt(struct quorate *db, const struct request *request, struct 
 {
     struct doubt *doubt = heap_try_alloc(sizeof *doubt + key.size);
     if (doubt != NULL) {
-        doubt->slot = routes_slot(key);
+        const bool is_spread = request->before_count > 0 && order_slot(db, request) == SLOT_NONE;
+        doubt->slot = is_spread ? SLOT_NONE : routes_slot(key);
         memcpy(doubt->id, request->id, sizeof doubt->id);
         doubt->key_size = key.size;
         memcpy(doubt->key, key.data, key.size);
@@ -104,31 +110,16 @@ static bool is_key_at(const struct key_ranges *keys, size_t index)
     return is_key;
 }
 
-struct bytes order_first_key(const struct request *request)
-{
-    if (request->before_count > 0) {
-        const struct bytes before = stream_bytes(&request->before);
-        struct bytes rest = bytes_of(before.data + request->key_at, before.size - request->key_at);
-        return next_word(&rest);
-    }
-    struct bytes words = stream_bytes(&request->command.words);
-    for (size_t i = 0; i < request->command.word_count - request->command.padding_count; i++) {
-        const struct bytes word = next_word(&words);
-        if (i > 0 && is_key_at(&request->keys, i - 1)) {
-            return word;
-        }
-    }
-    return bytes_of_text("");
-}
-
 void order_note_doubt(struct quorate *db, const struct request *request)
 {
     /* An id that the program chose is left alone: it may repeat the write with it. */
     if (!request->has_made_id || db->is_closing) {
         return;
     }
-    if (request->before_count > 0 || request->slot != SLOT_NONE) {
-        add_doubt(db, request, order_first_key(request));
+    if (request->before_count > 0) {
+        const struct bytes before = stream_bytes(&request->before);
+        struct bytes rest = bytes_of(before.data + request->key_at, before.size - request->key_at);
+        add_doubt(db, request, next_word(&rest));
         return;
     }
     const size_t count = request->command.word_count - request->command.padding_count;
@@ -137,6 +128,9 @@ void order_note_doubt(struct quorate *db, const struct request *request)
         const struct bytes word = next_word(&words);
         if (i > 0 && is_key_at(&request->keys, i - 1)) {
             add_doubt(db, request, word);
+            if (request->slot != SLOT_NONE) {
+                return;
+            }
         }
     }
 }
@@ -157,32 +151,22 @@ static void on_outcome(struct quorate *db,
     }
 }
 
-struct request *order_ask_outcome(struct quorate *db,
-                                  struct bytes key,
-                                  const char *id,
-                                  const struct caller *caller,
-                                  struct request *next)
-{
-    const struct quorate_bytes words[] = {
-        quorate_text("Q.OUTCOME"), {key.data, key.size}, quorate_text(id)};
-    const struct command_line line = {.words = words, .count = 3};
-    struct quorate_options options = QUORATE_OPTIONS_INIT;
-    options.request_id = id; /* So that it leaves no doubt of its own. */
-    if (request_begin(db, &line, &options, caller) != QUORATE_OK) {
-        return NULL;
-    }
-    struct request *question = LIST_ITEM(db->unfinished.previous, struct request, order_link);
-    question->deadline_ms = next->deadline_ms;
-    list_remove(&question->order_link);
-    list_append(&next->order_link, &question->order_link);
-    return question;
-}
-
 static void ask_outcome(struct quorate *db, struct doubt *doubt, struct request *write)
 {
+    const struct quorate_bytes words[] = {
+        quorate_text("Q.OUTCOME"), {doubt->key, doubt->key_size}, quorate_text(doubt->id)};
+    const struct command_line line = {.words = words, .count = 3};
     const struct caller caller = {.callback = on_outcome, .context = doubt, .is_unlimited = true};
-    const struct bytes key = bytes_of(doubt->key, doubt->key_size);
-    doubt->is_asked = order_ask_outcome(db, key, doubt->id, &caller, write) != NULL;
+    struct quorate_options options = QUORATE_OPTIONS_INIT;
+    options.request_id = doubt->id; /* So that it leaves no doubt of its own. */
+    if (request_begin(db, &line, &options, &caller) != QUORATE_OK) {
+        return;
+    }
+    struct request *question = LIST_ITEM(db->unfinished.previous, struct request, order_link);
+    question->deadline_ms = write->deadline_ms;
+    list_remove(&question->order_link);
+    list_append(&write->order_link, &question->order_link);
+    doubt->is_asked = true;
 }
 
 /* True: a write in doubt could still land after this one, which has to wait. */
@@ -194,7 +178,7 @@ static bool awaits_outcomes(struct quorate *db, struct request *request, int lan
     bool is_found = false;
     for (struct list *link = db->doubts.next; link != &db->doubts; link = link->next) {
         struct doubt *doubt = LIST_ITEM(link, struct doubt, link);
-        if (lane == LANE_ALL || lane == lane_of_slot(db, doubt->slot)) {
+        if (lane == LANE_ALL || doubt->slot == SLOT_NONE || lane == lane_of_slot(db, doubt->slot)) {
             is_found = true;
             if (!doubt->is_asked) {
                 ask_outcome(db, doubt, request);
@@ -219,14 +203,12 @@ void order_deinit(struct quorate *db)
 
 static void lane_add(struct lane *lane, const struct request *request)
 {
-    const struct connection *connection =
-        request->holder != NULL ? request->holder : request->connection;
+    struct connection *connection = request->holder != NULL ? request->holder : request->connection;
     const bool is_in_order =
         connection != NULL && (lane->connection == NULL ||
                                (lane->connection == connection && lane->ticket < request->ticket));
     lane->is_blocked |= !is_in_order || request->ticket < connection->resumed_at;
     lane->has_read |= !request->tries.writes;
-    lane->has_question |= request->recovery.state == RECOVERY_QUESTION;
     lane->connection = connection;
     lane->ticket = request->ticket;
 }
@@ -242,11 +224,12 @@ static void try_to_send(struct quorate *db,
     const bool is_split =
         own->connection != NULL && all->connection != NULL && own->connection != all->connection;
     const bool awaits_read = request->tries.writes && (own->has_read || all->has_read);
-    const bool awaits_question = own->has_question && request->recovery.state != RECOVERY_QUESTION;
-    if (!own->is_blocked && !all->is_blocked && !is_split && !awaits_read && !awaits_question &&
-        !awaits_outcomes(db, request, number) && recovery_may_send(db, request)) {
+    if (!own->is_blocked && !all->is_blocked && !is_split && !awaits_read &&
+        !awaits_outcomes(db, request, number)) {
+        /* Waiting for each request on several slots would end the pipelining of a mixed queue. */
+        const bool may_forward = all->connection != NULL && request->slot != SLOT_NONE;
         dispatch_request(db, request, own->connection != NULL ? own->connection : all->connection,
-                         now_ms);
+                         may_forward, now_ms);
     }
 }
 
@@ -261,15 +244,12 @@ void order_dispatch(struct quorate *db, uint64_t now_ms)
         const bool is_waiting = request->connection == NULL && request->holder == NULL;
         if (number == LANE_NONE) {
             if (is_waiting) {
-                dispatch_request(db, request, NULL, now_ms);
+                dispatch_request(db, request, NULL, false, now_ms);
             }
             continue;
         }
         if (is_waiting) {
             try_to_send(db, &walk, request, number, now_ms);
-        }
-        if (request->result != QUORATE_OK) {
-            continue; /* It has just failed, and holds up nothing. */
         }
         lane_add(number == LANE_ALL ? &walk.all : &walk.lanes[number], request);
         lane_add(&walk.any, request);

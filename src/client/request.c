@@ -96,10 +96,15 @@ static const char *find_mistake(const struct quorate_options *options)
     return NULL;
 }
 
-bool request_names_keys(const struct quorate_bytes *words, size_t count)
+size_t request_key_position(const struct quorate_bytes *words, size_t count)
 {
     const struct key_ranges keys = keys_of(words, count);
-    return keys.ranges[0].from < keys.ranges[0].end || keys.ranges[1].from < keys.ranges[1].end;
+    for (size_t i = 0; i < KEY_RANGE_COUNT; i++) {
+        if (keys.ranges[i].from < keys.ranges[i].end) {
+            return encode_name_position(words, count) + 1 + keys.ranges[i].from;
+        }
+    }
+    return count;
 }
 
 int32_t request_slot(const struct quorate_bytes *words, size_t count)
@@ -272,7 +277,6 @@ void request_complete(struct quorate *db,
     request->reply = reply;
     request->result = result;
     list_remove(&request->order_link);
-    recovery_note_end(db, request);
     if (result == QUORATE_UNKNOWN) {
         order_note_doubt(db, request);
     }
@@ -299,6 +303,7 @@ void request_judge(struct quorate *db, struct request *request, enum verdict ver
     switch (verdict) {
     case VERDICT_AGAIN:
     case VERDICT_MOVED: request_again(db, request, pause_after(request->try_count)); break;
+    case VERDICT_HALTED: request_again(db, request, 0); break;
     case VERDICT_UNKNOWN: request_complete(db, request, QUORATE_UNKNOWN, NULL); break;
     case VERDICT_GIVE_UP: request_complete(db, request, QUORATE_UNAVAILABLE, NULL); break;
     case VERDICT_DONE: request_complete(db, request, QUORATE_REFUSED, NULL); break;

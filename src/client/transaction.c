@@ -17,7 +17,7 @@ static const char *find_mistake(const struct quorate_words *commands, size_t cou
         if (mistake != NULL) {
             return mistake;
         }
-        if (!request_names_keys(commands[i].words, commands[i].count)) {
+        if (request_key_position(commands[i].words, commands[i].count) == commands[i].count) {
             return "all commands of a transaction must name keys";
         }
         for (size_t j = 0; j < commands[i].count; j++) {
@@ -46,8 +46,10 @@ static int begin(struct quorate *db,
     request->before_count = count + 1;
     stream_command(&request->before, 1);
     stream_word_text(&request->before, "MULTI");
-    const size_t key_position = encode_name_position(commands[0].words, commands[0].count) + 1;
+    const size_t key_position = request_key_position(commands[0].words, commands[0].count);
     for (size_t i = 0; i < count; i++) {
+        request->has_other_slots |=
+            request_slot(commands[i].words, commands[i].count) != request->slot;
         stream_command(&request->before, commands[i].count);
         for (size_t j = 0; j < commands[i].count; j++) {
             const struct quorate_bytes word = commands[i].words[j];

@@ -19,7 +19,7 @@ static bool is_passing(const struct tries *tries, const struct quorate_reply *re
 bool verdict_halts(const struct quorate_reply *reply)
 {
     return is_passing(&(struct tries){.writes = true}, reply) || reply_has_prefix(reply, "MOVED") ||
-           reply_has_prefix(reply, "OUTCOMEUNKNOWN");
+           reply_has_prefix(reply, "HALTED") || reply_has_prefix(reply, "OUTCOMEUNKNOWN");
 }
 
 static bool mentions(const struct quorate_reply *reply, const char *word)
@@ -35,6 +35,9 @@ enum verdict verdict_of_reply(struct tries *tries, const struct quorate_reply *r
     }
     if (reply_has_prefix(reply, "MOVED")) {
         return VERDICT_MOVED;
+    }
+    if (reply_has_prefix(reply, "HALTED")) {
+        return VERDICT_HALTED;
     }
     if (is_passing(tries, reply)) {
         return VERDICT_AGAIN;

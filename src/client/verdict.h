@@ -13,9 +13,10 @@
 #include <stdbool.h>
 
 enum verdict {
-    VERDICT_DONE,  /* It was answered, perhaps with an error that is final: nothing was written. */
-    VERDICT_MOVED, /* Ask the node that the error names. */
-    VERDICT_AGAIN, /* Send it again, after a while. */
+    VERDICT_DONE,   /* It was answered, perhaps with an error that is final: nothing was written. */
+    VERDICT_MOVED,  /* Ask the node that the error names. */
+    VERDICT_AGAIN,  /* Send it again, after a while. */
+    VERDICT_HALTED, /* Send it again at once: the node has refused another request. */
     VERDICT_UNKNOWN, /* Nobody knows whether it has happened. */
     VERDICT_GIVE_UP  /* Nothing was written, and the time is up. */
 };
@@ -33,7 +34,7 @@ enum verdict verdict_of_reply(struct tries *tries, const struct quorate_reply *r
 enum verdict verdict_of_loss(struct tries *tries, bool was_sent);
 /* The time is up. `is_out`: a try is under way. */
 enum verdict verdict_of_deadline(const struct tries *tries, bool is_out);
-/* Whether this reply halts the connection at its node (CLIENT ON-ERROR HALT). */
+/* Whether this reply shows that the connection is halted at its node (CLIENT ON-ERROR). */
 bool verdict_halts(const struct quorate_reply *reply);
 
 #endif

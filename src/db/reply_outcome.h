@@ -11,6 +11,7 @@
 enum reply_outcome {
     REPLY_OUTCOME_DONE,       /* The request ran. A script's own error is such a reply too. */
     REPLY_OUTCOME_FAILED,     /* An error that a repeat would get again. */
+    REPLY_OUTCOME_NO_SPACE,   /* Nothing was done: a disk is full, or a quota is reached. */
     REPLY_OUTCOME_ID_EXPIRED, /* Nothing was done now; the id is too old to tell about before. */
     REPLY_OUTCOME_ELSEWHERE,  /* Nothing was done; reply_is_elsewhere tells why. */
     /* The rest are transient. */
@@ -18,7 +19,7 @@ enum reply_outcome {
     REPLY_OUTCOME_NO_LEADER, /* Nothing was done: no leader with a majority answered. */
     REPLY_OUTCOME_TRY_AGAIN, /* Nothing was done: the shard is changing or locked. */
     REPLY_OUTCOME_BUSY,      /* Nothing was done: overload. */
-    REPLY_OUTCOME_REFUSED    /* Nothing was done: too few replicas, or a redirection. */
+    REPLY_OUTCOME_REFUSED    /* Nothing was done: too few replicas, a redirection or a halt. */
 };
 
 enum reply_outcome reply_outcome_of(struct bytes reply);

@@ -65,6 +65,8 @@ def prefixes():
     for _, text in sources("db", "front", "node", "wire"):
         used |= set(re.findall(r'(?:error_format|reply_error|request_fail|refuse)\('
                                r'[^";]*?"([A-Z]{2,})"', text))
+        for body in re.findall(r"^const char \*\w+_prefix\(.*\n\{([^}]*)", text, re.M):
+            used |= set(re.findall(r'"([A-Z]{2,})"', body))
         used |= set(re.findall(r'"([A-Z]{3,}) [a-z]+ [^"]*"', "\n".join(
             line for line in text.split("\n")
             if re.match(r"#define TEXT_", line))))

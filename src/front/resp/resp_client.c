@@ -150,12 +150,14 @@ void answer_client_no_effect(struct call *call)
 
 void answer_client_on_error(struct call *call)
 {
-    const bool halts = bytes_equal_word(call->args[2], "HALT");
-    if (!halts && !bytes_equal_word(call->args[2], "CONTINUE")) {
+    const enum on_error on_error = bytes_equal_word(call->args[2], "HALT")     ? ON_ERROR_HALT
+                                   : bytes_equal_word(call->args[2], "STRICT") ? ON_ERROR_STRICT
+                                                                               : ON_ERROR_CONTINUE;
+    if (on_error == ON_ERROR_CONTINUE && !bytes_equal_word(call->args[2], "CONTINUE")) {
         (void)call_syntax_error(call);
         return;
     }
-    pipeline_resume(&call->resp->session->pipeline, halts);
+    pipeline_resume(&call->resp->session->pipeline, on_error);
     print_ok(call);
 }
 

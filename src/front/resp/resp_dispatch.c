@@ -206,15 +206,20 @@ static void answer_end(struct resp_session *resp, struct slot *slot, struct buf 
     }
 }
 
+static void halt_on_error(struct resp_session *resp, struct bytes printed)
+{
+    if (printed.size > 0 && printed.data[0] == '-') {
+        const struct bytes error = bytes_of(printed.data + 1, printed.size - 1);
+        pipeline_note_outcome(&resp->session->pipeline, reply_outcome_of_error(error));
+    }
+}
+
 Q_NOINLINE void dispatch_answer(struct resp_session *resp,
                                 const struct command *command,
                                 struct bytes printed)
 {
     resp_count_printed(resp, command, 0, printed);
-    if (printed.size > 0 && printed.data[0] == '-') {
-        const struct bytes error = bytes_of(printed.data + 1, printed.size - 1);
-        pipeline_note_outcome(&resp->session->pipeline, reply_outcome_of_error(error));
-    }
+    halt_on_error(resp, printed);
     struct slot *slot = NULL;
     struct buf *out = answer_begin(resp, &slot);
     const size_t before = buf_size(out);
@@ -406,11 +411,27 @@ void resp_task_ended(struct resp_task *task, struct bytes printed)
     resp_count_printed(resp, slot->command, slot->began_us, printed);
     slow_task_answered(slot);
     isolation_note_reply(resp, printed);
+    if ((slot->command->flags & COMMAND_WRITE) != 0) {
+        halt_on_error(resp, printed);
+    }
     if (!slot->is_silent) {
         buf_append(&slot->text, printed);
     }
     slot_finish(slot);
     session_wake(resp->session);
+}
+
+/* Tasks bypass the router's lanes, which enforce a halt. False after printing the error. */
+static bool passes_halt(struct call *call)
+{
+    const struct pipeline *pipeline = &call->resp->session->pipeline;
+    if (!pipeline->is_halted || call->resp->transaction.is_open ||
+        ((call_row(call)->flags & COMMAND_WRITE) == 0 &&
+         !key_spec_has_keys(&call_row(call)->keys))) {
+        return true;
+    }
+    resp_print_error_format(call->out, pipeline_halt_prefix(pipeline), PIPELINE_HALTED_TEXT);
+    return false;
 }
 
 Q_NOINLINE static void serve_by_task(struct call *call)
@@ -421,7 +442,7 @@ Q_NOINLINE static void serve_by_task(struct call *call)
     struct resp_task *task = NULL;
     const bool is_keyless = call->command->id == CMD_INFO || call->command->id == CMD_CLIENT ||
                             strcmp(call->command->group, "pubsub") == 0;
-    if (call_arity_fits(call) && (is_keyless || call_find_keyspace(call))) {
+    if (call_arity_fits(call) && passes_halt(call) && (is_keyless || call_find_keyspace(call))) {
         task = call_start(call)(call);
     }
     if (task == NULL) {

@@ -55,7 +55,7 @@ void resp_session_reset(struct resp_session *resp)
     resp->max_idle_ms = 0;
     resp->trailing = TRAILING_AS_LISTENER;
     resp->session->login.user = NULL;
-    pipeline_resume(&resp->session->pipeline, false);
+    pipeline_resume(&resp->session->pipeline, ON_ERROR_CONTINUE);
     if (resp->token != NULL) {
         *resp->token = (struct token){0};
     }

@@ -114,6 +114,47 @@ static bool is_client_write(const struct node_request *request)
            !is_pause(&request->request);
 }
 
+/* Returns false after refusing the write. */
+static bool has_space_in(struct router *router, struct node_request *request, group_id group)
+{
+    char why[DISK_REFUSAL_SIZE];
+    if (!disk_space_is_short(router->groups, group, why) ||
+        request_all_commands(&request->request, router->ctx->args, REQUEST_ARGS_MAX, adds_no_data,
+                             NULL)) {
+        return true;
+    }
+    disk_space_count_refusal(router->groups);
+    request_refuse(router, request, "NOSPACE", why);
+    return false;
+}
+
+struct space_search {
+    const struct router *router;
+    keyspace_id keyspace;
+    group_id group; /* Of the last key. */
+};
+
+static bool key_has_space(void *context, struct bytes key)
+{
+    struct space_search *search = context;
+    char why[DISK_REFUSAL_SIZE];
+    search->group = node_group_of_key(search->router->ctx, search->keyspace, key);
+    return !disk_space_is_short(search->router->groups, search->group, why);
+}
+
+bool admission_expects_space(struct router *router, struct node_request *request)
+{
+    const struct request *asked = &request->request;
+    struct node_context *ctx = router->ctx;
+    struct space_search search = {router, asked->keyspace, request->group};
+    if (!request_is_write(request) || node_keyspace(ctx, asked->keyspace) == NULL ||
+        !request_is_well_formed(asked, ctx->args)) {
+        return true;
+    }
+    (void)request_all_keys(asked, ctx->args, REQUEST_ARGS_MAX, key_has_space, &search);
+    return has_space_in(router, request, search.group);
+}
+
 bool admission_takes_write(struct router *router, struct node_request *request)
 {
     if (router->ctx->has_split_brain && is_client_write(request)) {
@@ -122,12 +163,7 @@ bool admission_takes_write(struct router *router, struct node_request *request)
                        "writes; nothing was done; see `quorate split-brain status`");
         return false;
     }
-    char why[DISK_REFUSAL_SIZE];
-    if (disk_space_is_short(router->groups, request->group, why) &&
-        !request_all_commands(&request->request, router->ctx->args, REQUEST_ARGS_MAX, adds_no_data,
-                              NULL)) {
-        disk_space_count_refusal(router->groups);
-        request_refuse(router, request, "NOSPACE", why);
+    if (!has_space_in(router, request, request->group)) {
         return false;
     }
     if (request->group != CLUSTER_GROUP_ROOT && op_adds_data(request->request.op) &&

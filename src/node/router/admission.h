@@ -11,6 +11,9 @@
 bool admission_takes_arguments(struct node_context *ctx, struct node_request *request);
 /* Checks a write that this node is about to log. Returns false after refusing it. */
 bool admission_takes_write(struct router *router, struct node_request *request);
+/* Checks only the disk space and quota of a request's shards, by what their replicas have reported.
+ * Returns false after refusing it. */
+bool admission_expects_space(struct router *router, struct node_request *request);
 /* Releases the pages of ctx->args that a very large request has touched. */
 void admission_trim_arguments(struct node_context *ctx);
 

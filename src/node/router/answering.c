@@ -159,6 +159,7 @@ void request_refused_elsewhere(struct router *router,
         request_say_unknown(router, request);
     } else {
         Q_MARK(FORWARD_REFUSED);
+        request->refused = request_is_write(request);
         lanes_release_reads(router, request);
         request_finish(router, request, reply);
     }

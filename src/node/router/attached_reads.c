@@ -59,7 +59,7 @@ Q_NOINLINE bool attached_reads_fit(const struct router *router, const struct nod
     const bool has_one_entry = !op_has(write->request.op, COMMAND_MAY_HAVE_SCRIPT) &&
                                write->request.request_id.size == 0 && write->turned_away == 0;
     /* A halt must stop the write if the read fails. */
-    if (!has_one_entry || write->pipeline->halts_on_error || replica == NULL ||
+    if (!has_one_entry || write->pipeline->on_error != ON_ERROR_CONTINUE || replica == NULL ||
         !replica_is_running(replica) || replica->fence.is_up || !is_settled(replica)) {
         return false;
     }

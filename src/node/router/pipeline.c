@@ -18,13 +18,23 @@ void pipeline_deinit(struct pipeline *pipeline)
 
 void pipeline_note_outcome(struct pipeline *pipeline, enum reply_outcome outcome)
 {
-    pipeline->is_halted |= pipeline->halts_on_error && reply_outcome_is_transient(outcome);
+    const bool halts = pipeline->on_error == ON_ERROR_STRICT ||
+                       (pipeline->on_error == ON_ERROR_HALT && reply_outcome_is_transient(outcome));
+    if (halts && !pipeline->is_halted) {
+        pipeline->is_halted = true;
+        pipeline->halt_cause = outcome;
+    }
 }
 
-void pipeline_resume(struct pipeline *pipeline, bool halts_on_error)
+void pipeline_resume(struct pipeline *pipeline, enum on_error on_error)
 {
-    pipeline->halts_on_error = halts_on_error;
+    pipeline->on_error = on_error;
     pipeline->is_halted = false;
+}
+
+const char *pipeline_halt_prefix(const struct pipeline *pipeline)
+{
+    return reply_outcome_is_transient(pipeline->halt_cause) ? "TRYAGAIN" : "HALTED";
 }
 
 keyspace_id pipeline_single_lane(enum op op, const struct cluster_keyspace *keyspace)

@@ -35,10 +35,23 @@
 struct node_request;
 struct token;
 
+/* Which errors make a pipeline refuse all requests until pipeline_resume. */
+enum on_error {
+    ON_ERROR_CONTINUE,
+    ON_ERROR_HALT, /* Those that a client would retry. */
+    /* Also final refusals. They are not stored under the request id, so a client that has lost the
+     * reply repeats the write, which may then succeed. */
+    ON_ERROR_STRICT
+};
+
+#define PIPELINE_HALTED_TEXT                                                                       \
+    "an earlier command of this connection failed; nothing was done. Send CLIENT ON-ERROR HALT "   \
+    "or STRICT again, then repeat the commands in order"
+
 /* One connection's ordering state. Zeroed = new. It must not move while requests refer to it. */
 struct pipeline {
-    /* After an error that a client would retry, it refuses all requests until pipeline_resume. */
-    bool halts_on_error;
+    enum on_error on_error;
+    enum reply_outcome halt_cause; /* Valid while is_halted. */
     bool keeps_writes;   /* In: its requests share no token, so it remembers their writes itself. */
     bool shows_versions; /* In: its client may see the version of any write. */
     bool is_halted;
@@ -87,10 +100,12 @@ struct pipeline_place {
 
 /* Releases what it owns. None of its caller's requests may be in flight. */
 void pipeline_deinit(struct pipeline *pipeline);
-/* A command of the connection has ended with this outcome, in the node or in the front. */
+/* A command of the connection was refused or is in doubt, in the node or in the front. */
 void pipeline_note_outcome(struct pipeline *pipeline, enum reply_outcome outcome);
 /* Accepts requests again after a halt, and says whether to halt again. */
-void pipeline_resume(struct pipeline *pipeline, bool halts_on_error);
+void pipeline_resume(struct pipeline *pipeline, enum on_error on_error);
+/* The error prefix for the requests of a halted pipeline. */
+const char *pipeline_halt_prefix(const struct pipeline *pipeline);
 /* The keyspace's id if all such reads and writes share one lane, and so may be in flight together:
  * those on named keys of a single Raft shard. Else KEYSPACE_NONE. `keyspace` may be NULL. */
 keyspace_id pipeline_single_lane(enum op op, const struct cluster_keyspace *keyspace);

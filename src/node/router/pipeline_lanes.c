@@ -9,6 +9,7 @@
 #include "db/transaction.h"
 #include "node/context/context.h"
 #include "node/context/payload.h"
+#include "node/router/admission.h"
 #include "node/router/cross_shard/adapter.h"
 #include "node/router/private.h"
 #include "node/router/requests.h"
@@ -253,11 +254,15 @@ Q_NOINLINE static void note_doubt(const struct node_context *ctx,
 
 /* ---- starting ---- */
 
-static void refuse_halted(struct router *router, struct node_request *request)
+/* Writes that also lack space get their final answer now. Otherwise each would halt the pipeline
+ * again, and cost its client a round trip. */
+Q_NOINLINE static void refuse_halted(struct router *router, struct node_request *request)
 {
-    request_refuse(router, request, "TRYAGAIN",
-                   "an earlier command of this connection failed; nothing was done. Send CLIENT "
-                   "ON-ERROR HALT again, then repeat the commands in order");
+    const struct pipeline *pipeline = request->pipeline;
+    if (pipeline->halt_cause != REPLY_OUTCOME_NO_SPACE ||
+        admission_expects_space(router, request)) {
+        request_refuse(router, request, pipeline_halt_prefix(pipeline), PIPELINE_HALTED_TEXT);
+    }
 }
 
 static bool is_leaderless(const struct node_context *ctx, const struct node_request *request)
@@ -560,17 +565,29 @@ Q_NOINLINE static void note_write(struct pipeline *pipeline, const struct node_r
     token_need(pipeline->raft_writes, request->group, version);
 }
 
+Q_NOINLINE static void note_error(const struct node_context *ctx,
+                                  const struct node_request *request,
+                                  enum reply_outcome outcome)
+{
+    /* The error of a write that has run, such as WRONGTYPE, is stored under its request id. */
+    if (outcome != REPLY_OUTCOME_FAILED || request->refused) {
+        pipeline_note_outcome(request->pipeline, outcome);
+    }
+    if (outcome == REPLY_OUTCOME_IN_DOUBT) {
+        note_doubt(ctx, request);
+    }
+}
+
 static void note_outcome(struct node_context *ctx,
                          const struct node_request *request,
                          enum reply_outcome outcome)
 {
     struct pipeline *pipeline = request->pipeline;
     const struct node_request *next = request->order.next;
+    if (outcome != REPLY_OUTCOME_DONE) {
+        note_error(ctx, request, outcome);
+    }
     if (reply_outcome_is_transient(outcome)) {
-        pipeline_note_outcome(pipeline, outcome);
-        if (outcome == REPLY_OUTCOME_IN_DOUBT) {
-            note_doubt(ctx, request);
-        }
         return;
     }
     if (request->state == REQUEST_TRANSACTING || (next != NULL && next->state == REQUEST_HELD)) {

@@ -145,7 +145,7 @@ TEST(a_pipeline_that_halts_on_errors_sends_no_write_before_its_read_is_answered)
 {
     struct world world;
     struct caller caller = {.world = &world, .node = open_one_shard(&world, 3)};
-    pipeline_resume(&caller.pipeline, true);
+    pipeline_resume(&caller.pipeline, ON_ERROR_HALT);
     send_all(&caller);
     EXPECT(state_of(&caller, 1) == REQUEST_HELD && state_of(&caller, 2) == REQUEST_HELD);
     EXPECT(ends_with_right_replies(&caller));

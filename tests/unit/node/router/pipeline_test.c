@@ -1,6 +1,7 @@
 /* One connection's requests take effect in the order in which they were submitted. */
 #include "base/os/heap.h"
 #include "db/command.h"
+#include "db/script/evaluate.h"
 #include "harness/node_inside.h"
 #include "harness/node_world.h"
 
@@ -383,7 +384,7 @@ TEST(a_halted_pipeline_does_nothing_until_it_is_resumed)
     struct client client;
     struct tap tap;
     const node_id leader = open_at_follower(&world, &client);
-    pipeline_resume(&client.pipeline, true);
+    pipeline_resume(&client.pipeline, ON_ERROR_HALT);
     tap_open(&world, &tap, 1);
     append(&client);
     world_run_for(&world, 1000);
@@ -392,10 +393,44 @@ TEST(a_halted_pipeline_does_nothing_until_it_is_resumed)
     EXPECT(answer_starts(&client.answers[0], "OUTCOMEUNKNOWN"));
     EXPECT(answer_starts(&client.answers[1], "TRYAGAIN an earlier command"));
     EXPECT(answer_starts(append(&client), "TRYAGAIN an earlier command"));
-    pipeline_resume(&client.pipeline, true);
+    pipeline_resume(&client.pipeline, ON_ERROR_HALT);
     answer_wait(&world, append(&client));
     tap_deliver(&world, &tap);
     EXPECT(log_is(&world, leader, "D"));
+    client_close(&client);
+    world_close(&world);
+}
+
+TEST(a_strict_pipeline_halts_at_a_refusal_by_the_leader_but_not_at_a_stored_error)
+{
+    struct world world;
+    struct client client;
+    const node_id leader = open_at_follower(&world, &client);
+    const struct bytes key = bytes_of_text("log");
+    pipeline_resume(&client.pipeline, ON_ERROR_STRICT);
+    append(&client);
+    answer_wait(
+        &world,
+        submit(&client, (struct request){.op = OP_INCRBY, .a = 1, .args = &key, .arg_count = 1}));
+    EXPECT(answer_starts(&client.answers[1], "ERR") && !client.pipeline.is_halted);
+
+    world.places[leader].node->ctx->options.scripts_off = true;
+    const struct script_sha sha = script_sha_of(key);
+    const struct bytes none = bytes_of_text("");
+    const struct bytes script[] = {script_sha_bytes(&sha), key, none, none, none,
+                                   bytes_of_text("1"),     key};
+    const struct answer *refused =
+        submit(&client, (struct request){.op = OP_SCRIPT, .args = script, .arg_count = 7});
+    const struct answer *behind = append(&client);
+    wait_for_all(&client);
+    EXPECT(answer_starts(refused, "ERR scripts") && answer_starts(behind, "HALTED"));
+
+    pipeline_resume(&client.pipeline, ON_ERROR_STRICT);
+    refused = append_with_id(&client, 3600000);
+    behind = append(&client);
+    wait_for_all(&client);
+    EXPECT(answer_starts(refused, "REQIDEXPIRED") && answer_starts(behind, "HALTED"));
+    EXPECT(log_is(&world, leader, "A"));
     client_close(&client);
     world_close(&world);
 }
@@ -559,4 +594,5 @@ TEST_MAIN(CASE(under_full_order_each_part_of_a_request_to_all_shards_has_its_own
           CASE(order_holds_on_a_network_that_reorders_at_nodes_without_a_replica),
           CASE(before_the_upgrade_is_finalized_one_write_is_forwarded_at_a_time),
           CASE(a_halted_pipeline_does_nothing_until_it_is_resumed),
+          CASE(a_strict_pipeline_halts_at_a_refusal_by_the_leader_but_not_at_a_stored_error),
           CASE(a_cancelled_request_lets_the_next_one_go))

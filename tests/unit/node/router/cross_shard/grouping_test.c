@@ -120,7 +120,7 @@ TEST(a_halted_pipeline_runs_nothing_behind_its_failure)
 {
     const node_id id = open_three_shards();
     isolate(&world, node_of("c"), true);
-    callers[0].pipeline.halts_on_error = true;
+    callers[0].pipeline.on_error = ON_ERROR_HALT;
     const struct answer *doomed = caller_send(&callers[0], "MSET a 1 c 1");
     const struct answer *behind = caller_send(&callers[0], "MSET a 2 b 2");
     EXPECT(answer_says(&world, doomed, "CLUSTERDOWN"));
