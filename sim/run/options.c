@@ -164,6 +164,7 @@ static void draw_commands(struct sim_options *out, uint64_t seed)
     out->queue_type = (uint32_t)prng_below(&prng, 3);
     out->publisher_count =
         prng_chance(&prng, 1, 4) ? (uint32_t)prng_between(&prng, 1, PUBLISHERS_MAX) : 0;
+    out->key_channel = out->publisher_count > 0 && seed % 2 == 1;
     /* Values are most at risk where they move. */
     const uint64_t of_4 = out->steward_every_us > 0 ? 2 : 1;
     if (prng_chance(&prng, of_4, 4)) {

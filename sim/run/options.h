@@ -115,6 +115,7 @@
       "clients of transactions across shards")                                                     \
     X(uint32_t, database, "database", 0, 15, 0, "that they SELECT")                                \
     X(uint32_t, publisher_count, "publishers", 0, PUBLISHERS_MAX, 0, "with two subscribers")       \
+    X(bool, key_channel, "key_channel", 0, 1, 0, "they also publish on a `__key` channel")         \
     X(uint32_t, keys_per_class, "keys", 1, 8, 1, "of each class of the workload")                  \
     X(uint64_t, turn_delay_us, "turn_delay_us", 0, 1000000, 0,                                     \
       "a node gathers events before a turn")                                                       \

@@ -9,7 +9,7 @@
 
 #define SCRIPT                                                                                     \
     "for\t_,k\tin\tipairs(KEYS)do\tredis.call('RPUSH',k,ARGV[1])end;"                              \
-    "return(redis.call('PUBLISH','news',ARGV[1]))"
+    "return(redis.call('PUBLISH',ARGV[2],ARGV[1]))"
 
 /* Their slots are far apart, so that the logs are in different shards if there are several. */
 static const char *const TAGS[PUBLICATION_LOGS] = {"p0", "p3"};
@@ -52,23 +52,26 @@ static void say_message(struct actor *actor, enum message_form form)
                                             .connection = actor->connection.epoch,
                                             .follows_log = has_version_4(host_of(actor)),
                                             .is_refused = form == FORM_DISCARDED});
+    const char *channel =
+        actor->world->options.key_channel && message % 2 == 1 ? "__keynews" : "news";
     if (form == FORM_WATCHED) {
         actor_say(actor, "WATCH {%s}watched", TAGS[log]);
         actor_say(actor, "INCR {%s}watched", TAGS[log]);
     }
     if (form == FORM_ALONE) {
-        actor_say(actor, "PUBLISH news %u", message);
+        actor_say(actor, "PUBLISH %s %u", channel, message);
     } else if (form == FORM_SCRIPT && has_both) {
-        actor_say(actor, "EVAL " SCRIPT " 2 {%s}log {%s}log %u", TAGS[log], TAGS[1 - log], message);
+        actor_say(actor, "EVAL " SCRIPT " 2 {%s}log {%s}log %u %s", TAGS[log], TAGS[1 - log],
+                  message, channel);
     } else if (form == FORM_SCRIPT) {
-        actor_say(actor, "EVAL " SCRIPT " 1 {%s}log %u", TAGS[log], message);
+        actor_say(actor, "EVAL " SCRIPT " 1 {%s}log %u %s", TAGS[log], message, channel);
     } else {
         actor_say(actor, "MULTI");
         actor_say(actor, "RPUSH {%s}log %u", TAGS[log], message);
         if (has_both) {
             actor_say(actor, "RPUSH {%s}log %u", TAGS[1 - log], message);
         }
-        actor_say(actor, "PUBLISH news %u", message);
+        actor_say(actor, "PUBLISH %s %u", channel, message);
         actor_say(actor, "%s", form == FORM_DISCARDED ? "DISCARD" : "EXEC");
     }
     publisher->ends[publisher->count++] = actor->reply_count - 1;
@@ -152,7 +155,9 @@ static bool publisher_has_work(const struct actor *actor)
 
 static void subscriber_act(struct actor *actor)
 {
-    if (!actor->is_greeted) {
+    if (!actor->is_greeted && actor->world->options.key_channel) {
+        actor_say(actor, "PSUBSCRIBE *news");
+    } else if (!actor->is_greeted) {
         actor_say(actor, "%s",
                   prng_chance(&actor->prng, 1, 2) ? "SUBSCRIBE news" : "PSUBSCRIBE n*");
     }

@@ -70,12 +70,6 @@ bool message_page_read(struct bytes in, struct message_page *out_page)
 
 /* ---- requests and entries ---- */
 
-bool channel_follows_log(struct bytes channel)
-{
-    const struct bytes prefix = bytes_of_text("__key");
-    return channel.size < prefix.size || !bytes_equal(bytes_of(channel.data, prefix.size), prefix);
-}
-
 bool request_may_publish(const struct request *request)
 {
     for (size_t i = 0; request->op == OP_EXEC && i < transaction_command_count(request); i++) {
@@ -94,8 +88,7 @@ void messages_of_reply(struct bytes request, struct bytes reply, struct buf *out
     while (reply_read(&r, &item)) {
         struct publication publication;
         if (item.kind == REPLY_PUBLICATION && publication_decode(item.bytes, &publication) &&
-            !publication.is_repeat && !publication.is_trace &&
-            channel_follows_log(publication.channel)) {
+            !publication.is_repeat && !publication.is_trace) {
             publication.sender = request_peek_sender(request);
             const size_t added = publication.sender.process != 0 ? MESSAGE_SENDER_SIZE : 0;
             buf_append_uint(out, item.bytes.size + added, 4);

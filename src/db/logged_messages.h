@@ -48,9 +48,6 @@ void message_page_write(struct buf *out, const struct message_page *page);
 /* False when it is malformed. */
 bool message_page_read(struct bytes in, struct message_page *out_page);
 
-/* False for the channels of keyspace notifications. Publishing there needs rights that only the
- * writer's node checks, so that node broadcasts their messages. */
-bool channel_follows_log(struct bytes channel);
 /* Whether a well formed request has a script that may write, or a queued PUBLISH. */
 bool request_may_publish(const struct request *request);
 /* Appends the messages that the reply to an encoded request publishes through the log. */

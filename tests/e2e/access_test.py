@@ -335,6 +335,29 @@ def ways_out():
     equal(ask("tenant", "GET", "/v1/nowhere/k")[0], 403)
 
 
+@case("a script's message on a notification channel arrives exactly if PUBLISH may send it")
+def scripted_notifications():
+    channels = ["__keyspace@1__:a:1", "__keyspace@1__:b", "__keyspace@0__:a:1", "__keys",
+                "__keyevent@1__:set", "__keyevent@0__:set", "__keyspace@12__:a:1",
+                "__keyspace@700__:a:1", "__keyspace@65537__:a:1"]
+    script = "for _, channel in ipairs(ARGV) do redis.call('publish', channel, '') end"
+    with login("root") as root, login("root") as listener:
+        listener.ok("PSUBSCRIBE", "*")
+        for rules, count in ((["~*"], 9), (["~a:*"], 5), (["%W~*"], 0),
+                             (["~*", "keyspace=shop"], 4),
+                             (["~a:*", "keyspace=1", "keyspace=db12", "keyspace=700"], 3),
+                             (["~b", "(+publish ~* &__keyevent*)", "keyspace=shop"], 2)):
+            root.ok("ACL", "SETUSER", "notifier", "on", "nopass", "+@all", *rules)
+            with login("notifier", database=1) as user:
+                allowed = [name for name in channels
+                           if not isinstance(user.command("PUBLISH", name, ""), Error)]
+                equal(len(allowed), count, rules)
+                user.ok("EVAL", script, 0, *channels, "end")
+            wanted = [*allowed, *allowed, "end"]
+            equal([listener.read()[2].decode() for _ in wanted], wanted, rules)
+            root.ok("ACL", "DELUSER", "notifier")
+
+
 @case("MONITOR and notifications show a user only its keyspaces, and end when it loses one")
 def watching():
     with login("root") as root, login("tenant") as monitor, login("tenant") as listener, \

@@ -46,6 +46,20 @@ def across_nodes():
         until(publisher, [b"news", 0], "PUBSUB", "NUMSUB", "news")
 
 
+@case("the messages of scripts and transactions keep their order on the server's own channels")
+def server_channels():
+    script = "for i, channel in ipairs(ARGV) do redis.call('publish', channel, i) end"
+    for channels in (["__redis__:invalidate"], ["__keyspace@0__:unused"],
+                     ["news", "__keyevent@0__:custom", "other", "__keys", "last"]):
+        with connect(3) as subscriber, connect(2) as publisher:
+            for channel in channels:
+                subscriber.ok("SUBSCRIBE", channel)
+            commands = [("EVAL", script, 0, *channels), ("MULTI",), ("DEL", "absent"),
+                        *(("PUBLISH", channel, "") for channel in channels), ("EXEC",)]
+            publisher.send(b"".join(encode(*words) for words in commands * 5))
+            equal([subscriber.read()[1].decode() for _ in channels * 10], channels * 10)
+
+
 @case("a transaction or script publishes after its commit, and a restart publishes nothing",
       long_only=True)
 def after_commit():

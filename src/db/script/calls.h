@@ -74,6 +74,9 @@ bool script_may_read_any_key(const struct request *script,
                              const struct bytes *args,
                              size_t arg_count);
 
+/* Whether that ACL has a notification channel, with the keyspace and keys that it refers to. */
+bool script_may_notify(const struct request *script, struct bytes channel);
+
 /* whole_shard.c: KEYS, RANDOMKEY and DBSIZE, and the SCAN that is `asked` for. They see the
  * script's own writes. The reply goes to calls->reply. */
 void calls_list_keys(struct calls *calls, struct bytes pattern);

@@ -16,7 +16,7 @@ enum {
     SCRIPT_ARG_SHA, /* For FCALL: that of the library, followed by the function's name. */
     SCRIPT_ARG_BODY,
     /* The caller's ACL. Each is empty if it allows all, else words that each end in a space: */
-    SCRIPT_ARG_COMMANDS, /* From cluster version 4 on, also "- " and the denied ones, sorted. */
+    SCRIPT_ARG_COMMANDS, /* Allowed or denied ones, and databases: docs/formats/storage.md. */
     SCRIPT_ARG_KEY_PATTERNS,
     SCRIPT_ARG_CHANNEL_PATTERNS,
     SCRIPT_ARG_KEY_COUNT,

@@ -2,7 +2,10 @@
  * it does not depend on how new the leader's copy of the cluster map is. */
 #include "base/check.h"
 #include "db/access_rules.h"
+#include "db/notification_channel.h"
 #include "db/script/calls.h"
+
+#include <stdio.h>
 
 /* Takes what stands before the first `end`, or all. */
 static struct bytes take_until(struct bytes *text, uint8_t end)
@@ -128,4 +131,41 @@ bool script_may_read_any_key(const struct request *script,
                              size_t arg_count)
 {
     return find_refusal(script, command, args, arg_count, true) == NULL;
+}
+
+/* The commands of a user who is limited to keyspaces include "=", and "=7" for database 7. */
+static bool has_database(struct bytes command_lines, int64_t number)
+{
+    const struct bytes words = take_until(&command_lines, '\n');
+    char word[24];
+    (void)snprintf(word, sizeof word, "=%lld", (long long)number); /* Any number fits. */
+    return !has_word(words, bytes_of_text("=")) || has_word(words, bytes_of_text(word));
+}
+
+static bool has_notified_keys(struct bytes keys, struct bytes channel)
+{
+    struct bytes key;
+    return keys.size == 0 || access_allows_all_keys(keys, KEY_ACCESS_READ) ||
+           (notification_key(channel, &key) && access_has_key(keys, key));
+}
+
+bool script_may_notify(const struct request *script, struct bytes channel)
+{
+    const int64_t number = notification_database(channel, false);
+    if (number >= 0 && !has_database(script->args[SCRIPT_ARG_COMMANDS], number)) {
+        return false;
+    }
+    struct bytes key_lines = script->args[SCRIPT_ARG_KEY_PATTERNS];
+    struct bytes channel_lines = script->args[SCRIPT_ARG_CHANNEL_PATTERNS];
+    for (bool has_line = true; has_line;) {
+        const size_t size = key_lines.size;
+        const struct bytes keys = take_until(&key_lines, '\n');
+        const struct bytes channels = take_until(&channel_lines, '\n');
+        has_line = keys.size < size;
+        if (has_notified_keys(keys, channel) &&
+            (channels.size == 0 || access_has_channel(channels, channel, false))) {
+            return true;
+        }
+    }
+    return false;
 }

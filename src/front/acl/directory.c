@@ -234,8 +234,7 @@ void session_script_rights(const struct session *session,
     const size_t index = (size_t)(user - directory->users);
     Q_CHECK(index < directory->user_count);
     struct script_rights *rights = &directory->script_rights[index];
-    script_rights_update(rights, user,
-                         node_has_version(session->front->node->ctx, CLUSTER_VERSION_4));
+    script_rights_update(rights, user, node_map(session->front->node->ctx));
     memcpy(out_parts, rights->parts, sizeof rights->parts);
 }
 

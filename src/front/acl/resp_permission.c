@@ -2,15 +2,12 @@
 
 #include "base/inline.h"
 #include "db/access_rules.h"
+#include "db/notification_channel.h"
 #include "front/acl/directory.h"
-#include "front/pubsub/notifier.h"
 #include "front/resp/resp_handlers.h"
-#include "front/resp/resp_select.h"
 #include "front/resp/resp_sentinel.h"
 #include "front/resp/resp_transfer.h"
 #include "front/subcommand.h"
-
-#include <stdio.h>
 
 /* ---- commands ---- */
 
@@ -35,18 +32,13 @@ static bool may_run(const struct call *call, const struct user *user)
 
 /* ---- keyspaces ---- */
 
-/* Of a database that SELECT would create, too. */
 static bool has_database(const struct node_context *ctx, const struct user *user, int64_t number)
 {
     if (user->has_all_keyspaces || number < 0 || number > CLUSTER_NUMBER_MAX) {
         return user->has_all_keyspaces;
     }
-    const struct cluster_keyspace *keyspace = node_keyspace_by_number(ctx, (uint16_t)number);
-    struct cluster_keyspace future = {.number = (uint16_t)number};
-    if (keyspace == NULL && number < DATABASE_COUNT) {
-        (void)snprintf(future.name.text, sizeof future.name.text, "db%u", future.number);
-    }
-    return user_has_keyspace(user, keyspace != NULL ? keyspace : &future);
+    return user_has_database(user, (uint16_t)number,
+                             node_keyspace_by_number(ctx, (uint16_t)number));
 }
 
 Q_NOINLINE static bool has_selected_keyspace(const struct call *call, const struct user *user)
@@ -96,22 +88,11 @@ static bool reads_all_keys(const struct user *user)
     return user->has_all_keys || user_has_prefix(user, bytes_of(NULL, 0));
 }
 
-/* Of "__keyspace@<number>__:<key>". Any other notification may tell of every key. */
 static bool has_notified_keys(const struct user *user, struct bytes channel, bool is_pattern)
 {
-    static const char head[] = "__keyspace@";
-    size_t at = sizeof head - 1;
-    if (channel.size < at || memcmp(channel.data, head, at) != 0) {
-        return false;
-    }
-    while (at < channel.size && channel.data[at] >= '0' && channel.data[at] <= '9') {
-        at++;
-    }
-    if (channel.size - at < 3 || memcmp(channel.data + at, "__:", 3) != 0) {
-        return false;
-    }
-    const struct bytes key = bytes_of(channel.data + at + 3, channel.size - at - 3);
-    return is_pattern ? user_has_matches(user, key) : user_has_key(user, key);
+    struct bytes key;
+    return notification_key(channel, &key) &&
+           (is_pattern ? user_has_matches(user, key) : user_has_key(user, key));
 }
 
 Q_NOINLINE static bool has_channel(const struct session *session,

@@ -43,7 +43,34 @@ static size_t name_commands(const struct user *user, struct named_command out[CM
     return count;
 }
 
-static void write_commands(const struct user *user, bool may_list_denied, struct buf *out)
+/* The only database that a keyspace rule can grant: by its name, as "7" or as "db7". */
+static bool find_database(const struct cluster_map *map, struct bytes rule, uint16_t *out_number)
+{
+    const struct cluster_keyspace *named = cluster_map_keyspace_by_name(map, rule);
+    int64_t number = named != NULL ? named->number : 0;
+    const bool is_found =
+        named != NULL || bytes_to_int64(rule, &number) ||
+        (rule.size > 2 && bytes_to_int64(bytes_of(rule.data + 2, rule.size - 2), &number));
+    *out_number = (uint16_t)number;
+    return is_found && number >= 0 && number <= CLUSTER_NUMBER_MAX;
+}
+
+/* These words go with the commands, where all releases ignore unknown words. So they are also in a
+ * script that was queued before an upgrade was finalized. They sort before all commands. */
+static void write_databases(const struct user *user, const struct cluster_map *map, struct buf *out)
+{
+    buf_append_text(out, "= ");
+    struct bytes rule;
+    for (const char *rest = user->record.keys; rules_take_pattern(&rest, '=', &rule);) {
+        uint16_t number = 0;
+        if (find_database(map, rule, &number) &&
+            user_has_database(user, number, cluster_map_keyspace_by_number(map, number))) {
+            buf_append_format(out, "=%u ", number);
+        }
+    }
+}
+
+static void write_commands(const struct user *user, const struct cluster_map *map, struct buf *out)
 {
     struct named_command *commands = heap_alloc_raw(CMD_LIMIT * sizeof *commands);
     const size_t count = name_commands(user, commands);
@@ -51,10 +78,14 @@ static void write_commands(const struct user *user, bool may_list_denied, struct
     for (size_t i = 0; i < count; i++) {
         allowed_count += commands[i].is_allowed ? 1 : 0;
     }
-    if (allowed_count < count) {
-        const bool lists_denied = may_list_denied && allowed_count > count / 2;
+    if (allowed_count < count || !user->has_all_keyspaces) {
+        const bool lists_denied =
+            map->cluster_version >= CLUSTER_VERSION_4 && allowed_count > count / 2;
         /* An empty line would allow all commands. */
         buf_append_text(out, lists_denied ? "- " : allowed_count == 0 ? " " : "");
+        if (!user->has_all_keyspaces) {
+            write_databases(user, map, out);
+        }
         for (size_t i = 0; i < count; i++) {
             if (commands[i].is_allowed != lists_denied) {
                 buf_append_format(out, "%s ", commands[i].name);
@@ -76,19 +107,19 @@ static void write_patterns(const struct user *user, char sign, struct buf *out)
 
 void script_rights_update(struct script_rights *rights,
                           const struct user *user,
-                          bool may_list_denied)
+                          const struct cluster_map *map)
 {
-    if (rights->is_written && rights->may_list_denied == may_list_denied) {
+    if (rights->is_written && rights->map_version == map->version) {
         return;
     }
     rights->is_written = true;
-    rights->may_list_denied = may_list_denied;
+    rights->map_version = map->version;
     buf_clear(&rights->text);
     size_t ends[SCRIPT_RIGHTS_PARTS] = {0};
     for (size_t i = 0; i < SCRIPT_RIGHTS_PARTS; i++) {
         for (const struct user *set = user; set != NULL; set = set->selector) {
             if (i == 0) {
-                write_commands(set, may_list_denied, &rights->text);
+                write_commands(set, map, &rights->text);
             } else {
                 write_patterns(set, i == 1 ? '~' : '&', &rights->text);
             }

@@ -1,6 +1,6 @@
 /* A user's permissions as the three arguments that travel with each of its scripts
- * (db/script/evaluate.h). They are written at the user's first script, and kept until the users or
- * the cluster version change. */
+ * (db/script/evaluate.h). They are written at the user's first script, and kept until the cluster
+ * map changes. */
 #ifndef Q_FRONT_ACL_SCRIPT_RIGHTS_H
 #define Q_FRONT_ACL_SCRIPT_RIGHTS_H
 
@@ -13,14 +13,13 @@ struct script_rights {
     struct buf text;
     struct bytes parts[SCRIPT_RIGHTS_PARTS]; /* Commands, key patterns and channel patterns. */
     bool is_written;
-    bool may_list_denied;
+    uint64_t map_version;
 };
 
-/* Makes `parts` describe the user, which must be the same in each call. `may_list_denied`: the
- * cluster is at version 4, so commands may be given as a list of those that the user lacks. */
+/* Makes `parts` describe the user, which must be the same in each call. */
 void script_rights_update(struct script_rights *rights,
                           const struct user *user,
-                          bool may_list_denied);
+                          const struct cluster_map *map);
 void script_rights_deinit(struct script_rights *rights);
 
 #endif

@@ -2,6 +2,9 @@
 
 #include "db/access_rules.h"
 #include "front/acl/rules.h"
+#include "front/resp/resp_select.h"
+
+#include <stdio.h>
 
 static bool take_pattern(const char **keys, struct bytes *out_pattern)
 {
@@ -129,6 +132,17 @@ bool user_has_keyspace(const struct user *user, const struct cluster_keyspace *k
         }
     }
     return user->has_all_keyspaces;
+}
+
+bool user_has_database(const struct user *user,
+                       uint16_t number,
+                       const struct cluster_keyspace *keyspace)
+{
+    struct cluster_keyspace future = {.number = number};
+    if (keyspace == NULL && number < DATABASE_COUNT) {
+        (void)snprintf(future.name.text, sizeof future.name.text, "db%u", future.number);
+    }
+    return user_has_keyspace(user, keyspace != NULL ? keyspace : &future);
 }
 
 static bool includes_keyspaces(const struct user *user, const struct user *other)

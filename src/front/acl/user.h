@@ -37,6 +37,10 @@ bool user_has_matches(const struct user *user, struct bytes pattern);
 bool user_has_channel(const struct user *user, struct bytes name, bool is_pattern);
 /* By its name or its number. NULL, one that is not there, is only for who has all. */
 bool user_has_keyspace(const struct user *user, const struct cluster_keyspace *keyspace);
+/* `keyspace` has that number. NULL stands for the one that SELECT would create. */
+bool user_has_database(const struct user *user,
+                       uint16_t number,
+                       const struct cluster_keyspace *keyspace);
 /* May surely do all that `other` may. */
 bool user_includes(const struct user *user, const struct user *other);
 

@@ -38,7 +38,7 @@ static uint64_t deliver(struct front *front, const struct publication *publicati
 {
     struct inbox *inbox = front->inbox;
     const struct message_sender *sender = &publication->sender;
-    if (inbox == NULL || (sender->process == 0 && !channel_follows_log(publication->channel))) {
+    if (inbox == NULL) {
         return channels_deliver(front, publication);
     }
     if (send_order_is_overtaken(&inbox->order, sender)) {
@@ -149,11 +149,10 @@ void inbox_receive(struct front *front, struct bytes message, struct buf *answer
 
 /* ---- subscribers ---- */
 
-/* False for the channels on which the server itself speaks. */
+/* False for the channels that no client's message can reach. */
 static bool needs_feed(const struct resp_session *resp, struct bytes name)
 {
-    return resp->session->listener->mode != LISTENER_SENTINEL && channel_follows_log(name) &&
-           !sentinel_reserves(name) && !bytes_equal(name, bytes_of_text("__redis__:invalidate"));
+    return resp->session->listener->mode != LISTENER_SENTINEL && !sentinel_reserves(name);
 }
 
 static bool subscriber_needs_feed(const struct subscriber *subscriber)

@@ -3,6 +3,7 @@
 #include "base/glob.h"
 #include "base/os/heap.h"
 #include "db/machine/notify.h"
+#include "db/notification_channel.h"
 #include "front/acl/directory.h"
 #include "front/acl/selectors.h"
 #include "front/resp/resp_session.h"
@@ -14,15 +15,10 @@
 /* Then the feed is begun anew, and that is all. */
 #define WAIT_MS (UINT64_C(10) * 60 * 1000)
 
-#define NUMBER_ANY  (-1)
-#define NUMBER_NONE (-2)
-
-static const char PREFIX[] = "__key";
-
 /* The subscriptions that can match notifications of the same keyspaces, summed up. */
 struct candidate {
-    int64_t number;   /* Of the keyspace that they name, or NUMBER_ANY. */
-    bool is_explicit; /* They begin with PREFIX. */
+    int64_t number;   /* Of the keyspace that they name, or NOTIFICATION_DATABASE_ANY. */
+    bool is_explicit; /* They begin with "__key". */
     size_t count;
     struct buf prefix; /* Owned. All their keys begin with it; a removal does not lengthen it. */
 };
@@ -55,52 +51,12 @@ static struct followed *followed_at(struct list *link)
 
 /* ---- what a subscription can match ---- */
 
-static bool begins_with(struct bytes name, const char *prefix)
+static int64_t number_of(const struct subscription *subscription)
 {
-    const size_t size = strlen(prefix);
-    return name.size >= size && memcmp(name.data, prefix, size) == 0;
-}
-
-bool is_notification_channel(struct bytes name)
-{
-    return begins_with(name, PREFIX);
-}
-
-/* The size of what stands before the first wildcard. */
-static size_t literal_size(enum topic_kind kind, struct bytes name)
-{
-    size_t size = 0;
-    while (size < name.size &&
-           (kind != TOPIC_PATTERN || memchr("*?[\\", name.data[size], 4) == NULL)) {
-        size++;
-    }
-    return size;
-}
-
-/* The keyspace in "__keyspace@7__:...". A pattern may have a wildcard in its place. */
-static int64_t number_of(enum topic_kind kind, struct bytes name)
-{
-    const size_t literal = literal_size(kind, name);
-    const size_t compared = literal < sizeof PREFIX - 1 ? literal : sizeof PREFIX - 1;
-    if (kind == TOPIC_SHARD_CHANNEL || (compared > 0 && memcmp(name.data, PREFIX, compared) != 0)) {
-        return NUMBER_NONE;
-    }
-    const uint8_t *at = literal > 0 ? memchr(name.data, '@', literal) : NULL;
-    const size_t left = at != NULL ? literal - (size_t)(at - name.data) - 1 : 0;
-    size_t digits = 0;
-    while (digits < left && at[1 + digits] >= '0' && at[1 + digits] <= '9') {
-        digits++;
-    }
-    if (digits == left) {
-        return literal < name.size ? NUMBER_ANY : NUMBER_NONE;
-    }
-    int64_t number = 0;
-    return bytes_to_int64(bytes_of(at + 1, digits), &number) ? number : NUMBER_NONE;
-}
-
-int64_t notification_database(struct bytes name, bool is_pattern)
-{
-    return number_of(is_pattern ? TOPIC_PATTERN : TOPIC_CHANNEL, name);
+    const enum topic_kind kind = subscription_kind(subscription);
+    return kind == TOPIC_SHARD_CHANNEL
+               ? NOTIFICATION_DATABASE_NONE
+               : notification_database(subscription_name(subscription), kind == TOPIC_PATTERN);
 }
 
 /* Notifications are on by default, unlike in Redis. So a pattern like `*` gets them only after they
@@ -126,19 +82,8 @@ static bool is_about(const struct subscriber *subscriber,
                      const struct candidate *candidate,
                      uint16_t number)
 {
-    return (candidate->number == NUMBER_ANY || candidate->number == number) &&
+    return (candidate->number == NOTIFICATION_DATABASE_ANY || candidate->number == number) &&
            is_active(subscriber, candidate->is_explicit);
-}
-
-/* What all keys begin with that a subscription can be about. */
-static struct bytes key_prefix_of(const struct subscription *subscription)
-{
-    const struct bytes name = subscription_name(subscription);
-    const size_t literal = literal_size(subscription_kind(subscription), name);
-    const uint8_t *colon =
-        begins_with(name, "__keyspace@") ? memchr(name.data, ':', literal) : NULL;
-    return colon != NULL ? bytes_of(colon + 1, literal - (size_t)(colon + 1 - name.data))
-                         : (struct bytes){0};
 }
 
 /* ---- messages ---- */
@@ -407,8 +352,8 @@ static struct candidate *new_candidate(struct notifier *notifier, int64_t number
 void notifier_add(struct subscriber *subscriber, const struct subscription *subscription)
 {
     const struct bytes name = subscription_name(subscription);
-    const int64_t number = number_of(subscription_kind(subscription), name);
-    if (number == NUMBER_NONE || number > CLUSTER_NUMBER_MAX) {
+    const int64_t number = number_of(subscription);
+    if (number == NOTIFICATION_DATABASE_NONE || number > CLUSTER_NUMBER_MAX) {
         return;
     }
     if (subscriber->notifier == NULL) {
@@ -416,7 +361,8 @@ void notifier_add(struct subscriber *subscriber, const struct subscription *subs
         list_init(&subscriber->notifier->followed);
     }
     const bool is_explicit = is_notification_channel(name);
-    const struct bytes prefix = key_prefix_of(subscription);
+    const struct bytes prefix =
+        notification_key_prefix(name, subscription_kind(subscription) == TOPIC_PATTERN);
     struct candidate *candidate = find_candidate(subscriber->notifier, number, is_explicit);
     if (candidate == NULL) {
         candidate = new_candidate(subscriber->notifier, number, is_explicit);
@@ -430,7 +376,7 @@ void notifier_remove(struct subscriber *subscriber, const struct subscription *s
 {
     struct notifier *notifier = subscriber->notifier;
     const struct bytes name = subscription_name(subscription);
-    const int64_t number = number_of(subscription_kind(subscription), name);
+    const int64_t number = number_of(subscription);
     struct candidate *candidate =
         notifier != NULL ? find_candidate(notifier, number, is_notification_channel(name)) : NULL;
     if (candidate != NULL && --candidate->count == 0) {

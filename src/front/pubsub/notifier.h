@@ -12,11 +12,6 @@
 
 #include "front/pubsub/channels.h"
 
-/* Whether it begins with "__key". Such a name needs access to the keys that it can tell of. */
-bool is_notification_channel(struct bytes name);
-/* The number of the keyspace that it names; negative when that may be any, or is none. */
-int64_t notification_database(struct bytes name, bool is_pattern);
-
 /* After a subscription is added, and before one is removed. Then call notifier_update. */
 void notifier_add(struct subscriber *subscriber, const struct subscription *subscription);
 void notifier_remove(struct subscriber *subscriber, const struct subscription *subscription);

@@ -268,7 +268,7 @@ static void abandon_committed(struct resp_task *base)
 }
 
 /* A repeat was published by its first try, unless that was this node's own, whose reply got lost.
- * The user may have lost a channel since, and a script's channels were not seen before. */
+ * Before cluster version 4, a script's leader may not have checked its notification channels. */
 static void send_committed(struct publishing *publishing, size_t place, struct bytes encoded)
 {
     struct slot *slot = publishing->base.slot;
@@ -280,8 +280,7 @@ static void send_committed(struct publishing *publishing, size_t place, struct b
         monitors_show_trace(slot, publication.message);
     } else if (publication.is_repeat && !slot->node_request.maybe_executed) {
         return;
-    } else if (slot->node_request.request.follows_version_4 &&
-               channel_follows_log(publication.channel)) {
+    } else if (slot->node_request.request.follows_version_4) {
         announce(publishing, place, publication);
     } else if (encoded.size <= BROADCAST_SIZE_MAX &&
                resp_access_has_channel(slot->resp, publication.channel)) {

@@ -59,14 +59,14 @@ static bool is_published(struct publication publication, bool follows_version_4)
     return has_record;
 }
 
-TEST(older_entries_repeats_traces_and_notification_channels_publish_nothing_through_the_log)
+TEST(only_older_entries_repeats_and_traces_publish_nothing_through_the_log)
 {
     const struct bytes news = bytes_of_text("news");
     EXPECT(is_published((struct publication){.channel = news}, true));
     EXPECT(!is_published((struct publication){.channel = news}, false));
     EXPECT(!is_published((struct publication){.channel = news, .is_repeat = true}, true));
     EXPECT(!is_published((struct publication){.message = news, .is_trace = true}, true));
-    EXPECT(!is_published((struct publication){.channel = bytes_of_text("__keyspace@0__:k")}, true));
+    EXPECT(is_published((struct publication){.channel = bytes_of_text("__keyspace@0__:k")}, true));
 }
 
 TEST(a_logged_message_has_the_sender_of_its_request)
@@ -104,4 +104,4 @@ TEST(a_logged_message_has_the_sender_of_its_request)
 TEST_MAIN(
     CASE(a_logged_message_has_the_sender_of_its_request),
     CASE(a_page_is_read_back_unless_it_is_cut_within_a_record_or_reaches_less_than_its_records),
-    CASE(older_entries_repeats_traces_and_notification_channels_publish_nothing_through_the_log))
+    CASE(only_older_entries_repeats_and_traces_publish_nothing_through_the_log))

@@ -31,22 +31,29 @@ TEST(both_kinds_of_list_allow_exactly_the_commands_of_the_user)
 {
     struct prng prng;
     prng_init(&prng, 1);
+    struct cluster_map *map = heap_alloc(sizeof *map);
     for (uint64_t percent = 0; percent <= 100; percent += 2) {
-        struct user user = {.has_all_keys = true, .has_all_channels = true};
+        struct user user = {.has_all_keys = true,
+                            .has_all_channels = true,
+                            .has_all_keyspaces = percent % 4 == 2,
+                            .record.keys = "=7 =db12"};
         for (size_t bit = 0; bit < (size_t)32 * COMMAND_SET_ROWS; bit++) {
             user.commands.rows[bit / 32] |= (uint32_t)(prng_below(&prng, 100) < percent)
                                             << bit % 32;
         }
         struct script_rights rights = {0};
-        script_rights_update(&rights, &user, false);
+        map->version = map->cluster_version = CLUSTER_VERSION_3;
+        script_rights_update(&rights, &user, map);
         expect_rights_of(&user, rights.parts[0]);
         const size_t old_size = rights.parts[0].size;
         EXPECT(old_size == 0 || rights.parts[0].data[0] != '-');
-        script_rights_update(&rights, &user, true);
+        map->version = map->cluster_version = CLUSTER_VERSION_4;
+        script_rights_update(&rights, &user, map);
         expect_rights_of(&user, rights.parts[0]);
         EXPECT(percent < 80 || rights.parts[0].size <= old_size / 2);
         script_rights_deinit(&rights);
     }
+    heap_free(map);
 }
 
 TEST(the_unsorted_list_of_an_older_node_is_understood)
