@@ -128,20 +128,6 @@ static void add_founders(struct engine *engine, group_id group, const struct clu
     Q_CHECK(err == Q_OK);
 }
 
-static raft_index applied_index(struct engine *engine, group_id group)
-{
-    struct storage_key key;
-    struct engine_value value;
-    storage_key_meta(&key, group);
-    const int err = engine_get(engine, storage_key_bytes(&key), &value);
-    Q_CHECK(err == Q_OK);
-    struct reader r = reader_of(value.bytes);
-    const raft_index index = read_u64(&r);
-    engine_value_release(engine, &value);
-    return index;
-}
-
-/* A shard in which the restore has completed a transaction is beyond its log. */
 static void compare_rows(const struct archive_check *check,
                          const struct replay *replay,
                          const struct replay_options *options)
@@ -152,8 +138,8 @@ static void compare_rows(const struct archive_check *check,
     for (size_t at = 0; replay_next_shard(replay, options->keyspace, &at, &shard);) {
         struct oracle *oracle = &check->world->oracles[shard.group];
         const struct index_record *record = oracle_index(oracle, shard.index);
-        if (shard.index > 0 && shard.index == applied_index(options->engine, shard.group) &&
-            record->digest_from != NODE_NONE && record->digest != digest.of[shard.group]) {
+        if (shard.index > 0 && !shard.is_rolled_forward && record->digest_from != NODE_NONE &&
+            record->digest != digest.of[shard.group]) {
             oracle_report(oracle, "archive",
                           "the restored rows differ from node %u's after entry %llu",
                           record->digest_from, (unsigned long long)shard.index);

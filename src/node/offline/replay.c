@@ -367,9 +367,11 @@ bool replay_next_shard(const struct replay *replay,
     while (*at < replay->shard_count) {
         const struct replay_shard *shard = replay->shards[(*at)++];
         if (shard->keyspace == keyspace && !shard->is_ignored) {
-            *out_position = (struct replay_position){.group = shard->machine.group,
-                                                     .index = shard->queue.first - 1,
-                                                     .time_ms = machine_ms(&shard->machine)};
+            *out_position = (struct replay_position){
+                .group = shard->machine.group,
+                .index = shard->queue.first - 1,
+                .time_ms = machine_ms(&shard->machine),
+                .is_rolled_forward = shard->machine.meta.applied_index >= shard->queue.first};
             return true;
         }
     }

@@ -54,6 +54,7 @@ struct replay_position {
     group_id group;
     raft_index index;
     uint64_t time_ms;
+    bool is_rolled_forward; /* replay_finish has completed a transaction here, after `index`. */
 };
 /* The shards of a Raft keyspace, from *at = 0 on; false after the last. Around a reshard these are
  * more than the map has. */
