@@ -159,21 +159,35 @@ void archive_check_watermark(const struct archive_check *check, uint64_t complet
     }
 }
 
-const char *archive_check_gap_cause(const struct archive_check *check)
+/* Whether the host's replica had entries that the archive lacks. The end of a removed shard's log
+ * is known only from a majority of its voters, so there each voter counts. */
+static bool needs_host(const struct archive_check *check, group_id group, node_id id)
+{
+    const struct oracle *oracle = &check->world->oracles[group];
+    const bool is_voter = oracle->knows_members
+                              ? raft_configuration_has_voter(&oracle->configuration, id)
+                              : cluster_members_have(&check->founders[group], id);
+    return oracle->mirrors[id].last_index > check->delivered.last[group] ||
+           (is_voter && cluster_map_shard(check->world->maps.map, group) == NULL);
+}
+
+const char *archive_check_gap_cause(const struct archive_check *check, group_id group)
 {
     const struct world *world = check->world;
     for (node_id id = 1; id <= world->options.node_count; id++) {
         const struct host *host = &world->hosts[id];
-        if (host->is_outside || host->is_condemned || (host->is_absent && host->has_formed)) {
-            return "a node has gone for good";
+        const bool has_gone =
+            host->is_outside || host->is_condemned || (host->is_absent && host->has_formed);
+        if (has_gone && needs_host(check, group, id)) {
+            return "one of the shard's replicas has gone for good";
         }
     }
     return world->options.disk_size > 0 ? "the disks are small" : NULL;
 }
 
-void archive_check_gap(const struct archive_check *check, const char *why)
+void archive_check_gap(const struct archive_check *check, group_id group, const char *why)
 {
-    const char *cause = archive_check_gap_cause(check);
+    const char *cause = archive_check_gap_cause(check, group);
     if (cause != NULL) {
         world_trace(check->world, "archiver: a gap, as %s: %s", cause, why);
     } else {

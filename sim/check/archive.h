@@ -46,9 +46,9 @@ void archive_check_saved(struct archive_check *check, struct bytes positions);
 void archive_check_crashed(struct archive_check *check);
 /* `complete_ms` is simulated time. */
 void archive_check_watermark(const struct archive_check *check, uint64_t complete_ms);
-/* What may have destroyed entries that the archive lacks, or NULL. */
-const char *archive_check_gap_cause(const struct archive_check *check);
-void archive_check_gap(const struct archive_check *check, const char *why);
+/* What may have destroyed entries of the group that the archive lacks, or NULL. */
+const char *archive_check_gap_cause(const struct archive_check *check, group_id group);
+void archive_check_gap(const struct archive_check *check, group_id group, const char *why);
 
 /* archive_restore.c */
 void archive_check_restores(const struct archive_check *check,

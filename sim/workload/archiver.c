@@ -147,7 +147,8 @@ static void end_round(struct archiver *archiver)
     world_trace(world, "archiver: complete up to %llu ms, by group %u",
                 (unsigned long long)complete_ms, log_tracker_slowest(archiver->tracker));
     if (log_tracker_gap(archiver->tracker) != NULL) {
-        archive_check_gap(&archiver->check, log_tracker_gap(archiver->tracker));
+        archive_check_gap(&archiver->check, log_tracker_slowest(archiver->tracker),
+                          log_tracker_gap(archiver->tracker));
         stop(archiver, false);
         return;
     }
@@ -303,7 +304,9 @@ void archiver_wake(struct archiver *archiver)
 bool archiver_is_done(const struct archiver *archiver)
 {
     return archiver == NULL || archiver->tracker == NULL ||
-           (archiver->healed_at_ms > 0 && archive_check_gap_cause(&archiver->check) != NULL);
+           (archiver->healed_at_ms > 0 &&
+            archive_check_gap_cause(&archiver->check, log_tracker_slowest(archiver->tracker)) !=
+                NULL);
 }
 
 uint64_t archiver_bytes_read(const struct archiver *archiver)

@@ -57,6 +57,7 @@ struct log_tracker {
     bool has_more;
     bool is_outdated;
     char gap[160];
+    group_id gap_group;
 };
 
 /* ---- groups and the map ---- */
@@ -76,6 +77,7 @@ static void add_group(struct log_tracker *tracker,
 
 static void note_gap(struct log_tracker *tracker, const struct tracked *tracked, const char *why)
 {
+    tracker->gap_group = tracked->position.group;
     (void)snprintf(tracker->gap, sizeof tracker->gap, "the log of shard %u after entry %llu %s",
                    tracked->position.group, (unsigned long long)tracked->position.index, why);
 }
@@ -418,7 +420,7 @@ uint64_t log_tracker_complete_ms(const struct log_tracker *tracker)
 
 group_id log_tracker_slowest(const struct log_tracker *tracker)
 {
-    return slowest(tracker)->position.group;
+    return tracker->gap[0] != '\0' ? tracker->gap_group : slowest(tracker)->position.group;
 }
 
 const char *log_tracker_gap(const struct log_tracker *tracker)

@@ -45,7 +45,7 @@ void log_tracker_free(struct log_tracker *tracker);
 const struct cluster_map *log_tracker_map(const struct log_tracker *tracker);
 /* Every write that was acknowledged before this cluster time has been delivered; 0 = not known. */
 uint64_t log_tracker_complete_ms(const struct log_tracker *tracker);
-/* The group that holds that time back. */
+/* The group that holds that time back; after a gap, the one that has it. */
 group_id log_tracker_slowest(const struct log_tracker *tracker);
 /* Why the logs cannot be followed from here, or NULL. The archive then has a gap, and needs a new
  * tracker and a new base. */
