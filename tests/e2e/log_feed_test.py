@@ -123,6 +123,27 @@ def watermarks():
         equal(read_keys(cluster, leader, 1, (0, 0)), {1})
 
 
+@case("a node that was down for a shard's whole life shows an empty log, also after a restart")
+def skipped_shard():
+    with Serve(3, SMALL_LOG) as cluster:
+        cluster.start_all()
+        equal(hold(cluster, "all"), 200)
+        wait_until((cluster.data_directory(3) / "archives").exists, 60, "the hold is stored")
+        cluster.processes[3].kill()
+        equal(quorate(cluster, "keyspace", "create", "brief", "--shards", 1)[0], 0)
+        equal(quorate(cluster, "keyspace", "drop", "brief", "--force")[0], 0)
+        cluster.start(3)
+        cluster.wait_ready()
+        empty = Section(REMOVED, 0, 0, (0, 0), [])
+        wait_until(lambda: read(cluster, 3, 2, (0, 0)) == empty, 60, "the empty log")
+        cluster.processes[2].kill()
+        write(cluster, [1])  # Node 3 must sync its log for this.
+        restart(cluster, [2, 3])
+        equal(read(cluster, 3, 2, (0, 0)), empty)
+        retire(cluster, "all")
+        write_until(cluster, lambda: read(cluster, 3, 2).source == NOTHING, "the log is dropped")
+
+
 @case("every replica holds the log for the slower of two archives, through restarts and a drop")
 def holds():
     with Serve(3, SMALL_LOG) as cluster:

@@ -5,6 +5,7 @@
 
 #define FORMAT            1
 #define POSITION_SIZE     ((size_t)25)
+#define FOUNDER_SIZE      ((size_t)8)
 #define ENTRY_HEADER_SIZE ((size_t)21)
 
 void log_positions_begin(struct buf *out, const struct log_positions *positions)
@@ -36,6 +37,7 @@ bool log_positions_read(struct bytes in, struct log_positions *out_positions)
     positions.next_group = read_u32(&r);
     positions.count = read_u32(&r);
     positions.items = read_bytes(&r, positions.count * POSITION_SIZE);
+    positions.founders = read_bytes(&r, reader_left(&r) / FOUNDER_SIZE * FOUNDER_SIZE);
     if (format != FORMAT || positions.count > LOG_GROUPS_MAX || !reader_is_done(&r)) {
         return false;
     }

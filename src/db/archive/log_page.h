@@ -31,7 +31,8 @@ struct log_positions {
     uint64_t complete_ms;
     group_id next_group; /* The archiver has not heard of this group and later ones. */
     size_t count;
-    struct bytes items; /* Ascending by group. */
+    struct bytes items;    /* Ascending by group. */
+    struct bytes founders; /* Of removed shards without entries: group u32 and node u32 each. */
 };
 
 /* Appends all but the items, which follow with log_positions_add. */

@@ -17,23 +17,31 @@
 #define LOST_SILENT_MS 120000
 #define LOST_ROUNDS    3
 
+/* What a node has said about a removed shard. */
+enum vote {
+    VOTE_PENDING, /* Nothing, or it has not learned of the removal. */
+    VOTE_NO_LOG,  /* It may have discarded one. */
+    VOTE_EMPTY,   /* It never had an entry, and does not know the members. */
+    VOTE_LOG
+};
+
 /* What one round has found out about a group. */
 struct search {
     size_t answer_count; /* Of nodes whose map is not older than the tracker's. */
     bool has_advanced;
     bool has_leader;
     bool leader_lacks_next;
-    /* Of a removed shard: the nodes that have a log, by their place in the round, and the most
-     * up-to-date of those logs. */
-    bool has_voted[CLUSTER_NODES_MAX];
+    /* Of a removed shard: an enum vote for each place in the round, and the most up-to-date log. */
+    uint8_t votes[CLUSTER_NODES_MAX];
     node_id best_node;
     struct log_section best;
 };
 
 struct tracked {
     struct archive_position position;
-    node_id source; /* The node to ask; NODE_NONE = all of them. */
-    bool is_asked;  /* By the pending request. */
+    struct cluster_members founders; /* May be none once a removed shard has had an entry. */
+    node_id source;                  /* The node to ask; NODE_NONE = all of them. */
+    bool is_asked;                   /* By the pending request. */
     bool is_finished;
     uint64_t complete_ms;
     raft_index mark_index; /* Once this is delivered, it is complete up to mark_ms; 0 = none. */
@@ -71,8 +79,11 @@ static void add_group(struct log_tracker *tracker,
         tracker->groups =
             heap_realloc(tracker->groups, tracker->capacity * sizeof *tracker->groups);
     }
+    const struct cluster_shard *shard = cluster_map_shard(tracker->map, position.group);
     tracker->groups[tracker->count++] =
-        (struct tracked){.position = position, .complete_ms = complete_ms};
+        (struct tracked){.position = position,
+                         .founders = shard != NULL ? shard->first : (struct cluster_members){0},
+                         .complete_ms = complete_ms};
 }
 
 static void note_gap(struct log_tracker *tracker, const struct tracked *tracked, const char *why)
@@ -131,6 +142,33 @@ static void apply_to_map(struct log_tracker *tracker,
         note_gap(tracker, &tracker->groups[0], "needs a newer release of this program");
     } else if (cluster_map_apply(tracker->map, &command, &answer) == Q_OK && answer.changed) {
         follow_map(tracker, first, 0, stamp_ms > offset_ms ? stamp_ms - offset_ms : 0);
+    }
+}
+
+/* The saved map lacks the founders of removed shards, so they are saved behind the positions. */
+static void save_founders(const struct log_tracker *tracker,
+                          const struct tracked *tracked,
+                          struct buf *out)
+{
+    const group_id group = tracked->position.group;
+    if (tracked->position.index > 0 || cluster_map_shard(tracker->map, group) != NULL) {
+        return;
+    }
+    for (size_t i = 0; i < tracked->founders.count; i++) {
+        buf_append_uint(out, group, 4);
+        buf_append_uint(out, tracked->founders.nodes[i], 4);
+    }
+}
+
+/* Takes the group's founders off the front of `saved`. */
+static void load_founders(struct tracked *tracked, struct reader *saved)
+{
+    struct cluster_members *founders = &tracked->founders;
+    struct reader r = *saved;
+    while (reader_left(&r) > 0 && read_u32(&r) == tracked->position.group &&
+           founders->count < CLUSTER_REPLICAS_MAX) {
+        founders->nodes[founders->count++] = read_u32(&r);
+        *saved = r;
     }
 }
 
@@ -210,8 +248,9 @@ static void hear_vote(const struct log_tracker *tracker,
                            : section->end_index != best->end_index
                                ? section->end_index > best->end_index
                                : best->problem == LOG_PROBLEM_GONE;
-    search->has_voted[tracker->node_place] = true;
-    if (search->best_node == NODE_NONE || is_better) {
+    const bool is_empty = section->members.voter_count == 0 && section->end_index == 0;
+    search->votes[tracker->node_place] = is_empty ? VOTE_EMPTY : VOTE_LOG;
+    if (!is_empty && (search->best_node == NODE_NONE || is_better)) {
         search->best_node = tracker->head.node;
         search->best = *section;
     }
@@ -251,7 +290,9 @@ static void take_section(struct log_tracker *tracker,
     struct tracked *tracked = &tracker->groups[place];
     tracked->search.answer_count += tracker->head.map_version >= tracker->map->version;
     pass_mark(tracked);
-    if (section->source == LOG_SOURCE_LEADER) {
+    if (section->source == LOG_SOURCE_NONE) {
+        tracked->search.votes[tracker->node_place] = VOTE_NO_LOG;
+    } else if (section->source == LOG_SOURCE_LEADER) {
         hear_leader(tracker, tracked, section);
     } else if (section->source == LOG_SOURCE_REMOVED && place > 0) {
         hear_vote(tracker, &tracked->search, section);
@@ -283,15 +324,34 @@ static bool read_head(struct log_tracker *tracker, struct reader *r)
 
 /* ---- the end of a round ---- */
 
-/* A removed shard has no leader who could say where its log ends. But a log that would win an
- * election among replicas that have stopped for good has every committed entry. */
-static bool has_final_log(const struct log_tracker *tracker, const struct search *search)
+/* Without any entry, the founders are still the voters. */
+static struct raft_configuration last_members(const struct tracked *tracked)
 {
-    struct raft_tally votes[CLUSTER_NODES_MAX];
+    struct raft_configuration founders = {.voter_count = tracked->founders.count};
+    memcpy(founders.voters, tracked->founders.nodes, founders.voter_count * sizeof(node_id));
+    return tracked->search.best_node != NODE_NONE ? tracked->search.best.members : founders;
+}
+
+/* A removed shard has no leader who could say where its log ends. But a log that would win an
+ * election among replicas that have stopped for good has every committed entry.
+ *
+ * A node that runs on an old copy of its directory may wrongly say that it never had an entry. So
+ * such votes count only once no other voter could still show one. */
+static bool has_final_log(const struct log_tracker *tracker, const struct tracked *tracked)
+{
+    const struct raft_configuration members = last_members(tracked);
+    const uint8_t *votes = tracked->search.votes;
+    bool awaits_voter = false;
     for (size_t i = 0; i < tracker->node_count; i++) {
-        votes[i] = (struct raft_tally){.id = tracker->nodes[i], .value = search->has_voted[i]};
+        awaits_voter |=
+            votes[i] == VOTE_PENDING && raft_configuration_has_voter(&members, tracker->nodes[i]);
     }
-    return raft_configuration_agreed(&search->best.members, votes, tracker->node_count) > 0;
+    struct raft_tally tallies[CLUSTER_NODES_MAX];
+    for (size_t i = 0; i < tracker->node_count; i++) {
+        const bool counts = votes[i] == VOTE_LOG || (votes[i] == VOTE_EMPTY && !awaits_voter);
+        tallies[i] = (struct raft_tally){.id = tracker->nodes[i], .value = counts};
+    }
+    return raft_configuration_agreed(&members, tallies, tracker->node_count) > 0;
 }
 
 static void choose_final_log(struct log_tracker *tracker, struct tracked *tracked)
@@ -329,8 +389,7 @@ static void judge(struct log_tracker *tracker, struct tracked *tracked)
     const struct search *search = &tracked->search;
     const bool is_removed = tracker->map->version > 0 &&
                             cluster_map_shard(tracker->map, tracked->position.group) == NULL;
-    if (tracked->source == NODE_NONE && search->best_node != NODE_NONE &&
-        has_final_log(tracker, search)) {
+    if (tracked->source == NODE_NONE && has_final_log(tracker, tracked)) {
         choose_final_log(tracker, tracked);
     }
     tracked->is_finished |= is_removed && tracked->position.index == LOG_INDEX_NOW;
@@ -383,9 +442,15 @@ struct log_tracker *log_tracker_resume(const struct log_sink *sink,
         return NULL;
     }
     tracker->count = 0;
+    struct reader founders = reader_of(saved.founders);
     for (size_t i = 0; i < saved.count; i++) {
         add_group(tracker, log_positions_at(&saved, i), saved.complete_ms);
         tracker->groups[i].position.is_final = false;
+        load_founders(&tracker->groups[i], &founders);
+    }
+    if (reader_left(&founders) > 0) {
+        log_tracker_free(tracker);
+        return NULL;
     }
     return tracker;
 }
@@ -453,6 +518,9 @@ void log_tracker_save_positions(const struct log_tracker *tracker, struct buf *o
     begin_positions(tracker, tracker->count, out);
     for (size_t i = 0; i < tracker->count; i++) {
         log_positions_add(out, &tracker->groups[i].position);
+    }
+    for (size_t i = 0; i < tracker->count; i++) {
+        save_founders(tracker, &tracker->groups[i], out);
     }
 }
 

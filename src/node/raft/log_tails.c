@@ -33,6 +33,11 @@ bool log_tails_want(const struct groups *groups, group_id group)
            groups->log_tails.count < LOG_TAILS_MAX;
 }
 
+size_t log_tails_count(const struct groups *groups)
+{
+    return groups->log_tails.count;
+}
+
 void log_tails_add(struct groups *groups, const struct log_tail *tail)
 {
     Q_CHECK(log_tails_find(groups, tail->group) == NULL);

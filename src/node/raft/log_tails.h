@@ -3,6 +3,9 @@
  * Such a replica is retired as usual, but its entries stay in the retained log until the archives
  * have them. So no drop, reshard or move waits for an archiver. Its last STATE record has `members`
  * and `committed`, by which a start finds the tail again.
+ *
+ * A node that never had an entry of a removed shard keeps an empty tail without members as the
+ * proof. Without it, an archiver would have to assume that the node has discarded entries.
  */
 #ifndef Q_NODE_RAFT_LOG_TAILS_H
 #define Q_NODE_RAFT_LOG_TAILS_H
@@ -30,6 +33,7 @@ static inline bool group_state_has_tail(const struct group_state *state)
 
 /* Whether a replica of the group is to leave a tail. */
 bool log_tails_want(const struct groups *groups, group_id group);
+size_t log_tails_count(const struct groups *groups);
 void log_tails_add(struct groups *groups, const struct log_tail *tail);
 /* NULL if there is none. Borrowed until the next change. */
 const struct log_tail *log_tails_find(const struct groups *groups, group_id group);

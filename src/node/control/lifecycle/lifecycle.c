@@ -124,6 +124,19 @@ static void drop_routes(struct control *control)
     }
 }
 
+/* Shards that were created and removed between two of this node's maps never had a replica here,
+ * because a map is stored before its replicas start. */
+static void note_skipped_shards(struct control *control)
+{
+    const struct cluster_map *map = control->ctx->view.map;
+    group_id *group = &control->lifecycle->unseen_group;
+    for (; control->ctx->booted && *group < map->next_group; ++*group) {
+        if (cluster_map_is_gone(map, CLUSTER_GONE_SHARD, *group)) {
+            retire_keep_empty_tail(control, *group);
+        }
+    }
+}
+
 /* Starts and retires replicas, so that they are where the map wants them. */
 static void follow_replicas(struct control *control)
 {
@@ -160,6 +173,7 @@ void groups_follow_map(struct control *control)
     peers_follow_map(control->links);
     groups_add_routes(control->groups); /* First: requests of dropped groups go to the new ones. */
     drop_routes(control);
+    note_skipped_shards(control);
     follow_replicas(control);
     leaderless_shards_follow_map(control->leaderless);
     resume_driver_follow_map(control->groups);
@@ -229,6 +243,7 @@ int groups_start(struct control *control, struct recovery *recovery, char *error
     if (err == Q_OK) {
         err = retire_find_rows(control, error, error_size);
     }
+    control->lifecycle->unseen_group = control->ctx->view.map->next_group;
     control->ctx->booted = err == Q_OK;
     if (control->ctx->booted) {
         leaderless_shards_follow_map(control->leaderless);

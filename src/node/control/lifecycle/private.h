@@ -22,6 +22,7 @@ struct lifecycle {
     size_t retired_count;
     size_t unclean_count;  /* Of those, whose rows are still there. */
     uint64_t retire_at_ms; /* No look at them before. */
+    group_id unseen_group; /* No map that this node has followed had this group or a later one. */
 };
 
 /* lifecycle.c */
@@ -42,6 +43,8 @@ bool retire_is_busy(const struct control *control, group_id group);
 void groups_forget(struct control *control, group_id group);
 /* Writes the tail's STATE, and keeps its entries for archives. */
 void retire_keep_tail(struct control *control, const struct log_tail *tail);
+/* Records for archives that this node never had an entry of a removed shard. */
+void retire_keep_empty_tail(struct control *control, group_id group);
 /* What recovery found of a replica that was retired. */
 void retire_remember(struct control *control, group_id group, const struct group_state *state);
 /* At start: rows of groups that are gone from the cluster, with nothing in the log, are to go. */

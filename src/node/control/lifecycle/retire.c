@@ -224,11 +224,21 @@ bool retire_is_busy(const struct control *control, group_id group)
     return find(control, group) != NULL;
 }
 
+/* Half of the room for tails is left to those with entries. */
+void retire_keep_empty_tail(struct control *control, group_id group)
+{
+    if (log_tails_want(control->groups, group) && log_tails_find(control->groups, group) == NULL &&
+        log_tails_count(control->groups) < LOG_TAILS_MAX / 2) {
+        retire_keep_tail(control, &(struct log_tail){.group = group, .state.is_retired = true});
+    }
+}
+
 void groups_forget(struct control *control, group_id group)
 {
     struct replica *replica = groups_replica(control->groups, group);
     struct leaderless_replica *leaderless = groups_leaderless(control->groups, group);
-    if (replica == NULL && leaderless == NULL && find(control, group) == NULL) {
+    const struct retired *retired = find(control, group);
+    if (replica == NULL && leaderless == NULL && retired == NULL) {
         return;
     }
     if (leaderless != NULL) {
@@ -241,6 +251,8 @@ void groups_forget(struct control *control, group_id group)
     if (replica != NULL) {
         stay(control, replica);
         groups_remove(control, replica);
+    } else if (retired != NULL && retired->state.is_retired && retired->state.promised_index == 0) {
+        retire_keep_empty_tail(control, group);
     }
     log_event(LOG_INFO, "group_forgotten", "group=%u", group);
     if (log_tails_find(control->groups, group) == NULL) {

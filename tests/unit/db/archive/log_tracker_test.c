@@ -48,7 +48,9 @@ static void write_shard(const struct script *node, struct archive_position at, s
         .source = node->source,
         .end_term = 1,
         .end_index = node->source == LOG_SOURCE_REMOVED ? node->last : node->committed};
-    raft_configuration_first(&section.members, NODE_COUNT);
+    if (node->last > 0) {
+        raft_configuration_first(&section.members, NODE_COUNT);
+    }
     struct buf data = {0};
     if (node->is_diverged || at.index < node->first) {
         section.problem = node->is_diverged ? LOG_PROBLEM_DIVERGED : LOG_PROBLEM_GONE;
@@ -227,6 +229,34 @@ TEST(a_removed_shard_ends_with_the_longest_log_of_a_majority)
     end(&rig);
 }
 
+TEST(empty_logs_end_a_removed_shard_only_as_a_majority)
+{
+    struct rig rig;
+    begin(&rig);
+    rig.nodes[1] = (struct script){.source = LOG_SOURCE_REMOVED};
+    run(&rig, 3);
+    EXPECT(!is_complete(&rig));
+    rig.nodes[2] = rig.nodes[1];
+    run(&rig, 2);
+    EXPECT(is_complete(&rig));
+    end(&rig);
+}
+
+TEST(empty_logs_wait_for_a_voter_that_may_have_entries)
+{
+    struct rig rig;
+    begin(&rig);
+    rig.nodes[1] = rig.nodes[2] = (struct script){.source = LOG_SOURCE_REMOVED};
+    rig.nodes[3] =
+        (struct script){.is_down = true, .source = LOG_SOURCE_REMOVED, .committed = 11, .last = 15};
+    run(&rig, 10);
+    EXPECT(!is_complete(&rig));
+    rig.nodes[3].is_down = false;
+    run(&rig, 10);
+    EXPECT(rig.delivered == 15 && is_complete(&rig));
+    end(&rig);
+}
+
 TEST(saved_state_resumes_only_when_it_is_whole)
 {
     struct rig rig;
@@ -272,5 +302,7 @@ TEST_MAIN(CASE(a_follower_serves_what_the_leader_lacks_but_gives_no_watermark),
           CASE(another_history_is_a_gap_at_once),
           CASE(an_unknown_change_of_the_map_needs_a_newer_release),
           CASE(a_removed_shard_ends_with_the_longest_log_of_a_majority),
+          CASE(empty_logs_end_a_removed_shard_only_as_a_majority),
+          CASE(empty_logs_wait_for_a_voter_that_may_have_entries),
           CASE(saved_state_resumes_only_when_it_is_whole),
           CASE(damaged_pages_leave_the_requests_well_formed))
