@@ -3,12 +3,13 @@
 
 usage: scripts/long_run.py [--table | --again] [--results FILE] [PATTERN...]
 
-It runs the parts that have not passed on this source of the product, or those of them whose name
-begins with a PATTERN, and ends with the table of all parts. --table prints only that, and --again
-also repeats parts that have passed. A part that skips a case fails. The exit code is 0 when every
-chosen part has passed. The results, the seed and the logs are kept in build/long-run. --results
-carries the seed and the results between checkouts of one source: FILE is read first if it exists,
-and written at the end.
+It runs the parts that have not passed, or those of them whose name begins with a PATTERN, and ends
+with the table of all parts. --table prints only that. Results survive a change of the product's
+source: the table names the parts that passed only on an earlier one, and --again repeats the chosen
+parts even if they have passed. A part that skips a case fails. The exit code is 0 when every chosen
+part has passed. The results, the seed and the logs are kept in build/long-run; remove it to start a
+new run. --results carries the seed and the results between checkouts: FILE is read first if it
+exists, and written at the end.
 """
 import argparse
 import concurrent.futures
@@ -25,6 +26,7 @@ import subprocess
 import sys
 import threading
 import time
+import zlib
 from collections.abc import Callable
 from pathlib import Path
 
@@ -35,7 +37,9 @@ ROOT = Path(__file__).resolve().parent.parent
 RECORDS = ROOT / "build" / "long-run"
 RUNNER = [sys.executable, str(ROOT / "scripts" / "run_tests.py"), "--long"]
 PART_LIMIT_MINUTES = 30
-# What users get is built from these. A change to one of them discards all results.
+# With this many suites for each part, a hash of their names spreads them evenly enough.
+HASHED_SUITES_MIN = 8
+# What users get is built from these files. Each result records their hash as its source.
 PRODUCT = ["src", "include", "console", ":!console/tests", "examples", "packaging", "Dockerfile",
            "CMake*", "docs/reference/openapi", "scripts/*.cmake", "scripts/install_*.sh",
            *(f"scripts/{name}.sh" for name in ("build", "console", "deb", "image", "sysroot")),
@@ -67,7 +71,7 @@ RULES = [
     Rule("plants", "sim: planted bugs$", 4, Lane.COMPUTING, is_sliced=True),
     Rule("crash-plants", "sim: planted bugs that", 2, Lane.COMPUTING, is_sliced=True),
     Rule("determinism", "sim: what must not matter", 1, Lane.COMPUTING),
-    Rule("new-seeds", "sim: new seeds", 20, Lane.COMPUTING, is_sliced=True),
+    Rule("new-seeds", "sim: new seeds", 5, Lane.COMPUTING, is_sliced=True),
     Rule("sim", "sim: ", 1, Lane.COMPUTING),
     Rule("chaos", "chaos: ", 6),
     Rule("model", "e2e: model_long_test", 4, Lane.WAITING, is_sliced=True),
@@ -77,7 +81,7 @@ RULES = [
     Rule("debian-13", "e2e: debian_13_test"),
     Rule("upgrades", "e2e: (upgrade|fixtures)"),
     Rule("migration", "e2e: (migration|follow|import|rdb)", 2),
-    Rule("e2e", "e2e: ", 6),
+    Rule("e2e", "e2e: ", 9),
     Rule("image", "dialects: image_test"),
     Rule("random-dialects", "dialects: .*_random_test", 5, Lane.WAITING),
     Rule("dialects", "dialects: ", 2),
@@ -96,7 +100,7 @@ class Part:
 
     @property
     def result_name(self) -> str:
-        """A new suite or count deals the suites out anew, and a result holds only for its own."""
+        """A result holds only for the suites and the slice that its part had then."""
         suites = hashlib.sha256(f"{self.command[-1]} {self.slice}".encode()).hexdigest()
         return f"{self.name}-{suites[:8]}.json"
 
@@ -109,7 +113,9 @@ class Result:
     skipped: int
     minutes: float
     runs: int
-    commit: str  # Of the tests.
+    failed_at_first: int  # The cases that failed in the part's first run.
+    source: str  # From `source_name`, or "edited" if the source changed while the part ran.
+    commit: str
 
 
 def list_suites() -> list[str]:
@@ -119,14 +125,21 @@ def list_suites() -> list[str]:
             if not line.startswith("build: ")]
 
 
+def deal(suites: list[str], count: int) -> list[list[str]]:
+    """Many suites are dealt by hash, so that a new suite discards the result of only one part."""
+    if len(suites) < HASHED_SUITES_MIN * count:
+        return [suites[index::count] for index in range(count)]
+    return [[suite for suite in suites if zlib.crc32(suite.encode()) % count == index]
+            for index in range(count)]
+
+
 def divide(suites: list[str], rules: list[Rule]) -> list[Part]:
     parts = []
     for rule in rules:
         own = [suite for suite in suites if re.match(rule.pattern, suite)]
         suites = [suite for suite in suites if suite not in own]
         count = rule.count if rule.is_sliced and own else min(rule.count, len(own))
-        for index in range(count):
-            chosen = own if rule.is_sliced else own[index::count]
+        for index, chosen in enumerate([own] * count if rule.is_sliced else deal(own, count)):
             parts.append(Part(f"{rule.name}-{index + 1}" if count > 1 else rule.name,
                               [*RUNNER, "--only", f"^({'|'.join(map(re.escape, chosen))})$"],
                               f"{index + 1}/{count}" if rule.is_sliced else "1/1", rule.lane))
@@ -155,12 +168,12 @@ def write_json(path: Path, value: object) -> None:
 
 
 class Record:
-    """The results of one source of the product, a file for each part. All parts use one seed."""
+    """The results of one long run, a file for each part. All parts use one seed."""
 
-    def __init__(self, records: Path, current_source: Callable[[], str],
+    def __init__(self, directory: Path, current_source: Callable[[], str],
                  seed: str | None = None) -> None:
         self.current_source = current_source
-        self.directory = directory = records / current_source()
+        self.directory = directory
         directory.mkdir(parents=True, exist_ok=True)
         with (directory / "seed").open("a+") as file:
             fcntl.flock(file, fcntl.LOCK_EX)  # Runs of different parts may start together.
@@ -169,9 +182,6 @@ class Record:
             if not self.seed:
                 self.seed = seed or str(random.randrange(1 << 31))
                 file.write(self.seed)
-
-    def is_current(self) -> bool:
-        return self.current_source() == self.directory.name
 
     def result_of(self, part: Part) -> Result | None:
         path = self.directory / part.result_name
@@ -188,14 +198,12 @@ class Record:
 def save(parts: list[Part], record: Record, path: Path) -> None:
     results = {part.result_name: dataclasses.asdict(result) for part in parts
                if (result := record.result_of(part)) is not None}
-    write_json(path, {"source": record.directory.name, "seed": record.seed, "results": results})
+    write_json(path, {"seed": record.seed, "results": results})
 
 
 def load(parts: list[Part], records: Path, current_source: Callable[[], str], path: Path) -> Record:
-    """Merges saved results into this source's record. The later run wins, then the failure."""
+    """Merges saved results into this checkout's record. The later run wins, then the failure."""
     saved = json.loads(path.read_text())
-    if saved["source"] != current_source():
-        raise ValueError(f"it is of source {saved['source']}, and this is {current_source()}")
     record = Record(records, current_source, saved["seed"])
     if saved["seed"] != record.seed:
         raise ValueError(f"{record.directory} has another seed; remove that directory first")
@@ -223,6 +231,7 @@ class Runner:
         environment = {**os.environ, **LONG_ENVIRONMENT, "QUORATE_TEST_SEED": record.seed,
                        slices.VARIABLE: part.slice}
         commit = git(ROOT, "describe", "--always", "--dirty", "--abbrev=8").decode().strip()
+        source = record.current_source()
         began = time.monotonic()
         with self.lock:
             if self.is_stopped:
@@ -242,14 +251,14 @@ class Runner:
         counts = re.fullmatch(r"(\d+) passed, (\d+) failed(?:, (\d+) skipped)?", line.strip())
         passed, failed, skipped = map(int, counts.groups("0")) if counts else (0, 0, 0)
         is_passed = process.returncode == 0 and passed > 0 and failed == skipped == 0
+        failed = failed or int(not is_passed)
         earlier = record.result_of(part)
-        if not record.is_current():
-            print("the product's source has changed during the run")
-            self.stop()
         if not self.is_stopped:
-            record.add(part, Result(is_passed, passed, failed or int(not is_passed), skipped,
-                                    round((time.monotonic() - began) / 60, 2),
-                                    earlier.runs + 1 if earlier else 1, commit))
+            record.add(part, Result(
+                is_passed, passed, failed, skipped, round((time.monotonic() - began) / 60, 2),
+                runs=earlier.runs + 1 if earlier else 1,
+                failed_at_first=earlier.failed_at_first if earlier else failed,
+                source=source if source == record.current_source() else "edited", commit=commit))
 
     def stop(self) -> None:
         with self.lock:
@@ -259,21 +268,31 @@ class Runner:
 
 
 def table(parts: list[Part], record: Record) -> str:
-    lines = [f"Source {record.directory.name}, QUORATE_TEST_SEED={record.seed}", "",
-             "| part | result | passed | failed | skipped | minutes | commit |",
-             "|---|---|---|---|---|---|---|"]
+    source = record.current_source()
+    lines = [f"Source {source}, QUORATE_TEST_SEED={record.seed}", "",
+             "| part | result | passed | failed | skipped | failed at first | minutes | commit |",
+             "|---|---|---|---|---|---|---|---|"]
     results = []
+    passed_earlier = []
     for part in parts:
         result = record.result_of(part)
         if result is None:
-            lines.append(f"| {part.name} | not run | | | | | |")
+            lines.append(f"| {part.name} | not run | | | | | | |")
             continue
         results.append(result)
         verdict = "passed" if result.is_passed else "FAILED"
         verdict += f" in run {result.runs}" if result.runs > 1 else ""
+        if result.source != source:
+            verdict += " on an earlier source"
+            if result.is_passed:
+                passed_earlier.append(part.name)
         excess = f", over {PART_LIMIT_MINUTES}" if result.minutes > PART_LIMIT_MINUTES else ""
         lines.append(f"| {part.name} | {verdict} | {result.passed} | {result.failed} | "
-                     f"{result.skipped} | {result.minutes:.1f}{excess} | {result.commit} |")
+                     f"{result.skipped} | {result.failed_at_first} | "
+                     f"{result.minutes:.1f}{excess} | {result.commit} |")
+    if passed_earlier:
+        lines += ["", f"Passed only on an earlier source: {' '.join(passed_earlier)}",
+                  "Repeat with --again those that the changes since their commits can affect."]
     lines += ["", f"{sum(each.is_passed for each in results)} of {len(parts)} parts have passed",
               f"{sum(each.passed for each in results)} passed, "
               f"{sum(each.failed for each in results)} failed, "

@@ -17,7 +17,8 @@ from long_run import (RULES, Lane, Part, Record, Result, Rule, divide, git, list
 PASSES = "echo 2 passed, 0 failed"
 
 
-def run(directory: Path, source: str = "commit", suites: str = "all", **scripts: str) -> str:
+def run(directory: Path, source: str = "commit", suites: str = "all", again: bool = False,
+        **scripts: str) -> str:
     """One invocation. Returns the names of the parts that it started, and then its table.
     A part that has the name of a lane runs in that lane."""
     parts = [Part(name, ["sh", "-c", f"cd {directory}; {script}", suites],
@@ -26,7 +27,7 @@ def run(directory: Path, source: str = "commit", suites: str = "all", **scripts:
     (directory / "source").write_text(source)
     record = Record(directory, (directory / "source").read_text)
     with contextlib.redirect_stdout(io.StringIO()) as output:
-        resume(parts, record)
+        resume(parts, record, again)
     started = re.findall(r"^=== (.*)", output.getvalue(), re.M)
     return f"ran {' '.join(started)}.\n{table(parts, record)}"
 
@@ -36,18 +37,26 @@ def resumes(directory: Path) -> bool:
     second = run(directory, a=PASSES, b=PASSES, c=PASSES)
     return (first.startswith("ran a b c.") and "| b | FAILED | 3 | 1 | 2 |" in first
             and first.endswith("2 of 3 parts have passed\n7 passed, 1 failed, 2 skipped")
-            and second.startswith("ran b.") and "| b | passed in run 2 |" in second)
+            and second.startswith("ran b.") and "| b | passed in run 2 | 2 | 0 | 0 | 1 |" in second)
+
+
+def survives_a_change(directory: Path) -> bool:
+    before = run(directory, a=PASSES, b=PASSES, c="false", d="false")
+    repeated = run(directory, "another", again=True, b=PASSES)
+    after = run(directory, "another", a=PASSES, b=PASSES, c=PASSES, d="false")
+    return ("earlier" not in before and repeated.startswith("ran b.")
+            and after.startswith("ran c d.") and "| a | passed on an earlier source |" in after
+            and "\nPassed only on an earlier source: a\n" in after)
 
 
 def starts_anew(directory: Path) -> bool:
     run(directory, a=PASSES)
-    return (run(directory, "another", a=PASSES).startswith("ran a.")
-            and run(directory, suites="others", a=PASSES).startswith("ran a."))
+    return run(directory, suites="others", a=PASSES).startswith("ran a.")
 
 
 def notices_edits(directory: Path) -> bool:
-    output = run(directory, a=f"echo edited >source; {PASSES}", b=PASSES)
-    return output.startswith("ran a.") and "| a | not run |" in output
+    outputs = [run(directory, a=f"echo another >source; {PASSES}"), run(directory, a=PASSES)]
+    return all("| a | passed on an earlier source |" in output for output in outputs)
 
 
 def names_the_product(directory: Path) -> bool:
@@ -84,7 +93,7 @@ def is_interrupted(directory: Path) -> bool:
 
 def keeps_seed(directory: Path) -> bool:
     for name in "ab":
-        run(directory, "commit", **{name: f"echo $QUORATE_TEST_SEED >>seeds; {PASSES}"})
+        run(directory, source=name, again=True, a=f"echo $QUORATE_TEST_SEED >>seeds; {PASSES}")
     first, second = (directory / "seeds").read_text().split()
     return first == second
 
@@ -96,7 +105,7 @@ def keeps_full_length(directory: Path) -> bool:
 
 def shares_seed(directory: Path) -> bool:
     with concurrent.futures.ThreadPoolExecutor(4) as pool:
-        records = pool.map(lambda number: Record(directory, lambda: str(number // 4)), range(400))
+        records = pool.map(lambda number: Record(directory / str(number // 4), str), range(400))
         return len({(record.directory, record.seed) for record in records}) == 100
 
 
@@ -104,24 +113,23 @@ def is_carried_over(directory: Path) -> bool:
     parts = [Part(name, [name]) for name in "abc"]
     first = Record(directory / "first", lambda: "source", "7")
     for part in parts[:2]:
-        first.add(part, Result(True, 2, 0, 0, 1.5, 1, "commit"))
+        first.add(part, Result(True, 2, 0, 0, 1.5, 1, 0, "earlier", "commit"))
     save(parts, first, directory / "saved")
     second = load(parts, directory / "second", lambda: "source", directory / "saved")
     is_same = table(parts, second) == table(parts, first)
-    second.add(parts[0], Result(False, 1, 1, 0, 1.5, 2, "commit"))
+    second.add(parts[0], Result(False, 1, 1, 0, 1.5, 2, 0, "source", "commit"))
     second = load(parts, directory / "second", lambda: "source", directory / "saved")
     save(parts, second, directory / "saved")
-    first = load(parts, directory / "first", lambda: "source", directory / "saved")
+    first = load(parts, directory / "first", lambda: "later", directory / "saved")
     return is_same and list(map(first.has_passed, parts)) == [False, True, False]
 
 
 def refuses_foreign_results(directory: Path) -> bool:
     save([], Record(directory / "first", lambda: "source", "7"), directory / "saved")
     Record(directory, lambda: "source", "8")
-    for source in (lambda: "source", lambda: "another"):
-        with contextlib.suppress(ValueError):
-            load([], directory, source, directory / "saved")
-            return False
+    with contextlib.suppress(ValueError):
+        load([], directory, lambda: "source", directory / "saved")
+        return False
     return True
 
 
@@ -130,6 +138,13 @@ def is_sliced(_: Path) -> bool:
     return [(part.name, part.command[-1], part.slice) for part in parts] == [
         ("big-1", "^(big)$", "1/2"), ("big-2", "^(big)$", "2/2"),
         ("rest-1", "^(a)$", "1/1"), ("rest-2", "^(b)$", "1/1")]
+
+
+def keeps_other_parts(_: Path) -> bool:
+    suites = [f"suite {number}" for number in range(100)]
+    before, after = ({part.result_name for part in divide(chosen, [Rule("all", "", 5)])}
+                     for chosen in (suites, ["new", *suites]))
+    return len(before & after) == 4
 
 
 def covers(_: Path) -> bool:
@@ -141,8 +156,9 @@ def covers(_: Path) -> bool:
 
 CASES: list[tuple[str, Callable[[Path], bool]]] = [
     ("a second run repeats only the failed part, and the table says so", resumes),
-    ("another source starts anew, and so does a part with other suites", starts_anew),
-    ("an edit of the source ends the run without a result", notices_edits),
+    ("results of an earlier source are kept and named, until --again", survives_a_change),
+    ("a part with other suites starts anew", starts_anew),
+    ("a part that ran during an edit counts for neither source", notices_edits),
     ("the source is the product's files, committed or not, and no test", names_the_product),
     ("lanes run side by side, after the first", has_lanes),
     ("a part passes only with exit code 0, a passed case, and none failed or skipped", doubts),
@@ -151,8 +167,9 @@ CASES: list[tuple[str, Callable[[Path], bool]]] = [
     ("runs that start together agree on the seed", shares_seed),
     ("the caller's variables do not shorten a part", keeps_full_length),
     ("results go to another checkout and back, and a later failure wins", is_carried_over),
-    ("results of another seed or source are refused", refuses_foreign_results),
+    ("results of another seed are refused", refuses_foreign_results),
     ("a large suite is sliced, and small ones are dealt out", is_sliced),
+    ("a new suite among many changes only one part", keeps_other_parts),
     ("every suite of the long run is in exactly one part", covers),
 ]
 

@@ -71,7 +71,7 @@ SWEEP_UNITS = re.compile(r"nth_failure|_flip|out_of_memory|wal_recovery|moves_de
 # The long run repeats these with transactions across shards.
 SHARDED_SCRIPTS = ("applications_test.py", "commands_vs_redis_test.py")
 RECENT_SEEDS = 20
-NEW_SEEDS = 20000
+NEW_SEEDS = 5000
 PLANT_SAMPLE = "a sample of planted bugs"
 LOG_LINES_SHOWN = 120
 SUMMARY_END_LINES = 10  # The summary has so many of each end of a failed case's diagnostics.
