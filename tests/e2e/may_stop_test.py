@@ -10,7 +10,7 @@ from harness import (QUORATE, Process, Resp, Serve, case, contains, equal, expec
 from slow_link import SlowServe
 
 LIMIT_S = 60
-SHORT_LOG = ["--log-keep-bytes", "256K"]
+SHORT_LOG = ["--log-keep-bytes", "256K", "--wal-segment-size", "1M"]
 
 
 def command(cluster, node, *words):
