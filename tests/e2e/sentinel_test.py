@@ -71,6 +71,7 @@ class Cluster(Dev):
 
     def client(self, node, login=ADMIN, port=None):
         client = TlsResp(port or self.standalone(node), context(self.ca))
+        client.socket.settimeout(LIMIT_S)  # A socket that has timed out cannot be read again.
         wait_until(lambda: client.command("AUTH", *login) == "OK", LIMIT_S, "the login")
         return client
 
