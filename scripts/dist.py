@@ -99,7 +99,6 @@ def assemble(tree: Path, program: Path, sysroot: Path, triple: str, loader: str)
     copy(ROOT / "LICENSE", tree / "LICENSE")
     copy(LAUNCHER.parent / "README.txt", tree / "README")
     output(ROOT / "scripts/install_docs.sh", tree / "doc")
-    copy(ROOT / "packaging/quorate.sysusers", tree / "doc/examples/quorate.sysusers")
 
 
 def write_archive(tree: Path, archive: Path, level: int, time: int) -> None:

@@ -11,7 +11,8 @@ target=$(realpath "$1")
 cd "$(dirname "$0")/.."
 
 cp -r docs/. ARCHITECTURE.md CHANGELOG.md SECURITY.md "$target"
-cp -rL examples/. packaging/helm packaging/*.{cfg,conf,json,service,yaml,yml} "$target/examples"
+cp -rL examples/. packaging/helm packaging/*.{cfg,conf,env,json,service,sysusers,timer,yaml,yml} \
+    "$target/examples"
 sed -i '/^PATH=.*build\/release/d' "$target"/examples/*/*.sh
 sed -i -E -e '/^  build:$/,/^    dockerfile:/d' -e 's# packaging/# #' \
     -e 's#([ (])docs/#\1/usr/share/doc/quorate/#' "$target"/examples/*.*

@@ -20,6 +20,12 @@ def licences():
     check_licences(root())
 
 
+@case("its examples have the systemd units, and the files that those need")
+def units():
+    names = {"backup.env", *(path.name for path in (ROOT / "packaging").glob("quorate*"))}
+    equal(names - {path.name for path in (root().home / "doc/examples").iterdir()}, set())
+
+
 @case("it runs a cluster with TLS, scripts, an encrypted backup on S3 and the console")
 def cluster():
     check_cluster(root())
