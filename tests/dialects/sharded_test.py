@@ -374,6 +374,8 @@ def late():
     expect(nodes.ask(1, "PUT", "/view", address) in ((201, {"result": "added"}),
                                                      (200, {"result": "already present"})))
     equal(nodes.ask(1, "PUT", "/view", address), (200, {"result": "already present"}))
+    # PUT /view reserves the place of a node that is still starting, and does not wait for it.
+    wait_until(lambda: nodes.ask(LATE, "GET", "/view")[0] == 200, SETTLE_S, "it has joined")
     for node in (*FIRST, LATE):
         wait_until(lambda n=node: nodes.view(n) == nodes.addresses((*FIRST, LATE)), SETTLE_S,
                    f"node {node} has all in its view")
