@@ -183,5 +183,26 @@ def upgrade():
         equal(got[-100:], wanted[-100:])
 
 
+@case("a script that was queued before the finalization cannot notify another keyspace",
+      long_only=True)
+def queued_script():
+    with released.Mixed(1) as mixed:
+        mixed.release = "0.3.0"
+        mixed.start_released(1)
+        mixed.wait_ready()
+        replace(mixed, 1)
+        with Resp(mixed.resp(1)) as client:
+            client.ok("ACL", "SETUSER", "tenant", "on", "nopass", "+@all", "~*", "keyspace=0")
+            client.ok("AUTH", "tenant", "any")
+            script = ("EVAL", "return redis.call('PUBLISH', '__keyevent@1__:set', 'k')", 0)
+            client.ok("MULTI")
+            client.ok(*script)
+            wait_until(lambda: quorate(mixed, "upgrade", "finalize")[0] == 0, 30, "it is finalized")
+            contains(str(client.command("EXEC")), "the upgrade was finalized after its script")
+            client.ok("MULTI")
+            client.ok(*script)
+            equal(client.ok("EXEC"), [0])
+
+
 if __name__ == "__main__":
     main()

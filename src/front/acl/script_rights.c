@@ -55,8 +55,7 @@ static bool find_database(const struct cluster_map *map, struct bytes rule, uint
     return is_found && number >= 0 && number <= CLUSTER_NUMBER_MAX;
 }
 
-/* These words go with the commands, where all releases ignore unknown words. So they are also in a
- * script that was queued before an upgrade was finalized. They sort before all commands. */
+/* Cluster version 4. These words go with the commands, and sort before all of them. */
 static void write_databases(const struct user *user, const struct cluster_map *map, struct buf *out)
 {
     buf_append_text(out, "= ");
@@ -78,12 +77,13 @@ static void write_commands(const struct user *user, const struct cluster_map *ma
     for (size_t i = 0; i < count; i++) {
         allowed_count += commands[i].is_allowed ? 1 : 0;
     }
-    if (allowed_count < count || !user->has_all_keyspaces) {
-        const bool lists_denied =
-            map->cluster_version >= CLUSTER_VERSION_4 && allowed_count > count / 2;
+    const bool has_version_4 = map->cluster_version >= CLUSTER_VERSION_4;
+    const bool lists_databases = has_version_4 && !user->has_all_keyspaces;
+    if (allowed_count < count || lists_databases) {
+        const bool lists_denied = has_version_4 && allowed_count > count / 2;
         /* An empty line would allow all commands. */
         buf_append_text(out, lists_denied ? "- " : allowed_count == 0 ? " " : "");
-        if (!user->has_all_keyspaces) {
+        if (lists_databases) {
             write_databases(user, map, out);
         }
         for (size_t i = 0; i < count; i++) {

@@ -12,6 +12,7 @@
 #include "front/resp/resp_scripts.h"
 #include "front/resp/resp_session.h"
 #include "node/context/facts.h"
+#include "node/links/upgrade.h"
 
 #define WATCHES_FIRST 4
 #define QUEUED_FIRST  16
@@ -612,6 +613,23 @@ void transaction_refuse_arguments(struct call *call)
     transaction_reset(transaction, call->resp->session->front);
 }
 
+/* Why a transaction whose commands were all accepted cannot run now, or NULL. */
+static const char *find_obstacle(const struct call *call)
+{
+    const struct transaction *transaction = &call->resp->transaction;
+    const struct node_context *ctx = call->resp->session->front->node->ctx;
+    if (transaction->writes_all_keys && keyspace_has_slot_rule(ctx, call->keyspace)) {
+        return "the keyspace was resharded, and FLUSHDB inside MULTI needs one shard";
+    }
+    if (transaction->flushes_all && call->request.request_id.size > 0) {
+        return "REQID does not cover the other databases of FLUSHALL";
+    }
+    if (transaction->lacks_keyspace_rights && node_has_version(ctx, CLUSTER_VERSION_4)) {
+        return "the upgrade was finalized after its script was queued; send it again";
+    }
+    return NULL;
+}
+
 bool prepare_exec(struct call *call)
 {
     struct transaction *transaction = &call->resp->transaction;
@@ -627,18 +645,10 @@ bool prepare_exec(struct call *call)
         transaction_reset(transaction, front);
         return false;
     }
-    if (transaction->writes_all_keys &&
-        keyspace_has_slot_rule(call->resp->session->front->node->ctx, call->keyspace)) {
-        resp_print_error_format(call->out, "EXECABORT",
-                                "Transaction discarded because of: the keyspace was resharded, and "
-                                "FLUSHDB inside MULTI needs one shard");
-        transaction_reset(transaction, front);
-        return false;
-    }
-    if (transaction->flushes_all && call->request.request_id.size > 0) {
-        resp_print_error_format(call->out, "EXECABORT",
-                                "Transaction discarded because of: REQID does not cover the other "
-                                "databases of FLUSHALL");
+    const char *obstacle = find_obstacle(call);
+    if (obstacle != NULL) {
+        resp_print_error_format(call->out, "EXECABORT", "Transaction discarded because of: %s",
+                                obstacle);
         transaction_reset(transaction, front);
         return false;
     }

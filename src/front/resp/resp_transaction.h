@@ -42,6 +42,8 @@ struct transaction {
     bool writes_all_keys; /* FLUSHDB is queued. */
     bool adds_data;       /* For `maxmemory`. */
     bool flushes_all;     /* FLUSHALL is. */
+    /* A script was queued before cluster version 4, without the keyspaces that limit its user. */
+    bool lacks_keyspace_rights;
     keyspace_id keyspace; /* Of all its keys, once there is one. */
     /* Owned from here. */
     struct buf key; /* One of its keys: it decides where all of them are, ... */

@@ -47,6 +47,7 @@ TEST(both_kinds_of_list_allow_exactly_the_commands_of_the_user)
         expect_rights_of(&user, rights.parts[0]);
         const size_t old_size = rights.parts[0].size;
         EXPECT(old_size == 0 || rights.parts[0].data[0] != '-');
+        EXPECT(old_size == 0 || memchr(rights.parts[0].data, '=', old_size) == NULL);
         map->version = map->cluster_version = CLUSTER_VERSION_4;
         script_rights_update(&rights, &user, map);
         expect_rights_of(&user, rights.parts[0]);
