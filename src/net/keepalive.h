@@ -23,8 +23,10 @@
 struct keepalive;
 
 struct keepalive_target {
-    struct sockaddr_storage address;
+    struct sockaddr_storage address;      /* Its unused bytes are zero. */
     char tls_host[ADDRESS_HOST_SIZE_MAX]; /* That its certificate names; empty = plain. */
+    /* Connect beforehand: the handshakes with a distant peer can outlast an election timeout. */
+    bool is_standby;
     size_t frame_size;
     uint8_t frame[KEEPALIVE_FRAME_MAX];
 };

@@ -11,7 +11,7 @@
 
 #include <stdio.h>
 
-/* Two per peer and a few that the peer has given up but we have not noticed yet. */
+/* Three per peer and a few that the peer has given up but we have not noticed yet. */
 #define CONNECTIONS_MAX ((size_t)4 * CLUSTER_NODES_MAX)
 /* Appends come in runs of megabytes; small reads would cut them into hundreds of calls. */
 #define READ_SIZE ((size_t)256 * 1024)
@@ -246,7 +246,6 @@ void peer_input_send_back(struct peer_input *input, const struct frame *frame)
             buf_added(&source->out, size);
             connection_wake(source->connection);
         }
-        return;
     }
 }
 

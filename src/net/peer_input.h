@@ -52,8 +52,9 @@ void peer_input_close(struct peer_input *input);
 /* After peer_input_close and the loop's end. NULL is fine. */
 void peer_input_free(struct peer_input *input);
 
-/* Sends a frame of at most PEER_BACK_SIZE_MAX bytes over the newest connection that frame->to has
- * dialled. It is dropped when there is none, or when the last ones have not left. */
+/* Sends a frame of at most PEER_BACK_SIZE_MAX bytes over each connection that frame->to has
+ * dialled, because that of its keepalives discards it. One whose last frames have not left is
+ * skipped. */
 void peer_input_send_back(struct peer_input *input, const struct frame *frame);
 
 /* Whether a connection on which `peer` has sent a frame is still open. */

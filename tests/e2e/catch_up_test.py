@@ -2,12 +2,13 @@
 """Replicas catch up over a limited link while clients write more than the log keeps in memory."""
 # takes: 25 s
 import contextlib
+import random
 import time
 
 import harness
 import released
 from harness import STEADY_LEADERS, case, equal, expect, wait_until
-from limited_cluster import Data, LimitedCluster, SteadyWrites
+from limited_cluster import Client, Data, LimitedCluster, SteadyWrites
 
 MB = 10**6
 DATA_SIZE = 16 * MB
@@ -149,6 +150,21 @@ def _():
 def _():
     mixed_cluster("raft", [1, 2])
     mixed_cluster("leaderless", [1, 2])
+
+
+@case("a long read at the leader causes no election, with TLS and a round trip of 80 ms",
+      long_only=True)
+def long_read():
+    with LimitedCluster("raft", "1G", 80) as cluster:
+        with Client(cluster, cluster.members[0]) as client:
+            for _ in range(15):
+                client.ok("RPUSH", "list", *(random.getrandbits(32) for _ in range(100_000)))
+        before = cluster.unplanned_elections()
+        for _ in range(6):
+            with Client(cluster, cluster.shards()[0]["leader"]) as client:
+                equal(len(client.ok("SORT_RO", "list", "ALPHA", "LIMIT", 500_000, 1)), 1)
+            cluster.wait_caught_up(cluster.members[0])
+            equal(cluster.unplanned_elections() - before, set())
 
 
 harness.main()
