@@ -16,10 +16,16 @@ static bool is_passing(const struct tries *tries, const struct quorate_reply *re
     return !tries->writes && reply_has_prefix(reply, "ERR storage:");
 }
 
+/* The code alone is not enough: a script that predates it may return it as its own error. */
+static bool is_halted(const struct quorate_reply *reply)
+{
+    return reply_has_prefix(reply, "HALTED an earlier command of this connection");
+}
+
 bool verdict_halts(const struct quorate_reply *reply)
 {
     return is_passing(&(struct tries){.writes = true}, reply) || reply_has_prefix(reply, "MOVED") ||
-           reply_has_prefix(reply, "HALTED") || reply_has_prefix(reply, "OUTCOMEUNKNOWN");
+           is_halted(reply) || reply_has_prefix(reply, "OUTCOMEUNKNOWN");
 }
 
 static bool mentions(const struct quorate_reply *reply, const char *word)
@@ -36,7 +42,7 @@ enum verdict verdict_of_reply(struct tries *tries, const struct quorate_reply *r
     if (reply_has_prefix(reply, "MOVED")) {
         return VERDICT_MOVED;
     }
-    if (reply_has_prefix(reply, "HALTED")) {
+    if (is_halted(reply)) {
         return VERDICT_HALTED;
     }
     if (is_passing(tries, reply)) {

@@ -53,8 +53,8 @@ void peer_input_close(struct peer_input *input);
 void peer_input_free(struct peer_input *input);
 
 /* Sends a frame of at most PEER_BACK_SIZE_MAX bytes over each connection that frame->to has
- * dialled, because that of its keepalives discards it. One whose last frames have not left is
- * skipped. */
+ * dialled, except those whose earlier frames have not left. One connection would not do: that of
+ * the peer's keepalive thread discards its input, and looks like the others. */
 void peer_input_send_back(struct peer_input *input, const struct frame *frame);
 
 /* Whether a connection on which `peer` has sent a frame is still open. */

@@ -105,14 +105,16 @@ void request_wait_a_moment(struct router *router, struct node_request *request)
     request_wait(request, REQUEST_UNSETTLED, &router->unsettled);
 }
 
+#define SEPARATED_TEXT " have been moved to different shards; nothing was done"
+
 /* Splits a request whose keys are now in several groups. */
 static void part(struct router *router, struct node_request *request)
 {
     struct request whole = request->request;
     if (!request_splits(&whole)) {
-        request_fail(router, request, "CROSSSLOT",
-                     "the keys of this %s have been moved to different shards; nothing was done",
-                     whole.op == OP_EXEC ? "transaction" : "command");
+        request_refuse(router, request, "CROSSSLOT",
+                       whole.op == OP_EXEC ? "the keys of this transaction" SEPARATED_TEXT
+                                           : "the keys of this command" SEPARATED_TEXT);
         return;
     }
     Q_MARK(ELSEWHERE_PARTED);

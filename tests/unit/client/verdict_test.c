@@ -3,6 +3,7 @@
 #include "client/reply.h"
 #include "client/verdict.h"
 #include "harness/test.h"
+#include "node/router/pipeline.h"
 
 static enum verdict judge(struct tries *tries, const char *answer)
 {
@@ -39,6 +40,13 @@ TEST(errors_that_say_nothing_was_done_allow_another_try)
         EXPECT(judge(&tries, answers[i]) == VERDICT_AGAIN && !tries.is_in_doubt);
         EXPECT(verdict_of_deadline(&tries, false) == VERDICT_GIVE_UP);
     }
+}
+
+TEST(only_the_nodes_own_halted_error_is_retried)
+{
+    struct tries tries = with_id;
+    EXPECT(judge(&tries, "-HALTED " PIPELINE_HALTED_TEXT "\r\n") == VERDICT_HALTED);
+    EXPECT(judge(&tries, "-HALTED trading is closed\r\n") == VERDICT_DONE);
 }
 
 TEST(an_unknown_outcome_is_settled_by_the_same_id_only)
@@ -83,6 +91,7 @@ TEST(other_errors_are_answers)
 
 TEST_MAIN(CASE(a_lost_answer_is_asked_for_again_where_that_is_safe),
           CASE(errors_that_say_nothing_was_done_allow_another_try),
+          CASE(only_the_nodes_own_halted_error_is_retried),
           CASE(an_unknown_outcome_is_settled_by_the_same_id_only),
           CASE(doubt_stays_until_an_answer_settles_it),
           CASE(a_write_that_is_out_when_the_time_is_up_is_in_doubt),
