@@ -2,6 +2,7 @@
 #ifndef Q_DB_TYPES_PREFIXED_KEY_H
 #define Q_DB_TYPES_PREFIXED_KEY_H
 
+#include "base/cursor.h"
 #include "base/os/buf.h"
 #include "base/short_bytes.h"
 
