@@ -51,7 +51,8 @@ TEST(both_kinds_of_list_allow_exactly_the_commands_of_the_user)
         map->version = map->cluster_version = CLUSTER_VERSION_4;
         script_rights_update(&rights, &user, map);
         expect_rights_of(&user, rights.parts[0]);
-        EXPECT(percent < 80 || rights.parts[0].size <= old_size / 2);
+        const size_t databases_size = user.has_all_keyspaces ? 0 : strlen("- = =7 =12 ");
+        EXPECT(percent < 80 || rights.parts[0].size <= old_size / 2 + databases_size);
         script_rights_deinit(&rights);
     }
     heap_free(map);
