@@ -115,6 +115,8 @@ def other_cluster():
 
 
 def lose_node(words, number):
+    if words[0] == "restore":  # The backup has one replica, which may be placed on the lost node.
+        words = [*words, "--rf", 3]
     with Serve(3, ONE_SHARD) as cluster:
         cluster.start_all()
         lost = cluster.leader()
