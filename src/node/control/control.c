@@ -77,7 +77,9 @@ int control_start(struct control *control, char *error, size_t error_size)
         err = snapshot_recover(control->groups, error, error_size);
     }
     if (err == Q_OK) {
-        archive_holds_load(control->groups);
+        err = archive_holds_load(control->groups, error, error_size);
+    }
+    if (err == Q_OK) {
         err = recovery_open_log(control, &recovery, error, error_size);
     }
     if (err == Q_OK && control->ctx->identity.cluster_id != 0) {

@@ -11,6 +11,8 @@
 #include "node/raft/retention.h"
 #include "store/wal_history.h"
 
+#include <stdio.h>
+
 /* Retired archives are remembered too, or a node that was down would bring them back. */
 #define TABLE_MAX ((size_t)4 * ARCHIVES_MAX)
 #define TICK_MS   2000
@@ -348,7 +350,7 @@ void archive_holds_deinit(struct groups *groups)
     heap_free(groups->archive_holds);
 }
 
-void archive_holds_load(struct groups *groups)
+int archive_holds_load(struct groups *groups, char *error, size_t error_size)
 {
     struct buf body = {0};
     uint16_t version = 0;
@@ -357,10 +359,18 @@ void archive_holds_load(struct groups *groups)
         struct reader r = reader_of(buf_bytes(&body));
         read_holds(groups, &r);
         note_stored(groups->archive_holds);
-    } else if (err != Q_ENOTFOUND) {
+    } else if (err == Q_ECORRUPT) {
         log_event(LOG_WARN, "archives_file_failed", "reason=\"%s\"", err_text(err));
     }
     buf_deinit(&body);
+    if (err != Q_EIO) {
+        return Q_OK;
+    }
+    (void)snprintf(error, error_size, /* A truncated message still names the file. */
+                   "cannot read the file '%s' in the data directory: %s. If the error lasts, "
+                   "remove the file; an archive that is behind may then get a gap",
+                   FILE_KIND.path, err_text(err));
+    return err;
 }
 
 void archive_holds_compare(struct groups *groups, node_id peer)

@@ -41,8 +41,9 @@ raft_index archive_holds_recent_index(const struct groups *groups,
 
 void archive_holds_init(struct groups *groups);
 void archive_holds_deinit(struct groups *groups);
-/* Before the log is opened. A damaged file is ignored: the other nodes have the table too. */
-void archive_holds_load(struct groups *groups);
+/* Before the log is opened. A damaged file is ignored: the other nodes have the table too.
+ * Q_EIO: a read has failed, and starting without the holds could drop log that an archive needs. */
+int archive_holds_load(struct groups *groups, char *error, size_t error_size);
 /* Has the peer and this node exchange what either lacks. */
 void archive_holds_compare(struct groups *groups, node_id peer);
 /* PEER_ARCHIVES (docs/formats/log-feed.md). */
