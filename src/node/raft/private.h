@@ -59,6 +59,7 @@ struct groups {
     struct leader_notices leader_notices;
     struct gathering gathering;
     struct log_sender *log_sender;       /* Owned. */
+    uint64_t read_ahead_count;           /* The last id of read_ahead.h. */
     struct archive_holds *archive_holds; /* Owned. */
     struct log_tails log_tails;
     struct memory_limits memory_limits;

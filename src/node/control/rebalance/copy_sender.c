@@ -10,6 +10,7 @@
 #include "node/control/rebalance/private.h"
 #include "node/control/state.h"
 #include "node/raft/groups.h"
+#include "node/raft/read_ahead.h"
 #include "node/raft/replica.h"
 #include "node/router/requests.h"
 
@@ -88,9 +89,8 @@ struct copy_sender {
     uint64_t latency_ms; /* `fastest_ms` of the target that ended the last round trip. */
     uint64_t delivered;  /* Of the bytes that the copy has produced. */
     uint64_t progress_ms;
-    bool is_lost;        /* A target has discarded the copy. */
-    uint64_t read_id;    /* Of the read-ahead that the scan waits for; 0 = none. */
-    size_t cached_parts; /* How many more parts the last read-ahead covers. */
+    bool is_lost; /* A target has discarded the copy. */
+    struct read_ahead ahead;
     /* Holding writes back. */
     int64_t balance_max; /* The highest value so far of produced - 2 * dirtied. */
     int64_t period_lead; /* The value of `lead_of` at `period_began_ms`. */
@@ -330,27 +330,21 @@ static void on_rows_read(struct groups *groups, const struct bulk_read *read)
 {
     const struct replica *replica = groups_replica(groups, read->group);
     struct copy_sender *sender = replica != NULL ? resharding_sender(replica) : NULL;
-    if (sender != NULL && sender->read_id == read->id) {
-        sender->read_id = 0;
-        sender->cached_parts = BULK_READ_SIZE / PART_SIZE;
+    if (sender != NULL && read_ahead_complete(&sender->ahead, read)) {
         resharding_wake_at(sender->control, now_of(sender));
     }
 }
 
-/* Call it after each part of the scan. Another thread waits for the disk, so that heartbeats and
- * clients do not. */
+/* Call it after each part of the scan. */
 static void read_ahead(struct copy_sender *sender)
 {
-    struct control *control = sender->control;
-    sender->cached_parts -= sender->cached_parts > 0;
-    if (sender->cached_parts > 0 || slot_copy_status(sender->copy)->is_scanned ||
-        control->ctx->env->fetcher == NULL) {
-        return;
-    }
     uint8_t room[STORAGE_KEY_PAGE_SIZE];
-    sender->read_id = ++control->rebalance->resharding.read_count;
-    groups_read_ahead(control->groups, slot_copy_position(sender->copy, room),
-                      (struct bulk_read){sender->replica->group, sender->read_id, on_rows_read});
+    const struct bulk_read read = {.group = sender->replica->group, .done = on_rows_read};
+    read_ahead_consume(&sender->ahead, PART_SIZE);
+    if (!slot_copy_status(sender->copy)->is_scanned) {
+        read_ahead_refill(&sender->ahead, sender->control->groups,
+                          slot_copy_position(sender->copy, room), read);
+    }
 }
 
 /* ---- ranges ---- */
@@ -360,6 +354,9 @@ static void begin(struct copy_sender *sender, uint16_t end)
     struct machine *machine = &sender->replica->machine;
     const struct node_context *ctx = sender->control->ctx;
     const size_t windows = sender->latency_ms / RANGE_MS + 1;
+    if (sender->copy != NULL) {
+        sender->ahead.cached_size = 0; /* The scan goes back to rows that may have been evicted. */
+    }
     copy_sender_reset(sender);
     sender->copy = slot_copy_new(
         machine, end, sender->window * (windows < RANGE_WINDOWS_MAX ? windows : RANGE_WINDOWS_MAX));
@@ -461,7 +458,7 @@ enum copy_state copy_sender_step(struct copy_sender *sender, bool rests)
     const bool is_limited = limit_writes(sender, is_frozen);
     /* The last changes do not wait for the answers to a full window. */
     const bool reads = (!rests || is_frozen || is_limited) && !status->is_complete &&
-                       sender->read_id == 0 &&
+                       !read_ahead_is_pending(&sender->ahead) &&
                        undelivered(sender) < (is_frozen ? 2 : 1) * sender->window;
     const bool scans = reads && !status->is_scanned;
     const int err = reads ? slot_copy_produce(sender->copy, sender->part_size, is_final) : Q_OK;

@@ -25,7 +25,6 @@ struct reshardings {
     uint64_t paced_ms;       /* When the present interval of work began, ... */
     uint64_t paced_cpu_ms;   /* ... and the thread's CPU time then. */
     uint64_t copy_count;     /* Slot copies that this process has begun. */
-    uint64_t read_count;     /* Their read-aheads. */
     struct resharding_stats stats;
 };
 

@@ -14,6 +14,7 @@
 #include "node/leaderless/repair/page_reader.h"
 #include "node/leaderless/repair/transfer.h"
 #include "node/raft/groups.h"
+#include "node/raft/read_ahead.h"
 
 /* In pages. The largest window fills 1 Gbit/s at a round trip of 60 ms. */
 #define WINDOW_MIN 2
@@ -33,10 +34,9 @@ struct transfer_sender {
     struct list link; /* In replica->senders. */
     node_id to;
     uint32_t number;
-    uint64_t request;              /* Of the receiver's last question, ... */
-    struct vector known;           /* ... and its V then. */
-    uint64_t read_id;              /* Of the read-ahead that it waits for; 0 = none. */
-    size_t cached_size;            /* Bytes of rows that it may scan before the next read-ahead. */
+    uint64_t request;    /* Of the receiver's last question, ... */
+    struct vector known; /* ... and its V then. */
+    struct read_ahead ahead;
     struct scan_position position; /* After the last page that was sent. */
     uint32_t sent_count;
     uint32_t acknowledged_count;
@@ -83,7 +83,7 @@ static struct transfer_sender *restart_sender(struct leaderless_replica *replica
         .position = {.place = question->place, .upto = leaderless_since_decode(question->since)},
         .sent_count = question->sequence,
         .acknowledged_count = question->sequence,
-        .cached_size = PAGE_SIZE, /* A shard of one page needs no thread. */
+        .ahead.cached_size = PAGE_SIZE, /* A shard of one page needs no thread. */
         .window = WINDOW_MIN,
         .round_trip_min_ms = UINT64_MAX};
     list_init(&sender->link);
@@ -137,7 +137,7 @@ static bool send_next_page(struct leaderless_replica *replica, struct transfer_s
 {
     struct scan_position *position = &sender->position;
     uint8_t since[LEADERLESS_SINCE_SIZE_MAX];
-    struct page page = {.shards = replica->shards, .scanned_max = sender->cached_size};
+    struct page page = {.shards = replica->shards, .scanned_max = sender->ahead.cached_size};
     struct leaderless_message message = {.number = sender->number,
                                          .request = sender->request,
                                          .sequence = sender->sent_count++,
@@ -145,7 +145,7 @@ static bool send_next_page(struct leaderless_replica *replica, struct transfer_s
                                          .since = leaderless_since_encode(&position->upto, since)};
     const int err = page_read_next(replica, &page, &sender->known, PAGE_KEYS_MAX, position);
     const size_t used = page.scanned_size > PAGE_SIZE ? page.scanned_size : PAGE_SIZE;
-    sender->cached_size -= used < sender->cached_size ? used : sender->cached_size;
+    read_ahead_consume(&sender->ahead, used);
     if (err == Q_OK) {
         message.next = position->place;
         message.is_done = vector_includes(&position->upto, &replica->core.applied);
@@ -172,22 +172,21 @@ static void read_ahead(struct leaderless_replica *replica, struct transfer_sende
 {
     struct storage_key from;
     storage_key_at_place(&from, replica->group, sender->position.place);
-    sender->read_id = (uint64_t)++replica->shards->fetches + 1;
-    groups_read_ahead(replica->shards->groups, storage_key_bytes(&from),
-                      (struct bulk_read){replica->group, sender->read_id, on_rows_read});
+    read_ahead_refill(&sender->ahead, replica->shards->groups, storage_key_bytes(&from),
+                      (struct bulk_read){.group = replica->group, .done = on_rows_read});
 }
 
 /* May free the sender. */
 static void send_pages(struct leaderless_replica *replica, struct transfer_sender *sender)
 {
-    for (int i = 0; i < BURST_MAX && sender->read_id == 0 && has_room(replica, sender); i++) {
+    for (int i = 0;
+         i < BURST_MAX && !read_ahead_is_pending(&sender->ahead) && has_room(replica, sender);
+         i++) {
         if (!send_next_page(replica, sender)) {
             sender_free(sender);
             return;
         }
-        if (sender->cached_size == 0 && replica->ctx->env->fetcher != NULL) {
-            read_ahead(replica, sender);
-        }
+        read_ahead(replica, sender);
     }
 }
 
@@ -199,9 +198,7 @@ static void on_rows_read(struct groups *groups, const struct bulk_read *read)
     }
     for (struct list *link = replica->senders.next; link != &replica->senders; link = link->next) {
         struct transfer_sender *sender = LIST_ITEM(link, struct transfer_sender, link);
-        if (sender->read_id == read->id) {
-            sender->read_id = 0;
-            sender->cached_size = BULK_READ_SIZE;
+        if (read_ahead_complete(&sender->ahead, read)) {
             if (can_send(replica)) {
                 send_pages(replica, sender);
             }
