@@ -303,7 +303,10 @@ void request_judge(struct quorate *db, struct request *request, enum verdict ver
     switch (verdict) {
     case VERDICT_AGAIN:
     case VERDICT_MOVED: request_again(db, request, pause_after(request->try_count)); break;
-    case VERDICT_HALTED: request_again(db, request, 0); break;
+    case VERDICT_HALTED:
+        request->try_count--; /* Another request has failed, so this one does not back off. */
+        request_again(db, request, 0);
+        break;
     case VERDICT_UNKNOWN: request_complete(db, request, QUORATE_UNKNOWN, NULL); break;
     case VERDICT_GIVE_UP: request_complete(db, request, QUORATE_UNAVAILABLE, NULL); break;
     case VERDICT_DONE: request_complete(db, request, QUORATE_REFUSED, NULL); break;

@@ -21,8 +21,9 @@
 /* First words of errors that say something of the cluster, or of how it is used. The last one
  * stands for all others. */
 static const char *const ERRORS[METRICS_ERRORS] = {
-    "BUSY",   "TOOBIG",    "CLUSTERDOWN",  "TRYAGAIN",  "OUTCOMEUNKNOWN", "NOREPLICAS",
-    "CAUSAL", "WRONGTYPE", "REQIDEXPIRED", "CROSSSLOT", "REFUSED",        "other"};
+    "BUSY",       "TOOBIG", "CLUSTERDOWN", "TRYAGAIN",     "OUTCOMEUNKNOWN",
+    "NOREPLICAS", "CAUSAL", "WRONGTYPE",   "REQIDEXPIRED", "CROSSSLOT",
+    "REFUSED",    "HALTED", "other"};
 
 void metrics_judge(struct metrics *metrics, struct bytes reply)
 {

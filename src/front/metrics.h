@@ -13,7 +13,7 @@
 #define METRICS_OPS    OP_LIMIT
 #define METRICS_LEVELS (CLUSTER_LEVEL_ALL + 1)
 
-#define METRICS_ERRORS 12
+#define METRICS_ERRORS 13
 
 struct front;
 struct front_history;
