@@ -37,6 +37,7 @@ struct keepalive {
     uint64_t computing_ms;
     int stop_fd;
     atomic_bool has_spoken;
+    bool has_new_targets; /* Under `lock`. */
 };
 
 /* The thread's connection to one peer. */
@@ -129,12 +130,16 @@ static void free_lines(struct lines *lines)
 /* Follows the targets: connects to all while the loop is held up, else to those on standby. */
 static void refresh(struct keepalive *keepalive, struct lines *lines, bool is_held_up)
 {
-    struct lines old = *lines;
+    struct lines old = {0};
     Q_CHECK(pthread_mutex_lock(&keepalive->lock) == 0);
-    lines->count = keepalive->target_count;
-    lines->items = heap_alloc((lines->count + 1) * sizeof *lines->items);
-    for (size_t i = 0; i < lines->count; i++) {
-        lines->items[i] = take_line(&old, &keepalive->targets[i]);
+    if (keepalive->has_new_targets) {
+        keepalive->has_new_targets = false;
+        old = *lines;
+        lines->count = keepalive->target_count;
+        lines->items = heap_alloc((lines->count + 1) * sizeof *lines->items);
+        for (size_t i = 0; i < lines->count; i++) {
+            lines->items[i] = take_line(&old, &keepalive->targets[i]);
+        }
     }
     struct tls_context *tls = tls_context_share(keepalive->tls);
     Q_CHECK(pthread_mutex_unlock(&keepalive->lock) == 0);
@@ -292,6 +297,7 @@ void keepalive_set_targets(struct keepalive *keepalive,
     Q_CHECK(pthread_mutex_lock(&keepalive->lock) == 0);
     memcpy(keepalive->targets, targets, count * sizeof *targets);
     keepalive->target_count = count;
+    keepalive->has_new_targets = true;
     struct tls_context *old = keepalive->tls;
     keepalive->tls = tls_context_share(tls);
     tls_context_release(old);

@@ -129,13 +129,13 @@ static void filter_gone(void *context)
 
 void rocks_loader_throttle(struct rocks_loader *loader, rocksdb_t *db, bool is_batching)
 {
-    const enum compaction_backlog backlog = rocks_level0_backlog(db, is_batching);
+    enum compaction_backlog backlog = rocks_level0_backlog(db, is_batching);
     atomic_store(&loader->is_late, backlog >= BACKLOG_LATE);
     atomic_store(&loader->is_behind, backlog >= BACKLOG_BEHIND);
     const uint64_t until_ms = clock_monotonic_ms() + FULL_WAIT_MS;
-    while (rocks_level0_backlog(db, is_batching) == BACKLOG_FULL &&
-           clock_monotonic_ms() < until_ms) {
+    while (backlog == BACKLOG_FULL && clock_monotonic_ms() < until_ms) {
         (void)usleep(PAUSE_US);
+        backlog = rocks_level0_backlog(db, is_batching);
     }
 }
 

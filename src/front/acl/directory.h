@@ -71,8 +71,9 @@ bool front_guards_dialects(const struct front *front);
 
 /* Whose rights it has; NULL = nobody's. Its front has a directory. */
 const struct user *session_user(const struct session *session);
-/* The permissions that the session's scripts carry. Borrowed until the next turn. */
-void session_script_rights(const struct session *session,
+/* The permissions that the session's scripts carry. Borrowed until the next turn. Returns false
+ * if they leave out the databases that its user is limited to. */
+bool session_script_rights(const struct session *session,
                            struct bytes out_parts[SCRIPT_RIGHTS_PARTS]);
 /* Its user's; 0 = none. */
 enum cluster_level session_user_level(const struct session *session);

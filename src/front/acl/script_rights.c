@@ -114,6 +114,7 @@ void script_rights_update(struct script_rights *rights,
     }
     rights->is_written = true;
     rights->map_version = map->version;
+    rights->lacks_databases = !user->has_all_keyspaces && map->cluster_version < CLUSTER_VERSION_4;
     buf_clear(&rights->text);
     size_t ends[SCRIPT_RIGHTS_PARTS] = {0};
     for (size_t i = 0; i < SCRIPT_RIGHTS_PARTS; i++) {

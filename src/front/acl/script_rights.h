@@ -13,6 +13,7 @@ struct script_rights {
     struct buf text;
     struct bytes parts[SCRIPT_RIGHTS_PARTS]; /* Commands, key patterns and channel patterns. */
     bool is_written;
+    bool lacks_databases; /* The user is limited to some, which needs cluster version 4 to say. */
     uint64_t map_version;
 };
 

@@ -491,11 +491,8 @@ Q_NOINLINE bool resp_scripts_prepare(struct call *call)
     call->request.a = options_of(call);
     args[SCRIPT_ARG_BODY] =
         (call->request.a & SCRIPT_BY_HASH) != 0 ? bytes_of_text("") : script->body;
-    session_script_rights(call->resp->session, args + SCRIPT_ARG_COMMANDS);
-    if (call->resp->transaction.is_open && call->resp->session->front->checks_access &&
-        !node_has_version(call->resp->session->front->node->ctx, CLUSTER_VERSION_4)) {
-        const struct user *user = session_user(call->resp->session);
-        call->resp->transaction.lacks_keyspace_rights |= user != NULL && !user->has_all_keyspaces;
+    if (!session_script_rights(call->resp->session, args + SCRIPT_ARG_COMMANDS)) {
+        call->resp->transaction.lacks_keyspace_rights |= call->resp->transaction.is_open;
     }
     memcpy(args + SCRIPT_ARG_KEY_COUNT, call->args + 2, rest * sizeof *args);
     call->request.args = args;
