@@ -4,6 +4,7 @@
 #include "front/turn.h"
 #include "node/leaderless/pieces.h"
 #include "node/leaderless/repair/page_reader.h"
+#include "node/router/blocking/stream_history.h"
 #include "sim/audit/health.h"
 #include "sim/world/cold_engine.h"
 #include "sim/world/process.h"
@@ -101,7 +102,7 @@ static void set_node_options(struct host *host, struct node_options *out)
         .parked_max = options->parked_max,
         .waiting_bytes_max = host_waiting_bytes_max(options),
         .stream_history_max =
-            host_waiting_bytes_max(options) < WAITING_BYTES_MAX ? (size_t)512 * 1024 : 0,
+            host_waiting_bytes_max(options) < WAITING_BYTES_MAX ? STREAM_HISTORY_BYTES_MIN : 0,
         .inflight_max = options->inflight_max,
         .shard_count = options->shard_count,
         .replication = options->replication,

@@ -32,6 +32,16 @@ static inline bool bytes_equal(struct bytes a, struct bytes b)
     return a.size == b.size && (a.size == 0 || memcmp(a.data, b.data, a.size) == 0);
 }
 
+static inline bool bytes_has_prefix(struct bytes a, struct bytes prefix)
+{
+    return a.size >= prefix.size && bytes_equal(bytes_of(a.data, prefix.size), prefix);
+}
+
+static inline bool bytes_starts_with(struct bytes a, const char *text)
+{
+    return bytes_has_prefix(a, bytes_of_text(text));
+}
+
 /* Compares as unsigned bytes, a prefix before its extensions: <0, 0, >0. */
 static inline int bytes_compare(struct bytes a, struct bytes b)
 {

@@ -14,11 +14,6 @@ static struct bytes after(struct bytes text, size_t size)
     return bytes_of(text.data + size, text.size - size);
 }
 
-static bool starts_with(struct bytes text, const char *prefix)
-{
-    return text.size >= strlen(prefix) && memcmp(text.data, prefix, strlen(prefix)) == 0;
-}
-
 static bool is_empty_or_comment(struct bytes text)
 {
     text = text_trim_start(text);
@@ -28,7 +23,7 @@ static bool is_empty_or_comment(struct bytes text)
 static const struct quote *find_quote(struct bytes text)
 {
     for (size_t i = 0; i < sizeof quotes / sizeof quotes[0]; i++) {
-        if (starts_with(text, quotes[i].open)) {
+        if (bytes_starts_with(text, quotes[i].open)) {
             return &quotes[i];
         }
     }
@@ -40,7 +35,7 @@ static bool take_quoted(struct bytes text, const struct quote *quote, struct byt
 {
     const struct bytes inside = after(text, strlen(quote->open));
     for (size_t at = 0; at < inside.size; at++) {
-        if (starts_with(after(inside, at), quote->close) &&
+        if (bytes_starts_with(after(inside, at), quote->close) &&
             is_empty_or_comment(after(inside, at + strlen(quote->close)))) {
             *out_value = bytes_of(inside.data, at);
             return true;
@@ -121,7 +116,8 @@ struct bytes setting_strip_comment(struct bytes text)
         /* A value may begin with #, as in `token = #x7`. */
         const bool is_value =
             at + blank == start && rest.size > 1 && text_blank_size(after(rest, 1)) == 0;
-        if (blank > 0 && (starts_with(rest, ";") || (starts_with(rest, "#") && !is_value))) {
+        if (blank > 0 &&
+            (bytes_starts_with(rest, ";") || (bytes_starts_with(rest, "#") && !is_value))) {
             return text_trim(bytes_of(text.data, at));
         }
     }

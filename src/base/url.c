@@ -26,12 +26,6 @@ static struct bytes after(struct bytes text, size_t count)
     return count < text.size ? bytes_of(text.data + count, text.size - count) : bytes_of_text("");
 }
 
-static bool starts_with(struct bytes text, const char *prefix)
-{
-    const struct bytes wanted = bytes_of_text(prefix);
-    return text.size >= wanted.size && bytes_equal(bytes_of(text.data, wanted.size), wanted);
-}
-
 /* -1 when it is no hexadecimal digit, or lies past the end. */
 static int hex_at(struct bytes text, size_t at)
 {
@@ -71,7 +65,7 @@ static const char *decode(struct bytes text, char *out, size_t size)
 static const char *take_scheme(struct bytes *rest, struct url *url)
 {
     const size_t colon = find(*rest, ':');
-    if (!starts_with(after(*rest, colon), "://")) {
+    if (!bytes_starts_with(after(*rest, colon), "://")) {
         return NULL;
     }
     for (size_t i = 0; i < sizeof SCHEMES / sizeof SCHEMES[0]; i++) {
@@ -131,7 +125,7 @@ static const char *take_address(struct bytes *rest, struct url *url)
 
 static const char *take_database(struct bytes path, struct url *url)
 {
-    if (url->protocol == URL_HTTP && starts_with(path, "/v1/")) {
+    if (url->protocol == URL_HTTP && bytes_starts_with(path, "/v1/")) {
         path = after(path, 3);
     }
     struct bytes name = after(path, 1);

@@ -3,15 +3,9 @@
 static const char PREFIX[] = "__key";
 static const char KEYSPACE_PREFIX[] = "__keyspace@";
 
-static bool begins_with(struct bytes name, const char *prefix)
-{
-    const size_t size = strlen(prefix);
-    return name.size >= size && memcmp(name.data, prefix, size) == 0;
-}
-
 bool is_notification_channel(struct bytes name)
 {
-    return begins_with(name, PREFIX);
+    return bytes_starts_with(name, PREFIX);
 }
 
 /* The size of what stands before the first wildcard. */
@@ -46,14 +40,14 @@ int64_t notification_database(struct bytes name, bool is_pattern)
 
 bool notification_key(struct bytes name, struct bytes *out_key)
 {
-    if (!begins_with(name, KEYSPACE_PREFIX)) {
+    if (!bytes_starts_with(name, KEYSPACE_PREFIX)) {
         return false;
     }
     size_t at = sizeof KEYSPACE_PREFIX - 1;
     while (at < name.size && name.data[at] >= '0' && name.data[at] <= '9') {
         at++;
     }
-    if (!begins_with(bytes_of(name.data + at, name.size - at), "__:")) {
+    if (!bytes_starts_with(bytes_of(name.data + at, name.size - at), "__:")) {
         return false;
     }
     *out_key = bytes_of(name.data + at + 3, name.size - at - 3);
@@ -64,7 +58,7 @@ struct bytes notification_key_prefix(struct bytes name, bool is_pattern)
 {
     const size_t literal = literal_size(name, is_pattern);
     const uint8_t *colon =
-        begins_with(name, KEYSPACE_PREFIX) ? memchr(name.data, ':', literal) : NULL;
+        bytes_starts_with(name, KEYSPACE_PREFIX) ? memchr(name.data, ':', literal) : NULL;
     return colon != NULL ? bytes_of(colon + 1, literal - (size_t)(colon + 1 - name.data))
                          : (struct bytes){0};
 }

@@ -18,8 +18,7 @@ static const struct {
 Q_NOINLINE enum reply_outcome reply_outcome_of_error(struct bytes text)
 {
     for (size_t i = 0; i < sizeof PREFIXES / sizeof PREFIXES[0]; i++) {
-        const struct bytes prefix = bytes_of_text(PREFIXES[i].prefix);
-        if (text.size >= prefix.size && memcmp(text.data, prefix.data, prefix.size) == 0) {
+        if (bytes_starts_with(text, PREFIXES[i].prefix)) {
             return PREFIXES[i].outcome;
         }
     }

@@ -2,11 +2,6 @@
 
 #include "core/cluster/slot.h"
 
-static bool begins_with(struct bytes text, struct bytes start)
-{
-    return text.size >= start.size && bytes_equal(bytes_of(text.data, start.size), start);
-}
-
 static bool is_valid(struct bytes prefix)
 {
     bool is_fine = prefix.size > 0 && prefix.size <= PREFIX_SIZE_MAX;
@@ -30,7 +25,7 @@ bool prefix_rules_add(struct prefix_rules *rules, struct bytes prefix)
     struct bytes other;
     for (size_t at = 0; prefix_rules_next(rules, &at, &other);) {
         from = bytes_compare(other, prefix) < 0 ? at : from;
-        to = from == at || begins_with(other, prefix) ? at : to;
+        to = from == at || bytes_has_prefix(other, prefix) ? at : to;
     }
     struct prefix_rules next = {0};
     struct writer w = writer_of(next.bytes, sizeof next.bytes);
@@ -60,7 +55,7 @@ struct bytes prefix_rules_match(const struct prefix_rules *rules, struct bytes k
 {
     struct bytes prefix;
     for (size_t at = 0; prefix_rules_next(rules, &at, &prefix);) {
-        if (begins_with(key, prefix) && slot_hashed_part(key).size == key.size) {
+        if (bytes_has_prefix(key, prefix) && slot_hashed_part(key).size == key.size) {
             return prefix;
         }
     }

@@ -56,14 +56,10 @@ Q_NOINLINE bool isolation_refuses(struct call *call)
     return true;
 }
 
-static bool begins_with(struct bytes text, const char *prefix)
-{
-    return text.size >= strlen(prefix) && memcmp(text.data, prefix, strlen(prefix)) == 0;
-}
-
 void isolation_note_reply(struct resp_session *resp, struct bytes printed)
 {
-    if (begins_with(printed, "-CLUSTERDOWN ") || begins_with(printed, "-OUTCOMEUNKNOWN ")) {
+    if (bytes_starts_with(printed, "-CLUSTERDOWN ") ||
+        bytes_starts_with(printed, "-OUTCOMEUNKNOWN ")) {
         resp->is_closing |= is_standalone(resp) && isolation_affects(resp);
     }
 }

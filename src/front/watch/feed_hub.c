@@ -248,17 +248,12 @@ static void look(struct feed_hub *hub)
     settle(hub);
 }
 
-static bool begins_with(struct bytes key, struct bytes prefix)
-{
-    return key.size >= prefix.size && bytes_equal(bytes_of(key.data, prefix.size), prefix);
-}
-
 /* Whether any of the changes in an answer is about the feed's keys. */
 static bool is_about(const struct feed *feed, struct reader changes)
 {
     struct change_event event;
     while (change_event_read(&changes, &event)) {
-        if (begins_with(event.key, buf_bytes(&feed->prefix))) {
+        if (bytes_has_prefix(event.key, buf_bytes(&feed->prefix))) {
             return true;
         }
     }

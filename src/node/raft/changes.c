@@ -210,11 +210,6 @@ struct page {
     uint32_t view; /* CHANGES_AS_EVENTS, CHANGES_OF_ANY_KIND or neither. */
 };
 
-static bool begins_with(struct bytes key, struct bytes prefix)
-{
-    return key.size >= prefix.size && bytes_equal(bytes_of(key.data, prefix.size), prefix);
-}
-
 static void take_change(const struct change *change, struct page *page)
 {
     struct change_event event = {.key = change->key, .version = change->version};
@@ -249,7 +244,7 @@ static bool take_block(const struct change_block *block,
             page->next = change.index;
             return false;
         }
-        if (begins_with(change.key, prefix)) {
+        if (bytes_has_prefix(change.key, prefix)) {
             take_change(&change, page);
         }
         page->next = change.index + 1;

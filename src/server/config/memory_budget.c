@@ -32,8 +32,6 @@
 #define SHARE_PEER_QUEUE  2
 #define SHARE_CHANGES     1
 #define SHARE_STREAMS     1
-/* Of a cell, whatever SHARE_STREAMS comes to. */
-#define STREAM_HISTORY_MIN (512 * KIB)
 /* Of the whole budget, for the largest value: it is copied about ten times between the client's
  * socket and a compaction. */
 #define VALUE_PART 32
@@ -160,7 +158,7 @@ bool memory_budget_plan(struct options *options,
         .requests = min_u64(SHARE_REQUESTS * unit, cells * WAITING_BYTES_MAX),
         .log_pending = min_u64(SHARE_LOG_PENDING * unit, cells * LOG_PENDING_MAX),
         .changes = min_u64(SHARE_CHANGES * unit, cells * CHANGES_BYTES_MAX),
-        .stream_history = min_u64(max_u64(SHARE_STREAMS * unit, cells * STREAM_HISTORY_MIN),
+        .stream_history = min_u64(max_u64(SHARE_STREAMS * unit, cells * STREAM_HISTORY_BYTES_MIN),
                                   cells * STREAM_HISTORY_BYTES_MAX),
         .peer_queue = min_u64(SHARE_PEER_QUEUE * unit, cells * PEER_QUEUE_SIZE_MAX),
     };

@@ -11,6 +11,8 @@
 
 /* Of a node's kept entries; less under a memory budget. The oldest are dropped. */
 #define STREAM_HISTORY_BYTES_MAX ((size_t)16 * 1024 * 1024)
+/* The least that a memory budget leaves for the history. */
+#define STREAM_HISTORY_BYTES_MIN ((size_t)512 * 1024)
 
 /* Begins or prolongs the recording of a group that this node leads. */
 void stream_history_record(struct router *router, group_id group);
