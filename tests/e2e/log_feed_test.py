@@ -200,6 +200,20 @@ def limits():
         contains(cluster.processes[1].stderr(), "event=archives_file_failed")
 
 
+@case("a node does not start while it cannot read its archives' holds")
+def unreadable():
+    with Serve(1, SMALL_LOG) as cluster:
+        cluster.start_all()
+        cluster.processes[1].stop(signal.SIGTERM)
+        path = cluster.data_directory(1) / "archives"
+        path.mkdir()
+        process = cluster.start(1)
+        expect(process.wait(30) > 0, "it did not stop with an error")
+        contains(process.stderr(), "cannot read the file 'archives'")
+        path.rmdir()
+        restart(cluster, [1])
+
+
 @case("a rolling restart under writes leaves the log of the map on every node", long_only=True)
 def rolling():
     with Serve(3, SMALL_LOG) as cluster:
