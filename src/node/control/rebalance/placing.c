@@ -57,12 +57,14 @@ struct placing_job {
     enum job_state state;
     struct node_request question;
     struct map_change report;
-    uint64_t about;       /* The shard's entry that the question or report is about. */
-    raft_term about_term; /* The term in which it was asked. */
-    raft_term map_term;   /* The term in which the map's version was read ... */
-    uint64_t map_version; /* ... and what it was. */
-    raft_term led_term;   /* A majority confirmed this leader in this term ... */
-    uint64_t led_about;   /* ... after the shard's entry with this version was known here. */
+    uint64_t about;        /* The shard's entry that the question or report is about. */
+    raft_term about_term;  /* The term in which it was asked. */
+    raft_term map_term;    /* The term in which the map's version was read ... */
+    uint64_t map_version;  /* ... and what it was. */
+    raft_term led_term;    /* A majority confirmed this leader in this term ... */
+    uint64_t led_about;    /* ... after the shard's entry with this version was known here. */
+    uint64_t target_about; /* The version of the shard's entry with the present target, ... */
+    uint64_t target_at_ms; /* ... and when this leader first saw it. */
     uint64_t wait_until_ms;
     raft_index seen_commit; /* At the last look; 0 = there was none. */
     uint64_t seen_at_ms;
@@ -273,15 +275,19 @@ static bool next_members(const struct placing_job *job,
     return have_caught_up;
 }
 
-/* A joint configuration needs a majority of the new voters, and cannot be taken back without it. */
-static bool hears_majority(const struct replica *replica, const struct raft_configuration *next)
+/* A joint configuration needs a majority of the new voters, and cannot be taken back without it.
+ * They must have answered since this leader saw the target, because one may have just died. */
+static bool hears_majority(const struct placing_job *job, const struct raft_configuration *next)
 {
+    const struct replica *replica = job->replica;
+    const bool is_adding_learners = next->learner_count > 0;
+    const uint64_t since_ms = is_adding_learners ? 0 : job->target_at_ms;
     const struct node_context *ctx = replica->ctx;
     size_t heard = 0;
     for (size_t i = 0; i < next->voter_count; i++) {
         const struct raft_progress *progress = raft_progress_of(&replica->raft, next->voters[i]);
         heard += next->voters[i] == ctx->self ||
-                 (progress != NULL && progress->heard_at_ms > 0 &&
+                 (progress != NULL && progress->heard_at_ms > since_ms &&
                   ctx->now_ms < progress->heard_at_ms + ctx->options.election_min_ms);
     }
     return 2 * heard > next->voter_count;
@@ -333,7 +339,7 @@ static void take_step(struct placing_job *job, const struct raft_configuration *
         return;
     }
     raft_wake(&replica->raft, ctx->now_ms);
-    if (!hears_majority(replica, &next)) {
+    if (!hears_majority(job, &next)) {
         replica_touch(replica); /* A group that was quiet sends heartbeats again. */
         return;
     }
@@ -384,6 +390,10 @@ static void step(struct control *control, struct replica *replica)
     if (raft->role != RAFT_LEADER || shard == NULL || !is_due(replica, shard)) {
         placing_look(control, replica);
         return;
+    }
+    if (job->target_about != shard->changed) {
+        job->target_about = shard->changed;
+        job->target_at_ms = replica->ctx->now_ms;
     }
     if (job->state != JOB_READY || replica->ctx->now_ms < job->wait_until_ms || !may_act(replica)) {
         return;

@@ -186,6 +186,20 @@ TEST(a_group_may_grow_and_shrink)
     world_close(&world);
 }
 
+TEST(a_group_does_not_shrink_onto_a_node_that_has_just_died)
+{
+    open_world(3, 1, 3);
+    const node_id leader = wait_for_leader(1);
+    const node_id dead = world_other(&world, leader, root_leader(&world));
+    write_keys(leader, 10, "v");
+    world_crash(&world, dead, 0);
+    set_target(1, &dead, 1);
+    world_run_for(&world, 3000);
+    EXPECT(are_members(1, (node_id[]){1, 2, 3}, 3));
+    write_keys(leader, 10, "w");
+    world_close(&world);
+}
+
 TEST(the_voters_of_the_map_move_like_any_group)
 {
     open_world(4, 1, 2);
@@ -421,6 +435,7 @@ TEST_MAIN(CASE(a_group_moves_to_its_target_with_all_it_holds),
           CASE(a_leader_that_is_not_wanted_any_more_hands_over),
           CASE(all_members_may_change_at_once),
           CASE(a_group_may_grow_and_shrink),
+          CASE(a_group_does_not_shrink_onto_a_node_that_has_just_died),
           CASE(the_voters_of_the_map_move_like_any_group),
           CASE(a_target_is_reached_though_a_member_is_dead),
           CASE(a_target_that_is_given_up_leaves_nothing_behind),
