@@ -95,6 +95,12 @@ static bool is_stalled(void *context)
     return table_is_stalled(server->table);
 }
 
+static bool compactions_are_behind(void *context)
+{
+    const struct server *server = context;
+    return server->storage.rocks.is_behind;
+}
+
 void storage_watch_start(struct server *server)
 {
     server->storage = (struct storage_watch){0};
@@ -102,6 +108,7 @@ void storage_watch_start(struct server *server)
                                      .measure = measure,
                                      .size_of = size_of,
                                      .is_stalled = is_stalled,
+                                     .compactions_are_behind = compactions_are_behind,
                                      .log_shrink_min = LOG_SHRINK_MIN,
                                      .idle_after_ms = IDLE_AFTER_MS};
     node_watch_disk(server->node->groups, &probe);

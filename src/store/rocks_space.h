@@ -20,6 +20,7 @@ struct rocks_usage {
     uint64_t garbage;  /* Estimated, before compression. */
     uint64_t reclaims; /* Compactions for the sake of garbage, since the start. */
     bool is_compacting;
+    bool is_behind;   /* A compaction runs, and the backlog is BACKLOG_BEHIND or worse. */
     bool is_batching; /* See struct reclaim_order. */
 };
 struct rocks_usage rocks_usage(struct engine *engine);

@@ -20,6 +20,7 @@ struct upgrade {
 
 /* ---- the gate ---- */
 
+/* The gate stays closed during recovery, so code that runs then must ask the map itself. */
 uint16_t node_cluster_version(const struct node_context *ctx)
 {
     return ctx->booted ? ctx->view.map->cluster_version : 0;

@@ -411,3 +411,9 @@ bool disk_is_stalled(const struct groups *groups)
     const struct disk_probe *probe = &groups->disk_space->probe;
     return is_watched(groups) && probe->is_stalled(probe->context);
 }
+
+bool disk_compactions_are_behind(const struct groups *groups)
+{
+    const struct disk_probe *probe = &groups->disk_space->probe;
+    return probe->compactions_are_behind != NULL && probe->compactions_are_behind(probe->context);
+}

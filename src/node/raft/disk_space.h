@@ -40,6 +40,8 @@ struct disk_probe {
     uint64_t (*size_of)(void *context, struct bytes from, struct bytes to); /* May be NULL. */
     /* A write to the engine would wait for a flush now. */
     bool (*is_stalled)(void *context);
+    /* Compactions are so far behind that more writes may soon stall. May be NULL. */
+    bool (*compactions_are_behind)(void *context);
     uint64_t log_shrink_min; /* A smaller log is left alone. */
     uint32_t idle_after_ms;  /* With less than log_shrink_min / 4 logged in this time. */
 };
@@ -85,5 +87,6 @@ bool disk_space_fits(const struct groups *groups, uint64_t size);
  * it down to. 0 = it is fine. */
 uint64_t disk_space_log_target(const struct groups *groups);
 bool disk_is_stalled(const struct groups *groups);
+bool disk_compactions_are_behind(const struct groups *groups);
 
 #endif

@@ -355,7 +355,7 @@ static void begin(struct copy_sender *sender, uint16_t end)
     const struct node_context *ctx = sender->control->ctx;
     const size_t windows = sender->latency_ms / RANGE_MS + 1;
     if (sender->copy != NULL) {
-        sender->ahead.cached_size = 0; /* The scan goes back to rows that may have been evicted. */
+        sender->ahead = (struct read_ahead){0}; /* The scan goes back to earlier rows. */
     }
     copy_sender_reset(sender);
     sender->copy = slot_copy_new(

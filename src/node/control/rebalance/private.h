@@ -4,6 +4,7 @@
 
 #include "base/list.h"
 #include "db/machine/handover.h"
+#include "node/control/rebalance/reshard_pace.h"
 #include "node/control/rebalance/resharding.h"
 #include "node/control/rebalance/slow_disk.h"
 
@@ -20,11 +21,9 @@ struct placings {
 /* Resharding: the node's part. */
 struct reshardings {
     struct list jobs;
-    uint64_t at_ms;          /* The next look at them. */
-    uint64_t rests_until_ms; /* For clients, between two pieces. */
-    uint64_t paced_ms;       /* When the present interval of work began, ... */
-    uint64_t paced_cpu_ms;   /* ... and the thread's CPU time then. */
-    uint64_t copy_count;     /* Slot copies that this process has begun. */
+    uint64_t at_ms; /* The next look at them. */
+    struct reshard_pace pace;
+    uint64_t copy_count; /* Slot copies that this process has begun. */
     struct resharding_stats stats;
 };
 

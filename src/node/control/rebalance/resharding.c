@@ -36,8 +36,6 @@
 /* Slots between two reports to group 0. */
 #define REPORT_SLOTS (SLOT_COUNT / 8)
 
-/* Of work between two rests. */
-#define PACE_MS 20
 /* More CLEAN entries are in flight only while each takes at most 1 / CLEAN_SLACK longer than the
  * fastest one: a long link has room for them, and a busy processor or disk has not. */
 #define CLEAN_SLACK  4
@@ -291,7 +289,7 @@ static void pass(struct resharding_job *job)
     const uint16_t end = job->end;
     job->end = 0;
     job->began_ms = 0;
-    control->rebalance->resharding.rests_until_ms =
+    control->rebalance->resharding.pace.rests_until_ms =
         control->ctx->now_ms + took_ms * (100 - pace) / pace;
     write_entry(job, end, end);
 }
@@ -465,7 +463,7 @@ static bool is_giving(const struct control *control)
 static void freeze(struct resharding_job *job, const struct cluster_keyspace *keyspace)
 {
     struct control *control = job->control;
-    if (control->ctx->now_ms < control->rebalance->resharding.rests_until_ms ||
+    if (control->ctx->now_ms < control->rebalance->resharding.pace.rests_until_ms ||
         is_giving(control)) {
         job->wait_until_ms = control->ctx->now_ms + SOON_MS;
         return;
@@ -523,25 +521,6 @@ static void give(struct resharding_job *job, const struct cluster_keyspace *keys
 
 /* ---- copying before the freeze ---- */
 
-/* Keeps to `reshard-pace`. Time in which the thread waits for a link or a disk counts as rest. */
-static bool is_resting(struct control *control)
-{
-    struct reshardings *all = &control->rebalance->resharding;
-    const struct env *env = control->ctx->env;
-    const uint64_t now_ms = control->ctx->now_ms;
-    const uint64_t pace = control->ctx->options.reshard_pace;
-    if (now_ms >= all->rests_until_ms && now_ms >= all->paced_ms + PACE_MS && pace > 0) {
-        const uint64_t cpu_ms = env->cpu_ms != NULL ? env->cpu_ms(env->context) : now_ms;
-        if (all->paced_ms >= all->rests_until_ms && now_ms < all->paced_ms + HEARD_MS) {
-            const uint64_t end_ms = all->paced_ms + (cpu_ms - all->paced_cpu_ms) * 100 / pace;
-            all->rests_until_ms = end_ms > now_ms ? end_ms : now_ms;
-        }
-        all->paced_ms = now_ms < all->rests_until_ms ? 0 : now_ms;
-        all->paced_cpu_ms = cpu_ms;
-    }
-    return now_ms < all->rests_until_ms;
-}
-
 static void on_cleaned(struct node_request *request, struct bytes reply)
 {
     struct resharding_job *job = request->owner;
@@ -568,7 +547,7 @@ static void clean(struct resharding_job *job, const struct cluster_keyspace *key
 {
     const struct handover *handover = &job->replica->machine.handover;
     if (handover->cleaned >= (uint64_t)handover->passed << KEY_PLACE_HASH_BITS ||
-        handover->frozen > handover->passed || is_resting(job->control)) {
+        handover->frozen > handover->passed || reshard_pace_is_resting(job->control, NULL)) {
         return;
     }
     for (size_t i = 0; i <= job->extra_cleaners; i++) {
@@ -608,7 +587,8 @@ static void copy_slots(struct resharding_job *job)
     if (job->sender == NULL) {
         job->sender = copy_sender_new(control, job->replica);
     }
-    switch (copy_sender_step(job->sender, is_resting(control))) {
+    const bool rests = reshard_pace_is_resting(control, copy_sender_status(job->sender));
+    switch (copy_sender_step(job->sender, rests)) {
     case COPY_WORKING: resharding_wake_at(control, control->ctx->now_ms); break;
     case COPY_WAITING: break;
     case COPY_CAUGHT_UP:

@@ -4,6 +4,7 @@
 #include "harness/node_inside.h"
 #include "harness/root_world.h"
 #include "harness/test.h"
+#include "node/raft/disk_space.h"
 
 #include <stdio.h>
 
@@ -170,6 +171,54 @@ static void reshard_all_ways(enum cluster_placement placement)
     wait_until_over(id);
     look_at_all(id);
     world_close(&world);
+}
+
+static bool is_behind;
+
+static struct disk_usage measure(void *context)
+{
+    (void)context;
+    return (struct disk_usage){.free = UINT32_MAX};
+}
+
+static bool is_stalled(void *context)
+{
+    (void)context;
+    return false;
+}
+
+static bool compactions_are_behind(void *context)
+{
+    (void)context;
+    return is_behind;
+}
+
+TEST(a_reshard_waits_for_compactions_but_not_for_ever)
+{
+    for (int lasts = 0; lasts < 2; lasts++) {
+        open_world(1);
+        const keyspace_id id = create(CLUSTER_PLACEMENT_SLOTS, 1);
+        fill(id);
+        const struct disk_probe probe = {.measure = measure,
+                                         .is_stalled = is_stalled,
+                                         .compactions_are_behind = compactions_are_behind,
+                                         .log_shrink_min = UINT64_MAX};
+        node_watch_disk(world.places[1].node->groups, &probe);
+        is_behind = true;
+        ask_for(id, 2, (struct bytes){0});
+        world_run_for(&world, 4000);
+        EXPECT(!is_over(id));
+        is_behind = lasts;
+        world_run_for(&world, 4000);
+        EXPECT(is_over(id) == !lasts);
+        is_behind = false; /* A gap between two compactions does not prolong the rest. */
+        world_run_for(&world, 10);
+        is_behind = lasts;
+        world_run_for(&world, 6000);
+        EXPECT(is_over(id));
+        look_at_all(id);
+        world_close(&world);
+    }
 }
 
 TEST(keys_in_slots_go_where_they_are_to_be)
@@ -468,6 +517,7 @@ TEST_MAIN(CASE(keys_in_slots_go_where_they_are_to_be),
           CASE(slow_links_do_not_keep_a_reshard_from_its_end),
           CASE(writes_that_wait_for_another_shard_do_not_fill_the_log),
           CASE(a_reshard_is_not_over_before_all_that_has_gone_is_deleted),
+          CASE(a_reshard_waits_for_compactions_but_not_for_ever),
           CASE(leaders_may_go_away_at_any_step),
           CASE(a_rename_that_meets_the_move_is_not_refused),
           CASE(requests_that_meet_the_move_are_answered_once_and_right),
