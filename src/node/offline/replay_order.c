@@ -133,7 +133,8 @@ uint16_t replay_slots_received(const struct replay *replay,
     const uint64_t job = handover_job(&source->machine.handover);
     const struct replay_shard *shard = find_in_reshard(replay, source->keyspace, job, target);
     if (shard == NULL || handover_job(&shard->machine.handover) > job) {
-        return SLOT_COUNT;
+        /* The reshard is over. If it was cancelled, the source keeps its plan but froze nothing. */
+        return source->machine.handover.frozen;
     }
     const struct handover *handover = &shard->machine.handover;
     const bool may_have =

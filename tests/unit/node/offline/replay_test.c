@@ -38,8 +38,8 @@ static void set(struct logs *logs, group_id group, uint64_t ms, const char *key,
     append(logs, group, ms, (struct request){.op = OP_SET, ARGS(T(key), T(value))});
 }
 
-/* `plan` gets that of a reshard from one shard to two, unless it is NULL. */
-static struct logs *logs_new(struct buf *plan)
+/* `plan` gets that of a reshard from one shard to `next_count`, unless it is NULL. */
+static struct logs *logs_new(struct buf *plan, uint16_t next_count)
 {
     struct logs *logs = heap_alloc(sizeof *logs);
     struct cluster_map *map = heap_alloc(sizeof *map);
@@ -52,7 +52,7 @@ static struct logs *logs_new(struct buf *plan)
                       &(struct cluster_keyspace){.placement = CLUSTER_PLACEMENT_SLOTS,
                                                  .first_count = 1,
                                                  .shard_count = 1,
-                                                 .next_count = 2,
+                                                 .next_count = next_count,
                                                  .reshard = map->version});
     }
     buf_deinit(&encoded);
@@ -120,7 +120,7 @@ static void lock(struct logs *logs, group_id group, uint64_t ms)
 /* Sets k to "t" in both shards, and then to "x" and "y". Each log begins at its own time. */
 static struct logs *transaction_logs(uint64_t home_ms, uint64_t other_ms)
 {
-    struct logs *logs = logs_new(NULL);
+    struct logs *logs = logs_new(NULL, 0);
     struct buf head = {0};
     struct buf list = {0};
     struct buf writes = {0};
@@ -185,7 +185,7 @@ TEST(a_moving_key_is_in_one_shard_wherever_the_logs_end)
         {"", "", ""}, {"a", "a", "a"}, {"b", "b", "b"}, {"b", "b", "c"}, {"b", "b", "c"}};
     struct buf plan = {0};
     struct buf rows = {0};
-    struct logs *logs = logs_new(&plan);
+    struct logs *logs = logs_new(&plan, 2);
     const int64_t frozen = (int64_t)SLOT_COUNT << 16;
     set(logs, 1, 10, "foo", "a"); /* Its slot is in the upper half. */
     set(logs, 1, 11, "foo", "b");
@@ -214,9 +214,21 @@ TEST(a_moving_key_is_in_one_shard_wherever_the_logs_end)
     heap_free(logs);
 }
 
+TEST(a_cancelled_reshard_takes_no_keys_away)
+{
+    struct buf plan = {0};
+    struct logs *logs = logs_new(&plan, 16); /* The map no longer has most of these shards. */
+    append(logs, 1, 10, (struct request){.op = OP_HAND_OVER, ARGS(buf_bytes(&plan))});
+    set(logs, 1, 11, "foo", "a");
+    set(logs, 1, 12, "bar", "a");
+    EXPECT(gives(logs, REPLAY_ALL_TIMES, "aa"));
+    buf_deinit(&plan);
+    heap_free(logs);
+}
+
 TEST(writes_under_a_clock_that_was_ahead_count_from_its_rewind)
 {
-    struct logs *logs = logs_new(NULL);
+    struct logs *logs = logs_new(NULL, 0);
     set(logs, 1, 10, "k", "a");
     set(logs, 1, 9000, "k", "b");
     append(logs, 1, 9001, (struct request){.op = OP_CLOCK, .a = 20});
@@ -259,7 +271,7 @@ TEST(spilled_entries_of_any_size_come_back_and_leave_no_rows)
 
 static bool is_refused(raft_index index, struct raft_entry entry, const char *error)
 {
-    struct logs *logs = logs_new(NULL);
+    struct logs *logs = logs_new(NULL, 0);
     struct engine *engine = memory_engine_new();
     struct replay *replay = replay_new(&(struct replay_options){.engine = engine, .until_ms = 9});
     REQUIRE(replay_add(replay, 0, 1, &logs->entries[0][0]) == Q_OK);
@@ -285,6 +297,7 @@ TEST(a_missing_misplaced_or_unknown_entry_is_named)
 TEST_MAIN(CASE(a_transaction_is_whole_wherever_the_logs_end),
           CASE(a_transaction_is_whole_whichever_clock_is_ahead),
           CASE(a_moving_key_is_in_one_shard_wherever_the_logs_end),
+          CASE(a_cancelled_reshard_takes_no_keys_away),
           CASE(writes_under_a_clock_that_was_ahead_count_from_its_rewind),
           CASE(spilled_entries_of_any_size_come_back_and_leave_no_rows),
           CASE(a_missing_misplaced_or_unknown_entry_is_named))
