@@ -40,6 +40,7 @@ struct node_context {
     node_id self;
     struct view view;      /* The cached map; before `booted`, the expected first map. */
     bool booted;           /* The map is stored and the replicas run. */
+    bool has_real_map;     /* `view` is no guess, and the data directory has its format version. */
     bool has_joined;       /* This process has joined an existing cluster. */
     bool has_split_brain;  /* Its cluster refuses writes (node/control/membership/claims.h). */
     bool has_seen_removal; /* This process has had a map in which its node is being removed. */

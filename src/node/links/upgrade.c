@@ -20,10 +20,9 @@ struct upgrade {
 
 /* ---- the gate ---- */
 
-/* The gate stays closed during recovery, so code that runs then must ask the map itself. */
 uint16_t node_cluster_version(const struct node_context *ctx)
 {
-    return ctx->booted ? ctx->view.map->cluster_version : 0;
+    return ctx->has_real_map ? ctx->view.map->cluster_version : 0;
 }
 
 bool node_has_version(const struct node_context *ctx, uint16_t cluster_version)

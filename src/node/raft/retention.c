@@ -99,8 +99,7 @@ void retention_update(struct replica *replica)
     if (ctx->env->log_read_start == NULL) {
         return;
     }
-    /* Recovery releases segments too, and node_has_version is false until it has ended. */
-    const bool is_finalized = ctx->view.map->cluster_version >= CLUSTER_VERSION_4;
+    const bool is_finalized = node_has_version(ctx, CLUSTER_VERSION_4);
     if (is_finalized) {
         wal_persist_history(ctx->wal);
     }

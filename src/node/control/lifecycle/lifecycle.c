@@ -224,6 +224,7 @@ int groups_start(struct control *control, struct recovery *recovery, char *error
             (void)snprintf(error, error_size, UPGRADE_WRITE_FAILED ": %s", err_text(err));
         }
     }
+    control->ctx->has_real_map = err == Q_OK; /* Starting replicas ask the version gate. */
     for (size_t i = 0; i < groups_route_count(control->groups) && err == Q_OK; i++) {
         const group_id group = groups_route_at(control->groups, i)->group;
         const bool is_wanted = groups_wants_replica(control->ctx, group);

@@ -163,6 +163,7 @@ TEST(keyspaces_are_found_by_id_number_and_name)
     struct bench bench;
     bench_open(&bench);
     bench.ctx->booted = true;
+    bench.ctx->has_real_map = true;
     struct node_context *ctx = bench.ctx;
     EXPECT(node_keyspace_count(ctx) == 6);
     for (size_t i = 0; i < 6; i++) {
