@@ -97,8 +97,14 @@ static bool is_stalled(void *context)
 
 static bool compactions_are_behind(void *context)
 {
-    const struct server *server = context;
-    return server->storage.rocks.is_behind;
+    struct server *server = context;
+    struct storage_watch *watch = &server->storage;
+    const uint64_t now_ms = clock_monotonic_ms();
+    if (now_ms >= watch->backlog_at_ms) {
+        watch->backlog_at_ms = now_ms + LOOK_MS;
+        watch->is_behind = watch->rocks.is_compacting && rocks_is_behind(server->rocks);
+    }
+    return watch->is_behind;
 }
 
 void storage_watch_start(struct server *server)

@@ -13,6 +13,7 @@
 #include "store/rocks_fetch.h"
 #include "store/rocks_filter.h"
 #include "store/rocks_ingester.h"
+#include "store/rocks_level0.h"
 #include "store/rocks_load.h"
 #include "store/rocks_reclaim.h"
 
@@ -728,6 +729,13 @@ int rocks_error_code(char *text)
 struct rocks_usage rocks_usage(struct engine *engine)
 {
     return reclaimer_usage(rocks_of(engine)->reclaimer);
+}
+
+bool rocks_is_behind(struct engine *engine)
+{
+    const struct rocks *rocks = rocks_of(engine);
+    return rocks_level0_backlog(rocks->db, reclaimer_is_batching(rocks->reclaimer)) >=
+           BACKLOG_BEHIND;
 }
 
 uint64_t rocks_size_of(struct engine *engine, struct bytes from, struct bytes to)

@@ -327,16 +327,13 @@ struct rocks_usage reclaimer_usage(struct reclaimer *reclaimer)
     Q_CHECK(pthread_mutex_lock(&reclaimer->lock) == 0);
     const uint64_t garbage = dead_bytes_size(&reclaimer->garbage);
     Q_CHECK(pthread_mutex_unlock(&reclaimer->lock) == 0);
-    struct rocks_usage usage = {
+    return (struct rocks_usage){
         .size = number_of(reclaimer, "rocksdb.live-sst-files-size"),
         .garbage = garbage,
         .is_batching = reclaimer_is_batching(reclaimer),
         .reclaims = atomic_load(&reclaimer->reclaims),
         .is_compacting = number_of(reclaimer, "rocksdb.num-running-compactions") > 0,
     };
-    usage.is_behind = usage.is_compacting &&
-                      rocks_level0_backlog(reclaimer->db, usage.is_batching) >= BACKLOG_BEHIND;
-    return usage;
 }
 
 bool reclaimer_is_batching(const struct reclaimer *reclaimer)

@@ -20,10 +20,11 @@ struct rocks_usage {
     uint64_t garbage;  /* Estimated, before compression. */
     uint64_t reclaims; /* Compactions for the sake of garbage, since the start. */
     bool is_compacting;
-    bool is_behind;   /* A compaction runs, and the backlog is BACKLOG_BEHIND or worse. */
     bool is_batching; /* See struct reclaim_order. */
 };
 struct rocks_usage rocks_usage(struct engine *engine);
+/* Whether so much waits for compaction that writes may soon stall. Takes RocksDB's mutex. */
+bool rocks_is_behind(struct engine *engine);
 /* RocksDB's error if the scan that rebuilds the key filter has failed, else NULL. Returns it once
  * until a scan has succeeded. Borrowed until the next read. */
 const char *rocks_take_filter_error(struct engine *engine);
