@@ -125,10 +125,8 @@ void resp_command_with_options(struct buf *out,
 bool resp_connection_failed(const struct resp_connection *connection, const char *prefix)
 {
     const struct resp_reply_item *first = &connection->items[0];
-    const struct bytes wanted = bytes_of_text(prefix);
     return connection->item_count > 0 && first->type == RESP_TYPE_ERROR &&
-           first->bytes.size >= wanted.size &&
-           memcmp(first->bytes.data, wanted.data, wanted.size) == 0;
+           bytes_starts_with(first->bytes, prefix);
 }
 
 enum reply_outcome resp_connection_outcome(const struct resp_connection *connection)

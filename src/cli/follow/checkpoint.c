@@ -104,8 +104,7 @@ static int take_stored(struct checkpoint *checkpoint, struct target *target)
 
 bool checkpoint_owns_key(struct bytes key)
 {
-    const struct bytes prefix = bytes_of_text(CHECKPOINT_PREFIX);
-    return key.size >= prefix.size && memcmp(key.data, prefix.data, prefix.size) == 0;
+    return bytes_starts_with(key, CHECKPOINT_PREFIX);
 }
 
 int checkpoint_load(struct checkpoint *checkpoint, struct target *target)

@@ -159,9 +159,7 @@ static bool is_reading(const struct http_session *http)
 /* These may carry passwords, and user_change.c logs them without. */
 static bool is_about_users(const struct http_session *http)
 {
-    const struct bytes prefix = bytes_of_text("/v1/cluster/user");
-    const struct bytes path = http->request.path;
-    return path.size >= prefix.size && memcmp(path.data, prefix.data, prefix.size) == 0;
+    return bytes_starts_with(http->request.path, "/v1/cluster/user");
 }
 
 bool http_access_admits(struct http_session *http, enum http_need need)

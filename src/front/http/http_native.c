@@ -307,10 +307,8 @@ static void serve(struct http_session *http)
     }
     const struct http_request *request = &http->request;
     const enum http_method method = http->is_head ? HTTP_METHOD_GET : request->method;
-    const struct bytes cluster = bytes_of_text("/v1/cluster/");
     struct bytes path = request->path;
-    if (path.size >= cluster.size && memcmp(path.data, cluster.data, cluster.size) == 0 &&
-        path.data[path.size - 1] == '/') {
+    if (bytes_starts_with(path, "/v1/cluster/") && path.data[path.size - 1] == '/') {
         path.size--;
     }
     struct http_words words;

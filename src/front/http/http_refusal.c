@@ -44,8 +44,7 @@ static const struct {
 struct http_refusal http_refusal_of(struct bytes text)
 {
     for (size_t i = 0; i < sizeof refusals / sizeof refusals[0]; i++) {
-        const struct bytes prefix = bytes_of_text(refusals[i].prefix);
-        if (text.size >= prefix.size && memcmp(text.data, prefix.data, prefix.size) == 0) {
+        if (bytes_starts_with(text, refusals[i].prefix)) {
             return refusals[i].refusal;
         }
     }

@@ -70,8 +70,7 @@ bool tracking_holds_command(const struct call *call)
 static bool has_prefix_of(const struct tracker *tracker, struct bytes key)
 {
     for (struct reader r = reader_of(buf_bytes(&tracker->prefixes.keys)); reader_left(&r) > 0;) {
-        const struct bytes prefix = read_sized(&r);
-        if (key.size >= prefix.size && bytes_equal(bytes_of(key.data, prefix.size), prefix)) {
+        if (bytes_has_prefix(key, read_sized(&r))) {
             return true;
         }
     }

@@ -333,8 +333,7 @@ static const struct page *find_page(struct bytes path, struct bytes *out_rest)
     for (size_t i = 0; i < sizeof pages / sizeof pages[0]; i++) {
         const struct bytes wanted = bytes_of_text(pages[i].path);
         const bool has_rest = wanted.data[wanted.size - 1] == '/';
-        if (path.size >= wanted.size && memcmp(path.data, wanted.data, wanted.size) == 0 &&
-            (path.size > wanted.size) == has_rest) {
+        if (bytes_has_prefix(path, wanted) && (path.size > wanted.size) == has_rest) {
             *out_rest = bytes_of(path.data + wanted.size, path.size - wanted.size);
             return &pages[i];
         }
