@@ -349,15 +349,21 @@ static void read_ahead(struct copy_sender *sender)
 
 /* ---- ranges ---- */
 
+/* Gives up an unfinished copy. The next scan goes back to rows that may have left the cache. */
+static void abandon(struct copy_sender *sender)
+{
+    if (sender->copy != NULL) {
+        sender->ahead = (struct read_ahead){0};
+    }
+    copy_sender_reset(sender);
+}
+
 static void begin(struct copy_sender *sender, uint16_t end)
 {
     struct machine *machine = &sender->replica->machine;
     const struct node_context *ctx = sender->control->ctx;
     const size_t windows = sender->latency_ms / RANGE_MS + 1;
-    if (sender->copy != NULL) {
-        sender->ahead = (struct read_ahead){0}; /* The scan goes back to earlier rows. */
-    }
-    copy_sender_reset(sender);
+    abandon(sender);
     sender->copy = slot_copy_new(
         machine, end, sender->window * (windows < RANGE_WINDOWS_MAX ? windows : RANGE_WINDOWS_MAX));
     const uint64_t unique[] = {ctx->view.map->cluster_id, ctx->self, ctx->identity.incarnation,
@@ -464,7 +470,7 @@ enum copy_state copy_sender_step(struct copy_sender *sender, bool rests)
     const int err = reads ? slot_copy_produce(sender->copy, sender->part_size, is_final) : Q_OK;
     if (err != Q_OK) {
         node_judge_read(sender->control->ctx, err);
-        copy_sender_reset(sender);
+        abandon(sender);
         return COPY_WAITING;
     }
     if (scans) {

@@ -56,3 +56,16 @@ bool reshard_pace_is_resting(struct control *control, const struct slot_copy_sta
     const bool can_wait = copy == NULL || (!copy->is_scanned && copy->dirty_size < DIRTY_SIZE_MAX);
     return (can_wait && rests_for_compactions(pace, control)) || rests_for_cpu(pace, control->ctx);
 }
+
+void reshard_pace_rest_after_freeze(struct control *control, uint64_t frozen_ms)
+{
+    const struct node_context *ctx = control->ctx;
+    const uint64_t percent = ctx->options.reshard_pace > 0 ? ctx->options.reshard_pace : 100;
+    control->rebalance->resharding.pace.rests_until_ms =
+        ctx->now_ms + frozen_ms * (100 - percent) / percent;
+}
+
+bool reshard_pace_delays_freeze(const struct control *control)
+{
+    return control->ctx->now_ms < control->rebalance->resharding.pace.rests_until_ms;
+}

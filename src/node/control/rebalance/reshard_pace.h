@@ -19,5 +19,9 @@ struct reshard_pace {
 
 /* Whether to put off the copy that is under way or, with NULL, other copying and deleting. */
 bool reshard_pace_is_resting(struct control *control, const struct slot_copy_status *copy);
+/* Starts the rest that `reshard-pace` asks for after a piece has been frozen for `frozen_ms`. */
+void reshard_pace_rest_after_freeze(struct control *control, uint64_t frozen_ms);
+/* Whether the next piece must wait for the end of a rest. */
+bool reshard_pace_delays_freeze(const struct control *control);
 
 #endif

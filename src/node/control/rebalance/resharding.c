@@ -279,8 +279,6 @@ static void pass(struct resharding_job *job)
 {
     struct control *control = job->control;
     const uint64_t took_ms = control->ctx->now_ms - job->began_ms;
-    const uint64_t pace =
-        control->ctx->options.reshard_pace > 0 ? control->ctx->options.reshard_pace : 100;
     if (job->size > 0) {
         note_pause(&control->rebalance->resharding.stats, took_ms);
     }
@@ -289,8 +287,7 @@ static void pass(struct resharding_job *job)
     const uint16_t end = job->end;
     job->end = 0;
     job->began_ms = 0;
-    control->rebalance->resharding.pace.rests_until_ms =
-        control->ctx->now_ms + took_ms * (100 - pace) / pace;
+    reshard_pace_rest_after_freeze(control, took_ms);
     write_entry(job, end, end);
 }
 
@@ -463,8 +460,7 @@ static bool is_giving(const struct control *control)
 static void freeze(struct resharding_job *job, const struct cluster_keyspace *keyspace)
 {
     struct control *control = job->control;
-    if (control->ctx->now_ms < control->rebalance->resharding.pace.rests_until_ms ||
-        is_giving(control)) {
+    if (reshard_pace_delays_freeze(control) || is_giving(control)) {
         job->wait_until_ms = control->ctx->now_ms + SOON_MS;
         return;
     }
