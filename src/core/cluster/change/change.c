@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/err.h"
+#include "core/cluster/abandoned.h"
 #include "core/cluster/change/change_private.h"
 #include "core/cluster/change/map_edit.h"
 #include "core/cluster/processes.h"
@@ -100,43 +101,6 @@ static int check_target(struct change *change, const struct cluster_shard *shard
     return Q_OK;
 }
 
-/* What the old target had beyond replicas and the new target may hold something already. */
-static bool give_up(const struct cluster_shard *shard,
-                    const struct cluster_members *wanted,
-                    struct cluster_members *out_abandoned)
-{
-    struct cluster_members all = {0};
-    const struct cluster_members *from[] = {&shard->abandoned, &shard->target};
-    for (size_t i = 0; i < 2; i++) {
-        for (size_t j = 0; j < from[i]->count; j++) {
-            const node_id id = from[i]->nodes[j];
-            if (cluster_members_have(wanted, id) || cluster_members_have(&shard->replicas, id) ||
-                cluster_members_have(&all, id)) {
-                continue;
-            }
-            if (all.count == CLUSTER_REPLICAS_MAX) {
-                return false;
-            }
-            all.nodes[all.count++] = id;
-        }
-    }
-    *out_abandoned = all;
-    return true;
-}
-
-/* Whoever leaves the replicas of a leaderless shard joins them, until it has drained. */
-static bool has_room_to_drain(const struct cluster_map *map,
-                              const struct cluster_shard *shard,
-                              const struct cluster_members *wanted,
-                              const struct cluster_members *abandoned)
-{
-    size_t count = abandoned->count;
-    for (size_t i = 0; i < shard->replicas.count; i++) {
-        count += !cluster_members_have(wanted, shard->replicas.nodes[i]);
-    }
-    return count <= CLUSTER_REPLICAS_MAX || !cluster_shard_is_leaderless(map, shard);
-}
-
 int change_target(struct change *change)
 {
     const struct cluster_command *command = change->command;
@@ -156,8 +120,10 @@ int change_target(struct change *change)
         return result;
     }
     struct cluster_members abandoned;
-    if (!give_up(shard, &command->members, &abandoned) ||
-        !has_room_to_drain(change->map, shard, &command->members, &abandoned)) {
+    /* Nodes that leave a leaderless shard are on the list too, until they have drained. */
+    if (!abandoned_after_retarget(shard, &command->members, &abandoned) ||
+        (cluster_shard_is_leaderless(change->map, shard) &&
+         !abandoned_has_room(&abandoned, &shard->replicas, &command->members))) {
         return change_refuse(change,
                              "too many targets of this shard were given up: wait until it has "
                              "reached the present one");

@@ -1,6 +1,7 @@
 #include "core/cluster/planner/planner.h"
 
 #include "base/check.h"
+#include "core/cluster/abandoned.h"
 #include "core/cluster/epoch.h"
 #include "core/cluster/planner/planner_private.h"
 #include "core/cluster/processes.h"
@@ -54,29 +55,14 @@ static void count_moves(struct planner *planner,
     }
 }
 
-/* How many of `members` are in neither `a` nor `b`. */
-static size_t count_outside(const struct cluster_members *members,
-                            const struct cluster_members *a,
-                            const struct cluster_members *b)
-{
-    size_t count = 0;
-    for (size_t i = 0; i < members->count; i++) {
-        count += !cluster_members_have(a, members->nodes[i]) &&
-                 !cluster_members_have(b, members->nodes[i]);
-    }
-    return count;
-}
-
 /* Whether the list of abandoned nodes has room for that target, whether it is later reached or
  * given up. */
 static bool has_room_for(const struct cluster_shard *shard, const struct cluster_members *members)
 {
-    const struct cluster_members *replicas = &shard->replicas;
-    const size_t abandoned = count_outside(&shard->abandoned, replicas, members) +
-                             count_outside(&shard->target, replicas, members);
-    const size_t coming = count_outside(members, replicas, replicas);
-    const size_t leaving = count_outside(replicas, members, members);
-    return abandoned + (coming > leaving ? coming : leaving) <= CLUSTER_REPLICAS_MAX;
+    struct cluster_members abandoned;
+    return abandoned_after_retarget(shard, members, &abandoned) &&
+           abandoned_has_room(&abandoned, &shard->replicas, members) &&
+           abandoned_has_room(&abandoned, members, &shard->replicas);
 }
 
 bool planner_must_go_back(const struct planner *planner,
