@@ -12,7 +12,7 @@ import shlex
 
 import node_packages
 from harness import ROOT, case, contains, equal, main, run
-from hosts import ENVIRONMENT, do, forbid_service_starts, minimal_debian
+from hosts import chroot_command, do, forbid_service_starts, minimal_debian
 
 BUILD_LIMIT_S = 1500
 UNIT_TESTS = ("unit/store/rocks*", "unit/store/engine*", "unit/net/*", "wire/http*")
@@ -20,9 +20,7 @@ SCRIPTS = ("fixtures", "front_door", "http_inputs", "tls", "send_thread", "damag
 
 
 def command(root, line):
-    enter = 'mount --rbind /dev "$0/dev" && mount -t proc proc "$0/proc" && exec chroot "$0" "$@"'
-    return ["unshare", "--mount", "--pid", "--fork", "--kill-child", "sh", "-c", enter, root,
-            *ENVIRONMENT, "bash", "-ec", f"cd /quorate; {line}; exit"]
+    return chroot_command(root, "bash", "-ec", f"cd /quorate; {line}; exit", has_own_pids=True)
 
 
 @functools.cache

@@ -65,6 +65,15 @@ def forbid_service_starts(root):
     replace_file(root / "usr" / "sbin" / "policy-rc.d", "#!/bin/sh\nexit 101\n", 0o755)
 
 
+def chroot_command(root, *words, has_own_pids=False):
+    """The command line that runs `words` below `root`, with this process's network. With
+    `has_own_pids`, whatever it starts ends with it."""
+    options = ["--pid", "--fork", "--kill-child"] if has_own_pids else []
+    proc = "-t proc proc" if has_own_pids else "--rbind /proc"
+    enter = f'mount --rbind /dev "$0/dev" && mount {proc} "$0/proc" && exec chroot "$0" "$@"'
+    return ["unshare", "--mount", *options, "sh", "-c", enter, root, *ENVIRONMENT, *words]
+
+
 def children_of(pid):
     return [int(word) for word in
             pathlib.Path(f"/proc/{pid}/task/{pid}/children").read_text().split()]
@@ -88,10 +97,7 @@ class Root:
         self.write(f"/usr/local/bin/{name}", "#!/bin/sh\nset -eu\n" + text, 0o755)
 
     def command(self, *words):
-        """The command line that runs `words` in this root, with this process's network."""
-        enter = ('mount --rbind /dev "$0/dev" && mount --rbind /proc "$0/proc" && '
-                 'exec chroot "$0" "$@"')
-        return ["unshare", "--mount", "sh", "-c", enter, self.path, *ENVIRONMENT, *words]
+        return chroot_command(self.path, *words)
 
 
 class Host:

@@ -1,5 +1,6 @@
 /* Snapshots from node to node: a bad network, crashes in every phase, a leader that steps down. */
 #include "base/os/heap.h"
+#include "harness/fake_disk.h"
 #include "harness/node_inside.h"
 #include "harness/root_world.h"
 #include "node/raft/disk_space.h"
@@ -634,21 +635,10 @@ TEST(a_transfer_that_is_given_up_is_reported_and_frees_log_and_disk)
     world_close(&scene.world);
 }
 
-static struct disk_usage measure_disk(void *context)
-{
-    return (struct disk_usage){.free = *(const uint64_t *)context, .reserve = 2, .floor = 1};
-}
-
 static uint64_t overestimate(void *context, struct bytes from, struct bytes to)
 {
     (void)context, (void)from, (void)to;
     return UINT32_MAX;
-}
-
-static bool is_never_stalled(void *context)
-{
-    (void)context;
-    return false;
 }
 
 TEST(a_refusal_for_space_costs_no_chunk_backs_off_and_rests_on_the_true_size)
@@ -656,15 +646,12 @@ TEST(a_refusal_for_space_costs_no_chunk_backs_off_and_rests_on_the_true_size)
     struct scene scene;
     struct traffic traffic;
     open_counting(&scene, &traffic);
-    uint64_t plenty = UINT32_MAX;
-    uint64_t free = 5000;
-    struct disk_probe probe = {.context = &plenty,
-                               .measure = measure_disk,
-                               .size_of = overestimate,
-                               .is_stalled = is_never_stalled,
-                               .log_shrink_min = UINT32_MAX};
+    struct fake_disk large = {.usage = {.free = UINT32_MAX, .reserve = 2, .floor = 1}};
+    struct fake_disk small = {.usage = {.free = 5000, .reserve = 2, .floor = 1}};
+    struct disk_probe probe = fake_disk_probe(&large);
+    probe.size_of = overestimate;
     node_watch_disk(groups_at(&scene, scene.leader), &probe);
-    probe.context = &free;
+    probe.context = &small;
     node_watch_disk(groups_at(&scene, scene.lagging), &probe);
     world_run_for(&scene.world, 20000);
     EXPECT(traffic.count == 0 && traffic.offers >= 3 && traffic.offers <= 7);
@@ -674,7 +661,7 @@ TEST(a_refusal_for_space_costs_no_chunk_backs_off_and_rests_on_the_true_size)
         EXPECT(transfer.phase == SNAPSHOT_PHASE_WAITING && transfer.attempts >= 3);
         EXPECT(transfer.failure == SNAPSHOT_FAILURE_NO_SPACE);
     }
-    free = KEYS * VALUE_SIZE / 10;
+    small.usage.free = KEYS * VALUE_SIZE / 10;
     expect_sent_once(&scene, &traffic);
 }
 

@@ -1,4 +1,5 @@
 /* node/raft/log_sender and retention: a follower that was away is served from the log on disk. */
+#include "harness/fake_disk.h"
 #include "harness/node_inside.h"
 #include "harness/node_world.h"
 #include "harness/test.h"
@@ -145,18 +146,13 @@ static struct disk_usage measure(void *context)
                                .data = 8 * SEGMENT};
 }
 
-static bool is_stalled(void *context)
-{
-    (void)context;
-    return false;
-}
-
 static void watch_disk(uint64_t size)
 {
-    const struct disk_probe probe = {.measure = measure,
-                                     .is_stalled = is_stalled,
-                                     .log_shrink_min = 8 * SEGMENT,
-                                     .idle_after_ms = 60000};
+    static struct fake_disk disk;
+    struct disk_probe probe = fake_disk_probe(&disk);
+    probe.measure = measure;
+    probe.log_shrink_min = 8 * SEGMENT;
+    probe.idle_after_ms = 60000;
     rig.disk_size = size;
     node_watch_disk(replica_at(rig.leader)->groups, &probe);
 }

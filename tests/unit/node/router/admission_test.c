@@ -1,6 +1,7 @@
 /* What a node refuses before it logs it, and how much work it does in one turn. */
 #include "base/err.h"
 #include "base/os/heap.h"
+#include "harness/fake_disk.h"
 #include "harness/node_world.h"
 #include "harness/test.h"
 #include "node/raft/disk_space.h"
@@ -9,30 +10,15 @@
 #define MIB ((size_t)1024 * 1024)
 
 static struct world world;
-static uint64_t free_space;
-static bool has_stall;
-
-static struct disk_usage measure(void *context)
-{
-    (void)context;
-    return (struct disk_usage){.free = free_space, .reserve = 100, .floor = 10};
-}
-
-static bool is_stalled(void *context)
-{
-    (void)context;
-    return has_stall;
-}
+static struct fake_disk disk;
 
 /* Returns the leader, whose disk is watched. */
 static node_id open_watched(size_t count)
 {
     world_open(&world, count);
     const node_id leader = world_settle(&world);
-    const struct disk_probe probe = {
-        .measure = measure, .is_stalled = is_stalled, .log_shrink_min = UINT64_MAX};
-    free_space = 1000;
-    has_stall = false;
+    const struct disk_probe probe = fake_disk_probe(&disk);
+    disk = (struct fake_disk){.usage = {.free = 1000, .reserve = 100, .floor = 10}};
     node_watch_disk(world.places[leader].node->groups, &probe);
     return leader;
 }
@@ -68,16 +54,16 @@ TEST(below_the_reserve_only_writes_that_add_data_are_refused_also_in_transaction
     const struct request set = {.op = OP_SET, .args = args, .arg_count = 2};
     const struct request del = {.op = OP_DEL, .args = args, .arg_count = 1};
     EXPECT(is_answered(1, set, "OK"));
-    free_space = 99;
+    disk.usage.free = 99;
     world_run_for(&world, 50);
     EXPECT(is_answered(1, set, "NOSPACE the disk of node 1"));
     EXPECT(transaction_is_answered(&set, "NOSPACE"));
     EXPECT(is_answered(1, (struct request){.op = OP_GET, .args = args, .arg_count = 1}, "v"));
     EXPECT(is_answered(1, del, NULL) && transaction_is_answered(&del, NULL));
-    free_space = 101; /* Not yet: it would flap. */
+    disk.usage.free = 101; /* Not yet: it would flap. */
     world_run_for(&world, 50);
     EXPECT(is_answered(1, set, "NOSPACE"));
-    free_space = 120;
+    disk.usage.free = 120;
     world_run_for(&world, 50);
     EXPECT(is_answered(1, set, "OK"));
     world_close(&world);
@@ -116,7 +102,7 @@ TEST(a_stalled_engine_costs_no_term_and_later_writes_are_told_busy_instead_of_en
     const raft_term term = raft->hard.term;
     const raft_index applied = raft->applied_index;
     const uint32_t timeout_ms = node_request_timeout_ms(world.places[leader].node->ctx);
-    has_stall = true;
+    disk.is_stalled = true;
     uint8_t *value = heap_alloc(2 * MIB);
     const struct bytes args[] = {bytes_of_text("k"), bytes_of(value, 2 * MIB)};
     const struct request set = {.op = OP_SET, .args = args, .arg_count = 2};
@@ -127,7 +113,7 @@ TEST(a_stalled_engine_costs_no_term_and_later_writes_are_told_busy_instead_of_en
     world_run_for(&world, timeout_ms / 2);
     EXPECT(raft->applied_index == applied && raft->commit_index > applied);
     EXPECT(is_answered(leader, set, "BUSY writes arrive faster"));
-    has_stall = false;
+    disk.is_stalled = false;
     for (size_t i = 0; i < COUNT; i++) {
         answer_wait(&world, &answers[i]);
         EXPECT(answer_starts(&answers[i], "OK"));

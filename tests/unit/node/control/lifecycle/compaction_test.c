@@ -1,4 +1,5 @@
 /* node/raft: the log does not grow past what is to be kept of it. */
+#include "harness/fake_disk.h"
 #include "harness/node_inside.h"
 #include "harness/node_world.h"
 #include "harness/test.h"
@@ -62,27 +63,13 @@ static void write_small(struct world *world)
     answer_deinit(&answer);
 }
 
-static struct disk_usage usage;
-
-static struct disk_usage measure(void *context)
-{
-    (void)context;
-    return usage;
-}
-
-static bool is_stalled(void *context)
-{
-    (void)context;
-    return false;
-}
-
 static void watch_disk(struct world *world, node_id id, struct disk_usage reported)
 {
-    const struct disk_probe probe = {.measure = measure,
-                                     .is_stalled = is_stalled,
-                                     .log_shrink_min = KEEP,
-                                     .idle_after_ms = 2000};
-    usage = reported;
+    static struct fake_disk disk;
+    struct disk_probe probe = fake_disk_probe(&disk);
+    probe.log_shrink_min = KEEP;
+    probe.idle_after_ms = 2000;
+    disk.usage = reported;
     node_watch_disk(world->places[id].node->groups, &probe);
 }
 

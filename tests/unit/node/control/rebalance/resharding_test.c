@@ -1,6 +1,7 @@
 /* Another number of shards while clients read and write: keys are where they are to be afterwards,
  * none is lost or there twice, and whoever asks meanwhile gets an answer. */
 #include "base/err.h"
+#include "harness/fake_disk.h"
 #include "harness/node_inside.h"
 #include "harness/root_world.h"
 #include "harness/test.h"
@@ -173,47 +174,26 @@ static void reshard_all_ways(enum cluster_placement placement)
     world_close(&world);
 }
 
-static bool is_behind;
-
-static struct disk_usage measure(void *context)
-{
-    (void)context;
-    return (struct disk_usage){.free = UINT32_MAX};
-}
-
-static bool is_stalled(void *context)
-{
-    (void)context;
-    return false;
-}
-
-static bool compactions_are_behind(void *context)
-{
-    (void)context;
-    return is_behind;
-}
-
 TEST(a_reshard_waits_for_compactions_but_not_for_ever)
 {
     for (int lasts = 0; lasts < 2; lasts++) {
         open_world(1);
         const keyspace_id id = create(CLUSTER_PLACEMENT_SLOTS, 1);
         fill(id);
-        const struct disk_probe probe = {.measure = measure,
-                                         .is_stalled = is_stalled,
-                                         .compactions_are_behind = compactions_are_behind,
-                                         .log_shrink_min = UINT64_MAX};
+        struct fake_disk disk = {.usage.free = UINT32_MAX};
+        const struct disk_probe probe = fake_disk_probe(&disk);
         node_watch_disk(world.places[1].node->groups, &probe);
-        is_behind = true;
+        disk.compactions_are_behind = true;
         ask_for(id, 2, (struct bytes){0});
         world_run_for(&world, 4000);
         EXPECT(!is_over(id));
-        is_behind = lasts;
+        disk.compactions_are_behind = lasts;
         world_run_for(&world, 4000);
         EXPECT(is_over(id) == !lasts);
-        is_behind = false; /* A gap between two compactions does not prolong the rest. */
+        disk.compactions_are_behind =
+            false; /* A gap between two compactions does not prolong the rest. */
         world_run_for(&world, 10);
-        is_behind = lasts;
+        disk.compactions_are_behind = lasts;
         world_run_for(&world, 6000);
         EXPECT(is_over(id));
         look_at_all(id);

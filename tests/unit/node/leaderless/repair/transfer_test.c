@@ -1,4 +1,5 @@
 /* State transfers of many pages, while the shard is written to. */
+#include "harness/fake_disk.h"
 #include "harness/loose_world.h"
 #include "harness/node_inside.h"
 #include "harness/seeds.h"
@@ -234,47 +235,30 @@ TEST(replicas_agree_whatever_interrupts_a_transfer)
     }
 }
 
-static struct disk_usage measure(void *context)
-{
-    (void)context;
-    return (struct disk_usage){.free = UINT32_MAX};
-}
-
-static bool is_stalled(void *context)
-{
-    return *(const bool *)context;
-}
-
 TEST(a_stalled_engine_is_not_written_to_and_holds_the_sender_back)
 {
-    static bool stalls;
-    const struct disk_probe probe = {.context = &stalls,
-                                     .measure = measure,
-                                     .is_stalled = is_stalled,
-                                     .log_shrink_min = UINT32_MAX};
-    stalls = true;
+    static struct fake_disk disk = {.usage.free = UINT32_MAX};
+    const struct disk_probe probe = fake_disk_probe(&disk);
+    disk.is_stalled = true;
     open_behind(4);
     node_watch_disk(loose_node(3)->groups, &probe);
     const raft_index applied = receiver()->machine.meta.applied_index;
     write_until_sent(1);
     root_run_for(&world, 1000);
     EXPECT(receiver()->machine.meta.applied_index == applied && page_bytes < STATE_SIZE / 2);
-    stalls = false;
+    disk.is_stalled = false;
     finish_and_compare();
 }
 
 TEST(the_sender_keeps_more_writes_for_a_receiver_that_pauses)
 {
-    static bool stalls;
+    static struct fake_disk disk = {.usage.free = UINT32_MAX};
     static char value[1000];
-    const struct disk_probe probe = {.context = &stalls,
-                                     .measure = measure,
-                                     .is_stalled = is_stalled,
-                                     .log_shrink_min = UINT32_MAX};
+    const struct disk_probe probe = fake_disk_probe(&disk);
     open_behind(5);
     node_watch_disk(loose_node(3)->groups, &probe);
     write_until_sent(1);
-    stalls = true;
+    disk.is_stalled = true;
     root_run_for(&world, 300);
     const uint32_t scans = loose_node(3)->leaderless->fetches;
     memset(value, 'v', sizeof value - 1);
@@ -282,7 +266,7 @@ TEST(the_sender_keeps_more_writes_for_a_receiver_that_pauses)
         loose_set(1, LEVEL_ONE, "k", value);
     }
     root_run_for(&world, 2500);
-    stalls = false;
+    disk.is_stalled = false;
     write_for(2000);
     EXPECT(receiver()->transfer == NULL && loose_node(3)->leaderless->fetches == scans);
     finish_and_compare();
