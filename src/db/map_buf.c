@@ -1,7 +1,10 @@
 #include "db/map_buf.h"
 
 #include "base/check.h"
+#include "base/min_max.h"
 #include "base/os/heap.h"
+
+#define ENCODED_SIZE_FIRST ((size_t)4096)
 
 struct cluster_map *map_new(void)
 {
@@ -20,8 +23,14 @@ int map_merge(struct cluster_map *map, struct bytes delta)
 
 void map_append(struct buf *out, const struct cluster_map *map, uint64_t since)
 {
-    struct writer w = writer_of(buf_reserve(out, CLUSTER_MAP_ENCODED_MAX), CLUSTER_MAP_ENCODED_MAX);
-    cluster_map_delta(map, since, &w);
-    Q_CHECK(!w.failed);
-    buf_added(out, writer_size(&w));
+    /* Buffers keep their memory, so the room for the largest map is reserved only when needed. */
+    for (size_t room = ENCODED_SIZE_FIRST;; room = min_u64(4 * room, CLUSTER_MAP_ENCODED_MAX)) {
+        struct writer w = writer_of(buf_reserve(out, room), room);
+        cluster_map_delta(map, since, &w);
+        if (!w.failed) {
+            buf_added(out, writer_size(&w));
+            return;
+        }
+        Q_CHECK(room < CLUSTER_MAP_ENCODED_MAX);
+    }
 }
