@@ -3,8 +3,8 @@
 #
 # usage: scripts/tsan.sh
 #
-# Unit tests of net, server and store, then three nodes under redis-benchmark, kill -9 and restarts
-# (tests/e2e/front_door_test.py), processes of two cells, and the send thread. Any report fails.
+# Unit tests of net, server and store, then process tests of the code that starts threads: three
+# nodes under load and kills, cells, the send thread, snapshots and archives. Any report fails.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -23,6 +23,14 @@ export TSAN_OPTIONS="suppressions=$suppressions ignore_noninstrumented_modules=1
 for name in "${tests[@]}"; do
     "build/tsan/tests/$name"
 done
-QUORATE_BIN=$PWD/build/tsan/quorate /usr/bin/python3 tests/e2e/front_door_test.py
-QUORATE_BIN=$PWD/build/tsan/quorate /usr/bin/python3 tests/e2e/cells_test.py
-QUORATE_BIN=$PWD/build/tsan/quorate /usr/bin/python3 tests/e2e/send_thread_test.py
+
+process_test() { # NAME [WORD...]: the cases whose name contains a word, or all
+    QUORATE_BIN=$PWD/build/tsan/quorate /usr/bin/python3 "tests/e2e/$1_test.py" "${@:2}"
+}
+process_test front_door
+process_test cells
+process_test send_thread
+process_test snapshot "is compressed" /livez
+process_test catch_up "a restarted Raft follower"
+process_test archive_follow "lists flushes" "retention on S3"
+process_test restore_at "all data types" "a signal removes"
