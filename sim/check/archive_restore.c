@@ -1,5 +1,5 @@
-/* Restores the simulated archive to several times. The crossers' accounts must add up to 0 each
- * time, and the whole log must give the rows that the replicas had. */
+/* Restores the simulated archive to several times. Each time, the export must have the crossers'
+ * accounts once each, and they must add up to 0. The whole log must give the replicas' rows. */
 #include "base/check.h"
 #include "base/err.h"
 #include "base/record.h"
@@ -21,9 +21,11 @@ struct logged {
 };
 
 struct accounts {
-    struct buf bytes;
+    struct buf bytes; /* Of the shard that is being exported. */
     struct record_reader reader;
     int64_t sum;
+    uint32_t exported_counts[CROSSER_ACCOUNTS];
+    bool has_row[CROSSER_ACCOUNTS]; /* In some restored shard. No workload deletes an account. */
 };
 
 static bool take_logged(struct bytes *log, struct logged *out_logged)
@@ -82,23 +84,57 @@ static int add_accounts(void *context, struct bytes page)
         if (record.kind == RECORD_STRING && is_account(record.key) &&
             bytes_to_int64(record.value, &amount)) {
             accounts->sum += amount;
+            accounts->exported_counts[record.key.data[2] - '0']++;
         }
         buf_trim(&accounts->bytes, size);
     }
     return Q_OK;
 }
 
-static int sum_accounts(struct replay *replay, keyspace_id keyspace, int64_t *sum)
+static void find_account_rows(struct engine *engine, group_id group, struct accounts *accounts)
+{
+    for (uint8_t i = 0; i < CROSSER_ACCOUNTS; i++) {
+        const uint8_t name[] = {'x', 'a', (uint8_t)('0' + i)};
+        struct storage_key key;
+        struct engine_value value;
+        storage_key_of(&key, group, bytes_of(name, sizeof name));
+        if (engine_get(engine, storage_key_bytes(&key), &value) == Q_OK) {
+            engine_value_release(engine, &value);
+            accounts->has_row[i] = true;
+        }
+    }
+}
+
+static int export_accounts(struct replay *replay,
+                           const struct replay_options *options,
+                           struct accounts *accounts)
 {
     struct replay_position shard;
     int err = Q_OK;
-    for (size_t at = 0; err == Q_OK && replay_next_shard(replay, keyspace, &at, &shard);) {
-        struct accounts accounts = {0};
-        err = replay_export(replay, shard.group, add_accounts, &accounts);
-        *sum += accounts.sum;
-        buf_deinit(&accounts.bytes);
+    for (size_t at = 0; err == Q_OK && replay_next_shard(replay, options->keyspace, &at, &shard);) {
+        find_account_rows(options->engine, shard.group, accounts);
+        accounts->reader = (struct record_reader){0};
+        err = replay_export(replay, shard.group, add_accounts, accounts);
+        buf_clear(&accounts->bytes);
     }
+    buf_deinit(&accounts->bytes);
     return err;
+}
+
+static void check_accounts(struct world *world, const struct accounts *accounts, uint64_t until_ms)
+{
+    for (uint32_t i = 0; i < CROSSER_ACCOUNTS; i++) {
+        if (accounts->exported_counts[i] != (accounts->has_row[i] ? 1 : 0)) {
+            violation_report(&world->violation, "archive",
+                             "restored to %llu ms, account %u is exported %u times",
+                             (unsigned long long)until_ms, i, accounts->exported_counts[i]);
+        }
+    }
+    if (accounts->sum != 0) {
+        violation_report(&world->violation, "archive",
+                         "restored to %llu ms, the accounts add up to %lld",
+                         (unsigned long long)until_ms, (long long)accounts->sum);
+    }
 }
 
 /* A replica stores its first members, which are in no entry, and of no use to a restore. */
@@ -172,17 +208,15 @@ static void restore(const struct archive_check *check,
     if (err == Q_OK && compares_rows) {
         compare_rows(check, replay, &options);
     }
-    int64_t sum = 0;
-    err = err == Q_OK ? sum_accounts(replay, base->keyspace, &sum) : err;
+    struct accounts accounts = {0};
+    err = err == Q_OK ? export_accounts(replay, &options, &accounts) : err;
     world_trace(world, "archiver: a restore to %llu ms: %s", (unsigned long long)until_ms,
                 err_text(err));
     if (err != Q_OK && (err != Q_ESTALE || compares_rows)) {
         violation_report(&world->violation, "archive", "a restore to %llu ms fails: %s %s",
                          (unsigned long long)until_ms, err_text(err), replay_error(replay));
-    } else if (sum != 0) {
-        violation_report(&world->violation, "archive",
-                         "restored to %llu ms, the accounts add up to %lld",
-                         (unsigned long long)until_ms, (long long)sum);
+    } else {
+        check_accounts(world, &accounts, until_ms);
     }
     replay_free(replay);
     options.engine->ops->close(options.engine);
