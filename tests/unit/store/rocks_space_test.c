@@ -248,6 +248,26 @@ TEST(level_0_collects_twelve_flushes_until_batching_ends)
     temporary_directory_remove(&bench.directory);
 }
 
+TEST(the_engine_is_behind_while_seven_flushes_wait_for_compaction)
+{
+    struct bench bench;
+    bench_open(&bench);
+    /* A lack of disk space holds compactions up. */
+    rocks_reclaim(bench.rocks, (struct reclaim_order){.free = AMPLE, .need = UINT64_MAX});
+    collect_flushes(&bench, 5);
+    EXPECT(!rocks_is_behind(bench.rocks));
+    for (int i = 0; i < 2; i++) {
+        write_rows(&bench, 1, ENGINE_PUT, VALUE_SIZE);
+        flush(&bench);
+    }
+    EXPECT(rocks_is_behind(bench.rocks));
+    rocks_reclaim(bench.rocks, (struct reclaim_order){.free = AMPLE});
+    await_compaction(&bench);
+    EXPECT(!rocks_is_behind(bench.rocks));
+    close_engines(&bench);
+    temporary_directory_remove(&bench.directory);
+}
+
 static _Thread_local int tables_deleted_here;
 
 /* Replaces the C library's function for RocksDB. */
@@ -276,6 +296,7 @@ TEST(the_last_reader_of_compacted_files_does_not_wait_for_their_deletion)
 
 TEST_MAIN(CASE(the_last_reader_of_compacted_files_does_not_wait_for_their_deletion),
           CASE(level_0_collects_twelve_flushes_until_batching_ends),
+          CASE(the_engine_is_behind_while_seven_flushes_wait_for_compaction),
           CASE(seven_flushes_skip_compression_after_one_that_did_not_shrink),
           CASE(deleted_rows_are_garbage_also_after_a_restart),
           CASE(a_deleted_range_is_garbage),
