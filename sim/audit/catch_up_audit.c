@@ -86,6 +86,13 @@ static struct vector newest_writes(const struct world *world)
     return writes;
 }
 
+/* A replica is behind once a write has missed it for a second, so no node can know that while the
+ * unpaced load is only beginning to outrun the links. */
+static bool is_load_beginning(const struct world *world)
+{
+    return world->now_us < world->catch_up.audit.load_began_us + NOTICE_US;
+}
+
 /* A claim is judged in hindsight. A replica that still lacks what was committed then, a request
  * timeout later, could not have acknowledged a write. */
 static void check_claims(struct world *world, const struct cluster_shard *shard)
@@ -101,7 +108,10 @@ static void check_claims(struct world *world, const struct cluster_shard *shard)
                          "have the writes from before",
                          claim->by, claim->spare, (unsigned long long)age_ms);
     }
-    for (node_id id = 1; id <= world->options.node_count && !is_excused(world); id++) {
+    if (is_excused(world) || is_load_beginning(world)) {
+        return;
+    }
+    for (node_id id = 1; id <= world->options.node_count; id++) {
         const struct host *host = &world->hosts[id];
         const int spare =
             host_has_booted(host) ? node_fault_tolerance(host->node->control).may_fail : 0;

@@ -43,6 +43,7 @@ struct refill_account {
 
 struct catch_up_audit {
     uint64_t excused_until_us;
+    uint64_t load_began_us;
     raft_term terms[SIM_GROUPS_MAX];           /* The newest that had a leader. */
     raft_index commits[CATCH_UP_RECENT_STEPS]; /* A ring of the shard's commit index by step. */
     uint64_t step_count;

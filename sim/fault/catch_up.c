@@ -285,6 +285,7 @@ static void form(struct world *world)
         } while (cluster_members_have(&shard_of(world)->target, run->receiver));
     }
     run->bulk.avoided = run->receiver;
+    run->audit.load_began_us = world->now_us;
     enter(world, CATCH_UP_LOADING);
 }
 

@@ -184,6 +184,17 @@ TEST(a_replica_that_trails_steadily_is_behind_all_the_time_or_never)
     }
 }
 
+TEST(a_replica_that_a_burst_outruns_is_behind_within_two_and_a_half_seconds)
+{
+    for (uint64_t percent = 0; percent <= 25; percent++) {
+        struct lag lag = {0};
+        for (uint64_t now_ms = 250; now_ms <= 5000; now_ms += 250) {
+            lag_sample(&lag, now_ms, now_ms * percent / 100, now_ms);
+            EXPECT(lag.is_behind || now_ms < 2500);
+        }
+    }
+}
+
 TEST(the_time_left_follows_the_recent_net_rate)
 {
     struct backlog backlog = {0};
@@ -237,5 +248,6 @@ TEST_MAIN(CASE(a_follower_that_answers_heartbeats_but_gets_no_entries_does_not_c
           CASE(a_link_with_one_stuck_channel_is_dialled_again),
           CASE(a_link_on_which_one_large_frame_keeps_arriving_is_not),
           CASE(a_replica_that_trails_steadily_is_behind_all_the_time_or_never),
+          CASE(a_replica_that_a_burst_outruns_is_behind_within_two_and_a_half_seconds),
           CASE(the_time_left_follows_the_recent_net_rate),
           CASE(rows_come_back_as_written_unless_they_are_cut_unsorted_or_impossible))
