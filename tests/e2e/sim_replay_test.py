@@ -12,6 +12,10 @@ from harness import ROOT, case, equal, expect, main, note
 
 SIM = "build/release/quorate-sim"
 PLANTS = "build/plants/quorate-sim"
+# Not a drawn workload: some of those need hundreds of operations for any violation.
+REPEATED_MESSAGES = ("draw=0 nodes=3 clients=8 operations=2000 duration_us=20000000 "
+                     "duplicate_ppm=2000 replay_ppm=2000 kill_every_us=3000000 "
+                     "partition_every_us=3000000")
 SHRINK_LIMIT_S = 600  # Against a hang: the result must not depend on the speed of the machine.
 
 
@@ -154,13 +158,12 @@ def shrink_calm():
 @case("a planted bug shrinks to a tenth and fails in the same way", long_only=True)
 def shrink_plant():
     expect(os.access(ROOT / PLANTS, os.X_OK), "run scripts/build.sh plants quorate-sim first")
-    _, text, _ = run(PLANTS, "--plant", "B13", "--start", 1, "--seeds", 300, "--stop")
-    seed = found(r"^VIOLATION seed=(\d+)", text)
-    checker = found(r"^VIOLATION seed=\d+ checker=(\w+)", text)
-    code, text, _ = run(PLANTS, "--plant", "B13", "--seed", seed, "--shrink", "--jobs", 2,
+    planted = (PLANTS, "--plant", "B13", "--set", REPEATED_MESSAGES)
+    seed = found(r"^VIOLATION seed=(\d+)", run(*planted, "--seeds", 100, "--stop")[1])
+    code, text, _ = run(*planted, "--seed", seed, "--shrink", "--jobs", 2,
                         "--time-limit", SHRINK_LIMIT_S)
     equal(code, 1)
-    check_shrunk(text, checker, 10)
+    check_shrunk(text, "lists", 10)
 
 
 main()
