@@ -63,8 +63,7 @@ static bool is_for(const struct tracker *tracker,
                    struct bytes prefix)
 {
     const struct session *session = tracker->resp->session;
-    return change->key.size >= prefix.size &&
-           bytes_equal(bytes_of(change->key.data, prefix.size), prefix) &&
+    return bytes_has_prefix(change->key, prefix) &&
            (!session->front->checks_access ||
             selectors_allow_key(session_user(session), NULL, change->key, KEY_ACCESS_READ));
 }
