@@ -185,6 +185,17 @@ def additions():
         equal(client.ok("OBJECT", "IDLETIME", "h"), 0)
 
 
+@case("XREAD and XREADGROUP with BLOCK answer a script at once, on one shard and on eight")
+def reads_in_scripts():
+    reads = [("EVAL", "return redis.call(unpack(ARGV))", 0, *words) for words in lines("""
+        XREAD BLOCK 0 STREAMS s t 0 0; XREAD BLOCK 0 STREAMS s $; XREAD BLOCK -1 STREAMS s 0
+        XREADGROUP GROUP g c BLOCK 0 STREAMS s >; XREADGROUP GROUP g d BLOCK 0 STREAMS s >""")]
+    for database in SINGLE, SHARDED:
+        with connect(database) as client:
+            compare(client, [*lines("XADD s 1 f v; XADD t 2 f v; XGROUP CREATE s g 0"), *reads,
+                             ("XPENDING", "s", "g")])
+
+
 @case("commands on all keys inside MULTI see the transaction's writes, on one shard and on eight")
 def key_walks():
     for database in SINGLE, SHARDED:

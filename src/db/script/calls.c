@@ -83,25 +83,6 @@ static bool is_callable(struct calls *calls, const struct command *command, size
     return true;
 }
 
-static bool does_not_block(struct calls *calls,
-                           const struct command *command,
-                           const struct bytes *args,
-                           size_t arg_count)
-{
-    for (size_t i = 1; command->keys.search == KEY_SEARCH_STREAMS && i < arg_count;) {
-        if (bytes_equal_word(args[i], "STREAMS")) {
-            break;
-        }
-        if (bytes_equal_word(args[i], "BLOCK")) {
-            reply_error(&calls->reply, "ERR",
-                        "%s command is not allowed with BLOCK option from scripts", command->name);
-            return false;
-        }
-        i += bytes_equal_word(args[i], "GROUP") ? 3 : 1;
-    }
-    return true;
-}
-
 static bool is_permitted(struct calls *calls,
                          const struct command *command,
                          const struct bytes *args,
@@ -489,7 +470,6 @@ struct script_reply calls_run(void *context, struct bytes *args, size_t arg_coun
     buf_clear(&calls->reply);
     calls->steps = calls->script->args[SCRIPT_ARG_COMMANDS].size / 8;
     const bool is_valid = is_callable(calls, command, arg_count) &&
-                          does_not_block(calls, command, args, arg_count) &&
                           is_permitted(calls, command, args, arg_count) &&
                           arguments_fit(calls, command, args, arg_count);
     if (is_valid) {
