@@ -298,5 +298,18 @@ def cursors():
             equal(scan(client, [read, read], 2 ** 31), names)
 
 
+@case("the client in an entry of ACL LOG has the refused command")
+def refused_command():
+    with connect() as admin, connect() as client:
+        admin.ok("ACL", "SETUSER", "limited", "on", ">secret", "+set", "~mine")
+        client.ok("AUTH", "limited", "secret")
+        names = []
+        for words in lines("GET k; SET other 1; CONFIG GET x; AUTH limited wrong"):
+            client.command(*words)
+            entry = as_map(admin.ok("ACL", "LOG")[0])
+            names.append(re.search(rb" cmd=(\S+)", entry[b"client-info"])[1])
+        equal(names, [b"get", b"set", b"config|get", b"auth"])
+
+
 if __name__ == "__main__":
     main()

@@ -472,6 +472,16 @@ static bool is_late(const struct call *call)
     return call->command != NULL && (call_row(call)->flags & COMMAND_LATE) != 0;
 }
 
+/* Call it before access is checked: an entry of ACL LOG describes the client. */
+static void note_command(const struct call *call)
+{
+    if (call->command != NULL) {
+        const struct command *sub = call_subcommand(call);
+        call->resp->last_command = sub != NULL ? sub : call->command;
+        call->resp->last_parent = sub != NULL ? call->command : call->parent;
+    }
+}
+
 /* Whether the command may be served now; a refusal is printed to resp->scratch. */
 static enum access_verdict admit(struct call *call)
 {
@@ -545,9 +555,6 @@ static void begin_command(const struct call *call)
     if (resp->tracker != NULL) {
         tracking_begin_command(call);
     }
-    const struct command *sub = call_subcommand(call);
-    resp->last_command = sub != NULL ? sub : call->command;
-    resp->last_parent = sub != NULL ? call->command : call->parent;
     resp->has_queued_write = resp->transaction.is_open &&
                              (resp->has_queued_write || pause_takes_for_write(call->command));
 }
@@ -612,6 +619,7 @@ static bool dispatch_new(struct resp_session *resp, struct resp_batch *batch)
         Q_MARK(FRONT_HELD);
         return false;
     }
+    note_command(call);
     const enum access_verdict access = admit(call);
     if (access == ACCESS_HELD || (access == ACCESS_GRANTED && has_to_wait(call, way))) {
         return false;

@@ -72,7 +72,7 @@ struct slot {
 struct resp_session {
     /* Borrowed. */
     struct session *session;
-    const struct command *last_command; /* Served last; NULL before the first. */
+    const struct command *last_command; /* Begun or held last; NULL before the first. */
     const struct command *last_parent;  /* If that is a subcommand; else NULL. */
 
     struct resp_parser parser;
