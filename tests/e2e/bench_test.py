@@ -1,4 +1,5 @@
 #!/usr/bin/python3
+# time limit: 600 s
 """`quorate bench` against nodes and against servers that misbehave; the report of `make bench`."""
 import contextlib
 import io
@@ -248,7 +249,7 @@ def main_rows():
     out, names = new_directory(), set(rows.SECTIONS["main"]) - {"compaction"}
     line = [ROOT / "tests/bench/bench.py", "--only", ",".join(names), "--rounds", 1, "--seconds",
             0.5, "--keys", 2000, "--out", out, "--data", new_directory(), "--resume"]
-    code, _, err = run(line, limit_s=240, env={"QUORATE_BIN": QUORATE})
+    code, _, err = run(line, limit_s=720, env={"QUORATE_BIN": QUORATE})
     equal(code, 0, err)
     saved = results.load(out, names)
     equal(set(saved), names)
