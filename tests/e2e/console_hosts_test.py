@@ -60,7 +60,7 @@ def all_nodes():
     browser = start()
     browser.every_node_answers(4)
     equal(browser.hosts_requested(), [f"db{node}.test" for node in server.all_nodes()])
-    browser.look(where="nav", text="^OverviewTopologyRaftKeysCommands$")
+    browser.look(where="nav", text="^OverviewUsageTopologyRaftKeysCommands$")
     browser.activity_has("^Node 4 started$")
     equal(browser.run_commands(lines=["ACL WHOAMI"]), [["admin"]])
     shard = next(one for one in call("/status")["shards"] if 1 not in one["replicas"])
