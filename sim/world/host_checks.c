@@ -362,16 +362,32 @@ static void compare_digest(struct host *host, group_id group)
     }
 }
 
+/* Of the shards that hand keys over: parts may be half full, each target may have a smaller one,
+ * and the last changes get a second window. */
+static size_t reshard_requests_max(const struct host *host)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < host_group_count(host); i++) {
+        const struct handover *handover =
+            &groups_replica_at(host->node->groups, i)->machine.handover;
+        if (handover->tables != NULL) {
+            count += 4 * RESHARDING_WINDOW_PARTS_MAX + RESHARDING_CLEANERS_MAX +
+                     handover->tables->after.shard_count;
+        }
+    }
+    return count;
+}
+
 static void check_node(struct host *host, bool is_healthy)
 {
     struct world *world = host->world;
     /* A node has requests of its own: about the map, of each group that moves and of the planner,
      * and the keys that a group hands over. */
     const size_t own = host_group_count(host) + 4;
-    struct load_limits limits = {.requests = world->options.parked_max + own + RELEASES_RESERVE,
-                                 .request_bytes = host_waiting_bytes_max(&world->options) +
-                                                  own * RESHARDING_PART_SIZE,
-                                 .groups = host_group_count(host)};
+    struct load_limits limits = {
+        .requests = world->options.parked_max + own + RELEASES_RESERVE + reshard_requests_max(host),
+        .request_bytes = host_waiting_bytes_max(&world->options) + own * RESHARDING_PART_SIZE,
+        .groups = host_group_count(host)};
     struct node_load load;
     node_load(host->node, &load);
     /* Long polls have an allowance of their own. */

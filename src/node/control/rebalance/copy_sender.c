@@ -17,9 +17,8 @@
 #define PART_SIZE ((size_t)128 * 1024)
 /* With the tiny pages of tests (machine.purge_max), so that small keys take several parts. */
 #define TINY_PART_SIZE ((size_t)1024)
-/* The limits of the window, in parts. A memory budget may lower the upper one. */
+/* The smallest window, in parts. A memory budget may lower the largest to this share. */
 #define WINDOW_PARTS_MIN 2
-#define WINDOW_PARTS_MAX 128
 #define BUDGET_SHARE     4
 /* The window does not grow once parts wait this long in queues. */
 #define QUEUE_MS_MAX 120
@@ -148,7 +147,7 @@ static void adjust_window(struct copy_sender *sender, const struct part *part)
     }
     const size_t share = sender->control->ctx->options.waiting_bytes_max / BUDGET_SHARE;
     const size_t least = WINDOW_PARTS_MIN * sender->part_size;
-    const size_t most = WINDOW_PARTS_MAX * sender->part_size;
+    const size_t most = RESHARDING_WINDOW_PARTS_MAX * sender->part_size;
     window = share > 0 && share < window ? share : window;
     sender->window = window < least ? least : window < most ? window : most;
     *round = (struct round_trip){.began_ms = now_of(sender), .queue_ms = UINT64_MAX};

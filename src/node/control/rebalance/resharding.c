@@ -38,8 +38,7 @@
 
 /* More CLEAN entries are in flight only while each takes at most 1 / CLEAN_SLACK longer than the
  * fastest one: a long link has room for them, and a busy processor or disk has not. */
-#define CLEAN_SLACK  4
-#define CLEANERS_MAX 8
+#define CLEAN_SLACK 4
 
 struct cleaner {
     struct node_request request;
@@ -73,7 +72,7 @@ struct resharding_job {
     uint64_t wait_until_ms;
     /* From cluster version 4 on. */
     struct copy_sender *sender; /* Owned; NULL until the first copy. */
-    struct cleaner cleaners[CLEANERS_MAX];
+    struct cleaner cleaners[RESHARDING_CLEANERS_MAX];
     size_t extra_cleaners; /* That may be in flight beside the first. */
     uint64_t clean_ms;     /* Of the fastest CLEAN entry, + 1; 0 = there was none. */
 };
@@ -141,7 +140,7 @@ void resharding_leave(struct control *control, struct replica *replica)
     if (job->is_busy) {
         router_cancel(control->router, &job->question);
     }
-    for (size_t i = 0; i < CLEANERS_MAX; i++) {
+    for (size_t i = 0; i < RESHARDING_CLEANERS_MAX; i++) {
         if (job->cleaners[i].is_pending) {
             router_cancel(control->router, &job->cleaners[i].request);
         }
@@ -532,7 +531,7 @@ static void on_cleaned(struct node_request *request, struct bytes reply)
     if (!is_ok(reply) || took_ms >= job->clean_ms + job->clean_ms / CLEAN_SLACK) {
         job->extra_cleaners /= 2;
     } else if (cleaner == &job->cleaners[job->extra_cleaners] &&
-               job->extra_cleaners + 1 < CLEANERS_MAX) {
+               job->extra_cleaners + 1 < RESHARDING_CLEANERS_MAX) {
         job->extra_cleaners++;
     }
     resharding_wake_at(job->control, now_ms);

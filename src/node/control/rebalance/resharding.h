@@ -29,6 +29,9 @@ struct replica;
 
 /* Of rows in one entry of a shard that takes them, unless a single row is larger. */
 #define RESHARDING_PART_SIZE ((size_t)1024 * 1024)
+/* The largest window of a shard that sends a copy, in whole parts, and its deletions in flight. */
+#define RESHARDING_WINDOW_PARTS_MAX 128
+#define RESHARDING_CLEANERS_MAX     8
 
 /* How long keys were on their way: up to 1, 2, 5, 10, 20, 50, 100, 200, 500, 1000 ms, and longer.
  */
