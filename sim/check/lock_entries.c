@@ -11,7 +11,7 @@ void check_lock_entries(struct lock_entries *entries,
 {
     for (size_t row = 0; row < machine->meta.layout.lock_rows; row++) {
         const struct lock_owner *owner = lock_owner_at(machine, row);
-        if (owner == NULL || owner->state != LOCK_WAITING || owner->kind == OWNER_POLLS) {
+        if (owner == NULL || owner->kind == OWNER_POLLS) {
             continue;
         }
         struct attempt_rounds *seen =
@@ -19,11 +19,16 @@ void check_lock_entries(struct lock_entries *entries,
         if (seen->group != machine->group || seen->id_hash != owner->link.hash) {
             *seen = (struct attempt_rounds){.id_hash = owner->link.hash, .group = machine->group};
         }
-        if (owner->head.round <= seen->round) {
+        if (owner->state == LOCK_HELD && owner->head.round >= seen->round) {
+            seen->has_held = true;
+        }
+        if (owner->state != LOCK_WAITING || owner->head.round <= seen->round) {
             continue;
         }
         seen->round = owner->head.round;
-        if (++seen->queued_count > QUEUED_ROUNDS_MAX) {
+        seen->queued_count += !seen->has_held;
+        seen->has_held = false;
+        if (seen->queued_count > QUEUED_ROUNDS_MAX) {
             violation_report(violation, "lock_entries",
                              "attempt %llu has logged %u entries to wait for its locks in group %u",
                              (unsigned long long)owner->head.id.number, seen->queued_count,

@@ -17,7 +17,8 @@ struct lock_entries {
         uint64_t id_hash;
         group_id group;
         uint32_t round;
-        uint32_t queued_count; /* Rounds that were seen to end in a queue. */
+        uint32_t queued_count; /* Rounds that were seen to begin and end in a queue. */
+        bool has_held;         /* Since `round`, so that its next round yields or finds keys. */
     } places[LOCK_ENTRY_PLACES];
 };
 
