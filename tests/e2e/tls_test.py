@@ -170,8 +170,12 @@ def library():
         expect(db.get("lib") == (lib.OK, large), "the large value")
     with lib.Handle(loaded, address, timeout_ms=500) as db:
         equal(loaded.quorate_set_tls(db.db, bytes(other.ca), None, None), lib.OK)
-        equal(db.set("lib", "x"), lib.UNAVAILABLE)
-        contains(db.error(), "certificate")
+
+        def names_certificate():
+            equal(db.set("lib", "x"), lib.UNAVAILABLE)
+            return "certificate" in db.error()
+        # On a busy machine a request can time out before its handshake has ended.
+        wait_until(names_certificate, 30, "the error names the certificate")
     with socket.create_server(("127.0.0.1", 0)) as server, \
             lib.Handle(loaded, f"127.0.0.1:{server.getsockname()[1]}", timeout_ms=100) as db:
         equal(loaded.quorate_set_tls(db.db, bytes(other.directory / "none"), None, None),
