@@ -16,13 +16,15 @@ void check_lock_entries(struct lock_entries *entries,
         }
         struct attempt_rounds *seen =
             &entries->places[(owner->link.hash + machine->group) % LOCK_ENTRY_PLACES];
-        if (seen->group != machine->group || seen->id_hash != owner->link.hash) {
+        const bool is_known = seen->group == machine->group && seen->id_hash == owner->link.hash;
+        if (owner->state != LOCK_WAITING) {
+            seen->has_held |= is_known && owner->head.round >= seen->round;
+            continue;
+        }
+        if (!is_known) {
             *seen = (struct attempt_rounds){.id_hash = owner->link.hash, .group = machine->group};
         }
-        if (owner->state == LOCK_HELD && owner->head.round >= seen->round) {
-            seen->has_held = true;
-        }
-        if (owner->state != LOCK_WAITING || owner->head.round <= seen->round) {
+        if (owner->head.round <= seen->round) {
             continue;
         }
         seen->round = owner->head.round;

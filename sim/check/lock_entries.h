@@ -18,7 +18,7 @@ struct lock_entries {
         group_id group;
         uint32_t round;
         uint32_t queued_count; /* Rounds that were seen to begin and end in a queue. */
-        bool has_held;         /* Since `round`, so that its next round yields or finds keys. */
+        bool has_held;         /* It got its keys in `round`, so the next is not wasted. */
     } places[LOCK_ENTRY_PLACES];
 };
 

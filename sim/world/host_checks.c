@@ -362,17 +362,18 @@ static void compare_digest(struct host *host, group_id group)
     }
 }
 
-/* Of the shards that hand keys over: parts may be half full, each target may have a smaller one,
- * and the last changes get a second window. */
+/* The most requests that shards have in flight while they hand keys over: parts may be half full,
+ * each target may have a smaller one, and the last changes get a second window. Deletions can
+ * outlast the handover. */
 static size_t reshard_requests_max(const struct host *host)
 {
     size_t count = 0;
     for (size_t i = 0; i < host_group_count(host); i++) {
         const struct handover *handover =
             &groups_replica_at(host->node->groups, i)->machine.handover;
-        if (handover->tables != NULL) {
-            count += 4 * RESHARDING_WINDOW_PARTS_MAX + RESHARDING_CLEANERS_MAX +
-                     handover->tables->after.shard_count;
+        count += handover->tables != NULL ? RESHARDING_CLEANERS_MAX : 0;
+        if (!handover_is_done(handover)) {
+            count += 4 * RESHARDING_WINDOW_PARTS_MAX + handover->tables->after.shard_count;
         }
     }
     return count;

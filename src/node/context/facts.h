@@ -21,7 +21,8 @@ uint64_t node_command_memory(const struct node_context *ctx);
 const struct cluster_map *node_map(const struct node_context *ctx);
 /* The version gate: true once this node's map says that the cluster is finalized at that version or
  * a later one. Ask it before producing a newer entry, message or stored format. Never ask it before
- * accepting one (other nodes may learn of the finalization first) or in the state machine. */
+ * accepting one (other nodes may learn of the finalization first) or in the state machine.
+ * It is false until groups_start, so also while a start reads the log. */
 bool node_has_version(const struct node_context *ctx, uint16_t cluster_version);
 struct wal *node_wal(struct node_context *ctx);
 /* Q_OK, or why the node must stop (failed log); `error` then has the text. */

@@ -17,9 +17,10 @@
 #define PART_SIZE ((size_t)128 * 1024)
 /* With the tiny pages of tests (machine.purge_max), so that small keys take several parts. */
 #define TINY_PART_SIZE ((size_t)1024)
-/* The smallest window, in parts. A memory budget may lower the largest to this share. */
+/* The smallest window, in parts. */
 #define WINDOW_PARTS_MIN 2
-#define BUDGET_SHARE     4
+/* The window takes at most 1 / BUDGET_SHARE of the memory for requests in flight. */
+#define BUDGET_SHARE 4
 /* The window does not grow once parts wait this long in queues. */
 #define QUEUE_MS_MAX 120
 /* The link idles between two ranges, so a range has one window for each RANGE_MS of latency. */
