@@ -17,7 +17,7 @@ VALUE = b"v" * (2 * MIB)
 WAYS = ("alone", "in MULTI", "in a script", "across shards")
 # The budget does not cover a command at its limit while RocksDB compacts the largest values
 # (docs/guide/capacity.md). So those are written only when the other recipes have run.
-USES_LARGEST_VALUES = re.compile(r"@string|@value|@dump|\{a\}string")
+USES_LARGEST_VALUES = re.compile(r"@string|@value|@dump|\{a\}(string|sketch|bits)")
 # The short sweep takes the ways in turn for the other recipes.
 ALWAYS_ALL_WAYS = ("copy @any @to", "lrange @list 0 -1", "eval @loop 80 @strings PUBLISH @value")
 COUNTERS = {"list": "LLEN", "set": "SCARD", "hash": "HLEN", "zset": "ZCARD", "stream": "XLEN"}
