@@ -371,7 +371,10 @@ static size_t reshard_requests_max(const struct host *host)
     for (size_t i = 0; i < host_group_count(host); i++) {
         const struct handover *handover =
             &groups_replica_at(host->node->groups, i)->machine.handover;
-        count += handover->tables != NULL ? RESHARDING_CLEANERS_MAX : 0;
+        if (handover->tables == NULL) {
+            continue;
+        }
+        count += RESHARDING_CLEANERS_MAX;
         if (!handover_is_done(handover)) {
             count += 4 * RESHARDING_WINDOW_PARTS_MAX + handover->tables->after.shard_count;
         }
