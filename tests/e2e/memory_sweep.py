@@ -15,9 +15,9 @@ BUDGET = 80 * MIB
 OPTIONS = ("--shards", "2", "--request-timeout-ms", "100000")
 VALUE = b"v" * (2 * MIB)
 WAYS = ("alone", "in MULTI", "in a script", "across shards")
-# The budget does not cover a command at its limit while RocksDB compacts the largest values
-# (docs/guide/capacity.md). So those are written only when the other recipes have run.
-USES_LARGEST_VALUES = re.compile(r"@string|@value|@dump|\{a\}(string|sketch|bits)")
+# These use all that a command may take. The budget does not cover that while RocksDB compacts the
+# large strings (docs/decisions/0118-command-memory.md), so the short sweep restarts before them.
+AT_THE_LIMIT = ("copy @list @to", "sort @list ALPHA LIMIT 0 1")
 # The short sweep takes the ways in turn for the other recipes.
 ALWAYS_ALL_WAYS = ("copy @any @to", "lrange @list 0 -1", "eval @loop 80 @strings PUBLISH @value")
 COUNTERS = {"list": "LLEN", "set": "SCARD", "hash": "HLEN", "zset": "ZCARD", "stream": "XLEN"}
@@ -119,11 +119,6 @@ def recipes():
     return [line.strip() for line in re.split("[;\n]", RECIPES) if line.strip()]
 
 
-def phase_of(recipe):
-    """The order of recipes: without the largest values, with them, and those that destroy."""
-    return 2 if recipe.startswith("!") else int(bool(USES_LARGEST_VALUES.search(recipe)))
-
-
 def commands_without_recipe():
     """The rows of the command table that are about data. EXEC is one of the WAYS."""
     table = "".join(path.read_text() for path in (ROOT / "src/db/commands").glob("*.def"))
@@ -184,12 +179,10 @@ class Sweep:
             self.must(["XGROUP", "CREATE", key, "g", 0])
 
     def prepare(self):
-        self.must(["RPUSH", "{a}numbers", *range(80)], ["SCRIPT", "LOAD", LOOP],
-                  ["SCRIPT", "LOAD", KEEP], ["FUNCTION", "LOAD", LIBRARY])
-
-    def write_largest_values(self):
         for i in range(80):
             self.must(["SET", f"{{a}}string{i}", VALUE])
+        self.must(["RPUSH", "{a}numbers", *range(80)], ["SCRIPT", "LOAD", LOOP],
+                  ["SCRIPT", "LOAD", KEEP], ["FUNCTION", "LOAD", LIBRARY])
         self.dump = self.must(["DUMP", "{a}string0"])
 
     def expand(self, word, target):
@@ -242,9 +235,7 @@ class Sweep:
         that was refused in some way; if `is_short`, only after COPY. Returns the number refused."""
         self.prepare()
         refused = 0
-        for number, recipe in enumerate(sorted(recipes(), key=phase_of)):
-            if phase_of(recipe) > 0 and not self.dump:
-                self.write_largest_values()
+        for number, recipe in enumerate(sorted(recipes(), key=lambda line: line.startswith("!"))):
             takes_all = not is_short or recipe in ALWAYS_ALL_WAYS
             if is_short and recipe.startswith("!"):
                 self.counts = dict.fromkeys(COUNTERS, 20)  # What is destroyed comes back small.
@@ -252,6 +243,8 @@ class Sweep:
                 line = recipe.lstrip("!").replace("@any", "@" + kind)
                 before = refused
                 for way in WAYS if takes_all else [WAYS[number % len(WAYS)]]:
+                    if is_short and line in AT_THE_LIMIT:
+                        self.start_again(restart)
                     refused += self.run_one(line, way)
                     after_each(f"{line}, {way}")
                 if line == "copy @list @to" or (refused > before and not is_short):
