@@ -95,7 +95,16 @@ def end_of_summary(script):
     return output.getvalue().partition("the whole run\n")[2].splitlines()
 
 
+def counts_after_unfinished_line():
+    script = ("import os, harness\n"
+              "harness.case('a')(lambda: os.write(2, b'unfinished'))\n"
+              "harness.main()")
+    return counts(f'cd tests/e2e; QUORATE_BIN=/bin/true {sys.executable} -c "{script}"')
+
+
 CASES = [
+    ("a process test's result counts after an unfinished line of other output",
+     counts_after_unfinished_line, (1, 0, 0)),
     ("the summary ends with why each case failed",
      lambda: end_of_summary("echo not ok 1 - a; echo '# cause'; echo ok 2 - b; echo '# 6 s'"),
      ["failed: self: tap: a", "     | # cause", "1 passed, 1 failed"]),

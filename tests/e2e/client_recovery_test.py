@@ -30,8 +30,8 @@ class Relay:
                              daemon=True).start()
 
     def relay(self, near):
-        far = socket.create_connection(("127.0.0.1", self.port), 30)
-        with contextlib.suppress(OSError):
+        with contextlib.suppress(OSError):  # The node may have stopped.
+            far = socket.create_connection(("127.0.0.1", self.port), 30)
             while True:
                 for side in select.select([near, far], [], [])[0]:
                     data = side.recv(65536)

@@ -76,6 +76,11 @@ def note(text):
         print("# " + line, flush=True)
 
 
+def report(line):
+    """Prints a result on a line of its own, also if a thread or a child is in the middle of one."""
+    print(f"{'' if sys.stdout.isatty() else os.linesep}{line}\n", end="", flush=True)
+
+
 def main():
     """Runs the cases, prints TAP, exits 1 when one failed."""
     wanted = sys.argv[1:]
@@ -90,12 +95,12 @@ def main():
         try:
             function()
             _expect_no_crash()
-            print(f"ok {number} - {sentence}", flush=True)
+            report(f"ok {number} - {sentence}")
         except Skip as why:
-            print(f"ok {number} - {sentence} # SKIP {why}", flush=True)
+            report(f"ok {number} - {sentence} # SKIP {why}")
         except Exception:  # Every kind of failure of a case is reported, then the next one runs.
             failed += 1
-            print(f"not ok {number} - {sentence}", flush=True)
+            report(f"not ok {number} - {sentence}")
             note(traceback.format_exc())
         took = time.monotonic() - began
         if took > 5:
