@@ -64,14 +64,15 @@ endif()
 # need_lua_module(PREFIX LIBRARY MODULE ROCK): a library, or else the module that `require` loads.
 macro(need_lua_module prefix library module rock)
   find_library(${prefix}_FILE NAMES liblua5.1-${library}.a lua5.1-${library} ${module}.so
-    NAMES_PER_DIR HINTS ${PC_LUA_LIBRARY_DIRS} PATH_SUFFIXES lua/5.1)
+    HINTS ${PC_LUA_LIBRARY_DIRS} PATH_SUFFIXES lua/5.1)
   if(NOT ${prefix}_FILE)
     list(APPEND missing "Lua 5.1's ${module} module (luarocks --lua-version 5.1 install ${rock})")
   endif()
   # A module has no SONAME. Linked by its full path, it is found without a search path.
   list(APPEND lua -Wl,${${prefix}_FILE})
 endmacro()
-set(lua)
+# A program that runs no scripts must not link the modules, which would pull in the interpreter.
+set(lua -Wl,--as-needed)
 need_lua_module(CJSON cjson cjson "lua-cjson 2.1.0-1")
 need_lua_module(BITOP bitop bit luabitop)
 list(APPEND lua ${LUA_FILE} m ${MD_LIBRARIES})
