@@ -1,10 +1,9 @@
 #include "db/map_buf.h"
 
 #include "base/check.h"
-#include "base/min_max.h"
 #include "base/os/heap.h"
 
-#define ENCODED_SIZE_FIRST ((size_t)4096)
+#define ENCODED_SIZE_USUAL ((size_t)4096)
 
 struct cluster_map *map_new(void)
 {
@@ -23,14 +22,17 @@ int map_merge(struct cluster_map *map, struct bytes delta)
 
 void map_append(struct buf *out, const struct cluster_map *map, uint64_t since)
 {
-    /* Buffers keep their memory, so the room for the largest map is reserved only when needed. */
-    for (size_t room = ENCODED_SIZE_FIRST;; room = min_u64(4 * room, CLUSTER_MAP_ENCODED_MAX)) {
-        struct writer w = writer_of(buf_reserve(out, room), room);
-        cluster_map_delta(map, since, &w);
-        if (!w.failed) {
-            buf_added(out, writer_size(&w));
-            return;
-        }
-        Q_CHECK(room < CLUSTER_MAP_ENCODED_MAX);
+    struct writer w = writer_of(buf_reserve(out, ENCODED_SIZE_USUAL), ENCODED_SIZE_USUAL);
+    cluster_map_delta(map, since, &w);
+    if (!w.failed) {
+        buf_added(out, writer_size(&w));
+        return;
     }
+    /* Buffers keep their memory, so `out` must not get the room for the largest map. */
+    uint8_t *scratch = heap_alloc_raw(CLUSTER_MAP_ENCODED_MAX);
+    w = writer_of(scratch, CLUSTER_MAP_ENCODED_MAX);
+    cluster_map_delta(map, since, &w);
+    Q_CHECK(!w.failed);
+    buf_append(out, bytes_of(scratch, writer_size(&w)));
+    heap_free(scratch);
 }
