@@ -50,6 +50,7 @@ static uint64_t lasting_free(struct server *server, uint64_t flushes)
         watch->look_at_ms = now_ms + LOOK_MS;
         watch->looked_at_flushes = flushes;
         watch->rocks = rocks_usage(server->rocks);
+        watch->knows_backlog = false;
     }
     const struct wal_stats log = wal_stats(node_wal(server->node->ctx));
     const uint64_t own = watch->rocks.size + log.disk_bytes + log.retained_bytes;
@@ -99,9 +100,8 @@ static bool compactions_are_behind(void *context)
 {
     struct server *server = context;
     struct storage_watch *watch = &server->storage;
-    const uint64_t now_ms = clock_monotonic_ms();
-    if (now_ms >= watch->backlog_at_ms) {
-        watch->backlog_at_ms = now_ms + LOOK_MS;
+    if (!watch->knows_backlog) {
+        watch->knows_backlog = true;
         watch->is_behind = watch->rocks.is_compacting && rocks_is_behind(server->rocks);
     }
     return watch->is_behind;

@@ -12,10 +12,10 @@ struct storage_watch {
     struct rocks_usage rocks; /* As of the last look. */
     uint64_t look_at_ms;
     uint64_t looked_at_flushes;
-    bool is_behind;         /* rocks_is_behind, as of the last time that a reshard asked. */
-    uint64_t backlog_at_ms; /* When that answer expires. */
-    uint64_t total;         /* Bytes of the file system ... */
-    uint64_t free;          /* ... and what is free there. */
+    bool is_behind;     /* rocks_is_behind, as of the last time that a reshard asked. */
+    bool knows_backlog; /* That was after the last look. */
+    uint64_t total;     /* Bytes of the file system ... */
+    uint64_t free;      /* ... and what is free there. */
     /* What was free or taken by log and data when no compaction ran. */
     uint64_t calm_room;
     uint64_t flush_at_ms; /* No flush for the sake of garbage before. */
