@@ -91,17 +91,23 @@ static int add_accounts(void *context, struct bytes page)
     return Q_OK;
 }
 
+static bool has_row(struct engine *engine, const struct storage_key *key)
+{
+    struct engine_value value;
+    if (engine_get(engine, storage_key_bytes(key), &value) != Q_OK) {
+        return false;
+    }
+    engine_value_release(engine, &value);
+    return true;
+}
+
 static void find_account_rows(struct engine *engine, group_id group, struct accounts *accounts)
 {
     for (uint8_t i = 0; i < CROSSER_ACCOUNTS; i++) {
         const uint8_t name[] = {'x', 'a', (uint8_t)('0' + i)};
         struct storage_key key;
-        struct engine_value value;
         storage_key_of(&key, group, bytes_of(name, sizeof name));
-        if (engine_get(engine, storage_key_bytes(&key), &value) == Q_OK) {
-            engine_value_release(engine, &value);
-            accounts->has_row[i] = true;
-        }
+        accounts->has_row[i] |= has_row(engine, &key);
     }
 }
 
@@ -141,10 +147,8 @@ static void check_accounts(struct world *world, const struct accounts *accounts,
 static void add_founders(struct engine *engine, group_id group, const struct cluster_members *first)
 {
     struct storage_key key;
-    struct engine_value value;
     storage_key_meta(&key, group);
-    if (engine_get(engine, storage_key_bytes(&key), &value) == Q_OK) {
-        engine_value_release(engine, &value);
+    if (has_row(engine, &key)) {
         return;
     }
     struct raft_configuration members = {0};

@@ -385,8 +385,9 @@ static size_t reshard_requests_max(const struct host *host)
 static void check_node(struct host *host, bool is_healthy)
 {
     struct world *world = host->world;
-    /* A node has requests of its own: about the map, of each group that moves and of the planner,
-     * and the keys that a group hands over. */
+    /* A node has requests of its own: about the map, of each group that moves and of the planner.
+     * The bound on bytes gives each of them a part of a reshard. That is less than the window, and
+     * enough for the simulator's small shards. */
     const size_t own = host_group_count(host) + 4;
     struct load_limits limits = {
         .requests = world->options.parked_max + own + RELEASES_RESERVE + reshard_requests_max(host),

@@ -38,7 +38,7 @@ struct node_context {
     uint64_t incarnation_before; /* The incarnation of the previous start. */
     struct cluster_list list;    /* The bootstrap list, sorted; an id is its index + 1. */
     node_id self;
-    struct view view;      /* The cached map; before `booted`, the expected first map. */
+    struct view view;      /* The cached map; before `has_real_map`, the expected first one. */
     bool booted;           /* The map is stored and the replicas run. */
     bool has_real_map;     /* `view` is no guess, and the data directory has its format version. */
     bool has_joined;       /* This process has joined an existing cluster. */
