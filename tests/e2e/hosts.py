@@ -65,12 +65,15 @@ def forbid_service_starts(root):
     replace_file(root / "usr" / "sbin" / "policy-rc.d", "#!/bin/sh\nexit 101\n", 0o755)
 
 
-def chroot_command(root, *words, has_own_pids=False):
-    """The command line that runs `words` below `root`, with this process's network. With
-    `has_own_pids`, whatever it starts ends with it."""
+def chroot_command(root, *words, has_own_pids=False, host_name=None):
+    """The command line that runs `words` below `root`. With `has_own_pids`, whatever it starts ends
+    with it. With a `host_name` it has its own network, else this process's."""
     options = ["--pid", "--fork", "--kill-child"] if has_own_pids else []
     proc = "-t proc proc" if has_own_pids else "--rbind /proc"
     enter = f'mount --rbind /dev "$0/dev" && mount {proc} "$0/proc" && exec chroot "$0" "$@"'
+    if host_name is not None:
+        options += ["--net", "--uts"]
+        enter = f"hostname {shlex.quote(host_name)} && {enter}"
     return ["unshare", "--mount", *options, "sh", "-c", enter, root, *ENVIRONMENT, *words]
 
 
@@ -110,10 +113,8 @@ class Host:
         self.pid = wait_until(self.first_process, 60, f"{name} has booted")
 
     def boot_command(self):
-        enter = ('mount --rbind /dev "$0/dev" && mount -t proc proc "$0/proc" && hostname "$1" && '
-                 'exec chroot "$0" bash -c "while :; do sleep 3600; done"')
-        return ["unshare", "--net", "--mount", "--uts", "--pid", "--fork", "--kill-child",
-                "sh", "-c", enter, self.root.path, self.name]
+        return chroot_command(self.root.path, "bash", "-c", "while :; do sleep 3600; done",
+                              has_own_pids=True, host_name=self.name)
 
     def first_process(self, program="bash"):
         if not self.process.is_running():
