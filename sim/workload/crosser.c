@@ -303,12 +303,23 @@ static int64_t sum_of(struct bytes text)
     return sum;
 }
 
+/* With pages of one or two members, the rows of a script that fills the set can pass the lowest
+ * memory limit. The count of the set's members shows that such a script has done nothing. */
+static bool may_exceed_memory(const struct actor *actor)
+{
+    const struct sim_options *options = &actor->world->options;
+    return crosser_of(actor)->kind == CROSSING_RENAME && options->command_memory > 0 &&
+           options->purge_max > 0;
+}
+
 static void hear_error(struct actor *actor, const struct resp_reply *reply)
 {
     struct crosser *crosser = crosser_of(actor);
-    const bool is_refused = resp_is_refusal(reply) || resp_is_error(reply, "REQIDEXPIRED ") ||
-                            resp_is_error(reply, "NOSPACE ") ||
-                            (crosser->has_watch_failed && resp_is_error(reply, "EXECABORT "));
+    const bool is_refused =
+        resp_is_refusal(reply) || resp_is_error(reply, "REQIDEXPIRED ") ||
+        resp_is_error(reply, "NOSPACE ") ||
+        (may_exceed_memory(actor) && resp_is_error(reply, "TOOBIG the request needs more")) ||
+        (crosser->has_watch_failed && resp_is_error(reply, "EXECABORT "));
     if (resp_is_error(reply, "OUTCOMEUNKNOWN") || (is_refused && crosser->repeat_count > 0)) {
         lose(actor);
     } else if (!is_refused) {
