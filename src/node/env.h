@@ -67,6 +67,9 @@ struct env {
     /* Shrinks the caches for a command that takes so many bytes; 0 restores them. It may wait for a
      * flush. May be NULL. */
     void (*lend_memory)(void *context, uint64_t bytes);
+    /* Keeps the engine's compactions from holding much memory. Pausing may wait for one to end. May
+     * be NULL. */
+    void (*pause_compactions)(void *context, bool is_paused);
     /* Measures the bytes of the memory budget that are unused now. May be NULL. */
     uint64_t (*unused_memory)(void *context);
 };

@@ -33,6 +33,10 @@
 #include <sys/resource.h>
 #include <unistd.h>
 
+/* The input blocks of a compaction may take this part of the memory budget. */
+#define COMPACTION_PART    7
+#define PAUSING_BUDGET_MAX ((uint64_t)2 << 30)
+
 static uint64_t monotonic_ms(void *context)
 {
     (void)context;
@@ -286,6 +290,8 @@ static int open_engines(struct server *server, uint64_t hash_seed, char *error, 
         rocks_open_below_table(path, server->config.memory.block_cache,
                                &server->flush_thread.is_urgent, &server->rocks, error, error_size);
     if (result == Q_OK) {
+        rocks_limit_compactions(server->rocks, server->config.memory.size / COMPACTION_PART,
+                                allocator_thread_bytes);
         const struct table_options options = {.memory_max = server->config.table_memory,
                                               .hash_seed = hash_seed,
                                               .flusher = flush_thread_init(&server->flush_thread)};
@@ -307,6 +313,22 @@ static void lend_memory(void *context, uint64_t bytes)
     const uint64_t left = bytes + usual / 4 < limit ? limit - bytes : usual / 4;
     table_resize(server->table, bytes > 0 && left < usual ? left : usual);
     allocator_set_short(bytes > 0);
+}
+
+/* Not with cells, which divide the limit and share the thread for compactions. Nor with a large
+ * budget, of which a quarter is outside the limit while the largest value stays at 16 MiB. */
+static bool must_pause_compactions(const struct config *config)
+{
+    return config->cell_count == 1 && config->memory.size < PAUSING_BUDGET_MAX;
+}
+
+static void pause_compactions(void *context, bool is_paused)
+{
+    struct server *server = context;
+    rocks_pause_compactions(server->rocks, is_paused);
+    if (is_paused) {
+        allocator_release(); /* For the pages of a compaction that has just ended. */
+    }
 }
 
 /* Cells divide it as they do the limit. */
@@ -354,6 +376,7 @@ int server_start_node(struct server *server, char *error, size_t error_size)
         .log_read_start = log_reader_start,
         .flush = flush,
         .lend_memory = lend_memory,
+        .pause_compactions = must_pause_compactions(&server->config) ? pause_compactions : NULL,
         .unused_memory = unused_memory,
     };
     const struct rescue_disk disk = {server->files, server->table, options->wal_segment_size};

@@ -8,6 +8,7 @@
 #include "base/os/buf.h"
 #include "base/os/heap.h"
 #include "base/os/thread.h"
+#include "store/compaction_gate.h"
 #include "store/disk_speed.h"
 #include "store/engine.h"
 #include "store/rocks_fetch.h"
@@ -447,6 +448,9 @@ static void rocks_close(struct engine *engine)
         return;
     }
     struct rocks *rocks = rocks_of(engine);
+    if (rocks->loader != NULL) {
+        rocks_pause_compactions(engine, false);
+    }
     rocks_filter_free(rocks->filter);
     reclaimer_free(rocks->reclaimer);
     if (rocks->db != NULL) {
@@ -745,12 +749,30 @@ uint64_t rocks_size_of(struct engine *engine, struct bytes from, struct bytes to
 
 void rocks_reclaim(struct engine *engine, struct reclaim_order order)
 {
+    order.is_batching &= rocks_loader_may_batch(rocks_of(engine)->loader);
     reclaimer_run(rocks_of(engine)->reclaimer, order);
 }
 
 void rocks_note_work(struct engine *engine, uint64_t reads, uint64_t written)
 {
     rocks_loader_note_work(rocks_of(engine)->loader, reads, written);
+}
+
+void rocks_limit_compactions(struct engine *engine, uint64_t bytes, thread_bytes_fn thread_bytes)
+{
+    struct rocks_loader *loader = rocks_of(engine)->loader;
+    rocks_loader_limit_memory(loader, bytes);
+    atomic_store(&rocks_loader_gate(loader)->thread_bytes, thread_bytes);
+}
+
+void rocks_pause_compactions(struct engine *engine, bool is_paused)
+{
+    struct compaction_gate *gate = rocks_loader_gate(rocks_of(engine)->loader);
+    if (is_paused) {
+        compaction_gate_close(gate);
+    } else {
+        compaction_gate_open(gate);
+    }
 }
 
 const char *rocks_take_filter_error(struct engine *engine)

@@ -74,3 +74,32 @@ enum compaction_backlog rocks_level0_backlog(rocksdb_t *db, bool is_batching)
         pending >= LATE_PENDING || exceeds(level, is_batching, LATE_FILES, LATE_MIB);
     return is_late ? BACKLOG_LATE : BACKLOG_NONE;
 }
+
+void rocks_level0_note_file(struct level0_memory *memory, uint64_t largest_value)
+{
+    memmove(memory->largest + 1, memory->largest, sizeof memory->largest - sizeof *memory->largest);
+    memory->largest[0] = largest_value;
+}
+
+static bool reaches_limit(const struct level0_memory *memory, uint64_t files)
+{
+    uint64_t sum = 0;
+    for (size_t i = 0; i < files && i < LEVEL0_REMEMBERED_FILES; i++) {
+        sum += memory->largest[i];
+    }
+    return memory->limit != 0 && sum >= memory->limit;
+}
+
+bool rocks_level0_is_crowded(rocksdb_t *db, const struct level0_memory *memory)
+{
+    if (!reaches_limit(memory, LEVEL0_REMEMBERED_FILES)) {
+        return false; /* Without taking RocksDB's mutex. */
+    }
+    const uint64_t files = measure_level0(db).files;
+    return files >= DEFAULT_FILES && reaches_limit(memory, files);
+}
+
+bool rocks_level0_may_batch(const struct level0_memory *memory)
+{
+    return !reaches_limit(memory, BATCH_FILES);
+}

@@ -9,6 +9,7 @@
 
 #include <rocksdb/c.h>
 #include <stdbool.h>
+#include <stdint.h>
 
 enum compaction_backlog {
     BACKLOG_NONE,
@@ -20,5 +21,17 @@ enum compaction_backlog {
 /* Chooses between large batches of flushes and RocksDB's default. Writes and syncs a file. */
 void rocks_level0_set_batching(rocksdb_t *db, bool is_batching);
 enum compaction_backlog rocks_level0_backlog(rocksdb_t *db, bool is_batching);
+
+/* A compaction of level 0 holds one block of each file, and a block contains whole values. */
+#define LEVEL0_REMEMBERED_FILES 32
+struct level0_memory {
+    uint64_t limit;                            /* For these blocks, in bytes; 0 = none. */
+    uint64_t largest[LEVEL0_REMEMBERED_FILES]; /* Values of the last files, newest first. */
+};
+void rocks_level0_note_file(struct level0_memory *memory, uint64_t largest_value);
+/* Whether a compaction of level 0 is due, and its blocks reach the limit. */
+bool rocks_level0_is_crowded(rocksdb_t *db, const struct level0_memory *memory);
+/* Whether a large batch of files like the last ones stays below the limit. */
+bool rocks_level0_may_batch(const struct level0_memory *memory);
 
 #endif

@@ -1,8 +1,10 @@
 #include "store/rocks_load.h"
 
+#include "base/min_max.h"
 #include "base/os/clock.h"
 #include "base/os/heap.h"
 #include "base/prefetch.h"
+#include "store/compaction_gate.h"
 #include "store/rocks_ingester.h"
 #include "store/rocks_level0.h"
 
@@ -40,6 +42,10 @@
 
 /* The longest wait of a flush for a full level 0; RocksDB would hold up only ordinary writes. */
 #define FULL_WAIT_MS 1000
+/* The same while a compaction runs, if one more file would take the next past its memory limit. */
+#define CROWDED_WAIT_MS 10000
+/* The longest wait of a large command for a compaction, and of a compaction for it. */
+#define GATE_WAIT_MS 10000
 
 /* Of one thread. */
 struct pacer {
@@ -51,14 +57,16 @@ struct pacer {
 
 struct rocks_loader {
     const rocksdb_options_t *options;
-    rocksdb_options_t *plain_options;   /* Owned: the same without compression. */
-    unsigned plain_left;                /* Files that are still to be written with those. */
-    rocksdb_compactionfilter_t *filter; /* Owned. */
-    const atomic_bool *is_urgent;       /* Of a flush. */
+    rocksdb_options_t *plain_options; /* Owned: the same without compression. */
+    unsigned plain_left;              /* Files that are still to be written with those. */
+    const atomic_bool *is_urgent;     /* Of a flush. */
     struct pacer loading;
     struct pacer scanning;
     struct pacer compacting; /* One compaction runs at a time. */
-    _Atomic uint64_t reads;  /* Of the owner. */
+    struct compaction_gate gate;
+    struct level0_memory level0; /* The flusher's. */
+    atomic_bool forbids_batching;
+    _Atomic uint64_t reads; /* Of the owner. */
     _Atomic uint64_t written;
     atomic_bool is_late;
     atomic_bool is_behind;
@@ -107,7 +115,8 @@ static unsigned char pace_compaction(void *context,
 {
     (void)level, (void)key, (void)value, (void)out_value, (void)out_value_size;
     struct rocks_loader *loader = context;
-    if (!atomic_load(&loader->is_hurried) &&
+    compaction_gate_step(&loader->gate);
+    if (!atomic_load(&loader->is_hurried) && !compaction_gate_is_closed(&loader->gate) &&
         must_pause(&loader->compacting, &loader->is_behind, key_size + value_size)) {
         pause_work(loader, &loader->compacting, !atomic_load(&loader->is_late));
     }
@@ -122,21 +131,65 @@ static const char *filter_name(void *context)
     return "pacer";
 }
 
-static void filter_gone(void *context)
+static void end_compaction(void *context)
+{
+    struct rocks_loader *loader = context;
+    compaction_gate_end(&loader->gate);
+}
+
+/* RocksDB makes a filter before a compaction opens its inputs, and destroys it at the end. */
+static rocksdb_compactionfilter_t *begin_compaction(void *context,
+                                                    rocksdb_compactionfiltercontext_t *about)
+{
+    (void)about;
+    struct rocks_loader *loader = context;
+    compaction_gate_begin(&loader->gate);
+    return rocksdb_compactionfilter_create(loader, end_compaction, pace_compaction, filter_name);
+}
+
+static void factory_gone(void *context)
 {
     (void)context;
 }
 
-void rocks_loader_throttle(struct rocks_loader *loader, rocksdb_t *db, bool is_batching)
+static bool is_compacting(rocksdb_t *db)
 {
-    enum compaction_backlog backlog = rocks_level0_backlog(db, is_batching);
+    uint64_t count = 0;
+    (void)rocksdb_property_int(db, "rocksdb.num-running-compactions", &count);
+    return count > 0;
+}
+
+/* Sets the pace of compactions. Returns how long a flush may wait for them. */
+static uint64_t look_at_backlog(struct rocks_loader *loader, rocksdb_t *db, bool is_batching)
+{
+    const bool is_crowded = rocks_level0_is_crowded(db, &loader->level0);
+    const enum compaction_backlog backlog =
+        is_crowded ? BACKLOG_FULL : rocks_level0_backlog(db, is_batching);
     atomic_store(&loader->is_late, backlog >= BACKLOG_LATE);
     atomic_store(&loader->is_behind, backlog >= BACKLOG_BEHIND);
-    const uint64_t until_ms = clock_monotonic_ms() + FULL_WAIT_MS;
-    while (backlog == BACKLOG_FULL && clock_monotonic_ms() < until_ms) {
-        (void)usleep(PAUSE_US);
-        backlog = rocks_level0_backlog(db, is_batching);
+    /* While the gate is closed, the compaction that would empty level 0 cannot begin. */
+    if (backlog != BACKLOG_FULL || compaction_gate_is_closed(&loader->gate)) {
+        return 0;
     }
+    return is_crowded && is_compacting(db) ? CROWDED_WAIT_MS : FULL_WAIT_MS;
+}
+
+void rocks_loader_throttle(struct rocks_loader *loader, rocksdb_t *db, bool is_batching)
+{
+    const uint64_t began_ms = clock_monotonic_ms();
+    while (look_at_backlog(loader, db, is_batching) > clock_monotonic_ms() - began_ms) {
+        (void)usleep(PAUSE_US);
+    }
+}
+
+void rocks_loader_limit_memory(struct rocks_loader *loader, uint64_t bytes)
+{
+    loader->level0.limit = bytes;
+}
+
+bool rocks_loader_may_batch(const struct rocks_loader *loader)
+{
+    return !atomic_load(&loader->forbids_batching);
 }
 
 /* ---- batches ---- */
@@ -161,6 +214,15 @@ static uint64_t size_of(const struct engine_operation *operations, size_t count)
         size += operations[i].key.size + operations[i].value.size;
     }
     return size;
+}
+
+static uint64_t largest_value(const struct engine_operation *operations, size_t count)
+{
+    uint64_t largest = 0;
+    for (size_t i = 0; i < count; i++) {
+        largest = max_u64(largest, operations[i].value.size);
+    }
+    return largest;
 }
 
 /* Decides on the compression of the next file, after one with `size` bytes of keys and values. */
@@ -296,16 +358,16 @@ struct rocks_loader *rocks_loader_new(const char *directory,
     loader->plain_options = rocksdb_options_create_copy(options);
     rocksdb_options_set_compression(loader->plain_options, rocksdb_no_compression);
     loader->is_urgent = is_urgent;
-    loader->filter =
-        rocksdb_compactionfilter_create(loader, filter_gone, pace_compaction, filter_name);
-    rocksdb_options_set_compaction_filter(options, loader->filter);
+    loader->gate.wait_max_ms = GATE_WAIT_MS;
+    rocksdb_compactionfilterfactory_t *factory =
+        rocksdb_compactionfilterfactory_create(loader, factory_gone, begin_compaction, filter_name);
+    rocksdb_options_set_compaction_filter_factory(options, factory); /* They own it. */
     return loader;
 }
 
 void rocks_loader_free(struct rocks_loader *loader)
 {
     if (loader != NULL) {
-        rocksdb_compactionfilter_destroy(loader->filter);
         rocksdb_options_destroy(loader->plain_options);
         heap_free(loader);
     }
@@ -314,6 +376,11 @@ void rocks_loader_free(struct rocks_loader *loader)
 atomic_bool *rocks_loader_hurry(struct rocks_loader *loader)
 {
     return &loader->is_hurried;
+}
+
+struct compaction_gate *rocks_loader_gate(struct rocks_loader *loader)
+{
+    return &loader->gate;
 }
 
 void rocks_loader_pace_scan(struct rocks_loader *loader, size_t size)
@@ -346,6 +413,8 @@ char *rocks_load(struct rocks_loader *loader,
         return error;
     }
     read_into_cache(loader);
+    rocks_level0_note_file(&loader->level0, largest_value(operations, count));
+    atomic_store(&loader->forbids_batching, !rocks_level0_may_batch(&loader->level0));
     /* A failure leaves the file, for the next open. */
     return ingest_file(loader->path, db, overlaps(db, operations, count));
 }

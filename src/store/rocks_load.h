@@ -12,6 +12,7 @@
 
 #include <rocksdb/c.h>
 
+struct compaction_gate;
 struct rocks_loader;
 
 /* Before the database is opened with `options`, which are borrowed, as `is_urgent` is. The caller
@@ -22,12 +23,18 @@ struct rocks_loader *rocks_loader_new(const char *directory,
 void rocks_loader_free(struct rocks_loader *loader);
 /* While it is set, compactions are not paced. */
 atomic_bool *rocks_loader_hurry(struct rocks_loader *loader);
+struct compaction_gate *rocks_loader_gate(struct rocks_loader *loader);
 
 /* Counts bytes that a background scan has read, and pauses it between slices. For one thread. */
 void rocks_loader_pace_scan(struct rocks_loader *loader, size_t size);
 
 /* See rocks_note_work. */
 void rocks_loader_note_work(struct rocks_loader *loader, uint64_t reads, uint64_t written);
+
+/* See rocks_limit_compactions. */
+void rocks_loader_limit_memory(struct rocks_loader *loader, uint64_t bytes);
+/* In any thread: see rocks_level0_may_batch. */
+bool rocks_loader_may_batch(const struct rocks_loader *loader);
 
 /* Before each batch: sets the pace of compactions by their backlog, and may wait for them. */
 void rocks_loader_throttle(struct rocks_loader *loader, rocksdb_t *db, bool is_batching);

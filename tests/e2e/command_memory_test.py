@@ -135,6 +135,17 @@ def large_lists():
         expect_within(nodes, 1, "the commands")
 
 
+@case("sustained writes of the largest values stay well within the budget", long_only=True)
+def largest_values():
+    with Serve(1, ["--memory", BUDGET, *OPTIONS]) as nodes:
+        nodes.start_all()
+        writer = Sweep(nodes.resp(1))
+        for i in range(400):
+            writer.must(["SET", f"k{i * 37 % 150}", VALUE])
+        note(f"{peak(nodes, 1) >> 20} MiB")
+        expect_within(nodes, 1, "the writes", BUDGET * 0.85)
+
+
 @case("a node serves reads of the earlier state while a large COPY is written")
 def suspended_copy():
     with Serve(1, ["--memory", BUDGET, *PATIENT]) as nodes:

@@ -15,9 +15,6 @@ BUDGET = 80 * MIB
 OPTIONS = ("--shards", "2", "--request-timeout-ms", "100000")
 VALUE = b"v" * (2 * MIB)
 WAYS = ("alone", "in MULTI", "in a script", "across shards")
-# These use all that a command may take. The budget does not cover that while RocksDB compacts the
-# large strings (docs/decisions/0118-command-memory.md), so the short sweep restarts before them.
-AT_THE_LIMIT = ("copy @list @to", "sort @list ALPHA LIMIT 0 1")
 # The short sweep takes the ways in turn for the other recipes.
 ALWAYS_ALL_WAYS = ("copy @any @to", "lrange @list 0 -1", "eval @loop 80 @strings PUBLISH @value")
 COUNTERS = {"list": "LLEN", "set": "SCARD", "hash": "HLEN", "zset": "ZCARD", "stream": "XLEN"}
@@ -243,8 +240,6 @@ class Sweep:
                 line = recipe.lstrip("!").replace("@any", "@" + kind)
                 before = refused
                 for way in WAYS if takes_all else [WAYS[number % len(WAYS)]]:
-                    if is_short and line in AT_THE_LIMIT:
-                        self.start_again(restart)
                     refused += self.run_one(line, way)
                     after_each(f"{line}, {way}")
                 if line == "copy @list @to" or (refused > before and not is_short):

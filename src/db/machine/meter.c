@@ -3,6 +3,7 @@
 #include "base/err.h"
 #include "base/inline.h"
 #include "base/mark.h"
+#include "base/min_max.h"
 #include "db/collection/rows.h"
 #include "db/command.h"
 #include "db/transaction.h"
@@ -74,20 +75,49 @@ uint64_t meter_used(const struct machine *machine)
     return meter->held + (running > ending ? running : ending);
 }
 
-/* What a command may take before the node has to make more room. */
-static uint64_t room_of(const struct command_memory *node)
+/* What a command may take before the node has to shrink its caches further. */
+static uint64_t room_beside_caches(const struct command_memory *node)
 {
-    if (node == NULL || node->lend == NULL || node->limit == 0) {
+    if (node->lend == NULL || node->limit == 0) {
         return UINT64_MAX;
     }
     return node->lent > 0 ? node->lent : node->limit / LEND_PART * LEND_STEPS_FREE;
 }
 
-void meter_borrow(struct command_memory *node, uint64_t bytes)
+/* What a command may take before the node has to pause compactions. */
+static uint64_t room_beside_compactions(const struct command_memory *node)
 {
-    if (node != NULL && bytes > room_of(node)) {
+    if (node->pause_compactions == NULL || node->has_paused) {
+        return UINT64_MAX;
+    }
+    return node->limit / 2;
+}
+
+static uint64_t room_of(const struct command_memory *node)
+{
+    if (node == NULL || node->limit == 0) {
+        return UINT64_MAX;
+    }
+    return min_u64(room_beside_caches(node), room_beside_compactions(node));
+}
+
+static void shrink_caches(struct command_memory *node, uint64_t bytes)
+{
+    if (bytes > room_beside_caches(node)) {
         node->lent = bytes + node->limit / LEND_PART;
         node->lend(node->context, node->lent);
+    }
+}
+
+void meter_borrow(struct command_memory *node, uint64_t bytes)
+{
+    if (bytes <= room_of(node)) {
+        return;
+    }
+    shrink_caches(node, bytes);
+    if (bytes > room_beside_compactions(node)) {
+        node->has_paused = true;
+        node->pause_compactions(node->context, true);
     }
 }
 
@@ -97,16 +127,17 @@ static uint64_t measure_unused(struct command_memory *node)
     if (node == NULL || node->unused == NULL) {
         return 0;
     }
-    meter_borrow(node, node->limit);
+    shrink_caches(node, node->limit);
     return node->unused(node->context);
 }
 
 bool meter_try_borrow(struct command_memory *node, uint64_t bytes, uint64_t allocated)
 {
-    if (node->limit != 0 && bytes > node->limit) {
-        return bytes - allocated <= measure_unused(node);
+    const bool is_above = node->limit != 0 && bytes > node->limit;
+    if (is_above && bytes - allocated > measure_unused(node)) {
+        return false;
     }
-    meter_borrow(node, bytes);
+    meter_borrow(node, is_above ? node->limit : bytes);
     return true;
 }
 

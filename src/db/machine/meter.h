@@ -37,8 +37,11 @@ struct command_memory {
     uint64_t limit;
     uint64_t ceiling; /* For committed entries, which cannot be refused. At least `limit`. */
     uint64_t lent;    /* The last argument of `lend`. */
+    bool has_paused;  /* The last argument of `pause_compactions`. */
     /* Shrinks the node's caches for a command of that size; 0 restores them. May be NULL. */
     void (*lend)(void *context, uint64_t bytes);
+    /* For a command above half the limit, until the next turn of the node. May be NULL. */
+    void (*pause_compactions)(void *context, bool is_paused);
     /* Measures the bytes of the budget that are unused now. May be NULL. */
     uint64_t (*unused)(void *context);
     void *context;
@@ -93,7 +96,8 @@ uint64_t meter_written(const struct overlay *overlay);
 uint64_t meter_used(const struct machine *machine);
 /* For meter_fits (machine_private.h). */
 bool meter_check(struct machine *machine, uint64_t extra);
-/* Lets the node make room for a request that holds so much. `node` may be NULL. */
+/* Lets the node make room for a request that holds so much, which may wait for a flush or a
+ * compaction. `node` may be NULL. */
 void meter_borrow(struct command_memory *node, uint64_t bytes);
 /* As meter_borrow, for a request that the node may still refuse, and of which `allocated` bytes
  * exist. Above the limit it is true only if the rest fits into memory that is unused now. */

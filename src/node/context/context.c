@@ -27,6 +27,7 @@ struct node_context *node_context_new(const struct node_options *options, const 
     ctx->shared.memory = (struct command_memory){.limit = options->command_memory_max,
                                                  .ceiling = options->entry_memory_max,
                                                  .lend = env->lend_memory,
+                                                 .pause_compactions = env->pause_compactions,
                                                  .unused = env->unused_memory,
                                                  .context = env->context};
     ctx->shared.caches = machine_caches_new(options->command_memory_max);

@@ -54,6 +54,10 @@ static uint64_t ask_deadline(const struct groups *groups)
 void memory_limits_tick(struct groups *groups)
 {
     struct command_memory *memory = &groups->ctx->shared.memory;
+    if (memory->has_paused) {
+        memory->has_paused = false;
+        memory->pause_compactions(memory->context, false);
+    }
     /* A suspended script keeps its memory, and its node counts as busy. */
     if (memory->lent > 0 && groups->ctx->now_ms >= groups->ctx->busy_until_ms) {
         memory->lent = 0;
@@ -73,7 +77,7 @@ void memory_limits_tick(struct groups *groups)
 
 uint64_t memory_limits_deadline(const struct groups *groups)
 {
-    const uint64_t at_ms = ask_deadline(groups);
+    const uint64_t at_ms = groups->ctx->shared.memory.has_paused ? 0 : ask_deadline(groups);
     return at_ms > groups->ctx->now_ms ? at_ms : groups->ctx->now_ms;
 }
 

@@ -87,6 +87,7 @@ static int apply_within(struct machine *machine,
     machine->meter.node = node;
     if (node != NULL) {
         node->lent = lowered.lent;
+        node->has_paused = lowered.has_paused;
     }
     return err;
 }

@@ -271,9 +271,40 @@ TEST(flushdb_keeps_the_limit)
     bench_close(&b);
 }
 
-TEST_MAIN(CASE(under_any_limit_a_write_has_its_usual_result_or_leaves_no_trace),
-          CASE(under_any_limit_a_read_has_its_usual_reply_or_is_refused),
-          CASE(replicas_with_other_budgets_and_other_batches_agree),
-          CASE(a_start_deletes_the_pages_of_a_copy_that_a_crash_has_interrupted),
-          CASE(a_suspended_entry_is_invisible_and_ends_as_usual_or_is_cancelled_without_a_write),
-          CASE(flushdb_keeps_the_limit))
+static void count_pause(void *context, bool is_paused)
+{
+    *(int *)context += is_paused;
+}
+
+static uint64_t hundred_unused(void *context)
+{
+    (void)context;
+    return 100;
+}
+
+TEST(compactions_are_paused_once_for_requests_above_half_the_limit_unless_they_are_refused)
+{
+    int pauses = 0;
+    struct command_memory node = {
+        .pause_compactions = count_pause, .unused = hundred_unused, .context = &pauses};
+    meter_borrow(&node, UINT32_MAX);
+    node.limit = 1000;
+    meter_borrow(&node, 500);
+    EXPECT(!meter_try_borrow(&node, 1200, 1099));
+    EXPECT(pauses == 0);
+    meter_borrow(&node, 501);
+    meter_borrow(&node, 900);
+    EXPECT(pauses == 1);
+    node.has_paused = false;
+    EXPECT(meter_try_borrow(&node, 1200, 1100));
+    EXPECT(pauses == 2);
+}
+
+TEST_MAIN(
+    CASE(under_any_limit_a_write_has_its_usual_result_or_leaves_no_trace),
+    CASE(under_any_limit_a_read_has_its_usual_reply_or_is_refused),
+    CASE(replicas_with_other_budgets_and_other_batches_agree),
+    CASE(a_start_deletes_the_pages_of_a_copy_that_a_crash_has_interrupted),
+    CASE(a_suspended_entry_is_invisible_and_ends_as_usual_or_is_cancelled_without_a_write),
+    CASE(flushdb_keeps_the_limit),
+    CASE(compactions_are_paused_once_for_requests_above_half_the_limit_unless_they_are_refused))
