@@ -20,18 +20,16 @@ churn         CPU time of collections under churn, mass expiry and large deletes
     tests/bench/churn.py test quorate
 console       the web console with 1,000 shards and 1,000,000 keys
     tests/bench/console.py test quorate
-cost          instructions for the common commands of every type, beside Redis
-    tests/bench/cost.py bench quorate
 contention    hot keys, job queues and imports on eight shards against one
     tests/bench/contention.py test quorate
+cost          instructions for the common commands of every type, beside Redis
+    tests/bench/cost.py bench quorate
 cross-shard   rates and CPU time of transactions across shards
     tests/bench/cross_shard.py test quorate
 failover      job queues while the leader is killed, beside Sentinel (needs root)
     tests/bench/failover.py test quorate
 families      each command family at 1,000 and 1,000,000 elements, beside Redis
     tests/bench/families.py test quorate tools
-incremental   bytes that an incremental backup fetches and stores, and its memory
-    tests/bench/incremental.py test quorate
 follow        rate of import redis --follow, beside a Redis replica
     tests/bench/follow.py test quorate
 grow          duration of a join and a reshard, and their effect on clients
@@ -40,6 +38,8 @@ idle          CPU time, messages and memory of 1 and of 1,000 idle shards
     tests/bench/idle.py test quorate
 import        rate and memory of import rdb, beside redis-cli --pipe
     tests/bench/import_rdb.py test quorate
+incremental   bytes that an incremental backup fetches and stores, and its memory
+    tests/bench/incremental.py test quorate
 keys          DBSIZE, INFO, KEYS and FLUSHDB in a large keyspace
     tests/bench/keys.py test quorate
 memory        write rates of a container with and without a 256 MB limit (needs root)

@@ -1,6 +1,7 @@
 #include "cli/cluster_client.h"
 
 #include "base/err.h"
+#include "base/min_max.h"
 #include "base/os/clock.h"
 #include "cli/credentials.h"
 #include "cli/http_client.h"
@@ -40,6 +41,16 @@ const char *cluster_field(const json_t *object, const char *name, char scratch[2
         return scratch;
     }
     return "-";
+}
+
+int cluster_column_width(const json_t *rows, const char *name, size_t least)
+{
+    uint64_t width = least;
+    for (size_t i = 0; i < json_array_size(rows); i++) {
+        char scratch[24];
+        width = max_u64(width, strlen(cluster_field(json_array_get(rows, i), name, scratch)));
+    }
+    return (int)width;
 }
 
 int64_t cluster_number(const json_t *object, const char *name)

@@ -88,6 +88,8 @@ void cluster_complain(const struct cluster_client *client, const char *format, .
 /* A member of an object; "-" when there is none, "yes" and "no" for truth. `scratch` holds numbers.
  */
 const char *cluster_field(const json_t *object, const char *name, char scratch[24]);
+/* The width of a table's column for that member of each object in `rows`, at least `least`. */
+int cluster_column_width(const json_t *rows, const char *name, size_t least);
 /* 0 when it is no whole number. */
 int64_t cluster_number(const json_t *object, const char *name);
 bool cluster_truth(const json_t *object, const char *name);

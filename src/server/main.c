@@ -87,6 +87,11 @@ static int print_help(const struct program_command *command, char *subcommand)
     return has_subcommand ? command->run(2, words, environ) : command->run(1, words + 1, environ);
 }
 
+static bool is_help(const char *word)
+{
+    return strcmp(word, "help") == 0 || strcmp(word, "--help") == 0 || strcmp(word, "-h") == 0;
+}
+
 int main(int argc, char **argv)
 {
     program_init();
@@ -98,9 +103,8 @@ int main(int argc, char **argv)
     if (is_flag_of_serve(name)) {
         return serve_main(argc - 1, argv + 1, environ);
     }
-    const bool asks_help =
-        strcmp(name, "help") == 0 || strcmp(name, "--help") == 0 || strcmp(name, "-h") == 0;
-    const bool is_about = asks_help && argc > 2;
+    const bool asks_help = is_help(name);
+    const bool is_about = asks_help && argc > 2 && !is_help(argv[2]);
     if (is_about && program_command_find(argv[2]) != NULL) {
         return print_help(program_command_find(argv[2]), argv[3]);
     }

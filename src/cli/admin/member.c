@@ -16,15 +16,16 @@
 
 static void print_table(const json_t *nodes, FILE *out)
 {
-    (void)fprintf(out, "%-6s %-9s %-28s %-6s %-9s %s\n", "node", "state", "peer address", "alive",
-                  "replicas", "leads");
+    const int width = cluster_column_width(nodes, "address", 28);
+    (void)fprintf(out, "%-6s %-9s %-*s %-6s %-9s %s\n", "node", "state", width, "peer address",
+                  "alive", "replicas", "leads");
     for (size_t i = 0; i < json_array_size(nodes); i++) {
         const json_t *node = json_array_get(nodes, i);
         char a[24];
         char b[24];
         char c[24];
-        (void)fprintf(out, "%-6s %-9s %-28s %-6s %-9s %s", cluster_field(node, "number", a),
-                      cluster_field(node, "state", b), cluster_field(node, "address", b),
+        (void)fprintf(out, "%-6s %-9s %-*s %-6s %-9s %s", cluster_field(node, "number", a),
+                      cluster_field(node, "state", b), width, cluster_field(node, "address", b),
                       cluster_field(node, "alive", b), cluster_field(node, "replicas", b),
                       cluster_field(node, "leads", c));
         const int64_t old = cluster_number(node, "replaces");

@@ -1,5 +1,6 @@
 #include "cli/admin/status.h"
 
+#include "base/min_max.h"
 #include "cli/admin/upgrade.h"
 
 #include <string.h>
@@ -239,6 +240,26 @@ static void print_leader_zones(const json_t *status, FILE *out)
     }
 }
 
+static void print_nodes(const json_t *nodes, FILE *out)
+{
+    uint64_t width = 24;
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        width = max_u64(width, strlen(address_of(json_array_get(nodes, i))));
+    }
+    (void)fprintf(out, "\n%-5s %-*s %-12s %-6s %s\n", "node", (int)width, "peer address", "state",
+                  "lag", "leads shards");
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        const json_t *node = json_array_get(nodes, i);
+        char a[24];
+        char b[24];
+        char c[24];
+        char numbers[LEADS_SIZE];
+        join_numbers(json_object_get(node, "leads"), numbers, sizeof numbers);
+        (void)fprintf(out, "%-5s %-*s %-12s %-6s %s\n", field(node, "number", a), (int)width,
+                      address_of(node), field(node, "state", b), field(node, "lag", c), numbers);
+    }
+}
+
 static void print_table(const json_t *status, FILE *out)
 {
     char a[24];
@@ -259,15 +280,7 @@ static void print_table(const json_t *status, FILE *out)
     print_refills(status, out);
     print_backlog(status, out);
     print_differences(status, out);
-    (void)fprintf(out, "\n%-5s %-24s %-12s %-6s %s\n", "node", "peer address", "state", "lag",
-                  "leads shards");
-    const json_t *nodes = json_object_get(status, "nodes");
-    for (size_t i = 0; i < json_array_size(nodes); i++) {
-        const json_t *node = json_array_get(nodes, i);
-        join_numbers(json_object_get(node, "leads"), numbers, sizeof numbers);
-        (void)fprintf(out, "%-5s %-24s %-12s %-6s %s\n", field(node, "number", a), address_of(node),
-                      field(node, "state", b), field(node, "lag", c), numbers);
-    }
+    print_nodes(json_object_get(status, "nodes"), out);
     print_keyspaces(json_object_get(status, "keyspaces"), out);
     const json_t *shards = json_object_get(status, "shards");
     if (json_array_size(shards) > 0) {

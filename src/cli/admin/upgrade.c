@@ -37,6 +37,8 @@ static void print_rows(const struct cluster_client *client, const json_t *upgrad
     char number[24];
     char unused[24];
     char version[24];
+    const json_t *nodes = json_object_get(upgrade, "nodes");
+    const int width = cluster_column_width(nodes, "address", 24);
     if (client->output == CLI_PLAIN) {
         (void)fprintf(client->out, "cluster\t%s\t%s\n",
                       cluster_field(upgrade, "cluster_version", version),
@@ -44,10 +46,9 @@ static void print_rows(const struct cluster_client *client, const json_t *upgrad
     } else {
         char summary[UPGRADE_SUMMARY_SIZE];
         (void)upgrade_summarize(upgrade, summary); /* The text says it. */
-        (void)fprintf(client->out, "%s\n\n%-5s %-24s %-9s %s\n", summary, "NODE", "ADDRESS",
+        (void)fprintf(client->out, "%s\n\n%-5s %-*s %-9s %s\n", summary, "NODE", width, "ADDRESS",
                       "SUPPORTS", "CONVERTING");
     }
-    const json_t *nodes = json_object_get(upgrade, "nodes");
     for (size_t i = 0; i < json_array_size(nodes); i++) {
         const json_t *node = json_array_get(nodes, i);
         char converting[24];
@@ -57,7 +58,7 @@ static void print_rows(const struct cluster_client *client, const json_t *upgrad
         if (client->output == CLI_PLAIN) {
             (void)fprintf(client->out, "node\t%s\t%s\t%s\n", number, address, supports);
         } else {
-            (void)fprintf(client->out, "%-5s %-24s %-9s %s\n", number, address, supports,
+            (void)fprintf(client->out, "%-5s %-*s %-9s %s\n", number, width, address, supports,
                           cluster_field(node, "converting", converting));
         }
     }

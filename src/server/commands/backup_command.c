@@ -79,11 +79,10 @@ const struct option_table backup_options = {
 const struct option_table restore_options = {
     .command = "restore",
     .purpose = "Fills a new cluster, or one keyspace, from a backup, and compares the two.",
-    .examples =
-        "  quorate restore /backups/monday --url http://db1\n"
-        "  quorate restore /backups/monday --keyspace shop --as shop-monday\n"
-        "  quorate restore /backups/archive --at 2026-03-01T14:05:09Z --keyspace 0 --as old\n"
-        "  quorate restore /backups/monday --verify-only\n",
+    .examples = "  quorate restore /backups/monday --url http://db1\n"
+                "  quorate restore /backups/monday --keyspace shop --as shop-monday\n"
+                "  quorate restore /archive --at 2026-03-01T14:05:09Z --keyspace 0 --as old\n"
+                "  quorate restore /backups/monday --verify-only\n",
     .specs = restore_specs,
     .count = COUNT(restore_specs),
     .flags_only = true,

@@ -44,7 +44,7 @@ static const struct subcommand subcommands[] = {
 
 const struct subcommands split_brain_command = {
     .name = "split-brain",
-    .purpose = "Two clusters with the same nodes: the newer one refuses writes until one is kept.",
+    .purpose = "Finds two clusters that have the same nodes, and keeps one of them.",
     .subcommands = subcommands,
     .count = sizeof subcommands / sizeof subcommands[0],
 };

@@ -189,8 +189,8 @@ static bool check_address(const struct options *options,
     const char *missing = tls_config_exposure(options, strcmp(name, "peer") == 0);
     if (!address_is_loopback(&where) && missing != NULL && !options_switch(options, "insecure")) {
         (void)snprintf(error, size,
-                       "%s: others can reach %.200s:%u, and anybody who can may read and change "
-                       "everything; %s, or allow that with --insecure",
+                       "%s: others can reach %.200s:%u, and could read and change all "
+                       "data; %s, or allow that with --insecure",
                        name, address->host, (unsigned)address->port, missing);
         return false;
     }

@@ -124,7 +124,8 @@ void options_print_help(const struct option_table *table, FILE *out)
         print_paragraph("A setting such as --heartbeat-ms can also be given in the environment "
                         "(QUORATE_HEARTBEAT_MS=50) or in the file of --config (heartbeat-ms = 50). "
                         "Flags override the environment, which overrides the file. To turn a "
-                        "switch off, write --scripts=false. A memory budget changes the defaults "
+                        "switch off, write --scripts=false. Durations may have a unit, as in 2s. A "
+                        "memory budget changes the defaults "
                         "of sizes and limits; --print-config shows the values in effect.",
                         out);
     }
