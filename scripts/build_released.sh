@@ -38,8 +38,9 @@ if [ ! -x "$tree/quorate" ]; then
     git archive "$commit" | tar -x -C "$tree/source"
     # Unoptimised and without debug information it compiles in a third of the time.
     sed -i 's/ -Werror -g / /; s/:-Werror> -g$/:-Werror>/' "$tree/source/CMakeLists.txt"
-    cmake -S "$tree/source" -B "$tree/build" -G Ninja -DCMAKE_C_FLAGS=-O0 -DQUORATE_TESTS=OFF \
-        -DCMAKE_BUILD_TYPE=None -DQUORATE_CONSOLE=OFF -Wno-dev >&2
+    export CCACHE_DISABLE=1 # It is built only once.
+    cmake -S "$tree/source" -B "$tree/build" -G Ninja -DCMAKE_C_FLAGS="-O0 -w -pipe" \
+        -DQUORATE_TESTS=OFF -DCMAKE_BUILD_TYPE=None -DQUORATE_CONSOLE=OFF -Wno-dev >&2
     cmake --build "$tree/build" --parallel "${JOBS:-$(nproc)}" --target quorate >&2
     mv "$tree/build/quorate" "$tree/quorate"
     rm -rf "$tree/source" "$tree/build"

@@ -68,6 +68,8 @@ UNSANITIZED_UNITS = re.compile(r"unit_sim_(check_history_linear|crash_crash|faul
 # have it only in the long run.
 SWEEP_UNITS = re.compile(r"nth_failure|_flip|out_of_memory|wal_recovery|moves_departed|raft_fence"
                          r"|cross_shard_steps|node_random")
+# Freed memory is reused sooner than in the long run, which saves a third of the page faults.
+SHORT_ASAN_OPTIONS = "quarantine_size_mb=32:allocator_release_to_os_interval_ms=-1"
 # The long run repeats these with transactions across shards.
 SHARDED_SCRIPTS = ("applications_test.py", "commands_vs_redis_test.py")
 RECENT_SEEDS = 20
@@ -388,14 +390,15 @@ def unit_suites(debug, release):
             REAL_TIME_CALLS.search(source.read_text()))
         limit_s = SCRIPT_LIMIT_S if is_real_time else BACKGROUND_LIMIT_S
         built = release if UNSANITIZED_UNITS.match(name) and not is_full else debug
-        environment = {}
-        if SWEEP_UNITS.search(name) and not is_full:
-            environment["ASAN_OPTIONS"] = (ENVIRONMENT["ASAN_OPTIONS"] +
-                                           ":detect_stack_use_after_return=0")
+        asan_options = [ENVIRONMENT["ASAN_OPTIONS"]]
+        if not is_full:
+            asan_options.append(SHORT_ASAN_OPTIONS)
+            if SWEEP_UNITS.search(name):
+                asan_options.append("detect_stack_use_after_return=0")
         yield Suite("unit", name, [f"build/{built.name}/tests/test_{name}"], judge_tap,
                     LONG_LIMIT_S if is_full else limit_s,
                     Lane.FOREGROUND if is_real_time else Lane.BACKGROUND, needs=built,
-                    environment=environment)
+                    environment={"ASAN_OPTIONS": ":".join(asan_options)})
 
 
 def sim_suites(is_quick, is_long, debug):
