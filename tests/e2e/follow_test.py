@@ -13,8 +13,9 @@ import time
 import redis_values
 from differential import Draw, families
 from following import LIMIT_S, Importer, Redis, Relay, database, expect_same, url_of
-from harness import (DEFAULT_SHARDS, LONG, QUORATE, Error, Resp, Serve, case, contains, encode,
-                     equal, expect, free_base_port, main, note, resp, run, settled, wait_until)
+from harness import (DEFAULT_SHARDS, LONG, QUORATE, Error, Resp, Serve, Skip, case, contains,
+                     encode, equal, expect, free_base_port, main, note, resp, run, settled,
+                     wait_until)
 from tls_harness import Authority
 
 cluster = Serve(3, options=[DEFAULT_SHARDS])
@@ -137,7 +138,20 @@ def replay_random(program, rounds):
                 expect_copy(replica, 0, 1)
                 if number % 5 == 4:
                     source.ok(random.choice(["FLUSHDB", "FLUSHALL"]))
-            equal(source.info("sync_full"), "2")
+            reloads = following.process.stderr().count("current max_deleted_entry_id")
+            equal(int(source.info("sync_full")), 2 + reloads)
+
+
+@case("an XSETID below a deleted id, which Redis 7.0 accepts, loads a new snapshot")
+def lowered_stream_id():
+    with Redis() as source, importer(source, "--all") as following:
+        for words in ("XADD s 1-1 f v", "XADD s 5-1 f v", "XDEL s 5-1", "XSETID s 2-0"):
+            if isinstance(source.connection.command(*words.split()), Error):
+                raise Skip("this Redis refuses it")
+        following.says("following 127", 2)
+        source.ok("XADD", "s", "3-0", "f", "v")
+        following.catch_up(source)
+        expect_copy(source)
 
 
 @case("a snapshot of every type, and random commands of every family, leave an equal copy")

@@ -258,7 +258,9 @@ static int judge_replies(struct attempt *attempt, const struct resp_connection *
         if (item->type == RESP_TYPE_ERROR) {
             char problem[IMPORT_ERROR_SIZE];
             describe(item, problem);
-            return refuse(attempt, Q_ECORRUPT, index, problem);
+            /* Redis 7.0 accepts such an XSETID, and only a snapshot can carry its result. */
+            const bool needs_snapshot = strstr(problem, "current max_deleted_entry_id") != NULL;
+            return refuse(attempt, needs_snapshot ? Q_ESTALE : Q_ECORRUPT, index, problem);
         }
     }
     struct lane *lane = attempt->lane;
