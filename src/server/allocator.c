@@ -128,19 +128,6 @@ void allocator_set_short(bool is_short)
     allocator_release();
 }
 
-/* 0 if jemalloc does not tell. */
-static int64_t read_counter(const char *name)
-{
-    uint64_t value = 0;
-    size_t size = sizeof value;
-    return mallctl != NULL && mallctl(name, &value, &size, NULL, 0) == 0 ? (int64_t)value : 0;
-}
-
-int64_t allocator_thread_bytes(void)
-{
-    return read_counter("thread.allocated") - read_counter("thread.deallocated");
-}
-
 static uint64_t read_resident(bool counts_files)
 {
     unsigned long long all = 0;

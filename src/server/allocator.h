@@ -33,8 +33,6 @@ void allocator_release(void);
  * soon as it is freed. For a process with a budget. */
 void allocator_set_short(bool is_short);
 
-/* The bytes that the calling thread has allocated, less those that it has freed. */
-int64_t allocator_thread_bytes(void);
 /* Bytes of the process that are in memory; 0 when the kernel does not tell. */
 uint64_t allocator_resident_size(void);
 /* The bytes that the process can still allocate within `budget`; 0 when the kernel does not tell.

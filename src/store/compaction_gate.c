@@ -1,5 +1,6 @@
 #include "store/compaction_gate.h"
 
+#include "base/min_max.h"
 #include "base/os/clock.h"
 
 #include <unistd.h>
@@ -7,6 +8,9 @@
 /* Waiting by polling takes CPU time, which net/keepalive.h needs to see in order to send BUSY for
  * the event loop. With a condition variable, a long wait would cause elections. */
 #define POLL_US 500
+/* A row takes about so many times its size until the compaction ends: in the block that it came
+ * from, and in the output's buffers, which grow by doubling. */
+#define ROW_COPIES 6
 
 /* False if the flag is still set after the longest wait. */
 static bool wait_until_clear(const struct compaction_gate *gate, const atomic_bool *flag)
@@ -36,12 +40,6 @@ void compaction_gate_open(struct compaction_gate *gate)
     atomic_store(&gate->is_closed, false);
 }
 
-static int64_t thread_bytes(const struct compaction_gate *gate)
-{
-    const thread_bytes_fn measure = atomic_load(&gate->thread_bytes);
-    return measure != NULL ? measure() : 0;
-}
-
 /* False if the gate is closed. Each side sets its own flag before it reads the other's, so at
  * least one of them sees both. */
 static bool try_enter(struct compaction_gate *gate)
@@ -63,21 +61,23 @@ static void enter(struct compaction_gate *gate)
     atomic_store(&gate->is_waiting, false);
 }
 
-void compaction_gate_begin(struct compaction_gate *gate)
+void compaction_gate_begin(struct compaction_gate *gate, uint64_t input_bytes)
 {
     atomic_store(&gate->has_outlasted, false);
-    gate->bytes_at_begin = thread_bytes(gate);
+    gate->input_bytes = input_bytes;
+    gate->largest_row = 0;
     enter(gate);
 }
 
-void compaction_gate_step(struct compaction_gate *gate)
+void compaction_gate_step(struct compaction_gate *gate, size_t row_size)
 {
+    gate->largest_row = max_u64(gate->largest_row, row_size);
     const bool is_blocking = atomic_load(&gate->is_blocking);
     if (!compaction_gate_is_closed(gate)) {
         if (!is_blocking) {
             (void)try_enter(gate); /* If it fails, the next step finds the gate closed. */
         }
-    } else if (thread_bytes(gate) - gate->bytes_at_begin <= COMPACTION_GATE_SMALL_MAX) {
+    } else if (gate->input_bytes + ROW_COPIES * gate->largest_row <= COMPACTION_GATE_SMALL_MAX) {
         atomic_store(&gate->is_blocking, false);
     } else if (!is_blocking) {
         enter(gate);

@@ -12,24 +12,22 @@
 
 #include <stdatomic.h>
 #include <stdbool.h>
+#include <stddef.h>
 #include <stdint.h>
 
-/* A compaction that holds more bytes than this is large. */
-#define COMPACTION_GATE_SMALL_MAX ((int64_t)4 * 1024 * 1024)
-
-/* The bytes that the calling thread has allocated, less those that it has freed. */
-typedef int64_t (*thread_bytes_fn)(void);
+/* A compaction is large if its blocks take more bytes than this, by an estimate. */
+#define COMPACTION_GATE_SMALL_MAX ((uint64_t)4 * 1024 * 1024)
 
 struct compaction_gate {
-    /* Set by the owner; the rest starts as zero. */
-    _Atomic(thread_bytes_fn) thread_bytes; /* NULL: every compaction counts as small. */
-    uint64_t wait_max_ms; /* Each side goes on after waiting so long for the other. */
+    /* Set by the owner; the rest starts as zero. Each side goes on after waiting so long. */
+    uint64_t wait_max_ms;
 
     atomic_bool is_closed;
     atomic_bool is_blocking;   /* A compaction runs that may be large, so closing must wait. */
     atomic_bool is_waiting;    /* A compaction waits for the gate to open. */
     atomic_bool has_outlasted; /* Closing has waited for this compaction in vain. */
-    int64_t bytes_at_begin;
+    uint64_t input_bytes;
+    size_t largest_row;
 };
 
 /* Returns when no large compaction runs, or after `wait_max_ms`, once for each compaction. */
@@ -41,10 +39,11 @@ static inline bool compaction_gate_is_closed(const struct compaction_gate *gate)
     return atomic_load(&gate->is_closed);
 }
 
-/* For the compaction's thread: before it opens its inputs, for each row, and after it has freed its
- * buffers. The first two may wait, and open the gate after `wait_max_ms`. */
-void compaction_gate_begin(struct compaction_gate *gate);
-void compaction_gate_step(struct compaction_gate *gate);
+/* For the compaction's thread: before it opens its inputs, before it writes a row, and after it has
+ * freed its buffers. The first two may wait, and open the gate after `wait_max_ms`. `input_bytes`
+ * is the most that the blocks of its inputs take. */
+void compaction_gate_begin(struct compaction_gate *gate, uint64_t input_bytes);
+void compaction_gate_step(struct compaction_gate *gate, size_t row_size);
 void compaction_gate_end(struct compaction_gate *gate);
 
 #endif

@@ -758,11 +758,9 @@ void rocks_note_work(struct engine *engine, uint64_t reads, uint64_t written)
     rocks_loader_note_work(rocks_of(engine)->loader, reads, written);
 }
 
-void rocks_limit_compactions(struct engine *engine, uint64_t bytes, thread_bytes_fn thread_bytes)
+void rocks_limit_compactions(struct engine *engine, uint64_t bytes)
 {
-    struct rocks_loader *loader = rocks_of(engine)->loader;
-    rocks_loader_limit_memory(loader, bytes);
-    atomic_store(&rocks_loader_gate(loader)->thread_bytes, thread_bytes);
+    rocks_loader_limit_memory(rocks_of(engine)->loader, bytes);
 }
 
 void rocks_pause_compactions(struct engine *engine, bool is_paused)

@@ -81,20 +81,27 @@ void rocks_level0_note_file(struct level0_memory *memory, uint64_t largest_value
     memory->largest[0] = largest_value;
 }
 
-static bool reaches_limit(const struct level0_memory *memory, uint64_t files)
+static uint64_t blocks_of(const struct level0_memory *memory, uint64_t files)
 {
     uint64_t sum = 0;
     for (size_t i = 0; i < files && i < LEVEL0_REMEMBERED_FILES; i++) {
         sum += memory->largest[i];
     }
-    return memory->limit != 0 && sum >= memory->limit;
+    return sum;
+}
+
+uint64_t rocks_level0_block_bytes(rocksdb_t *db, const struct level0_memory *memory)
+{
+    return blocks_of(memory, measure_level0(db).files);
+}
+
+static bool reaches_limit(const struct level0_memory *memory, uint64_t files)
+{
+    return memory->limit != 0 && blocks_of(memory, files) >= memory->limit;
 }
 
 bool rocks_level0_is_crowded(rocksdb_t *db, const struct level0_memory *memory)
 {
-    if (!reaches_limit(memory, LEVEL0_REMEMBERED_FILES)) {
-        return false; /* Without taking RocksDB's mutex. */
-    }
     const uint64_t files = measure_level0(db).files;
     return files >= DEFAULT_FILES && reaches_limit(memory, files);
 }

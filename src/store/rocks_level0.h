@@ -29,6 +29,8 @@ struct level0_memory {
     uint64_t largest[LEVEL0_REMEMBERED_FILES]; /* Values of the last files, newest first. */
 };
 void rocks_level0_note_file(struct level0_memory *memory, uint64_t largest_value);
+/* The most that those blocks take now. Files from before the start are not counted. */
+uint64_t rocks_level0_block_bytes(rocksdb_t *db, const struct level0_memory *memory);
 /* Whether a compaction of level 0 is due, and its blocks reach the limit. */
 bool rocks_level0_is_crowded(rocksdb_t *db, const struct level0_memory *memory);
 /* Whether a large batch of files like the last ones stays below the limit. */

@@ -64,7 +64,8 @@ struct rocks_loader {
     struct pacer scanning;
     struct pacer compacting; /* One compaction runs at a time. */
     struct compaction_gate gate;
-    struct level0_memory level0; /* The flusher's. */
+    struct level0_memory level0;   /* The flusher's. */
+    _Atomic uint64_t level0_bytes; /* Of its blocks, with the last file. */
     atomic_bool forbids_batching;
     _Atomic uint64_t reads; /* Of the owner. */
     _Atomic uint64_t written;
@@ -115,7 +116,7 @@ static unsigned char pace_compaction(void *context,
 {
     (void)level, (void)key, (void)value, (void)out_value, (void)out_value_size;
     struct rocks_loader *loader = context;
-    compaction_gate_step(&loader->gate);
+    compaction_gate_step(&loader->gate, key_size + value_size);
     if (!atomic_load(&loader->is_hurried) && !compaction_gate_is_closed(&loader->gate) &&
         must_pause(&loader->compacting, &loader->is_behind, key_size + value_size)) {
         pause_work(loader, &loader->compacting, !atomic_load(&loader->is_late));
@@ -143,7 +144,7 @@ static rocksdb_compactionfilter_t *begin_compaction(void *context,
 {
     (void)about;
     struct rocks_loader *loader = context;
-    compaction_gate_begin(&loader->gate);
+    compaction_gate_begin(&loader->gate, atomic_load(&loader->level0_bytes));
     return rocksdb_compactionfilter_create(loader, end_compaction, pace_compaction, filter_name);
 }
 
@@ -223,6 +224,14 @@ static uint64_t largest_value(const struct engine_operation *operations, size_t 
         largest = max_u64(largest, operations[i].value.size);
     }
     return largest;
+}
+
+/* Before the file is ingested, which may start a compaction. */
+static void note_file(struct rocks_loader *loader, rocksdb_t *db, uint64_t largest)
+{
+    atomic_store(&loader->level0_bytes, rocks_level0_block_bytes(db, &loader->level0) + largest);
+    rocks_level0_note_file(&loader->level0, largest);
+    atomic_store(&loader->forbids_batching, !rocks_level0_may_batch(&loader->level0));
 }
 
 /* Decides on the compression of the next file, after one with `size` bytes of keys and values. */
@@ -413,8 +422,7 @@ char *rocks_load(struct rocks_loader *loader,
         return error;
     }
     read_into_cache(loader);
-    rocks_level0_note_file(&loader->level0, largest_value(operations, count));
-    atomic_store(&loader->forbids_batching, !rocks_level0_may_batch(&loader->level0));
+    note_file(loader, db, largest_value(operations, count));
     /* A failure leaves the file, for the next open. */
     return ingest_file(loader->path, db, overlaps(db, operations, count));
 }

@@ -10,7 +10,6 @@
 #ifndef Q_STORE_ROCKS_SPACE_H
 #define Q_STORE_ROCKS_SPACE_H
 
-#include "store/compaction_gate.h"
 #include "store/engine.h"
 
 /* Input of one compaction, about; less than RocksDB's default, because as much must be free. */
@@ -46,9 +45,8 @@ void rocks_reclaim(struct engine *engine, struct reclaim_order order);
  * compactions slow down while these rise, as far as they can without falling behind. */
 void rocks_note_work(struct engine *engine, uint64_t reads, uint64_t written);
 /* Before the first write: flushes wait while the largest values of the files in level 0 add up to
- * `bytes`, because a compaction holds one of each file. 0 = no limit. The gate measures compactions
- * with `thread_bytes`. */
-void rocks_limit_compactions(struct engine *engine, uint64_t bytes, thread_bytes_fn thread_bytes);
+ * `bytes`, because a compaction holds one of each file. 0 = no limit. */
+void rocks_limit_compactions(struct engine *engine, uint64_t bytes);
 /* Closes or opens the gate of store/compaction_gate.h. Closing may wait for a compaction. */
 void rocks_pause_compactions(struct engine *engine, bool is_paused);
 

@@ -1,4 +1,4 @@
-/* store/compaction_gate: a thread stands for a compaction, and the test sets what it holds. */
+/* store/compaction_gate: a thread stands for a compaction. */
 #include "harness/test.h"
 #include "store/compaction_gate.h"
 
@@ -6,25 +6,16 @@
 #include <unistd.h>
 
 #define PATIENT_MS 60000
-#define PATIENT_GATE                                                                               \
-    {                                                                                              \
-        .thread_bytes = thread_bytes, .wait_max_ms = PATIENT_MS                                    \
-    }
-#define SMALL COMPACTION_GATE_SMALL_MAX
-#define LARGE (COMPACTION_GATE_SMALL_MAX + 1)
-
-static _Atomic int64_t held;
-
-static int64_t thread_bytes(void)
-{
-    return atomic_load(&held);
-}
+#define SMALL      COMPACTION_GATE_SMALL_MAX
+#define LARGE      (COMPACTION_GATE_SMALL_MAX + 1)
 
 struct compaction {
     struct compaction_gate gate;
-    int64_t size;
+    uint64_t size;
+    atomic_bool has_memory;
     uint64_t closed_rows_max; /* It ends after so many rows beside a closed gate; 0 = never. */
     pthread_t thread;
+    _Atomic size_t row_size;
     _Atomic uint64_t rows;
     atomic_bool must_end;
 };
@@ -32,24 +23,23 @@ struct compaction {
 static void *compact(void *context)
 {
     struct compaction *compaction = context;
-    compaction_gate_begin(&compaction->gate);
-    atomic_fetch_add(&held, compaction->size);
+    compaction_gate_begin(&compaction->gate, compaction->size);
+    atomic_store(&compaction->has_memory, true);
     const uint64_t most = compaction->closed_rows_max;
     for (uint64_t closed_rows = 0;
          !atomic_load(&compaction->must_end) && (most == 0 || closed_rows < most);) {
-        compaction_gate_step(&compaction->gate);
+        compaction_gate_step(&compaction->gate, atomic_load(&compaction->row_size));
         closed_rows += compaction_gate_is_closed(&compaction->gate);
         atomic_fetch_add(&compaction->rows, 1);
         (void)usleep(100);
     }
-    atomic_fetch_sub(&held, compaction->size);
+    atomic_store(&compaction->has_memory, false);
     compaction_gate_end(&compaction->gate);
     return NULL;
 }
 
-static void start(struct compaction *compaction, int64_t held_before)
+static void start(struct compaction *compaction)
 {
-    atomic_store(&held, held_before);
     REQUIRE(pthread_create(&compaction->thread, NULL, compact, compaction) == 0);
 }
 
@@ -78,15 +68,15 @@ static void finish(struct compaction *compaction)
     REQUIRE(pthread_join(compaction->thread, NULL) == 0);
 }
 
-TEST(a_small_compaction_goes_on_until_it_grows_large)
+TEST(a_small_compaction_goes_on_until_a_row_would_make_it_large)
 {
-    struct compaction compaction = {.gate = PATIENT_GATE, .size = SMALL};
-    start(&compaction, 5 * LARGE);
+    struct compaction compaction = {.gate.wait_max_ms = PATIENT_MS, .size = SMALL};
+    start(&compaction);
     require_progress(&compaction);
     compaction_gate_close(&compaction.gate);
     EXPECT(!atomic_load(&compaction.gate.has_outlasted));
     require_progress(&compaction);
-    atomic_fetch_add(&held, 1);
+    atomic_store(&compaction.row_size, 1);
     require_waiting(&compaction);
     compaction_gate_open(&compaction.gate);
     require_progress(&compaction);
@@ -95,39 +85,41 @@ TEST(a_small_compaction_goes_on_until_it_grows_large)
 
 TEST(closing_waits_until_a_large_compaction_has_freed_its_memory)
 {
-    struct compaction compaction = {.gate = PATIENT_GATE, .size = LARGE, .closed_rows_max = 200};
-    start(&compaction, 0);
+    struct compaction compaction = {
+        .gate.wait_max_ms = PATIENT_MS, .size = LARGE, .closed_rows_max = 200};
+    start(&compaction);
     require_progress(&compaction);
     compaction_gate_close(&compaction.gate);
-    EXPECT(atomic_load(&held) == 0);
+    EXPECT(!atomic_load(&compaction.has_memory));
     finish(&compaction);
 }
 
 TEST(a_new_compaction_waits_for_the_gate_and_uses_the_shortest_opening)
 {
-    struct compaction compaction = {.gate = PATIENT_GATE, .size = LARGE, .closed_rows_max = 200};
+    struct compaction compaction = {
+        .gate.wait_max_ms = PATIENT_MS, .size = LARGE, .closed_rows_max = 200};
     compaction_gate_close(&compaction.gate);
-    start(&compaction, 0);
+    start(&compaction);
     require_waiting(&compaction);
-    EXPECT(atomic_load(&held) == 0);
+    EXPECT(!atomic_load(&compaction.has_memory));
     compaction_gate_open(&compaction.gate);
     compaction_gate_close(&compaction.gate);
-    EXPECT(atomic_load(&compaction.rows) >= 200 && atomic_load(&held) == 0);
+    EXPECT(atomic_load(&compaction.rows) >= 200 && !atomic_load(&compaction.has_memory));
     finish(&compaction);
 }
 
 TEST(neither_side_waits_for_ever)
 {
-    struct compaction_gate gate = {.thread_bytes = thread_bytes, .wait_max_ms = 5};
-    compaction_gate_begin(&gate);
+    struct compaction_gate gate = {.wait_max_ms = 5};
+    compaction_gate_begin(&gate, LARGE);
     compaction_gate_close(&gate);
     EXPECT(atomic_load(&gate.has_outlasted));
     compaction_gate_end(&gate);
-    compaction_gate_begin(&gate);
+    compaction_gate_begin(&gate, LARGE);
     EXPECT(!compaction_gate_is_closed(&gate) && !atomic_load(&gate.has_outlasted));
 }
 
-TEST_MAIN(CASE(a_small_compaction_goes_on_until_it_grows_large),
+TEST_MAIN(CASE(a_small_compaction_goes_on_until_a_row_would_make_it_large),
           CASE(closing_waits_until_a_large_compaction_has_freed_its_memory),
           CASE(a_new_compaction_waits_for_the_gate_and_uses_the_shortest_opening),
           CASE(neither_side_waits_for_ever))

@@ -61,6 +61,7 @@ TEST(level_0_is_crowded_by_the_largest_values_of_its_own_files_once_a_compaction
             EXPECT(rocks_level0_is_crowded(db, &memories[m]) == (WANTED[m][i] == 'C'));
         }
     }
+    EXPECT(rocks_level0_block_bytes(db, &memories[0]) == 80);
     EXPECT(rocks_level0_may_batch(&memories[0]));
     for (size_t i = 8; i < 12; i++) {
         EXPECT(!rocks_level0_may_batch(&memories[3]));
