@@ -431,8 +431,9 @@ rocksdb_t *rocks_open_after_failed_load(const char *directory,
                                         const rocksdb_options_t *options,
                                         char **error)
 {
-    /* It says the name that it has tried last, which is LevelDB's. */
+    /* RocksDB 7 names the file that it has tried last, which is LevelDB's; RocksDB 9 its own. */
     const char *end = strstr(*error, ".ldb: No such file");
+    end = end != NULL ? end : strstr(*error, ".sst: No such file");
     if (end == NULL) {
         return NULL;
     }
