@@ -1,5 +1,6 @@
 #include "db/cross_shard/lock_table.h"
 
+#include "base/check.h"
 #include "base/err.h"
 #include "base/hash.h"
 #include "base/os/heap.h"
@@ -290,7 +291,9 @@ void lock_owner_set_kind(struct machine *machine, struct lock_owner *owner, enum
 
 /* ---- rows ---- */
 
-void lock_owner_store(struct machine *machine, const struct lock_owner *owner)
+static void store_row(struct machine *machine,
+                      const struct lock_owner *owner,
+                      struct bytes deliveries)
 {
     unsigned flags = (unsigned)owner->state | (unsigned)owner->kind << ROW_KIND_SHIFT;
     for (const struct key_claim *claim = owner->claims; claim != NULL; claim = claim->next) {
@@ -310,10 +313,35 @@ void lock_owner_store(struct machine *machine, const struct lock_owner *owner)
             buf_append_uint(row, claim->shared_until_ms, 8);
         }
     }
-    buf_append(row, buf_bytes(&owner->deliveries));
+    buf_append(row, deliveries);
     struct storage_key key;
     storage_key_lock(&key, machine->group, owner->row);
     overlay_put(&machine->overlay, storage_key_bytes(&key), buf_bytes(row));
+}
+
+void lock_owner_store(struct machine *machine, const struct lock_owner *owner)
+{
+    Q_CHECK(owner->state != LOCK_COMMITTED);
+    store_row(machine, owner, bytes_of(NULL, 0));
+}
+
+static void keep_deliveries(struct lock_owner *owner, struct bytes deliveries)
+{
+    struct reader r = reader_of(deliveries);
+    buf_append_uint(&owner->deliveries, read_u64(&r), 8); /* The version of the map. */
+    while (!r.failed && reader_left(&r) > 0) {
+        struct delivery delivery = delivery_read(&r);
+        delivery.writes.size = 0;
+        delivery_write(&owner->deliveries, &delivery);
+    }
+}
+
+void lock_owner_store_decision(struct machine *machine,
+                               struct lock_owner *owner,
+                               struct bytes deliveries)
+{
+    keep_deliveries(owner, deliveries);
+    store_row(machine, owner, deliveries);
 }
 
 static void free_owner(struct machine *machine, struct lock_owner *owner)
@@ -342,25 +370,60 @@ void lock_owner_remove(struct machine *machine, struct lock_owner *owner)
     }
 }
 
+/* What a row has before its claims or deliveries. */
+struct row_start {
+    struct lock_head head;
+    uint8_t flags;
+    hlc_time stamp;
+    uint64_t staged_id;
+};
+
+static struct row_start read_row_start(struct reader *r)
+{
+    struct row_start start = {.head = lock_head_read(r)};
+    start.flags = read_u8(r);
+    start.stamp = read_u64(r);
+    start.staged_id = (start.flags & ROW_HAS_STAGED) != 0 ? read_u64(r) : 0;
+    return start;
+}
+
+int lock_owner_read_deliveries(const struct machine *machine,
+                               const struct lock_owner *owner,
+                               struct buf *out)
+{
+    struct storage_key key;
+    struct engine_value value;
+    storage_key_lock(&key, machine->group, owner->row);
+    const int err = engine_get(machine->engine, storage_key_bytes(&key), &value);
+    if (err != Q_OK) {
+        return err == Q_ENOTFOUND ? Q_ECORRUPT : err;
+    }
+    struct reader r = reader_of(value.bytes);
+    const struct row_start start = read_row_start(&r);
+    buf_append(out, read_bytes(&r, reader_left(&r)));
+    engine_value_release(machine->engine, &value);
+    const bool is_own = (start.flags & ROW_STATE_MASK) == LOCK_COMMITTED &&
+                        start.head.id.number == owner->head.id.number;
+    return !r.failed && is_own ? Q_OK : Q_ECORRUPT;
+}
+
 static bool load_row(struct machine *machine, size_t row, struct bytes contents)
 {
     struct reader r = reader_of(contents);
-    const struct lock_head head = lock_head_read(&r);
-    const uint8_t flags = read_u8(&r);
-    const hlc_time stamp = read_u64(&r);
-    const uint64_t staged_id = (flags & ROW_HAS_STAGED) != 0 ? read_u64(&r) : 0;
+    const struct row_start start = read_row_start(&r);
+    const uint8_t flags = start.flags;
     const int state = flags & ROW_STATE_MASK;
     const int kind = (flags & ROW_KIND_MASK) >> ROW_KIND_SHIFT;
     if (r.failed || state > LOCK_COMMITTED || kind > OWNER_RESERVES ||
         (flags & ~ROW_KNOWN_BITS) != 0) {
         return false;
     }
-    struct lock_owner *owner = add_at(lock_table_of(machine), &head, row);
-    owner->stamp = stamp;
-    owner->staged_id = staged_id;
+    struct lock_owner *owner = add_at(lock_table_of(machine), &start.head, row);
+    owner->stamp = start.stamp;
+    owner->staged_id = start.staged_id;
     if (state == LOCK_COMMITTED) {
         owner->state = LOCK_COMMITTED;
-        buf_append(&owner->deliveries, read_bytes(&r, reader_left(&r)));
+        keep_deliveries(owner, read_bytes(&r, reader_left(&r)));
     }
     while (reader_left(&r) > 0) {
         const struct bytes key = read_sized(&r);
@@ -371,7 +434,7 @@ static bool load_row(struct machine *machine, size_t row, struct bytes contents)
         (void)add_claim(owner, queue_of(machine->locks, key), until_ms);
     }
     lock_owner_set_kind(machine, owner, (enum owner_kind)kind);
-    lock_owner_set(machine, owner, (enum lock_state)state, head.scope);
+    lock_owner_set(machine, owner, (enum lock_state)state, start.head.scope);
     return true;
 }
 

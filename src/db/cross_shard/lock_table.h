@@ -65,8 +65,9 @@ struct lock_owner {
     hlc_time stamp;           /* Of the last grant. */
     struct key_claim *claims; /* Owned. */
     struct key_claim *last_claim;
-    struct buf deliveries; /* Owned; once committed. */
-    uint64_t staged_id;    /* The first collection id for STAGE_PAGES; 0 = it has staged nothing. */
+    /* Owned; once committed. Without their writes, which can be large and are only in the row. */
+    struct buf deliveries;
+    uint64_t staged_id; /* The first collection id for STAGE_PAGES; 0 = it has staged nothing. */
     size_t row;
     /* For the leader; no part of the state. */
     uint64_t recover_at_ms;
@@ -142,8 +143,17 @@ void lock_owner_set(struct machine *machine,
                     enum lock_state state,
                     enum lock_scope scope);
 void lock_owner_set_kind(struct machine *machine, struct lock_owner *owner, enum owner_kind kind);
-/* Writes its row into the overlay. */
+/* Writes its row into the overlay. It is not committed. */
 void lock_owner_store(struct machine *machine, const struct lock_owner *owner);
+/* The same for one that has just been committed, whose row never changes again. */
+void lock_owner_store_decision(struct machine *machine,
+                               struct lock_owner *owner,
+                               struct bytes deliveries);
+/* Appends a committed owner's deliveries, with their writes. The machine's batch is committed.
+ * Q_OK, the engine's error, or Q_ECORRUPT. */
+int lock_owner_read_deliveries(const struct machine *machine,
+                               const struct lock_owner *owner,
+                               struct buf *out);
 /* Deletes its row and its staged pages, and frees it. */
 void lock_owner_remove(struct machine *machine, struct lock_owner *owner);
 

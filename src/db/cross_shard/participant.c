@@ -31,11 +31,10 @@ int answer_waiting(const struct machine *machine, const struct lock_owner *owner
 }
 
 /* For an entry of the owner's coordinator, which is therefore alive. */
-static void store_renewed(struct machine *machine, struct lock_owner *owner)
+static void restart_recovery(struct lock_owner *owner)
 {
     owner->recover_at_ms = 0;
     owner->is_settled = false;
-    lock_owner_store(machine, owner);
 }
 
 /* ---- LOCK and ACQUIRE ---- */
@@ -130,7 +129,8 @@ static int begin_round(struct machine *machine,
     } else if (err == Q_OK) {
         err = lock_owner_grant(machine, owner);
     }
-    store_renewed(machine, owner);
+    restart_recovery(owner);
+    lock_owner_store(machine, owner);
     return err == Q_OK ? locks_grant(machine) : err;
 }
 
@@ -243,8 +243,8 @@ int cross_shard_decide(struct machine *machine, const struct request *request, s
     }
     owner->staged_id = 0; /* The write set refers to those pages. */
     lock_owner_set(machine, owner, LOCK_COMMITTED, owner->head.scope);
-    buf_append(&owner->deliveries, request->args[2]);
-    store_renewed(machine, owner);
+    restart_recovery(owner);
+    lock_owner_store_decision(machine, owner, request->args[2]);
     (void)answer_with(reply, ANSWER_OK, machine->meta.shard_time, stamp_size);
     const int err = write_set_apply(machine, &outcome.writes, outcome.stamp);
     return err == Q_OK ? locks_grant(machine) : err;

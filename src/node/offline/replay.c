@@ -246,18 +246,22 @@ static int deliver(struct replay *replay, struct attempt_id id, const struct del
 static int roll_forward(struct replay *replay, const struct machine *home)
 {
     int err = Q_OK;
+    struct buf deliveries = {0};
     for (size_t row = 0; err == Q_OK && row < home->meta.layout.lock_rows; row++) {
         const struct lock_owner *decision = lock_owner_at(home, row);
         if (decision == NULL || decision->state != LOCK_COMMITTED) {
             continue;
         }
-        struct reader r = reader_of(buf_bytes(&decision->deliveries));
+        buf_clear(&deliveries);
+        err = lock_owner_read_deliveries(home, decision, &deliveries);
+        struct reader r = reader_of(buf_bytes(&deliveries));
         (void)read_u64(&r); /* The version of the map. */
         while (err == Q_OK && !r.failed && reader_left(&r) > 0) {
             const struct delivery delivery = delivery_read(&r);
             err = deliver(replay, decision->head.id, &delivery);
         }
     }
+    buf_deinit(&deliveries);
     return err;
 }
 

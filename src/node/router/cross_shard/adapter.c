@@ -216,6 +216,12 @@ static struct machine *led(void *context, group_id group)
     return machine_if_led(groups_replica(router->groups, group));
 }
 
+static void judge_read(void *context, int err)
+{
+    struct router *router = context;
+    node_judge_read(router->ctx, err);
+}
+
 static bool may_have_changed(void *context, group_id group, struct bytes list, bool counts_flush)
 {
     struct router *router = context;
@@ -267,7 +273,8 @@ struct cross_shard *cross_shard_new(struct router *router)
         .history = &cross_shard->history,
         .abandon = long_scripts_abandon,
         .next_led = next_led,
-        .led = led};
+        .led = led,
+        .judge_read = judge_read};
     cross_shard->history = (struct key_history){.may_have_changed = may_have_changed,
                                                 .context = router,
                                                 .note_conflict = key_stats_note_conflict};

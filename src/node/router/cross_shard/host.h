@@ -82,6 +82,8 @@ struct cross_shard_host {
     /* The shards that this node leads. The first returns NULL when there are no more. */
     struct machine *(*next_led)(void *context, size_t *at);
     struct machine *(*led)(void *context, group_id group);
+    /* After a failed read of such a shard: stops the node if its data is damaged. */
+    void (*judge_read)(void *context, int err);
 };
 
 #endif

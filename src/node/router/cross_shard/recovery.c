@@ -1,9 +1,13 @@
 #include "node/router/cross_shard/recovery.h"
 
+#include "base/err.h"
 #include "base/os/heap.h"
 #include "db/cross_shard/lock_table.h"
 
 #define LOOKS_PER_PATIENCE 8
+/* After so many bytes of deliveries, further decisions wait for the next look. All that a crash has
+ * left are due at once, and together they could exceed the memory budget. */
+#define LOOK_BYTES_MAX ((size_t)1024 * 1024)
 
 /* The calls for one row of a shard. */
 struct task {
@@ -90,18 +94,28 @@ static void send_id(const struct cross_shard_host *host,
 
 /* A shard is removed only after its locks and decisions are: one that is gone waits for no writes,
  * and has committed nothing that is still to be delivered. */
-static void settle(const struct cross_shard_host *host,
-                   group_id group,
+static void settle(struct lock_recovery *recovery,
+                   const struct machine *machine,
                    const struct lock_owner *row)
 {
+    const struct cross_shard_host *host = recovery->host;
     const bool is_committed = row->state == LOCK_COMMITTED;
+    struct buf deliveries = {0};
+    const int err = is_committed ? lock_owner_read_deliveries(machine, row, &deliveries) : Q_OK;
+    if (err != Q_OK) {
+        buf_deinit(&deliveries);
+        host->judge_read(host->context, err); /* Else the next look tries again. */
+        return;
+    }
+    recovery->look_bytes += buf_size(&deliveries);
+    meter_borrow(host->memory, METER_ENTRY_COPIES * buf_size(&deliveries));
     struct task *task = heap_alloc(sizeof *task);
     *task = (struct task){.host = host,
-                          .group = group,
+                          .group = machine->group,
                           .id = row->head.id,
                           .wanted = is_committed ? ANSWER_OK : ANSWER_ABORTED,
                           .open_count = 1};
-    struct reader r = reader_of(buf_bytes(&row->deliveries));
+    struct reader r = reader_of(buf_bytes(&deliveries));
     const uint64_t map_version = is_committed ? read_u64(&r) : row->head.map_version;
     while (reader_left(&r) > 0 && !r.failed) {
         const struct delivery delivery = delivery_read(&r);
@@ -109,6 +123,7 @@ static void settle(const struct cross_shard_host *host,
             send_commit(host, task, row->head.id, &delivery);
         }
     }
+    buf_deinit(&deliveries);
     if (!is_committed && !host->is_gone(host->context, row->head.home, map_version)) {
         send_id(host, task, row->head.home, (struct request){.op = OP_ABORT}, row->head.id);
     }
@@ -116,12 +131,14 @@ static void settle(const struct cross_shard_host *host,
 }
 
 static void look_at(struct lock_recovery *recovery,
-                    group_id group,
+                    const struct machine *machine,
                     struct lock_owner *row,
                     uint64_t now_ms)
 {
+    const group_id group = machine->group;
     const struct cross_shard_host *host = recovery->host;
-    if (row->recover_at_ms > now_ms) {
+    if (row->recover_at_ms > now_ms ||
+        (row->state == LOCK_COMMITTED && recovery->look_bytes >= LOOK_BYTES_MAX)) {
         return;
     }
     const bool is_idle = row->recover_at_ms != 0;
@@ -131,7 +148,7 @@ static void look_at(struct lock_recovery *recovery,
     }
     if (!row->is_settled && (row->kind != OWNER_RESERVES || row->state == LOCK_COMMITTED)) {
         recovery->count++;
-        settle(host, group, row);
+        settle(recovery, machine, row);
     } else if (row->state == LOCK_COMMITTED) {
         send_id(host, NULL, group, (struct request){.op = OP_FORGET, .a = 1}, row->head.id);
     } else {
@@ -156,13 +173,14 @@ void lock_recovery_turn(struct lock_recovery *recovery)
         return;
     }
     recovery->look_at_ms = 0;
+    recovery->look_bytes = 0;
     size_t at = 0;
     for (const struct machine *machine = host->next_led(host->context, &at); machine != NULL;
          machine = host->next_led(host->context, &at)) {
         for (size_t i = 0; i < machine->meta.layout.lock_rows; i++) {
             struct lock_owner *row = lock_owner_at(machine, i);
             if (row != NULL) {
-                look_at(recovery, machine->group, row, now_ms);
+                look_at(recovery, machine, row, now_ms);
                 lock_recovery_watch(recovery);
             }
         }

@@ -144,6 +144,35 @@ TEST(a_home_never_commits_what_it_has_aborted_and_never_denies_a_commit)
     shard_close(&shard);
 }
 
+TEST(the_writes_of_a_decision_stay_in_its_row_and_not_in_memory)
+{
+    static const uint8_t WRITES[100] = {1, 2, 3};
+    struct shard shard;
+    shard_open(&shard);
+    EXPECT(lock(&shard, 11, 1) == ANSWER_OK);
+    const struct attempt_id id = {11, 1};
+    struct buf head = {0};
+    struct buf given = {0};
+    attempt_id_write(&head, id);
+    buf_append_uint(&head, last_stamp(&shard), 8);
+    buf_append_uint(&given, 7, 8);
+    delivery_write(&given, &(struct delivery){2, 99, bytes_of(WRITES, sizeof WRITES)});
+    const struct bytes args[] = {buf_bytes(&head), NOTHING, buf_bytes(&given)};
+    EXPECT(apply(&shard, OP_DECIDE, 0, args, 3) == ANSWER_OK);
+    for (int i = 0; i < 2; i++) {
+        const struct lock_owner *decision = lock_owner_find(&shard.machine, id);
+        EXPECT(buf_size(&decision->deliveries) == buf_size(&given) - sizeof WRITES);
+        struct buf found = {0};
+        EXPECT(lock_owner_read_deliveries(&shard.machine, decision, &found) == Q_OK);
+        EXPECT(bytes_equal(buf_bytes(&found), buf_bytes(&given)));
+        buf_deinit(&found);
+        restart(&shard);
+    }
+    buf_deinit(&head);
+    buf_deinit(&given);
+    shard_close(&shard);
+}
+
 TEST(a_commit_that_is_repeated_behind_a_late_lock_writes_nothing)
 {
     struct shard shard;
@@ -478,7 +507,8 @@ TEST(random_rounds_give_the_same_state_on_a_replica_that_keeps_restarting)
     shard_close(&shards[1]);
 }
 
-TEST_MAIN(CASE(a_release_grants_the_oldest_waiter_without_an_entry_of_its_own),
+TEST_MAIN(CASE(the_writes_of_a_decision_stay_in_its_row_and_not_in_memory),
+          CASE(a_release_grants_the_oldest_waiter_without_an_entry_of_its_own),
           CASE(a_holder_is_told_to_yield_and_a_copy_of_that_round_does_not_hide_the_loss),
           CASE(readers_share_a_key_and_do_not_starve_a_writer),
           CASE(nobody_sees_a_key_expire_under_a_shared_lock),
