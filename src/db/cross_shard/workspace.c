@@ -14,6 +14,8 @@
 #define MISSED_READS_MAX 65536
 /* A write set is collected, encoded, logged and stored in the decision, and logged again. */
 #define WRITE_SET_COPIES 8
+/* One that takes unused memory must also leave room for the flush of its rows. */
+#define LARGE_WRITE_SET_COPIES (WRITE_SET_COPIES + 1)
 
 struct workspace_block {
     struct workspace_block *next;
@@ -96,8 +98,8 @@ bool workspace_reserve_writes(struct workspace *workspace, size_t size)
         meter_borrow(workspace->memory, rows + METER_ENTRY_COPIES * size);
         return true;
     }
-    if (size <= most &&
-        meter_try_borrow(workspace->memory, rows + WRITE_SET_COPIES * size, rows + 2 * size)) {
+    if (size <= most && meter_try_borrow(workspace->memory, rows + LARGE_WRITE_SET_COPIES * size,
+                                         rows + 2 * size)) {
         workspace->writes_granted = most;
     }
     return workspace->writes_granted != 0;
