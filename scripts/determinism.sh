@@ -17,6 +17,7 @@ cd "$(dirname "$0")/.."
 #   base/os/pages, cpu_clock   memory; the CPU time of a thread
 #   base/os/fiber              a second stack
 #   store/os_files, rocks*,
+#   store/compaction_gate,
 #   store/dead_bytes           the real disk and engine: the simulator brings its own
 #   sim/main, arguments        the command line
 #   sim/run/campaign, attempt,
@@ -26,6 +27,7 @@ cd "$(dirname "$0")/.."
 #   sim/audit/heap_count             counts the heap for a bound; no hash depends on it
 outside='base/os/(heap|heap_try|log|clock|pages|cpu_clock|fiber)'
 outside+='|store/(os_files|rocks|rocks_(filter|ingester|level0|load|reclaim)|dead_bytes|disk_speed)'
+outside+='|store/compaction_gate'
 outside+='|sim/(main|run/(arguments|campaign|attempt|shrink|seeds_file)|crash/campaign)'
 outside+='|sim/audit/heap_count'
 
