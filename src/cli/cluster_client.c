@@ -43,12 +43,26 @@ const char *cluster_field(const json_t *object, const char *name, char scratch[2
     return "-";
 }
 
-int cluster_column_width(const json_t *rows, const char *name, size_t least)
+const char *cluster_node_address(const json_t *node)
+{
+    const json_t *addresses = json_object_get(node, "addresses");
+    const json_t *candidates[] = {
+        json_object_get(node, "address"),   json_object_get(addresses, "peer"),
+        json_object_get(addresses, "resp"), json_object_get(addresses, "http"),
+        json_array_get(addresses, 0),       addresses};
+    for (size_t i = 0; i < sizeof candidates / sizeof candidates[0]; i++) {
+        if (json_is_string(candidates[i])) {
+            return json_string_value(candidates[i]);
+        }
+    }
+    return "-";
+}
+
+int cluster_address_width(const json_t *nodes, size_t least)
 {
     uint64_t width = least;
-    for (size_t i = 0; i < json_array_size(rows); i++) {
-        char scratch[24];
-        width = max_u64(width, strlen(cluster_field(json_array_get(rows, i), name, scratch)));
+    for (size_t i = 0; i < json_array_size(nodes); i++) {
+        width = max_u64(width, strlen(cluster_node_address(json_array_get(nodes, i))));
     }
     return (int)width;
 }

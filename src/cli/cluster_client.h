@@ -88,8 +88,10 @@ void cluster_complain(const struct cluster_client *client, const char *format, .
 /* A member of an object; "-" when there is none, "yes" and "no" for truth. `scratch` holds numbers.
  */
 const char *cluster_field(const json_t *object, const char *name, char scratch[24]);
-/* The width of a table's column for that member of each object in `rows`, at least `least`. */
-int cluster_column_width(const json_t *rows, const char *name, size_t least);
+/* The address that names a node in an answer: its peer address if it has one. "-" = none. */
+const char *cluster_node_address(const json_t *node);
+/* The width of a table's column for the addresses of `nodes`, at least `least`. */
+int cluster_address_width(const json_t *nodes, size_t least);
 /* 0 when it is no whole number. */
 int64_t cluster_number(const json_t *object, const char *name);
 bool cluster_truth(const json_t *object, const char *name);

@@ -16,7 +16,7 @@
 
 static void print_table(const json_t *nodes, FILE *out)
 {
-    const int width = cluster_column_width(nodes, "address", 28);
+    const int width = cluster_address_width(nodes, 28);
     (void)fprintf(out, "%-6s %-9s %-*s %-6s %-9s %s\n", "node", "state", width, "peer address",
                   "alive", "replicas", "leads");
     for (size_t i = 0; i < json_array_size(nodes); i++) {

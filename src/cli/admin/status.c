@@ -1,6 +1,5 @@
 #include "cli/admin/status.h"
 
-#include "base/min_max.h"
 #include "cli/admin/upgrade.h"
 
 #include <string.h>
@@ -21,21 +20,6 @@ static const char *field(const json_t *object, const char *name, char scratch[24
         return scratch;
     }
     return "-";
-}
-
-/* Addresses are an object by listener; the peer one names the node, the others may be missing. */
-static const char *address_of(const json_t *node)
-{
-    const json_t *addresses = json_object_get(node, "addresses");
-    const char *names[] = {"peer", "resp", "http"};
-    for (size_t i = 0; i < sizeof names / sizeof names[0]; i++) {
-        const json_t *one = json_object_get(addresses, names[i]);
-        if (json_is_string(one)) {
-            return json_string_value(one);
-        }
-    }
-    const json_t *first = json_is_array(addresses) ? json_array_get(addresses, 0) : addresses;
-    return json_is_string(first) ? json_string_value(first) : "-";
 }
 
 /* "1 2 7", or "-". */
@@ -242,12 +226,9 @@ static void print_leader_zones(const json_t *status, FILE *out)
 
 static void print_nodes(const json_t *nodes, FILE *out)
 {
-    uint64_t width = 24;
-    for (size_t i = 0; i < json_array_size(nodes); i++) {
-        width = max_u64(width, strlen(address_of(json_array_get(nodes, i))));
-    }
-    (void)fprintf(out, "\n%-5s %-*s %-12s %-6s %s\n", "node", (int)width, "peer address", "state",
-                  "lag", "leads shards");
+    const int width = cluster_address_width(nodes, 24);
+    (void)fprintf(out, "\n%-5s %-*s %-12s %-6s %s\n", "node", width, "peer address", "state", "lag",
+                  "leads shards");
     for (size_t i = 0; i < json_array_size(nodes); i++) {
         const json_t *node = json_array_get(nodes, i);
         char a[24];
@@ -255,8 +236,9 @@ static void print_nodes(const json_t *nodes, FILE *out)
         char c[24];
         char numbers[LEADS_SIZE];
         join_numbers(json_object_get(node, "leads"), numbers, sizeof numbers);
-        (void)fprintf(out, "%-5s %-*s %-12s %-6s %s\n", field(node, "number", a), (int)width,
-                      address_of(node), field(node, "state", b), field(node, "lag", c), numbers);
+        (void)fprintf(out, "%-5s %-*s %-12s %-6s %s\n", field(node, "number", a), width,
+                      cluster_node_address(node), field(node, "state", b), field(node, "lag", c),
+                      numbers);
     }
 }
 
@@ -313,8 +295,9 @@ static void print_plain(const json_t *status, FILE *out)
     for (size_t i = 0; i < json_array_size(nodes); i++) {
         const json_t *node = json_array_get(nodes, i);
         join_numbers(json_object_get(node, "leads"), numbers, sizeof numbers);
-        (void)fprintf(out, "node\t%s\t%s\t%s\t%s\t%s\n", field(node, "number", a), address_of(node),
-                      field(node, "state", b), numbers, field(node, "lag", c));
+        (void)fprintf(out, "node\t%s\t%s\t%s\t%s\t%s\n", field(node, "number", a),
+                      cluster_node_address(node), field(node, "state", b), numbers,
+                      field(node, "lag", c));
     }
     const json_t *keyspaces = json_object_get(status, "keyspaces");
     for (size_t i = 0; i < json_array_size(keyspaces); i++) {

@@ -38,7 +38,7 @@ static void print_rows(const struct cluster_client *client, const json_t *upgrad
     char unused[24];
     char version[24];
     const json_t *nodes = json_object_get(upgrade, "nodes");
-    const int width = cluster_column_width(nodes, "address", 24);
+    const int width = cluster_address_width(nodes, 24);
     if (client->output == CLI_PLAIN) {
         (void)fprintf(client->out, "cluster\t%s\t%s\n",
                       cluster_field(upgrade, "cluster_version", version),
